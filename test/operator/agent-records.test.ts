@@ -6,16 +6,17 @@ import { HOUR_MS, NO_AMOUNTS } from '../../core/history/hour-sum.ts';
 import type { HistoryQuery } from '../../core/history/usage-history.ts';
 import { parsePolicy } from '../../core/policy/parse.ts';
 import { adminClient } from '../../lib/admin/client.ts';
-import { createClock } from '../../lib/runtime/clock.ts';
 import { listAgents } from '../../operator/agent-records.ts';
 import { ClusterWatch } from '../../operator/kube/pods/cluster-watch.ts';
 import { call, startControlled } from '../sidecar/control/controlled.ts';
 import { policyOf } from '../sidecar/governed.ts';
-import { until } from '../sidecar/until.ts';
 import { SILENT } from '../silent-log.ts';
-import { testClock } from '../time/test-clock.ts';
+import { VirtualClock } from '../time/virtual-clock.ts';
+import { idle, settled, useVirtualTime } from '../time/virtual-time.ts';
 import { ControlWorld } from './control-world.ts';
 import { FakeApi } from './kube/fake-api.ts';
+
+const clock = useVirtualTime();
 
 const NOW_MS = Date.parse('2026-01-10T12:30:00Z');
 
@@ -86,10 +87,11 @@ async function linesOf(namespace: string | undefined): Promise<string> {
   const watch = new ClusterWatch(
     { send, watch: (_, query, signal) => new FakeApi().watch('', query, signal) },
     SILENT,
-    testClock(),
+    clock,
   );
   onTestFinished(() => watch.close());
-  await until(() => watch.isSynced, Boolean);
+  await idle();
+  expect(watch.isSynced).toBe(true);
   const sources = {
     pods: watch.agentPods(),
     policies: [
@@ -110,7 +112,7 @@ async function linesOf(namespace: string | undefined): Promise<string> {
       query: async ({ fromMs, toMs }: HistoryQuery) =>
         HOURS.filter(({ hourMs }) => fromMs <= hourMs && hourMs < toMs),
     },
-    clock: { ...createClock(), wallMs: () => NOW_MS },
+    clock: new VirtualClock(NOW_MS),
   };
   return agentLines(await listAgents(sources, namespace), namespace, NOW_MS).join('\n');
 }
@@ -142,17 +144,13 @@ it('the last call time is exact while the sidecar runs and is kept after it exit
   onTestFinished(() => world.close());
   const replica = await world.start(policyOf(['{name: calls, per: [pod], unit: Concurrency, max: 9}']));
   const sidecar = await startControlled([replica.address], { workload: { tenant: 'a', agent: 'report' } });
-  await until(
-    () => call(sidecar),
-    ({ status }) => status === 200,
-  );
+  await idle();
+  expect((await call(sidecar)).status).toBe(200);
   const { agents } = adminClient(new URL(`http://127.0.0.1:${replica.healthPort}`));
-  await expect
-    .poll(() => agents('a'), { timeout: 50_000 })
-    .toMatchObject([{ agent: 'report', isLastCallExact: true }]);
+  await settled();
+  expect(await agents('a')).toMatchObject([{ agent: 'report', isLastCallExact: true }]);
   await sidecar.close();
-  await expect
-    .poll(() => agents(undefined), { timeout: 50_000 })
-    .toMatchObject([{ agent: 'report', isLastCallExact: false }]);
+  await settled();
+  expect(await agents(undefined)).toMatchObject([{ agent: 'report', isLastCallExact: false }]);
   expect(await agents('b')).toEqual([]);
 });

@@ -1,16 +1,17 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createClock } from '../../lib/runtime/clock.ts';
 import { connectWindowMs } from '../../lib/wire/fleet-pace.ts';
 import { readPolicies } from '../../lib/wire/policies-message.ts';
 import { registerPrefix } from '../../operator/sidecars/register-layout.ts';
 import type { Store } from '../../operator/store/store.ts';
 import { startControlled } from '../sidecar/control/controlled.ts';
 import { policyOf } from '../sidecar/governed.ts';
-import { until } from '../sidecar/until.ts';
+import { advance, idle, settled, useVirtualTime } from '../time/virtual-time.ts';
 import { ControlWorld } from './control-world.ts';
 import { ControlClient } from './sidecars/control-client.ts';
 import { sidecarOf } from './sidecars/sample-sidecar.ts';
 import { createMemoryStore } from './store/memory-store.ts';
+
+const clock = useVirtualTime();
 
 let world: ControlWorld;
 let clients: ControlClient[];
@@ -69,15 +70,19 @@ describe('a replica', () => {
     sidecar.hello({ name: 'pod-7' });
     const { revision } = await sidecar.hear('policies');
     sidecar.say({ case: 'policiesApplied', value: { revision, problem: '' } });
-    await until(replica.view, ({ sidecars }) => sidecars[0]?.revision === Number(revision));
+    await advance(100);
+    expect((await replica.view()).sidecars[0]?.revision).toBe(Number(revision));
     expect((await replica.view()).sidecars).toMatchObject([{ name: 'pod-7', agent: 'coder', problem: '' }]);
     replica.edit(policyOf(['{name: other, unit: Requests, rates: [{limit: 1, window: 1s}]}']));
     await sidecar.hear('policies', (newer) => newer.revision > revision);
     const problem = 'this version does not know it';
     sidecar.say({ case: 'policiesApplied', value: { revision: revision + 1n, problem } });
-    await until(replica.view, ({ sidecars }) => sidecars[0]?.problem === problem);
+    await idle();
+    expect((await replica.view()).sidecars[0]?.problem).toBe(problem);
     sidecar.close();
-    expect(await until(replica.view, ({ sidecars }) => sidecars.length === 0)).toMatchObject({
+    await idle();
+    expect(await replica.view()).toMatchObject({
+      sidecars: [],
       missing: [{ name: 'pod-7' }],
     });
   });
@@ -85,35 +90,38 @@ describe('a replica', () => {
   it('does not report a sidecar as missing after a graceful shutdown, even if it sent no requests', async () => {
     const replicas = [await world.start(POLICY), await world.start(POLICY)] as const;
     const views = () => Promise.all(replicas.map(({ view }) => view()));
-    await until(views, ([view]) => new Set(view?.shards.map(({ owner }) => owner)).size === 2);
+    await idle();
+    expect(new Set((await replicas[0].view()).shards.map(({ owner }) => owner)).size).toBe(2);
     const sidecar = await startControlled([replicas[0].address]);
-    await until(views, (all) => all.every(({ sidecars }) => sidecars.length === 1));
+    await advance(1_100);
+    expect(await views()).toMatchObject([{ sidecars: [{}] }, { sidecars: [{}] }]);
     await sidecar.close();
-    const left = await until(views, (all) => all.every(({ sidecars }) => sidecars.length === 0));
+    await idle();
+    const left = await views();
+    expect(left.flatMap(({ sidecars }) => sidecars)).toEqual([]);
     expect(left.flatMap(({ missing }) => missing)).toEqual([]);
   });
 
   it('announces the size of a large fleet, and becomes ready only once that has had time to connect', async () => {
     const fleet = Array.from({ length: 400 }, (_, at) => sidecarOf(`pod-${at}`));
     const put = { kind: 'put', key: `${registerPrefix('old')}00`, value: JSON.stringify(fleet) } as const;
-    await createMemoryStore(createClock(), world.keys).write([], [put]);
+    await createMemoryStore(clock, world.keys).write([], [put]);
     const first = await world.start(POLICY);
     const sidecar = connect(first.address);
     sidecar.hello();
     await sidecar.hear('owners', ({ shards, sidecars }) => shards.length === 64 && sidecars >= 400);
-    const startMs = performance.now();
     const { healthPort } = await world.start(POLICY);
     const readyz = () => fetch(`http://127.0.0.1:${healthPort}/readyz`);
-    await until(
-      async () => (await readyz()).text(),
-      (text) => text.includes('waiting for the sidecars to connect'),
-    );
-    await until(readyz, ({ ok }) => ok);
-    expect(performance.now() - startMs).toBeGreaterThanOrEqual(connectWindowMs(400));
+    await idle();
+    expect(await (await readyz()).text()).toContain('waiting for the sidecars to connect');
+    await advance(connectWindowMs(400) - 1);
+    expect((await readyz()).ok).toBe(false);
+    await settled();
+    expect((await readyz()).ok).toBe(true);
   });
 
   it('accepts no reports from a sidecar until it is registered in the store', async () => {
-    const store = createMemoryStore(createClock(), world.keys);
+    const store = createMemoryStore(clock, world.keys);
     let register = (): void => undefined;
     const isAllowed = new Promise<void>((resolve) => {
       register = resolve;

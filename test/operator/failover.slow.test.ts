@@ -1,17 +1,17 @@
-import { setTimeout as pause } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { GRANT_MS } from '../../core/lease/protocol/safety.ts';
 import { preferredOwner, shardOf } from '../../core/lease/protocol/shard.ts';
-import { createClock } from '../../lib/runtime/clock.ts';
 import { memberKey } from '../../operator/membership/cluster-layout.ts';
 import { FORGOTTEN_PREFIX, forgottenKey } from '../../operator/sidecars/register-layout.ts';
 import type { Store } from '../../operator/store/store.ts';
 import { startControlled } from '../sidecar/control/controlled.ts';
 import { policyOf } from '../sidecar/governed.ts';
-import { until } from '../sidecar/until.ts';
+import { advance, idle, useVirtualTime } from '../time/virtual-time.ts';
 import { ControlWorld, type WorldReplica } from './control-world.ts';
 import { AskingSidecar } from './sidecars/asking-sidecar.ts';
 import { createMemoryStore } from './store/memory-store.ts';
+
+const clock = useVirtualTime();
 
 const SHARD = shardOf({ namespace: 'default', policy: 'test' });
 /** A rate slow enough for its usage to be persisted across owners. */
@@ -34,13 +34,10 @@ async function startBoth(policy = POLICY): Promise<{ owner: WorldReplica; other:
   for (const { address } of replicas) sidecar.connect(address);
   const [first, second] = replicas;
   const preferred = preferredOwner(SHARD, [first.name, second.name]);
-  // The shard may still move until this condition is true.
-  await until(
-    () => first.view(),
-    ({ shards }) =>
-      new Set(shards.map(({ owner }) => owner)).size === 2 &&
-      shards.some(({ shard, owner }) => shard === SHARD && owner === preferred),
-  );
+  await idle();
+  const { shards } = await first.view();
+  expect(new Set(shards.map(({ owner }) => owner)).size).toBe(2);
+  expect(shards.find(({ shard }) => shard === SHARD)?.owner).toBe(preferred);
   return preferred === first.name ? { owner: first, other: second } : { owner: second, other: first };
 }
 
@@ -52,11 +49,11 @@ const refusals = async (calls: number, rule = RULE): Promise<number> => {
 describe('shard failover', () => {
   it('moves the exact usage to another replica on a graceful shutdown', async () => {
     const { owner, other } = await startBoth();
-    const askedMs = performance.now();
+    const askedMs = clock.nowMs();
     expect(await refusals(4)).toBe(0);
     await owner.close();
     // All of these grants expire only after GRANT_MS.
-    expect(performance.now() - askedMs).toBeGreaterThan(GRANT_MS);
+    expect(clock.nowMs() - askedMs).toBeGreaterThan(GRANT_MS);
     expect(await refusals(8)).toBe(2);
     expect(sidecar.owner).toBe(other.name);
   });
@@ -68,10 +65,8 @@ describe('shard failover', () => {
     const rule = 'RateLimitPolicy/default/test/calls/Requests//60000';
     expect(await refusals(4, rule)).toBe(0);
     await owner.close();
-    const refused = await refusals(9, rule);
-    // One unit refills every 6 s.
-    expect(refused).toBeGreaterThanOrEqual(1);
-    expect(refused).toBeLessThanOrEqual(3);
+    // The handover takes less than the 6 s in which one unit refills.
+    expect(await refusals(9, rule)).toBe(3);
   });
 
   it('waits for outstanding reservations when the only replica is replaced', async () => {
@@ -86,7 +81,7 @@ describe('shard failover', () => {
     onTestFinished(() => newcomer.close());
     newcomer.connect(address);
     const asked = newcomer.ask([rule]);
-    await pause(GRANT_MS + 500);
+    await advance(GRANT_MS + 500);
     sidecar.connect(address);
     expect(await asked).toMatchObject({ kind: 'refused' });
   });
@@ -99,7 +94,7 @@ describe('shard failover', () => {
     expect(await sidecar.ask([rule])).toMatchObject({ kind: 'granted' });
     sidecar.disconnect();
     await first.close();
-    const store = createMemoryStore(createClock(), world.keys);
+    const store = createMemoryStore(clock, world.keys);
     let hear = (): void => undefined;
     const heard = new Promise<void>((resolve) => {
       hear = resolve;
@@ -123,10 +118,8 @@ describe('shard failover', () => {
           }),
       },
     });
-    await until(
-      () => reads,
-      (count) => count > 0,
-    );
+    await idle();
+    expect(reads).toBeGreaterThan(0);
     world.keys.write([], [{ kind: 'put', key: forgottenKey('asker'), value: '' }]);
     const newcomer = new AskingSidecar('newcomer', SHARD);
     onTestFinished(() => newcomer.close());
@@ -139,7 +132,8 @@ describe('shard failover', () => {
     const spec = '  selector: {matchLabels: {team: busy}}\n  failureMode: Closed\n';
     const { owner, other } = await startBoth(policyOf(['{name: slots, unit: Concurrency, max: 1}'], spec));
     await startControlled([owner.address, other.address], { workload: { pod: 'idle' } });
-    await until(other.view, ({ sidecars }) => sidecars.length === 2);
+    await idle();
+    expect((await other.view()).sidecars).toHaveLength(2);
     await owner.close();
     const rule = 'RateLimitPolicy/default/test/slots/Concurrency//0';
     expect(await sidecar.ask([rule])).toMatchObject({ kind: 'granted' });
@@ -157,7 +151,7 @@ describe('shard failover', () => {
 
 describe('an owner', () => {
   it('does not reply to sidecars while its ownership of the shard is uncertain', async () => {
-    const store = createMemoryStore(createClock(), world.keys);
+    const store = createMemoryStore(clock, world.keys);
     let isSure = true;
     const doubting: Store = {
       ...store,
@@ -185,10 +179,8 @@ describe('an owner', () => {
     });
     // The reply to the first of these reports would have arrived by now.
     const before = sidecar.reports;
-    await until(
-      () => sidecar.reports,
-      (reports) => reports > before + 3,
-    );
+    await advance(1_500);
+    expect(sidecar.reports).toBeGreaterThan(before + 3);
     expect(isAnswered).toBe(false);
     isSure = true;
     await asked;

@@ -5,7 +5,10 @@ import type { RecordedPod } from '../../operator/agent-records.ts';
 import { matchesRunningAgent, withActiveNames } from '../../operator/running-agents.ts';
 import { startControlled } from '../sidecar/control/controlled.ts';
 import { policyOf } from '../sidecar/governed.ts';
+import { useVirtualTime } from '../time/virtual-time.ts';
 import { ControlWorld } from './control-world.ts';
+
+useVirtualTime();
 
 const POD: RecordedPod = {
   namespace: 'a',

@@ -4,9 +4,11 @@ import { shardOf } from '../../core/lease/protocol/shard.ts';
 import { toSharesView } from '../../operator/shares-view.ts';
 import { amounts } from '../core/sample-rules.ts';
 import { policyOf } from '../sidecar/governed.ts';
-import { until } from '../sidecar/until.ts';
+import { advance, useVirtualTime } from '../time/virtual-time.ts';
 import { ControlWorld } from './control-world.ts';
 import { AskingSidecar } from './sidecars/asking-sidecar.ts';
+
+useVirtualTime();
 
 const SHARD = shardOf({ namespace: 'default', policy: 'test' });
 const CALLS = 'RateLimitPolicy/default/test/calls/Requests//3600000';
@@ -49,10 +51,9 @@ it("shows a shared limit's status and the call count of each sidecar", async () 
   });
   // Usage counts once it is reported.
   sidecar.end(first.id, amounts({ Requests: 1 }));
-  const { limits: used } = await until(
-    () => replica.shares(),
-    ({ shares }) => shares[0]?.running === 1,
-  );
+  await advance(250);
+  const { limits: used, shares: reported } = await replica.shares();
+  expect(reported[0]?.running).toBe(1);
   expect(used[0]?.usedPerSecond).toBeCloseTo(0.1, 1);
 });
 

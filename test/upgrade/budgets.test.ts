@@ -3,10 +3,12 @@
 // sidecar `away` has the third.
 
 import { readFileSync } from 'node:fs';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import type { HistoryRecord } from '../../core/budgets/write-off.ts';
 import { ControlWorld } from '../operator/control-world.ts';
-import { until } from '../sidecar/until.ts';
+import { advance, idle, useVirtualTime } from '../time/virtual-time.ts';
+
+const clock = useVirtualTime();
 
 const ETCD = readFileSync(new URL('released/1e33acdf/budgets-etcd.jsonl', import.meta.url), 'utf8')
   .trimEnd()
@@ -17,8 +19,7 @@ const ETCD = readFileSync(new URL('released/1e33acdf/budgets-etcd.jsonl', import
 const RECORDED_MS = 1_798_549_952_720;
 
 it('an upgrade from 0.3 preserves usage and write-offs, and writes off the share of a sidecar registered before the upgrade', async () => {
-  vi.setSystemTime(RECORDED_MS + 60_000);
-  onTestFinished(() => void vi.useRealTimers());
+  clock.setWall(RECORDED_MS + 60_000);
   const world = new ControlWorld();
   onTestFinished(() => world.close());
   const isPolicy = (key: string): boolean => key.includes('/registry/');
@@ -33,13 +34,13 @@ it('an upgrade from 0.3 preserves usage and write-offs, and writes off the share
       (await replica.shares()).limits.map(({ key, remaining }) => [key['tag:project'], remaining]),
     );
   const stored = { 'trip-a': 78, 'trip-b': 88, 'trip-c': 78 };
-  expect(await until(remaining, (left) => 'trip-a' in left)).toMatchObject(stored);
+  await idle();
+  expect(await remaining()).toMatchObject(stored);
 
   await fetch(`${url}/v1/forget?sidecar=default/away`, { method: 'POST' });
-  const history = await until(
-    async () => (await (await fetch(`${url}/v1/budgets/history`)).json()) as HistoryRecord[],
-    ({ length }) => length === 4,
-  );
+  await advance(12_000);
+  const history = (await (await fetch(`${url}/v1/budgets/history`)).json()) as HistoryRecord[];
+  expect(history).toHaveLength(4);
   const lost = { act: { kind: 'write-off', cause: 'sidecar-lost' }, result: { units: 10 } };
   expect(history).toMatchObject([{ act: { kind: 'add' } }, lost, lost, lost]);
   expect(await remaining()).toMatchObject(stored);

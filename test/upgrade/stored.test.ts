@@ -8,7 +8,6 @@ import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { BudgetResult } from '../../core/budgets/budget-action.ts';
 import type { UsageRecord } from '../../core/key/durable-usage.ts';
-import { createClock } from '../../lib/runtime/clock.ts';
 import { entriesOf, readAuditLog, verifyAuditLog } from '../../operator/registry/audit-log.ts';
 import { openSqliteUsageStore } from '../../sidecar/state/persistent-usage.ts';
 import { budgetAct } from '../core/budgets/actions.ts';
@@ -16,8 +15,10 @@ import { ControlWorld } from '../operator/control-world.ts';
 import { createMemoryStore } from '../operator/store/memory-store.ts';
 import { callMany, startControlled } from '../sidecar/control/controlled.ts';
 import { type Governed, startGoverned } from '../sidecar/governed.ts';
-import { until } from '../sidecar/until.ts';
 import { temporaryFolder } from '../temporary-folder.ts';
+import { idle, useVirtualTime } from '../time/virtual-time.ts';
+
+const clock = useVirtualTime();
 
 const ETCD = readFileSync(new URL('released/etcd.jsonl', import.meta.url), 'utf8')
   .trimEnd()
@@ -35,7 +36,7 @@ const workload = { tenant: 'default', agent: 'kept' };
 async function startOnReleased() {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
-  const store = createMemoryStore(createClock(), world.keys);
+  const store = createMemoryStore(clock, world.keys);
   await store.write(
     [],
     ETCD.map(([key, value]) => ({ kind: 'put', key, value })),
@@ -57,10 +58,13 @@ const BUCKET = {
 describe('etcd data from the released version', () => {
   it('keeps its policies, revision and an unbroken audit log', async () => {
     const { store, replica } = await startOnReleased();
-    const view = await until(replica.view, ({ policies, publisher }) => !!policies && !!publisher);
+    await idle();
+    const view = await replica.view();
+    expect(view.publisher).toBe(replica.name);
     expect(view.policies).toMatchObject({ revision: 2, lineage: '78049b88-80b0-4446-b609-c42a9f9a603f' });
     replica.edit(KEPT);
-    await until(replica.view, ({ policies }) => policies?.revision === 3);
+    await idle();
+    expect((await replica.view()).policies?.revision).toBe(3);
     const log = await readAuditLog(store);
     expect(verifyAuditLog(log)).toMatchObject({ kind: 'unbroken', entries: 3 });
     expect(entriesOf(log).map(({ changes }) => changes.length)).toEqual([6, 1, 5]);
@@ -69,7 +73,8 @@ describe('etcd data from the released version', () => {
   it('keeps the 40 unused calls of a 90-call budget', async () => {
     const { replica } = await startOnReleased();
     replica.edit(KEPT);
-    await until(replica.view, ({ policies }) => policies?.revision === 3);
+    await idle();
+    expect((await replica.view()).policies?.revision).toBe(3);
     expect(await allowedOf(await startControlled([replica.address], { workload }), 45)).toBe(40);
   });
 
@@ -77,10 +82,9 @@ describe('etcd data from the released version', () => {
     const { replica } = await startOnReleased();
     const query = new URLSearchParams({ act: JSON.stringify(budgetAct(BUCKET, { kind: 'add', units: 5 })) });
     const url = `http://127.0.0.1:${replica.healthPort}/v1/budget?${query}`;
-    const result = await until(
-      async () => (await (await fetch(url, { method: 'POST' })).json()) as BudgetResult,
-      ({ outcome }) => outcome !== 'pending',
-    );
+    await idle();
+    const result = (await (await fetch(url, { method: 'POST' })).json()) as BudgetResult;
+    expect(result.outcome).not.toBe('pending');
     expect(result).toMatchObject({ limit: 90, extra: 5, spent: 50, left: 45 });
   });
 });

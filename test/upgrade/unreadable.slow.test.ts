@@ -4,7 +4,6 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { createPolicyDirectory } from '../../cli/policy/policy-directory.ts';
-import { createClock } from '../../lib/runtime/clock.ts';
 import { toPublishedDocument } from '../../operator/registry/policy-document.ts';
 import { Registry } from '../../operator/registry/registry.ts';
 import { ControlWorld } from '../operator/control-world.ts';
@@ -13,6 +12,9 @@ import { call, readiness, startControlled, startScripted } from '../sidecar/cont
 import type { Governed } from '../sidecar/governed.ts';
 import { until } from '../sidecar/until.ts';
 import { temporaryFolder } from '../temporary-folder.ts';
+import { advance, idle, useVirtualTime } from '../time/virtual-time.ts';
+
+const clock = useVirtualTime();
 
 const documentOf = (name: string, spec: object): string =>
   JSON.stringify({ apiVersion: 'flyball.dev/v1alpha1', kind: 'RateLimitPolicy', metadata: { name }, spec });
@@ -41,10 +43,8 @@ it('a sidecar loads readable policies, and keeps the last valid version of an un
   const options = { ...TOOLS, settings: { state: temporaryFolder() } };
   const first = await startControlled([control.address], options);
   control.send([documentOf('a', LATER), denying('b'), denying('c', LATER)]);
-  await until(
-    () => deniedOf(first),
-    (denied) => denied === 'ab',
-  );
+  await idle();
+  expect(await deniedOf(first)).toBe('ab');
   expect((await readiness(first)).details['newest policies']).toMatch(
     /active except for.*RateLimitPolicy\/default\/a/,
   );
@@ -56,11 +56,9 @@ it('a sidecar denies calls when its last valid policy has a limit that the owner
   const control = await startScripted(documentOf('a', budget('old')));
   const sidecar = await startControlled([control.address], TOOLS);
   await control.publish(documentOf('a', budget('new')), [documentOf('a', LATER), denying('b')]);
-  await until(
-    () => readiness(sidecar),
-    ({ details }) => details['newest policies']?.includes('active except for') === true,
-  );
-  control.advance(1_500);
+  await idle();
+  expect((await readiness(sidecar)).details['newest policies']).toContain('active except for');
+  await advance(1_500);
   expect((await call(sidecar)).headers.get('flyball-reason')).toBe('OWNER_MISSING');
 });
 
@@ -69,17 +67,15 @@ it('an owner denies calls under a limit whose policy it cannot read', async () =
   const sidecar = await startControlled([control.address], TOOLS);
   expect((await call(sidecar)).status).toBe(200);
   control.send([documentOf('a', budget('new'))], true);
-  await until(
-    () => control.applied.length,
-    (count) => count === 2,
-  );
-  control.advance(1_500);
+  await idle();
+  expect(control.applied).toHaveLength(2);
+  await advance(1_500);
   expect((await call(sidecar)).headers.get('flyball-reason')).toBe('OWNER_MISSING');
 });
 
 it('an owner enforces readable policies, and a publisher preserves the unreadable one', async () => {
   const world = startWorld();
-  const registry = new Registry(createMemoryStore(createClock(), world.keys), createClock());
+  const registry = new Registry(createMemoryStore(clock, world.keys), clock);
   const documents = [documentOf('a', LATER), denying('c')].map(toPublishedDocument);
   await registry.publish({ documents, by: 'later', conditions: [] });
   const load = {
@@ -94,10 +90,12 @@ it('an owner enforces readable policies, and a publisher preserves the unreadabl
     watch: (changed) => changed(load),
     close: () => undefined,
   });
-  await until(replica.view, ({ policies }) => policies?.revision === 2);
+  await idle();
+  expect((await replica.view()).policies?.revision).toBe(2);
   const sidecar = await startControlled([replica.address], TOOLS);
   expect([(await call(sidecar)).status, (await call(sidecar)).status]).toEqual([200, 429]);
-  await until(replica.view, ({ sidecars }) => sidecars[0]?.problem.includes('default/a') === true);
+  await idle();
+  expect((await replica.view()).sidecars[0]?.problem).toContain('default/a');
 });
 
 it('while one file is invalid, a replica publishes the other files and removes no policy', async () => {
@@ -126,10 +124,8 @@ it('a duplicate policy name does not replace the published policy', async () => 
   writeFileSync(join(folder, 'a.yaml'), denying('a'));
   const replica = await startWorld().start(createPolicyDirectory(folder));
   const sidecar = await startControlled([replica.address], TOOLS);
-  await until(
-    () => deniedOf(sidecar),
-    (denied) => denied === 'a',
-  );
+  await idle();
+  expect(await deniedOf(sidecar)).toBe('a');
   // This file is read before a.yaml.
   writeFileSync(join(folder, 'a copy.yaml'), `${denying('a', { restrictedTools: ['c'] })}\n${denying('b')}`);
   const denied = await until(

@@ -4,15 +4,16 @@ import { create } from '@bufbuild/protobuf';
 import { expect, it, onTestFinished } from 'vitest';
 import { REQUEST_MS } from '../../../core/approvals/approval.ts';
 import { ApprovalKeeper } from '../../../lib/admin/approval-keeper.ts';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import { handleApprovalRequest } from '../../../operator/approvals/approval-requests.ts';
 import { EtcdApprovalStore } from '../../../operator/approvals/etcd-approval-store.ts';
 import { BudgetRegister } from '../../../operator/budgets/budget-register.ts';
 import { ApprovalRequestSchema } from '../../../proto/gen/flyball/v1/approval_pb.ts';
 import { startControlled, startScripted } from '../../sidecar/control/controlled.ts';
 import { HASTY, pay, payments, startFleet, untilParked } from '../../sidecar/steps/approvals/world.ts';
-import { until } from '../../sidecar/until.ts';
+import { idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
+
+const clock = useVirtualTime();
 
 const BIG = { amount: 500, to: 'secret-ann' };
 const QUESTION = {
@@ -34,7 +35,6 @@ const BUDGET = {
 } as const;
 
 function createKeeper(keys = new MemoryKeys()) {
-  const clock = createClock();
   const store = createMemoryStore(clock, keys);
   const books = new EtcdApprovalStore(store);
   books.watch();
@@ -72,10 +72,9 @@ it('one approval releases only one call across two sidecars, and requests surviv
 it('denies the call if the control plane does not support approvals', async () => {
   const control = await startScripted(payments(['{name: a, unit: Concurrency, per: [pod], max: 9}']));
   const governed = await startControlled([control.address], { upstreams: { bank: '/tools' } });
-  const reason = await until(
-    () => pay(governed, BIG, { headers: HASTY }),
-    (got) => got !== 'POLICIES_MISSING',
-  );
+  await idle();
+  const reason = await pay(governed, BIG, { headers: HASTY });
+  expect(reason).not.toBe('POLICIES_MISSING');
   expect(reason).toBe('APPROVAL_UNAVAILABLE');
 });
 
@@ -95,8 +94,9 @@ it('only one of several concurrent claims across replicas gets the approval', as
 it('an expired request is deleted with its arguments', async () => {
   const { keeper, books, store } = createKeeper();
   await keeper.consult(QUESTION, 'first');
-  await until(() => books.recent('a').length, Boolean);
-  await books.sweep(Date.now() + 2 * REQUEST_MS);
+  await idle();
+  expect(books.recent('a')).not.toHaveLength(0);
+  await books.sweep(clock.wallMs() + 2 * REQUEST_MS);
   expect((await store.read('/')).entries).toEqual([]);
 });
 
@@ -137,7 +137,7 @@ it("an approved top-up reaches the budget's owner even if the replica fails afte
   const { keeper, store } = createKeeper();
   const { id } = await keeper.consult({ ...QUESTION, budget: BUDGET }, 'first');
   await keeper.recordVerdict({ id, isYes: true, by: 'bob', amount: '2.00' });
-  expect(await new BudgetRegister(store, createClock()).pending()).toMatchObject([
+  expect(await new BudgetRegister(store, clock).pending()).toMatchObject([
     { act: { kind: 'add', id: `approval-${id}`, units: 2_000_000, by: 'bob' } },
   ]);
 });

@@ -7,8 +7,10 @@ import { createFolder } from '../../folder.ts';
 import { sendCall } from '../../send-call.ts';
 import { pay, payments, startFleet } from '../../sidecar/steps/approvals/world.ts';
 import { startRecorder } from '../../sidecar/tasks/world.ts';
-import { until } from '../../sidecar/until.ts';
+import { settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld } from '../control-world.ts';
+
+const clock = useVirtualTime();
 
 const KEY = Buffer.alloc(32, 7);
 
@@ -20,7 +22,7 @@ function keyFile(text: string): string {
 
 function signed(
   body: string,
-  { key = KEY, id = 'm1', seconds = String(Math.floor(Date.now() / 1_000)) } = {},
+  { key = KEY, id = 'm1', seconds = String(Math.floor(clock.wallMs() / 1_000)) } = {},
 ) {
   const signature = createHmac('sha256', key).update(`${id}.${seconds}.${body}`).digest('base64');
   return { 'webhook-id': id, 'webhook-timestamp': seconds, 'webhook-signature': `v1,${signature}` };
@@ -40,7 +42,8 @@ it('retries a request until it is accepted, and uses only the first validly sign
     },
   );
   const paying = pay(sidecars[0], { amount: 500 });
-  await until(person.list, ([request]) => request?.isNotified === true);
+  await settled();
+  expect((await person.list())[0]?.isNotified).toBe(true);
   const { headers = {}, body: event = '' } = receiver.calls[1] ?? {};
   const { id, shown } = JSON.parse(event).data;
   expect(shown).toContain('{"amount":500}');
@@ -53,7 +56,7 @@ it('retries a request until it is accepted, and uses only the first validly sign
   expect([
     await send(yes, signed(yes, { key: Buffer.alloc(32, 8) })),
     await send(yes, signed(no)),
-    await send(yes, signed(yes, { seconds: String(Math.floor(Date.now() / 1_000) - 301) })),
+    await send(yes, signed(yes, { seconds: String(Math.floor(clock.wallMs() / 1_000) - 301) })),
     await send(event),
     await send(yes.replace(id, 'other')),
     await send(' '.repeat(5_000)),

@@ -2,7 +2,6 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { HOUR_MS } from '../../../core/history/hour-sum.ts';
 import type { UsageRecord } from '../../../core/key/durable-usage.ts';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import { type Backup, formatBackup, parseBackup, takeBackup } from '../../../operator/backup/backup.ts';
 import { type RestoreOptions, restore } from '../../../operator/backup/restore.ts';
 import { COUNTERS_KEY } from '../../../operator/history/history-layout.ts';
@@ -23,6 +22,7 @@ import { auditKey } from '../../../operator/registry/registry-layout.ts';
 import { readSavedUsage, UsageTable } from '../../../operator/shards/usage-table.ts';
 import { toOwnersMessage } from '../../../operator/sidecars/owners-message.ts';
 import { KEY_PREFIX, type Store } from '../../../operator/store/store.ts';
+import { useVirtualTime } from '../../time/virtual-time.ts';
 import { EVER, START_MS, sumOf } from '../history/sample-sums.ts';
 import { createMemoryStore } from '../store/memory-store.ts';
 
@@ -40,15 +40,15 @@ const POLICY = JSON.stringify({
   },
 });
 
-let wallMs: number;
-const clock = { ...createClock(), wallMs: () => wallMs };
+const clock = useVirtualTime();
 let lost: Store;
 let store: Store;
 
 const publish = (into: Store) =>
   new Registry(into, clock).publish({ documents: readDocuments([POLICY]), by: 'ann', conditions: [] });
 const put = (into: Store, key: string, value: string) => into.write([], [{ kind: 'put', key, value }]);
-const save = async (): Promise<Backup> => parseBackup(formatBackup(await takeBackup(lost, wallMs)), 'file');
+const save = async (): Promise<Backup> =>
+  parseBackup(formatBackup(await takeBackup(lost, clock.wallMs())), 'file');
 const restoreFrom = (from: Backup, more: Partial<RestoreOptions> = {}) =>
   restore({ store, clock, from, spentPercent: 10, by: 'bob', patienceMs: 0, ...more });
 
@@ -62,22 +62,24 @@ function breaking(inner: Store, writes: number): Store {
 }
 
 beforeEach(async () => {
-  wallMs = START_MS;
+  clock.setWall(START_MS);
   [lost, store] = [createMemoryStore(clock), createMemoryStore(clock)];
   await publish(lost);
 });
 
 describe('a backup', () => {
   it('is refused for an empty etcd, so that it cannot replace a good file', async () => {
-    await expect(takeBackup(store, wallMs)).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    await expect(takeBackup(store, clock.wallMs())).rejects.toMatchObject({ code: 'NOT_FOUND' });
   });
 
   it('is not taken until a restore has finished, because it would lack stops and usage', async () => {
     const backup = await save();
     await expect(restoreFrom(backup, { store: breaking(store, 3) })).rejects.toThrow('cut off');
-    await expect(takeBackup(store, wallMs)).rejects.toThrow('a restore is running or was interrupted');
+    await expect(takeBackup(store, clock.wallMs())).rejects.toThrow(
+      'a restore is running or was interrupted',
+    );
     await restoreFrom(backup);
-    await expect(takeBackup(store, wallMs)).resolves.toMatchObject({ takenMs: wallMs });
+    await expect(takeBackup(store, clock.wallMs())).resolves.toMatchObject({ takenMs: clock.wallMs() });
   });
 
   it.each([
@@ -118,7 +120,8 @@ describe('a restore', () => {
     const backup = await save();
     let last = { policies: 1_000_000, owners: 1_000_000_000n };
     for (const _ of [1, 2]) {
-      [store, wallMs] = [createMemoryStore(clock), wallMs + 1_000];
+      store = createMemoryStore(clock);
+      clock.skip(1_000);
       await restoreFrom(backup);
       const published = await publish(store);
       const policies = published.kind === 'published' ? published.revision : 0;
@@ -131,7 +134,7 @@ describe('a restore', () => {
 
   it('records the gap in a tamper-evident audit entry', async () => {
     const backup = await save();
-    wallMs += HOUR_MS;
+    clock.skip(HOUR_MS);
     await restoreFrom(backup);
     await publish(store);
     const lines = await readAuditLog(store);
@@ -158,7 +161,7 @@ describe('a restore', () => {
         payer: '',
         key: ['trusted', user, user],
         used,
-        wallMs,
+        wallMs: clock.wallMs(),
         mostAllowed: 100,
         periodEndMs: START_MS + DAY_MS,
       }),
@@ -166,12 +169,12 @@ describe('a restore', () => {
     const epoch = claim.kind === 'written' ? claim.revision : 0;
     await new UsageTable(lost, { shard: SHARD, epoch }).save({ forgotten: [], records });
     const backup = await save();
-    wallMs += laterMs;
+    clock.skip(laterMs);
     await restoreFrom(backup);
     const saved = await readSavedUsage(store, SHARD);
     const used = saved.map(({ ruleId, key, used }) => [`${ruleId.split('/')[3]} ${key[1]}`.trim(), used]);
     expect(Object.fromEntries(used)).toEqual(expected);
-    expect(saved.map(({ periodEndMs }) => periodEndMs > wallMs)).not.toContain(false);
+    expect(saved.map(({ periodEndMs }) => periodEndMs > clock.wallMs())).not.toContain(false);
   });
 
   const chunk = { holder: 'h', periodEndMs: START_MS + DAY_MS, leasedTotal: 50, returned: 0, most: 50 };
@@ -197,7 +200,7 @@ describe('a restore', () => {
     const record = {
       ...name,
       used: 50,
-      wallMs,
+      wallMs: clock.wallMs(),
       mostAllowed: 1_000,
       periodEndMs: chunk.periodEndMs,
       ...totals,
@@ -223,7 +226,7 @@ describe('a restore', () => {
     };
     for (let other = 0; other < 500; other++) await put(lost, 'other', '');
     for (const seq of [1, 2]) await report(seq);
-    await expect(foldJournal(breaking(lost, 1), wallMs)).rejects.toThrow('cut off');
+    await expect(foldJournal(breaking(lost, 1), clock.wallMs())).rejects.toThrow('cut off');
     await report(3);
     await restoreFrom(await save());
     expect(await new StoredHistory(store).query({ ...EVER, by: [] })).toMatchObject([{ calls: 6 }]);

@@ -2,7 +2,6 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { WriteOff } from '../../../core/budgets/write-off.ts';
 import { preferredOwner, shardOf } from '../../../core/lease/protocol/shard.ts';
 import { findFreePort } from '../../../examples/processes/free-port.ts';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import { takeBackup } from '../../../operator/backup/backup.ts';
 import { restore } from '../../../operator/backup/restore.ts';
 import { memberKey } from '../../../operator/membership/cluster-layout.ts';
@@ -11,14 +10,16 @@ import type { Store } from '../../../operator/store/store.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { type Governed, policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
+import { idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';
 import { createMemoryStore } from '../store/memory-store.ts';
+
+const clock = useVirtualTime();
 
 const LIMIT = 1_000_000;
 const SHARD = shardOf({ namespace: 'default', policy: 'test' });
 const POLICY = policyOf([`{name: all, per: [], unit: Requests, budget: {limit: ${LIMIT}, period: Total}}`]);
 const CALLS = 60;
-const clock = createClock();
 
 let world: ControlWorld;
 let store: Store;
@@ -29,26 +30,21 @@ beforeEach(() => {
 afterEach(() => world.close());
 
 async function spend(sidecar: Governed): Promise<void> {
-  for (let calls = 0; calls < CALLS; calls++)
-    await until(
-      () => call(sidecar),
-      ({ status }) => status === 200,
-    );
+  for (let calls = 0; calls < CALLS; calls++) expect((await call(sidecar)).status).toBe(200);
 }
 
 const get = (replica: WorldReplica, path: string) => fetch(`http://127.0.0.1:${replica.healthPort}${path}`);
 
 /** Waits until the budget's usage equals calls plus write-offs, with no unconfirmed usage persisted. */
-function untilBalanced(owner: WorldReplica, calls: number): Promise<WriteOff[]> {
-  const read = async () => {
-    const { limits, leases } = await owner.shares();
-    const writeOffs = (await (await get(owner, '/v1/budgets/history')).json()) as WriteOff[];
-    const writtenOff = writeOffs.reduce((sum, { result }) => sum + result.units, 0);
-    return { leases, writeOffs, unexplained: LIMIT - Number(limits[0]?.remaining) - calls - writtenOff };
-  };
-  const isBalanced = ({ leases, unexplained }: Awaited<ReturnType<typeof read>>) =>
-    leases.length > 0 && unexplained === 0;
-  return until(read, isBalanced).then(({ writeOffs }) => writeOffs);
+async function expectBalanced(owner: WorldReplica, calls: number): Promise<WriteOff[]> {
+  await settled();
+  const { limits, leases } = await owner.shares();
+  const writeOffs = (await (await get(owner, '/v1/budgets/history')).json()) as WriteOff[];
+  const writtenOff = writeOffs.reduce((sum, { result }) => sum + result.units, 0);
+  const unexplained = LIMIT - Number(limits[0]?.remaining) - calls - writtenOff;
+  expect(leases).not.toEqual([]);
+  expect(unexplained).toBe(0);
+  return writeOffs;
 }
 
 /** Two replicas, and a sidecar that has made its calls. Some units are persisted in advance. */
@@ -59,7 +55,7 @@ async function startFleet(ownerStore = createMemoryStore(clock, world.keys)) {
   const other = await world.start(POLICY, { settings: { name: names[1] as string } });
   const sidecar = await startControlled([owner.address, other.address]);
   await spend(sidecar);
-  await untilBalanced(owner, CALLS);
+  await expectBalanced(owner, CALLS);
   return { owner, other, sidecar, names };
 }
 
@@ -85,13 +81,11 @@ it('an owner whose etcd lease expires keeps its exact count, even if another rep
   canJoin = false;
   const lostMs = clock.wallMs();
   for (const id of [otherLease, ownerLease]) world.keys.endLease(id as string);
-  await until(
-    () => world.keys.read(memberKey(names[1] as string)).entries,
-    (entries) => entries.length > 0,
-  );
+  await idle();
+  expect(world.keys.read(memberKey(names[1] as string)).entries).not.toHaveLength(0);
   canJoin = true;
   expect((await untilReconciled(lostMs))?.books?.settled).toBe(CALLS);
-  expect(await untilBalanced(owner, CALLS)).toEqual([]);
+  expect(await expectBalanced(owner, CALLS)).toEqual([]);
 });
 
 it('an owner that shuts down during a short outage of etcd waits for it, and hands over its exact count', async () => {
@@ -106,7 +100,7 @@ it('an owner that shuts down during a short outage of etcd waits for it, and han
   failures = 5;
   await owner.close();
   expect((await untilReconciled(leftMs))?.books?.settled).toBe(CALLS);
-  expect(await untilBalanced(other, CALLS)).toEqual([]);
+  expect(await expectBalanced(other, CALLS)).toEqual([]);
 });
 
 it('the amount written off after an owner crashes is bounded by usage, and appears in the history and a metric', async () => {
@@ -119,7 +113,7 @@ it('the amount written off after an owner crashes is bounded by usage, and appea
     async () => (await (await get(other, '/v1/budgets/history')).json()) as WriteOff[],
     (history) => history.length > 0,
   );
-  const writeOffs = await untilBalanced(other, CALLS);
+  const writeOffs = await expectBalanced(other, CALLS);
   expect(writeOffs).toMatchObject([{ act: { cause: 'owner-change' } }]);
   const units = writeOffs[0]?.result.units;
   expect(units).toBeLessThanOrEqual(CALLS);
@@ -138,7 +132,7 @@ it('a restore writes off the stated percentage, and a running sidecar reports it
   await first.close();
   await restore({ store, clock, from, spentPercent: 1, by: 'ann' });
   const second = await world.start(POLICY, { settings: { listen } });
-  expect(await untilBalanced(second, 2 * CALLS)).toMatchObject([
+  expect(await expectBalanced(second, 2 * CALLS)).toMatchObject([
     { act: { cause: 'restore' }, result: { units: LIMIT / 100 } },
   ]);
 });

@@ -12,7 +12,10 @@ import { budgetAct } from '../../core/budgets/actions.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { type Governed, policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
+import { idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';
+
+const clock = useVirtualTime();
 
 const POLICY = policyOf(['{name: all, per: [], unit: Requests, budget: {limit: 2, period: Total}}']).replace(
   'RateLimitPolicy',
@@ -31,12 +34,12 @@ beforeEach(() => {
 });
 afterEach(() => world.close());
 
-function post({ healthPort }: WorldReplica, act: BudgetAction): Promise<BudgetResult> {
+async function post({ healthPort }: WorldReplica, act: BudgetAction): Promise<BudgetResult> {
   const url = `http://127.0.0.1:${healthPort}/v1/budget?${new URLSearchParams({ act: JSON.stringify(act) })}`;
-  return until(
-    async () => (await (await fetch(url, { method: 'POST' })).json()) as BudgetResult,
-    ({ outcome }) => outcome !== 'pending',
-  );
+  await idle();
+  const result = (await (await fetch(url, { method: 'POST' })).json()) as BudgetResult;
+  expect(result.outcome).not.toBe('pending');
+  return result;
 }
 
 /** Calls until the budget is exhausted. Returns the number of allowed calls. */
@@ -90,7 +93,7 @@ it('deletes a corrupt action instead of waiting for it', async () => {
 
 it("clamps an action's future timestamp to the current time", async () => {
   const replica = await world.start(POLICY);
-  const atMs = 2 * Date.now();
+  const atMs = 2 * clock.wallMs();
   await post(replica, budgetAct(BUCKET, { kind: 'reset' }, { atMs }));
   const history = await fetch(`http://127.0.0.1:${replica.healthPort}/v1/budgets/history`);
   const [record] = (await history.json()) as BudgetRecord[];

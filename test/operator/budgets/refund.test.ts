@@ -8,7 +8,6 @@ import { giveBackId, type WriteOff } from '../../../core/budgets/write-off.ts';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import type { ReplicaAdmin } from '../../../lib/admin/admin.ts';
 import { adminClient } from '../../../lib/admin/client.ts';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { pruneBudgetHistory } from '../../../operator/budgets/budget-pruning.ts';
 import { ACTIONS_PREFIX, BudgetRegister } from '../../../operator/budgets/budget-register.ts';
@@ -17,10 +16,12 @@ import { WRITE_OFFS_PREFIX } from '../../../operator/shards/shard-store.ts';
 import { readSavedUsage } from '../../../operator/shards/usage-table.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { writeOffOf } from '../../core/budgets/write-offs.ts';
-import { until } from '../../sidecar/until.ts';
 import { SILENT } from '../../silent-log.ts';
+import { idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld, type StartOptions } from '../control-world.ts';
 import { createMemoryStore } from '../store/memory-store.ts';
+
+const clock = useVirtualTime();
 
 const POLICIES = ['team', 'other']
   .map(
@@ -32,7 +33,6 @@ spec: {limits: [{name: each, unit: USD, per: [agent], budget: {limit: "9.00", pe
   )
   .join('---\n');
 
-const clock = createClock();
 let world: ControlWorld;
 let store: Store;
 beforeEach(() => {
@@ -57,10 +57,8 @@ const many = (count: number, prefix: string, more: Parameters<typeof writeOffOf>
 async function start(options: StartOptions = {}) {
   const replica = await world.start(POLICIES, options);
   const admin = adminClient(new URL(`http://127.0.0.1:${replica.healthPort}`));
-  await until(
-    () => admin.findBudgets({ limit: '', key: {} }),
-    ({ rules }) => rules.length === 2,
-  );
+  await idle();
+  expect((await admin.findBudgets({ limit: '', key: {} })).rules).toHaveLength(2);
   return { replica, admin };
 }
 
@@ -72,12 +70,12 @@ async function refundedCents(namespace = 'team'): Promise<number> {
 }
 
 /** Does what the `giveBack` command of one write-off does. */
-function giveBack(admin: ReplicaAdmin, row: WriteOff) {
-  const action = { id: giveBackId(row), bucket: row.act.bucket, by: 'ben', reason: '', atMs: Date.now() };
-  return until(
-    () => admin.changeBudget({ ...action, kind: 'add', units: row.result.units }),
-    ({ outcome }) => outcome !== 'pending',
-  );
+async function giveBack(admin: ReplicaAdmin, row: WriteOff) {
+  const action = { id: giveBackId(row), bucket: row.act.bucket, by: 'ben', reason: '', atMs: clock.wallMs() };
+  await idle();
+  const result = await admin.changeBudget({ ...action, kind: 'add', units: row.result.units });
+  expect(result.outcome).not.toBe('pending');
+  return result;
 }
 
 function actorOf(admin: ReplicaAdmin, namespace?: string) {
@@ -120,10 +118,19 @@ it('skips a key that has been reset since, because the reset has forgiven its wr
   const request = await writeOff(rows);
   const { admin } = await start();
   const { bucket } = (rows[0] as WriteOff).act;
-  await until(
-    () => admin.changeBudget({ kind: 'reset', id: 'r', bucket, by: 'ben', reason: '', atMs: Date.now() }),
-    ({ outcome }) => outcome !== 'pending',
-  );
+  await idle();
+  expect(
+    (
+      await admin.changeBudget({
+        kind: 'reset',
+        id: 'r',
+        bucket,
+        by: 'ben',
+        reason: '',
+        atMs: clock.wallMs(),
+      })
+    ).outcome,
+  ).not.toBe('pending');
   const actor = actorOf(admin);
   expect(await runRefund(actor, request, false)).toBe(0);
   expect(actor.take()).toContain(
@@ -156,7 +163,8 @@ it('refunds each write-off once after an owner applied some without recording th
   };
   const { replica, admin } = await start({ store: { ...own, write } });
   await expect(admin.refund(request)).rejects.toThrow('try again');
-  await until(refundedCents, (cents) => cents > 0);
+  await idle();
+  expect(await refundedCents()).toBeGreaterThan(0);
   await replica.close();
   const outcomes = (await (await start()).admin.refund(request)).map(({ outcome }) => outcome);
   expect(outcomes.filter((outcome) => outcome !== 'repeated')).toEqual(['done']);
@@ -187,10 +195,8 @@ it("refunds only in the selected namespace and within the user's permissions, un
   const request = await writeOff([writeOffOf('a'), writeOffOf('b', { namespace: 'other' })]);
   const { admin } = await start();
   const { admin: whole } = await world.start(POLICIES);
-  await until(
-    () => whole.findBudgets({ limit: '', key: {} }),
-    ({ rules }) => rules.length === 2,
-  );
+  await idle();
+  expect((await whole.findBudgets({ limit: '', key: {} })).rules).toHaveLength(2);
   const refundAs = (reads: string[], acts: string[]) =>
     userAdmin(whole, { name: 'ben', reads: new Set(reads), acts: new Set(acts) }, clock).refund(request);
   expect(await refundAs(['third'], ['third'])).toEqual([]);

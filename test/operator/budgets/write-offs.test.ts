@@ -1,6 +1,6 @@
 // Tests how shares that are lost with a sidecar appear in the budget history, events and notices.
 
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { toRefundable } from '../../../cli/budgets/history.ts';
 import { parseBudgetAction } from '../../../core/budgets/budget-action.ts';
 import { toGiveBackWords } from '../../../core/budgets/write-off.ts';
@@ -17,11 +17,11 @@ import { CONTROL_METRICS } from '../../../operator/metrics.ts';
 import { ShardStore } from '../../../operator/shards/shard-store.ts';
 import { WriteOffRecorder } from '../../../operator/shards/write-off-recorder.ts';
 import { KEY_PREFIX, type Store } from '../../../operator/store/store.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
 
-const clock = createFakeClock();
+const clock = new VirtualClock();
 const PERIOD_END_MS = clock.wallMs() + 1_000;
 const metrics = createInstruments(CONTROL_METRICS, createTelemetry(clock));
 const toCommand = (words: string): string => `flyball ${words}`;
@@ -156,11 +156,10 @@ it('many lost sidecars produce one notice, which resolves after 15 minutes', () 
 });
 
 it('a burst of write-offs is logged and announced once for each budget and cause', () => {
-  vi.useFakeTimers();
-  onTestFinished(() => void vi.useRealTimers());
+  const time = new VirtualClock();
   const [logged, announced]: [unknown[], BudgetLoss[]] = [[], []];
   const recorder = new WriteOffRecorder({
-    clock,
+    clock: time,
     log: { ...SILENT, warn: (_, fields) => logged.push(fields) },
     metrics,
     toCommand,
@@ -170,9 +169,9 @@ it('a burst of write-offs is logged and announced once for each budget and cause
   for (let pod = 0; pod < 20; pod++) {
     const shares = ['ann', 'ben'].map((agent) => lostShare('USD/agent', agent, { holder: `${pod}` }));
     for (const loss of recorder.prepare(shares)) recorder.announce(loss);
-    vi.advanceTimersByTime(1_000);
+    time.advance(1_000);
   }
-  vi.advanceTimersByTime(1_000);
+  time.advance(1_000);
   expect(logged).toEqual([{ reason: 'sidecar-lost', limit: 'team/money/day', value: 50e6, count: 40 }]);
   expect(announced.map((loss) => describeLoss(loss, toCommand).cause)).toEqual([
     'The budget team/money/day counts $50.00 as spent across 2 keys, because the sidecar team/pod-0 is lost (and 19 more).',

@@ -2,7 +2,6 @@
 
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { type ChunkReport, type Draw, MAX_CHUNKS } from '../../../core/lease/protocol/chunk-messages.ts';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import type { LogFields } from '../../../lib/runtime/log.ts';
 import { HubLink } from '../../../operator/clusters/hub-link.ts';
 import { HUB_SETTINGS } from '../../../operator/clusters/hub-settings.ts';
@@ -10,13 +9,15 @@ import { type Authority, createAuthority } from '../../certificate.ts';
 import { createFolder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { SILENT } from '../../silent-log.ts';
+import { advance, idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';
 import { writeHubTls } from './hub-files.ts';
+
+const clock = useVirtualTime();
 
 const POLICY = policyOf([
   '{name: all, unit: Requests, budget: {limit: 9, period: Total, scope: AllClusters}}',
 ]);
-const PATIENCE = { timeout: 60_000 };
 const EMPTY: Draw = { shard: 0, session: '', isComplete: false, chunks: [] };
 const REPORT: ChunkReport = {
   name: { ruleId: 'other', kind: 'key', key: [], payer: '' },
@@ -44,6 +45,7 @@ async function startHub(to: ControlWorld, clusters: readonly string[] | undefine
 beforeAll(async () => {
   authority = await createAuthority();
   hub = await startHub(world, ['eu']);
+  await idle();
 });
 
 afterAll(async () => {
@@ -60,13 +62,15 @@ async function openLink(cluster: string, { address }: WorldReplica, signer = aut
   const link = await HubLink.open(
     { hubUrl: new URL(`https://${address}`), hubTls },
     { ...SILENT, warn },
-    createClock(),
+    clock,
   );
   onTestFinished(() => link?.close());
   const draw = (changes: Partial<Draw> = {}) => link?.draw({ ...EMPTY, ...changes });
-  /** Sends lease requests until a warning with this text is logged. */
-  const expectWarning = (text: string, changes?: Partial<Draw>): Promise<void> =>
-    expect.poll(async () => [await draw(changes), ...warnings].slice(1).join(), PATIENCE).toContain(text);
+  /** Sends a lease request, which must log a warning with this text. */
+  const expectWarning = async (text: string, changes?: Partial<Draw>): Promise<void> => {
+    await draw(changes);
+    expect(warnings.join()).toContain(text);
+  };
   return { draw, warnings, expectWarning };
 }
 
@@ -74,12 +78,17 @@ it("follows a hub replica's redirect to the shard's owner", async () => {
   const own = new ControlWorld();
   onTestFinished(() => own.close());
   const [first, second] = [await startHub(own, ['eu']), await startHub(own, ['eu'])];
-  await expect.poll(() => [...second.state.shards.values()], PATIENCE).toContain('serving');
+  await advance(7_000);
+  expect([...second.state.shards.values()]).toContain('serving');
   const [shard = 0] = second.state.shards.keys();
   const { draw } = await openLink('eu', first);
-  await expect.poll(() => draw({ shard }), PATIENCE).toMatchObject({ chunks: [] });
+  await idle();
+  expect(await draw({ shard })).toMatchObject({ chunks: [] });
   await second.close();
-  await expect.poll(() => draw({ shard }), PATIENCE).toMatchObject({ chunks: [] });
+  // This request still goes to the old owner.
+  await draw({ shard });
+  await settled();
+  expect(await draw({ shard })).toMatchObject({ chunks: [] });
 });
 
 it('a budget that is unknown to the hub is logged once', async () => {
@@ -92,7 +101,8 @@ it('a budget that is unknown to the hub is logged once', async () => {
 it('serves a maximum-size lease request with long names', async () => {
   const { draw } = await openLink('eu', hub);
   const chunks = Array(MAX_CHUNKS).fill({ ...REPORT, name: { ...REPORT.name, key: ['語'.repeat(2_000)] } });
-  await expect.poll(async () => (await draw({ chunks }))?.chunks.length, PATIENCE).toBe(MAX_CHUNKS);
+  await idle();
+  expect((await draw({ chunks }))?.chunks.length).toBe(MAX_CHUNKS);
 });
 
 it.each([
@@ -117,7 +127,8 @@ it('a renewed certificate is used without a restart', async () => {
   const { draw } = await openLink('eu', hub, other);
   expect(await draw()).toBeUndefined();
   await writeHubTls(folder, 'eu', authority);
-  await expect.poll(() => draw(), PATIENCE).toBeDefined();
+  await settled();
+  expect(await draw()).toBeDefined();
 });
 
 it('reports when the control plane is not a hub', async () => {

@@ -1,5 +1,4 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import type { HubOutage } from '../../../operator/clusters/draw-failures.ts';
 import { OUTAGES_PREFIX, OutageExchange } from '../../../operator/clusters/outage-exchange.ts';
 import {
@@ -8,7 +7,10 @@ import {
   memberKey,
   readCluster,
 } from '../../../operator/membership/cluster-layout.ts';
+import { idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
+
+const clock = useVirtualTime();
 
 /** Returns a cluster in which all `members` are running and the last one owns shard 7. */
 function clusterOf(...members: readonly string[]): Cluster {
@@ -23,7 +25,7 @@ function clusterOf(...members: readonly string[]): Cluster {
 }
 
 async function startOutage() {
-  const store = createMemoryStore(createClock(), new MemoryKeys());
+  const store = createMemoryStore(clock, new MemoryKeys());
   const world: { cluster: Cluster; outage: HubOutage | undefined } = {
     cluster: clusterOf('publisher', 'owner'),
     outage: { shards: [7], durationMs: 10_000, problem: 'refused' },
@@ -40,7 +42,8 @@ async function startOutage() {
     return store.close();
   });
   await owner.publish();
-  await expect.poll(() => [...publisher.problems]).toEqual([[7, 'refused']]);
+  await idle();
+  expect([...publisher.problems]).toEqual([[7, 'refused']]);
   return { world, publisher, owner, read: async () => (await store.read(OUTAGES_PREFIX)).entries };
 }
 
@@ -52,7 +55,8 @@ it("the publisher sees another replica's hub outage for its duration, using only
   expect(await read()).toEqual(written);
   world.outage = undefined;
   await owner.publish();
-  await expect.poll(() => publisher.problems.size).toBe(0);
+  await idle();
+  expect(publisher.problems.size).toBe(0);
 });
 
 it('the outage record of a departed replica is ignored and deleted', async () => {

@@ -3,7 +3,6 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { preferredOwner, shardOf } from '../../../core/lease/protocol/shard.ts';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { memberKey } from '../../../operator/membership/cluster-layout.ts';
 import { CORRECTIONS_PREFIX } from '../../../operator/shards/correction-queue.ts';
@@ -13,8 +12,11 @@ import { startControlled } from '../../sidecar/control/controlled.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { fetchJob, startJob, startSharedProvider } from '../../sidecar/late/jobs.ts';
 import { until } from '../../sidecar/until.ts';
+import { idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';
 import { createMemoryStore } from '../store/memory-store.ts';
+
+const clock = useVirtualTime();
 
 const SHARD = shardOf({ namespace: 'default', policy: 'test' });
 const POLICY = policyOf([
@@ -33,7 +35,7 @@ type Fault = 'none' | 'request lost' | 'reply lost';
 async function startCluster() {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
-  const own = createMemoryStore(createClock(), world.keys);
+  const own = createMemoryStore(clock, world.keys);
   const state = { fault: 'none' as Fault, failures: 0 };
   const write: Store['write'] = async (conditions, changes) => {
     const isCorrecting = changes.some(
@@ -46,12 +48,14 @@ async function startCluster() {
   };
   const owner = await world.start(POLICY, { store: { ...own, write }, settings: { name: OWNER } });
   const other = await world.start(POLICY, { settings: { name: OTHER } });
-  await until(owner.view, ({ policies }) => policies !== undefined);
+  await idle();
+  expect((await owner.view()).policies).toBeDefined();
   const { parts, billed } = await startSharedProvider();
   const connect = (pod: string) =>
     startControlled([owner.address, other.address], { parts, workload: { pod } });
   const starter = await connect('starter');
-  const id = await until(() => startJob(starter).catch(() => ''), Boolean);
+  await idle();
+  const id = await startJob(starter);
   const cost = billed();
   await startJob(starter);
   await starter.close();
@@ -89,10 +93,9 @@ it('a job fetched by another sidecar is settled in both the budget and the usage
   await untilSpent(world, [owner, other], cost + estimate);
   expect((await readSavedUsage(own, SHARD))[0]?.books?.settled).toBe(cost + estimate);
   await Promise.all(collectors.map((each) => each.close()));
-  const usage = await until(
-    () => other.admin.usage({ fromMs: 0, toMs: Date.now() + 3_600_000, by: [] }),
-    ([row]) => (row?.spendMicros ?? 0) > 0,
-  );
+  await settled();
+  const usage = await other.admin.usage({ fromMs: 0, toMs: clock.wallMs() + 3_600_000, by: [] });
+  expect(usage[0]?.spendMicros).toBeGreaterThan(0);
   expect([usage[0]?.spendMicros, (await other.admin.openJobs()).length]).toEqual([cost, 1]);
 });
 
@@ -106,10 +109,8 @@ it.each([
   const { world, own, state, owner, other, connect, id, cost, estimate, endLease } = await startCluster();
   state.fault = fault;
   await fetchJob(await connect('collector'), id);
-  await until(
-    () => state.failures,
-    (failures) => failures > 0,
-  );
+  await settled();
+  expect(state.failures).toBeGreaterThan(0);
   if (then === 'crashes') await own.close();
   if (then !== 'recovers') endLease();
   state.fault = 'none';

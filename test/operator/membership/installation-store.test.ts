@@ -1,12 +1,13 @@
-import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { createClock } from '../../../lib/runtime/clock.ts';
+import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { INSTALLATION_KEY, memberKey } from '../../../operator/membership/cluster-layout.ts';
 import { InstallationStore } from '../../../operator/membership/installation-store.ts';
 import { KEY_PREFIX, type Store } from '../../../operator/store/store.ts';
 import { SILENT } from '../../silent-log.ts';
-import { testClock } from '../../time/test-clock.ts';
+import { advance, useVirtualTime } from '../../time/virtual-time.ts';
 import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
+
+const clock = useVirtualTime();
 
 const KEY = `${KEY_PREFIX}a`;
 
@@ -15,17 +16,15 @@ let logged: unknown[];
 
 beforeEach(() => {
   [keys, logged] = [new MemoryKeys(), []];
-  vi.useFakeTimers();
-  return () => vi.useRealTimers();
 });
 
 /** A replica of the installation `id`, whose other replicas have names that begin with the id. */
 function open(id: string, change: Partial<Store> = {}): Store {
   const store = new InstallationStore(
-    { ...createMemoryStore(createClock(), keys), ...change },
+    { ...createMemoryStore(clock, keys), ...change },
     { id, mayInclude: async (replicas) => replicas.some((name) => name.startsWith(id)) },
     { ...SILENT, error: (_, fields) => void logged.push(fields?.problem) },
-    testClock(),
+    clock,
   );
   onTestFinished(() => store.close());
   return store;
@@ -34,7 +33,7 @@ function open(id: string, change: Partial<Store> = {}): Store {
 const put = (store: Store, value: string) => store.write([], [{ kind: 'put', key: KEY, value }]);
 const stored = (key: string) => keys.read(key).entries[0]?.value;
 const remove = (key: string) => keys.write([], [{ kind: 'delete', key }]);
-const wait = () => vi.advanceTimersByTimeAsync(10_000);
+const wait = () => advance(10_000);
 
 describe('a store that belongs to one installation', () => {
   it("accepts that installation's replicas, and rejects a replica that starts concurrently in another", async () => {

@@ -1,6 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { preferredOwner, SHARDS } from '../../../core/lease/protocol/shard.ts';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import {
   CLAIMS,
   type Cluster,
@@ -10,9 +9,11 @@ import {
 } from '../../../operator/membership/cluster-layout.ts';
 import { Membership } from '../../../operator/membership/membership.ts';
 import type { Store } from '../../../operator/store/store.ts';
-import { until } from '../../sidecar/until.ts';
 import { SILENT } from '../../silent-log.ts';
+import { idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
+
+const clock = useVirtualTime();
 
 type Replica = {
   readonly membership: Membership;
@@ -23,7 +24,6 @@ type Replica = {
   cluster(): Cluster | undefined;
 };
 
-const clock = createClock();
 let keys = new MemoryKeys();
 let stops: (() => Promise<void>)[] = [];
 
@@ -79,12 +79,12 @@ const shardsOf = ({ own }: Replica): ReplicaClaim[] =>
 describe('a replica', () => {
   it('acquires every claim when alone and publishes its address', async () => {
     const a = join('a');
-    await until(
-      () => a.own.size,
-      (size) => size === CLAIMS.length,
-    );
+    await idle();
+    expect(a.own.size).toBe(CLAIMS.length);
     expect(a.membership.safeUntilMs).toBeGreaterThan(clock.nowMs());
-    const cluster = await until(a.cluster, (seen) => seen?.holders.size === CLAIMS.length);
+    await idle();
+    const cluster = a.cluster();
+    expect(cluster?.holders.size).toBe(CLAIMS.length);
     expect(cluster?.members.get('a')?.address).toBe('a:1');
     for (const [claim, epoch] of a.own)
       expect(cluster?.holders.get(claim)).toMatchObject({ replica: 'a', epoch });
@@ -92,16 +92,12 @@ describe('a replica', () => {
 
   it('gets its shards after joining, once the others release them', async () => {
     const a = join('a');
-    await until(
-      () => a.own.size,
-      (size) => size === CLAIMS.length,
-    );
+    await idle();
+    expect(a.own.size).toBe(CLAIMS.length);
     const b = join('b');
     const moved = shardsFor('b', ['a', 'b']);
-    await until(
-      () => b.own.size,
-      (size) => size === moved.length,
-    );
+    await settled();
+    expect(b.own.size).toBe(moved.length);
     expect(shardsOf(b)).toEqual(moved);
     expect(a.events.toSorted()).toEqual(moved.map((shard) => `released ${shard}`).toSorted());
     expect(a.own.has('publisher')).toBe(true);
@@ -112,91 +108,71 @@ describe('a replica', () => {
     const entry = { address: 'old:1', healthPort: 2, policies: '', lease: 'of an earlier version' };
     await old.write([], [{ kind: 'put', key: memberKey('old'), value: JSON.stringify(entry) }]);
     const a = join('a');
-    await until(
-      () => a.own.size,
-      (size) => size === CLAIMS.length,
-    );
+    await idle();
+    expect(a.own.size).toBe(CLAIMS.length);
     expect(a.spreading.size).toBe(0);
     await old.write([], [{ kind: 'delete', key: memberKey('old') }]);
-    await until(
-      () => a.spreading.size,
-      (size) => size === SHARDS,
-    );
+    await idle();
+    expect(a.spreading.size).toBe(SHARDS);
     await old.close();
   });
 
   it('releases all its claims when it leaves, and the others take them over immediately', async () => {
     const a = join('a');
     const b = join('b');
-    await until(
-      () => a.own.size + b.own.size,
-      (size) => size === CLAIMS.length,
-    );
+    await idle();
+    expect(a.own.size + b.own.size).toBe(CLAIMS.length);
     await a.membership.leave();
     stops.shift();
     expect(a.own.size).toBe(0);
-    await until(
-      () => b.own.size,
-      (size) => size === CLAIMS.length,
-    );
+    await settled();
+    expect(b.own.size).toBe(CLAIMS.length);
   });
 
   it('loses all claims when its store lease expires, and rejoins with higher epochs', async () => {
     const a = join('a');
-    await until(
-      () => a.own.size,
-      (size) => size === CLAIMS.length,
-    );
+    await idle();
+    expect(a.own.size).toBe(CLAIMS.length);
     const before = new Map(a.own);
     const lease = a.cluster()?.members.get('a')?.lease ?? '';
     keys.endLease(lease);
     expect(a.own.size).toBe(0);
     expect(a.events.length).toBe(CLAIMS.length);
-    await until(
-      () => a.own.size,
-      (size) => size === CLAIMS.length,
-    );
+    await idle();
+    expect(a.own.size).toBe(CLAIMS.length);
     for (const [claim, epoch] of a.own) expect(epoch).toBeGreaterThan(before.get(claim) ?? 0);
   });
 
   it('reacquires a claim that was deleted manually', async () => {
     const a = join('a');
-    await until(
-      () => a.own.size,
-      (size) => size === CLAIMS.length,
-    );
+    await idle();
+    expect(a.own.size).toBe(CLAIMS.length);
     const epoch = a.own.get(7) ?? 0;
     keys.write([], [{ kind: 'delete', key: claimKey(7) }]);
-    await until(
-      () => a.own.get(7) ?? 0,
-      (later) => later > epoch,
-    );
+    await idle();
+    expect(a.own.get(7)).toBeGreaterThan(epoch);
     expect(a.events).toEqual(['lost 7']);
   });
 
   it('claims nothing while another replica has its name', async () => {
     const a = join('a');
-    await until(
-      () => a.own.size,
-      (size) => size === CLAIMS.length,
-    );
+    await idle();
+    expect(a.own.size).toBe(CLAIMS.length);
     const impostor = join('a');
-    await until(impostor.cluster, (cluster) => cluster !== undefined);
+    await idle();
+    expect(impostor.cluster()).toBeDefined();
     expect(impostor.membership.isListed).toBe(false);
     keys.write([], [{ kind: 'delete', key: claimKey(7) }]);
-    await until(
-      () => a.events.length + (a.own.has(7) ? 1 : 0),
-      (count) => count === 2,
-    );
+    await idle();
+    expect(a.events).toEqual(['lost 7']);
+    expect(a.own.has(7)).toBe(true);
     expect(impostor.own.size).toBe(0);
   });
 
   it('tries every claim when it sees no other members, but gets none that another replica holds', async () => {
     const a = join('a');
-    await until(
-      () => a.own.size,
-      (size) => size === CLAIMS.length,
-    );
+    await idle();
+    expect(a.own.size).toBe(CLAIMS.length);
     const store = createMemoryStore(clock, keys);
     const tried = new Set<string>();
     const blind: Store = {
@@ -214,22 +190,20 @@ describe('a replica', () => {
         ),
     };
     const b = join('b', blind);
-    await until(
-      () => tried.size,
-      (size) => size > CLAIMS.length,
-    );
+    await idle();
+    expect(tried.size).toBeGreaterThan(CLAIMS.length);
     expect([b.own.size, a.own.size, a.events]).toEqual([0, CLAIMS.length, []]);
   });
 
   it('registers again when its member key is deleted manually', async () => {
     const a = join('a');
-    await until(
-      () => a.own.size,
-      (size) => size === CLAIMS.length,
-    );
+    await idle();
+    expect(a.own.size).toBe(CLAIMS.length);
     keys.write([], [{ kind: 'delete', key: memberKey('a') }]);
     const { revision } = keys.read('');
-    await until(a.cluster, (seen) => seen !== undefined && seen.revision > revision && seen.members.has('a'));
+    await idle();
+    expect(a.cluster()?.revision).toBeGreaterThan(revision);
+    expect(a.cluster()?.members.has('a')).toBe(true);
     expect(a.membership.isListed).toBe(true);
     expect(shardsOf(a).length).toBe(SHARDS);
   });

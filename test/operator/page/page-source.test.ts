@@ -6,9 +6,12 @@ import { toUsageMessageInSteps } from '../../../lib/wire/usage-message.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
+import { advance, idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';
 import { EVER, START_MS, sumOf } from '../history/sample-sums.ts';
 import { ControlClient } from '../sidecars/control-client.ts';
+
+useVirtualTime();
 
 let world: ControlWorld;
 beforeEach(() => {
@@ -41,7 +44,10 @@ describe('the web UI state', () => {
     );
     const policies = names.map((name) => named(name ?? '')).join('---\n');
     const replicas = [await world.start(policies), await world.start(policies)];
-    for (const replica of replicas) await until(replica.shares, ({ limits }) => limits.length === 1);
+    for (const replica of replicas) {
+      await idle();
+      expect((await replica.shares()).limits).toHaveLength(1);
+    }
     const addresses = replicas.map(({ address }) => address);
     const sidecars = await Promise.all(
       ['one', 'two'].map((pod) => startControlled(addresses, { workload: { pod } })),
@@ -53,11 +59,11 @@ describe('the web UI state', () => {
       );
     expect(world.keys.read('/flyball/v1/page/').entries).toEqual([]);
     for (const replica of replicas) {
-      const state = await until(
-        stateOf(replica),
-        ({ limits, agents }) =>
-          limits.filter(({ usedPercent }) => usedPercent > 0).length === 2 &&
-          (agents[0]?.decisions.filter(({ violation }) => violation).length ?? 0) >= 2,
+      await settled();
+      const state = await stateOf(replica)();
+      expect(state.limits.filter(({ usedPercent }) => usedPercent > 0)).toHaveLength(2);
+      expect(state.agents[0]?.decisions.filter(({ violation }) => violation).length).toBeGreaterThanOrEqual(
+        2,
       );
       expect(state.limits.map(({ policy }) => policy).sort()).toEqual(
         names.map((name) => `default/${name}`).sort(),
@@ -70,10 +76,15 @@ describe('the web UI state', () => {
     const policy = policyOf(['{name: all, unit: Requests, per: [agent], budget: {limit: 5, period: Total}}']);
     const replicas = [await world.start(policy), await world.start(policy)];
     const sidecar = await startControlled(replicas.map(({ address }) => address));
-    for (const replica of replicas) await until(stateOf(replica), ({ limits }) => limits.length === 1);
+    for (const replica of replicas) {
+      await idle();
+      expect((await stateOf(replica)()).limits).toHaveLength(1);
+    }
     for (let calls = 0; calls < 3; calls++) await call(sidecar);
     for (const replica of replicas) {
-      const { limits } = await until(stateOf(replica), (state) => state.limits[0]?.stepsPerMinute === 3);
+      await advance(2_100);
+      const { limits } = await stateOf(replica)();
+      expect(limits[0]?.stepsPerMinute).toBe(3);
       expect(limits).toMatchObject([{ per: ['agent'], key: { agent: 'agent' } }]);
     }
   });
@@ -83,12 +94,16 @@ describe('the web UI state', () => {
     await startControlled([replica.address]);
     const other = greet(replica.address);
     const counts = async (): Promise<string> => JSON.stringify((await replica.pageSource.state()).sidecars);
-    await until(counts, (text) => text === '{"connected":1,"silent":1,"behind":0}');
+    await advance(200);
+    expect(await counts()).toBe('{"connected":1,"silent":1,"behind":0}');
     other.say({ case: 'activity', value: { agents: '[]' } });
-    await until(counts, (text) => text === '{"connected":2,"silent":0,"behind":1}');
+    await idle();
+    expect(await counts()).toBe('{"connected":2,"silent":0,"behind":1}');
     other.close();
-    await until(counts, (text) => text === '{"connected":1,"silent":1,"behind":0}');
-    await until(stateOf(replica), ({ sidecarsIn }) => sidecarsIn?.get('default')?.silent === 1);
+    await idle();
+    expect(await counts()).toBe('{"connected":1,"silent":1,"behind":0}');
+    await idle();
+    expect((await stateOf(replica)()).sidecarsIn?.get('default')?.silent).toBe(1);
   });
 
   it('includes manual stops, and policy stops for the agents that they select', async () => {
@@ -100,7 +115,8 @@ describe('the web UI state', () => {
       unmatched: true,
     });
     await call(await startControlled([replica.address], { settings: { labels: new Map([['team', 'a']]) } }));
-    const { stops } = await until(stateOf(replica), (state) => state.stops.length === 3);
+    await settled();
+    const { stops } = await stateOf(replica)();
     expect(stops.map(({ target }) => target)).toEqual([
       { agent: 'other' },
       { namespace: 'default', user: 'ben' },
@@ -167,11 +183,15 @@ describe('web UI actions', () => {
   it('show who created, changed and deleted each policy', async () => {
     const replica = await world.start(named('first'));
     const edits = async () => (await replica.pageSource.acts()).policies;
-    await until(edits, ({ length }) => length === 1);
+    await idle();
+    expect(await edits()).toHaveLength(1);
     replica.edit(named('first', '  mode: Shadow\n'));
-    await until(edits, ({ length }) => length === 2);
+    await idle();
+    expect(await edits()).toHaveLength(2);
     replica.edit(named('second'));
-    const all = await until(edits, ({ length }) => length === 4);
+    await idle();
+    const all = await edits();
+    expect(all).toHaveLength(4);
     expect(
       all.map(({ revision, by, change, policy }) => `${revision} ${by} ${change} ${policy}`).sort(),
     ).toEqual([

@@ -8,12 +8,13 @@ import type { LogFields } from '../../../lib/runtime/log.ts';
 import { StoredPrices } from '../../../operator/prices/stored-prices.ts';
 import { DIRECT } from '../../direct-egress.ts';
 import { createFolder } from '../../folder.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { dollarsAt, startPriceServer } from '../../price-server.ts';
 import { inputDollars, miniAt, priceOf } from '../../prices.ts';
 import { startControlled } from '../../sidecar/control/controlled.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { SILENT } from '../../silent-log.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
+import { idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld } from '../control-world.ts';
 import { createMemoryStore } from '../store/memory-store.ts';
 
@@ -21,8 +22,7 @@ const HOUR_MS = 3_600_000;
 
 async function startFetching(body: string | number) {
   const server = await startPriceServer(body);
-  const clock = createFakeClock();
-  clock.setWall(Date.now());
+  const clock = new VirtualClock(Date.now());
   const store = createMemoryStore(clock);
   onTestFinished(() => store.close());
   const logged: string[] = [];
@@ -76,21 +76,27 @@ describe('the daily price fetch', () => {
   });
 });
 
-it('fetched prices reach running and new sidecars through any replica, and survive an outage', async () => {
-  const policies = policyOf([
-    '{name: calls, match: {upstreams: [none]}, unit: Requests, rates: [{limit: 1, window: 1m}]}',
-  ]);
-  const [server, world, folder] = [await startPriceServer(miniAt(2)), new ControlWorld(), createFolder()];
-  onTestFinished(() => world.close().then(folder.remove));
-  const quiet = await world.start(policies);
-  const options = { settings: { podState: folder.path } };
-  const running = await startControlled([quiet.address], options);
-  await expect.poll(() => dollarsAt(running), { timeout: 50_000 }).toBeLessThan(2);
-  const fetching = await world.start(policies, { settings: { pricesUrl: server.url } });
-  await expect.poll(() => dollarsAt(running), { timeout: 50_000 }).toBe(2);
-  await Promise.all([running.close(), fetching.close()]);
-  expect(await dollarsAt(await startControlled([quiet.address]))).toBe(2);
-  await quiet.close();
-  expect(await dollarsAt(await startControlled([quiet.address], options))).toBe(2);
-  expect(server.statuses).toEqual([200]);
+describe('fetched prices', () => {
+  useVirtualTime(Date.now());
+
+  it('reach running and new sidecars through any replica, and survive an outage', async () => {
+    const policies = policyOf([
+      '{name: calls, match: {upstreams: [none]}, unit: Requests, rates: [{limit: 1, window: 1m}]}',
+    ]);
+    const [server, world, folder] = [await startPriceServer(miniAt(2)), new ControlWorld(), createFolder()];
+    onTestFinished(() => world.close().then(folder.remove));
+    const quiet = await world.start(policies);
+    const options = { settings: { podState: folder.path } };
+    const running = await startControlled([quiet.address], options);
+    await idle();
+    expect(await dollarsAt(running)).toBeLessThan(2);
+    const fetching = await world.start(policies, { settings: { pricesUrl: server.url } });
+    await settled();
+    expect(await dollarsAt(running)).toBe(2);
+    await Promise.all([running.close(), fetching.close()]);
+    expect(await dollarsAt(await startControlled([quiet.address]))).toBe(2);
+    await quiet.close();
+    expect(await dollarsAt(await startControlled([quiet.address], options))).toBe(2);
+    expect(server.statuses).toEqual([200]);
+  });
 });

@@ -6,13 +6,13 @@ import { readAuditLog, verifyAuditLog } from '../../../operator/registry/audit-l
 import { readDocuments } from '../../../operator/registry/policy-document.ts';
 import { Registry } from '../../../operator/registry/registry.ts';
 import { readEntry } from '../../../operator/registry/registry-layout.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 import { createMemoryStore } from '../store/memory-store.ts';
 import { documentOf } from './sample-documents.ts';
 
 /** The audit log after activating these sets in order. Each set maps policies to limits. */
 async function recordOf(sets: readonly ReadonlyMap<string, number>[]): Promise<readonly string[]> {
-  const clock = createFakeClock();
+  const clock = new VirtualClock();
   const store = createMemoryStore(clock);
   const registry = new Registry(store, clock, () => 'lineage');
   for (const set of sets) {

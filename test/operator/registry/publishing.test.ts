@@ -1,8 +1,10 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { AUDIT_PREFIX, readEntry } from '../../../operator/registry/registry-layout.ts';
 import { policyOf } from '../../sidecar/governed.ts';
-import { until } from '../../sidecar/until.ts';
+import { idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';
+
+useVirtualTime();
 
 let world: ControlWorld;
 beforeEach(() => {
@@ -16,8 +18,10 @@ const allow = (calls: number): string =>
 const entries = () => world.keys.read(AUDIT_PREFIX).entries.map(({ value }) => readEntry(value));
 
 /** Waits until the replica reports this directory state and revision. */
-const become = (replica: WorldReplica, directory: string, revision: number) =>
-  until(replica.view, (view) => view.directory === directory && view.policies?.revision === revision);
+async function become(replica: WorldReplica, directory: string, revision: number): Promise<void> {
+  await idle();
+  expect(await replica.view()).toMatchObject({ directory, policies: { revision } });
+}
 
 describe('policies loaded from a folder', () => {
   it('are activated on first load and after edits, with the author recorded', async () => {
@@ -36,10 +40,10 @@ describe('policies loaded from a folder', () => {
     await become(other, 'in-force', 1);
     replica.edit(allow(2));
     replica.edit(allow(3));
-    await until(
-      replica.view,
-      ({ directory, policies }) => directory === 'in-force' && policies?.revision !== 1,
-    );
+    await idle();
+    const view = await replica.view();
+    expect(view.directory).toBe('in-force');
+    expect(view.policies?.revision).not.toBe(1);
     expect(JSON.stringify(world.keys.read('').entries)).toContain('limit\\":3');
   });
 
@@ -52,7 +56,8 @@ describe('policies loaded from a folder', () => {
     expect(await ready.text()).toContain("this replica's policy source is NOT active");
     // A crash does not activate them either.
     await first.close();
-    await until(second.view, ({ publisher }) => publisher === second.name);
+    await idle();
+    expect((await second.view()).publisher).toBe(second.name);
     await become(second, 'differs', 1);
     expect(entries().length).toBe(1);
     second.edit(allow(3));

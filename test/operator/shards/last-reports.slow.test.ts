@@ -4,7 +4,6 @@ import { create, toBinary } from '@bufbuild/protobuf';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { preferredOwner, shardOf } from '../../../core/lease/protocol/shard.ts';
 import { findFreePort } from '../../../examples/processes/free-port.ts';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { LAST_REPORTS_PREFIX } from '../../../operator/shards/last-reports.ts';
 import { readSavedUsage } from '../../../operator/shards/usage-table.ts';
@@ -12,16 +11,17 @@ import type { Store } from '../../../operator/store/store.ts';
 import { ShardReportSchema } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import { call, readiness, startControlled } from '../../sidecar/control/controlled.ts';
 import { policyOf } from '../../sidecar/governed.ts';
-import { until } from '../../sidecar/until.ts';
+import { advance, idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld } from '../control-world.ts';
 import { ControlClient } from '../sidecars/control-client.ts';
 import { createMemoryStore } from '../store/memory-store.ts';
+
+const clock = useVirtualTime();
 
 const SHARD = shardOf({ namespace: 'default', policy: 'test' });
 const POLICY = policyOf(['{name: all, per: [], unit: Requests, budget: {limit: 1000000, period: Total}}']);
 const NAMES = preferredOwner(SHARD, ['one', 'two']) === 'one' ? ['one', 'two'] : ['two', 'one'];
 const CALLS = 20;
-const clock = createClock();
 
 let world: ControlWorld;
 beforeEach(() => {
@@ -41,25 +41,20 @@ function createLinkedStore(link: { isDown: boolean }): Store {
 async function startSpender(addresses: readonly string[]) {
   const sidecar = await startControlled(addresses);
   const connected = `${addresses.length} of ${addresses.length} control replicas are connected.`;
-  await until(
-    () => readiness(sidecar),
-    ({ details }) => details.control === connected,
-  );
+  await advance(1_100);
+  expect((await readiness(sidecar)).details.control).toBe(connected);
   for (let calls = 0; calls < CALLS; calls++) expect((await call(sidecar)).status).toBe(200);
   return sidecar;
 }
 
 /** Resolves to the settled units, write-offs included, once the saved record has no shares and the queue is empty. */
-async function untilSettled(): Promise<number | undefined> {
+async function readSettled(): Promise<number | undefined> {
   const store = createMemoryStore(clock, world.keys);
-  const [record] = await until(
-    () => readSavedUsage(store, SHARD),
-    ([saved]) => saved?.books?.marks?.length === 0,
-  );
-  await until(
-    () => world.keys.read(LAST_REPORTS_PREFIX).entries,
-    ({ length }) => length === 0,
-  );
+  await settled();
+  const [record] = await readSavedUsage(store, SHARD);
+  expect(record?.books?.marks).toEqual([]);
+  await idle();
+  expect(world.keys.read(LAST_REPORTS_PREFIX).entries).toHaveLength(0);
   return record?.books?.settled;
 }
 
@@ -75,7 +70,7 @@ it('the next owner gets the last report of a sidecar that shut down while etcd w
   await owner.close();
   await sidecar.close();
   link.isDown = false;
-  expect(await untilSettled()).toBe(CALLS);
+  expect(await readSettled()).toBe(CALLS);
 });
 
 it('a sidecar that shuts down waits for its only replica to restart', async () => {
@@ -86,7 +81,7 @@ it('a sidecar that shuts down waits for its only replica to restart', async () =
   const closed = sidecar.close();
   await world.start(POLICY, { settings: { listen } });
   await closed;
-  expect(await untilSettled()).toBe(CALLS);
+  expect(await readSettled()).toBe(CALLS);
 });
 
 it('a sidecar is not missing if only a replica that has left read its last report', async () => {
@@ -96,11 +91,14 @@ it('a sidecar is not missing if only a replica that has left read its last repor
   sidecar.say({ case: 'report', value: { seq: 1n } });
   await sidecar.hear('reply');
   sidecar.close();
-  await until(replica.view, ({ missing }) => missing.length === 1);
+  await idle();
+  expect((await replica.view()).missing).toHaveLength(1);
   const report = create(ShardReportSchema, { seq: 2n, leaving: true });
   const value = Buffer.from(toBinary(ShardReportSchema, report)).toString('base64');
   world.keys.write([], [{ kind: 'put', key: `${LAST_REPORTS_PREFIX}00/run-1`, value }]);
-  await until(replica.view, ({ missing }) => missing.length === 0);
+  // Two sweeps of the register.
+  await advance(20_000);
+  expect((await replica.view()).missing).toHaveLength(0);
 });
 
 it('an invalid entry in the queue is deleted', async () => {
@@ -108,5 +106,6 @@ it('an invalid entry in the queue is deleted', async () => {
   world.keys.write([], [{ kind: 'put', key, value: 'not a report' }]);
   await world.start(POLICY);
   const read = () => world.keys.read(LAST_REPORTS_PREFIX).entries;
-  expect(await until(read, ({ length }) => length === 0)).toEqual([]);
+  await settled();
+  expect(read()).toEqual([]);
 });

@@ -3,14 +3,15 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { OWNER_TUNING } from '../../../core/lease/owner/tuning.ts';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import { CORRECTIONS_PREFIX, toQueueWrites } from '../../../operator/shards/correction-queue.ts';
 import { readSavedUsage } from '../../../operator/shards/usage-table.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { policyOf } from '../../sidecar/governed.ts';
-import { until } from '../../sidecar/until.ts';
+import { settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld } from '../control-world.ts';
 import { createMemoryStore } from '../store/memory-store.ts';
+
+const clock = useVirtualTime();
 
 const SHARD = shardOf({ namespace: 'default', policy: 'test' });
 const POLICY = policyOf(['{name: all, per: [], unit: Requests, budget: {limit: 1000000, period: Total}}']);
@@ -25,19 +26,17 @@ it('a correction leaves its queue only with the usage that includes it', async (
     await world.close();
     Object.assign(OWNER_TUNING, defaults);
   });
-  const store = createMemoryStore(createClock(), world.keys);
+  const store = createMemoryStore(clock, world.keys);
   const sidecar = await startControlled([(await world.start(POLICY)).address]);
   expect((await call(sidecar)).status).toBe(200);
   const saved = await readSavedUsage(store, SHARD);
   const corrections = saved.map(({ ruleId, kind, key, payer }) => ({
     bucket: { ruleId, kind, key, payer },
     units: CORRECTION,
-    atMs: Date.now(),
+    atMs: clock.wallMs(),
   }));
   await store.write([], toQueueWrites('job', corrections));
-  await until(
-    () => world.keys.read(CORRECTIONS_PREFIX).entries,
-    ({ length }) => length === 0,
-  );
+  await settled();
+  expect(world.keys.read(CORRECTIONS_PREFIX).entries).toHaveLength(0);
   expect((await readSavedUsage(store, SHARD))[0]?.used).toBeGreaterThan(CORRECTION);
 });

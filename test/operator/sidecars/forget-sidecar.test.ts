@@ -5,9 +5,11 @@ import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import type { ForgetReply } from '../../../operator/sidecars/forget-sidecar.ts';
 import { FORGOTTEN_PREFIX } from '../../../operator/sidecars/register-layout.ts';
 import { policyOf } from '../../sidecar/governed.ts';
-import { until } from '../../sidecar/until.ts';
+import { advance, idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';
 import { AskingSidecar } from './asking-sidecar.ts';
+
+useVirtualTime();
 
 const SHARD = shardOf({ namespace: 'default', policy: 'test' });
 const ONE_SLOT = policyOf(['{name: slots, unit: Concurrency, max: 1}']);
@@ -19,10 +21,8 @@ const sidecars: AskingSidecar[] = [];
 beforeEach(async () => {
   world = new ControlWorld();
   replicas = [await world.start(ONE_SLOT), await world.start(ONE_SLOT)];
-  await until(
-    () => replicas[0].view(),
-    ({ shards }) => new Set(shards.map(({ owner }) => owner)).size === 2,
-  );
+  await idle();
+  expect(new Set((await replicas[0].view()).shards.map(({ owner }) => owner)).size).toBe(2);
 });
 afterEach(async () => {
   for (const sidecar of sidecars.splice(0)) sidecar.close();
@@ -43,17 +43,19 @@ async function forget({ healthPort }: WorldReplica, name: string, instance?: str
 }
 
 /** Forgets the sidecar once all replicas have seen it disconnect. */
-const forgetOnceGone = (replica: WorldReplica, name: string, instance?: string): Promise<ForgetReply> =>
-  until(
-    () => forget(replica, name, instance),
-    ({ outcome }) => outcome === 'forgotten',
-  );
+async function forgetOnceGone(replica: WorldReplica, name: string, instance?: string): Promise<ForgetReply> {
+  await advance(200);
+  const result = await forget(replica, name, instance);
+  expect(result.outcome).toBe('forgotten');
+  return result;
+}
 
-const granted = (sidecar: AskingSidecar) =>
-  until(
-    () => sidecar.ask([RULE]),
-    ({ kind }) => kind === 'granted',
-  );
+async function granted(sidecar: AskingSidecar) {
+  await idle();
+  const result = await sidecar.ask([RULE]);
+  expect(result.kind).toBe('granted');
+  return result;
+}
 
 describe('a forgotten sidecar', () => {
   it.each([
@@ -77,10 +79,8 @@ describe('a forgotten sidecar', () => {
     sidecar.disconnect();
     expect(await forgetOnceGone(replicas[0], 'alive')).toMatchObject({ outcome: 'forgotten' });
     for (const { address } of replicas) sidecar.connect(address);
-    await until(
-      () => forget(replicas[1], 'alive'),
-      ({ outcome }) => outcome === 'connected',
-    );
+    await advance(200);
+    expect((await forget(replicas[1], 'alive')).outcome).toBe('connected');
     expect(world.keys.read(FORGOTTEN_PREFIX).entries).toEqual([]);
     expect(await start('other').ask([RULE])).toMatchObject({ kind: 'refused' });
   });
@@ -89,7 +89,8 @@ describe('a forgotten sidecar', () => {
 it('a connected sidecar cannot be forgotten, even through another replica', async () => {
   const [first, second] = replicas;
   const sidecar = start('alive', 'alive', [first]);
-  await until(first.view, (view) => view.sidecars.length === 1);
+  await idle();
+  expect((await first.view()).sidecars).toHaveLength(1);
   expect(await forgetOnceKnown(second, 'alive')).toMatchObject({
     outcome: 'connected',
     sidecars: [{ connectedTo: [first.name] }],
@@ -98,25 +99,24 @@ it('a connected sidecar cannot be forgotten, even through another replica', asyn
   expect(await forgetOnceGone(second, 'alive')).toMatchObject({ outcome: 'forgotten' });
 });
 
-const forgetOnceKnown = (replica: WorldReplica, name: string): Promise<ForgetReply> =>
-  until(
-    () => forget(replica, name),
-    ({ outcome }) => outcome !== 'unknown',
-  );
+async function forgetOnceKnown(replica: WorldReplica, name: string): Promise<ForgetReply> {
+  await advance(200);
+  const result = await forget(replica, name);
+  expect(result.outcome).not.toBe('unknown');
+  return result;
+}
 
 it('forgets only the specified instance when several share a name', async () => {
   const [one, two] = [start('one', 'twin'), start('two', 'twin')];
   // Polls with an instance that does not exist: while only one is stored, the bare name would forget it.
   const list = () => forget(replicas[0], 'twin', 'three');
   // A sidecar that disconnects before it is stored is not remembered.
-  await until(
-    list,
-    ({ sidecars: known }) => known.filter(({ connectedTo }) => connectedTo.length === 2).length === 2,
-  );
+  await advance(200);
+  expect((await list()).sidecars.map(({ connectedTo }) => connectedTo.length)).toEqual([2, 2]);
   one.disconnect();
-  const unknown = await until(list, ({ sidecars: known }) =>
-    known.some(({ connectedTo }) => connectedTo.length === 0),
-  );
+  await advance(200);
+  const unknown = await list();
+  expect(unknown.sidecars.map(({ connectedTo }) => connectedTo)).toContainEqual([]);
   expect(unknown.outcome).toBe('unknown');
   const several = await forget(replicas[0], 'twin');
   expect([several.outcome, several.sidecars.map(({ instance }) => instance).sort()]).toEqual([

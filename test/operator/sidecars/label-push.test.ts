@@ -7,12 +7,13 @@ import { mapOf } from '../../../core/common/plain-value.ts';
 import { ClusterWatch } from '../../../operator/kube/pods/cluster-watch.ts';
 import type { SidecarAccess } from '../../../operator/sidecars/sidecar-access.ts';
 import { policyOf } from '../../sidecar/governed.ts';
-import { until } from '../../sidecar/until.ts';
 import { SILENT } from '../../silent-log.ts';
-import { testClock } from '../../time/test-clock.ts';
+import { idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld } from '../control-world.ts';
 import { FakeApi } from '../kube/fake-api.ts';
 import { ControlClient } from './control-client.ts';
+
+const clock = useVirtualTime();
 
 const NAMESPACE = '/api/v1/namespaces/default';
 
@@ -33,10 +34,11 @@ async function startCluster(pods: readonly string[]) {
     void api.put(`${NAMESPACE}/pods/${name}`, { metadata: { labels } });
   api.put(NAMESPACE, { metadata: { labels: { tier: 'paid' } } });
   for (const name of pods) putPod(name, { pod: name });
-  const watch = new ClusterWatch(api, SILENT, testClock());
+  const watch = new ClusterWatch(api, SILENT, clock);
   const world = new ControlWorld();
   onTestFinished(() => world.close().then(() => watch.close()));
-  await until(() => watch.isSynced, Boolean);
+  await idle();
+  expect(watch.isSynced).toBe(true);
   const policies = policyOf(['{name: l, unit: Concurrency, max: 1}']);
   const replica = await world.start(policies, { access: accessTo(api), podLabels: watch });
   const connect = async (name: string): Promise<ControlClient> => {

@@ -6,9 +6,12 @@ import { registerPrefix } from '../../../operator/sidecars/register-layout.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
 import { SILENT } from '../../silent-log.ts';
+import { idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';
 import { AskingSidecar } from './asking-sidecar.ts';
 import { sidecarOf } from './sample-sidecar.ts';
+
+const clock = useVirtualTime();
 
 const SHARD = shardOf({ namespace: 'default', policy: 'test' });
 const ONE_SLOT = policyOf(['{name: slots, unit: Concurrency, max: 1}']);
@@ -40,7 +43,8 @@ it('two live sidecars with one name survive brief disconnections and are reporte
   expect(await second.ask([RULE])).toMatchObject({ kind: 'refused' });
   expect((await replica.view()).namesakes).toEqual(['default/pod-1']);
   first.disconnect();
-  await until(replica.view, ({ missing }) => missing.length === 1);
+  await idle();
+  expect((await replica.view()).missing).toHaveLength(1);
   expect(await second.ask([RULE])).toMatchObject({ kind: 'refused' });
   expect((await replica.view()).namesakes).toEqual([]);
 });
@@ -61,13 +65,15 @@ it('a sidecar that crashed 32 times in a day can still connect, and only its old
   await replica.close();
   const runs = Array.from({ length: 32 }, (_, run) => ({
     ...sidecarOf(`run ${run}`, 'pod-1'),
-    lastSeenAtMs: Date.now() - 3_600_000 - run * 60_000,
+    lastSeenAtMs: clock.wallMs() - 3_600_000 - run * 60_000,
   }));
   world.keys.write([], [{ kind: 'put', key: `${registerPrefix('gone')}00`, value: JSON.stringify(runs) }]);
   replica = await world.start(ONE_SLOT);
-  await until(replica.view, ({ missing }) => missing.length === 32);
+  await idle();
+  expect((await replica.view()).missing).toHaveLength(32);
   start('next', '');
-  await until(replica.view, (view) => view.sidecars.length === 1);
+  await idle();
+  expect((await replica.view()).sidecars).toHaveLength(1);
   expect(replica.state.missing).toMatchObject(runs.slice(0, -1).map(({ instance }) => ({ instance })));
 });
 

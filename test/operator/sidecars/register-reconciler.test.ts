@@ -16,11 +16,15 @@ import {
 } from '../../../operator/sidecars/register-reconciler.ts';
 import { SidecarRegister } from '../../../operator/sidecars/sidecar-register.ts';
 import { deleteUnchanged, type Store } from '../../../operator/store/store.ts';
-import { createFakeClock, type FakeClock } from '../../lib/runtime/fake-clock.ts';
-import { until } from '../../sidecar/until.ts';
 import { SILENT } from '../../silent-log.ts';
+import { advance, idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { createMemoryStore } from '../store/memory-store.ts';
 import { sidecarOf } from './sample-sidecar.ts';
+
+const clock = useVirtualTime();
+
+/** The longest delay before a register saves a change. */
+const SAVE_MS = 100;
 
 const HOUR_MS = 3_600_000;
 
@@ -38,13 +42,11 @@ const FAR = {
   problem: '',
 };
 
-let clock: FakeClock;
 let store: Store;
 let members: Set<string>;
 let kept: Set<string>;
 beforeEach(() => {
   kept = new Set();
-  clock = createFakeClock();
   store = createMemoryStore(clock);
   members = new Set();
 });
@@ -78,7 +80,8 @@ async function join(replica: string, through = store) {
   });
   onTestFinished(() => register.close());
   register.begin();
-  await until(() => mirror.revision, Boolean);
+  await idle();
+  expect(mirror.revision).toBeGreaterThan(0);
   return {
     register,
     reconciler,
@@ -93,11 +96,12 @@ async function join(replica: string, through = store) {
 const list = (replica: string, ...sidecars: readonly object[]) =>
   store.write([], [{ kind: 'put', key: `${registerPrefix(replica)}00`, value: JSON.stringify(sidecars) }]);
 
-const savedBy = (replica: string) =>
-  until(
-    () => readRegisters(store),
-    (registers) => registers.some(([name, sidecars]) => name === replica && sidecars.length > 0),
-  );
+async function savedBy(replica: string): Promise<void> {
+  await advance(SAVE_MS);
+  expect(
+    (await readRegisters(store)).flatMap(([name, sidecars]) => (name === replica ? sidecars : [])),
+  ).not.toEqual([]);
+}
 
 const forgotten = async () => toForgotten(await store.read(FORGOTTEN_PREFIX));
 
@@ -105,10 +109,11 @@ it('a replica warns once if its copy of the registers falls behind', async () =>
   const { register, reconciler, mirror, warnings } = await join('a');
   mirror.close();
   register.add(sidecarOf('new'));
-  await until(() => register.revision, Boolean);
+  await advance(SAVE_MS);
+  expect(register.revision).toBeGreaterThan(0);
   const counts: number[] = [];
   for (const ms of [0, MAX_LAG_MS - 1, 1, MAX_LAG_MS]) {
-    clock.advance(ms);
+    clock.skip(ms);
     await reconciler.reconcile();
     counts.push(warnings.length);
   }
@@ -141,8 +146,9 @@ describe('a new owner of a large fleet', () => {
     mirror.close();
     await list('b', FAR);
     const instances = expected();
-    await until(() => register.revision, Boolean);
-    clock.advance(MAX_LAG_MS);
+    await advance(SAVE_MS);
+    expect(register.revision).toBeGreaterThan(0);
+    clock.skip(MAX_LAG_MS);
     expect(await instances).toContain('far');
   });
 });
@@ -155,27 +161,28 @@ describe('a disconnected sidecar', () => {
       await reconciler.reconcile();
       await savedBy(name);
       await reconciler.deleteDeparted();
-      clock.advance(MISSED_MS / 3);
+      clock.skip(MISSED_MS / 3 - SAVE_MS);
       await reconciler.deleteDeparted();
       await register.close();
       members.delete(name);
     }
     const { register, expected } = await join('d');
     expect([await expected(), register.sweep()]).toEqual([['far'], []]);
-    clock.advance(1);
+    clock.skip(1);
     expect([register.sweep(), await expected()]).toEqual([['far'], []]);
   });
 
   it('stays registered after an outage of any length if it was connected when the outage began', async () => {
     await list('gone', FAR);
-    clock.advance(2 * MISSED_MS);
+    clock.skip(2 * MISSED_MS);
     expect(await (await join('a')).expected()).toEqual(['far']);
   });
 
   it('keeps its disconnection time across a replica restart', async () => {
     await list('a', { ...FAR, lastSeenAtMs: clock.wallMs() - HOUR_MS });
     const { register } = await join('a');
-    await until(() => register.has('far'), Boolean);
+    await idle();
+    expect(register.has('far')).toBe(true);
     expect(register.missingMs('far')).toBe(HOUR_MS);
   });
 
@@ -184,7 +191,7 @@ describe('a disconnected sidecar', () => {
     const { register, expected } = await join('a');
     register.add(sidecarOf('namesake', 'pod', 'elsewhere'));
     expect(await expected()).toContain('far');
-    clock.advance(HOUR_MS);
+    clock.skip(HOUR_MS);
     expect(register.sweep()).toEqual([]);
   });
 });
@@ -204,7 +211,7 @@ describe('a sidecar that has exited', () => {
     await list('other', FAR);
     const { reconciler, markDead, expected } = await join('a');
     markDead('far');
-    clock.advance(REMEMBERED_MS + 1);
+    clock.skip(REMEMBERED_MS + 1);
     await reconciler.reconcile();
     expect(await expected()).toEqual([]);
   });
@@ -250,10 +257,10 @@ describe("a departed replica's register", () => {
     await list('gone', FAR);
     const { reconciler } = await join('a');
     await reconciler.deleteDeparted();
-    clock.advance(REMEMBERED_MS);
+    clock.skip(REMEMBERED_MS);
     await reconciler.deleteDeparted();
     expect(await replicas()).toEqual(['gone']);
-    clock.advance(1);
+    clock.skip(1);
     await reconciler.deleteDeparted();
     expect(await replicas()).toEqual([]);
   });
@@ -265,7 +272,7 @@ describe("a departed replica's register", () => {
     await register.close();
     await reconciler.reconcile();
     await reconciler.deleteDeparted();
-    clock.advance(REMEMBERED_MS + 1);
+    clock.skip(REMEMBERED_MS + 1);
     await reconciler.deleteDeparted();
     expect(await replicas()).toEqual(['gone']);
   });
@@ -277,7 +284,10 @@ describe("a departed replica's register", () => {
     const { entries } = await store.read(registerPrefix('a'));
     await deleteUnchanged(store, entries);
     await reconciler.reconcile();
-    expect((await savedBy('a')).flatMap(([, sidecars]) => sidecars)).toMatchObject([{ instance: 'one' }]);
+    await savedBy('a');
+    expect((await readRegisters(store)).flatMap(([, sidecars]) => sidecars)).toMatchObject([
+      { instance: 'one' },
+    ]);
   });
 });
 
@@ -294,10 +304,13 @@ it('shards that are acquired together share one read, but none uses a read that 
     },
   });
   const early = [expected(), expected()];
-  await until(() => reads[0], Boolean);
+  await idle();
+  expect(reads[0]).toBeDefined();
   await list('gone', FAR);
   const late = [expected(), expected()];
   reads[0]?.resolve();
-  (await until(() => reads[1], Boolean))?.resolve();
+  await idle();
+  expect(reads).toHaveLength(2);
+  reads[1]?.resolve();
   expect([await Promise.all([...early, ...late]), reads.length]).toEqual([[[], [], ['far'], ['far']], 2]);
 });

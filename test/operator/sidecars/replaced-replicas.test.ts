@@ -3,9 +3,11 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import { policyOf } from '../../sidecar/governed.ts';
-import { until } from '../../sidecar/until.ts';
+import { idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';
 import { AskingSidecar } from './asking-sidecar.ts';
+
+useVirtualTime();
 
 const SHARD = shardOf({ namespace: 'default', policy: 'test' });
 const POLICY = policyOf(['{name: slots, unit: Concurrency, max: 1}'], '  failureMode: Closed\n');
@@ -27,11 +29,13 @@ async function replaceReplica(): Promise<WorldReplica> {
   await far.ask(SLOT);
   far.disconnect();
   const second = await world.start(POLICY);
-  await until(first.view, ({ replicas, missing }) => replicas.length === 2 && missing.length === 1);
+  await idle();
+  const view = await first.view();
+  expect(view.replicas).toHaveLength(2);
+  expect(view.missing).toHaveLength(1);
   await first.close();
-  await until(second.view, ({ shards }) =>
-    shards.some(({ shard, state }) => shard === SHARD && state === 'serving'),
-  );
+  await idle();
+  expect((await second.view()).shards.find(({ shard }) => shard === SHARD)?.state).toBe('serving');
   return second;
 }
 
@@ -40,7 +44,8 @@ it('a new replica lists a disconnected sidecar and frees its shares when it is f
   expect((await replica.view()).missing).toMatchObject([{ name: 'far' }]);
   const url = `http://127.0.0.1:${replica.healthPort}/v1/forget?sidecar=default/far`;
   expect(await (await fetch(url, { method: 'POST' })).json()).toMatchObject({ outcome: 'forgotten' });
-  await until(replica.view, ({ missing }) => missing.length === 0);
+  await idle();
+  expect((await replica.view()).missing).toHaveLength(0);
   expect(await connect(replica, 'other', 'near').ask(SLOT)).toMatchObject({ kind: 'granted' });
 });
 

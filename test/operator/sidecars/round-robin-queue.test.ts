@@ -1,6 +1,8 @@
 import { expect, it } from 'vitest';
 import { RoundRobinQueue } from '../../../operator/sidecars/round-robin-queue.ts';
-import { until } from '../../sidecar/until.ts';
+import { idle, useVirtualTime } from '../../time/virtual-time.ts';
+
+useVirtualTime();
 
 it('a lightly loaded worker waits for only one item from each other worker', async () => {
   const queue = new RoundRobinQueue();
@@ -15,10 +17,8 @@ it('a lightly loaded worker waits for only one item from each other worker', asy
   queue.add(workerOf('much', 1_000));
   queue.add(workerOf('more', 1_000));
   queue.add(workerOf('little', 1));
-  await until(
-    () => done.length,
-    (count) => count === 2_001,
-  );
+  await idle();
+  expect(done).toHaveLength(2_001);
   expect(done.slice(0, 5)).toEqual(['much', 'more', 'little', 'much', 'more']);
 });
 
@@ -27,10 +27,8 @@ it('urgent workers get every other turn', async () => {
   const done: string[] = [];
   for (const name of ['a', 'b', 'c', 'd', 'X', 'Y'])
     queue.add({ isUrgent: name < 'a', work: () => done.push(name) < 0 });
-  await until(
-    () => done.length,
-    (count) => count === 6,
-  );
+  await idle();
+  expect(done).toHaveLength(6);
   expect(done.join('')).toBe('XaYbcd');
 });
 

@@ -1,5 +1,4 @@
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import {
   forgottenKey,
@@ -10,21 +9,24 @@ import {
 } from '../../../operator/sidecars/register-layout.ts';
 import { SidecarRegister } from '../../../operator/sidecars/sidecar-register.ts';
 import type { Store } from '../../../operator/store/store.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
-import { until } from '../../sidecar/until.ts';
 import { SILENT } from '../../silent-log.ts';
+import { advance, idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
 import { sidecarOf } from './sample-sidecar.ts';
+
+const clock = useVirtualTime();
+
+/** The longest delay before a register saves a change. */
+const SAVE_MS = 100;
 
 let keys: MemoryKeys;
 let store: Store;
 beforeEach(() => {
   keys = new MemoryKeys();
-  store = createMemoryStore(createClock(), keys);
+  store = createMemoryStore(clock, keys);
 });
 
 function open(replica: string, through = store) {
-  const clock = createFakeClock();
   const registered: string[] = [];
   const register = new SidecarRegister({
     store: through,
@@ -34,7 +36,7 @@ function open(replica: string, through = store) {
     registered: (instance) => registered.push(instance),
   });
   onTestFinished(() => register.close());
-  return { register, registered, clock };
+  return { register, registered };
 }
 
 const lastSeenAtMs = (sidecar: StoredSidecar) => sidecar.lastSeenAtMs;
@@ -56,59 +58,51 @@ describe('a sidecar', () => {
     });
     register.add(sidecarOf('one'));
     expect([registered, isDone]).toEqual([[], false]);
-    await until(
-      () => registered,
-      (found) => found.length > 0,
-    );
+    await idle();
+    expect(registered).not.toHaveLength(0);
     expect([await known(), isDone]).toEqual([['one'], true]);
   });
 
   it('has its record updated when it reconnects with newer policies', async () => {
     const { register, registered } = open('a');
     register.add(sidecarOf('one'));
-    await until(
-      () => registered,
-      (found) => found.length === 1,
-    );
+    await idle();
+    expect(registered).toHaveLength(1);
     register.left('one');
     register.add({ ...sidecarOf('one'), revision: 2 });
     const revisions = async () => (await stored()).map(({ revision }) => revision);
-    expect(await until(revisions, ([revision]) => revision !== 0)).toEqual([2]);
+    await advance(SAVE_MS);
+    expect(await revisions()).toEqual([2]);
   });
 
   it('is registered immediately if it reconnects while it may still have shares, and expires if it stays disconnected', async () => {
-    const { register, registered, clock } = open('a');
+    const { register, registered } = open('a');
     register.add(sidecarOf('one'));
     register.add(sidecarOf('two'));
-    await until(
-      () => registered,
-      (found) => found.length === 2,
-    );
+    await idle();
+    expect(registered).toHaveLength(2);
     register.left('one');
     register.add(sidecarOf('one'));
     expect(registered).toEqual(['one', 'two', 'one']);
     register.left('two');
-    clock.advance(MISSED_MS);
+    clock.skip(MISSED_MS);
     register.sweep();
     expect(await known()).toEqual(['one', 'two']);
-    clock.advance(1);
+    clock.skip(1);
     register.sweep();
-    expect(await until(known, (found) => found.length < 2)).toEqual(['one']);
+    await advance(SAVE_MS);
+    expect(await known()).toEqual(['one']);
   });
 
   it('stays registered across a crash and restart of its replica', async () => {
     const first = open('a');
     first.register.add(sidecarOf('one'));
-    await until(
-      () => first.registered,
-      (found) => found.length > 0,
-    );
+    await idle();
+    expect(first.registered).not.toHaveLength(0);
     const second = open('a');
     second.register.add(sidecarOf('two'));
-    await until(
-      () => second.registered,
-      (found) => found.length > 0,
-    );
+    await idle();
+    expect(second.registered).not.toHaveLength(0);
     expect(await known()).toEqual(['one', 'two']);
     expect(second.register.connected.map(({ instance }) => instance)).toEqual(['two']);
   });
@@ -117,33 +111,40 @@ describe('a sidecar', () => {
     const first = open('a');
     first.register.add(sidecarOf('one'));
     const seenAt = async () => (await readRegisters(store)).flatMap(([, found]) => found.map(lastSeenAtMs));
-    expect(await until(seenAt, (found) => found.length > 0)).toEqual([undefined]);
+    await idle();
+    expect(await seenAt()).toEqual([undefined]);
     const second = open('a');
     second.register.begin();
-    expect(await until(seenAt, ([at]) => at !== undefined)).toEqual([second.clock.wallMs()]);
+    await idle();
+    expect(await seenAt()).toEqual([clock.wallMs()]);
     expect(second.register.missing).toMatchObject([{ instance: 'one' }]);
     second.register.add(sidecarOf('one'));
-    await until(seenAt, ([at]) => at === undefined);
+    await advance(SAVE_MS);
+    expect(await seenAt()).toEqual([undefined]);
   });
 
   it('stays unregistered after being declared dead until it reconnects, despite stale replica records', async () => {
     open('crashed').register.add(sidecarOf('one'));
-    await until(known, (found) => found.length > 0);
+    await idle();
+    expect(await known()).not.toHaveLength(0);
     await store.write([], [{ kind: 'put', key: forgottenKey('one'), value: '' }]);
     expect(await known()).toEqual([]);
     const { register } = open('a');
     expect(register.setForgotten(['one'])).toEqual(['one']);
     register.add(sidecarOf('one'));
-    expect(await until(known, (found) => found.length > 0)).toEqual(['one', 'one']);
+    await idle();
+    expect(await known()).toEqual(['one', 'one']);
   });
 
   it('counts as alive while connected, even if it was declared dead', async () => {
     const { register } = open('a');
     register.add(sidecarOf('one'));
-    await until(known, (found) => found.length > 0);
+    await idle();
+    expect(await known()).not.toHaveLength(0);
     await store.write([], [{ kind: 'put', key: forgottenKey('one'), value: '' }]);
     expect(register.setForgotten(['one', 'two'])).toEqual(['two']);
-    expect(await until(known, (found) => found.length > 0)).toEqual(['one']);
+    await advance(SAVE_MS);
+    expect(await known()).toEqual(['one']);
   });
 });
 
@@ -169,11 +170,13 @@ it('forgets a sidecar that disconnects before it is saved, unless it may have le
 it('does not rewrite entries that a lagging mirror lacks', async () => {
   const { register, registered } = open('a');
   register.add(sidecarOf('one'));
-  await until(() => registered.length, Boolean);
+  await idle();
+  expect(registered).not.toHaveLength(0);
   const { revision, entries } = await store.read(registerPrefix('a'));
   register.repair({ revision: revision - 1, entries: new Map() });
   register.add(sidecarOf('two'));
-  await until(() => registered[1], Boolean);
+  await advance(SAVE_MS);
+  expect(registered[1]).toBeDefined();
   expect((await store.read(registerPrefix('a'))).entries[0]).toEqual(entries[0]);
 });
 
@@ -187,10 +190,8 @@ it('registers thousands of simultaneous sidecars in a few writes', async () => {
     },
   });
   for (let i = 0; i < 2_000; i++) register.add(sidecarOf(`run ${i}`));
-  await until(
-    () => registered.length,
-    (count) => count === 2_000,
-  );
+  await idle();
+  expect(registered).toHaveLength(2_000);
   expect(writes).toBeLessThanOrEqual(20);
 });
 
@@ -205,15 +206,19 @@ it("writes as many bytes for a sidecar's life among 5,000 others as among 50", a
       },
     });
     for (let i = 0; i < count; i++) register.add(sidecarOf(`run ${i}`));
-    await until(() => registered.length === count, Boolean);
+    await idle();
+    expect(registered).toHaveLength(count);
     bytes = 0;
     const job = async () => (await stored()).find(({ instance }) => instance === 'job');
     register.add(sidecarOf('job'));
-    await until(job, Boolean);
+    await advance(SAVE_MS);
+    expect(await job()).toBeDefined();
     register.applied('job', 7, '');
-    await until(job, (found) => found?.revision === 7);
+    await advance(SAVE_MS);
+    expect((await job())?.revision).toBe(7);
     register.remove('job');
-    await until(job, (found) => found === undefined);
+    await advance(SAVE_MS);
+    expect(await job()).toBeUndefined();
     return bytes;
   };
   const few = await bytesAmong(50);
@@ -224,7 +229,8 @@ it('registers a new sidecar before a backlog of other changes', async () => {
   const { register, registered } = open('a');
   for (let i = 0; i < 2_000; i++) register.adopt({ ...sidecarOf(`run ${i}`), problem: '' }, 0);
   register.add(sidecarOf('new'));
-  expect(await until(() => registered[0], Boolean)).toBe('new');
+  await idle();
+  expect(registered[0]).toBe('new');
 });
 
 it('leaves no entry of a sidecar that was removed during a write without a response', async () => {
@@ -241,7 +247,7 @@ it('leaves no entry of a sidecar that was removed during a write without a respo
   });
   register.add(sidecarOf('one'));
   register.add(sidecarOf('two'));
-  await until(() => registered.length, Boolean);
+  await advance(1_000);
   expect([registered, await known()]).toEqual([['two'], ['two']]);
 });
 
@@ -261,9 +267,7 @@ it('splits the entries of version 0.4, and lists every sidecar after each write'
     },
   });
   register.add(sidecarOf('run 7'));
-  await until(
-    () => readRegisters(store),
-    (registers) => registers.every(([, sidecars]) => sidecars.length <= 1),
-  );
+  await idle();
+  expect((await readRegisters(store)).filter(([, sidecars]) => sidecars.length > 1)).toEqual([]);
   expect([await known(), Math.min(...listed), register.missing.length]).toEqual([instances, 600, 599]);
 });

@@ -5,10 +5,10 @@ import { type AddressInfo, createServer, type Server, type Socket } from 'node:n
 import { createServer as createTlsServer } from 'node:tls';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import { SilenceWatch } from '../../../operator/sidecars/silence-watch.ts';
 import { createCertificate } from '../../certificate.ts';
 import { createFolder } from '../../folder.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 
 /** Connects an HTTP/2 client, and passes the server's socket to HTTP/2 as `ControlServer` does. */
 async function connectTo(scheme: string) {
@@ -38,24 +38,13 @@ it.each([
   'https',
 ])('keeps an %s connection that only sends pings, and closes it once they stop', async (scheme) => {
   const { sockets, ping } = await connectTo(scheme);
-  let pass = (_ms: number): void => undefined;
-  new SilenceWatch(sockets, {
-    ...createClock(),
-    every: (intervalMs, check) => {
-      pass = (ms) => Array.from({ length: ms / intervalMs }, check);
-      return {
-        cancel: () => undefined,
-        unref() {
-          return this;
-        },
-      };
-    },
-  });
+  const clock = new VirtualClock();
+  new SilenceWatch(sockets, clock);
   for (let pings = 0; pings < 3; pings++) {
     await ping();
-    pass(14_000);
+    clock.advance(14_000);
   }
   expect(sockets).toMatchObject([{ destroyed: false }]);
-  pass(2_000);
+  clock.advance(2_000);
   expect(sockets).toMatchObject([{ destroyed: true }]);
 });

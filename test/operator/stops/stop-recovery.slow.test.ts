@@ -4,7 +4,6 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { StopAction } from '../../../core/stops/stop-action.ts';
 import { formatStopList, parseStopList } from '../../../core/stops/stop-list.ts';
 import { adminClient } from '../../../lib/admin/client.ts';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import { type Backup, takeBackup } from '../../../operator/backup/backup.ts';
 import { restore } from '../../../operator/backup/restore.ts';
 import { ReplicaStops } from '../../../operator/stops/replica-stops.ts';
@@ -17,8 +16,11 @@ import { type Governed, policyOf } from '../../sidecar/governed.ts';
 import { createState } from '../../sidecar/tasks/world.ts';
 import { until } from '../../sidecar/until.ts';
 import { SILENT } from '../../silent-log.ts';
+import { idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld } from '../control-world.ts';
 import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
+
+const clock = useVirtualTime();
 
 const POLICY = policyOf([
   '{name: calls, per: [pod], unit: Requests, rates: [{limit: 1M, window: 1s}]}',
@@ -35,14 +37,12 @@ beforeEach(() => {
 });
 afterEach(() => world.close());
 
-const untilStatus = (sidecar: Governed, status: number) =>
-  until(
-    () => call(sidecar),
-    (response) => response.status === status,
-  );
+async function expectStatus(sidecar: Governed, status: number): Promise<void> {
+  await idle();
+  expect((await call(sidecar)).status).toBe(status);
+}
 
 async function restoreToNewEtcd(from: Backup): Promise<Store> {
-  const clock = createClock();
   const store = createMemoryStore(clock, new MemoryKeys());
   await restore({ store, clock, from, spentPercent: 0, by: 'bob' });
   return store;
@@ -53,9 +53,9 @@ async function loseStop() {
   const replica = await world.start(POLICY);
   const options = { workload: { tenant: 'bank' }, settings: { state: createState() } };
   const sidecar = await startControlled([replica.address], options);
-  const backup = await takeBackup(createMemoryStore(createClock(), world.keys), Date.now() - 1);
+  const backup = await takeBackup(createMemoryStore(clock, world.keys), clock.wallMs() - 1);
   await replica.admin.stop(actionOf({ namespace: 'bank' }, { reason: 'incident 42' }));
-  await untilStatus(sidecar, 403);
+  await expectStatus(sidecar, 403);
   await sidecar.close();
   await replica.close();
   return { backup, options };
@@ -80,7 +80,7 @@ it('a stop newer than the backup stays active, even on a sidecar that connects a
     ['incident 42', expect.any(Number)],
   ]);
   await admin.stop(actionOf({ namespace: 'bank' }, { kind: 'resume' }));
-  await untilStatus(late, 200);
+  await expectStatus(late, 200);
 });
 
 it('after restoring a backup that lacks the signing key, the log warns that stops must be reissued', async () => {
@@ -90,19 +90,15 @@ it('after restoring a backup that lacks the signing key, the log warns that stop
   const log = { ...SILENT, warn: (message: string) => void warnings.push(message) };
   const replica = await world.start(POLICY, { store: await restoreToNewEtcd({ ...backup, entries }), log });
   await startControlled([replica.address], options);
-  await expect.poll(() => warnings.join()).toContain('reissue every stop that is newer than the backup');
+  await settled();
+  expect(warnings.join()).toContain('reissue every stop that is newer than the backup');
   expect(await replica.admin.stops()).toEqual([]);
 });
 
 /** The stops of one replica on its own etcd, with the lists that it would send to sidecars. */
 class Plane {
-  static wallMs = DAY_MS;
-  readonly store = createMemoryStore(createClock());
-  readonly stops = new ReplicaStops(
-    this.store,
-    { ...createClock(), wallMs: () => Plane.wallMs },
-    { log: SILENT },
-  );
+  readonly store = createMemoryStore(clock);
+  readonly stops = new ReplicaStops(this.store, clock, { log: SILENT });
   #sent = '';
 
   /** Starts on an empty etcd, or on a restored copy of `backup`. */
@@ -110,26 +106,26 @@ class Plane {
     const plane = new Plane();
     const puts = backup?.map(({ key, value }) => ({ kind: 'put', key, value }) as const);
     if (puts !== undefined) await plane.store.write([], puts);
-    if (puts !== undefined) await plane.store.write([], [toRecoveryStart(Plane.wallMs)]);
+    if (puts !== undefined) await plane.store.write([], [toRecoveryStart(clock.wallMs())]);
     plane.stops.watch((list) => {
       plane.#sent = formatStopList(list);
     });
-    await plane.#untilSent(/"signatures":\["/);
+    await plane.#expectSent(/"signatures":\["/);
     return plane;
   }
 
   /** Applies the actions, a second apart. Resolves to the list that sidecars have then. */
   async act(...actions: readonly StopAction[]): Promise<string> {
     for (const action of actions) {
-      Plane.wallMs += 1_000;
+      clock.suspend(1_000);
       await this.stops.act(action);
     }
-    return this.#untilSent(new RegExp(`"revision":${Plane.wallMs},`));
+    return this.#expectSent(new RegExp(`"revision":${clock.wallMs()},`));
   }
 
   /** Resolves to the verdict, once the list is merged. */
   async report(text: string): Promise<string> {
-    Plane.wallMs += 1_000;
+    clock.suspend(1_000);
     const verdict = this.stops.acceptReport(text, 'bank/pod');
     if (verdict.kind === 'recovering') await verdict.revision;
     return verdict.kind;
@@ -143,11 +139,10 @@ class Plane {
     return agentsOf(await this.stops.stops());
   }
 
-  #untilSent(pattern: RegExp): Promise<string> {
-    return until(
-      async () => this.#sent,
-      (text) => pattern.test(text),
-    );
+  async #expectSent(pattern: RegExp): Promise<string> {
+    await idle();
+    expect(this.#sent).toMatch(pattern);
+    return this.#sent;
   }
 }
 
@@ -188,9 +183,11 @@ it('actions after a restore override recovered stops if the user has permission,
 });
 
 it('a recovered stop survives a second restore of the same backup, and an expired one is not recovered', async () => {
+  // The end of a stop is rounded up to a whole second.
+  clock.setWall(DAY_MS);
   const lost = await Plane.start();
   const backup = await lost.backup();
-  const list = await lost.act(stop('a'), stop('expired', { untilMs: Plane.wallMs + 3_000 }));
+  const list = await lost.act(stop('a'), stop('expired', { untilMs: clock.wallMs() + 3_000 }));
   const first = await Plane.start(backup);
   await first.report(list);
   expect(agentsOf(await first.stops.history())).toEqual(['a']);
@@ -217,7 +214,7 @@ it('a sidecar cannot forge or lift a stop, and a stop list reported a day after 
     'not JSON',
   ])
     verdicts.push(await restored.report(changed));
-  Plane.wallMs += DAY_MS;
+  clock.suspend(DAY_MS);
   verdicts.push(await restored.report(text));
   expect(verdicts).toEqual([...Array(4).fill('unverified'), ...Array(3).fill('ignored')]);
   expect(await restored.agents()).toEqual(['kept']);
@@ -231,7 +228,8 @@ it('a running replica writes its stops back to an emptied etcd, and its stop lis
     [],
     (await plane.backup()).map(({ key }) => ({ kind: 'delete', key })),
   );
-  await expect.poll(() => plane.agents()).toEqual(['a']);
+  await idle();
+  expect(await plane.agents()).toEqual(['a']);
   const list = await plane.act(stop('b'));
   const restored = await Plane.start(backup);
   await restored.report(list);
@@ -251,14 +249,15 @@ it('a running replica recovers its stops even if a new stop reaches the emptied 
       ...after.map(({ key, value }) => ({ kind: 'put', key, value }) as const),
     ],
   );
-  await expect.poll(() => plane.agents()).toEqual(['a', 'b']);
+  await idle();
+  expect(await plane.agents()).toEqual(['a', 'b']);
   await plane.act(resume('a'));
   await plane.act(stop('c'));
   expect(await plane.agents()).toEqual(['b', 'c']);
 });
 
 it('recovery may exceed the maximum number of stops, and the stops can still be lifted', async () => {
-  const register = new StopRegister(createMemoryStore(createClock()), { wallMs: () => 5_000 });
+  const register = new StopRegister(createMemoryStore(clock), { wallMs: () => 5_000 });
   await register.act(stop('a'));
   await register.act(stop('b'));
   const stops = Array.from({ length: MAX_STOPS }, (_, at) => stop(`${at}`));

@@ -4,7 +4,6 @@ import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { applyStop } from '../../../cli/stops/commands.ts';
 import type { StopAction } from '../../../core/stops/stop-action.ts';
 import { adminClient } from '../../../lib/admin/client.ts';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { MAX_OF_NAMESPACE, QuarantineRecorder } from '../../../operator/stops/quarantine-recorder.ts';
 import { MAX_STOPS, StopRegister } from '../../../operator/stops/stop-register.ts';
@@ -15,10 +14,12 @@ import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { type Governed, policyOf } from '../../sidecar/governed.ts';
 import { loop, poll, watching } from '../../sidecar/steps/runaways/loops.ts';
 import { createState } from '../../sidecar/tasks/world.ts';
-import { until } from '../../sidecar/until.ts';
 import { SILENT } from '../../silent-log.ts';
+import { idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';
 import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
+
+const clock = useVirtualTime();
 
 const POLICY = policyOf([
   '{name: calls, per: [pod], unit: Requests, rates: [{limit: 1M, window: 1s}]}',
@@ -35,14 +36,13 @@ function keeperAt({ healthPort }: WorldReplica, warnings: string[] = []) {
   const act = (given: StopAction) => applyStop(admin, given, { err: (text) => void warnings.push(text) });
   return { stops: admin.stops, history: admin.stopHistory, act };
 }
-const untilStatus = (sidecar: Governed, status: number) =>
-  until(
-    () => call(sidecar),
-    (answer) => answer.status === status,
-  );
+async function expectStatus(sidecar: Governed, status: number): Promise<void> {
+  await idle();
+  expect((await call(sidecar)).status).toBe(status);
+}
 
 function createRegister(keys = new MemoryKeys(), wallMs = () => 1_000): StopRegister {
-  const store = createMemoryStore(createClock(), keys);
+  const store = createMemoryStore(clock, keys);
   onTestFinished(() => store.close());
   return new StopRegister(store, { wallMs });
 }
@@ -56,11 +56,12 @@ it('a stop on a label applies to the sidecars that have it', async () => {
     });
   const [research, sales] = [await join('research'), await join('sales')];
   await keeperAt(replica).act(actionOf({ key: 'label:team=research' }));
-  await untilStatus(research, 403);
-  await until(sales.metrics, (text) => text.includes('flyball_stops 1'));
+  await expectStatus(research, 403);
+  await idle();
+  expect(await sales.metrics()).toContain('flyball_stops 1');
   expect((await call(sales)).status).toBe(200);
   await keeperAt(replica).act(actionOf({ key: 'label:team=research' }, { kind: 'resume' }));
-  await untilStatus(research, 200);
+  await expectStatus(research, 200);
 });
 
 it('a stop issued through one replica applies to every sidecar in the namespace until it is lifted through another replica', async () => {
@@ -68,11 +69,12 @@ it('a stop issued through one replica applies to every sidecar in the namespace 
   const stopped = await startControlled([second.address], { workload: { tenant: 'a', pod: 'a' } });
   const other = await startControlled([second.address], { workload: { tenant: 'b', pod: 'b' } });
   await keeperAt(first).act(actionOf({ namespace: 'a' }, { reason: 'it loops' }));
-  expect((await untilStatus(stopped, 403)).body).toContain('Stopped by ann: it loops.');
+  await expectStatus(stopped, 403);
+  expect((await call(stopped)).body).toContain('Stopped by ann: it loops.');
   expect(await stopped.metrics()).toContain('flyball_stops 1');
   expect((await call(other)).status).toBe(200);
   await keeperAt(second).act(actionOf({ namespace: 'a' }, { kind: 'resume', by: 'bob' }));
-  await untilStatus(stopped, 200);
+  await expectStatus(stopped, 200);
   expect((await keeperAt(first).history()).map(({ kind, by }) => `${by} ${kind}`)).toEqual([
     'ann stop',
     'bob resume',
@@ -84,7 +86,7 @@ it('a stop survives a control plane outage and a sidecar restart', async () => {
   const options = { settings: { state: createState() } };
   const sidecar = await startControlled([replica.address], options);
   await keeperAt(replica).act(actionOf({}));
-  await untilStatus(sidecar, 403);
+  await expectStatus(sidecar, 403);
   await replica.close();
   expect((await call(sidecar)).status).toBe(403);
   await sidecar.close();
@@ -95,7 +97,7 @@ it('a stop survives a control plane outage and a sidecar restart', async () => {
 
 it('a new sidecar denies stopped calls even if its replica receives policies before stops', async () => {
   await createRegister(world.keys).act(actionOf({}));
-  const real = createMemoryStore(createClock(), world.keys);
+  const real = createMemoryStore(clock, world.keys);
   let letHear = (): void => undefined;
   const mayHear = new Promise<void>((resolve) => {
     letHear = resolve;
@@ -113,10 +115,8 @@ it('a new sidecar denies stopped calls even if its replica receives policies bef
   const sidecar = await startControlled([replica.address]);
   expect((await call(sidecar)).headers.get('flyball-reason')).toBe('POLICIES_MISSING');
   letHear();
-  const { status } = await until(
-    () => call(sidecar),
-    (answer) => answer.status !== 503,
-  );
+  await idle();
+  const { status } = await call(sidecar);
   expect(status).toBe(403);
 });
 
@@ -130,7 +130,7 @@ it("a stop works while the replica's policies are invalid", async () => {
     close: nothing,
   });
   await keeperAt(replica).act(actionOf({}));
-  await untilStatus(sidecar, 403);
+  await expectStatus(sidecar, 403);
 });
 
 it('concurrent actions do not overwrite each other, up to the maximum number of stops', async () => {
@@ -161,10 +161,7 @@ it('a namespace admin can lift a quarantine stored by an older version, but cann
     { act: 'stop', at, by: 'the policy p', target: runaway },
   ];
   const value = JSON.stringify({ revision: 1, stops });
-  await createMemoryStore(createClock(), keys).write(
-    [],
-    [{ kind: 'put', key: '/flyball/v1/stops/active', value }],
-  );
+  await createMemoryStore(clock, keys).write([], [{ kind: 'put', key: '/flyball/v1/stops/active', value }]);
   const register = createRegister(keys);
   const rights = 'namespace';
   for (const change of [{ kind: 'resume' }, { untilMs: 2_000 }] as const)
@@ -176,7 +173,7 @@ it('a namespace admin can lift a quarantine stored by an older version, but cann
 });
 
 it("a cluster admin's stop replaces a namespace's stop, even while etcd is full", async () => {
-  const store = createMemoryStore(createClock(), world.keys);
+  const store = createMemoryStore(clock, world.keys);
   const { admin } = await world.start(POLICY, { store });
   const own = actionOf({ namespace: 'a' }, { rights: 'namespace' });
   await admin.stop(own);
@@ -195,7 +192,7 @@ it('a sidecar keeps its stops when etcd is emptied, and applies the next action'
     seen.push(stops.map(({ target }) => target.agent ?? '')),
   );
   const tell = async (keys: MemoryKeys): Promise<void> => {
-    const { entries } = await createMemoryStore(createClock(), keys).read('/flyball/v1/stops/active');
+    const { entries } = await createMemoryStore(clock, keys).read('/flyball/v1/stops/active');
     sidecar.applyUpdate(entries[0]?.value ?? '{"revision":0,"stops":[]}');
   };
   const [before, emptied] = [new MemoryKeys(), new MemoryKeys()];
@@ -219,7 +216,9 @@ it('a quarantine issued by a sidecar can be listed and lifted at the control pla
   const sidecar = await startControlled([replica.address], { workload: { tenant: 'a' } });
   const keeper = keeperAt(replica);
   await loop(sidecar, 17);
-  const [stop] = await until(keeper.stops, (stops) => stops.length > 0);
+  await settled();
+  const [stop] = await keeper.stops();
+  expect(stop).toBeDefined();
   const { target = {} } = stop ?? {};
   expect(stop).toMatchObject({ by: 'the policy no-loops', reason: expect.stringContaining('in 16 calls') });
   expect(sidecar.runaways.at(-1)).toContain(
@@ -228,12 +227,11 @@ it('a quarantine issued by a sidecar can be listed and lifted at the control pla
   expect((await poll(sidecar, 17)).status).toBe(403);
   // Once the sidecar has a later stop, it must have received this one too.
   await keeper.act(actionOf({ agent: 'nobody' }));
-  await until(sidecar.metrics, (text) => text.includes('flyball_stops 2'));
+  await idle();
+  expect(await sidecar.metrics()).toContain('flyball_stops 2');
   await keeper.act(actionOf(target, { kind: 'resume' }));
-  await until(
-    () => poll(sidecar, 17),
-    ({ status }) => status === 200,
-  );
+  await idle();
+  expect((await poll(sidecar, 17)).status).toBe(200);
 });
 
 it('quarantines leave capacity for other namespaces and for manual stops', async () => {
@@ -249,7 +247,7 @@ it('quarantines leave capacity for other namespaces and for manual stops', async
 });
 
 it('a stop is enforced while etcd is full, and is saved once there is room', async () => {
-  const memory = createMemoryStore(createClock(), world.keys);
+  const memory = createMemoryStore(clock, world.keys);
   const write = memory.write.bind(memory);
   let isFull = false;
   memory.write = (...all) =>
@@ -258,19 +256,20 @@ it('a stop is enforced while etcd is full, and is saved once there is room', asy
   const sidecar = await startControlled([replica.address]);
   const warnings: string[] = [];
   const keeper = keeperAt(replica, warnings);
-  await untilStatus(sidecar, 200);
+  await expectStatus(sidecar, 200);
   isFull = true;
   await keeper.act(actionOf({}));
-  await untilStatus(sidecar, 403);
+  await expectStatus(sidecar, 403);
   expect(await keeper.act(actionOf({}, { kind: 'resume' }))).toEqual({ outcome: 'done' });
-  await untilStatus(sidecar, 200);
+  await expectStatus(sidecar, 200);
   await keeper.act(actionOf({}));
-  await untilStatus(sidecar, 403);
+  await expectStatus(sidecar, 403);
   expect([await keeper.stops(), await keeper.history()]).toMatchObject([[{ target: {} }], []]);
   expect(warnings).toEqual(Array(2).fill(expect.stringContaining('etcd is full')));
 
   isFull = false;
-  await until(keeper.history, ({ length }) => length === 1);
+  await settled();
+  expect(await keeper.history()).toHaveLength(1);
   expect(await keeper.act(actionOf({}, { kind: 'resume' }))).toEqual({ outcome: 'done' });
-  await untilStatus(sidecar, 200);
+  await expectStatus(sidecar, 200);
 });

@@ -1,5 +1,4 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { putTask, TASKS_PREFIX, toTaskEntry } from '../../../operator/tasks/task-layout.ts';
@@ -7,9 +6,12 @@ import { sampleTask } from '../../core/tasks/sample-task.ts';
 import { startScripted } from '../../sidecar/control/controlled.ts';
 import { startRecorder, startTaskSidecar, startWorld, taskPolicy } from '../../sidecar/tasks/world.ts';
 import { until } from '../../sidecar/until.ts';
+import { advance, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld } from '../control-world.ts';
 import { ControlClient } from '../sidecars/control-client.ts';
 import { createMemoryStore } from '../store/memory-store.ts';
+
+const clock = useVirtualTime();
 
 const KEY = { 'idempotency-key': 'k' };
 
@@ -21,7 +23,7 @@ const POLICIES = taskPolicy({
 async function startCluster(wrap = (store: Store) => store) {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
-  const replica = await world.start(POLICIES, { store: wrap(createMemoryStore(createClock(), world.keys)) });
+  const replica = await world.start(POLICIES, { store: wrap(createMemoryStore(clock, world.keys)) });
   const tool = await startRecorder();
   const startPod = (pod: string, addresses = [replica.address]) =>
     startTaskSidecar(tool.url, {
@@ -57,7 +59,7 @@ test.each([
   else
     world.keys.write(
       [],
-      entries.map((each) => putTask(each.key, { ...each.task, leaseEndMs: Date.now() }, 0)),
+      entries.map((each) => putTask(each.key, { ...each.task, leaseEndMs: clock.wallMs() }, 0)),
     );
   expect(await b.ended(task)).toMatchObject({ status, executed: null });
   (await tool.call()).response.end('late');
@@ -103,7 +105,8 @@ test('a running task is stored through another replica when its original replica
   const { submit, ended, metrics } = await startPod('a');
   const { task } = await submit();
   await world.start(POLICIES);
-  await until(metrics, (text) => text.includes('{state="connected"} 2'));
+  await advance(1_100);
+  expect(await metrics()).toContain('{state="connected"} 2');
   await replica.close();
   (await tool.call()).response.end('done');
   expect((await ended(task)).result?.body).toBe('done');
@@ -166,7 +169,7 @@ test("a sidecar can access only its namespace's tasks and can store only tasks",
     client.say({ case: 'taskRequest', value: { operation } });
     return client.hear('taskReply').finally(() => client.close());
   };
-  const task = sampleTask(1, Date.now());
+  const task = sampleTask(1, clock.wallMs());
   const key = { caller: task.caller, id: task.id };
   const put = (change: object, body = Buffer.from('done')) =>
     ask('team', { case: 'put', value: { json: JSON.stringify({ ...task, ...change }), body } });

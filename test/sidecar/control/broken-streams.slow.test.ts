@@ -1,9 +1,11 @@
 // Streams break and owners change in the middle of calls. Nothing is charged twice, and nothing is lost.
 
 import { describe, expect, it } from 'vitest';
+import { idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { policyOf } from '../governed.ts';
-import { until } from '../until.ts';
 import { call, callMany, startControlled, startScripted } from './controlled.ts';
+
+useVirtualTime();
 
 const HUNDRED = '{name: all, unit: Requests, rates: [{limit: 100, window: 744h}], onLimit: {action: Deny}}';
 const TWO_AT_ONCE = '{name: slots, unit: Concurrency, max: 2, onLimit: {action: Deny}}';
@@ -20,11 +22,7 @@ describe('a control stream that breaks while calls are running', () => {
     do {
       const calls = callMany(sidecar, 30);
       if (statuses.length < 90) {
-        const { reports } = control;
-        await until(
-          () => control.reports,
-          (now) => now > reports,
-        );
+        await control.nextReport();
         control.cut();
       }
       statuses.push(...(await calls));
@@ -40,18 +38,14 @@ describe('the slots of running calls', () => {
     const { promise: heldUntil, resolve: respond } = Promise.withResolvers<void>();
     const sidecar = await startControlled([control.address], { provider: { behaviour: { heldUntil } } });
     const running = [call(sidecar), call(sidecar)];
-    await until(
-      () => sidecar.provider.meter.total().calls,
-      (arrived) => arrived === 2,
-    );
+    await idle();
+    expect(sidecar.provider.meter.total().calls).toBe(2);
     control.replaceOwners();
     expect((await call(sidecar)).status).toBe(429);
     respond();
     expect((await Promise.all(running)).map(({ status }) => status)).toEqual([200, 200]);
-    await until(
-      () => callMany(sidecar, 2),
-      (statuses) => statuses.every((status) => status === 200),
-    );
+    await settled();
+    expect(await callMany(sidecar, 2)).toEqual([200, 200]);
   });
 
   it('are released as soon as their sidecar leaves the control plane', async () => {
@@ -62,10 +56,8 @@ describe('the slots of running calls', () => {
     });
     const staying = await startControlled([control.address], { workload: { pod: 'two' } });
     const running = [call(leaving, SLOW), call(leaving, SLOW)].map((each) => each.catch(() => undefined));
-    await until(
-      () => leaving.provider.meter.total().calls,
-      (arrived) => arrived === 2,
-    );
+    await idle();
+    expect(leaving.provider.meter.total().calls).toBe(2);
     expect((await call(staying)).status).toBe(429);
     await leaving.close();
     expect(await callMany(staying, 2)).toEqual([200, 200]);

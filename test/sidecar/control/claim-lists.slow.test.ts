@@ -4,10 +4,13 @@ import { expect, it, onTestFinished } from 'vitest';
 import { createFolder } from '../../folder.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { sendCall } from '../../send-call.ts';
+import { useVirtualTime } from '../../time/virtual-time.ts';
 import { type Governed, policyOf } from '../governed.ts';
 import { createIssuer } from '../identity/token-issuer.ts';
 import { until } from '../until.ts';
 import { call, startControlled } from './controlled.ts';
+
+useVirtualTime();
 
 const issuer = createIssuer('one');
 const PER_GROUP = 'name: own, per: ["claim:groups"], onLimit: {action: Deny}';

@@ -5,10 +5,12 @@ import type { LabelSet } from '../../../core/policy/value/selector.ts';
 import { digestOfLabels } from '../../../lib/wire/pod-labels.ts';
 import { createFolder } from '../../folder.ts';
 import { SILENT } from '../../silent-log.ts';
+import { idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import type { Governed } from '../governed.ts';
-import { until } from '../until.ts';
 import { call, startControlled, startScripted } from './controlled.ts';
 import type { ScriptedControl } from './scripted-control.ts';
+
+useVirtualTime();
 
 const NAMESPACE = { 'kubernetes.io/metadata.name': 'default' };
 
@@ -32,7 +34,10 @@ const POLICIES = [
 async function send(control: ScriptedControl, version: bigint, labels: LabelSet, ofNamespace = version) {
   const { length } = control.appliedLabels;
   control.sendLabels({ pod: { labels, version }, namespace: { labels: NAMESPACE, version: ofNamespace } });
-  return until(() => control.appliedLabels[length]?.digest, Boolean);
+  await idle();
+  const digest = control.appliedLabels[length]?.digest;
+  expect(digest).toBeTruthy();
+  return digest;
 }
 
 const reasonOf = async (sidecar: Governed) => (await call(sidecar)).headers.get('flyball-reason');
@@ -45,11 +50,9 @@ async function holdCall(labels: LabelSet) {
   // Only the local limit needs draining: at a new owner, the shared rate's bucket starts empty.
   if ('local' in labels) await call(sidecar);
   const held = call(sidecar);
-  await until(
-    async () =>
-      'local' in labels ? /^flyball_held_calls.* 1$/m.test(await sidecar.metrics()) : control.asks.size > 0,
-    Boolean,
-  );
+  await idle();
+  if ('local' in labels) expect(await sidecar.metrics()).toMatch(/^flyball_held_calls.* 1$/m);
+  else expect(control.asks.size).toBeGreaterThan(0);
   return { control, held };
 }
 
@@ -81,7 +84,8 @@ describe('labels from the control plane', () => {
     const sidecar = await startControlled([control.address]);
     await send(control, 1n, { stopped: '' });
     await control.publish(POLICIES);
-    await until(() => control.applied.length === 2, Boolean);
+    await idle();
+    expect(control.applied).toHaveLength(2);
     expect(await reasonOf(sidecar)).toBe('STOPPED');
   });
 
@@ -99,7 +103,8 @@ describe('labels from the control plane', () => {
     const two = await startControlled([control.address], { workload: { pod: 'two' } });
     const statusesUnder = async (version: bigint, labels: LabelSet) => {
       await send(control, version, labels);
-      await until(() => control.appliedLabels.length === 2 * Number(version), Boolean);
+      await idle();
+      expect(control.appliedLabels).toHaveLength(2 * Number(version));
       return [(await call(one)).status, (await call(two)).status];
     };
     expect(await statusesUnder(1n, { once: '' })).toEqual([200, 429]);
@@ -127,7 +132,8 @@ describe('labels from the control plane', () => {
     const sidecar = await startControlled([control.address]);
     await send(control, 1n, { stopped: '' });
     control.sendLabels({ pod: { labels: {}, version: 2n } });
-    await until(() => control.hellos.length === 2, Boolean);
+    await settled();
+    expect(control.hellos).toHaveLength(2);
     expect(await reasonOf(sidecar)).toBe('STOPPED');
   });
 });
@@ -154,7 +160,8 @@ describe('a sidecar that restarts', () => {
   it('ignores labels older than its saved ones', async () => {
     const { control, settings } = await stopAndEnd();
     const sidecar = await startControlled([control.address], { settings });
-    await until(() => control.hellos.length === 2, Boolean);
+    await settled();
+    expect(control.hellos).toHaveLength(2);
     await send(control, 6n, {});
     expect(await reasonOf(sidecar)).toBe('STOPPED');
   });

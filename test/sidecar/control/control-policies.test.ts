@@ -1,8 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { ControlPolicies } from '../../../sidecar/control/control-policies.ts';
+import { idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { policyOf } from '../governed.ts';
-import { until } from '../until.ts';
 import { call, readiness, startControlled, startScripted } from './controlled.ts';
+
+useVirtualTime();
 
 const OPEN = policyOf(['{name: l, unit: Requests, rates: [{limit: 9, window: 744h}]}']);
 const SHUT = policyOf(['{name: l, unit: Requests, rates: [{limit: 0, window: 744h}]}']);
@@ -68,10 +70,8 @@ describe('a sidecar with a control plane', () => {
       details: { policies: 'No policies have been received yet.' },
     });
     await control.publish(OPEN);
-    await until(
-      () => call(sidecar),
-      (answer) => answer.status === 200,
-    );
+    await idle();
+    expect((await call(sidecar)).status).toBe(200);
     expect((await readiness(sidecar)).status).toBe(200);
   });
 
@@ -79,10 +79,9 @@ describe('a sidecar with a control plane', () => {
     const control = await startScripted(OPEN);
     const sidecar = await startControlled([control.address]);
     control.send(['{}']);
-    const applied = await until(
-      () => control.applied.map(({ revision, problem }) => [Number(revision), problem !== '']),
-      ({ length }) => length === 2,
-    );
+    await idle();
+    const applied = control.applied.map(({ revision, problem }) => [Number(revision), problem !== '']);
+    expect(applied).toHaveLength(2);
     expect(applied).toEqual([
       [1, false],
       [2, true],
@@ -96,10 +95,10 @@ describe('a sidecar with a control plane', () => {
     control.lineage = 'restored';
     await control.publish(OPEN);
     control.cut();
-    await until(
-      () => readiness(sidecar),
-      ({ status, details }) => status === 200 && details.control?.includes('another registry') === true,
-    );
+    await settled();
+    const ready = await readiness(sidecar);
+    expect(ready.status).toBe(200);
+    expect(ready.details.control).toContain('another registry');
     await control.publish(SHUT);
     // The previous policy is still active, but its limit has no owner.
     expect((await call(sidecar)).headers.get('flyball-reason')).toBe('OWNER_MISSING');

@@ -2,10 +2,12 @@
 
 import { describe, expect, it } from 'vitest';
 import { parsePrometheusText } from '../../lib/runtime/prometheus-text.ts';
+import { idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { type Governed, policyOf } from '../governed.ts';
-import { until } from '../until.ts';
 import { call, callMany, readiness, startControlled, startScripted } from './controlled.ts';
 import type { ScriptedControl } from './scripted-control.ts';
+
+const clock = useVirtualTime();
 
 const THREE = '{name: all, unit: Requests, rates: [{limit: 3, window: 744h}], onLimit: {action: Deny}}';
 const BUDGET = '{name: money, unit: USD, budget: {limit: 5, period: Month}}';
@@ -32,17 +34,12 @@ describe.each(LOSSES)('while the owner %s', (_loss, lose) => {
     const sidecar = await startControlled([control.address]);
     expect((await call(sidecar)).status).toBe(200);
     lose(control);
-    const startMs = performance.now();
-    // Unlike a clock, this counter does not advance while the process is stalled.
-    let tenths = 0;
-    const ticker = setInterval(() => tenths++, 100);
+    const startMs = clock.nowMs();
     const { status, headers } = await call(sidecar);
-    clearInterval(ticker);
-    const tookMs = performance.now() - startMs;
+    const tookMs = clock.nowMs() - startMs;
     expect([status, headers.get('flyball-reason')]).toEqual([503, 'OWNER_MISSING']);
     expect(['1', '2', '3', '4', '5']).toContain(headers.get('retry-after'));
-    expect(tookMs).toBeGreaterThan(1_900);
-    expect(tenths).toBeLessThan(40);
+    expect(tookMs).toBe(2_000);
     expect(await ownerless(sidecar)).toEqual([['all', 'refused', 1]]);
     expect(await readiness(sidecar)).toMatchObject({
       status: 200,
@@ -91,11 +88,11 @@ describe('without an owner', () => {
     const sidecar = await startControlled([control.address]);
     await control.close();
     expect(await callMany(sidecar, 5)).toEqual([200, 200, 200, 429, 429]);
-    await until(
-      () => readiness(sidecar),
-      ({ status, details }) =>
-        status === 200 &&
-        details.control === 'No control replica is connected: the current policies remain active.',
+    await idle();
+    const ready = await readiness(sidecar);
+    expect(ready.status).toBe(200);
+    expect(ready.details.control).toBe(
+      'No control replica is connected: the current policies remain active.',
     );
   });
 
@@ -119,11 +116,9 @@ describe('an owner that recovers', () => {
     control.isFrozen = true;
     expect((await call(sidecar)).status).toBe(200);
     control.isFrozen = false;
-    await until(
-      () => readiness(sidecar),
-      ({ details }) =>
-        details['shared limits']?.startsWith('No owner of a shared limit is known to be unavailable') ===
-        true,
+    await settled();
+    expect((await readiness(sidecar)).details['shared limits']).toMatch(
+      /^No owner of a shared limit is known to be unavailable/,
     );
     expect(await callMany(sidecar, 2)).toEqual([200, 429]);
   });

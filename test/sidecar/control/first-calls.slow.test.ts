@@ -13,12 +13,14 @@ import {
 } from '../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
 import { PoolClaim } from '../../../sidecar/identity/pool-claim.ts';
 import { createFolder } from '../../folder.ts';
+import { idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { refused } from '../front-ends/grpc/limits-client.ts';
 import { startWorld, TOOL } from '../front-ends/grpc/world.ts';
 import { type Governed, policyOf } from '../governed.ts';
-import { until } from '../until.ts';
 import { startControlled, startScripted } from './controlled.ts';
 import type { ScriptedControl } from './scripted-control.ts';
+
+useVirtualTime();
 
 const IN_POOL = { 'agents.x-k8s.io/warm-pool-sandbox': 'hash' };
 
@@ -47,7 +49,9 @@ async function send(control: ScriptedControl, labels: LabelSet, claimed?: { agen
     namespace: { labels: { 'kubernetes.io/metadata.name': 'default' }, version },
     ...(claimed && { claimed }),
   });
-  return (await until(() => control.appliedLabels[length], Boolean))?.claimed?.agent;
+  await idle();
+  expect(control.appliedLabels[length]).toBeDefined();
+  return control.appliedLabels[length]?.claimed?.agent;
 }
 
 const statusOf = async ({ url }: Governed, agent = 'pool') =>

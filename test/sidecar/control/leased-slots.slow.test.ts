@@ -1,15 +1,17 @@
 // Real sidecars and real control replicas under a concurrency limit, through an outage.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import { SHARE_RECORDS_PREFIX } from '../../../operator/shards/share-record-table.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { createMemoryStore } from '../../operator/store/memory-store.ts';
 import { sendCall } from '../../send-call.ts';
+import { settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { askChat, chatBody } from '../front-ends/http/chat.ts';
 import { type Governed, policyOf } from '../governed.ts';
 import { until } from '../until.ts';
 import { call, callMany, readiness, startControlled } from './controlled.ts';
+
+const clock = useVirtualTime();
 
 const FORTY = policyOf([
   '{name: at-once, unit: Concurrency, max: 40, onLimit: {action: Deny}}',
@@ -22,11 +24,10 @@ const SHARE = 8;
 /** Makes one call at each sidecar, and resolves once all have their shares. */
 async function lease(world: ControlWorld, sidecars: readonly Governed[]): Promise<void> {
   await Promise.all(sidecars.map((sidecar) => call(sidecar)));
-  const store = createMemoryStore(createClock(), world.keys);
-  await until(
-    () => store.read(SHARE_RECORDS_PREFIX),
-    ({ entries }) => entries.some(({ value }) => JSON.parse(value).shares.length === sidecars.length),
-  );
+  const store = createMemoryStore(clock, world.keys);
+  await settled();
+  const { entries } = await store.read(SHARE_RECORDS_PREFIX);
+  expect(entries.map(({ value }) => JSON.parse(value).shares.length)).toContain(sidecars.length);
   // Saved shares are leased immediately, so they arrive before these grants.
   for (const sidecar of sidecars) await askChat(sidecar, chatBody({ model: 'gpt-5' }));
 }
@@ -66,17 +67,13 @@ it('sidecars allow calls during an outage, and the next owner keeps slots reserv
   onTestFinished(() => calls.abort());
   await lease(world, [busy, rare]);
   await keepOpen(busy, 1, calls.signal);
-  await until(
-    () => first.shares(),
-    ({ shares }) => shares.reduce((sum, { running }) => sum + running, 0) === 1,
-  );
+  await settled();
+  expect((await first.shares()).shares.reduce((sum, { running }) => sum + running, 0)).toBe(1);
 
   await first.close();
-  await until(
-    () => readiness(busy),
-    ({ details }) =>
-      details['shared limits'] ===
-      'No owner is available for test/at-owner: calls under these limits are denied.',
+  await settled();
+  expect((await readiness(busy)).details['shared limits']).toBe(
+    'No owner is available for test/at-owner: calls under these limits are denied.',
   );
   const statuses = [(await call(rare)).status];
   for (let round = 0; round < 90; round++) statuses.push(...(await callMany(busy, 3)));

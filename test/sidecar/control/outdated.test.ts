@@ -1,9 +1,11 @@
 // Limits are renamed while calls are in flight, and some sidecars cannot apply the new policies.
 
 import { expect, it } from 'vitest';
+import { advance, useVirtualTime } from '../../time/virtual-time.ts';
 import { policyOf } from '../governed.ts';
-import { until } from '../until.ts';
 import { call, callMany, readiness, startControlled, startScripted } from './controlled.ts';
+
+useVirtualTime();
 
 const limitOf = (name: string, rest = '') =>
   policyOf(
@@ -17,12 +19,8 @@ it('counts all calls under a renamed limit even if the sidecar applies the new p
   const control = await startScripted(limitOf('old'));
   const sidecar = await startControlled([control.address]);
   await control.publish(limitOf('new'), FROM_THE_FUTURE);
-  const { reports } = control;
   const calls = callMany(sidecar, 60);
-  await until(
-    () => control.reports,
-    (now) => now > reports,
-  );
+  await control.nextReport();
   await control.publish(limitOf('new'));
   expect((await calls).filter((status) => status === 200)).toHaveLength(50);
 });
@@ -36,7 +34,7 @@ it.each([
   expect((await call(sidecar)).status).toBe(200);
   await control.publish(limitOf('new'), FROM_THE_FUTURE);
   // Advance past the time that the owner waits for the sidecar to apply the new policies.
-  control.advance(1_500);
+  await advance(1_500);
   const refused = await call(sidecar);
   expect([refused.status, refused.headers.get('flyball-reason')]).toEqual([503, 'OWNER_MISSING']);
   const { details } = await readiness(sidecar);

@@ -3,9 +3,11 @@
 import { expect, it } from 'vitest';
 import { describeDecision } from '../../../cli/explain/explain.ts';
 import { SILENT } from '../../silent-log.ts';
+import { idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { type GovernedOptions, policyOf } from '../governed.ts';
-import { until } from '../until.ts';
 import { call, startControlled, startScripted } from './controlled.ts';
+
+useVirtualTime();
 
 const FRAUD = { labels: new Map([['app', 'fraud']]) } satisfies GovernedOptions['settings'];
 
@@ -29,16 +31,12 @@ it('an owner holds calls from a Critical-priority sidecar that would time out at
   const send = (sidecar: typeof usual, count: number) =>
     Array.from({ length: count }, () => call(sidecar).then(({ status }) => status));
   const before = send(usual, 7);
-  await until(
-    () => control.asks.size,
-    (asks) => asks >= 7,
-  );
+  await idle();
+  expect(control.asks.size).toBeGreaterThanOrEqual(7);
   // Competing with an agent of equal priority, the fourth call would be eighth in the queue.
   const statuses = send(fraud, 4);
-  await until(
-    () => control.asks.size,
-    (asks) => asks >= 11,
-  );
+  await idle();
+  expect(control.asks.size).toBeGreaterThanOrEqual(11);
   await control.publish(policiesOf('rates: [{limit: 100, window: 10s, strict: true}]'));
   expect(await Promise.all(statuses)).toEqual([200, 200, 200, 200]);
   await Promise.all(before);

@@ -44,8 +44,6 @@ export class ScriptedControl {
   /** The acknowledgements received, oldest first. */
   readonly applied: PoliciesApplied[] = [];
   readonly appliedLabels: LabelsApplied[] = [];
-  /** The number of reports received. */
-  reports = 0;
   /** The distinct reserve requests received so far. */
   readonly asks = new Set<string>();
   /** While true, messages are neither read nor sent. */
@@ -63,11 +61,11 @@ export class ScriptedControl {
   #waker: Timer | undefined;
   #policies: readonly Policy[] = [];
   #documents: readonly string[] = [];
+  #reported = Promise.withResolvers<void>();
   #revision = 0;
   #epoch = 1;
   #port = 0;
   #isOwner = true;
-  #aheadMs = 0;
 
   private constructor(name: string) {
     this.#name = name;
@@ -113,9 +111,14 @@ export class ScriptedControl {
     this.#documents = documents;
     this.#revision += 1;
     for (const [shard, owner] of this.#owners)
-      owner.apply({ ...planShard(this.#policies, shard, this.#revision), isPartial }, this.#now());
+      owner.apply({ ...planShard(this.#policies, shard, this.#revision), isPartial }, this.#clock.nowMs());
     for (const { stream } of this.#sessions) this.#sendPolicies(stream);
     this.#wakeAfter(1);
+  }
+
+  /** Resolves when the next report has arrived. */
+  nextReport(): Promise<void> {
+    return this.#reported.promise;
   }
 
   /** Sends labels to every connected sidecar. */
@@ -154,11 +157,6 @@ export class ScriptedControl {
     for (const { stream } of this.#sessions) say(stream, { case: 'owners', value });
   }
 
-  /** Advances the owners' clock by `ms`. */
-  advance(ms: number): void {
-    this.#aheadMs += ms;
-  }
-
   /** Drops every connection. Sidecars may reconnect. */
   cut(): void {
     for (const socket of this.#sockets) socket.destroy();
@@ -175,8 +173,9 @@ export class ScriptedControl {
   }
 
   #take(instance: string, report: SidecarReport): void {
-    this.reports += 1;
-    this.#ownerOf(report.shard).applyReport(instance, report, this.#now());
+    this.#reported.resolve();
+    this.#reported = Promise.withResolvers();
+    this.#ownerOf(report.shard).applyReport(instance, report, this.#clock.nowMs());
     if (report.epoch > 0) for (const { id } of report.reserveRequests) this.asks.add(`${instance}/${id}`);
     this.#answer();
   }
@@ -231,16 +230,12 @@ export class ScriptedControl {
   #ownerOf(shard: number): ShardOwner {
     const known = this.#owners.get(shard);
     if (known !== undefined) return known;
-    const sinceMs = this.#now() - STARTED_BEFORE_MS;
+    const sinceMs = this.#clock.nowMs() - STARTED_BEFORE_MS;
     const start = { shard, epoch: this.#epoch, isFirst: false, saved: [], expected: new Set<string>() };
     const owner = new ShardOwner(start, { nowMs: sinceMs, wallMs: this.#clock.wallMs() - STARTED_BEFORE_MS });
-    owner.apply(planShard(this.#policies, shard, this.#revision), this.#now());
+    owner.apply(planShard(this.#policies, shard, this.#revision), this.#clock.nowMs());
     this.#owners.set(shard, owner);
     return owner;
-  }
-
-  #now(): number {
-    return this.#clock.nowMs() + this.#aheadMs;
   }
 
   #wakeAfter(delayMs: number): void {
@@ -252,7 +247,7 @@ export class ScriptedControl {
   }
 
   #wake(): void {
-    for (const owner of this.#owners.values()) owner.wake(this.#now(), this.#clock.wallMs());
+    for (const owner of this.#owners.values()) owner.wake(this.#clock.nowMs(), this.#clock.wallMs());
     this.#answer();
   }
 
@@ -260,14 +255,14 @@ export class ScriptedControl {
   #answer(): void {
     for (const owner of this.#owners.values()) {
       const due = owner.takeDueUsage();
-      if (due !== undefined) owner.usageSaved(due, this.#now());
-      for (const [instance, reply] of owner.takeReplies(this.#now())) {
+      if (due !== undefined) owner.usageSaved(due, this.#clock.nowMs());
+      for (const [instance, reply] of owner.takeReplies(this.#clock.nowMs())) {
         for (const { stream, hello } of this.#sessions)
           if (hello.instance === instance) say(stream, { case: 'reply', value: toReplyMessage(reply) });
       }
     }
     const dueMs = Math.min(...[...this.#owners.values()].map(({ nextWakeMs }) => nextWakeMs));
-    this.#wakeAfter(Math.max(1, dueMs - this.#now()));
+    this.#wakeAfter(Math.max(1, dueMs - this.#clock.nowMs()));
   }
 }
 

@@ -2,10 +2,12 @@
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ControlWorld } from '../../operator/control-world.ts';
+import { advance, idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { askChat, chatBody } from '../front-ends/http/chat.ts';
 import { type Governed, policyOf } from '../governed.ts';
-import { until } from '../until.ts';
 import { call, callMany, startControlled } from './controlled.ts';
+
+useVirtualTime();
 
 const HUNDRED = policyOf([
   '{name: all, unit: Requests, rates: [{limit: 100, window: 744h}], onLimit: {action: Deny}}',
@@ -53,10 +55,8 @@ describe('a limit of 100 that two sidecars share', () => {
     const pair = await startPair([first.address]);
     expect(await callMany(pair[0], 40)).toEqual(Array(40).fill(200));
     const second = await world.start(HUNDRED);
-    await until(
-      () => second.view(),
-      ({ shards }) => shards.some(({ owner }) => owner === second.name),
-    );
+    await advance(7_000);
+    expect((await second.view()).shards.map(({ owner }) => owner)).toContain(second.name);
     await first.close();
     const statuses = (await Promise.all(pair.map((sidecar) => callMany(sidecar, 60)))).flat();
     await useUp(pair[0], statuses);
@@ -102,16 +102,14 @@ describe('a changed policy', () => {
     const replica = await world.start(HUNDRED);
     const pair = await startPair([replica.address]);
     replica.edit(policyOf(['{name: none, unit: Requests, rates: [{limit: 0, window: 1s}]}']));
-    for (const sidecar of pair)
-      await until(
-        () => call(sidecar),
-        ({ status }) => status === 403,
-      );
+    for (const sidecar of pair) {
+      await idle();
+      expect((await call(sidecar)).status).toBe(403);
+    }
     // A sidecar's acknowledgement arrives a little later.
-    const { sidecars } = await until(
-      () => replica.view(),
-      (view) => view.sidecars.every(({ revision }) => revision === view.policies?.revision),
-    );
+    await settled();
+    const { sidecars, policies } = await replica.view();
+    for (const { revision } of sidecars) expect(revision).toBe(policies?.revision);
     expect(sidecars.map(({ name, problem }) => [name, problem]).sort()).toEqual([
       ['one', ''],
       ['two', ''],

@@ -1,10 +1,10 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import type { HourSum } from '../../../core/history/hour-sum.ts';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import { type ReportStream, UsageReporter } from '../../../sidecar/control/usage-reporter.ts';
 import { sumOf } from '../../operator/history/sample-sums.ts';
-import { until } from '../until.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
+import { idle, useVirtualTime } from '../../time/virtual-time.ts';
 
 type Stream = ReportStream & { readonly heard: string[] };
 
@@ -15,21 +15,16 @@ function streamOf(reportEveryMs = 2_000): Stream {
   return { reportEveryMs, isFull: false, heard, send };
 }
 
+let clock: VirtualClock;
 let streams: Stream[];
 let sums: HourSum[];
 let reporter: UsageReporter;
 beforeEach(() => {
-  vi.useFakeTimers();
+  clock = new VirtualClock();
   [streams, sums] = [[], [sumOf()]];
-  reporter = new UsageReporter(() => streams, {
-    ...createClock(),
-    ...createClock(),
-    nowMs: () => Date.now(),
-    wallMs: () => Date.now(),
-  });
+  reporter = new UsageReporter(() => streams, clock);
   reporter.start({ sums: { drain: () => sums.splice(0) }, activity: () => [] });
 });
-afterEach(() => vi.useRealTimers());
 
 function connect(stream = streamOf()): Stream {
   streams = [stream];
@@ -40,7 +35,7 @@ function connect(stream = streamOf()): Stream {
 describe('the usage reporter', () => {
   it('sends nothing to a replica of an older version, and keeps the totals until it reaches a newer replica', () => {
     const old = connect(streamOf(0));
-    vi.advanceTimersByTime(60_000);
+    clock.advance(60_000);
     expect([old.heard, sums.length]).toEqual([[], 1]);
     expect(connect().heard).toEqual(['activity', 'usage 1']);
   });
@@ -48,30 +43,30 @@ describe('the usage reporter', () => {
   it('resends a report after 10 s or on a new stream, and sends the next report only after the first is stored', () => {
     const first = connect();
     sums.push(sumOf());
-    vi.advanceTimersByTime(9_000);
+    clock.advance(9_000);
     expect(first.heard).toEqual(['activity', 'usage 1']);
-    vi.advanceTimersByTime(4_000);
+    clock.advance(4_000);
     expect(first.heard).toEqual(['activity', 'usage 1', 'usage 1']);
     const second = connect();
     reporter.stored({ seq: 1n, reportEveryMs: 2_000 });
-    vi.advanceTimersByTime(3_000);
+    clock.advance(3_000);
     expect(second.heard).toEqual(['activity', 'usage 1', 'usage 2']);
   });
 
   it('reports at the interval that its replica requests', () => {
     const stream = connect();
     reporter.stored({ seq: 1n, reportEveryMs: 30_000 });
-    vi.advanceTimersByTime(3_000);
+    clock.advance(3_000);
     sums.push(sumOf());
-    vi.advanceTimersByTime(18_000);
+    clock.advance(18_000);
     expect(stream.heard).not.toContain('usage 2');
-    vi.advanceTimersByTime(20_000);
+    clock.advance(20_000);
     expect(stream.heard).toContain('usage 2');
   });
 
   describe('with thousands of sessions', () => {
+    useVirtualTime();
     beforeEach(() => {
-      vi.useRealTimers();
       sums = Array.from({ length: 8_000 }, (_, at) => sumOf({ session: `s${at}` }));
     });
 
@@ -79,10 +74,7 @@ describe('the usage reporter', () => {
       const stream = connect();
       expect(stream.heard).toEqual(['activity']);
       const second = connect();
-      await until(
-        () => second.heard,
-        (heard) => heard.length > 1,
-      );
+      await idle();
       expect([stream.heard, second.heard]).toEqual([['activity'], ['activity', 'usage 1']]);
       reporter.close();
     });
@@ -100,7 +92,7 @@ describe('the usage reporter', () => {
     const stream = connect();
     sums.push(sumOf());
     reporter.close();
-    vi.advanceTimersByTime(60_000);
+    clock.advance(60_000);
     expect(stream.heard).toEqual(['activity', 'usage 1', 'usage 1', 'usage 2']);
   });
 });

@@ -1,41 +1,43 @@
 // Samples the spending rate of a real budget of 100,000 tokens a day, in virtual time. Only the test reads the budget.
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import { Decider } from '../../../core/decide/decider.ts';
 import type { UsageRecord } from '../../../core/key/durable-usage.ts';
 import { KEYS_OF_STEP } from '../../../core/notices/budget-keys.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { KeyStatus } from '../../../core/view/limit-status.ts';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import { LimitSampler } from '../../../web/server/limit-sampler.ts';
 import { allowedOf, createDecider, tokenRequest } from '../../core/decide/obedient-callers.ts';
 import { planned } from '../../core/decide/planned-sessions.ts';
 import { amounts, costOf } from '../../core/sample-rules.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 
 const [SECOND, MINUTE, HOUR] = [1_000, 60_000, 3_600_000];
 const POLICY = '{limits: [{name: day, unit: TotalTokens, per: [agent], budget: {limit: 100k, period: Day}}]}';
 
-beforeEach(() => void vi.useFakeTimers({ now: 0, toFake: ['Date', 'setTimeout', 'clearTimeout'] }));
-afterEach(() => void vi.useRealTimers());
+let clock: VirtualClock;
+beforeEach(() => {
+  clock = new VirtualClock();
+});
 
 function createBudget() {
   const { rules } = planned(POLICY);
   const decider = createDecider(rules);
   decider.setWallClock(0, 23 * HOUR);
   const sampler = new LimitSampler(
-    { revision: 1, rules, statusesByKey: (rule) => decider.statusesByKey(rule, Date.now()) },
-    { ...createClock(), nowMs: () => Date.now() },
+    { revision: 1, rules, statusesByKey: (rule) => decider.statusesByKey(rule, clock.nowMs()) },
+    clock,
   );
   const reserve = (tokens: number) =>
     allowedOf(
-      decider.decide(tokenRequest(tokens, 1, { cost: costOf({ TotalTokens: tokens }, {}) }), Date.now()),
+      decider.decide(tokenRequest(tokens, 1, { cost: costOf({ TotalTokens: tokens }, {}) }), clock.nowMs()),
     ).reservation;
   /** Spends `tokens` and then waits, repeated `times` times. */
   const spend = (tokens: number, waitMs: number, times = 1): void => {
     for (let call = 0; call < times; call++) {
-      decider.settle(reserve(tokens), amounts({ TotalTokens: tokens }), Date.now());
-      vi.advanceTimersByTime(waitMs);
+      decider.settle(reserve(tokens), amounts({ TotalTokens: tokens }), clock.nowMs());
+      clock.advance(waitMs);
     }
   };
   return { sampler, reserve, spend, pace: () => Math.round(sampler.read().limits[0]?.stepsPerMinute ?? -1) };
@@ -66,7 +68,7 @@ it('forgets a runaway 15 minutes after its end', () => {
 
 it('treats a single call as a runaway only if 15 such calls would exhaust the budget', () => {
   const { spend, pace } = createCalmBudget();
-  vi.advanceTimersByTime(15 * MINUTE);
+  clock.advance(15 * MINUTE);
   spend(1_500, 0);
   expect(pace()).toBe(100);
   spend(30_000, 0);
@@ -83,7 +85,7 @@ it('counts all spending of a new key, but ignores spending from before sampling 
   const [fresh, resumed] = [createBudget(), createBudget()];
   resumed.spend(60_000, 0);
   for (const { sampler } of [fresh, resumed]) sampler.start();
-  vi.advanceTimersByTime(20 * MINUTE);
+  clock.advance(20 * MINUTE);
   fresh.spend(60_000, 0);
   expect([fresh.pace(), resumed.pace()]).toEqual([60_000, 0]);
 });
@@ -100,20 +102,17 @@ it("does not mistake a newly acquired shard's saved usage for a runaway", () => 
   const { reservation } = allowedOf(previous.decide(tokenRequest(60_000, 1), 0));
   previous.settle(reservation, amounts({ TotalTokens: 60_000 }), 0);
   let owner: typeof previous | undefined;
-  const statusesByKey = (rule: LimitRule) => owner?.statusesByKey(rule, Date.now()) ?? [];
-  const sampler = new LimitSampler(
-    { revision: 1, rules, statusesByKey },
-    { ...createClock(), nowMs: () => Date.now() },
-  );
+  const statusesByKey = (rule: LimitRule) => owner?.statusesByKey(rule, clock.nowMs()) ?? [];
+  const sampler = new LimitSampler({ revision: 1, rules, statusesByKey }, clock);
   sampler.start();
   owner = takeOver(previous.durable?.exact(0).records ?? []);
-  vi.advanceTimersByTime(20 * SECOND);
+  clock.advance(20 * SECOND);
   expect(sampler.read().limits).toMatchObject([{ usedPercent: 60, stepsPerMinute: 0 }]);
 });
 
 it('keeps tracking a runaway into the next period', () => {
   const { spend, pace } = createCalmBudget();
-  vi.advanceTimersByTime(39 * MINUTE);
+  clock.advance(39 * MINUTE);
   spend(500, 5 * SECOND, 26);
   expect(pace()).toBe(6_000);
 });
@@ -136,7 +135,7 @@ function createCrowd() {
   }
   return {
     listed,
-    sampler: new LimitSampler({ revision: 1, rules, statusesByKey }, { ...createClock(), nowMs: () => 0 }),
+    sampler: new LimitSampler({ revision: 1, rules, statusesByKey }, clock),
   };
 }
 
@@ -144,7 +143,7 @@ it('samples only budgets, and yields to the event loop between them', async () =
   const { listed, sampler } = createCrowd();
   sampler.start();
   expect(listed.length).toBe(KEYS_OF_STEP);
-  while (vi.getTimerCount() === 0) await nextTurn();
+  while (clock.nextMs === Number.POSITIVE_INFINITY) await nextTurn();
   expect([listed.length, new Set(listed)]).toEqual([10_000, new Set(['day'])]);
 });
 
@@ -153,10 +152,10 @@ it('leaves no timer behind if it is stopped during a sample', async () => {
   sampler.start();
   sampler.stop();
   for (let turn = 0; turn < 10; turn++) await nextTurn();
-  expect([listed.length, vi.getTimerCount()]).toEqual([KEYS_OF_STEP, 0]);
+  expect([listed.length, clock.nextMs]).toEqual([KEYS_OF_STEP, Number.POSITIVE_INFINITY]);
 });
 
 it('leaves no timer running after it is stopped', () => {
   createCalmBudget().sampler.stop();
-  expect(vi.getTimerCount()).toBe(0);
+  expect(clock.nextMs).toBe(Number.POSITIVE_INFINITY);
 });

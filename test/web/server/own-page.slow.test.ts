@@ -13,7 +13,6 @@ import {
   type RowsReply,
 } from '../../../core/page/page-api.ts';
 import { createLoopbackAccess } from '../../../sidecar/identity/loopback-access.ts';
-import { middayZone } from '../../midday-zone.ts';
 import { sendCall } from '../../send-call.ts';
 import { untilClear } from '../../sidecar/front-ends/http/books.ts';
 import { type GovernedOptions, policyOf } from '../../sidecar/governed.ts';
@@ -21,9 +20,12 @@ import { PERSON, pay, payments } from '../../sidecar/steps/approvals/world.ts';
 import { start } from '../../sidecar/steps/model-tools/forms.ts';
 import { until } from '../../sidecar/until.ts';
 import { temporaryFolder } from '../../temporary-folder.ts';
+import { advance, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { pageAt } from './page-client.ts';
 
-const ZONE = middayZone();
+useVirtualTime();
+
+const ZONE = 'UTC';
 const messages = [{ role: 'user' as const, content: 'CANARY in a prompt. '.repeat(9) }];
 
 const budget = (action: string, limit = 1): string =>
@@ -181,8 +183,11 @@ it('a top-up ends a denial, and undoing it revokes the unspent amount', async ()
     'BUDGET_EXHAUSTED',
   ]);
   expect((await page.undo(given)).status).toBe(409);
+  // The activity is sorted by time.
+  await advance(1);
   change(budget('Deny', 5));
-  expect(await until(activity, ({ length }) => length === 3)).toEqual([
+  await settled();
+  expect(await activity()).toEqual([
     'ann added 3 requests to the budget for coder, page',
     'ann removed 2 requests from the budget for coder, page',
     'Unknown user changed a policy (revision 2), policy',

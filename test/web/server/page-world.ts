@@ -11,8 +11,8 @@ import type { AccessDenial, PageAccess, Viewer } from '../../../web/server/acces
 import { createPageServer } from '../../../web/server/page-server.ts';
 import type { PageSource } from '../../../web/server/page-source.ts';
 import { NOW, stateOf } from '../../core/page/samples.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 import { pageAt } from './page-client.ts';
 
 const A = new Set(['a']);
@@ -75,7 +75,7 @@ export async function startPage(
   sums: HourSum[] = [],
   past: Partial<ActionHistory> = {},
 ) {
-  const clock = createFakeClock();
+  const clock = new VirtualClock();
   clock.setWall(NOW);
   const world = {
     state: stateOf(given),

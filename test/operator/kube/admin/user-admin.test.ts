@@ -3,13 +3,14 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { BudgetAction } from '../../../../core/budgets/budget-action.ts';
 import type { ReplicaAdmin } from '../../../../lib/admin/admin.ts';
-import { createClock } from '../../../../lib/runtime/clock.ts';
 import { userAdmin } from '../../../../operator/kube/admin/user-admin.ts';
 import { actionOf } from '../../../core/stops/actions.ts';
 import { call, startControlled } from '../../../sidecar/control/controlled.ts';
-import { until } from '../../../sidecar/until.ts';
+import { idle, settled, useVirtualTime } from '../../../time/virtual-time.ts';
 import { ControlWorld } from '../../control-world.ts';
 import { EVER } from '../../history/sample-sums.ts';
+
+const clock = useVirtualTime();
 
 const policyIn = (namespace: string): string => `apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
@@ -24,25 +25,24 @@ let whole: ReplicaAdmin;
 let ann: ReplicaAdmin;
 beforeAll(async () => {
   ({ address, admin: whole } = await world.start(['a', 'secret'].map(policyIn).join('---\n')));
-  ann = userAdmin(whole, { name: 'ann', reads: OWN, acts: OWN }, createClock());
-  await until(
-    () => whole.findBudgets({ limit: 'team/all', key: {} }),
-    ({ buckets }) => buckets.length === 2,
-  );
+  ann = userAdmin(whole, { name: 'ann', reads: OWN, acts: OWN }, clock);
+  await idle();
+  expect((await whole.findBudgets({ limit: 'team/all', key: {} })).buckets).toHaveLength(2);
 });
 afterAll(() => world.close());
 
 function topUp(namespace: string, id: string): BudgetAction {
   const ruleId = `RateLimitPolicy/${namespace}/team/all/Requests//Total`;
   const bucket = { ruleId, kind: 'key', key: ['trusted', ''], payer: '' } as const;
-  return { kind: 'add', units: 1, id, bucket, by: 'root', reason: '', atMs: Date.now() };
+  return { kind: 'add', units: 1, id, bucket, by: 'root', reason: '', atMs: clock.wallMs() };
 }
 
-const untilDone = (admin: ReplicaAdmin, action: BudgetAction) =>
-  until(
-    () => admin.changeBudget(action),
-    ({ outcome }) => outcome !== 'pending',
-  );
+async function changeBudget(admin: ReplicaAdmin, action: BudgetAction) {
+  await idle();
+  const result = await admin.changeBudget(action);
+  expect(result.outcome).not.toBe('pending');
+  return result;
+}
 
 it("returns only the usage and agents of the user's namespace, regardless of the query", async () => {
   for (const tenant of ['a', 'secret']) {
@@ -50,16 +50,12 @@ it("returns only the usage and agents of the user's namespace, regardless of the
       workload: { tenant },
       settings: { namespace: tenant },
     });
-    await until(
-      () => call(sidecar),
-      ({ status }) => status === 200,
-    );
+    await idle();
+    expect((await call(sidecar)).status).toBe(200);
   }
   const query = { ...EVER, by: ['namespace'] } as const;
-  await until(
-    () => whole.usage(query),
-    ({ length }) => length === 2,
-  );
+  await settled();
+  expect(await whole.usage(query)).toHaveLength(2);
   expect(await ann.usage(query)).toMatchObject([{ namespace: 'a' }]);
   expect(await ann.agents(undefined)).toMatchObject([{ namespace: 'a' }]);
   expect(await ann.agents('secret')).toEqual([]);
@@ -68,11 +64,11 @@ it("returns only the usage and agents of the user's namespace, regardless of the
 });
 
 it('lets a user find and change only their own budgets, records who made each change, and rejects reused action ids', async () => {
-  await untilDone(whole, topUp('secret', 'ticket-1'));
+  await changeBudget(whole, topUp('secret', 'ticket-1'));
   await expect(ann.changeBudget(topUp('secret', 'other'))).rejects.toThrow('may not make changes');
   for (const id of ['ticket-1', 'approval-0123456789'])
     await expect(ann.changeBudget(topUp('a', id))).rejects.toThrow('is already in use');
-  await untilDone(ann, topUp('a', 'ticket-2'));
+  await changeBudget(ann, topUp('a', 'ticket-2'));
   expect(await ann.budgetHistory()).toMatchObject([{ act: { id: 'ticket-2', by: 'ann' } }]);
   const found = await ann.findBudgets({ limit: 'team/all', key: {} });
   expect([found.buckets.length, JSON.stringify(found).includes('secret')]).toEqual([1, false]);

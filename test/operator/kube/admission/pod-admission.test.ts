@@ -8,8 +8,8 @@ import { Events } from '../../../../operator/kube/api/events.ts';
 import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import { TrustBundles } from '../../../../operator/kube/certificates/trust-bundles.ts';
 import { OPERATOR_METRICS } from '../../../../operator/kube/metrics.ts';
-import { createFakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { VirtualClock } from '../../../time/virtual-clock.ts';
 import { injectionSettings, PLACE } from '../../inject/settings.ts';
 import { FakeApi } from '../fake-api.ts';
 
@@ -19,7 +19,7 @@ let api: FakeApi;
 let admission: PodAdmission;
 beforeEach(() => {
   api = new FakeApi();
-  const clock = createFakeClock();
+  const clock = new VirtualClock();
   admission = new PodAdmission({
     settings: injectionSettings(),
     bundles: new TrustBundles({

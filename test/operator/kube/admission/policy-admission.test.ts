@@ -6,14 +6,14 @@ import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import { CHANGED_BY, readChangedBy, toChangedBy } from '../../../../operator/kube/policies/changed-by.ts';
 import { Deletions } from '../../../../operator/kube/policies/deletions.ts';
 import { readPolicyResource } from '../../../../operator/kube/policies/policy-resource.ts';
-import { createFakeClock, type FakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { useVirtualTime } from '../../../time/virtual-time.ts';
 import { createMemoryStore } from '../../store/memory-store.ts';
 
-let clock: FakeClock;
+const clock = useVirtualTime();
+
 let deletions: Deletions;
 beforeEach(() => {
-  clock = createFakeClock();
   deletions = new Deletions(createMemoryStore(clock));
 });
 
@@ -171,7 +171,7 @@ describe('recording the author of a policy deletion', () => {
     expect((await deletions.authors()).size).toBe(0);
     await admit(request);
     expect([...(await deletions.authors())]).toEqual([[ID, 'bob']]);
-    clock.advance(3_700_000);
+    clock.skip(3_700_000);
     await deletions.note('RateLimitPolicy/agents/other', 'ann', clock.wallMs());
     expect([...(await deletions.authors()).keys()]).toEqual(['RateLimitPolicy/agents/other']);
   });

@@ -4,8 +4,8 @@ import { Problem } from '../../../../lib/runtime/problem.ts';
 import { admitUninstall } from '../../../../operator/kube/admission/uninstall-admission.ts';
 import { conditionOf } from '../../../../operator/kube/api/resource.ts';
 import { readPolicyResource } from '../../../../operator/kube/policies/policy-resource.ts';
-import { createFakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { VirtualClock } from '../../../time/virtual-clock.ts';
 import { FakeApi } from '../fake-api.ts';
 import { allow, policyAt } from '../sample-policies.ts';
 
@@ -27,7 +27,7 @@ async function countUninstalled({ hasHook = true, isOfHook = true, dryRun = fals
     {
       client: api,
       policies: { resources },
-      clock: createFakeClock(),
+      clock: new VirtualClock(),
       log: SILENT,
       settings: { namespace: 'governance', service: 'limits' },
     },

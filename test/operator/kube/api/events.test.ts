@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest';
 import { Events } from '../../../../operator/kube/api/events.ts';
-import { createFakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { VirtualClock } from '../../../time/virtual-clock.ts';
 import { FakeApi } from '../fake-api.ts';
 
 const ABOUT = { apiVersion: 'v1', kind: 'Pod', namespace: 'agents', name: 'a' };
 const TEXT = { type: 'Warning', reason: 'NotInjected', message: 'it uses the network of its node' } as const;
 
 it('deduplicates an event for ten minutes, but emits a different one immediately', () => {
-  const [api, clock] = [new FakeApi(), createFakeClock()];
+  const [api, clock] = [new FakeApi(), new VirtualClock()];
   const events = new Events(api, clock, SILENT);
   events.record(ABOUT, TEXT);
   events.record(ABOUT, TEXT);
@@ -22,7 +22,7 @@ it('deduplicates an event for ten minutes, but emits a different one immediately
 });
 
 it('limits a flood of distinct events', () => {
-  const [api, clock] = [new FakeApi(), createFakeClock()];
+  const [api, clock] = [new FakeApi(), new VirtualClock()];
   const events = new Events(api, clock, SILENT);
   for (let n = 0; n < 6_000; n++) events.record({ ...ABOUT, name: `pod-${n}` }, TEXT);
   expect(api.requests.length).toBe(5_000);

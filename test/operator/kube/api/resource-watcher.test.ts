@@ -8,8 +8,10 @@ import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import { ResourceWatcher, type ResourceWatcherPace } from '../../../../operator/kube/api/resource-watcher.ts';
 import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
-import { testClock } from '../../../time/test-clock.ts';
+import { advance, idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { FakeApi, type WatchEnd } from '../fake-api.ts';
+
+const clock = useVirtualTime();
 
 const PODS = '/api/v1/pods';
 const podAt = (n: number): string => `/api/v1/namespaces/agents/pods/${n}`;
@@ -25,7 +27,7 @@ function watch(
   changed?: () => void,
 ): ResourceWatcher<unknown> {
   const watcher = new ResourceWatcher({
-    clock: testClock(),
+    clock,
     client: api,
     log: SILENT,
     path: PODS,
@@ -61,7 +63,7 @@ describe('a resource watcher', () => {
           if (answers.shift() === true) throw new Problem('UNAVAILABLE', 'etcd leader changed');
         };
         const watcher = new ResourceWatcher({
-          clock: testClock(),
+          clock,
           client: api,
           log: SILENT,
           path: PODS,
@@ -102,10 +104,8 @@ describe('a resource watcher', () => {
     const watcher = watch(api);
     await synced(watcher);
     for (const n of [1, 2, 3]) api.put(podAt(n), {});
-    await until(
-      () => watcher.items.size,
-      (size) => size === 3,
-    );
+    await idle();
+    expect(watcher.items.size).toBe(3);
     expect([listsOf(api), watcher.version]).toEqual([1, '4']);
   });
 
@@ -114,11 +114,7 @@ describe('a resource watcher', () => {
     api.watchEnds.push(...Array.from({ length: 10_000 }, (): WatchEnd => ({ after: 0, how: 'ends' })));
     const pace = { ...HASTE, shortWatchMs: 1_000, minPauseMs: 20, maxPauseMs: 10_000, calmMs: 60_000 };
     watch(api, pace);
-    const startMs = performance.now();
-    await until(
-      () => performance.now() - startMs,
-      (passedMs) => passedMs > 500,
-    );
+    await advance(500);
     expect(10_000 - api.watchEnds.length).toBeLessThan(30);
   });
 
@@ -128,15 +124,11 @@ describe('a resource watcher', () => {
     const watcher = watch(api, HASTE, () => {
       told += 1;
     });
-    await until(
-      () => told,
-      (count) => count === 1,
-    );
+    await idle();
+    expect(told).toBe(1);
     for (let n = 0; n < 100; n++) api.put(podAt(n), {});
-    await until(
-      () => watcher.items.size,
-      (size) => size === 100,
-    );
+    await idle();
+    expect(watcher.items.size).toBe(100);
     await turn();
     expect(told).toBeLessThan(10);
     const before = told;
@@ -149,12 +141,12 @@ describe('a resource watcher', () => {
 });
 
 describe('a replica', () => {
-  /** Updates a pod continuously, because on a slow machine a single event could be stale before it is checked. */
-  const untilReady = (api: FakeApi, watcher: ResourceWatcher<unknown>) =>
-    until(
-      () => api.put(podAt(1), {}) && checkCluster([watcher]),
-      ({ ok }) => ok,
-    );
+  async function expectReadyAfterEvent(api: FakeApi, watcher: ResourceWatcher<unknown>): Promise<void> {
+    api.put(podAt(1), {});
+    // The longest backoff while the API server is unreachable.
+    await advance(2);
+    expect(checkCluster([watcher]).ok).toBe(true);
+  }
 
   it('becomes unready when the API server is unreachable for too long, and keeps retrying promptly', async () => {
     const api = new FakeApi();
@@ -163,18 +155,16 @@ describe('a replica', () => {
     api.before = () => {
       throw new Problem('UNAVAILABLE', 'the API server does not answer', new Error('ECONNREFUSED'));
     };
-    const check = () => checkCluster([watcher]);
-    await until(
-      check,
-      ({ ok, detail }) => !ok && detail.includes('no updates from the API server for several minutes'),
-    );
+    await advance(201);
+    expect(checkCluster([watcher])).toMatchObject({
+      ok: false,
+      detail: expect.stringContaining('no updates from the API server for several minutes'),
+    });
     // With uncapped exponential backoff, the fortieth pause would be an hour.
-    await until(
-      () => listsOf(api),
-      (lists) => lists > 40,
-    );
+    await idle();
+    expect(listsOf(api)).toBeGreaterThan(40);
     api.before = () => undefined;
-    await untilReady(api, watcher);
+    await expectReadyAfterEvent(api, watcher);
   });
 
   it('keeps backing off while the API server returns errors', async () => {
@@ -187,18 +177,17 @@ describe('a replica', () => {
     };
     for (const api of [overloaded, gone])
       watch(api, { minPauseMs: 1, maxPauseMs: 3_600_000, calmMs: 3_600_000, staleMs: 200 });
-    await until(
-      () => listsOf(gone),
-      (lists) => lists > 100,
-    );
+    await advance(201);
+    expect(listsOf(gone)).toBeGreaterThan(100);
     expect(listsOf(overloaded)).toBeLessThan(40);
   });
 
   it('becomes ready again on the next watch event', async () => {
     const api = new FakeApi();
     const watcher = watch(api, { staleMs: 200 });
-    await until(() => watcher.isSynced && watcher.isStale, Boolean);
-    await untilReady(api, watcher);
+    await advance(201);
+    expect(watcher).toMatchObject({ isSynced: true, isStale: true });
+    await expectReadyAfterEvent(api, watcher);
     expect(listsOf(api)).toBe(1);
   });
 });

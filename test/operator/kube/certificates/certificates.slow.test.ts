@@ -10,7 +10,7 @@ import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import type { KeyPair } from '../../../../operator/kube/certificates/certificate-authority.ts';
 import { Certificates } from '../../../../operator/kube/certificates/certificates.ts';
 import { EtcdCertificates } from '../../../../operator/kube/certificates/etcd-certificates.ts';
-import { createFakeClock, type FakeClock } from '../../../lib/runtime/fake-clock.ts';
+import { VirtualClock } from '../../../time/virtual-clock.ts';
 import { FakeApi } from '../fake-api.ts';
 
 const HOUR_MS = 3_600_000;
@@ -19,10 +19,10 @@ const SECRETS = '/api/v1/namespaces/flyball/secrets';
 const AUTHORITY = `${SECRETS}/flyball-authority`;
 
 let api: FakeApi;
-let clock: FakeClock;
+let clock: VirtualClock;
 beforeEach(() => {
   api = new FakeApi();
-  clock = createFakeClock();
+  clock = new VirtualClock();
 });
 
 const open = (): Promise<Certificates> =>

@@ -6,8 +6,8 @@ import { EtcdCertificates } from '../../../../operator/kube/certificates/etcd-ce
 import { readOwner } from '../../../../operator/kube/certificates/owner-reference.ts';
 import { TrustBundles } from '../../../../operator/kube/certificates/trust-bundles.ts';
 import { TrustKeeper } from '../../../../operator/kube/certificates/trust-keeper.ts';
-import { createFakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { VirtualClock } from '../../../time/virtual-clock.ts';
 import { FakeApi } from '../fake-api.ts';
 
 const ROLE = '/apis/rbac.authorization.k8s.io/v1/clusterroles/flyball';
@@ -18,7 +18,7 @@ const BUNDLE = '/api/v1/namespaces/agents/configmaps/flyball-ca';
 const MADE = [AUTHORITY, ETCD, BUNDLE];
 
 describe("a replica's trust material", () => {
-  const clock = createFakeClock();
+  const clock = new VirtualClock();
   let api: FakeApi;
   let warnings: string[];
   let bundles: TrustBundles;

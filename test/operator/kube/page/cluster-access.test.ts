@@ -4,7 +4,6 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { mapOf } from '../../../../core/common/plain-value.ts';
-import { createClock } from '../../../../lib/runtime/clock.ts';
 import { Problem } from '../../../../lib/runtime/problem.ts';
 import type { ApiRequest } from '../../../../operator/kube/api/api-connection.ts';
 import type { Resource } from '../../../../operator/kube/api/resource.ts';
@@ -19,12 +18,13 @@ import {
 import { checkRights } from '../../../../operator/kube/rights.ts';
 import type { ReplicaPage } from '../../../../operator/page/replica-page.ts';
 import type { Store } from '../../../../operator/store/store.ts';
+import { VirtualClock } from '../../../time/virtual-clock.ts';
 import { createMemoryStore } from '../../store/memory-store.ts';
 
 const HOUR_MS = 3_600_000;
 const PUBLIC = new URL('https://flyball.example.com');
 
-let timeMs: number;
+let clock: VirtualClock;
 let namespaces: string[];
 let secrets: string[];
 /** `USER VERB RESOURCE NAMESPACE`, with `*` for every namespace. */
@@ -36,8 +36,6 @@ let failure: Problem | undefined;
 let logged: string;
 let store: Store;
 let page: ReplicaPage;
-
-const clock = { ...createClock(), nowMs: () => timeMs, wallMs: () => 1_800_000_000_000 + timeMs };
 
 async function send({ path, body }: ApiRequest): Promise<Resource> {
   const { token, user, resourceAttributes } = mapOf(body?.spec);
@@ -69,7 +67,8 @@ function grant(user: string, verbs: string, ...places: string[]): void {
 }
 
 beforeEach(() => {
-  [timeMs, logged, failure] = [0, '', undefined];
+  clock = new VirtualClock(1_800_000_000_000);
+  [logged, failure] = ['', undefined];
   [namespaces, secrets, grants] = [['a', 'b', 'c'], ['secret'], new Set()];
   tokens = new Map([['token-of-ann', { username: 'ann' }]]);
   reviews = { tokens: 0, rights: 0 };
@@ -118,17 +117,17 @@ describe('a user with a token', () => {
     grant('ann', 'list', '*');
     expect(await see('token-of-ann')).toMatchObject({ reads: new Set(namespaces) });
     grants.add('ann list clusterratelimitpolicies *');
-    timeMs += 30_000;
+    clock.advance(30_000);
     expect(await see('token-of-ann')).toMatchObject({ reads: 'all', acts: new Set(['a', 'c']) });
   });
 
   it('loses a revoked permission or token within 30 s, even with a cookie', async () => {
     const request = requestWith({ cookie: `other=1; ${await cookieOf('token-of-ann')}` });
     grants.delete('ann list ratelimitpolicies a');
-    timeMs += 30_000;
+    clock.advance(30_000);
     expect(await page.access.viewer(request)).toEqual({ ...ANN, reads: new Set(['b']), acts: new Set() });
     tokens.clear();
-    timeMs += 30_000;
+    clock.advance(30_000);
     expect(await page.access.viewer(request)).toMatchObject({ status: 401 });
   });
 
@@ -139,7 +138,7 @@ describe('a user with a token', () => {
     const link = await makeLink();
     await see('token-of-ann');
     failure = problem;
-    timeMs += 30_000;
+    clock.advance(30_000);
     expect(await see('token-of-ann')).toMatchObject({ status: 503 });
     expect(await see(link)).toEqual({ status: 503, detail: expect.stringContaining(words) });
     failure = undefined;
@@ -161,7 +160,7 @@ describe('the API server', () => {
     await see('token-of-ann');
     const link = await makeLink();
     for (let second = 0; second < 60; second++) {
-      timeMs += 1_000;
+      clock.advance(1_000);
       const answers = await Promise.all(Array.from({ length: 50 }, (_, i) => see(`wrong-${second}-${i}`)));
       expect(answers.at(-1)).toMatchObject({ status: 429 });
       expect(await see('token-of-ann')).toEqual(ANN);
@@ -183,12 +182,12 @@ describe('the API server', () => {
     });
 
     it('is queried once per namespace every ten minutes, yet revocations apply within 30 s', async () => {
-      for (; timeMs < 570_000; timeMs += 2_000) await see('token-of-ann');
+      for (; clock.nowMs() < 570_000; clock.advance(2_000)) await see('token-of-ann');
       expect(reviews.rights).toBeLessThan(3_200);
       grants.delete('ann list ratelimitpolicies b');
       grant('ann', 'list', 'c');
       expect(await see('token-of-ann')).toMatchObject({ reads: new Set(['a']) });
-      timeMs += 30_000;
+      clock.advance(30_000);
       expect(await see('token-of-ann')).toMatchObject({ reads: new Set(['a', 'c']) });
     });
 
@@ -215,9 +214,9 @@ describe('a cookie', () => {
     const set = String(await signIn(' token-of-ann\n'));
     expect(set).toMatch(/^flyball-page=fb1_[\w-]+; Path=\/; Max-Age=28800; HttpOnly; SameSite=Strict$/);
     const request = requestWith({ cookie: set.split(';')[0] });
-    timeMs += 8 * HOUR_MS - 1;
+    clock.advance(8 * HOUR_MS - 1);
     expect(await startReplica().access.viewer(request)).toEqual(ANN);
-    timeMs += 1;
+    clock.advance(1);
     expect(await page.access.viewer(request)).toMatchObject({ status: 401 });
   });
 
@@ -243,7 +242,7 @@ describe('a cookie', () => {
     const cookie = await cookieOf(await makeLink({ namespaces: ['b'] }));
     const request = requestWith({ cookie, authorization: 'Bearer token-of-ann' });
     expect(await page.access.viewer(request)).toMatchObject({ reads: new Set(['b']) });
-    timeMs += HOUR_MS;
+    clock.advance(HOUR_MS);
     expect(await page.access.viewer(request)).toEqual(ANN);
   });
 });
@@ -281,7 +280,7 @@ describe('a link', () => {
   it('loses any permission that its creator loses', async () => {
     const link = await makeLink();
     grants.clear();
-    timeMs += 30_000;
+    clock.advance(30_000);
     expect(await see(link)).toEqual({
       status: 403,
       detail: expect.stringContaining('who created this link'),
@@ -290,10 +289,10 @@ describe('a link', () => {
 
   it('expires, and so does its cookie', async () => {
     const link = await makeLink();
-    timeMs += HOUR_MS - 1_000;
+    clock.advance(HOUR_MS - 1_000);
     expect(await signIn(link)).toContain('; Max-Age=1;');
     const cookie = await cookieOf(link);
-    timeMs += 1_000;
+    clock.advance(1_000);
     const expired = { status: 401, detail: expect.stringContaining('has expired') };
     expect(await signIn(link)).toEqual(expired);
     expect(await page.access.viewer(requestWith({ cookie }))).toEqual(expired);
@@ -320,7 +319,7 @@ describe('a link', () => {
     const [link, cookie, other] = [await makeLink(), await cookieOf('token-of-ann'), startReplica()];
     expect(await see(link, other)).toMatchObject({ reads: ANN.reads });
     await page.routes?.actions?.[REVOKE_PATH]?.(new URLSearchParams());
-    timeMs += 2_000;
+    clock.advance(2_000);
     expect(await see(link, other)).toMatchObject({ status: 401 });
     expect(await other.access.viewer(requestWith({ cookie }))).toMatchObject({ status: 401 });
     expect(await see(await makeLink(), other)).toMatchObject({ reads: ANN.reads });

@@ -10,18 +10,20 @@ import { ClusterViewer } from '../../../../operator/kube/status/start-status.ts'
 import { createFolder } from '../../../folder.ts';
 import { call, startControlled } from '../../../sidecar/control/controlled.ts';
 import { policyOf } from '../../../sidecar/governed.ts';
+import { settled, useVirtualTime } from '../../../time/virtual-time.ts';
 import { ControlWorld, type WorldReplica } from '../../control-world.ts';
 import { allow, readPolicy } from '../sample-policies.ts';
+
+const clock = useVirtualTime();
 
 const POLICIES = policyOf(['{name: calls, unit: Requests, rates: [{limit: 600, window: 1m}]}']);
 const PAST = { upstream: 'anthropic', address: '160.79.104.10:443' };
 /** The pod name is locked machine-wide, and other tests need the default name. */
 const workload = { pod: 'calls-past' };
-const PATIENCE = { timeout: 90_000 };
 
 /** The state folder of a pod whose sidecar has just detected a bypass. */
 function createPodState() {
-  const sightings = [{ ...PAST, certainty: 'sure', isAtProvider: true, seenAtMs: Date.now() }];
+  const sightings = [{ ...PAST, certainty: 'sure', isAtProvider: true, seenAtMs: clock.wallMs() }];
   const kept = { format: 1, startedAtMs: 5, changedAtMs: 5, hasCalled: false, excused: [], sightings };
   const folder = createFolder({ 'pod-traffic.json': JSON.stringify(kept) });
   onTestFinished(folder.remove);
@@ -42,7 +44,7 @@ function watchCondition(replica: WorldReplica, uid = ''): () => string {
     status: { initContainerStatuses: [{ name: 'flyball', state: { running: {} } }] },
   });
   const viewer = new ClusterViewer({
-    clock: { wallMs: Date.now },
+    clock,
     warnings: { version: '', find: () => ({ names: [], expired: [] }) },
     policies: { isSynced: true, isWatching: true, resources: [], version: '1' },
     watch: {
@@ -77,54 +79,63 @@ async function startWorld() {
 const trafficAt = async (replica: WorldReplica) =>
   (await replica.view()).sidecars.map(({ traffic }) => traffic);
 
+async function readCondition(...watched: Parameters<typeof watchCondition>): Promise<string> {
+  const condition = watchCondition(...watched);
+  await settled();
+  return condition();
+}
+
 it('CallsPastSidecar survives a publisher failover and clears automatically', async () => {
   const { world, first } = await startWorld();
   const { settings, age } = createPodState();
   const sidecar = await startControlled([first.address], { settings, workload });
   const said =
     /^False CallsPastSidecar: 1 of 1 pods make calls that bypass their sidecar.*agents\/a.*anthropic at 160.79.104.10:443/;
-  await expect.poll(watchCondition(first), PATIENCE).toMatch(said);
+  expect(await readCondition(first)).toMatch(said);
   // A new pod of the same name, as in a StatefulSet.
-  await expect.poll(watchCondition(first, 'another'), PATIENCE).toMatch(/^True/);
+  expect(await readCondition(first, 'another')).toMatch(/^True/);
 
   const second = await world.start(POLICIES);
-  await expect.poll(() => trafficAt(second), PATIENCE).toMatchObject([{ past: PAST }]);
+  await settled();
+  expect(await trafficAt(second)).toMatchObject([{ past: PAST }]);
   const condition = watchCondition(second);
   await first.close();
-  await expect.poll(condition, PATIENCE).not.toBe('it does not publish');
+  await settled();
+  expect(condition()).not.toBe('it does not publish');
   expect(condition()).toMatch(said);
 
   // The register of the first replica still has the old report.
   await sidecar.close();
   age();
   await startControlled([second.address], { settings, workload });
-  await expect.poll(condition, PATIENCE).toMatch(/^True Enforced/);
+  await settled();
+  expect(condition()).toMatch(/^True Enforced/);
 });
 
 it("a pod's sidecar is reported as unused until its first call", async () => {
   const { first } = await startWorld();
   const sidecar = await startControlled([first.address], { settings: createPodState().settings, workload });
-  await expect.poll(() => trafficAt(first), PATIENCE).toMatchObject([{ unusedSinceMs: 5 }]);
+  await settled();
+  expect(await trafficAt(first)).toMatchObject([{ unusedSinceMs: 5 }]);
   await call(sidecar);
-  await expect
-    .poll(() => trafficAt(first), PATIENCE)
-    .toEqual([{ changedAtMs: expect.any(Number), past: PAST }]);
+  await settled();
+  expect(await trafficAt(first)).toEqual([{ changedAtMs: expect.any(Number), past: PAST }]);
 });
 
 it('a pod running Claude Code through the sidecar is not reported as connecting directly to Anthropic', async () => {
   const { first } = await startWorld();
   const sidecar = await startControlled([first.address], { settings: createPodState().settings, workload });
   await call(sidecar, { 'user-agent': 'claude-cli/2.1.0 (external, cli)' });
-  await expect
-    .poll(() => trafficAt(first), PATIENCE)
-    .toEqual([{ changedAtMs: expect.any(Number), mayGoPast: PAST }]);
+  await settled();
+  expect(await trafficAt(first)).toEqual([{ changedAtMs: expect.any(Number), mayGoPast: PAST }]);
 });
 
 it('a sidecar outside a pod monitors and reports nothing', async () => {
   const { first } = await startWorld();
   const sidecar = await startControlled([first.address], { workload });
-  await expect.poll(() => trafficAt(first), PATIENCE).toEqual([undefined]);
-  await expect.poll(watchCondition(first), PATIENCE).toMatch(/^True Enforced/);
+  await settled();
+  expect(await trafficAt(first)).toEqual([undefined]);
+  expect(await readCondition(first)).toMatch(/^True Enforced/);
   expect(await sidecar.metrics()).not.toMatch(/^flyball_pod_sockets_visible/m);
 });
 

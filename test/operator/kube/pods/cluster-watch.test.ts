@@ -1,10 +1,11 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Problem } from '../../../../lib/runtime/problem.ts';
 import { ClusterWatch } from '../../../../operator/kube/pods/cluster-watch.ts';
-import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
-import { testClock } from '../../../time/test-clock.ts';
+import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { FakeApi } from '../fake-api.ts';
+
+const clock = useVirtualTime();
 
 const AGENTS = '/api/v1/namespaces/agents';
 const LABELLED = { team: 'a', 'flyball.dev/inject': 'enabled' };
@@ -16,10 +17,11 @@ async function lagBehind(api: FakeApi, labels: object): Promise<ClusterWatch> {
   const watch = new ClusterWatch(
     { send, watch: (_, query, signal) => api.watch('', query, signal) },
     SILENT,
-    testClock(),
+    clock,
   );
   onTestFinished(() => watch.close());
-  await until(() => watch.isSynced, Boolean);
+  await idle();
+  expect(watch.isSynced).toBe(true);
   api.requests.length = 0;
   return watch;
 }

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { createClock } from '../../../../lib/runtime/clock.ts';
 import { readAgentPod } from '../../../../operator/kube/pods/agent-pod.ts';
 import {
   findObstacles,
@@ -8,6 +7,7 @@ import {
 } from '../../../../operator/kube/pods/control-route.ts';
 import { HiddenControl } from '../../../../operator/kube/pods/hidden-control.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { VirtualClock } from '../../../time/virtual-clock.ts';
 import {
   networkPolicyOf,
   OPENCLAW,
@@ -130,23 +130,24 @@ describe('the event about an unreachable control plane', () => {
         readAgentPod({ metadata: { namespace: 'agents', name: `${at}`, uid: at }, spec, status }),
       ]),
     ).set('flyball/operator', readAgentPod({}));
-    const world = { nowMs: 0, reported: [] as string[] };
+    const clock = new VirtualClock();
+    const reported: string[] = [];
     const hidden = new HiddenControl({
       settings: { name: 'operator', namespace: 'flyball', service: 'flyball' },
       client: {
         send: async ({ path }) =>
           path.endsWith('policies') ? Promise.reject(new Error('forbidden')) : podOf({}, SANDBOX_DNS),
       },
-      clock: { ...createClock(), nowMs: () => world.nowMs },
+      clock,
       log: SILENT,
-      events: { record: ({ name }) => void world.reported.push(name) },
+      events: { record: ({ name }) => void reported.push(name) },
       watch: { pods, namespaceLabels: NAMESPACES },
       state: () => ({ isPublisher, sidecars: [{ podUid: '0' }] }),
     });
     return async (nowMs: number): Promise<string> => {
-      world.nowMs = nowMs;
+      clock.skip(nowMs - clock.nowMs());
       await hidden.search();
-      return world.reported.splice(0).join();
+      return reported.splice(0).join();
     };
   }
 

@@ -4,12 +4,13 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { toChangedBy } from '../../../../operator/kube/policies/changed-by.ts';
 import { ClusterPolicies } from '../../../../operator/kube/policies/cluster-policies.ts';
 import { AUDIT_PREFIX, readEntry } from '../../../../operator/registry/registry-layout.ts';
-import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
-import { testClock } from '../../../time/test-clock.ts';
+import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { ControlWorld, type WorldReplica } from '../../control-world.ts';
 import { FakeApi } from '../fake-api.ts';
 import { allow, clusterPolicyAt, INVALID, policyAt } from '../sample-policies.ts';
+
+const clock = useVirtualTime();
 
 let api: FakeApi;
 let world: ControlWorld;
@@ -23,9 +24,7 @@ afterEach(() => world.close());
 
 const start = (): Promise<WorldReplica> =>
   world.start(
-    new ClusterPolicies(api, { authors: async () => deleters }, { clock: testClock(), log: SILENT }, () => [
-      'secret',
-    ]),
+    new ClusterPolicies(api, { authors: async () => deleters }, { clock, log: SILENT }, () => ['secret']),
   );
 
 /** The active policies, as NAME=LIMIT. */
@@ -40,11 +39,10 @@ function active({ state }: WorldReplica): string {
     .join();
 }
 
-const become = (replica: WorldReplica, policies: string): Promise<string> =>
-  until(
-    () => active(replica),
-    (now) => now === policies,
-  );
+async function become(replica: WorldReplica, policies: string): Promise<void> {
+  await idle();
+  expect(await active(replica)).toBe(policies);
+}
 
 const entries = () => world.keys.read(AUDIT_PREFIX).entries.map(({ value }) => readEntry(value));
 

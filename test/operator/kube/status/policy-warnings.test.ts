@@ -5,7 +5,7 @@ import type { Policy } from '../../../../core/policy/policy.ts';
 import type { LabelSet } from '../../../../core/policy/value/selector.ts';
 import { type AgentPod, readAgentPod } from '../../../../operator/kube/pods/agent-pod.ts';
 import { PolicyWarnings } from '../../../../operator/kube/status/policy-warnings.ts';
-import { createFakeClock } from '../../../lib/runtime/fake-clock.ts';
+import { VirtualClock } from '../../../time/virtual-clock.ts';
 import { allow, readPolicy } from '../sample-policies.ts';
 
 function podOf(
@@ -43,7 +43,7 @@ function policyWith(limit: object, more: object = {}): Policy {
   return parsed.policy;
 }
 
-const clock = createFakeClock();
+const clock = new VirtualClock();
 const warnings = new PolicyWarnings(CLUSTER, clock);
 const row = (namespace: string, agent: string, model: string): HistoryRow => ({
   ...sumAmounts([]),
@@ -147,7 +147,7 @@ describe('a name that exists', () => {
 });
 
 it('an override gets a warning once it expires, even if the policy is unchanged', () => {
-  const time = createFakeClock();
+  const time = new VirtualClock();
   const own = new PolicyWarnings(CLUSTER, time);
   const until = new Date(time.wallMs() + 30_000).toISOString();
   const policy = policyWith({

@@ -8,7 +8,7 @@ import { confirmedMsOf, findUnconfirmed, ROUND_MS } from '../../../../operator/k
 import { type ClusterView, toPolicyStatus } from '../../../../operator/kube/status/policy-status.ts';
 import { StatusConfirmer } from '../../../../operator/kube/status/status-confirmer.ts';
 import { toUninstalledStatus } from '../../../../operator/kube/status/uninstalled-status.ts';
-import { createFakeClock } from '../../../lib/runtime/fake-clock.ts';
+import { VirtualClock } from '../../../time/virtual-clock.ts';
 import { allow, readPolicy } from '../sample-policies.ts';
 
 const EMPTY: ClusterView = {
@@ -24,7 +24,7 @@ const CORRECT = readPolicy(allow(1), toPolicyStatus(readPolicy(allow(1)), EMPTY,
 
 /** Policies p0, p1, … whose statuses are correct, and an operator that confirms them. */
 class World {
-  readonly clock = createFakeClock();
+  readonly clock = new VirtualClock();
   readonly policies = new Map<string, PolicyResource>();
   /** The names of the policies, one for each write that was tried. */
   readonly writes: string[] = [];

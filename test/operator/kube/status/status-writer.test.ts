@@ -11,17 +11,19 @@ import { toUninstalledStatus } from '../../../../operator/kube/status/uninstalle
 import type { RegistryState } from '../../../../operator/registry/registry.ts';
 import { RegisterMirror } from '../../../../operator/sidecars/register-mirror.ts';
 import type { Store } from '../../../../operator/store/store.ts';
-import { createFakeClock, type FakeClock } from '../../../lib/runtime/fake-clock.ts';
-import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
-import { testClock } from '../../../time/test-clock.ts';
+import { advance, idle, settled, useVirtualTime } from '../../../time/virtual-time.ts';
 import { createMemoryStore } from '../../store/memory-store.ts';
 import { FakeApi } from '../fake-api.ts';
 import { ownedBut } from '../sample-ownerships.ts';
 import { allow, policyAt } from '../sample-policies.ts';
 
+const clock = useVirtualTime();
+
+/** The interval between two passes of the writer. */
+const PASS_MS = 500;
+
 let api: FakeApi;
-let clock: FakeClock;
 let store: Store;
 let policies: ClusterPolicies;
 let watch: ClusterWatch;
@@ -33,15 +35,9 @@ const writers: StatusWriter[] = [];
 
 beforeEach(() => {
   api = new FakeApi();
-  clock = createFakeClock();
   store = createMemoryStore(clock);
-  policies = new ClusterPolicies(
-    api,
-    { authors: async () => new Map() },
-    { clock: testClock(), log: SILENT },
-    () => [],
-  );
-  watch = new ClusterWatch(api, SILENT, testClock());
+  policies = new ClusterPolicies(api, { authors: async () => new Map() }, { clock, log: SILENT }, () => []);
+  watch = new ClusterWatch(api, SILENT, clock);
   isPublisher = true;
   isMember = true;
   viewer = new ClusterViewer({
@@ -77,13 +73,15 @@ function startWriter(): void {
 const written = (): readonly string[] =>
   api.requests.flatMap(({ method, path }) => (method === 'PATCH' ? [path.split('/').at(-2) ?? ''] : []));
 
-const untilWritten = (name: string): Promise<readonly string[]> =>
-  until(written, (names) => names.includes(name));
+async function expectWritten(name: string): Promise<void> {
+  await advance(PASS_MS);
+  expect(written()).toContain(name);
+}
 
 /** Adds a policy and waits for its status, which proves that another full pass has run. */
 async function lookAgain(name: string): Promise<void> {
   api.put(policyAt(name), allow(1));
-  await untilWritten(name);
+  await expectWritten(name);
 }
 
 const reasonOf = (name: string): unknown =>
@@ -95,13 +93,13 @@ describe('policy status', () => {
   it('is written once, and again only when something has changed', async () => {
     api.put(policyAt('a'), allow(1));
     startWriter();
-    await untilWritten('a');
+    await expectWritten('a');
     expect(reasonOf('a')).toBe('NoPods');
     api.put('/api/v1/namespaces/others/pods/other', { status: { phase: 'Running' } });
     await lookAgain('b');
     expect(written()).toEqual(['a', 'b']);
     api.put(policyAt('a'), { ...api.at(policyAt('a')), ...allow(2) });
-    await until(written, (names) => names.length === 3);
+    await advance(PASS_MS);
     expect(written()).toEqual(['a', 'b', 'a']);
     expect(said.map(({ reason }) => reason)).toEqual(['NoPods', 'NoPods']);
   });
@@ -116,7 +114,7 @@ describe('policy status', () => {
       await store.write([], [{ kind: 'put', key: `/flyball/v1/agents/${replica}/00`, value }]);
     }
     startWriter();
-    await until(() => reasonOf('b'), Boolean);
+    await advance(PASS_MS);
     expect([reasonOf('a'), reasonOf('b')]).toEqual(['Enforced', 'Enforced']);
   });
 
@@ -137,10 +135,11 @@ describe('policy status', () => {
 
   it('reports waiting for a new sidecar only after it has had 30 s to connect', async () => {
     putJobPod(0);
-    await untilWritten('a');
+    await expectWritten('a');
     expect(reasonOf('a')).toBe('NoPods');
-    clock.advance(30_000);
-    await until(() => reasonOf('a') === 'WaitingForSidecars', Boolean);
+    clock.skip(30_000);
+    await advance(PASS_MS);
+    expect(reasonOf('a')).toBe('WaitingForSidecars');
   });
 
   it.each([
@@ -151,7 +150,7 @@ describe('policy status', () => {
     ['a pod whose agent always restarts', { terminated: { exitCode: 0 } }, 'Always', 'WaitingForSidecars'],
   ])('reports whether it is waiting for %s', async (_what, agentState, restartPolicy, reason) => {
     putJobPod(1, agentState, restartPolicy);
-    await untilWritten('a');
+    await expectWritten('a');
     expect(reasonOf('a')).toBe(reason);
   });
 
@@ -159,13 +158,16 @@ describe('policy status', () => {
     isPublisher = false;
     api.put(policyAt('a'), allow(1));
     startWriter();
-    await until(() => policies.isSynced && watch.isSynced, Boolean);
+    await idle();
+    expect(policies.isSynced).toBe(true);
+    expect(watch.isSynced).toBe(true);
     expect(viewer.view).toBeUndefined();
     isPublisher = true;
-    await untilWritten('a');
+    await expectWritten('a');
     startWriter();
     await lookAgain('b');
-    await until(() => reasonOf('b'), Boolean);
+    await idle();
+    expect(reasonOf('b')).toBeDefined();
     expect(written().filter((name) => name === 'a')).toEqual(['a']);
   });
 
@@ -173,11 +175,11 @@ describe('policy status', () => {
     api.put(policyAt('earlier'), { ...allow(1), status: toUninstalledStatus(1, clock.wallMs() - 5_000) });
     api.put(policyAt('a'), { ...allow(1), status: toUninstalledStatus(1, clock.wallMs()) });
     startWriter();
-    await untilWritten('earlier');
+    await expectWritten('earlier');
     await lookAgain('b');
     expect(reasonOf('a')).toBe('Uninstalled');
-    clock.advance(121_000);
-    await untilWritten('a');
+    clock.skip(121_000);
+    await expectWritten('a');
   });
 
   it('stays Uninstalled if another status write is in flight', async () => {
@@ -187,7 +189,7 @@ describe('policy status', () => {
         api.put(policyAt('a'), { ...allow(1), status: toUninstalledStatus(1, clock.wallMs()) });
     };
     startWriter();
-    await untilWritten('a');
+    await expectWritten('a');
     await lookAgain('b');
     expect(reasonOf('a')).toBe('Uninstalled');
   });
@@ -198,7 +200,8 @@ describe('policy status', () => {
       if (written().length === 1) api.put(policyAt('a'), allow(1));
     };
     startWriter();
-    expect(await until(() => reasonOf('a'), Boolean)).toBe('NoPods');
+    await advance(2 * PASS_MS);
+    expect(reasonOf('a')).toBe('NoPods');
   });
 
   it('does not cause a write loop with another controller', async () => {
@@ -209,11 +212,12 @@ describe('policy status', () => {
         setImmediate(() => own.put(policyAt('a'), { ...allow(1), status: { revision: 99 } }));
     };
     startWriter();
-    await untilWritten('a');
+    await expectWritten('a');
     for (const name of ['b', 'c', 'd']) await lookAgain(name);
     expect(written().filter((name) => name === 'a').length).toBe(1);
-    clock.advance(61_000);
-    await until(written, (names) => names.filter((name) => name === 'a').length === 2);
+    clock.skip(61_000);
+    await advance(PASS_MS);
+    expect(written().filter((name) => name === 'a')).toHaveLength(2);
   });
 
   it('is still written for other policies if one is deleted or its status is rejected', async () => {
@@ -225,7 +229,8 @@ describe('policy status', () => {
       if (path.includes('/p12/')) throw new Problem('INVALID', 'denied by a policy of the cluster');
     };
     startWriter();
-    await until(() => reasonOf('p39'), Boolean);
+    await advance(PASS_MS);
+    expect(reasonOf('p39')).toBeDefined();
     await lookAgain('q');
     expect(written().toSorted()).toEqual([...names, 'q']);
   });
@@ -233,7 +238,8 @@ describe('policy status', () => {
 
 describe('the cluster view used to confirm statuses', () => {
   it('is missing while etcd is unavailable', async () => {
-    await until(() => viewer.currentView, Boolean);
+    await idle();
+    expect(viewer.currentView).toBeDefined();
     isMember = false;
     expect([viewer.view === undefined, viewer.currentView]).toEqual([false, undefined]);
   });
@@ -241,7 +247,7 @@ describe('the cluster view used to confirm statuses', () => {
   it('is unavailable after a watch breaks, until the next list', async () => {
     const broken = new FakeApi();
     broken.watchEnds.push({ after: 1, how: 'breaks' }, { after: 1, how: 'breaks' });
-    const pods = new ClusterWatch(broken, SILENT, testClock());
+    const pods = new ClusterWatch(broken, SILENT, clock);
     const state = () => ({ ...ownedBut(), isPublisher, registry: active() });
     const other = new ClusterViewer({
       warnings: { version: '', find: () => ({ names: [], expired: [] }) },
@@ -252,14 +258,17 @@ describe('the cluster view used to confirm statuses', () => {
       state,
     });
     onTestFinished(() => pods.close());
-    await until(() => other.currentView, Boolean);
+    await idle();
+    expect(other.currentView).toBeDefined();
     broken.before = () => {
       throw new Problem('UNAVAILABLE', 'the list timed out');
     };
     broken.put('/api/v1/namespaces/agents/pods/one', {});
-    await until(() => other.currentView === undefined, Boolean);
+    await idle();
+    expect(other.currentView).toBeUndefined();
     expect(other.view).toBeDefined();
     broken.before = () => undefined;
-    await until(() => other.currentView, Boolean);
+    await settled();
+    expect(other.currentView).toBeDefined();
   });
 });

@@ -1,11 +1,14 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { CONNECT_JITTER_MS } from '../../../../lib/wire/fleet-pace.ts';
 import { createChoices } from '../../../../scripts/corpus/random.ts';
 import { backoffMs } from '../../../../sidecar/control/link/replica-link.ts';
 import { controlUrls } from '../../../../sidecar/settings/control-addresses.ts';
 import { ControlWorld } from '../../../operator/control-world.ts';
+import { advance, idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf } from '../../governed.ts';
-import { until } from '../../until.ts';
 import { readiness, startControlled, startScripted } from '../controlled.ts';
+
+useVirtualTime();
 
 const POLICY = policyOf(['{name: l, unit: Requests, rates: [{limit: 9, window: 1s}]}']);
 
@@ -16,10 +19,8 @@ describe('a sidecar', () => {
     const { address } = await world.start(POLICY);
     const sidecar = await startControlled([address]);
     await world.start(POLICY);
-    await until(
-      () => readiness(sidecar),
-      ({ details }) => details.control === '2 of 2 control replicas are connected.',
-    );
+    await advance(1_100);
+    expect((await readiness(sidecar)).details.control).toBe('2 of 2 control replicas are connected.');
   });
 
   it('of a large fleet connects to a new replica late, unless that replica owns a shard', async () => {
@@ -33,20 +34,20 @@ describe('a sidecar', () => {
     await startControlled([first.address]);
     random.mockRestore();
     first.announce([spare, owner], 20_000, { 0: owner });
-    await until(() => owner.streams, Boolean);
+    await advance(CONNECT_JITTER_MS);
+    expect(owner.streams).toBeGreaterThan(0);
     expect(spare.hellos).toEqual([]);
     first.announce([spare, owner], 20_000, { 0: owner, 1: spare });
-    await until(() => spare.streams, Boolean);
+    await advance(CONNECT_JITTER_MS);
+    expect(spare.streams).toBeGreaterThan(0);
   });
 
   it('keeps one stream to a replica that has two addresses', async () => {
     const control = await startScripted(POLICY);
     const alias = control.address.replace('127.0.0.1', 'localhost');
     const sidecar = await startControlled([alias, control.address]);
-    await until(
-      () => [control.hellos.length, control.streams],
-      ([hellos, streams]) => hellos === 2 && streams === 1,
-    );
+    await idle();
+    expect([control.hellos.length, control.streams]).toEqual([2, 1]);
     const { details } = await readiness(sidecar);
     expect(details.control).toBe('1 of 1 control replicas are connected.');
   });

@@ -4,7 +4,7 @@ import type { ReserveReply } from '../../../../core/lease/protocol/reserve-messa
 import { ReservingCall } from '../../../../sidecar/control/reserve/reserving-call.ts';
 import type { ShardClient } from '../../../../sidecar/control/reserve/shard-client.ts';
 import { costOf, createCall, createRule } from '../../../core/sample-rules.ts';
-import { createFakeClock } from '../../../lib/runtime/fake-clock.ts';
+import { VirtualClock } from '../../../time/virtual-clock.ts';
 
 const rule = createRule({
   shape: { capacity: 1, limit: 1, windowMs: 1_000 },
@@ -36,7 +36,7 @@ class Owner {
 }
 
 it("cancels one owner's grant and requests it again after a long wait for a second owner", () => {
-  const clock = createFakeClock();
+  const clock = new VirtualClock();
   const [quick, slow] = [new Owner(), new Owner()];
   const answers: string[] = [];
   new ReservingCall({
@@ -67,7 +67,7 @@ it('notifies the owner when the client will not retry a denied call', () => {
     isLost: () => false,
   } as unknown as ShardClient;
   new ReservingCall({
-    clock: createFakeClock(),
+    clock: new VirtualClock(),
     request: {
       call: createCall(),
       cost: costOf({ Requests: 1 }),

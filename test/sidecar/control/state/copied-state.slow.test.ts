@@ -6,9 +6,12 @@ import { startFlyball } from '../../../cli/flyball.ts';
 import { createFolder } from '../../../folder.ts';
 import { ControlWorld } from '../../../operator/control-world.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf } from '../../governed.ts';
 import { until } from '../../until.ts';
 import { call, startControlled, startScripted } from '../controlled.ts';
+
+useVirtualTime();
 
 const BUDGET = policyOf([
   '{name: calls, unit: Requests, budget: {limit: 200, period: Month}, onLimit: {action: Deny}}',
@@ -46,7 +49,8 @@ it.each([
       () => call(original).then(() => (existsSync(shares) ? readFileSync(shares, 'utf8') : '')),
       (text) => /"level":[1-9]/.test(text),
     );
-    await until(() => existsSync(folder.pathOf('state/control-policies.jsonl')), Boolean);
+    await idle();
+    expect(existsSync(folder.pathOf('state/control-policies.jsonl'))).toBe(true);
     // The sidecar may rename a temporary file during the copy.
     const filter = (path: string): boolean => !path.endsWith('.new');
     cpSync(folder.pathOf('state'), folder.pathOf('copy'), { recursive: true, filter });
