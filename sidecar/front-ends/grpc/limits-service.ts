@@ -103,7 +103,8 @@ function reserve(
     connection,
     request,
     requested: trace ? { ...read.requested, call: { ...read.requested.call, trace } } : read.requested,
-    deadlineMs: Number(rpc.getDeadline()),
+    // grpc-js computes the deadline on the system clock.
+    deadlineMs: context.clock.wallMs() + Number(rpc.getDeadline()) - Date.now(),
     libraryRetries: () => retriesOf(rpc.metadata),
     onCancelled: (listener) => rpc.on('cancelled', listener),
     reply,

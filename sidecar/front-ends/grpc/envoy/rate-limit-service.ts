@@ -141,7 +141,8 @@ class RateLimitRpc {
   }
 
   #decide({ wanted, use }: EnvoyCall): void {
-    const timeoutMs = Number(this.#rpc.getDeadline()) - this.#context.clock.wallMs();
+    // grpc-js computes the deadline on the system clock.
+    const timeoutMs = Number(this.#rpc.getDeadline()) - Date.now();
     const toRepeatable = () => repeatableOf(wanted.call, this.#connection, undefined);
     const admission = new Admission(this.#context);
     admission.submit({
