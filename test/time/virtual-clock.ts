@@ -6,12 +6,12 @@ import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 /** A Wednesday in the middle of a month. In every time zone, midnight is at least 40 minutes away. */
 const START_MS = Date.UTC(2026, 11, 16, 10, 20);
 
-/** `action` is undefined once the timer is cancelled. */
-type Entry = { action: (() => void) | undefined; readonly intervalMs?: number };
+type Entry = { readonly action: () => void; readonly intervalMs?: number };
 
 /** For a test of one synchronous part. A test with sockets, files or promises needs `useVirtualTime`. */
 export class VirtualClock implements Clock {
   readonly #agenda = new Agenda<Entry>();
+  readonly #pending = new Set<Entry>();
   #nowMs = 0;
   #originMs: number;
 
@@ -28,8 +28,13 @@ export class VirtualClock implements Clock {
 
   /** When the next timer is due; Infinity if there is none. */
   get nextMs(): number {
-    while (this.#agenda.first !== undefined && this.#agenda.first.action === undefined) this.#agenda.take();
+    while (this.#agenda.first !== undefined && !this.#pending.has(this.#agenda.first)) this.#agenda.take();
     return this.#agenda.nextMs;
+  }
+
+  /** The number of timers that have yet to fire, to detect a leak. */
+  get timerCount(): number {
+    return this.#pending.size;
   }
 
   /** Lets time pass, and runs each timer at its time. */
@@ -44,9 +49,10 @@ export class VirtualClock implements Clock {
     const dueMs = this.nextMs;
     const entry = this.#agenda.take();
     if (entry === undefined) return;
+    this.#pending.delete(entry);
     this.#nowMs = Math.max(this.#nowMs, dueMs);
     if (entry.intervalMs !== undefined) this.#add(entry.intervalMs, entry);
-    entry.action?.();
+    entry.action();
   }
 
   /** Lets time pass without running timers, as in a frozen process. They then run late, each once. */
@@ -66,9 +72,10 @@ export class VirtualClock implements Clock {
   #add(delayMs: number, entry: Entry): Timer {
     // As in Node, a delay that is out of range counts as 1 ms.
     this.#agenda.add(this.#nowMs + (delayMs >= 1 && delayMs < 2 ** 31 ? Math.ceil(delayMs) : 1), entry);
+    this.#pending.add(entry);
     const timer: Timer = {
       cancel: () => {
-        entry.action = undefined;
+        this.#pending.delete(entry);
       },
       unref: () => timer,
     };

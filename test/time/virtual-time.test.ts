@@ -75,9 +75,10 @@ describe('in virtual time', () => {
     const stopped = new AbortController();
     const sleeping = sleep(clock, 1_000, stopped);
     const startMs = clock.nowMs();
+    expect(clock.timerCount).toBe(1);
     stopped.abort();
     await Promise.all([sleeping, sleep(clock, 1_000, stopped)]);
-    expect([clock.nowMs(), clock.nextMs]).toEqual([startMs, Number.POSITIVE_INFINITY]);
+    expect([clock.nowMs(), clock.timerCount, clock.nextMs]).toEqual([startMs, 0, Number.POSITIVE_INFINITY]);
   });
 });
 
