@@ -4,17 +4,19 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { request } from 'node:http';
 import fc from 'fast-check';
-import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { toFlagPolicy } from '../../cli/run/flag-limits/flag-policy.ts';
-import { drive, FAKE_TIMERS, followFakeTimers, sleep } from '../features/virtual-time.ts';
+import { sleep } from '../../lib/runtime/wait.ts';
 import { createFolder } from '../folder.ts';
 import { ControlWorld } from '../operator/control-world.ts';
+import { advance, useVirtualTime } from '../time/virtual-time.ts';
 import { chatBody } from './front-ends/http/chat.ts';
 import { type Governed, type GovernedOptions, policyOf, startGoverned } from './governed.ts';
 
+const clock = useVirtualTime();
+
 type Call = { tokens: number; cap?: number | undefined; ms: number; afterMs?: number; client?: string };
 
-const HOUR_MS = 3_600_000;
 const SHORT: Call = { tokens: 100, cap: 16_000, ms: 1_000 };
 const LONG: Call = { tokens: 12_000, cap: 16_000, ms: 30_000 };
 const BUDGET_MICROS = 250_000;
@@ -26,29 +28,16 @@ const microsOf = ({ tokens }: Call): number => 2 * tokens + 50;
 const folder = createFolder();
 afterAll(() => folder.remove());
 
-let restore: () => void;
 const closers: (() => unknown)[] = [];
-beforeEach(() => {
-  vi.useFakeTimers({ now: Date.UTC(2026, 5, 1, 6), ...FAKE_TIMERS });
-  restore = followFakeTimers();
-});
-afterEach(async () => {
-  await closeAll();
-  restore();
-});
-
-async function finish<T>(work: Promise<T>): Promise<T> {
-  const result = await drive(Promise.all([work]), HOUR_MS);
-  if (result === undefined) throw new Error('not finished within an hour');
-  return result[0];
-}
+beforeEach(() => clock.setWall(Date.UTC(2026, 5, 1, 6)));
+afterEach(closeAll);
 
 async function closeAll(): Promise<void> {
-  for (const close of closers.splice(0).reverse()) await finish(Promise.resolve(close()));
+  for (const close of closers.splice(0).reverse()) await close();
 }
 
 async function start(options: GovernedOptions): Promise<Governed> {
-  const sidecar = await finish(startGoverned(options));
+  const sidecar = await startGoverned(options);
   closers.push(() => sidecar.close());
   return sidecar;
 }
@@ -70,7 +59,7 @@ async function send(
   { openaiBaseUrl }: Governed,
   { tokens, cap, ms, afterMs = 0, client = 'curl/8' }: Call,
 ): Promise<string> {
-  await sleep(afterMs);
+  if (afterMs > 0) await sleep(clock, afterMs);
   const headers = {
     'content-type': 'application/json',
     'user-agent': client,
@@ -89,7 +78,7 @@ async function send(
 /** Spreads the calls over the sidecars, and resolves to their distinct outcomes. */
 async function burst(sidecars: Governed[], calls: Call[]): Promise<string[]> {
   const sent = calls.map((call, at) => send(sidecars[at % sidecars.length] as Governed, call));
-  return [...new Set(await finish(Promise.all(sent)))].sort();
+  return [...new Set(await Promise.all(sent))].sort();
 }
 
 function billOf(sidecars: Governed[]): number {
@@ -112,7 +101,7 @@ const MODES = {
   'three sidecars with a control plane': async (policies: string) => {
     const world = new ControlWorld();
     closers.push(() => world.close());
-    const control = { addresses: [(await finish(world.start(policies))).address], isEncrypted: false };
+    const control = { addresses: [(await world.start(policies)).address], isEncrypted: false };
     const sidecars = [];
     for (const pod of ['a', 'b', 'c'])
       sidecars.push(await start({ policies: undefined, settings: { control }, workload: { pod } }));
@@ -153,11 +142,11 @@ describe.each(Object.entries(MODES))('30 long parallel calls through %s', (_, st
     const sidecars = await startMode(filePolicy('', onLimit));
     const slow = { ...LONG, cap: undefined, ms: waitMs + 20_000, client };
     const running = send(sidecars[0] as Governed, slow);
-    await finish(sleep(10_000));
-    const startMs = Date.now();
+    await advance(10_000);
+    const startMs = clock.nowMs();
     expect(await burst(sidecars, Array(29).fill(slow))).toEqual(['SPEND_RATE_EXCEEDED']);
-    expect(Date.now() - startMs).toBeCloseTo(waitMs, -3);
-    expect(await finish(running)).toBe('ok');
+    expect(clock.nowMs() - startMs).toBeCloseTo(waitMs, -3);
+    expect(await running).toBe('ok');
   });
 });
 
@@ -184,9 +173,9 @@ describe('under a control plane', () => {
   ])('calls under budgets of %s and %s dollars in different shards do not wait for each other forever', async (first, second) => {
     const other = filePolicy().replace('name: test', 'name: other').replace('0.25', second);
     const sidecars = await startShared(`${filePolicy().replace('0.25', first)}---\n${other}`);
-    const startMs = Date.now();
+    const startMs = clock.nowMs();
     expect(await burst(sidecars, uncapped)).toEqual(['ok']);
-    expect(Date.now() - startMs).toBeLessThan(1.5 * uncapped.length * 5_000);
+    expect(clock.nowMs() - startMs).toBeLessThan(1.5 * uncapped.length * 5_000);
   });
 
   it('a call that is switched to a cheaper model keeps waiting', async () => {

@@ -14,12 +14,14 @@ import { parseLogLine } from '../../sidecar/observe/records/log-line.ts';
 import type { TopView } from '../../sidecar/observe/views/top-view.ts';
 import { sumOf } from '../lib/history/sums.ts';
 import { ControlWorld } from '../operator/control-world.ts';
+import { idle, useVirtualTime } from '../time/virtual-time.ts';
 import { readiness, startControlled } from './control/controlled.ts';
 import { refused } from './front-ends/grpc/limits-client.ts';
 import { CHAT, startWorld } from './front-ends/grpc/world.ts';
 import { askChat, type ChatOutcome, chatBody } from './front-ends/http/chat.ts';
 import { type Governed, policyOf } from './governed.ts';
-import { until } from './until.ts';
+
+useVirtualTime();
 
 const NEW = 'gpt-99';
 const FIX = 'run flyball prices update, or add the price to a price file';
@@ -28,11 +30,12 @@ const budget = (unit: string, limit: string, rest = ''): string =>
 const AMPLE = budget('USD', '100');
 const TINY = budget('USD', '0.000001', ', reserve: Strict');
 
-const spentRows = ({ sidecar }: Governed, count: number) =>
-  until(
-    () => sidecar.usage(),
-    (rows) => rows.filter(({ spendMicros }) => spendMicros > 0).length === count,
-  );
+const spentRows = async ({ sidecar }: Governed, count: number) => {
+  await idle();
+  const rows = sidecar.usage();
+  expect(rows.filter(({ spendMicros }) => spendMicros > 0)).toHaveLength(count);
+  return rows;
+};
 
 async function explain({ url }: Governed, { headers }: ChatOutcome) {
   const entry = await findDecision(machineAt(new URL(url)), headers.get('flyball-decision') ?? '');
@@ -115,10 +118,8 @@ describe('a denial', () => {
     onTestFinished(() => control.close());
     const replica = await control.start(TINY);
     const governed = await startControlled([replica.address]);
-    await until(
-      () => readiness(governed),
-      ({ status }) => status === 200,
-    );
+    await idle();
+    expect((await readiness(governed)).status).toBe(200);
     expect((await askChat(governed, chatBody({ model: NEW }))).text).toContain('is a guess');
   });
 

@@ -2,10 +2,12 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { ControlWorld } from '../operator/control-world.ts';
+import { idle, settled, useVirtualTime } from '../time/virtual-time.ts';
 import { call, startControlled } from './control/controlled.ts';
 import { askChat, chatBody } from './front-ends/http/chat.ts';
 import { policyOf, startGoverned } from './governed.ts';
-import { until } from './until.ts';
+
+useVirtualTime();
 
 async function scrape(port: number, name: RegExp): Promise<string[]> {
   const text = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
@@ -20,10 +22,9 @@ it('gpt-5-mini is not counted as gpt-5, and its dated versions count as one mode
   onTestFinished(() => governed.close());
   for (const model of ['gpt-5-mini', 'gpt-5-mini-2025-08-07', 'gpt-5'])
     await askChat(governed, chatBody({ model }));
-  const lines = await until(
-    () => scrape(governed.sidecar.healthPort, /^flyball_spend_micros_total/),
-    ({ length }) => length > 1,
-  );
+  await idle();
+  const lines = await scrape(governed.sidecar.healthPort, /^flyball_spend_micros_total/);
+  expect(lines.length).toBeGreaterThan(1);
   expect(lines.map((line) => /model="(.*?)"/.exec(line)?.[1]).sort()).toEqual(['gpt-5', 'gpt-5-mini']);
 });
 
@@ -37,16 +38,12 @@ it('limit utilization is reported by the owner, or by the sidecar for per-pod li
     ]),
   );
   const governed = await startControlled([replica.address]);
-  await until(
-    () => call(governed),
-    ({ status }) => status === 200,
-  );
+  await idle();
+  expect((await call(governed)).status).toBe(200);
   const line = (limit: string, share: number) =>
     `flyball_limit_used_ratio{policy="default/test",limit="${limit}",mode="Enforce"} ${share}`;
-  await expect
-    .poll(() => scrape(replica.healthPort, /_used_ratio/), { timeout: 30_000 })
-    .toEqual([line('all', 0.25)]);
-  await expect
-    .poll(() => scrape(governed.sidecar.healthPort, /_used_ratio/), { timeout: 30_000 })
-    .toEqual([line('own', 0)]);
+  await settled();
+  expect(await scrape(replica.healthPort, /_used_ratio/)).toEqual([line('all', 0.25)]);
+  await settled();
+  expect(await scrape(governed.sidecar.healthPort, /_used_ratio/)).toEqual([line('own', 0)]);
 });

@@ -2,8 +2,11 @@ import { expect, it, onTestFinished } from 'vitest';
 import { parsePolicy } from '../../core/policy/parse.ts';
 import { withSpec, writtenLimit } from '../core/policy/policies.ts';
 import { ControlWorld } from '../operator/control-world.ts';
+import { useVirtualTime } from '../time/virtual-time.ts';
 import { startControlled } from './control/controlled.ts';
 import { type Governed, policyOf, startGoverned } from './governed.ts';
+
+useVirtualTime();
 
 const POLICY = policyOf([
   '{name: reviewers, match: {agents: ["review-*"]}, unit: Requests, budget: {limit: 2, period: Total}, onLimit: {action: Deny}}',

@@ -1,7 +1,10 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { middayZone } from '../midday-zone.ts';
+import { useVirtualTime } from '../time/virtual-time.ts';
 import { askChat, chatBody } from './front-ends/http/chat.ts';
 import { type Governed, policyOf, startGoverned } from './governed.ts';
+
+useVirtualTime();
 
 const WARNING = policyOf([
   '{name: calls, unit: Requests, rates: [{limit: 10, window: 744h}], warnAt: [50, 80]}',

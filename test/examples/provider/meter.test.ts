@@ -156,7 +156,7 @@ test('reports in-flight calls and their peak', async () => {
   const stalled = [1, 2, 3].map(() =>
     exchangeRaw(fixture.provider.url, { path: '/tools/t', headers: { 'x-provider-fault': 'stall:0' } }),
   );
-  await Promise.all(stalled.map((one) => one.until('200 OK')));
+  await Promise.all(stalled.map((one) => one.received('200 OK')));
   expect(fixture.provider.meter.report()).toMatchObject({ openCalls: 3, peakOpenCalls: 3 });
   for (const one of stalled) one.destroy();
   await fixture.provider.meter.idle();

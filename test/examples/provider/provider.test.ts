@@ -67,7 +67,7 @@ test('closing does not wait for stalled, unfinished or idle connections', async 
     headers: { 'content-length': '999' },
   });
   const idle = exchangeRaw(fixture.provider.url, { path: '/tools/v', headers: { connection: 'keep-alive' } });
-  await Promise.all([stalled.until('200 OK'), idle.until('"ok":true')]);
+  await Promise.all([stalled.received('200 OK'), idle.received('"ok":true')]);
   await fixture.provider.close();
   await Promise.all([stalled.ended, unfinished.ended, idle.ended]);
   await fixture.provider.meter.idle();

@@ -4,7 +4,7 @@ import { connectRaw } from '../../sidecar/front-ends/http/raw-client.ts';
 
 export type RawExchange = {
   /** Resolves once the bytes so far contain `text`; rejects when the connection ends without it. */
-  until(text: string): Promise<string>;
+  received(text: string): Promise<string>;
   /** Resolves when the connection has ended. `reset` is true when it ended by a reset. */
   readonly ended: Promise<{ readonly bytes: Buffer; readonly text: string; readonly reset: boolean }>;
   destroy(): void;
@@ -30,7 +30,7 @@ export function exchangeRaw(url: string, request: RawRequest): RawExchange {
     const text = client.text();
     return { bytes: Buffer.from(text, 'latin1'), text, reset };
   });
-  return { ended, until: client.until, destroy: client.destroy };
+  return { ended, received: client.received, destroy: client.destroy };
 }
 
 /** Splits a chunked response into its original chunks and any bytes after the last complete one. */

@@ -56,7 +56,7 @@ describe('pacing', () => {
 
   test('events are generated sequentially with the configured delay between them', async () => {
     const stream = send(STREAM, { 'event-delay-ms': '600000' });
-    expect(countEvents(await stream.until('data: '))).toBe(1);
+    expect(countEvents(await stream.received('data: '))).toBe(1);
     expect(fixture.provider.meter.total().outputTokens).toBe(0);
     stream.destroy();
     await fixture.provider.meter.idle();
@@ -170,7 +170,7 @@ describe('headers and trailers', () => {
       body: PLAIN,
       headers: { connection: 'keep-alive', 'x-provider-fault': 'length:-10' },
     });
-    const [head, body] = split(await exchange.until('"fp_mock"}'));
+    const [head, body] = split(await exchange.received('"fp_mock"}'));
     expect(Number(header(head, 'content-length'))).toBe(body.length - 10);
     expect(header(head, 'connection')).toBe('keep-alive');
     exchange.destroy();
@@ -238,8 +238,8 @@ describe('connection faults', () => {
     const exchange = send(STREAM, { fault });
     const [, count] = fault.split(':');
     await arrived(1);
-    if (count !== undefined) await exchange.until('200 OK');
-    if (count === '5') await exchange.until(' steam');
+    if (count !== undefined) await exchange.received('200 OK');
+    if (count === '5') await exchange.received(' steam');
     expect(fixture.provider.meter.report().openCalls).toBe(1);
     // Close the connection, so that the test sees everything that was sent.
     await fixture.provider.close();

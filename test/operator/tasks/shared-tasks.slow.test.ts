@@ -39,7 +39,7 @@ test("an agent's pods share a task, which outlives the pod and the replica that 
   const [{ task }, twin] = await Promise.all([a.submit(KEY), b.submit(KEY)]);
   expect(twin.task.taskId).toBe(task.taskId);
   (await tool.call()).response.end('done');
-  await Promise.all([a.idle(), b.idle()]);
+  await Promise.all([a.expectNothingOpen(), b.expectNothingOpen()]);
   await Promise.all([a.sidecar.close(), b.sidecar.close(), replica.close()]);
   const c = await startPod('c', [(await world.start(POLICIES)).address]);
   expect((await c.ended(task)).result?.body).toBe('done');
@@ -64,7 +64,7 @@ test.each([
   expect(await b.ended(task)).toMatchObject({ status, executed: null });
   (await tool.call()).response.end('late');
   expect((await a.ended(task)).status).toBe(status);
-  await a.idle();
+  await a.expectNothingOpen();
 });
 
 test('a result that is too large for etcd is served only by the pod that ran the task, and other pods return 410', async () => {

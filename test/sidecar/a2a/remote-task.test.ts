@@ -1,8 +1,7 @@
 // Tests the ways a remote task can end that would take too long with a real clock.
 
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { MAX_TTL_MS } from '../../../core/tasks/task.ts';
-import { type Clock, createClock } from '../../../lib/runtime/clock.ts';
 import { createTelemetry } from '../../../lib/runtime/telemetry.ts';
 import { Delegations, LINGER_MS } from '../../../sidecar/a2a/delegations.ts';
 import { RemoteTasks } from '../../../sidecar/a2a/remote-task.ts';
@@ -12,13 +11,13 @@ import { SqliteTaskStore } from '../../../sidecar/tasks/store/sqlite-task-store.
 import { TaskRecords } from '../../../sidecar/tasks/store/task-records.ts';
 import { Tasks } from '../../../sidecar/tasks/tasks.ts';
 import { SILENT } from '../../silent-log.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
+import { advance, idle, useVirtualTime } from '../../time/virtual-time.ts';
+
+const clock = useVirtualTime();
 
 const CALLER = 'c'.repeat(32);
 const WORKING: A2aUpdate = { kind: 'task', id: 't', state: 'working' };
-const clock: Clock = { ...createClock(), nowMs: () => Date.now(), wallMs: () => Date.now() };
-
-beforeEach(() => void vi.useFakeTimers());
-afterEach(() => void vi.useRealTimers());
 
 function createStorage() {
   return {
@@ -51,7 +50,14 @@ function follow(answer: A2aUpdate | undefined) {
 }
 
 it('one team member can use at most a quarter of the open tasks and of the waiting requests', async () => {
-  const context = { clock, log: SILENT, metrics: createMetrics(createTelemetry(clock)), isTeam: true };
+  // This clock never advances, so the tasks and watches that stay open do not run during later tests.
+  const frozen = new VirtualClock(clock.wallMs());
+  const context = {
+    clock: frozen,
+    log: SILENT,
+    metrics: createMetrics(createTelemetry(frozen)),
+    isTeam: true,
+  };
   const tasks = new Tasks(new TaskRecords(createStorage(), context), context);
   const remote = new RemoteTasks(tasks);
   const followFor = (user: string, caller: string): void =>
@@ -70,7 +76,7 @@ it('one team member can use at most a quarter of the open tasks and of the waiti
   for (let count = 0; count < 300; count++) followFor('ann', CALLER);
   followFor('ben', BENS);
   expect(tasks.open).toBe(250 + 1);
-  await vi.advanceTimersByTimeAsync(0);
+  await idle();
   const [anns, bens] = [await tasks.list(CALLER), await tasks.list(BENS)];
   for (const task of anns) void tasks.watch(task, { id: 1, isOpen: true }, 60_000);
   const watches = [...anns.slice(0, 1), ...bens].map((task) => tasks.watch(task, { id: 1, isOpen: true }, 0));
@@ -82,9 +88,9 @@ it('one team member can use at most a quarter of the open tasks and of the waiti
 
 it("releases a task's slot after the remote agent has been unresponsive for a minute", async () => {
   const { tasks, seen } = follow(undefined);
-  await vi.advanceTimersByTimeAsync(59_000);
+  await advance(59_000);
   expect(seen.settled).toBe(0);
-  await vi.advanceTimersByTimeAsync(10_000);
+  await advance(10_000);
   expect([seen.settled, tasks.open]).toEqual([1, 0]);
   expect(await tasks.list(CALLER)).toMatchObject([{ state: 'failed', reason: 'REMOTE_LOST' }]);
 });
@@ -94,26 +100,26 @@ it.each([
   'completed',
 ] as const)('ignores a status update for a different task: %s', async (state) => {
   const { tasks, seen } = follow({ kind: 'task', id: 'other', state });
-  await vi.advanceTimersByTimeAsync(59_000);
+  await advance(59_000);
   expect(seen.settled).toBe(0);
-  await vi.advanceTimersByTimeAsync(10_000);
+  await advance(10_000);
   expect(await tasks.list(CALLER)).toMatchObject([{ state: 'failed', reason: 'REMOTE_LOST' }]);
 });
 
 it('retries a cancellation if the response is about another task', async () => {
   const { tasks, seen } = follow({ kind: 'task', id: 'other', state: 'canceled' });
-  await vi.advanceTimersByTimeAsync(500);
+  await advance(500);
   for (const task of await tasks.list(CALLER)) await tasks.cancel(task);
-  await vi.advanceTimersByTimeAsync(20_000);
+  await advance(20_000);
   expect(seen).toEqual({ verbs: new Set(['cancel']), settled: 0 });
 });
 
 it('a task that never ends is cancelled after a day', async () => {
   const { tasks, seen } = follow(WORKING);
-  await vi.advanceTimersByTimeAsync(120_000);
+  await advance(120_000);
   expect(seen).toEqual({ verbs: new Set(['get']), settled: 0 });
-  vi.setSystemTime(Date.now() + MAX_TTL_MS);
-  await vi.advanceTimersByTimeAsync(1_000);
+  clock.skip(MAX_TTL_MS);
+  await advance(1_000);
   expect([seen, tasks.open]).toEqual([{ verbs: new Set(['get', 'cancel']), settled: 1 }, 0]);
 });
 
@@ -122,9 +128,9 @@ it('a cancellation from another pod reaches the remote agent within 11 s', async
   const context = { clock, log: SILENT, metrics: createMetrics(createTelemetry(clock)) };
   const storage = { ...tasks.records.storage, worker: { place: 'other', instance: 'c' } };
   const other = new Tasks(new TaskRecords(storage, context), context);
-  await vi.advanceTimersByTimeAsync(1_000);
+  await advance(1_000);
   for (const task of await other.list(CALLER)) await other.cancel(task);
-  await vi.advanceTimersByTimeAsync(11_000);
+  await advance(11_000);
   expect(seen.verbs).toContain('cancel');
 });
 
@@ -147,11 +153,11 @@ it('other sidecars can look up a delegation while it is open, and only briefly a
     podSession: false,
   };
   const { member, close } = here.open({ payers: [payer], depth: 1 }, () => ['default/test']);
-  await vi.advanceTimersByTimeAsync(5 * LINGER_MS);
+  await advance(5 * LINGER_MS);
   close(false);
-  await vi.advanceTimersByTimeAsync(LINGER_MS - 1);
+  await advance(LINGER_MS - 1);
   expect(await here.find(member)).toEqual({ payers: [payer], depth: 1 });
   expect(await there.find(member)).toEqual({ payers: [{ ...payer, policies: ['default/test'] }], depth: 1 });
-  await vi.advanceTimersByTimeAsync(LINGER_MS);
+  await advance(LINGER_MS);
   expect([await here.find(member), await there.find(member)]).toEqual([undefined, undefined]);
 });

@@ -6,12 +6,14 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createProvider, type Provider } from '../../../examples/provider/provider.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { sendCall } from '../../send-call.ts';
+import { idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { readUsed, untilHeld, untilNothingOpen } from '../front-ends/http/books.ts';
 import { askChat, type ChatOutcome, chatBody } from '../front-ends/http/chat.ts';
 import { type Governed, policyOf } from '../governed.ts';
-import { until } from '../until.ts';
 import { type AgentOptions, type Job, startAgent } from './agent.ts';
 import { ask, begin, connect, govern, listTasks, toMessage } from './world.ts';
+
+useVirtualTime();
 
 const DENY = 'onLimit: {action: Deny}';
 const calls = (name: string, per: string, limit: number): string =>
@@ -178,10 +180,8 @@ describe('on one sidecar', () => {
     );
     const leaving = new AbortController();
     const sending = client.sendMessage(toMessage('go'), { signal: leaving.signal });
-    await until(
-      () => agent.jobs.length,
-      (jobs) => jobs === 1,
-    );
+    await idle();
+    expect(agent.jobs).toHaveLength(1);
     leaving.abort();
     await expect(sending).rejects.toThrow();
     await untilNothingOpen(governed);
@@ -263,20 +263,18 @@ describe('on two sidecars with a control plane', () => {
       Array.from({ length: 60 }, () => [chat(planner.url), chat(researcher.url, baggage)]).flat(),
     );
     // One sidecar's unused share becomes available to the other.
-    await until(
-      async () => [await spendAll(planner.url), await spendAll(researcher.url, baggage)],
-      () => provider.meter.total().calls >= 30,
-    );
+    await settled();
+    await spendAll(planner.url);
+    await spendAll(researcher.url, baggage);
     expect(provider.meter.total().calls).toBe(30);
     expect((await chat(researcher.url)).status).toBe(200);
   });
 
   it("the callee's calls are charged to the bucket for the caller's label, even though the callee lacks that label", async () => {
     const { planner, researcher, baggage } = await start(calls('five', '"label:app"', 5));
-    await until(
-      () => spendAll(researcher.url, baggage),
-      () => provider.meter.total().calls >= 5,
-    );
+    await settled();
+    await spendAll(researcher.url, baggage);
+    expect(provider.meter.total().calls).toBe(5);
     expect([await spendAll(planner.url), provider.meter.total().calls]).toEqual([0, 5]);
   });
 
@@ -306,10 +304,8 @@ describe('on two sidecars with a control plane', () => {
   it('the delegation id expires with the task and never appears in task lists', async () => {
     const { agent, planner, baggage, join } = await start(calls('three', 'session', 3));
     agent.jobs[0]?.end('COMPLETED');
-    await until(
-      () => listTasks(planner.url),
-      (tasks) => tasks.length === 1 && tasks[0]?.status === 'succeeded',
-    );
+    await settled();
+    expect(await listTasks(planner.url)).toMatchObject([{ status: 'succeeded' }]);
     expect(await spendAll((await join('late', 'default')).url, baggage)).toBe(20);
   });
 

@@ -2,11 +2,13 @@
 
 import { TaskState } from '@a2a-js/sdk';
 import { describe, expect, it } from 'vitest';
-import { readGauges, readUsed, untilNothingOpen } from '../front-ends/http/books.ts';
+import { advance, idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
+import { readGauges, readUsed } from '../front-ends/http/books.ts';
 import { type Governed, policyOf } from '../governed.ts';
-import { until } from '../until.ts';
 import { type AgentOptions, startAgent } from './agent.ts';
 import { type Binding, begin, connect, DIALECTS, govern, listTasks, toMessage } from './world.ts';
+
+useVirtualTime();
 
 const SLOT = '{name: slot, unit: Concurrency, max: 1, onLimit: {action: Deny}}';
 const TIME = '{name: time, unit: ComputeSeconds, budget: {limit: 1000, period: Total}}';
@@ -18,12 +20,16 @@ async function start(options: AgentOptions = {}, binding: Binding = 'JSONRPC', l
   return { agent, governed, client: await connect(`${governed.url}/upstream/researcher`, binding) };
 }
 
-async function untilEnded({ url }: Governed) {
-  const [task] = await until(
-    () => listTasks(url),
-    ([newest]) => newest !== undefined && newest.status !== 'running',
-  );
+async function readEnded({ url }: Governed) {
+  await settled();
+  const [task] = await listTasks(url);
+  expect(task?.status ?? 'running').not.toBe('running');
   return task;
+}
+
+async function expectNothingOpen(governed: Governed): Promise<void> {
+  await settled();
+  expect(await readGauges(governed)).toEqual([0, 0, 0]);
 }
 
 async function cancel({ url }: Governed) {
@@ -40,7 +46,7 @@ describe.each(DIALECTS)('A2A over %s, version %s', (binding, version) => {
     ]);
     await expect(begin(client)).rejects.toThrow(/slot/);
     agent.jobs[0]?.end('COMPLETED');
-    expect(await untilEnded(governed)).toMatchObject({ status: 'succeeded', executed: true });
+    expect(await readEnded(governed)).toMatchObject({ status: 'succeeded', executed: true });
     expect(await readGauges(governed)).toEqual([0, 0, 0]);
     expect(agent.jobs).toHaveLength(1);
   });
@@ -56,7 +62,7 @@ describe.each(DIALECTS)('A2A over %s, version %s', (binding, version) => {
     const { agent, governed, client } = await start({ version }, binding);
     await begin(client);
     expect(await cancel(governed)).toMatchObject({ task: { status: 'cancelled', executed: null } });
-    await untilNothingOpen(governed);
+    await expectNothingOpen(governed);
     expect(agent.jobs).toMatchObject([{ isCancelled: true }]);
   });
 
@@ -66,8 +72,8 @@ describe.each(DIALECTS)('A2A over %s, version %s', (binding, version) => {
     await stream.next();
     governed.change(STOPPED);
     await expect(stream.next()).rejects.toThrow(/Stopped by the policy test/);
-    expect(await untilEnded(governed)).toMatchObject({ status: 'failed', reason: 'INTERRUPTED' });
-    await untilNothingOpen(governed);
+    expect(await readEnded(governed)).toMatchObject({ status: 'failed', reason: 'INTERRUPTED' });
+    await expectNothingOpen(governed);
     expect(agent.jobs).toMatchObject([{ isCancelled: true }]);
   });
 });
@@ -82,12 +88,10 @@ it.each([
   const { agent, governed, client } = await start();
   const { id } = await begin(client);
   agent.jobs[0]?.end(state);
-  await until(
-    () => client.getTask({ id, tenant: '' }),
-    ({ status }) => status?.state !== TaskState.TASK_STATE_WORKING,
-  );
+  await idle();
+  expect((await client.getTask({ id, tenant: '' })).status?.state).not.toBe(TaskState.TASK_STATE_WORKING);
   expect(await readGauges(governed)).toEqual([0, 0, 0]);
-  expect(await untilEnded(governed)).toMatchObject(shown);
+  expect(await readEnded(governed)).toMatchObject(shown);
 });
 
 it('no task stays open after its stream is fully read', async () => {
@@ -98,7 +102,7 @@ it('no task stays open after its stream is fully read', async () => {
     agent.jobs[0]?.end('COMPLETED');
   }
   expect(events).toEqual(['task', 'statusUpdate']);
-  await untilNothingOpen(governed);
+  await expectNothingOpen(governed);
   expect(await listTasks(governed.url)).toEqual([]);
 });
 
@@ -107,24 +111,20 @@ it('a task is charged for its full run time even if the client abandons the stre
   const leaving = new AbortController();
   await client.sendMessageStream(toMessage('go'), { signal: leaving.signal }).next();
   leaving.abort();
-  await until(
-    () => listTasks(governed.url),
-    ({ length }) => length === 1,
-  );
+  await idle();
+  expect(await listTasks(governed.url)).toHaveLength(1);
   const { time: before = 0 } = await readUsed(governed);
-  await until(
-    () => readUsed(governed),
-    ({ time = 0 }) => time > before,
-  );
+  await advance(2_000);
+  expect((await readUsed(governed)).time).toBeGreaterThan(before);
   agent.jobs[0]?.end('COMPLETED');
-  await untilNothingOpen(governed);
+  await expectNothingOpen(governed);
 });
 
 it('a stop cancels a task, and the client can still read the cancelled task', async () => {
   const { governed, client } = await start();
   const { id } = await begin(client);
   governed.change(STOPPED);
-  await untilNothingOpen(governed);
+  await expectNothingOpen(governed);
   expect((await client.getTask({ id, tenant: '' })).status?.state).toBe(TaskState.TASK_STATE_CANCELED);
 });
 
@@ -132,13 +132,11 @@ it('a cancellation that the agent ignores does not free the slot', async () => {
   const { agent, governed, client } = await start({ ignoresCancellations: true });
   await begin(client);
   await cancel(governed);
-  await until(
-    () => agent.jobs[0]?.isCancelled,
-    (isCancelled) => isCancelled === true,
-  );
+  await idle();
+  expect(agent.jobs[0]?.isCancelled).toBe(true);
   await expect(begin(client)).rejects.toThrow(/slot/);
   agent.jobs[0]?.end('COMPLETED');
-  await untilNothingOpen(governed);
+  await expectNothingOpen(governed);
   expect(await listTasks(governed.url)).toMatchObject([{ status: 'cancelled' }]);
 });
 
@@ -149,7 +147,7 @@ it.each([
   const { agent, governed, client } = await start({}, binding);
   await begin(client);
   agent.forget();
-  expect(await untilEnded(governed)).toMatchObject({
+  expect(await readEnded(governed)).toMatchObject({
     status: 'failed',
     reason: 'REMOTE_LOST',
     executed: null,

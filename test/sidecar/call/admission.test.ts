@@ -7,7 +7,7 @@ import type { CallsResult } from '../../../sidecar/call/admission.ts';
 import type { AllowedCall, CallSettlement } from '../../../sidecar/call/allowed-call.ts';
 import type { CallObserver } from '../../../sidecar/call/call-observer.ts';
 import { createCall, createRule } from '../../core/sample-rules.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 import { REPEATABLE, startAdmitting } from '../admitting.ts';
 
 /** Allows two calls per tool per year. */
@@ -18,7 +18,7 @@ const TWO_OF_EACH = createRule({
   maxWaitMs: 0,
 });
 
-const clock = createFakeClock();
+const clock = new VirtualClock();
 let context: ReturnType<typeof startAdmitting>;
 /** The recorded events, each as `EVENT TOOL`. */
 let records: string[];
@@ -107,9 +107,9 @@ describe('multiple calls in one request', () => {
     });
     context.governor.apply({ revision: 2, rules: [rule], tools: [] });
     for (const call of allowedOf(request('mail', 'mail', 'mail'))) call.settle(USED);
-    clock.advance(1_000);
+    clock.skip(1_000);
     const [denied] = request('mail', 'search', 'mail').results;
-    clock.advance(denied?.kind === 'denied' ? denied.recorded.denial.waitMs : 0);
+    clock.skip(denied?.kind === 'denied' ? denied.recorded.denial.waitMs : 0);
     expect([denied?.kind, request('mail', 'search', 'mail').results[0]?.kind]).toEqual(['denied', 'allowed']);
   });
 

@@ -5,7 +5,7 @@ import type { AllowedCall } from '../../../sidecar/call/allowed-call.ts';
 import { digestArguments } from '../../../sidecar/call/argument-digest.ts';
 import { MATCH_MS, MAX_COUNTED_CALLS } from '../../../sidecar/call/counted-calls.ts';
 import { arriving, fromModel, planOf, requestOf } from '../../core/action/tool-calls.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 import { REPEATABLE, startAdmitting } from '../admitting.ts';
 
 const ONE = {
@@ -20,7 +20,7 @@ const SAME = arriving('send', { body: { y: [2], x: 1 }, to: 'a' });
 
 /** Creates a governor with these limits, and has it allow the model-requested call `ASKED`. */
 function afterAsking(limits: readonly object[] = [ONE, ALONE]) {
-  const clock = createFakeClock();
+  const clock = new VirtualClock();
   const { governor, submit } = startAdmitting(clock);
   governor.apply(planOf({ limits }));
   const start = (call: Call, maxHoldMs = 0) => {
@@ -82,7 +82,7 @@ describe("a tool call already counted in a model's response", () => {
 
   it('expires after ten minutes', () => {
     const { clock, allows } = afterAsking();
-    clock.advance(MATCH_MS);
+    clock.skip(MATCH_MS);
     expect(allows(SAME)).toBe(false);
   });
 

@@ -3,19 +3,21 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { FinalDecision } from '../../../core/decide/decision.ts';
 import { planPolicySet } from '../../../core/policy/plan.ts';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import { createTelemetry } from '../../../lib/runtime/telemetry.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
 import { createMetrics } from '../../../sidecar/call/metrics.ts';
 import { ControlPlane } from '../../../sidecar/control/control-plane.ts';
 import { agentLabels } from '../../../sidecar/settings/agent-labels.ts';
 import { BOUNDS, fromModel, planOf, requestOf } from '../../core/action/tool-calls.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { SILENT } from '../../silent-log.ts';
+import { testClock } from '../../time/test-clock.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
+import { idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { defaultSettings, WORKLOAD } from '../defaults.ts';
 import { policyOf } from '../governed.ts';
-import { until } from '../until.ts';
+
+useVirtualTime();
 
 const HOUR_MS = 3_600_000;
 const SEARCH = requestOf({ ...fromModel('web_search'), tenant: WORKLOAD.tenant, pod: WORKLOAD.pod });
@@ -27,7 +29,7 @@ const LIMIT = {
 };
 
 async function follow(address: string, pod: string): Promise<Governor> {
-  const [clock, settings] = [createClock(), defaultSettings()];
+  const [clock, settings] = [testClock(), defaultSettings()];
   const plane = new ControlPlane({
     stopsChanged: () => undefined,
     clock,
@@ -64,16 +66,16 @@ describe('tool calls charged retroactively', () => {
     {},
     { restrictedTools: ['web_search'] },
   ])('put the bucket into debt, which must be repaid before the next call: %j', async (spec) => {
-    const clock = createFakeClock();
+    const clock = new VirtualClock();
     const governor = new Governor(BOUNDS, clock);
     onTestFinished(() => governor.close());
     const limits = [{ ...LIMIT, rates: [{ limit: 1, window: '1h' }] }];
     governor.apply(planOf({ limits, ...spec }));
     for (let n = 0; n < 3; n++) governor.charge(SEARCH);
     governor.apply(planOf({ limits }));
-    clock.advance(2 * HOUR_MS);
+    clock.skip(2 * HOUR_MS);
     expect(await search(governor)).toBe('TOOL_RATE_EXCEEDED');
-    clock.advance(HOUR_MS);
+    clock.skip(HOUR_MS);
     expect(await search(governor)).toBe('allowed');
     expect(governor.views.counts.reservations).toBe(0);
   });
@@ -87,17 +89,14 @@ describe('tool calls charged retroactively', () => {
     onTestFinished(() => world.close());
     const { address, shares } = await world.start(policyOf([JSON.stringify({ ...LIMIT, ...bound })]));
     const one = await follow(address, WORKLOAD.pod);
-    await until(
-      () => search(one),
-      (result) => result === 'allowed',
-    );
+    await idle();
+    expect(await search(one)).toBe('allowed');
     for (let n = 0; n < 4; n++) one.charge(SEARCH);
-    await until(shares, ({ limits }) => limits[0]?.remaining === -2);
+    await settled();
+    expect((await shares()).limits[0]?.remaining).toBe(-2);
     const two = await follow(address, 'two');
-    const result = await until(
-      () => search(two, 'two'),
-      (each) => !each.endsWith('_MISSING'),
-    );
+    await idle();
+    const result = await search(two, 'two');
     expect(result).toMatch(/TOOL_RATE_EXCEEDED|BUDGET_EXHAUSTED/);
   });
 });

@@ -9,13 +9,13 @@ import type { SharedReply } from '../../../sidecar/call/shared-limits.ts';
 import type { Waited } from '../../../sidecar/call/waited.ts';
 import type { Hold } from '../../../sidecar/call/waiting-calls.ts';
 import { amounts, costOf, createCall, createRule } from '../../core/sample-rules.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 
 const shape = { capacity: 1, limit: 1, windowMs: 60_000 };
 const shared = createRule({ limit: 'shared', shape, shared: true });
 const own = createRule({ limit: 'own', shape });
 
-const clock = createFakeClock();
+const clock = new VirtualClock();
 let governor: Governor | undefined;
 afterEach(() => governor?.close());
 
@@ -117,7 +117,7 @@ describe('a call that an owner has granted', () => {
     const added = createRule({ limit: 'new', shape, shared: true });
     governor.apply({ revision: 2, rules: [...kept, added], tools: [] });
     grant();
-    clock.advance(heldMs);
+    clock.skip(heldMs);
     grant(heldMs);
     expect(asked).toEqual([['shared'], ['new'], ...askedAgain]);
     expect(settled).toEqual(askedAgain.flatMap(() => [UNSENT, UNSENT]));
@@ -127,7 +127,7 @@ describe('a call that an owner has granted', () => {
 
   it("reports the time spent waiting for the owner's reply and the time held at the owner", () => {
     const { decided, grant } = ask(shared);
-    clock.advance(50);
+    clock.skip(50);
     grant(30);
     expect(decided[0]?.[1]).toEqual({ heldMs: 30, askedMs: 20 });
   });
@@ -143,7 +143,7 @@ describe('a call that an owner has granted', () => {
 describe('a caller that disconnects during a reserve request', () => {
   it('has its reserve request cancelled and its wait time reported', () => {
     const { hold, settled } = ask(shared);
-    clock.advance(40);
+    clock.skip(40);
     expect(hold.giveUp()).toEqual({ heldMs: 0, askedMs: 40 });
     hold.giveUp();
     expect(settled).toEqual(['given up']);

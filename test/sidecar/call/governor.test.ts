@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
 import { costOf, createCall, createRule } from '../../core/sample-rules.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 
 const HOUR_MS = 3_600_000;
 const SPENT_BY_ONE = createRule({
@@ -22,7 +22,7 @@ const REQUEST = {
   callerHash: () => 0,
 } as const;
 
-const clock = createFakeClock();
+const clock = new VirtualClock();
 const governor = new Governor({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 }, clock);
 afterEach(() => governor.close());
 
@@ -32,7 +32,7 @@ describe('a dry-run check', () => {
     expect(governor.check(REQUEST).kind).toBe('allow');
     governor.decide(REQUEST, () => undefined);
     expect(governor.check(REQUEST).kind).toBe('deny');
-    clock.advance(HOUR_MS);
+    clock.skip(HOUR_MS);
     expect(governor.check(REQUEST).kind).toBe('allow');
   });
 });

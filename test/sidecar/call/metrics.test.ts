@@ -3,8 +3,8 @@ import { observeProcess } from '../../../lib/runtime/instruments.ts';
 import type { MetricDefinition } from '../../../lib/runtime/metric-definition.ts';
 import { createTelemetry } from '../../../lib/runtime/telemetry.ts';
 import { createMetrics, METRICS, toStatusClass } from '../../../sidecar/call/metrics.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { parsePrometheusText } from '../../lib/runtime/prometheus-text.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 
 const DEFINITIONS: readonly MetricDefinition[] = Object.values(METRICS);
 
@@ -36,7 +36,7 @@ describe('the metric definitions', () => {
 
 describe('the metrics of a process', () => {
   it('are all exposed under their defined names once they have a value', async () => {
-    const telemetry = createTelemetry(createFakeClock());
+    const telemetry = createTelemetry(new VirtualClock());
     const metrics = createMetrics(telemetry);
     metrics.decisions
       .at({ policy: 'agents/code-review', limit: 'tokens', outcome: 'deny', class: 'THROTTLED' })

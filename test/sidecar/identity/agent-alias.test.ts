@@ -2,8 +2,11 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { ControlWorld } from '../../operator/control-world.ts';
+import { idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { call, startControlled } from '../control/controlled.ts';
 import { policyOf, startGoverned } from '../governed.ts';
+
+useVirtualTime();
 
 const runOf = (agentAlias: string) => ({ agent: 'report', agentAlias, pod: agentAlias });
 const ROOMY = '{name: calls, unit: Requests, rates: [{limit: 1000, window: 1m}]}';
@@ -35,9 +38,8 @@ it("a second run shares the first run's budget under a policy that matches run n
   const statuses = [];
   for (const run of ['report-x7k2p', 'report-9fjq2']) {
     const sidecar = await startControlled([address], { workload: runOf(run) });
-    await expect
-      .poll(() => sidecar.metrics(), { timeout: 50_000 })
-      .toMatch(/replicas\{state="connected"[^}]*\} 1/);
+    await idle();
+    expect(await sidecar.metrics()).toMatch(/replicas\{state="connected"[^}]*\} 1/);
     statuses.push((await call(sidecar)).status);
   }
   expect(statuses).toEqual([200, 429]);

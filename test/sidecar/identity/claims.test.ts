@@ -7,10 +7,12 @@ import { readClaim } from '../../../sidecar/identity/claims.ts';
 import type { LimitsView } from '../../../sidecar/observe/views/limits-view.ts';
 import { createFolder } from '../../folder.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
+import { idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { call, startControlled } from '../control/controlled.ts';
 import { type Governed, type GovernedOptions, policyOf, startGoverned } from '../governed.ts';
-import { until } from '../until.ts';
 import { createIssuer } from './token-issuer.ts';
+
+useVirtualTime();
 
 describe('a claim', () => {
   it.each<[string, string, Record<string, unknown>, string[], string?]>([
@@ -175,11 +177,8 @@ describe('two sidecars with a control plane', () => {
   it('charge every group of a user who belongs to 200 groups', async () => {
     const [one, two] = await startPair(limitOf(PER_GROUP));
     const groups = Array.from({ length: 200 }, (_, at) => `g${at}`);
-    // On a busy machine the first 200 reserve requests may time out. They are then not charged.
-    await until(
-      () => statusesOf(one, { groups }),
-      ([status]) => status === 200,
-    );
+    await idle();
+    expect((await statusesOf(one, { groups }))[0]).toBe(200);
     const tokens = [['g0'], ['g99', 'new'], ['g199'], ['new']].map((each) => ({ groups: each }));
     expect(await statusesOf(two, ...tokens)).toEqual([429, 429, 429, 200]);
   });

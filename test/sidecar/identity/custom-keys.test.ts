@@ -16,6 +16,7 @@ import { ControlWorld } from '../../operator/control-world.ts';
 import { FakeApi } from '../../operator/kube/fake-api.ts';
 import { SILENT } from '../../silent-log.ts';
 import { testClock } from '../../time/test-clock.ts';
+import { idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { call, startControlled } from '../control/controlled.ts';
 import { startProxy } from '../front-ends/forward-proxy/world.ts';
 import { CHAT, startWorld } from '../front-ends/grpc/world.ts';
@@ -23,8 +24,9 @@ import { connect, RESPONSES, startWorld as startSocketWorld } from '../front-end
 import { type Governed, policyOf } from '../governed.ts';
 import { toolCall } from '../mcp/sdks/messages.ts';
 import { startWorld as startTaskWorld, taskPolicy } from '../tasks/world.ts';
-import { until } from '../until.ts';
 import { createIssuer } from './token-issuer.ts';
+
+useVirtualTime();
 
 const oneEach = (per: string, rest = '', unit = 'Requests'): string =>
   `{name: own, per: ["${per}"], unit: ${unit}, budget: {limit: 1, period: Total}, onLimit: {action: Deny}${rest}}`;
@@ -179,7 +181,8 @@ describe('a label', () => {
     const watch = new ClusterWatch(api, SILENT, testClock());
     const world = new ControlWorld();
     onTestFinished(() => world.close().then(() => watch.close()));
-    await until(() => watch.isSynced, Boolean);
+    await idle();
+    expect(watch.isSynced).toBe(true);
     const access: SidecarAccess = {
       createServer: (accept) => createServer(accept),
       identify: async () => ({
@@ -199,14 +202,10 @@ describe('a label', () => {
       [NAMESPACE, { team: '' }, 'unknown'],
     ] as const) {
       label(path, labels);
-      await until(
-        () => teamOf(sidecar),
-        (found) => found === team,
-      );
-      await until(
-        () => call(sidecar),
-        ({ status }) => status === 200,
-      );
+      await settled();
+      expect(await teamOf(sidecar)).toBe(team);
+      await idle();
+      expect((await call(sidecar)).status).toBe(200);
       expect((await call(sidecar)).status).toBe(429);
     }
   });

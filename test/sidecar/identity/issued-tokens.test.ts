@@ -5,11 +5,12 @@ import { once } from 'node:events';
 import { connect as connectHttp2 } from 'node:http2';
 import { Metadata } from '@grpc/grpc-js';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import { parseClusterSettings, toClusterTokens } from '../../../sidecar/settings/cluster-settings.ts';
 import { DIRECT } from '../../direct-egress.ts';
 import { createFolder } from '../../folder.ts';
 import { SILENT } from '../../silent-log.ts';
+import { testClock } from '../../time/test-clock.ts';
+import { useVirtualTime } from '../../time/virtual-time.ts';
 import { call } from '../control/controlled.ts';
 import { startProxy } from '../front-ends/forward-proxy/world.ts';
 import { CHAT, startWorld } from '../front-ends/grpc/world.ts';
@@ -17,6 +18,8 @@ import { connect, RESPONSES, startWorld as startSocketWorld } from '../front-end
 import { policyOf } from '../governed.ts';
 import { startWorld as startTaskWorld, taskPolicy } from '../tasks/world.ts';
 import { createIssuer } from './token-issuer.ts';
+
+useVirtualTime();
 
 const issuer = createIssuer('one', 'rsa');
 const KEYS = JSON.stringify({ keys: [issuer.jwk] });
@@ -135,7 +138,7 @@ it.each(
 
 it("the required claims set in the Helm chart reach the cluster's sidecars", async () => {
   const sent = { userKeys: KEYS, userRequiredClaims: 'hd=example.com' };
-  const context = { egress: DIRECT, clock: createClock(), log: SILENT, signal: AbortSignal.abort() };
+  const context = { egress: DIRECT, clock: testClock(), log: SILENT, signal: AbortSignal.abort() };
   const tokens = toClusterTokens(parseClusterSettings(JSON.stringify(sent)), context);
   expect(await tokens?.check(await issuer.sign({ hd: 'example.com' }))).toMatchObject({ kind: 'verified' });
   expect(await tokens?.check(await issuer.sign({ hd: 'example.org' }))).toMatchObject({ kind: 'refused' });

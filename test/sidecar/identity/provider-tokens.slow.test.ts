@@ -2,7 +2,7 @@
 
 import { generateKeyPairSync } from 'node:crypto';
 import type { ServerResponse } from 'node:http';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { createLifecycle } from '../../../lib/runtime/lifecycle.ts';
 import type { LogFields } from '../../../lib/runtime/log.ts';
 import { ProviderTokens } from '../../../sidecar/identity/provider-tokens.ts';
@@ -10,16 +10,17 @@ import { ownKeysUrl } from '../../../sidecar/identity/user-keys.ts';
 import { openSettings } from '../../../sidecar/settings/open-settings.ts';
 import { SentSettings } from '../../../sidecar/settings/sent-settings.ts';
 import { DIRECT } from '../../direct-egress.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { SILENT } from '../../silent-log.ts';
+import { advance, idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { call, readiness, startControlled } from '../control/controlled.ts';
 import { defaultSettings } from '../defaults.ts';
 import { startWorld } from '../front-ends/grpc/world.ts';
 import { policyOf } from '../governed.ts';
 import { serve } from '../tasks/world.ts';
-import { until } from '../until.ts';
 import { createIssuer, type TokenIssuer } from './token-issuer.ts';
+
+const clock = useVirtualTime();
 
 const [first, second, unlisted] = [createIssuer('one'), createIssuer('two'), createIssuer('three')];
 const POLICIES = policyOf(['{name: calls, unit: Requests, rates: [{limit: 1M, window: 1s}]}']);
@@ -41,7 +42,6 @@ async function startProvider(answer: Answer) {
 
 async function start(answer: Answer) {
   const provider = await startProvider(answer);
-  const clock = createFakeClock();
   const warnings: unknown[] = [];
   const log = { ...SILENT, warn: (_: string, fields?: LogFields) => void warnings.push(fields?.problem) };
   const ended = new AbortController();
@@ -54,32 +54,28 @@ async function start(answer: Answer) {
   });
   const accepts = async (issuer: TokenIssuer) =>
     (await tokens.check(await issuer.sign())).kind === 'verified';
-  return { provider, clock, warnings, tokens, accepts };
+  return { provider, warnings, tokens, accepts };
 }
 
 it('a new key is fetched on first use, and unknown keys cause at most one fetch every 30 seconds', async () => {
-  const { provider, clock, accepts } = await start(publishing(first.jwk));
+  const { provider, accepts } = await start(publishing(first.jwk));
   expect([await accepts(first), provider.requests]).toEqual([true, 1]);
   provider.answer = publishing(first.jwk, second.jwk);
   expect(await Promise.all([second, second, unlisted].map(accepts))).toEqual([true, true, false]);
   expect([await accepts(unlisted), provider.requests]).toEqual([false, 2]);
-  clock.advance(30_000);
+  clock.skip(30_000);
   expect([await accepts(unlisted), await accepts(unlisted), provider.requests]).toEqual([false, false, 3]);
 });
 
 it('a withdrawn key invalidates its tokens after five minutes, including cached ones', async () => {
-  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
-  onTestFinished(() => void vi.useRealTimers());
   const { provider, tokens } = await start(publishing(first.jwk));
   const token = await first.sign();
   await tokens.check(token);
   expect(tokens.check(token)).toMatchObject({ kind: 'verified' });
   provider.answer = publishing(second.jwk);
-  vi.advanceTimersByTime(300_000);
-  await until(
-    async () => tokens.check(token),
-    ({ kind }) => kind === 'refused',
-  );
+  await advance(300_000);
+
+  expect((await tokens.check(token)).kind).toBe('refused');
 });
 
 it.each<[string, Answer]>([
@@ -91,11 +87,11 @@ it.each<[string, Answer]>([
   ['use the URL in its "jwks_uri"', (response) => response.end('{"jwks_uri": "https://id.example/keys"}')],
   ['shared secret', publishing({ kty: 'oct', k: 'c2VjcmV0' })],
 ])('keeps the previous keys and warns once if a refresh fails: "%s"', async (problem, answer) => {
-  const { provider, clock, warnings, tokens, accepts } = await start(publishing(first.jwk));
+  const { provider, warnings, tokens, accepts } = await start(publishing(first.jwk));
   await accepts(first);
   provider.answer = answer;
   await accepts(second);
-  clock.advance(30_000);
+  clock.skip(30_000);
   expect([await accepts(second), await accepts(first), provider.requests]).toEqual([false, true, 3]);
   expect(warnings).toEqual([expect.stringContaining(problem)]);
   expect(tokens.readiness).toMatchObject({ ok: false, detail: expect.stringContaining(problem) });
@@ -103,12 +99,12 @@ it.each<[string, Answer]>([
 });
 
 it('rejects tokens until the provider responds, and ignores unsupported keys in its key set', async () => {
-  const { provider, clock, tokens, accepts } = await start((response) => response.destroy());
+  const { provider, tokens, accepts } = await start((response) => response.destroy());
   expect(await tokens.check(await first.sign())).toMatchObject({
     detail: expect.stringContaining('have not been fetched'),
   });
   provider.answer = publishing(generateKeyPairSync('x25519').publicKey.export({ format: 'jwk' }), first.jwk);
-  clock.advance(30_000);
+  clock.skip(30_000);
   expect(await accepts(first)).toBe(true);
   expect(tokens.readiness).toMatchObject({ ok: true });
 });
@@ -135,10 +131,8 @@ it('a sidecar gets the key set URL from its flag or from the control plane, wher
     await startWorld(POLICIES, { settings: { userKeys: url.href, userAudience: 'agents' } }),
     await startControlled([replica.address]),
   ]) {
-    await until(
-      () => call(sidecar),
-      ({ status }) => status === 200,
-    );
+    await idle();
+    expect((await call(sidecar)).status).toBe(200);
     const statusOf = async (issuer: TokenIssuer, aud: string) =>
       (await call(sidecar, { 'flyball-user-token': await issuer.sign({ aud }) })).status;
     expect([
@@ -152,7 +146,6 @@ it('a sidecar gets the key set URL from its flag or from the control plane, wher
 
 it('cached keys are kept when a control plane setting other than the audience changes', async () => {
   const provider = await startProvider(publishing(first.jwk));
-  const clock = createFakeClock();
   const context = {
     egress: DIRECT,
     clock,

@@ -2,6 +2,7 @@
 
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { type JWK, type JWTHeaderParameters, SignJWT } from 'jose';
+import { testClock } from '../../time/test-clock.ts';
 
 export type TokenIssuer = {
   /** The issuer's public key, as an entry of a JSON Web Key Set. */
@@ -24,7 +25,7 @@ export function createIssuer(kid: string, kind: 'ec' | 'rsa' | 'ed25519' = 'ec')
     jwk: { ...publicKey.export({ format: 'jwk' }), kid } as JWK, // Node exports a valid JWK.
     publicKey,
     sign: (claims = {}, header = {}) =>
-      new SignJWT({ sub: 'alice', exp: Math.floor(Date.now() / 1_000) + 3_600, ...claims })
+      new SignJWT({ sub: 'alice', exp: Math.floor(testClock().wallMs() / 1_000) + 3_600, ...claims })
         .setProtectedHeader({ alg, kid, ...header } as JWTHeaderParameters) // An undefined `kid` is omitted.
         .sign(privateKey),
   };

@@ -6,8 +6,8 @@ import type { TokenCheck, UserTokens } from '../../../sidecar/identity/user-toke
 import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { DIRECT } from '../../direct-egress.ts';
 import { createFolder } from '../../folder.ts';
-import { createFakeClock, type FakeClock } from '../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 import { defaultSettings } from '../defaults.ts';
 import { createIssuer } from './token-issuer.ts';
 
@@ -32,8 +32,8 @@ const START_MS = Date.now();
 
 async function open(
   settings: SidecarSettings = settingsFor(SET),
-): Promise<UserTokens & { clock: FakeClock }> {
-  const clock = createFakeClock();
+): Promise<UserTokens & { clock: VirtualClock }> {
+  const clock = new VirtualClock();
   clock.setWall(START_MS);
   const tokens = await openUserTokens(settings, {
     egress: DIRECT,
@@ -283,9 +283,9 @@ describe('a user token', () => {
     await check(token);
     expect(check(token)).toMatchObject({ kind: 'verified', user: 'alice' });
     expect(check(`Bearer ${token}`)).toMatchObject({ kind: 'verified', user: 'alice' });
-    clock.advance(89_000);
+    clock.skip(89_000);
     expect(check(token)).toMatchObject({ kind: 'verified', user: 'alice' });
-    clock.advance(2_000);
+    clock.skip(2_000);
     expect(check(token)).toMatchObject({ kind: 'refused', detail: 'The user token has expired.' });
     expect(await check(token)).toMatchObject({ kind: 'refused', detail: 'The user token has expired.' });
   });

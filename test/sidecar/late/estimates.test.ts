@@ -5,12 +5,14 @@ import { createProvider } from '../../../examples/provider/provider.ts';
 import { listOpenJobs } from '../../../sidecar/late/sqlite-late-store.ts';
 import { sendCall } from '../../send-call.ts';
 import { temporaryFolder } from '../../temporary-folder.ts';
+import { idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { startAgent } from '../a2a/agent.ts';
 import { begin, connect } from '../a2a/world.ts';
 import { readLimits, readUsed } from '../front-ends/http/books.ts';
 import { type Governed, type GovernedOptions, policyOf, startGoverned } from '../governed.ts';
-import { until } from '../until.ts';
 import { startSharedProvider } from './jobs.ts';
+
+useVirtualTime();
 
 async function start(options: GovernedOptions): Promise<Governed> {
   const governed = await startGoverned(options);
@@ -26,11 +28,12 @@ function postJob(baseUrl: string, fields: object = {}, headers = {}): Promise<Re
   );
 }
 
-const untilOpenJob = (state: string) =>
-  until(
-    () => listOpenJobs(state)[0],
-    (job) => job !== undefined,
-  );
+const readOpenJob = async (state: string) => {
+  await idle();
+  const job = listOpenJobs(state)[0];
+  expect(job).toBeDefined();
+  return job;
+};
 
 it('a stream whose client disconnects stays charged for the output already sent', async () => {
   const state = temporaryFolder();
@@ -43,7 +46,7 @@ it('a stream whose client disconnects stays charged for the output already sent'
     events += Buffer.from(chunk).toString().split('\n\n').length - 1;
     if (events > 7_900) break;
   }
-  await untilOpenJob(state);
+  await readOpenJob(state);
   await first.close();
   expect((await readUsed(await start({ policies, settings: { state } }))).out).toBeGreaterThan(7_800);
 });
@@ -66,7 +69,7 @@ it("a delegating agent's strict budget is not charged beyond the output cap deri
   const { baggage } = agent.jobs[0]?.headers ?? {};
   const response = await postJob(`${governed.url}/@researcher/openai/v1`, {}, { baggage });
   expect(response.headers.has('flyball-output-cap')).toBe(true);
-  expect((await untilOpenJob(state))?.spendMicros).toBeLessThanOrEqual(500_000);
+  expect((await readOpenJob(state))?.spendMicros).toBeLessThanOrEqual(500_000);
 });
 
 it('a job on a self-hosted server stays charged for its compute time', async () => {
@@ -77,7 +80,7 @@ it('a job on a self-hosted server stays charged for its compute time', async () 
   const parts = { upstreams: new Map([['vllm', new URL(provider.openaiBaseUrl)]]) };
   const first = await start({ policies, parts, settings: { state } });
   await postJob(`${first.url}/vllm/v1`);
-  await untilOpenJob(state);
+  await readOpenJob(state);
   await first.close();
   const [gpu] = (await readLimits(await start({ policies, settings: { state } }))).limits;
   expect(gpu?.remaining).toBeLessThan(1_000);

@@ -7,6 +7,7 @@ import { onTestFinished } from 'vitest';
 import { formatJob } from '../../../core/late/parse-job.ts';
 import { createProvider } from '../../../examples/provider/provider.ts';
 import { sampleJob } from '../../core/late/sample-job.ts';
+import { testClock } from '../../time/test-clock.ts';
 import type { Governed } from '../governed.ts';
 
 export const API_KEY = 'sk-never-stored';
@@ -43,6 +44,10 @@ export function addJobs(folder: string, count: number): void {
   const database = new DatabaseSync(join(folder, 'late.db'));
   database
     .prepare("INSERT INTO job SELECT value, 'd', ?, ? FROM json_each(?)")
-    .run(Date.now(), formatJob(sampleJob('d')), JSON.stringify([...Array(count).keys()].map(String)));
+    .run(
+      testClock().wallMs(),
+      formatJob(sampleJob('d')),
+      JSON.stringify([...Array(count).keys()].map(String)),
+    );
   database.close();
 }

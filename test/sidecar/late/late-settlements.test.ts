@@ -9,8 +9,10 @@ import type { SettledCall } from '../../../sidecar/call/call-observer.ts';
 import { LateSettlements } from '../../../sidecar/late/late-settlements.ts';
 import { keyOf, sampleJob } from '../../core/late/sample-job.ts';
 import { SILENT } from '../../silent-log.ts';
-import { until } from '../until.ts';
+import { settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { controlWorld, sqliteWorld } from './stores.ts';
+
+useVirtualTime();
 
 const ESTIMATE = 1_000;
 const usageOf = (spendMicros: number) => () => [
@@ -102,10 +104,8 @@ it('settles an expired job at its estimated cost when the next job starts', asyn
   const { store } = sqliteWorld(time);
   await store.put(keyOf(1), sampleJob('old', ESTIMATE, time.wallMs() - JOB_LIFETIME_MS));
   expect(await start(store).hasRoom()).toBe(true);
-  await until(
-    () => reports.length,
-    (count) => count > 0,
-  );
+  await settled();
+  expect(reports.length).toBeGreaterThan(0);
   expect(reports).toMatchObject([{ id: 'old', estimated: true, spendMicros: ESTIMATE }]);
 });
 

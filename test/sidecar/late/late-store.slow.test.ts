@@ -10,11 +10,11 @@ import {
 } from '../../../core/late/late-job.ts';
 import { listOpenJobs, SqliteLateStore } from '../../../sidecar/late/sqlite-late-store.ts';
 import { BUCKET, keyOf, sampleJob } from '../../core/late/sample-job.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { temporaryFolder } from '../../temporary-folder.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 import { controlWorld, sqliteWorld } from './stores.ts';
 
-const clock = createFakeClock();
+const clock = new VirtualClock();
 const KEY = keyOf(1);
 const REFUND = { bucket: BUCKET, units: -900, atMs: 0 };
 const jobNow = (decision: string) => sampleJob(decision, 1_000, clock.wallMs());
@@ -44,9 +44,9 @@ describe.each([
     const job = jobNow('d');
     await store.put(KEY, job);
     await refresh();
-    clock.advance(JOB_LIFETIME_MS - 1);
+    clock.skip(JOB_LIFETIME_MS - 1);
     expect((await store.capacity()).expired).toEqual([]);
-    clock.advance(1);
+    clock.skip(1);
     expect((await store.capacity()).expired).toEqual([{ key: KEY, job }]);
   });
 
@@ -97,7 +97,7 @@ describe("the control plane's job store", () => {
     await store.close(closing('x', []));
     await store.remember(KEY, '1');
     const kindsAfter = async (ms: number) => {
-      clock.advance(ms);
+      clock.skip(ms);
       await jobs.prune();
       return keys.read('/flyball/v1/late/').entries.map(({ key }) => key.split('/')[4]);
     };

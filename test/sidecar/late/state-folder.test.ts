@@ -9,10 +9,12 @@ import { toUsd } from '../../../core/call/usd.ts';
 import { MAX_OPEN_JOBS } from '../../../core/late/late-job.ts';
 import { listCorrections, listOpenJobs } from '../../../sidecar/late/sqlite-late-store.ts';
 import { temporaryFolder } from '../../temporary-folder.ts';
+import { idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { readUsed } from '../front-ends/http/books.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
-import { until } from '../until.ts';
 import { API_KEY, addJobs, fetchJob, PROMPT, startJob, startSharedProvider } from './jobs.ts';
+
+useVirtualTime();
 
 const BUDGET =
   '{name: all, per: [agent], unit: USD, reserve: Strict, budget: {limit: "1.00", period: Total}}';
@@ -40,11 +42,10 @@ async function createMachine(place: 'shared' | 'own' | 'none' = 'shared') {
 const spendOf = ({ sidecar }: Governed) =>
   sidecar.usage().flatMap(({ agent, spendMicros }) => (spendMicros > 0 ? [[agent, spendMicros]] : []));
 
-const untilCharged = (sidecar: Governed, micros: number) =>
-  until(
-    () => readUsed(sidecar),
-    ({ all }) => all === micros,
-  );
+const expectCharged = async (sidecar: Governed, micros: number) => {
+  await settled();
+  expect((await readUsed(sidecar)).all).toBe(micros);
+};
 
 it.each(['shared', 'own'] as const)('settles a job after a restart, in a %s state folder', async (place) => {
   const { folder, start, billed, leftOpen } = await createMachine(place);
@@ -63,7 +64,7 @@ it.each(['shared', 'own'] as const)('settles a job after a restart, in a %s stat
       expect(readFileSync(join(folder, name)).includes(secret)).toBe(false);
   await Promise.all([fetchJob(second, id), fetchJob(second, id)]);
   expect(open?.spendMicros).toBeGreaterThan(billed());
-  await untilCharged(second, billed());
+  await expectCharged(second, billed());
   expect([spendOf(first), spendOf(second), listOpenJobs(folder)]).toEqual([[], [['a', billed()]], []]);
 });
 
@@ -72,10 +73,8 @@ it('settles a job only once when another agent fetches it before the original pr
   const [starter, collector] = [await start('a'), await start('b')];
   const id = await startJob(starter);
   await fetchJob(collector, id);
-  await until(
-    () => spendOf(collector),
-    (spend) => spend.length > 0,
-  );
+  await idle();
+  expect(spendOf(collector).length).toBeGreaterThan(0);
   await fetchJob(starter, id);
   await starter.close();
   expect([spendOf(starter), spendOf(collector)]).toEqual([[], [['a', billed()]]]);
@@ -108,19 +107,15 @@ it('denies new jobs under a budget while too many jobs are open, until a result 
   const { folder, start } = await createMachine();
   const sidecar = await start('a');
   const id = await startJob(sidecar);
-  await until(
-    () => listOpenJobs(folder),
-    (jobs) => jobs.length > 0,
-  );
+  await idle();
+  expect(listOpenJobs(folder).length).toBeGreaterThan(0);
   addJobs(folder, MAX_OPEN_JOBS - 1);
   await expect(startJob(sidecar)).rejects.toThrow(
     /^403 .*Too many background responses and batches are open/,
   );
   await fetchJob(sidecar, id);
-  await until(
-    () => spendOf(sidecar),
-    (spend) => spend.length > 0,
-  );
+  await idle();
+  expect(spendOf(sidecar).length).toBeGreaterThan(0);
   await startJob(sidecar);
   await expect(startJob(await start('b', REQUESTS))).resolves.toMatch(/^resp_/);
 });

@@ -1,6 +1,9 @@
 import { expect, it, onTestFinished } from 'vitest';
+import { useVirtualTime } from '../../time/virtual-time.ts';
 import { call } from '../control/controlled.ts';
 import { policyOf, startGoverned } from '../governed.ts';
+
+useVirtualTime();
 
 it('arbitrary tags add no metric series and their values are not exposed', async () => {
   const limit = '{name: jobs, per: ["tag:job"], unit: Requests, budget: {limit: 1, period: Total}}';

@@ -1,6 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { sendCall } from '../../send-call.ts';
+import { useVirtualTime } from '../../time/virtual-time.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
+
+const clock = useVirtualTime();
 
 const CODEX = 'codex_exec/0.177.3 (Debian 12.0.0; x86_64) xterm (codex_exec; 0.177.3)';
 const CLAUDE_CODE = 'claude-cli/2.1.357 (external, sdk-cli)';
@@ -41,7 +44,7 @@ describe('a client-specific denial response', () => {
     expect(headers.get('x-codex-promo-message')).toBe(
       'Limit reached for test/hourly (requests per 3600 s): limit 1, left 0, requested 1',
     );
-    const inSeconds = Number(error.resets_at) - Date.now() / 1_000;
+    const inSeconds = Number(error.resets_at) - clock.wallMs() / 1_000;
     expect(Math.abs(inSeconds - Number(headers.get('retry-after')))).toBeLessThan(60);
   });
 

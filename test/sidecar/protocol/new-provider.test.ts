@@ -6,8 +6,11 @@ import { injectSidecar } from '../../../operator/inject/injection.ts';
 import { OTHER_SERVICE, PROVIDERS, type Provider } from '../../../sidecar/protocol/providers.ts';
 import { injectionSettings } from '../../operator/inject/settings.ts';
 import { sendCall } from '../../send-call.ts';
+import { useVirtualTime } from '../../time/virtual-time.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 import { parrot } from './parrot/protocol.ts';
+
+useVirtualTime();
 
 /** The provider's entire definition. */
 const PARROT: Provider = {

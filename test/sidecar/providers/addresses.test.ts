@@ -23,7 +23,10 @@ import { openUpstreams } from '../../../sidecar/upstream/upstream-table.ts';
 import { environmentOf, patched } from '../../operator/inject/kubelet.ts';
 import { injectionSettings, PLACE } from '../../operator/inject/settings.ts';
 import { SILENT } from '../../silent-log.ts';
+import { useVirtualTime } from '../../time/virtual-time.ts';
 import { defaultSettings } from '../defaults.ts';
+
+useVirtualTime();
 
 type Env = Readonly<Record<string, string>>;
 

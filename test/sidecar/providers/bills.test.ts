@@ -8,10 +8,13 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { useVirtualTime } from '../../time/virtual-time.ts';
 import { readEntry, readRecord } from '../front-ends/http/books.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 import { chunkOf, frameOf } from '../protocol/bedrock/mock/answers.ts';
 import { post } from './world.ts';
+
+useVirtualTime();
 
 type Headers = Readonly<Record<string, string>>;
 type Answer = { readonly type: string; readonly bytes: Buffer };

@@ -11,8 +11,11 @@ import { createCertificates } from '../../../sidecar/front-ends/capture/certific
 import { toServerOptions } from '../../../sidecar/front-ends/capture/server-certificates.ts';
 import { sendCall } from '../../send-call.ts';
 import { folderOf } from '../../temporary-folder.ts';
+import { idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { policyOf, startGoverned } from '../governed.ts';
 import { post } from './world.ts';
+
+useVirtualTime();
 
 const USAGE = { prompt_tokens: 9, completion_tokens: 1, input_tokens: 9, output_tokens: 1, cost: 0.02 };
 const QUESTION = { model: 'gpt-5-mini', max_tokens: 9, messages: [{ role: 'user', content: 'hi' }] };
@@ -142,7 +145,8 @@ it.each([
   expect(await send('/batches', { input_file_id: 'one' })).toBe(200);
   const estimate = await spentMicros();
   await (await fetch(`${url}/batches/one`)).text();
-  await expect.poll(spentMicros).toBeGreaterThan(estimate);
+  await idle();
+  expect(await spentMicros()).toBeGreaterThan(estimate);
 });
 
 it('charges only successful searches, and denies the first that does not fit', async () => {

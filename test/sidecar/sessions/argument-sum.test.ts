@@ -5,13 +5,15 @@ import { describeDecision } from '../../../cli/explain/explain.ts';
 import type { LogEntry } from '../../../sidecar/observe/records/decision-log.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { sendCall } from '../../send-call.ts';
+import { idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { startControlled } from '../control/controlled.ts';
 import { refused } from '../front-ends/grpc/limits-client.ts';
 import { startWorld, TOOL } from '../front-ends/grpc/world.ts';
 import { readUsed } from '../front-ends/http/books.ts';
 import { type Governed, policyOf } from '../governed.ts';
 import { ask, HEADERS, PLAIN, startScripted } from '../steps/model-tools/forms.ts';
-import { until } from '../until.ts';
+
+useVirtualTime();
 
 const TOTAL = 'budget: {limit: 100, period: Total}';
 const sum = (argument: string, bound = TOTAL, per = ''): string =>
@@ -113,11 +115,8 @@ it.each([
     [one, 0, undefined],
     [two, 101, 0],
   ] as const) {
-    // If the machine stalls, the owner may reply too late. The call is then not charged, so retry it.
-    const { status } = await until(
-      () => refund(pod, { amount, items }),
-      (answer) => answer.status !== 503,
-    );
+    await idle();
+    const { status } = await refund(pod, { amount, items });
     statuses.push(status);
   }
   expect(statuses).toEqual([200, 429, 200, 429, 200, 403, 413]);

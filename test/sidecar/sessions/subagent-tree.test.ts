@@ -1,14 +1,16 @@
 // An agent and its subagents are one session.
 
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { describeDecision } from '../../../cli/explain/explain.ts';
 import { REMEMBERED_SUBAGENTS, SubagentTree } from '../../../sidecar/identity/subagent-tree.ts';
 import type { LogEntry } from '../../../sidecar/observe/records/decision-log.ts';
+import { idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { call } from '../control/controlled.ts';
 import { askChat, chatBody } from '../front-ends/http/chat.ts';
 import { type Governed, policyOf } from '../governed.ts';
 import { PLAIN, post, start } from '../steps/model-tools/forms.ts';
-import { until } from '../until.ts';
+
+const clock = useVirtualTime();
 
 type Headers = Record<string, string>;
 
@@ -139,8 +141,7 @@ describe('spec.sessions', () => {
     const governed = await start({ policies: bounded('sessions: {maxAge: 1h}') });
     const named = [{ 'session-id': 's' }, { 'session-id': 't' }];
     expect(await reasonsOf(governed, named.slice(0, 1))).toEqual([null]);
-    vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 3_600_000 });
-    onTestFinished(() => void vi.useRealTimers());
+    clock.suspend(3_600_000);
     expect(await reasonsOf(governed, named)).toEqual(['SESSION_TOO_OLD', null]);
   });
 });
@@ -158,10 +159,9 @@ describe('a per-session cap', () => {
     };
     await Promise.all(Array.from({ length: 8 }, (_, id) => loop(id)));
     const { calls } = governed.provider.meter.total();
-    const [row] = await until(
-      () => governed.sidecar.usage(),
-      ([first]) => first?.admitted === calls,
-    );
+    await idle();
+    const [row] = governed.sidecar.usage();
+    expect(row?.admitted).toBe(calls);
     const used = row?.[field] ?? 0;
     expect(used).toBeLessThanOrEqual(steps + used / calls);
     expect(used).toBeGreaterThan(steps / 2);

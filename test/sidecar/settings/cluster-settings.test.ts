@@ -8,12 +8,14 @@ import { createFolder } from '../../folder.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { dollarsAt } from '../../price-server.ts';
 import { SILENT } from '../../silent-log.ts';
+import { idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { call, startControlled } from '../control/controlled.ts';
 import { readRecord } from '../front-ends/http/books.ts';
 import { askChat, chatBody } from '../front-ends/http/chat.ts';
 import { type Governed, policyOf } from '../governed.ts';
 import { createIssuer } from '../identity/token-issuer.ts';
-import { until } from '../until.ts';
+
+useVirtualTime();
 
 const POLICIES = policyOf([
   '{name: calls, match: {upstreams: [none]}, unit: Requests, rates: [{limit: 1, window: 1m}]}',
@@ -39,11 +41,10 @@ async function dollarsPerThousand(sidecar: Governed): Promise<number | undefined
   return dollars && dollars / 1_000;
 }
 
-const firstPrice = (sidecar: Governed): Promise<number | undefined> =>
-  until(
-    () => dollarsPerThousand(sidecar),
-    (dollars) => dollars !== undefined,
-  );
+const firstPrice = async (sidecar: Governed): Promise<number | undefined> => {
+  await idle();
+  return dollarsPerThousand(sidecar);
+};
 
 describe('prices from the control plane', () => {
   it('apply from the first call and follow changes on the replicas', async () => {
@@ -53,11 +54,11 @@ describe('prices from the control plane', () => {
     expect(await firstPrice(sidecar)).toBe(1);
     await replica.close();
     await startReplica({ prices: pricesOf(2) }, world);
-    await expect
-      .poll(() => sidecar.metrics(), { timeout: 50_000 })
-      .toMatch(/replicas\{state="connected"[^}]*\} 2/);
+    await settled();
+    expect(await sidecar.metrics()).toMatch(/replicas\{state="connected"[^}]*\} 2/);
     await next.close();
-    await expect.poll(() => dollarsPerThousand(sidecar), { timeout: 50_000 }).toBe(2);
+    await settled();
+    expect(await dollarsPerThousand(sidecar)).toBe(2);
   });
 
   it('still apply after a restart while no replica can be reached', async () => {
@@ -93,10 +94,8 @@ describe('an agent that no policy selects', () => {
     onTestFinished(() => world.close());
     const replica = await world.start(policies, { settings: { sidecarSettings: JSON.stringify(sent) } });
     const sidecar = await startControlled([replica.address], { settings: { labels, podState } });
-    const first = await until(
-      () => call(sidecar),
-      ({ status }) => status !== 503,
-    );
+    await idle();
+    const first = await call(sidecar);
     return { replica, sidecar, first };
   }
 
@@ -118,7 +117,8 @@ describe('an agent that no policy selects', () => {
       ['other', 403],
     ] as const) {
       replica.edit(selecting(app));
-      await expect.poll(async () => (await call(sidecar)).status, { timeout: 50_000 }).toBe(status);
+      await settled();
+      expect((await call(sidecar)).status).toBe(status);
     }
   });
 

@@ -5,7 +5,6 @@ import fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { BucketShape } from '../../../core/bucket/bucket-shape.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import { createClock } from '../../../lib/runtime/clock.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
 import { MACHINE_SHARING } from '../../../sidecar/state/machine-sharing.ts';
 import { SharedBudgets } from '../../../sidecar/state/shared-budgets.ts';
@@ -13,6 +12,7 @@ import { DEAD_AFTER_MS } from '../../../sidecar/state/shared-usage-store.ts';
 import { listUsage } from '../../../sidecar/state/usage-list.ts';
 import { amounts, costOf, createCall, createRule } from '../../core/sample-rules.ts';
 import { folderOf } from '../../temporary-folder.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 
 const BOUNDS = { maxBuckets: 100, maxKeysPerAgent: 10, maxChains: 100 };
 const WINDOW_MS = 7_000;
@@ -25,33 +25,31 @@ const LOG = ruleOf({ ...BUCKET.shape, side: 'Log' });
 const slotsOf = (capacity: number) =>
   ruleOf({ capacity, limit: 0, windowMs: 0 }, { unit: 'Concurrency', maxWaitMs: 60_000 });
 
+const clock = new VirtualClock();
+
 function createMachine() {
   const { path, pathOf } = folderOf({});
-  vi.useFakeTimers();
   const running = new Set<() => void>();
   const endAll = () => {
     for (const end of running) end();
   };
-  onTestFinished(() => {
-    endAll();
-    vi.useRealTimers();
-  });
+  onTestFinished(endAll);
   const start = (rules: LimitRule[], { isShared = true, outerPids = [] as number[], skewMs = 0 } = {}) => {
     // Each process has its own monotonic clock.
-    const originMs = performance.now();
-    const clock = {
-      ...createClock(),
-      nowMs: () => performance.now() - originMs,
-      wallMs: () => Date.now() + skewMs,
+    const originMs = clock.nowMs();
+    const ownClock = {
+      ...clock,
+      nowMs: () => clock.nowMs() - originMs,
+      wallMs: () => clock.wallMs() + skewMs,
     };
     const spending = new SharedBudgets(
-      clock,
+      ownClock,
       { failed: vi.fn(), recovered: vi.fn() },
       outerPids,
       MACHINE_SHARING,
     );
     if (isShared) spending.open(path);
-    const governor = new Governor(BOUNDS, clock, isShared ? { spending } : {});
+    const governor = new Governor(BOUNDS, ownClock, isShared ? { spending } : {});
     const apply = (rules: LimitRule[]) => governor.apply({ revision: 1, rules, tools: [] });
     apply(rules);
     const woken: string[] = [];
@@ -110,7 +108,7 @@ it.each([
     query('DELETE FROM rate_state');
     const open: (() => unknown)[] = [];
     for (const { kind, afterMs, at, user, tokens, usedShare } of steps) {
-      vi.advanceTimersByTime(afterMs);
+      clock.advance(afterMs);
       const call = () => {
         const [actual, expected] = [runs[at % runs.length]?.call(tokens, user), single.call(tokens, user)];
         expect(actual !== undefined).toBe(expected !== undefined);
@@ -132,11 +130,11 @@ describe.each([
   it.each([0, DAY_MS])('refills in one window between runs, with the clock set back by %i ms', (backMs) => {
     const { runOnce, path } = createMachine();
     expect(runOnce(rule, 100)).toBe(true);
-    vi.setSystemTime(Date.now() - backMs);
+    clock.setWall(clock.wallMs() - backMs);
     expect(runOnce(rule, 1)).toBe(false);
-    vi.advanceTimersByTime(WINDOW_MS - 1);
+    clock.advance(WINDOW_MS - 1);
     expect(runOnce(rule, 100)).toBe(false);
-    vi.advanceTimersByTime(1);
+    clock.advance(1);
     expect(runOnce(rule, 100)).toBe(true);
     expect(listUsage(path)).toEqual([]);
   });
@@ -151,7 +149,7 @@ describe.each([
   it('is deleted once it is full, and a call that outlives it gets no refund', () => {
     const { start, runOnce, query } = createMachine();
     const settle = start([rule]).call(100);
-    vi.advanceTimersByTime(70_000);
+    clock.advance(70_000);
     runOnce(rule, 1, 'bob');
     expect(query('SELECT key FROM rate_state')).toEqual([{ key: expect.stringContaining('bob') }]);
     expect(start([rule]).call(100)).toBeDefined();
@@ -191,7 +189,7 @@ describe.each([
 it('a refund excludes what would have overflowed while only another process used the bucket', () => {
   const { start, runOnce } = createMachine();
   const settle = start([BUCKET]).call(100);
-  vi.advanceTimersByTime(0.7 * WINDOW_MS);
+  clock.advance(0.7 * WINDOW_MS);
   runOnce(BUCKET, 70);
   settle?.(0);
   expect([runOnce(BUCKET, 31), runOnce(BUCKET, 30)]).toEqual([false, true]);
@@ -220,10 +218,10 @@ it.each([
   const [first, second] = [start([slotsOf(1)]), start([slotsOf(1)])];
   const actions = { ...first, settle: first.call() };
   second.call(1, 'ada', 60_000);
-  vi.advanceTimersByTime(2 * DEAD_AFTER_MS);
+  clock.advance(2 * DEAD_AFTER_MS);
   expect([second.woken, listUsage(path)]).toEqual([[], []]);
   actions[action]?.();
-  vi.advanceTimersByTime(withinMs);
+  clock.advance(withinMs);
   expect(second.woken).toEqual(['allow']);
 });
 

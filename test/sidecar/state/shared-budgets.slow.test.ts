@@ -1,6 +1,6 @@
 import { DatabaseSync } from 'node:sqlite';
 import fc from 'fast-check';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { bucketOfCall } from '../../../core/budgets/budget-name.ts';
 import { TYPICAL } from '../../../core/call/cost.ts';
 import { UNIT_INDEX } from '../../../core/call/unit.ts';
@@ -15,26 +15,25 @@ import { budgetAct } from '../../core/budgets/actions.ts';
 import { budgetOf, HOUR_MS, ruleOf } from '../../core/decide/crashing-process.ts';
 import { amounts, costOf, createCall, createRule } from '../../core/sample-rules.ts';
 import { createFolder, type Folder } from '../../folder.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 
 const BOUNDS = { maxBuckets: 100, maxKeysPerAgent: 10, maxChains: 100 };
 const LIMIT = 200;
 
 let folder: Folder;
-let clock = createFakeClock();
+let clock = new VirtualClock(Date.UTC(2026, 0, 1, 16));
 let open: Process[] = [];
 let failures: unknown[] = [];
 let onFailure = (): void => undefined;
 
 beforeEach(() => {
   folder = createFolder();
-  clock = createFakeClock();
+  clock = new VirtualClock(Date.UTC(2026, 0, 1, 16));
   failures = [];
 });
 afterEach(() => {
   endAll();
   onFailure = () => undefined;
-  vi.useRealTimers();
   folder.remove();
   expect(failures).toEqual([]);
 });
@@ -214,7 +213,7 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
     arbitrary: fc.integer({ min: 1, max: HOUR_MS }).map(
       (ms): Step =>
         () =>
-          clock.advance(ms),
+          clock.skip(ms),
     ),
   },
 );
@@ -250,11 +249,11 @@ describe('a budget shared by several processes', () => {
       expect(hold).toHaveProperty('giveUp');
     });
     first.governor.settle(running, amounts({ TotalTokens: 10 }));
+    clock.advance(1_000);
     expect(await decided).toBe('allow');
   });
 
   it('is reloaded for a held call if it was evicted from memory during the hold', () => {
-    vi.useFakeTimers();
     const day = ruleOf('day', budgetOf(100));
     const all = createRule({ ...ruleOf('all', budgetOf(100)), per: [], maxWaitMs: 60_000 });
     const [first, second] = [new Process([day]), new Process([all, day])];
@@ -263,7 +262,6 @@ describe('a budget shared by several processes', () => {
     const request = { ...requestOf(50), hold: { maxHoldMs: 60_000, hasKnownTimeout: true } };
     second.governor.decide(request, ({ kind }) => void decided.push(kind));
     clock.advance(5_000);
-    vi.advanceTimersByTime(5_000);
     first.governor.settle(first.call(60) ?? -1, amounts({ TotalTokens: 60 }));
     second.governor.settle(running, amounts({}));
     expect(decided).toEqual(['deny']);
@@ -279,7 +277,7 @@ describe('a budget shared by several processes', () => {
       return 'kind' in decision && decision.kind === 'deny' ? decision.denial.class : decision;
     };
     expect(reasonOf()).toBe('THROTTLED');
-    clock.advance(20_000);
+    clock.skip(20_000);
     expect(reasonOf()).toBe('DEFERRED');
   });
 
@@ -319,7 +317,7 @@ describe('a budget shared by several processes', () => {
     const process = new Process([ruleOf('hour', budgetOf(100))]);
     const open = process.call(50) ?? -1;
     process.governor.topUp(open, amounts({ TotalTokens: 150 }));
-    clock.advance(HOUR_MS);
+    clock.skip(HOUR_MS);
     expect(process.call(51)).toBeUndefined();
     process.governor.settle(process.call(50) ?? -1, amounts({ TotalTokens: 0 }));
     reset();
@@ -346,12 +344,11 @@ describe('a budget shared by several processes', () => {
   });
 
   it('deletes a key once it has been idle in every process', () => {
-    vi.useFakeTimers();
     const shape = { ...budgetOf(100), calendar: { period: 'Total', timeZone: 'UTC' } } as const;
     const rules = [{ ...ruleOf('total', shape), idleMs: HOUR_MS }];
     const pass = (ms: number): void => {
-      clock.advance(ms);
-      vi.advanceTimersByTime(5_000);
+      clock.suspend(ms - 5_000);
+      clock.advance(5_000);
     };
     const [first, second] = [new Process(rules), new Process(rules)];
     first.governor.settle(first.call(100) ?? -1, undefined);
@@ -381,15 +378,14 @@ describe('a budget shared by several processes', () => {
   });
 
   it('eventually applies a refund that initially failed to save', () => {
-    vi.useFakeTimers();
     const process = new Process([ruleOf('day', budgetOf(100))]);
     const running = process.call(90) ?? -1;
-    vi.advanceTimersByTime(4_999);
+    clock.advance(4_999);
     lockOnce();
     process.governor.settle(running, amounts({}));
     expect([failures.splice(0).length, savedUse()]).toEqual([1, [90]]);
     // Full buckets are evicted every 5 s.
-    vi.advanceTimersByTime(1);
+    clock.advance(1);
     expect(savedUse()).toEqual([0]);
   });
 
@@ -457,7 +453,7 @@ describe('a budget shared by several runs when the system clock jumps', () => {
       for (const process of [first, second]) process.call(0);
     }
     expect([spend(second), spend(first)]).toEqual([1, 0]);
-    clock.advance(HOUR_MS);
+    clock.skip(HOUR_MS);
     expect([spend(first), spend(second)]).toEqual([2, 0]);
   });
 });

@@ -13,11 +13,13 @@ import { sumUsage } from '../../../sidecar/observe/records/usage-totals.ts';
 import { middayZone } from '../../midday-zone.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { sendCall } from '../../send-call.ts';
+import { idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { startControlled } from '../control/controlled.ts';
 import { readMetric, readRecord, readUsed, untilArrived, untilOpen } from '../front-ends/http/books.ts';
 import { type Governed, type GovernedOptions, policyOf, startGoverned } from '../governed.ts';
-import { until } from '../until.ts';
 import { ask as askIn, noDeletes, PLAIN } from './model-tools/forms.ts';
+
+useVirtualTime();
 
 const OPUS = 'claude-opus-4-6';
 const SONNET = 'claude-sonnet-4-5';
@@ -51,13 +53,10 @@ function post({ url }: Governed, path: string, body: object | Buffer, more = {})
   return sendCall(url + path, body, headers);
 }
 
-/** If the machine stalls, the owner may reply too late. The call is then not charged, so it is retried. */
-function ask(governed: Governed, model: string, body = {}, headers = {}): Promise<Response> {
+async function ask(governed: Governed, model: string, body = {}, headers = {}): Promise<Response> {
   const whole = { model, max_tokens: 100, messages, ...body };
-  return until(
-    () => post(governed, '/anthropic/v1/messages', whole, headers),
-    ({ status }) => status !== 503,
-  );
+  await idle();
+  return post(governed, '/anthropic/v1/messages', whole, headers);
 }
 
 /** The model named in the provider's response, or the status of a denial. */
@@ -78,11 +77,9 @@ async function spend(governed: Governed, cents: number): Promise<void> {
 }
 
 /** A scrape may return slightly stale values. */
-function firstCount(...metric: Parameters<typeof readMetric>): Promise<number> {
-  return until(
-    () => readMetric(...metric),
-    (count) => count > 0,
-  );
+async function firstCount(...metric: Parameters<typeof readMetric>): Promise<number> {
+  await idle();
+  return readMetric(...metric);
 }
 
 describe('the official SDKs', () => {
@@ -383,7 +380,8 @@ describe('under a control plane', () => {
     const one = await startControlled([address], { workload: { pod: 'one' } });
     const two = await startControlled([address], { workload: { pod: 'two' } });
     await spend(one, 35);
-    await until(shares, ({ limits }) => limits[0]?.usedPercent === 35);
+    await settled();
+    expect((await shares()).limits[0]?.usedPercent).toBe(35);
     expect(await modelOf(ask(two, OPUS))).toBe(SONNET);
     await untilOpen(two, 0);
     expect(two.provider.meter.total().calls).toBe(1);

@@ -3,10 +3,12 @@
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { sendCall } from '../../send-call.ts';
+import { advance, idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { policyOf } from '../governed.ts';
-import { until } from '../until.ts';
 import { PATIENT, PERSON, personAt } from './approvals/world.ts';
 import { ask, HEADERS, PLAIN, post, startScripted } from './model-tools/forms.ts';
+
+useVirtualTime();
 
 const ALONE = '{name: alone, unit: Concurrency, max: 1}';
 const DELETES = {
@@ -20,8 +22,12 @@ const ASKS = '  requireApproval: [{tools: [make_payment]}]\n';
 async function startBusy(rest = '', others: string[] = []) {
   const governed = await startScripted(policyOf([ALONE, ...others], rest), PERSON);
   const first = fetch(`${governed.url}/upstream/raw/first`);
-  await until(() => governed.upstream.calls, Boolean);
-  const untilHeld = () => until(governed.metrics, (text) => /\nflyball_held_calls(\{.*\})? 1\n/.test(text));
+  await idle();
+  expect(governed.upstream.calls).toBeGreaterThan(0);
+  const expectHeld = async () => {
+    await idle();
+    expect(await governed.metrics()).toMatch(/\nflyball_held_calls(\{.*\})? 1\n/);
+  };
   const rule = async (fields: string, limits: string[] = []): Promise<void> => {
     governed.change(policyOf([ALONE, ...limits], fields));
   };
@@ -37,7 +43,7 @@ async function startBusy(rest = '', others: string[] = []) {
     );
     return response.headers.get('flyball-reason') ?? 'paid';
   };
-  return { ...governed, person: personAt(governed.url), untilHeld, rule, free, payment };
+  return { ...governed, person: personAt(governed.url), expectHeld, rule, free, payment };
 }
 
 describe('a tool rule added while a model call is held', () => {
@@ -47,7 +53,7 @@ describe('a tool rule added while a model call is held', () => {
   ])("withholds the matching tool call in the model's response: %s", async (_, fields) => {
     const busy = await startBusy();
     const answering = ask(busy, PLAIN.anthropic, {}, { headers: PATIENT });
-    await busy.untilHeld();
+    await busy.expectHeld();
     await busy.rule(fields);
     await busy.free();
     await busy.answer(DELETES);
@@ -63,7 +69,7 @@ describe('a tool rule added while a model call is held', () => {
       const busy = await startBusy(before);
       const headers = { ...HEADERS, ...PATIENT, 'content-encoding': 'gzip' };
       void post(busy, PLAIN.anthropic, {}, { body, headers }).catch(() => undefined);
-      await busy.untilHeld();
+      await busy.expectHeld();
       await busy.rule(after);
       await busy.free();
       const call = await busy.upstream.next();
@@ -80,7 +86,8 @@ describe('a tool rule added while a model call is held', () => {
 it('a tool rule added while a model call is in flight withholds the matching tool call in the response', async () => {
   const governed = await startScripted(policyOf([ALONE]));
   const answering = ask(governed, PLAIN.anthropic);
-  await until(() => governed.upstream.calls, Boolean);
+  await idle();
+  expect(governed.upstream.calls).toBeGreaterThan(0);
   governed.change(policyOf([ALONE], '  restrictedTools: [delete_file]\n'));
   await governed.answer(DELETES);
   expect(JSON.parse(await answering).content).toMatchObject([
@@ -100,12 +107,11 @@ describe('the model of a held call', () => {
     const busy = await startBusy('', [budget(30)]);
     await busy.free();
     const first = askOpus(busy);
-    await until(
-      () => busy.upstream.calls,
-      (calls) => calls === 2,
-    );
+    await idle();
+    expect(busy.upstream.calls).toBe(2);
     const second = askOpus(busy);
-    await busy.untilHeld();
+    await advance(1);
+    await busy.expectHeld();
     expect([await busy.answer(spent), await busy.answer(DONE)]).toMatchObject([
       { model: OPUS },
       { model: HAIKU },
@@ -121,12 +127,10 @@ describe('the model of a held call', () => {
     await busy.free();
     await Promise.all([askOpus(busy), busy.answer(spent)]);
     const running = fetch(`${busy.url}/upstream/raw/second`);
-    await until(
-      () => busy.upstream.calls,
-      (calls) => calls === 3,
-    );
+    await idle();
+    expect(busy.upstream.calls).toBe(3);
     const held = askOpus(busy);
-    await busy.untilHeld();
+    await busy.expectHeld();
     await busy.rule('', [
       budget(30),
       `{name: no, unit: Requests, match: {models: [${model}]}, rates: [{limit: 0, window: 1s}]}`,
@@ -141,7 +145,7 @@ describe('a held tool call', () => {
   it('waits for approval if requireApproval is added during the hold', async () => {
     const busy = await startBusy();
     const paying = busy.payment({ amount: 500 });
-    await busy.untilHeld();
+    await busy.expectHeld();
     await busy.rule(ASKS);
     await busy.free();
     expect((await busy.person.answerNext(false)).shown).toContain('"amount":500');
@@ -151,7 +155,7 @@ describe('a held tool call', () => {
   it('has its arguments checked by a rule added during the hold', async () => {
     const busy = await startBusy();
     const paying = busy.payment({ amount: 500 });
-    await busy.untilHeld();
+    await busy.expectHeld();
     await busy.rule("  restrictedCalls: [{tools: [make_payment], when: 'call.args.amount > 1000'}]\n");
     await busy.free();
     expect([await busy.answer({}), await paying]).toMatchObject([{ amount: 500 }, 'paid']);
@@ -161,7 +165,8 @@ describe('a held tool call', () => {
     const busy = await startBusy(ASKS);
     const paying = busy.payment({ amount: 500 });
     const { id } = await busy.person.answerNext(true);
-    await busy.untilHeld();
+    await advance(250);
+    await busy.expectHeld();
     expect((await busy.person.answer(id, false)).status).toBe(200);
     await busy.free();
     expect([await paying, busy.upstream.calls]).toEqual(['APPROVAL_DENIED', 1]);

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { arriving, planOf, requestOf } from '../../core/action/tool-calls.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 import { REPEATABLE, startAdmitting } from '../admitting.ts';
 
 const SUM = {
@@ -17,7 +17,7 @@ it.each([
   [[300, 300], 'allowed'],
   [[500, 500], 'REQUEST_EXCEEDS_LIMIT'],
 ])('a request with several calls is denied outright if the sum of their arguments can never fit the limit: %j', (amounts, expected) => {
-  const { governor, submit } = startAdmitting(createFakeClock());
+  const { governor, submit } = startAdmitting(new VirtualClock());
   governor.apply(planOf({ limits: [SUM] }));
   const results: string[] = [];
   submit(

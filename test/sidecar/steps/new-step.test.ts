@@ -1,12 +1,12 @@
 // A new admission step needs only this code and a row in sidecar/steps/steps.ts.
 
 import { readFileSync } from 'node:fs';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { matchesTool } from '../../../core/policy/agent-tools.ts';
 import type { AdmissionStep } from '../../../sidecar/call/admission-step.ts';
 import { denial } from '../../../sidecar/call/denials.ts';
 import { arriving, planOf, requestOf } from '../../core/action/tool-calls.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 import { REPEATABLE, startAdmitting } from '../admitting.ts';
 
 const CLOSED = denial('FORBIDDEN', 'TOOL_RESTRICTED', 'Deploys wait for the window.');
@@ -29,9 +29,7 @@ function deployWindow(nowMs: () => number, opensMs: number): AdmissionStep {
 }
 
 function startWindow(spec: object = { restrictedTools: ['other'] }) {
-  vi.useFakeTimers();
-  onTestFinished(() => void vi.useRealTimers());
-  const clock = createFakeClock();
+  const clock = new VirtualClock();
   const { governor, submit } = startAdmitting(clock, { steps: [deployWindow(clock.nowMs, 10_000)] });
   governor.apply(planOf(spec));
   const results: string[] = [];
@@ -47,13 +45,8 @@ function startWindow(spec: object = { restrictedTools: ['other'] }) {
         results.push(`${what} at ${Math.round(clock.nowMs() / 1_000)}`);
       },
     );
-  const pass = (seconds: number): void => {
-    for (let ms = 0; ms < seconds * 1_000; ms += 100) {
-      clock.advance(100);
-      vi.advanceTimersByTime(100);
-    }
-  };
-  return { governor, results, send, pass };
+  const pass = (seconds: number): void => clock.advance(seconds * 1_000);
+  return { clock, governor, results, send, pass };
 }
 
 it('the example in the AdmissionStep documentation matches the step tested here', () => {
@@ -83,10 +76,10 @@ it('a step that checks tools enables tool call parsing, including in responses',
 });
 
 it("a step's hold ends when the caller disconnects, and the current rules apply after it", () => {
-  const { governor, results, send, pass } = startWindow();
-  const timers = vi.getTimerCount();
+  const { clock, governor, results, send, pass } = startWindow();
+  const timers = clock.timerCount;
   send(['deploy']).abandon();
-  expect(vi.getTimerCount()).toBe(timers);
+  expect(clock.timerCount).toBe(timers);
   send(['deploy']);
   governor.apply({ ...planOf({ restrictedTools: ['deploy'] }), revision: 2 });
   pass(11);

@@ -11,13 +11,15 @@ import Anthropic from '@anthropic-ai/sdk';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { createRequestCost } from '../../../core/call/cost.ts';
 import { arriving, planOf, requestOf } from '../../core/action/tool-calls.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
+import { idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { REPEATABLE, startAdmitting } from '../admitting.ts';
 import { readGauges, readMetric, readUsed } from '../front-ends/http/books.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 import { post } from '../providers/world.ts';
-import { until } from '../until.ts';
 import { PATIENT, startAsking, startFleet } from './approvals/world.ts';
+
+useVirtualTime();
 
 const MODELS = {
   small: { inputPerMTok: '1', outputPerMTok: '2' },
@@ -79,15 +81,13 @@ async function chat(governed: Governed, fields: object, served = 'small') {
   reply = { model: served, choices: [], usage: { prompt_tokens: 1_000, completion_tokens: 100 } };
   const response = await post(`${governed.url}/openai/v1/chat/completions`, { ...HI, ...fields });
   const body = await response.text();
-  await untilSettled(governed);
+  await expectSettled(governed);
   return { status: response.status, reason: response.headers.get('flyball-reason'), body };
 }
 
-function untilSettled(governed: Governed): Promise<unknown> {
-  return until(
-    () => readGauges(governed),
-    ([open]) => open === 0,
-  );
+async function expectSettled(governed: Governed): Promise<void> {
+  await idle();
+  expect((await readGauges(governed))[0]).toBe(0);
 }
 
 function claudeAt({ url }: Governed): Anthropic['beta']['messages'] {
@@ -136,7 +136,7 @@ describe('the cost of a request with several models', () => {
     const iterations = [{ type: 'advisor_message', model: 'large', ...TOKENS }];
     reply = { type: 'message', model: 'small', content: [], usage: { ...TOKENS, iterations } };
     await claudeAt(governed).create({ ...HI, tools: [ADVISOR] });
-    await untilSettled(governed);
+    await expectSettled(governed);
     expect(await readUsed(governed)).toEqual({ all: SMALL + LARGE, small: SMALL, large: LARGE });
     const outputOf = (model: string) =>
       readMetric(governed, 'flyball_tokens_total', { model, direction: 'output' });
@@ -200,10 +200,8 @@ describe('the limits of a fallback model', () => {
   it('are shared between sidecars, and refunded if the fallback did not run', async () => {
     const [one, two] = (await startFleet(policyOf([`{${ONE_EACH}}`]))).sidecars;
     expect(await send(one, { model: 'gpt-4o-mini', models: ['gpt-4o'], stream: true })).toBe('served');
-    await until(
-      () => send(two, { model: 'gpt-4o' }),
-      (result) => result === 'served',
-    );
+    await settled();
+    expect(await send(two, { model: 'gpt-4o' })).toBe('served');
     expect(await send(one, { model: 'gpt-5', models: ['gpt-4o'] })).toBe('BUDGET_EXHAUSTED');
   });
 
@@ -216,7 +214,7 @@ describe('the limits of a fallback model', () => {
   });
 
   it('include the limits of a delegating agent that pays for the call', () => {
-    const { governor, submit } = startAdmitting(createFakeClock());
+    const { governor, submit } = startAdmitting(new VirtualClock());
     const match = { agents: ['boss'], models: ['large'] };
     governor.apply(
       planOf({ limits: [{ name: 'one', match, unit: 'Requests', budget: { limit: 1, period: 'Day' } }] }),

@@ -3,9 +3,11 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
+import { advance, idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { DEAD_UPSTREAM } from '../governed.ts';
-import { until } from '../until.ts';
 import { createState, startRecorder, startTaskSidecar, startWorld, taskPolicy } from './world.ts';
+
+useVirtualTime();
 
 const KEY = { 'idempotency-key': '"k1"' };
 const PATIENT = { prefer: 'respond-async, wait=50' };
@@ -18,7 +20,7 @@ const onePer = (window: string, terms = 'after: 0s') => ({
 
 describe('the task lifecycle over HTTP', () => {
   test('a long-running tool call returns 202, and the task has its result', async () => {
-    const { tool, submit, get, ended, idle } = await startWorld({
+    const { tool, submit, get, ended, expectNothingOpen } = await startWorld({
       policies: taskPolicy({ terms: 'after: 20ms' }),
     });
     const { status, headers, task } = await submit({ prefer: 'respond-async, return=minimal' });
@@ -44,7 +46,7 @@ describe('the task lifecycle over HTTP', () => {
       result: { status: 201, body: 'done' },
     });
     expect((await get(task.links.self, unchanged)).status).toBe(200);
-    await idle();
+    await expectNothingOpen();
   });
 
   test.each([
@@ -53,11 +55,11 @@ describe('the task lifecycle over HTTP', () => {
     ['that finishes in time', PATIENT, 'report', 4],
     ['that finishes in time with a result too large for a task', PATIENT, 'report', 20_000_000],
   ])('a call %s gets a normal response and creates no task', async (_, headers, name, bytes) => {
-    const { tool, submit, get, idle } = await startWorld();
+    const { tool, submit, get, expectNothingOpen } = await startWorld();
     const answer = submit(headers, '{}', name);
     (await tool.call()).response.writeHead(200, { 'x-own': '1' }).end('x'.repeat(bytes));
     expect([(await answer).body.length, (await answer).headers.get('x-own')]).toEqual([bytes, '1']);
-    await idle();
+    await expectNothingOpen();
     expect((await get('/v1/tasks')).tasks).toEqual([]);
   });
 
@@ -69,14 +71,15 @@ describe('the task lifecycle over HTTP', () => {
   });
 
   test('cancelling aborts the call and is idempotent', async () => {
-    const { tool, submit, cancel, idle } = await startWorld();
+    const { tool, submit, cancel, expectNothingOpen } = await startWorld();
     const { task } = await submit();
     const { response } = await tool.call();
     const first = (await cancel(task)).task;
     expect(first).toMatchObject({ status: 'cancelled', executed: null });
-    await until(() => response.destroyed, Boolean);
-    expect((await cancel(task)).task).toEqual(first);
     await idle();
+    expect(response.destroyed).toBe(true);
+    expect((await cancel(task)).task).toEqual(first);
+    await expectNothingOpen();
   });
 
   test("other agents and users cannot see a caller's tasks", async () => {
@@ -151,14 +154,8 @@ describe('the task lifecycle over HTTP', () => {
     const { submit, cancel, get } = await startWorld(onePer('1s', 'after: 0s, resultTTL: 1s'));
     const { task } = await submit();
     await cancel(task);
-    expect(
-      (
-        await until(
-          () => get(task.links.self),
-          ({ status }) => status !== 200,
-        )
-      ).status,
-    ).toBe(410);
+    await advance(1_000);
+    expect((await get(task.links.self)).status).toBe(410);
   });
 
   test('bad input is denied before any call is made', async () => {
@@ -171,7 +168,7 @@ describe('the task lifecycle over HTTP', () => {
 
   test('abandoned calls and subscriptions leak nothing', async () => {
     const tool = await startRecorder((response) => response.write('begun'));
-    const { url, submit, cancel, get, idle } = await startTaskSidecar(tool.url);
+    const { url, submit, cancel, get, expectNothingOpen } = await startTaskSidecar(tool.url);
     const { task } = await submit();
     const leaving = new AbortController();
     const { signal } = leaving;
@@ -182,7 +179,7 @@ describe('the task lifecycle over HTTP', () => {
     await tool.call(20);
     leaving.abort();
     await cancel(task);
-    await idle();
+    await expectNothingOpen();
     expect((await get('/v1/tasks')).tasks).toHaveLength(1);
   });
 
@@ -220,7 +217,8 @@ describe('an idempotency key', () => {
       await tool.call(at);
     }
     leaving.abort();
-    await until(() => tool.calls[1]?.response.destroyed, Boolean);
+    await idle();
+    expect(tool.calls[1]?.response.destroyed).toBe(true);
     (await tool.call()).response.end('done');
     expect((await ended((await submit(KEY, '{}')).task)).result?.body).toBe('done');
   });
@@ -230,10 +228,8 @@ describe('an idempotency key', () => {
     const { submit, get, change, ended } = await startWorld({ policies: taskPolicy({ limits }) });
     await submit();
     const first = submit({ ...KEY, ...PATIENT });
-    await until(
-      () => get('/v1/tasks'),
-      ({ tasks }) => tasks.length === 2,
-    );
+    await idle();
+    expect((await get('/v1/tasks')).tasks).toHaveLength(2);
     const { task } = await submit(KEY);
     change(taskPolicy({ limits: ['{name: none, unit: Concurrency, max: 0}'] }));
     expect((await first).status).toBe(403);
@@ -332,10 +328,8 @@ describe('a throttled call', () => {
     const { submit, get, sidecar } = await startWorld({ policies: taskPolicy({ limits }) });
     await submit();
     const answer = submit({ prefer: 'wait=100' });
-    await until(
-      () => get('/v1/tasks'),
-      ({ tasks }) => tasks.some((task) => task.status === 'queued'),
-    );
+    await idle();
+    expect((await get('/v1/tasks')).tasks.map(({ status }) => status)).toContain('queued');
     await sidecar.close();
     expect((await answer).status).toBe(status);
   });

@@ -20,10 +20,10 @@ import {
 } from '@modelcontextprotocol/sdk/types.js';
 import { createMcpHandler, McpServer } from '@modelcontextprotocol/server';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { idle, useVirtualTime } from '../../time/virtual-time.ts';
 import type { GovernedOptions } from '../governed.ts';
 import { rpc, rpcResult } from '../mcp/sdks/messages.ts';
 import { withId } from '../mcp/sdks/odd-ids.ts';
-import { until } from '../until.ts';
 import { createState, serve, startTaskSidecar, startWorld, taskPolicy } from './world.ts';
 
 const INFO = { name: 'test', version: '1' };
@@ -33,14 +33,19 @@ const REPORT = { name: 'report', arguments: {} };
 /** A tool that finishes when the test tells it to. */
 function createTool() {
   const runs: { signal: AbortSignal | undefined; finish(): void }[] = [];
+  const started = Promise.withResolvers<void>();
   return {
     runs,
-    run: (signal?: AbortSignal) =>
-      new Promise<typeof DONE>((resolve) => runs.push({ signal, finish: () => resolve(DONE) })),
-    finish: async () => (await until(() => runs[0], Boolean))?.finish(),
+    started: started.promise,
+    run: (signal?: AbortSignal) => {
+      started.resolve();
+      return new Promise<typeof DONE>((resolve) => runs.push({ signal, finish: () => resolve(DONE) }));
+    },
+    finish: () => started.promise.then(() => runs[0]?.finish()),
   };
 }
 
+// In real time, because this SDK polls with its own timers.
 describe('MCP revision 2025-11-25', () => {
   async function connect() {
     const tool = createTool();
@@ -99,9 +104,11 @@ describe('MCP revision 2025-11-25', () => {
   test('a cancellation reaches the tool, and a second cancellation is an error', async () => {
     const { tool, submit, tasks } = await connect();
     const id = await submit('report');
-    await until(() => tool.runs.length, Boolean);
+    await tool.started;
+    const aborted = new Promise((resolve) => tool.runs[0]?.signal?.addEventListener('abort', resolve));
     expect((await tasks.cancelTask(id)).status).toBe('cancelled');
-    await until(() => tool.runs[0]?.signal?.aborted, Boolean);
+    await aborted;
+    expect(tool.runs[0]?.signal?.aborted).toBe(true);
     await expect(tasks.cancelTask(id)).rejects.toMatchObject({ code: -32_602 });
   });
 
@@ -130,6 +137,8 @@ describe('MCP revision 2025-11-25', () => {
 });
 
 describe('the tasks extension', () => {
+  useVirtualTime();
+
   async function connect(options: Partial<GovernedOptions> = {}) {
     const tool = createTool();
     const handler = createMcpHandler(() => {
@@ -187,7 +196,7 @@ describe('the tasks extension', () => {
     const settings = { state: createState() };
     const { tool, submit, sidecar } = await connect({ settings });
     const id = await submit();
-    await until(() => tool.runs.length, Boolean);
+    await tool.started;
     await sidecar.close();
     const error = { message: expect.stringContaining('may have run') };
     expect(await (await connect({ settings })).tasks.get(id)).toMatchObject({ status: 'failed', error });
@@ -195,13 +204,15 @@ describe('the tasks extension', () => {
 });
 
 describe('a request in the tasks extension', () => {
+  useVirtualTime();
+
   const EXTENSIONS = { extensions: { 'io.modelcontextprotocol/tasks': {} } };
   const DECLARED = { _meta: { 'io.modelcontextprotocol/clientCapabilities': EXTENSIONS } };
   const LONG_ID = '9007199254740993';
 
   /** Starts a task and waits until its call has reached the server. Every request uses `LONG_ID`. */
   async function start() {
-    const { tool, send, idle } = await startWorld();
+    const { tool, send, expectNothingOpen } = await startWorld();
     const ask = async (method: string, params: object, more = {}) => {
       const headers = { 'mcp-protocol-version': '2026-07-28', ...more };
       const init = { method: 'POST', headers, body: withId(rpc(method, params), LONG_ID) };
@@ -210,17 +221,17 @@ describe('a request in the tasks extension', () => {
     };
     const created = await ask('tools/call', { ...REPORT, ...DECLARED });
     const task = { taskId: created.result.taskId, ...DECLARED };
-    return { tool, idle, ask, created, task, response: (await tool.call()).response };
+    return { tool, expectNothingOpen, ask, created, task, response: (await tool.call()).response };
   }
 
   test('has its JSON-RPC id echoed exactly, including when the server sends the request', async () => {
-    const { tool, idle, ask, created, task, response } = await start();
+    const { tool, expectNothingOpen, ask, created, task, response } = await start();
     response.writeHead(200, { 'content-type': 'text/event-stream' });
     response.write(`data: ${withId(rpc('ping'), '2.0')}\n\n`);
     expect((await tool.call(1)).body).toContain('"id":2.0,');
     (await tool.call(1)).response.end();
     response.end(`data: ${withId(rpcResult(DONE), LONG_ID)}\n\n`);
-    await idle();
+    await expectNothingOpen();
     const ended = await ask('tasks/get', task);
     expect(ended.result).toMatchObject({ status: 'completed', result: DONE });
     for (const { body } of [created, ended]) expect(body).toContain(`"id":${LONG_ID},`);
@@ -259,12 +270,14 @@ describe('a request in the tasks extension', () => {
 });
 
 describe("an MCP server's response", () => {
+  useVirtualTime();
+
   const EVENTS = { 'content-type': 'text/event-stream' };
   const ANSWER = JSON.stringify({ jsonrpc: '2.0', id: 1, result: DONE });
 
   /** Starts a task, and returns the server's response object before anything is written to it. */
   async function start() {
-    const { tool, send, idle } = await startWorld();
+    const { tool, send, expectNothingOpen } = await startWorld();
     const ask = async (method: string, params: object) => {
       const body = JSON.stringify({ jsonrpc: '2.0', id: 1, method, params });
       const headers = { 'mcp-protocol-version': '2025-11-25', 'mcp-session-id': 's' };
@@ -272,7 +285,7 @@ describe("an MCP server's response", () => {
     };
     const { taskId } = (await ask('tools/call', { ...REPORT, task: {} })).result.task;
     const { response } = await tool.call();
-    return { tool, idle, response, ask: (method = 'tasks/result') => ask(method, { taskId }) };
+    return { tool, expectNothingOpen, response, ask: (method = 'tasks/result') => ask(method, { taskId }) };
   }
 
   test.each<[string, (response: ServerResponse) => void]>([
@@ -286,10 +299,10 @@ describe("an MCP server's response", () => {
       (response) => response.writeHead(200, { 'content-encoding': 'gzip' }).end(gzipSync(ANSWER)),
     ],
   ])('yields its result even if it %s', async (_, respond) => {
-    const { response, ask, idle } = await start();
+    const { response, ask, expectNothingOpen } = await start();
     respond(response);
     expect(await ask()).toMatchObject({ result: DONE });
-    await idle();
+    await expectNothingOpen();
   });
 
   test('fails the task if the server requests input, with a hint to call the tool without a task', async () => {
@@ -318,7 +331,7 @@ describe("an MCP server's response", () => {
   });
 
   test('is resumed in its session after the last complete event', async () => {
-    const { tool, response, ask, idle } = await start();
+    const { tool, response, ask, expectNothingOpen } = await start();
     response
       .writeHead(200, EVENTS)
       .write('id: 1\nretry: 0\ndata:\n\nid: 2\ndata: {"js', () => response.destroy());
@@ -326,15 +339,15 @@ describe("an MCP server's response", () => {
     expect(resumed.headers).toMatchObject({ 'last-event-id': '1', 'mcp-session-id': 's' });
     resumed.response.writeHead(200, EVENTS).end(`id: 2\ndata: ${ANSWER}\n\n`);
     expect(await ask()).toMatchObject({ result: DONE });
-    await idle();
+    await expectNothingOpen();
   });
 
   test('fails the task if the stream cannot be resumed, and reports that the tool may have run', async () => {
-    const { tool, response, ask, idle } = await start();
+    const { tool, response, ask, expectNothingOpen } = await start();
     response.writeHead(200, EVENTS).end('id: 1\nretry: 0\ndata:\n\n');
     (await tool.call(1)).response.writeHead(404).end();
     expect((await ask()).error.data).toEqual({ reason: 'UPSTREAM_BROKEN', executed: null });
-    await idle();
+    await expectNothingOpen();
   });
 
   test('is closed when its task is cancelled, even after being resumed', async () => {
@@ -342,7 +355,8 @@ describe("an MCP server's response", () => {
     response.writeHead(200, EVENTS).end('id: 1\nretry: 0\ndata:\n\n');
     const resumed = await tool.call(1);
     await ask('tasks/cancel');
-    await until(() => resumed.response.destroyed, Boolean);
+    await idle();
+    expect(resumed.response.destroyed).toBe(true);
     expect((await tool.call(2)).body).toContain('notifications/cancelled');
   });
 

@@ -1,6 +1,6 @@
 // States that cannot be reproduced with a complete sidecar. The test simulates the exchange and controls the clock.
 
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { SharedCapacity } from '../../../core/common/member-share.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { LEASE_MS } from '../../../core/tasks/task.ts';
@@ -16,9 +16,11 @@ import type { TaskRequest } from '../../../sidecar/tasks/task-request.ts';
 import type { RequestHead } from '../../../sidecar/transport/http1/head.ts';
 import type { Messages } from '../../../sidecar/transport/http1/request-handler.ts';
 import { sampleTask, WORKER } from '../../core/tasks/sample-task.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';
 import { testClock } from '../../time/test-clock.ts';
+import { advance, idle, useVirtualTime } from '../../time/virtual-time.ts';
+
+const clock = useVirtualTime();
 
 const WAIT: Denial = { ...stopping(1), waitMs: 500 };
 
@@ -35,9 +37,6 @@ const REQUEST: TaskRequest = {
 
 /** The first attempts get `denials`, and the next one reaches the tool. */
 async function run(denials: readonly Denial[], { freeBytes = 1_000, isOpen = true } = {}) {
-  vi.useFakeTimers();
-  onTestFinished(() => void vi.useRealTimers());
-  const clock = createFakeClock();
   const store = new SqliteTaskStore(undefined, clock);
   const metrics = createMetrics(createTelemetry(clock));
   const records = new TaskRecords(
@@ -58,22 +57,22 @@ async function run(denials: readonly Denial[], { freeBytes = 1_000, isOpen = tru
   );
   const response = new BufferedResponse(budget(), { overflowed: () => undefined, ended: () => undefined });
   running.start({ response, connection });
-  await vi.advanceTimersByTimeAsync(0);
-  return { running, clock, store, attempts: () => attempts };
+  await idle();
+  return { running, store, attempts: () => attempts };
 }
 
 test("a queued call does not start while its task's lease is expired", async () => {
-  const { clock, store, attempts } = await run([WAIT]);
+  const { store, attempts } = await run([WAIT]);
   store.close();
-  clock.advance(LEASE_MS);
-  await vi.advanceTimersByTimeAsync(5_000);
+  clock.skip(LEASE_MS);
+  await advance(5_000);
   expect(attempts()).toBe(1);
 });
 
 test('a queued call starts once its expired lease is renewed', async () => {
-  const { clock, running } = await run([WAIT]);
+  const { running } = await run([WAIT]);
   clock.suspend(LEASE_MS);
-  await vi.advanceTimersByTimeAsync(5_000);
+  await advance(5_000);
   expect(running.task.state).toBe('succeeded');
 });
 

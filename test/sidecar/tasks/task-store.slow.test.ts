@@ -5,8 +5,8 @@ import type { Clock } from '../../../lib/runtime/clock.ts';
 import { SharedTasks } from '../../../operator/tasks/shared-tasks.ts';
 import { SqliteTaskStore } from '../../../sidecar/tasks/store/sqlite-task-store.ts';
 import { sampleTask, WORKER } from '../../core/tasks/sample-task.ts';
-import { createFakeClock } from '../../lib/runtime/fake-clock.ts';
 import { createMemoryStore } from '../../operator/store/memory-store.ts';
+import { VirtualClock } from '../../time/virtual-clock.ts';
 
 const STORES: Record<string, (clock: Clock) => TaskStore & { sweep(): Promise<void> }> = {
   SQLite: (clock) => new SqliteTaskStore(undefined, clock),
@@ -17,7 +17,7 @@ const STORES: Record<string, (clock: Clock) => TaskStore & { sweep(): Promise<vo
 };
 
 describe.each(Object.entries(STORES))('the task store (%s)', (_, open) => {
-  const clock = createFakeClock();
+  const clock = new VirtualClock();
   const ended = (number: number) => sampleTask(number, clock.wallMs(), { state: 'succeeded' });
 
   test('a write requires the stored revision, and revisions are never reused', async () => {
@@ -34,7 +34,7 @@ describe.each(Object.entries(STORES))('the task store (%s)', (_, open) => {
     const [store, task] = [open(clock), ended(1)];
     await store.put(task, (await store.put(task, 0, Buffer.from('done'))) ?? 0);
     const keptAfter = async (ms: number) => {
-      clock.advance(ms);
+      clock.skip(ms);
       await store.sweep();
       return [(await store.get(task))?.task, (await store.body(task))?.length];
     };
@@ -48,7 +48,7 @@ describe.each(Object.entries(STORES))('the task store (%s)', (_, open) => {
     await store.put(sampleTask(1, clock.wallMs(), { callback: 'a' }), 0);
     const due = async (url: string) => (await store.due({ worker: WORKER, callbacks: [url] })).length;
     expect(await due('a')).toBe(0);
-    clock.advance(LEASE_MS);
+    clock.skip(LEASE_MS);
     expect([await due('a'), await due('b')]).toEqual([1, 0]);
   });
 
@@ -83,7 +83,7 @@ describe('the quota for results in etcd', () => {
   const FITTING = NAMESPACE_BOUNDS.bytes / MAX_SHARED_BODY_BYTES;
 
   function open() {
-    const clock = createFakeClock();
+    const clock = new VirtualClock();
     const shared = new SharedTasks(createMemoryStore(clock), clock);
     const body = Buffer.alloc(MAX_SHARED_BODY_BYTES);
     const put = (number: number) =>
@@ -100,7 +100,7 @@ describe('the quota for results in etcd', () => {
   test('counts deleted results for ten minutes, since etcd keeps history', async () => {
     const { clock, shared, put } = open();
     const putAfter = async (ms: number) => {
-      clock.advance(ms);
+      clock.skip(ms);
       // The first sweep deletes the results, and the second updates the count.
       await shared.sweep();
       await shared.sweep();

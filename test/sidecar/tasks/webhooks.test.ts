@@ -1,10 +1,12 @@
 import { createHmac } from 'node:crypto';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { Secret } from '../../../lib/runtime/secret.ts';
 import { webhookKeys } from '../../../lib/runtime/webhook-keys.ts';
 import { SILENT } from '../../silent-log.ts';
-import { until } from '../until.ts';
+import { idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { createState, startRecorder, startWorld, WEBHOOK_KEY } from './world.ts';
+
+useVirtualTime();
 
 const KEYS = [WEBHOOK_KEY, Buffer.alloc(24, 1)];
 const allowing = (url: URL) => ({ taskWebhooks: [url], taskWebhookKeys: new Secret(KEYS) });
@@ -43,7 +45,8 @@ test('a redirect is not followed, and the same event is sent again later', async
   const settings = { ...allowing(receiver.url), state: createState() };
   const { submit, cancel, metrics, sidecar } = await startWorld({ settings });
   await cancel((await submit({ 'flyball-callback': receiver.url.href })).task);
-  await until(metrics, (text) => text.includes('flyball_task_webhooks_total{outcome="failed"} 1'));
+  await idle();
+  expect(await metrics()).toContain('flyball_task_webhooks_total{outcome="failed"} 1');
   await sidecar.close();
   await startWorld({ settings });
   expect((await receiver.call(1)).body).toBe((await receiver.call()).body);
@@ -56,13 +59,12 @@ test('the warning for a failed delivery names its task', async () => {
   const log = { ...SILENT, warn: (_message: string, fields?: object) => warnings.push(fields) };
   const { submit, cancel, metrics } = await startWorld({ settings: allowing(receiver.url), log });
   const { task } = await cancel((await submit({ 'flyball-callback': receiver.url.href })).task);
-  await until(metrics, (text) => text.includes('flyball_task_webhooks_total{outcome="failed"} 1'));
+  await idle();
+  expect(await metrics()).toContain('flyball_task_webhooks_total{outcome="failed"} 1');
   expect(warnings).toContainEqual(expect.objectContaining({ name: task.taskId, status: 500 }));
 });
 
 test('completions beyond the concurrency limit are sent without waiting for the next sweep', async () => {
-  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
-  onTestFinished(() => void vi.useRealTimers());
   const receiver = await startRecorder();
   const { submit, cancel } = await startWorld({ settings: allowing(receiver.url) });
   for (let at = 0; at < 65; at++)

@@ -2,12 +2,12 @@
 
 import { createServer, type IncomingHttpHeaders, type RequestListener, type ServerResponse } from 'node:http';
 import { text } from 'node:stream/consumers';
-import { onTestFinished } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
 import { listen } from '../../../lib/runtime/listen.ts';
 import type { TaskView } from '../../../sidecar/tasks/http/task-responses.ts';
 import { createFolder } from '../../folder.ts';
+import { idle } from '../../time/virtual-time.ts';
 import { type GovernedOptions, policyOf, startGoverned } from '../governed.ts';
-import { until } from '../until.ts';
 
 export const WEBHOOK_KEY = Buffer.alloc(32, 7);
 
@@ -36,11 +36,15 @@ export async function serve(listener: RequestListener): Promise<URL> {
 /** Starts a server that records its requests, for use as a tool or a webhook receiver. */
 export async function startRecorder(answer?: (response: ServerResponse) => void) {
   const calls: Received[] = [];
+  let arrival = Promise.withResolvers<void>();
   const url = await serve(async (request, response) => {
     calls.push({ headers: request.headers, body: await text(request).catch(() => ''), response });
     answer?.(response);
+    arrival.resolve();
+    arrival = Promise.withResolvers();
   });
-  return { url, calls, call: (at = 0) => until(() => calls[at], Boolean) as Promise<Received> };
+  const call = async (at = 0): Promise<Received> => calls[at] ?? arrival.promise.then(() => call(at));
+  return { url, calls, call };
 }
 
 export function createState(): string {
@@ -84,12 +88,12 @@ export async function startTaskSidecar(tools: URL, options: Partial<GovernedOpti
   return {
     ...governed,
     ...callerAt(governed.url),
-    /** Resolves when no task and no call is open. */
-    idle: () =>
-      until(
-        governed.metrics,
-        (all) => /^flyball_open_tasks 0$/m.test(all) && governed.sidecar.openCalls === 0,
-      ),
+    /** Checks that no task and no call is open. Needs virtual time. */
+    expectNothingOpen: async () => {
+      await idle();
+      expect(await governed.metrics()).toMatch(/^flyball_open_tasks 0$/m);
+      expect(governed.sidecar.openCalls).toBe(0);
+    },
   };
 }
 

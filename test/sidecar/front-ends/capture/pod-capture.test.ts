@@ -6,7 +6,6 @@ import { createConnection } from 'node:net';
 import { join } from 'node:path';
 import { connect, rootCertificates } from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
-import { createClock } from '../../../../lib/runtime/clock.ts';
 import { createCertificates } from '../../../../sidecar/front-ends/capture/certificates.ts';
 import type { CaptureContext } from '../../../../sidecar/front-ends/capture/open-capture.ts';
 import { openPodCapture, type PodCapture } from '../../../../sidecar/front-ends/capture/pod-capture.ts';
@@ -14,7 +13,11 @@ import { PROVIDERS } from '../../../../sidecar/protocol/providers.ts';
 import type { SidecarSettings } from '../../../../sidecar/settings/settings.ts';
 import { openUpstreams } from '../../../../sidecar/upstream/upstream-table.ts';
 import { temporaryFolder } from '../../../temporary-folder.ts';
+import { testClock } from '../../../time/test-clock.ts';
+import { advance, useVirtualTime } from '../../../time/virtual-time.ts';
 import { defaultSettings } from '../../defaults.ts';
+
+useVirtualTime();
 
 const DAY_MS = 86_400_000;
 
@@ -43,7 +46,7 @@ function createPod(given: Partial<PodCapture> = {}) {
       // A stub is enough, because no request is sent.
       proxy: { accept: () => undefined } as unknown as CaptureContext['proxy'],
       ownProxy: undefined,
-      clock: { ...createClock(), nowMs: () => 0, wallMs: () => Date.now() + days * DAY_MS },
+      clock: { ...testClock(), wallMs: () => Date.now() + days * DAY_MS },
       log,
     });
     onTestFinished(close);
@@ -136,7 +139,8 @@ it("in mode `all`, agents trust the public roots, the sidecar's CA, and pod CAs 
   expect(read('NODE_EXTRA_CA_CERTS.pem')).toBe(ca);
   const company = createCertificates(['corp.test'], Date.now()).ca.trim();
   writeFileSync(file, company);
-  await expect.poll(() => read('NODE_EXTRA_CA_CERTS.pem'), { timeout: 10_000 }).toBe(`${company}\n${ca}`);
+  await advance(10_000);
+  expect(read('NODE_EXTRA_CA_CERTS.pem')).toBe(`${company}\n${ca}`);
   for (const each of [rootCertificates[0], company, ca]) expect(read('SSL_CERT_FILE.pem')).toContain(each);
 });
 

@@ -5,12 +5,14 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createCertificate } from '../../../certificate.ts';
 import { createFolder } from '../../../folder.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { startAgent } from '../../a2a/agent.ts';
 import { ask as askAgent, connect } from '../../a2a/world.ts';
 import { policyOf, startGoverned } from '../../governed.ts';
-import { until } from '../../until.ts';
 import { chatBody } from '../http/chat.ts';
 import { type Asked, RESULT, startProxy } from './world.ts';
+
+useVirtualTime();
 
 const PER_HOST = policyOf([
   '{name: hosts, unit: Requests, per: [upstream], rates: [{limit: 2, window: 1h}], onLimit: {action: Deny}}',
@@ -41,7 +43,8 @@ describe('plain HTTP through the forward proxy', () => {
     ]);
     expect(seen[0]?.headers).not.toHaveProperty('flyball-user');
     expect((await ask('http://tools.test/moved')).headers.location).toBe('/new');
-    await until(sidecar.usage, (rows) => rows.length === 2);
+    await idle();
+    expect(sidecar.usage()).toHaveLength(2);
     expect(sidecar.usage()[1]).toMatchObject({ agent: 'coder', upstream: 'tools.test', subject: 'a' });
   });
 
@@ -92,7 +95,9 @@ describe('plain HTTP through the forward proxy', () => {
     const asked = post(chatBody({}));
     const headers = { ...asked.headers, authorization: 'Bearer key' };
     expect((await ask(`${provider.openaiBaseUrl}/chat/completions`, { ...asked, headers })).status).toBe(200);
-    const [row] = await until(sidecar.usage, ([first]) => (first?.outputTokens ?? 0) > 0);
+    await idle();
+    const [row] = sidecar.usage();
+    expect(row?.outputTokens).toBeGreaterThan(0);
     expect(row).toMatchObject({ upstream: 'openai', outputTokens: provider.meter.total().outputTokens });
   });
 
@@ -111,10 +116,8 @@ describe('plain HTTP through the forward proxy', () => {
     const { ask, seen, change } = await startProxy(policyOf([OPEN]));
     expect((await ask('http://a.test/.well-known/agent-card.json')).status).toBe(200);
     change(policyOf([OPEN], '  stops: [{allCalls: true, reason: it leaks}]\n'));
-    await until(
-      () => ask('http://a.test/'),
-      ({ status }) => status === 403,
-    );
+    await idle();
+    expect((await ask('http://a.test/')).status).toBe(403);
     const before = seen.length;
     expect((await ask('http://b.test/.well-known/agent-card.json')).status).toBe(403);
     expect(seen).toHaveLength(before);
@@ -157,7 +160,9 @@ describe('plain HTTP through the forward proxy', () => {
   it('creates metric labels for at most 100 of 300 hosts', async () => {
     const { ask, metrics } = await startProxy(policyOf([OPEN]));
     for (let host = 0; host < 300; host++) await ask(`http://h${host}.test/`);
-    const text = await until(metrics, (all) => /^flyball_calls_total\{.*upstream="other".* 200$/m.test(all));
+    await idle();
+    const text = await metrics();
+    expect(text).toMatch(/^flyball_calls_total\{.*upstream="other".* 200$/m);
     expect(text.match(/upstream="h\d+\.test"/g)).toHaveLength(100);
   });
 

@@ -4,10 +4,10 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { describe, expect, it } from 'vitest';
+import { advance, idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { startAgent } from '../../a2a/agent.ts';
 import { begin, connect } from '../../a2a/world.ts';
 import { policyOf } from '../../governed.ts';
-import { until } from '../../until.ts';
 import { type ProxyWorld, RESULT, send, startProxy } from './world.ts';
 
 const SLOT =
@@ -24,13 +24,14 @@ function remaining({ sidecar }: ProxyWorld, name: string): number {
   return Number(all.limits.find(({ limit }) => limit === name)?.remaining);
 }
 
-const untilClosed = ({ sidecar, tunnels }: ProxyWorld) =>
-  until(
-    () => sidecar.openCalls + tunnels.size,
-    (open) => open === 0,
-  );
+async function expectClosed({ sidecar, tunnels }: ProxyWorld): Promise<void> {
+  await idle();
+  expect([sidecar.openCalls, tunnels.size]).toEqual([0, 0]);
+}
 
 describe('a tunnel', () => {
+  useVirtualTime();
+
   it('passes 8 MiB unchanged in both directions, including bytes sent before the CONNECT response', async () => {
     const world = await startProxy(policyOf([CALLS]));
     const { socket, head } = await world.tunnel('a.test:443');
@@ -38,27 +39,26 @@ describe('a tunnel', () => {
     const sent = randomBytes(8 * 2 ** 20);
     const received: Buffer[] = [];
     socket.on('data', (bytes: Buffer) => received.push(bytes)).write(sent);
-    await until(
-      () => socket.bytesRead,
-      (bytes) => bytes === head.length + sent.length,
-    );
+    await idle();
+    expect(socket.bytesRead).toBe(head.length + sent.length);
     expect(Buffer.concat(received).equals(sent)).toBe(true);
 
     socket.destroy();
     const hasty = await world.tunnel('a.test:443', '\r\nearly');
-    await until(
-      () => [...world.tunnels].map(({ bytesWritten }) => bytesWritten),
-      (all) => all.includes('HTTP/1.1 200 OK\r\n\r\nearly\r\n'.length),
+    await idle();
+    expect([...world.tunnels].map(({ bytesWritten }) => bytesWritten)).toContain(
+      'HTTP/1.1 200 OK\r\n\r\nearly\r\n'.length,
     );
     hasty.socket.destroy();
-    await untilClosed(world);
+    await expectClosed(world);
   });
 
   it('occupies a slot for its host until the host closes the connection, so other tunnels to that host are held', async () => {
     const world = await startProxy(policyOf([SLOT]));
     const first = await world.tunnel('a.test:443');
     const second = world.tunnel('a.test:8443');
-    await until(world.metrics, (text) => text.includes('\nflyball_held_calls 1\n'));
+    await idle();
+    expect(await world.metrics()).toContain('\nflyball_held_calls 1\n');
     expect((await world.tunnel('b.test:443')).head).toContain(' 200 ');
     [...world.tunnels][0]?.end();
     await once(first.socket, 'close');
@@ -71,7 +71,7 @@ describe('a tunnel', () => {
     const sent = 'x'.repeat(1_000_000);
     socket.allowHalfOpen = true;
     expect((await text(socket.end(sent))).length).toBe(sent.length);
-    await untilClosed(world);
+    await expectClosed(world);
   });
 
   it('is charged for its open time, and new tunnels are denied once the limit is exhausted', async () => {
@@ -79,10 +79,8 @@ describe('a tunnel', () => {
       policyOf(['{name: time, unit: ComputeSeconds, budget: {limit: 1, period: Total}}']),
     );
     await world.tunnel('a.test:443');
-    await until(
-      () => remaining(world, 'time'),
-      (left) => left <= 0,
-    );
+    await advance(2_000);
+    expect(remaining(world, 'time')).toBeLessThanOrEqual(0);
     expect((await world.tunnel('a.test:443')).head).toMatch(/^HTTP\/1.1 429 /);
   });
 
@@ -127,17 +125,15 @@ describe('a tunnel', () => {
     const { socket } = await world.tunnel('a.test:443');
     world.change(policyOf([CALLS], '  stops: [{allCalls: true, reason: it loops}]\n'));
     await once(socket, 'close');
-    await untilClosed(world);
+    await expectClosed(world);
     expect((await world.tunnel('a.test:443')).head).toContain('flyball-reason: STOPPED');
   });
 
-  it('is closed when it has been idle, and at shutdown', async () => {
-    const idle = await startProxy(policyOf([CALLS]), { settings: { streamTimeout: 1 } });
-    await once((await idle.tunnel('a.test:443')).socket, 'close');
+  it('is closed at shutdown', async () => {
     const world = await startProxy(policyOf([CALLS]));
     await world.tunnel('a.test:443');
     await world.sidecar.close();
-    await untilClosed(world);
+    await expectClosed(world);
   });
 
   it('gets 502 and is not charged if the connection fails', async () => {
@@ -155,7 +151,7 @@ describe('a tunnel', () => {
     expect(await get('/delete', '\r\n\r\n')).toMatch(/^HTTP\/1.1 403 /);
     await get('/read', RESULT);
     expect(world.seen.at(-1)?.line).toBe(`GET ${new URL(`http://a.test:${port}/read`)}`);
-    await untilClosed(world);
+    await expectClosed(world);
     expect(remaining(world, 'calls')).toBe(98);
   });
 
@@ -176,4 +172,10 @@ describe('a tunnel', () => {
     expect(await open('/shell')).toMatch(/^HTTP\/1.1 403 /);
     for (const path of ['/%2573hell', '/shell/%zz']) expect(await open(path)).toMatch(/^HTTP\/1.1 400 /);
   });
+});
+
+// In real time, because this is a socket's timeout.
+it('an idle tunnel is closed', async () => {
+  const quiet = await startProxy(policyOf([CALLS]), { settings: { streamTimeout: 1 } });
+  await once((await quiet.tunnel('a.test:443')).socket, 'close');
 });

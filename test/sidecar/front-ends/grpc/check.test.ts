@@ -1,9 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { Verdict } from '../../../../proto/gen/flyball/v1/limits_service_pb.ts';
-import { freezeClock } from '../../../frozen-clock.ts';
+import { useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf } from '../../governed.ts';
 import { refused } from './limits-client.ts';
 import { CHAT, startWorld, TOOL, TRANSPORTS } from './world.ts';
+
+useVirtualTime();
 
 const LIMITS = policyOf([
   '{name: calls, unit: Requests, rates: [{limit: 1, window: 30s}], onLimit: {action: Deny}}',
@@ -32,7 +34,6 @@ describe.each(TRANSPORTS)('Check over %s', (transport) => {
 describe('Check', () => {
   it('returns the same denial as a subsequent Reserve', async () => {
     const { client } = await startWorld(LIMITS);
-    freezeClock();
     await client.reserve({ call: TOOL });
     const { verdict, waitMs, refusal, limits } = await client.check({ call: TOOL });
     expect([verdict, limits.length]).toEqual([Verdict.REFUSE, 2]);
@@ -50,7 +51,6 @@ describe('Check', () => {
         '{name: calls, unit: Requests, rates: [{limit: 10, window: 500s, burst: 1}], onLimit: {action: Hold, maxWait: 60s}}',
       ]),
     );
-    freezeClock();
     await client.reserve({ call: TOOL });
     const { verdict, waitMs, refusal } = await client.check({ call: TOOL });
     expect([verdict, refusal, sidecar.openCalls]).toEqual([Verdict.HOLD, undefined, 1]);

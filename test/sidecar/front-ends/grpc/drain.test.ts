@@ -5,10 +5,12 @@ import {
   Health,
   HealthCheckResponse_ServingStatus as Serving,
 } from '../../../../proto/gen/grpc/health/v1/health_pb.ts';
+import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf } from '../../governed.ts';
-import { until } from '../../until.ts';
 import { failureOf, refused } from './limits-client.ts';
 import { CHAT, startWorld, TOOL, TRANSPORTS } from './world.ts';
+
+useVirtualTime();
 
 /** A sidecar that waited out this grace period would outlast the test. */
 const GRACE_MS = 3_600_000;
@@ -22,10 +24,8 @@ describe.each(TRANSPORTS)('graceful shutdown with clients over %s', (transport) 
     const { client, sidecar } = await startWorld(ONE_SLOT, { settings: { grace: GRACE_MS } }, transport);
     const { reservationId } = await client.reserve({ call: TOOL });
     const held = client.reserve({ call: TOOL });
-    await until(
-      () => sidecar.openCalls,
-      (open) => open === 2,
-    );
+    await idle();
+    expect(sidecar.openCalls).toBe(2);
     const closed = sidecar.close();
     expect(await refused(held)).toMatchObject({
       code: status.UNAVAILABLE,

@@ -3,21 +3,21 @@
 import { status } from '@grpc/grpc-js';
 import { describe, expect, it } from 'vitest';
 import { Ending } from '../../../../proto/gen/flyball/v1/limits_service_pb.ts';
+import { advance, idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf } from '../../governed.ts';
-import { until } from '../../until.ts';
 import { refused } from './limits-client.ts';
 import { CHAT, startWorld, TOOL, TRANSPORTS, type World } from './world.ts';
+
+useVirtualTime();
 
 const LIMITS = policyOf([
   '{name: tokens, unit: TotalTokens, rates: [{limit: 1k, window: 700h}]}',
   '{name: slots, unit: Concurrency, max: 3, onLimit: {action: Deny}}',
 ]);
 
-function slotsFree({ remaining }: World, slots: number): Promise<unknown> {
-  return until(
-    () => remaining('slots'),
-    (left) => left === slots,
-  );
+async function expectFreeSlots({ remaining }: World, slots: number): Promise<void> {
+  await idle();
+  expect(remaining('slots')).toBe(slots);
 }
 
 describe.each(TRANSPORTS)('a reservation over %s', (transport) => {
@@ -27,7 +27,7 @@ describe.each(TRANSPORTS)('a reservation over %s', (transport) => {
     const { reservationId, decisionId } = await other.reserve({ call: CHAT });
     expect([world.remaining('slots'), world.remaining('tokens')]).toEqual([2, 850]);
     other.close();
-    await slotsFree(world, 3);
+    await expectFreeSlots(world, 3);
     expect(world.remaining('tokens')).toBe(850);
     expect(
       await world.client.settle({ reservationId, usage: { inputTokens: 0n, outputTokens: 0n } }),
@@ -47,14 +47,15 @@ describe.each(TRANSPORTS)('a reservation over %s', (transport) => {
     const { reservationId } = await other.reserve({ call: CHAT, ttlMs: 3_600_000 });
     const { reservationId: bound } = await other.reserve({ call: TOOL });
     other.close();
-    await slotsFree(world, 2);
+    await expectFreeSlots(world, 2);
     expect(await world.client.settle({ reservationId: bound })).toMatchObject({
       ending: Ending.CONNECTION_CLOSED,
     });
-    const startedMs = performance.now();
     await world.client.renew({ reservationId, ttlMs: 600 });
-    await slotsFree(world, 3);
-    expect(performance.now() - startedMs).toBeGreaterThan(590);
+    await advance(599);
+    await expectFreeSlots(world, 2);
+    await advance(1);
+    await expectFreeSlots(world, 3);
     expect(world.remaining('tokens')).toBe(850);
     expect(await world.client.settle({ reservationId })).toMatchObject({
       alreadySettled: true,
@@ -67,11 +68,11 @@ describe('Renew', () => {
   it('resets the ttl to a shorter or longer value', async () => {
     const world = await startWorld(LIMITS);
     const long = await world.client.reserve({ call: TOOL, ttlMs: 3_600_000 });
-    // Long enough for a busy machine to renew it in time.
     const short = await world.client.reserve({ call: TOOL, ttlMs: 4_000 });
     await world.client.renew({ reservationId: short.reservationId, ttlMs: 3_600_000 });
     await world.client.renew({ reservationId: long.reservationId, ttlMs: 4_500 });
-    await slotsFree(world, 2);
+    await advance(4_500);
+    await expectFreeSlots(world, 2);
     expect(await world.client.settle({ reservationId: short.reservationId })).toMatchObject({
       alreadySettled: false,
     });
@@ -84,7 +85,8 @@ describe('Renew', () => {
     const world = await startWorld(LIMITS);
     const late = await world.client.reserve({ call: TOOL, ttlMs: 1 });
     const bound = await world.client.reserve({ call: TOOL });
-    await slotsFree(world, 2);
+    await advance(1);
+    await expectFreeSlots(world, 2);
     const renewed = (reservationId: string, ttlMs = 1_000) =>
       refused(world.client.renew({ reservationId, ttlMs }));
     expect(await renewed(late.reservationId)).toMatchObject({

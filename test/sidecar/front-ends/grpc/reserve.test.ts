@@ -1,13 +1,13 @@
-import { setTimeout as pause } from 'node:timers/promises';
 import { status } from '@grpc/grpc-js';
 import { describe, expect, it } from 'vitest';
 import { CallKind } from '../../../../proto/gen/flyball/v1/call_pb.ts';
 import { Ending, LimitsService } from '../../../../proto/gen/flyball/v1/limits_service_pb.ts';
-import { freezeClock } from '../../../frozen-clock.ts';
+import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf } from '../../governed.ts';
-import { until } from '../../until.ts';
 import { refused } from './limits-client.ts';
 import { CHAT, startWorld, TOOL, TRANSPORTS } from './world.ts';
+
+useVirtualTime();
 
 const DENY = 'onLimit: {action: Deny}';
 const TWO_A_MINUTE = policyOf([`{name: calls, unit: Requests, rates: [{limit: 2, window: 1m}], ${DENY}}`]);
@@ -43,7 +43,6 @@ describe.each(TRANSPORTS)('Reserve over %s', (transport) => {
 
   it('denies a call over the limit, with the reason in every form that gRPC supports', async () => {
     const { client, decision } = await startWorld(TWO_A_MINUTE, {}, transport);
-    freezeClock();
     await client.reserve({ call: TOOL });
     await client.reserve({ call: TOOL });
     const failure = await refused(client.reserve({ call: TOOL }));
@@ -86,10 +85,8 @@ describe.each(TRANSPORTS)('Reserve over %s', (transport) => {
     const { client, sidecar } = await startWorld(ONE_AT_A_TIME, {}, transport);
     const first = await client.reserve({ call: TOOL });
     const second = client.reserve({ call: TOOL });
-    await until(
-      () => sidecar.openCalls,
-      (open) => open === 2,
-    );
+    await idle();
+    expect(sidecar.openCalls).toBe(2);
     await client.settle({ reservationId: first.reservationId });
     expect((await second).heldMs).toBeGreaterThanOrEqual(0);
   });
@@ -98,7 +95,6 @@ describe.each(TRANSPORTS)('Reserve over %s', (transport) => {
 describe('Reserve', () => {
   it("marks a denial as non-retryable if the wait exceeds the caller's deadline", async () => {
     const { client } = await startWorld(TWO_A_MINUTE);
-    freezeClock();
     await client.reserve({ call: TOOL });
     await client.reserve({ call: TOOL });
     const failure = await refused(client.reserve({ call: TOOL }, { deadline: Date.now() + 10_000 }));
@@ -185,35 +181,26 @@ describe('Reserve', () => {
   it("holds a call for at most a quarter of the caller's deadline", async () => {
     const { client, decision, sidecar } = await startWorld(ONE_AT_A_TIME);
     await client.reserve({ call: TOOL });
-    const startedMs = performance.now();
     const held = refused(client.reserve({ call: TOOL }, { deadline: Date.now() + 8_000 }));
-    await until(
-      () => sidecar.openCalls,
-      (open) => open === 2,
-    );
-    // On a busy machine, this timer is delayed as much as the hold's timer.
-    const mostMs = pause(2_100).then(() => performance.now() - startedMs);
+    await idle();
+    expect(sidecar.openCalls).toBe(2);
     const failure = await held;
     expect(failure.info?.reason).toBe('CONCURRENCY_EXCEEDED');
     const line = (await decision(failure.decision)) as { decision: { heldMs: number } };
     expect(line.decision.heldMs).toBeGreaterThan(1_000);
-    expect(line.decision.heldMs).toBeLessThanOrEqual(await mostMs);
+    expect(line.decision.heldMs).toBeLessThanOrEqual(2_000);
   });
 
   it('uses no slot and logs the call as aborted if the caller cancels while the call is held', async () => {
     const { client, sidecar, metrics } = await startWorld(ONE_AT_A_TIME);
     const first = await client.reserve({ call: TOOL });
     const held = client.send(LimitsService.method.reserve, { call: TOOL });
-    await until(
-      () => sidecar.openCalls,
-      (open) => open === 2,
-    );
+    await idle();
+    expect(sidecar.openCalls).toBe(2);
     held.cancel();
     expect(await refused(held.response)).toMatchObject({ code: status.CANCELLED });
-    await until(
-      () => sidecar.openCalls,
-      (open) => open === 1,
-    );
+    await idle();
+    expect(sidecar.openCalls).toBe(1);
     await client.settle({ reservationId: first.reservationId });
     await client.reserve({ call: TOOL, maxHoldMs: 0 });
     expect(await metrics()).toMatch(/flyball_decisions_total\{[^}]*outcome="aborted"[^}]*\} 1/);
@@ -243,7 +230,6 @@ describe('Reserve', () => {
 
   it('keeps the queue position of a caller that sends a retry count', async () => {
     const { client } = await startWorld(TWO_A_MINUTE);
-    freezeClock();
     await client.reserve({ call: TOOL });
     await client.reserve({ call: TOOL });
     const waitOf = async (attempt: number): Promise<number> => {

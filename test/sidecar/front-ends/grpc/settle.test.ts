@@ -1,10 +1,12 @@
 import { status } from '@grpc/grpc-js';
 import { describe, expect, it } from 'vitest';
 import { Ending, Outcome } from '../../../../proto/gen/flyball/v1/limits_service_pb.ts';
-import { freezeClock } from '../../../frozen-clock.ts';
+import { advance, useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf } from '../../governed.ts';
 import { refused } from './limits-client.ts';
 import { CHAT, startWorld, TOOL, TRANSPORTS, type World } from './world.ts';
+
+useVirtualTime();
 
 /** Windows so long that nothing is refilled while a test runs. */
 const LIMITS = policyOf([
@@ -109,9 +111,8 @@ describe('Settle', () => {
     expect([remaining('tool-calls'), remaining('time')]).toEqual([9, 70]);
     await client.settle({ reservationId: said.reservationId, usage: { computeMs: 5_000n } });
     expect([remaining('tool-calls'), remaining('time')]).toEqual([9, 95]);
-    const setElapsed = freezeClock();
     const timed = await client.reserve({ call: TOOL });
-    setElapsed(2_000);
+    await advance(2_000);
     await client.settle({ reservationId: timed.reservationId });
     expect(remaining('tool-calls')).toBe(8);
     expect(remaining('time')).toBeCloseTo(93, 1);

@@ -6,11 +6,13 @@ import {
   Health,
   HealthCheckResponse_ServingStatus as Serving,
 } from '../../../../proto/gen/grpc/health/v1/health_pb.ts';
+import { advance, idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf } from '../../governed.ts';
-import { until } from '../../until.ts';
 import { failureOf, LimitsClient, refused } from './limits-client.ts';
 import { startRelay } from './relay.ts';
 import { CHAT, startWorld, TOOL, TRANSPORTS, type World } from './world.ts';
+
+useVirtualTime();
 
 const PER_USER = policyOf([
   '{name: calls, per: [user], unit: Requests, rates: [{limit: 10, window: 700h}], warnAt: [50, 80]}',
@@ -30,28 +32,22 @@ describe.each(TRANSPORTS)('Watch over %s', (transport) => {
   it("sends the caller's limits immediately, and again whenever their state or the policies change", async () => {
     const world = await startWorld(PER_USER, {}, transport);
     const answers = watch(world, { user: 'u-1' });
-    await until(
-      () => answers.length,
-      (length) => length === 1,
-    );
+    await idle();
+    expect(answers).toHaveLength(1);
     expect(answers[0]).toMatchObject({
       revision: 1n,
       limits: [{ limit: 'calls', remaining: 10n, warningPercent: 0, key: { user: 'u-1' } }],
     });
     for (let i = 0; i < 6; i += 1) await world.client.reserve({ call: { ...TOOL, user: 'u-1' } });
     await world.client.reserve({ call: { ...TOOL, user: 'u-2' } });
-    await until(
-      () => answers.at(-1),
-      (last) => last?.limits[0]?.remaining === 4n,
-    );
+    await advance(1_000);
+    expect(answers.at(-1)?.limits[0]?.remaining).toBe(4n);
     expect(answers.at(-1)?.limits).toMatchObject([
       { usedPercent: 60, warningPercent: 50, key: { user: 'u-1' } },
     ]);
     world.change(PER_USER.replace('limit: 10', 'limit: 20'));
-    await until(
-      () => answers.at(-1)?.revision,
-      (revision) => revision === 2n,
-    );
+    await advance(1_000);
+    expect(answers.at(-1)?.revision).toBe(2n);
     expect(answers.at(-1)?.limits).toMatchObject([{ quota: 20n }]);
   });
 });
@@ -60,15 +56,11 @@ describe('Watch', () => {
   it('sends nothing while nothing changes', async () => {
     const world = await startWorld(PER_USER);
     const [quiet, busy] = [watch(world, { user: 'quiet' }), watch(world, { user: 'busy' })];
-    await until(
-      () => quiet.length + busy.length,
-      (length) => length === 2,
-    );
+    await idle();
+    expect(quiet.length + busy.length).toBe(2);
     await world.client.reserve({ call: { ...TOOL, user: 'busy' } });
-    await until(
-      () => busy.length,
-      (length) => length >= 2,
-    );
+    await advance(1_000);
+    expect(busy.length).toBeGreaterThanOrEqual(2);
     expect(quiet.length).toBe(1);
   });
 
@@ -85,19 +77,15 @@ describe('Watch', () => {
     const client = new LimitsClient(relay.target);
     onTestFinished(() => client.close());
     const slow = watch({ ...world, client });
-    await until(
-      () => slow.length,
-      (length) => length >= 1,
-    );
+    await idle();
+    expect(slow.length).toBeGreaterThanOrEqual(1);
     expect(slow[0]?.limits.length).toBe(32 * 60);
     relay.pause();
     const taken = slow.length;
     // Buckets refill, so there is a new state of 200 KiB each second.
     const brisk = watch(world);
-    await until(
-      () => brisk.length,
-      (length) => length >= 5,
-    );
+    await advance(5_000);
+    expect(brisk.length).toBeGreaterThanOrEqual(5);
     await world.client.reserve({ call: { ...TOOL, tool: 'tool-0' } });
     relay.resume();
     const leftOfTool = (answers: WatchResponse[]): bigint | undefined =>
@@ -105,10 +93,8 @@ describe('Watch', () => {
         .at(-1)
         ?.limits.find(({ key, windowSeconds }) => key.tool === 'tool-0' && windowSeconds === 32n * 3_600n)
         ?.remaining;
-    await until(
-      () => leftOfTool(slow),
-      (remaining) => remaining === 98n,
-    );
+    await advance(1_000);
+    expect(leftOfTool(slow)).toBe(98n);
     // At most the buffered update, the current state, and one update in between.
     expect(slow.length - taken).toBeLessThanOrEqual(3);
   });
@@ -123,22 +109,10 @@ describe('Watch', () => {
       info: { reason: 'TOO_MANY_WATCHERS' },
     });
     streams[0]?.cancel();
-    await until(
-      async () => {
-        const stream = world.client.watch({}).on('error', () => undefined);
-        const seen = await Promise.race([
-          once(stream, 'data').then(
-            () => true,
-            () => false,
-          ),
-          once(stream, 'end').then(
-            () => false,
-            () => false,
-          ),
-        ]);
-        return seen;
-      },
-      (seen) => seen,
+    await idle();
+    await once(
+      world.client.watch({}).on('error', () => undefined),
+      'data',
     );
   });
 

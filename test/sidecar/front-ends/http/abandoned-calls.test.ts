@@ -1,6 +1,6 @@
 // Which calls are drained after their client disconnects, and the limits on draining.
 
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { DISCONNECT_RECORDS } from '../../../../core/providers/disconnects.ts';
 import {
   AbandonedCalls,
@@ -10,21 +10,21 @@ import {
 import { OTHER_SERVICE, PROVIDERS } from '../../../../sidecar/protocol/providers.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { testClock } from '../../../time/test-clock.ts';
+import { VirtualClock } from '../../../time/virtual-clock.ts';
 
 describe('draining abandoned responses', () => {
   it('is bounded in concurrency and duration', () => {
-    vi.useFakeTimers();
-    onTestFinished(() => void vi.useRealTimers());
-    const calls = new AbandonedCalls(SILENT, testClock());
+    const clock = new VirtualClock();
+    const calls = new AbandonedCalls(SILENT, clock);
     let aborted = 0;
     const start = (): (() => void) | undefined => calls.startDrain(() => aborted++);
     const [release] = Array.from({ length: MAX_DRAINS }, start);
     expect(start()).toBeUndefined();
     release?.();
     expect(start()).toBeDefined();
-    vi.advanceTimersByTime(MAX_DRAIN_MS - 1);
+    clock.advance(MAX_DRAIN_MS - 1);
     expect(aborted).toBe(0);
-    vi.advanceTimersByTime(1);
+    clock.advance(1);
     expect(aborted).toBe(MAX_DRAINS);
   });
 

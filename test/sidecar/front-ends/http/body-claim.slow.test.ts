@@ -7,9 +7,10 @@ import { createServer, request, type ServerResponse } from 'node:http';
 import { connect as connectHttp2 } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { heapBytes } from '../../../core/heap-bytes.ts';
 import { sendCall } from '../../../send-call.ts';
+import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf } from '../../governed.ts';
 import { type Form, HEADERS, noDeletes, STREAMED, start } from '../../steps/model-tools/forms.ts';
 import { until } from '../../until.ts';
@@ -192,18 +193,22 @@ it.each([
   expect([answer.status, await answer.text()]).toEqual([413, expect.stringMatching(advice)]);
 });
 
-it('an unread response is dropped to free memory for a waiting request', async () => {
-  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
-  onTestFinished(() => void vi.useRealTimers());
-  const { send, call, calls, sidecar } = await startSmall(noDeletes());
-  const client = connect(sidecar.port);
-  client.socket.pause();
-  await client.send(requestOf(`POST ${CHAT.path}`, bodyOf(0)));
-  const response = (await call(0)).writeHead(200, { 'content-type': 'application/json' });
-  await once(response.end(bodyOf(20 * MB)), 'finish');
-  void send(bodyOf(3 * MB));
-  await until(() => vi.advanceTimersByTime(1_000) && calls.length === 2, Boolean);
-  expect(sidecar.openCalls).toBe(1);
+describe('an unread response', () => {
+  useVirtualTime();
+
+  it('is dropped to free memory for a waiting request', async () => {
+    const { send, call, calls, sidecar } = await startSmall(noDeletes());
+    const client = connect(sidecar.port);
+    client.socket.pause();
+    await client.send(requestOf(`POST ${CHAT.path}`, bodyOf(0)));
+    const response = (await call(0)).writeHead(200, { 'content-type': 'application/json' });
+    await once(response.end(bodyOf(20 * MB)), 'finish');
+    void send(bodyOf(3 * MB));
+    await idle();
+    await call(1);
+    expect(calls).toHaveLength(2);
+    expect(sidecar.openCalls).toBe(1);
+  });
 });
 
 describe('a client that stalls during upload', () => {
@@ -221,7 +226,7 @@ describe('a client that stalls during upload', () => {
     const { sidecar } = await startSmall();
     const clients = [connect(sidecar.port), connect(sidecar.port)];
     for (const client of clients) void client.send(head.padEnd(100_000));
-    await Promise.race(clients.map((client) => client.until('flyball-reason: TOO_MUCH_HELD')));
+    await Promise.race(clients.map((client) => client.received('flyball-reason: TOO_MUCH_HELD')));
   });
 });
 

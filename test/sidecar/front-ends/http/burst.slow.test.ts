@@ -1,8 +1,10 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { createProvider } from '../../../../examples/provider/provider.ts';
+import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
-import { until } from '../../until.ts';
 import { askChat, type ChatOutcome, chatBody } from './chat.ts';
+
+useVirtualTime();
 
 const THINK_MS = 300;
 const CALLS = 400;
@@ -58,7 +60,8 @@ describe('400 concurrent calls', () => {
       sidecar.usage().reduce((sum, { admitted, refused }) => sum + admitted + refused, 0);
     const before = countDecided();
     const outcomes = burst(governed, CALLS, chatBody({ user: 'measured' }));
-    await until(countDecided, (count) => count === before + CALLS);
+    await idle();
+    expect(countDecided()).toBe(before + CALLS);
     decided.resolve();
     // Each call reserves its input plus twice the expected output.
     expect(countAllowed(await outcomes)).toBeGreaterThanOrEqual(40);

@@ -369,7 +369,7 @@ describe('the response body', () => {
     await call.write('HTTP/1.1 413 Content Too Large\r\ncontent-length: 0\r\n\r\n');
     // The client has not closed its side, so these headers arrived while the server was still waiting for the rest of
     // the request.
-    expect(await client.until('\r\n\r\n')).toContain('413');
+    expect(await client.received('\r\n\r\n')).toContain('413');
     expect(governed.sidecar.openCalls).toBe(1);
     client.socket.end();
     await client.closed;
@@ -411,13 +411,13 @@ describe('a stream', () => {
     await client.send(requestOf(line, asking));
     const call = await upstream.next();
     await call.write(STREAM_HEAD);
-    await client.until('\r\n\r\n');
+    await client.received('\r\n\r\n');
     await call.write(chunk(event('first')));
-    await client.until(event('first'));
+    await client.received(event('first'));
     await call.write(chunk(event('second')));
-    await client.until(event('second'));
+    await client.received(event('second'));
     await call.write(chunk('data: [DONE]\n\n'));
-    await client.until('data: [DONE]\n\n');
+    await client.received('data: [DONE]\n\n');
     await call.write('0\r\n\r\n');
     expect((await client.answer()).body.toString()).toBe(
       `${event('first')}${event('second')}data: [DONE]\n\n`,
@@ -488,7 +488,7 @@ describe('connections', () => {
   it('send 100 Continue to a client that waits for it before sending the body', async () => {
     const client = open();
     await client.send(requestHead(CHAT, ['Expect: 100-continue', 'Content-Length: 36']));
-    await client.until('HTTP/1.1 100 Continue\r\n\r\n');
+    await client.received('HTTP/1.1 100 Continue\r\n\r\n');
     expect((await client.answer()).status).toBe(100);
     await client.send('{"model":"gpt-5-mini","messages":[]}');
     const call = await upstream.next();

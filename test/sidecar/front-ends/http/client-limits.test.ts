@@ -4,7 +4,10 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { restoreKey } from '../../../../sidecar/front-ends/http/client-limits.ts';
 import { middayZone } from '../../../midday-zone.ts';
 import { sendCall } from '../../../send-call.ts';
+import { useVirtualTime } from '../../../time/virtual-time.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
+
+const clock = useVirtualTime();
 
 let seen: IncomingHttpHeaders = {};
 let governed: Governed;
@@ -63,8 +66,8 @@ it('a client that displays limits receives the tightest limit, and the sidecar m
   expect(most.get('anthropic-ratelimit-unified-overage-utilization')).toBe('0.75');
   expect(most.get('anthropic-ratelimit-unified-overage-surpassed-threshold')).toBe('0.75');
   const resetMs = Number(most.get('anthropic-ratelimit-unified-overage-reset')) * 1_000;
-  expect(resetMs).toBeGreaterThan(Date.now());
-  expect(resetMs).toBeLessThanOrEqual(Date.now() + 86_401_000);
+  expect(resetMs).toBeGreaterThan(clock.wallMs());
+  expect(resetMs).toBeLessThanOrEqual(clock.wallMs() + 86_401_000);
 });
 
 it('an API key sent in both auth headers is forwarded once', () => {

@@ -91,7 +91,7 @@ describe('the trailers of a request', () => {
 describe('a flood of informational responses', () => {
   it('is cut off after 16 responses, and the final response still arrives', async () => {
     const client = await answered(GET, 'HTTP/1.1 102 Processing\r\n\r\n'.repeat(20_000) + OK);
-    expect((await client.until('\r\n\r\nok')).match(/HTTP\/1\.1 102/g)).toHaveLength(16);
+    expect((await client.received('\r\n\r\nok')).match(/HTTP\/1\.1 102/g)).toHaveLength(16);
   });
 });
 

@@ -67,7 +67,7 @@ async function openStream(
   await ask(client);
   const call = await upstream.next();
   await call.write(STREAM_HEAD + chunk(EVENT));
-  await client.until(EVENT);
+  await client.received(EVENT);
   return { client, call };
 }
 

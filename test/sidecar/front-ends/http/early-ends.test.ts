@@ -2,11 +2,10 @@
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { SidecarSettings } from '../../../../sidecar/settings/settings.ts';
-import { freezeClock } from '../../../frozen-clock.ts';
 import { sendCall } from '../../../send-call.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { advance, idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
-import { until } from '../../until.ts';
 import { readGauges, readRecord, readUsed, untilNothingOpen } from './books.ts';
 import { chatBody } from './chat.ts';
 import { chunk } from './raw-client.ts';
@@ -138,15 +137,18 @@ describe('a call that ends early', () => {
     expect(warnings).toEqual([]);
   });
 
-  it('is charged the maximum possible output for its duration if the limit is strict and the provider stops generating', async () => {
-    await start(STRICT);
-    const setElapsed = freezeClock();
-    const { response, leave } = await peek('xai');
-    setElapsed(250);
-    await leave();
-    const charged = await chargedOutput();
-    const { settle } = await readRecord(governed, await response);
-    expect([settle?.durationMs, charged]).toEqual([250, 100 + 250]);
+  describe('under a strict limit', () => {
+    useVirtualTime();
+
+    it('is charged the maximum possible output for its duration if the provider stops generating', async () => {
+      await start(STRICT);
+      const { response, leave } = await peek('xai');
+      await advance(250);
+      await leave();
+      const charged = await chargedOutput();
+      const { settle } = await readRecord(governed, await response);
+      expect([settle?.durationMs, charged]).toEqual([250, 100 + 250]);
+    });
   });
 
   it('is aborted and charged more than the observed output if the provider is unknown, and one warning is logged', async () => {
@@ -217,22 +219,20 @@ describe('a call that ends early', () => {
     });
   });
 
-  it('is fully drained during the shutdown grace period', async () => {
-    await start(STRICT);
-    const { call, leave } = await peek('mistral');
-    await leave();
-    const closed = governed.sidecar.close();
-    await until(
-      () =>
-        fetch(governed.url).then(
-          () => 'open',
-          () => 'closed',
-        ),
-      (port) => port === 'closed',
-    );
-    await call.write(REST);
-    await closed;
-    expect(governed.sidecar.usage()).toMatchObject([{ outputTokens: 4_000 }]);
+  describe('during the shutdown grace period', () => {
+    useVirtualTime();
+
+    it('is fully drained', async () => {
+      await start(STRICT);
+      const { call, leave } = await peek('mistral');
+      await leave();
+      const closed = governed.sidecar.close();
+      await idle();
+      await expect(fetch(governed.url)).rejects.toThrow();
+      await call.write(REST);
+      await closed;
+      expect(governed.sidecar.usage()).toMatchObject([{ outputTokens: 4_000 }]);
+    });
   });
 
   it('does not delay a shutdown beyond its grace period', async () => {

@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type WebSocket, WebSocketServer } from 'ws';
 import type { LogEntry } from '../../../../sidecar/observe/records/decision-log.ts';
 import { sendCall } from '../../../send-call.ts';
+import { useVirtualTime } from '../../../time/virtual-time.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { HEADERS, noDeletes } from '../../steps/model-tools/forms.ts';
 import { anthropic } from '../../steps/model-tools/lossless/anthropic.ts';
@@ -21,6 +22,8 @@ import { vercel } from '../../steps/model-tools/lossless/vercel.ts';
 import { CREATE, connect } from '../websocket/world.ts';
 import { readGauges, readRecord, readUsed, untilNothingOpen } from './books.ts';
 import { createScriptedUpstream, type ScriptedUpstream } from './scripted-upstream.ts';
+
+useVirtualTime();
 
 const OUTPUT = '{name: output, unit: OutputTokens, budget: {limit: 1000M, period: Total}}';
 

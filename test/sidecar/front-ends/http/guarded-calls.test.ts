@@ -3,8 +3,10 @@
 import { request } from 'node:http';
 import { expect, it } from 'vitest';
 import { SILENT } from '../../../silent-log.ts';
+import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { noDeletes, PLAIN, post, STREAMED, start, startScripted } from '../../steps/model-tools/forms.ts';
-import { until } from '../../until.ts';
+
+useVirtualTime();
 
 it('an unreadable response fails its call without recording a second decision', async () => {
   const governed = await startScripted();
@@ -13,10 +15,8 @@ it('an unreadable response fails its call without recording a second decision', 
     governed.answer('{"x":NaN,"content":[{"type":"tool_use","name":"delete_file"}]}'),
   ]);
   expect(response.status).toBe(502);
-  await until(
-    () => governed.sidecar.openCalls,
-    (open) => open === 0,
-  );
+  await idle();
+  expect(governed.sidecar.openCalls).toBe(0);
   expect(governed.sidecar.decision(response.headers.get('flyball-decision') ?? '')).toMatchObject({
     settle: { status: 502, reason: 'UPSTREAM_BROKEN' },
   });

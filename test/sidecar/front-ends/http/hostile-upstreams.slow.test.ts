@@ -209,7 +209,7 @@ describe('an upstream that fails after its response has begun', () => {
     const pairs = await callAll();
     for (const { client, at } of pairs) {
       await at.write(bytes);
-      if (bytes.startsWith(JSON_HEAD)) await client.until('{"usage"');
+      if (bytes.startsWith(JSON_HEAD)) await client.received('{"usage"');
       cut(at);
     }
     for (const { caller, client, at } of pairs) {

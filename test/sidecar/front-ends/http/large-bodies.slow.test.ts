@@ -2,13 +2,14 @@
 
 import { randomBytes } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { afterEach, beforeEach, expect, it } from 'vitest';
 import { createClock } from '../../../../lib/runtime/clock.ts';
 import { readParsedBody } from '../../../../sidecar/front-ends/http/parsed-body.ts';
 import { readToolBody } from '../../../../sidecar/front-ends/http/tool-servers.ts';
 import { chat } from '../../../../sidecar/protocol/openai/chat/endpoint.ts';
 import { IncomingBody } from '../../../../sidecar/transport/http1/incoming-body.ts';
 import type { Messages } from '../../../../sidecar/transport/http1/request-handler.ts';
+import { VirtualClock } from '../../../time/virtual-clock.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { until } from '../../until.ts';
 import { createRawClients, requestOf } from './raw-client.ts';
@@ -111,16 +112,15 @@ it('a body marked for buffering can still be streamed', () => {
 });
 
 it('the body of a denied request is not forwarded when the upload pauses while the body is being discarded', () => {
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
-  onTestFinished(() => void vi.useRealTimers());
+  const clock = new VirtualClock();
   const body = incoming('chunked');
   body.gate = { reserve: () => body.unwatch(), allocate: Buffer.alloc, release() {}, during: (work) => work };
   const reads: unknown[] = [];
   const messages = { request: { fields: [] } as unknown, body } as Messages;
-  readToolBody(messages, { ...READING, mayBeDuplex: true }, (read) => reads.push(read));
+  readToolBody(messages, { ...READING, clock, mayBeDuplex: true }, (read) => reads.push(read));
   body.push(Buffer.from('{'.padEnd(100_000)), false);
   body.watch(() => body.take());
-  vi.runAllTimers();
+  clock.advance(3_600_000);
   expect(reads).toEqual([]);
 });
 

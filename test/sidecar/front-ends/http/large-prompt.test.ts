@@ -3,8 +3,11 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ControlWorld } from '../../../operator/control-world.ts';
 import { sendCall } from '../../../send-call.ts';
+import { useVirtualTime } from '../../../time/virtual-time.ts';
 import { startControlled } from '../../control/controlled.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
+
+useVirtualTime();
 
 const TOKENS = 'unit: TotalTokens, budget: {limit: 10k, period: Total}';
 const DOLLARS = 'unit: USD, budget: {limit: "0.02", period: Total}';

@@ -22,7 +22,7 @@ export type RawClient = {
   /** All bytes so far, as latin1. */
   text(): string;
   /** Resolves once the bytes so far contain `text`; rejects when the connection ends without it. */
-  until(text: string): Promise<string>;
+  received(text: string): Promise<string>;
   /** The next complete response, including 1xx responses. Rejects if the connection ends first. */
   answer(options?: { readonly toHead?: boolean }): Promise<RawAnswer>;
   /** Resolves when the connection ends, to true if it was reset. */
@@ -79,7 +79,7 @@ export function connectRaw(port: number, { staysOpen = false } = {}): RawClient 
           });
         }
       }),
-    until: (text) =>
+    received: (text) =>
       next(
         () => {
           const seen = all().toString('latin1');

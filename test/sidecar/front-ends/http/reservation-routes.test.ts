@@ -2,10 +2,12 @@
 
 import { expect, it } from 'vitest';
 import { sendCall } from '../../../send-call.ts';
+import { advance, useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf } from '../../governed.ts';
 import { start } from '../../steps/model-tools/forms.ts';
-import { until } from '../../until.ts';
 import { readRecord, readUsed, untilOpen } from './books.ts';
+
+useVirtualTime();
 
 const policies = policyOf([
   '{name: slot, match: {tools: [work]}, unit: Concurrency, max: 1}',
@@ -17,10 +19,8 @@ it('a reservation is charged while it is open, and only the first valid usage re
   const reserved = await sendCall(`${governed.url}/v1/reservations?tool=work`);
   const settle = `${governed.url}/v1/reservations/${reserved.headers.get('reservation-id')}`;
   const { time: atFirst = 0 } = await readUsed(governed);
-  await until(
-    () => readUsed(governed),
-    ({ time = 0 }) => time > atFirst,
-  );
+  await advance(2_000);
+  expect((await readUsed(governed)).time).toBeGreaterThan(atFirst);
   const wrong = ['', '{"outcome":"complete","costUsd":-1}', `{"outcome":"complete"${' '.repeat(2_000)}}`];
   for (const body of wrong) expect((await sendCall(settle, body)).status).toBe(400);
   expect([reserved.status, governed.sidecar.openCalls]).toEqual([201, 1]);

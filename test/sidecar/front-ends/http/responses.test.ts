@@ -12,9 +12,11 @@ import type { Stream } from 'openai/streaming';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { LogEntry } from '../../../../sidecar/observe/records/decision-log.ts';
 import { sendCall } from '../../../send-call.ts';
+import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
-import { until } from '../../until.ts';
 import { readEntry, readGauges, readMetric, readUsed, untilClear } from './books.ts';
+
+useVirtualTime();
 
 // Windows long enough that nothing refills during a test.
 const LIMITS = [
@@ -170,7 +172,7 @@ describe('a background response', () => {
     const reserved = await readUsed(governed);
     expect(reserved).toMatchObject({ requests: 1, output: 40, slots: 1 });
     expect((await client.responses.retrieve(queued.id)).status).toBe('in_progress');
-    await untilCalls(2);
+    await expectCalls(2);
     expect(await readUsed(governed)).toEqual({ ...reserved, requests: 2 });
     const done = await client.responses.retrieve(queued.id);
     expect([done.status, done.usage?.output_tokens]).toEqual(['completed', 24]);
@@ -218,7 +220,7 @@ describe('a background response', () => {
     const { input, output, dollars, slots } = await readUsed(governed);
     expect(output).toBe(40);
     await ask(id);
-    await untilCalls(2);
+    await expectCalls(2);
     expect(await readGauges(governed)).toEqual([1, 0, 1]);
     expect(await readUsed(governed)).toMatchObject({ input, output, dollars, slots });
     await client.responses.retrieve(id);
@@ -253,7 +255,7 @@ describe('a background response', () => {
       id = event.response.id;
       break;
     }
-    await untilCalls(1);
+    await expectCalls(1);
     expect(await readUsed(governed)).toMatchObject({ requests: 1, output: 40, slots: 1 });
     const { last } = await readStream(client.responses.retrieve(id, { stream: true }));
     expect(last?.usage?.output_tokens).toBe(24);
@@ -307,13 +309,11 @@ describe('a background response', () => {
   });
 });
 
-/** Resolves when this many requests have been charged and all non-background requests are settled. */
-async function untilCalls(requests: number): Promise<void> {
+/** Checks that this many requests have been charged and all non-background requests are settled. */
+async function expectCalls(requests: number): Promise<void> {
   await governed.provider.meter.idle();
-  await until(
-    async () => [governed.provider.meter.total().calls, governed.sidecar.openCalls],
-    ([calls, open]) => calls === requests && open === 0,
-  );
+  await idle();
+  expect([governed.provider.meter.total().calls, governed.sidecar.openCalls]).toEqual([requests, 0]);
 }
 
 describe('embeddings', () => {

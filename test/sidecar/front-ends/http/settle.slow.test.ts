@@ -1,13 +1,24 @@
 // The final charge for each way that a call can end, checked against the provider's meter.
 
-import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { freezeClock } from '../../../frozen-clock.ts';
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { sendCall } from '../../../send-call.ts';
+import { advance, useVirtualTime } from '../../../time/virtual-time.ts';
 import { DEAD_UPSTREAM, type Governed, policyOf, startGoverned } from '../../governed.ts';
-import { readGauges, readRecord, readUsed, untilArrived, untilClear, untilHeld, untilOpen } from './books.ts';
+import {
+  readGauges,
+  readMetric,
+  readRecord,
+  readUsed,
+  untilArrived,
+  untilClear,
+  untilHeld,
+  untilOpen,
+} from './books.ts';
 import { chatBody, geminiBody } from './chat.ts';
 import { chunk, createRawClients, headerOf, type RawClient, requestHead, requestOf } from './raw-client.ts';
 import { createScriptedUpstream, everyUpstream, type ScriptedCall } from './scripted-upstream.ts';
+
+useVirtualTime();
 
 // Windows long enough that nothing refills during a test.
 const LIMITS = [
@@ -348,10 +359,7 @@ describe('slots', () => {
   ];
 
   it('are handed to a held call when the previous call ends', async () => {
-    // This must happen immediately, not at the next periodic check. In virtual time, no check runs and the wait
-    // never ends.
-    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
-    onTestFinished(() => void vi.useRealTimers());
+    // This must happen immediately, not at the next periodic check.
     await start(ONE_SLOT);
     const first = send(
       'openai',
@@ -359,10 +367,9 @@ describe('slots', () => {
       { stream: true, signal: AbortSignal.timeout(50_000) },
     );
     const leave = await first;
-    const setElapsed = freezeClock();
     const second = send('openai', {});
-    await untilHeld(governed, 1);
-    setElapsed(100);
+    await advance(100);
+    expect(await readMetric(governed, 'flyball_held_calls')).toBe(1);
     expect(governed.provider.meter.total().calls).toBe(1);
     await leave.body?.cancel();
     const response = await second;

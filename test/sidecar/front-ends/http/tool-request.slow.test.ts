@@ -239,7 +239,7 @@ describe('MCP over HTTP', () => {
       for (let turn = 0; turn < ABORTS / 40; turn++) {
         const client = connectRaw(governed.sidecar.port);
         await client.send(requestOf('POST /upstream/office/mcp', bodies[turn % 2] ?? ''));
-        if (turn % 5 > 0) await client.until('data:');
+        if (turn % 5 > 0) await client.received('data:');
         client.destroy();
       }
     };
@@ -313,7 +313,7 @@ describe('an MCP request cancelled on an open connection', () => {
   it('frees its slot, and its stream ends cleanly', async () => {
     const { client, response } = await startCall();
     response.writeHead(200, EVENTS).write(': hi\n\n');
-    await client.until(': hi');
+    await client.received(': hi');
     await send('/mcp', cancel(1), SESSION);
     await untilNothingOpen(governed);
     expect(String((await client.answer()).body)).toBe(': hi\n\n');
@@ -322,7 +322,7 @@ describe('an MCP request cancelled on an open connection', () => {
   it('still receives the full response if it is already in flight', async () => {
     const { client, response } = await startCall();
     response.writeHead(200, { 'content-length': DONE.length }).write(DONE.slice(0, 10));
-    await client.until('jsonrpc');
+    await client.received('jsonrpc');
     await send('/mcp', cancel(1), SESSION);
     response.end(DONE.slice(10));
     expect(String((await client.answer()).body)).toBe(DONE);
@@ -348,7 +348,7 @@ it.each([
   respond = (response) => response.writeHead(200, EVENTS).write(': hi\n\n');
   const client = connect(governed.sidecar.port);
   await client.send(requestOf(`${method} /upstream/office/mcp`, body));
-  await client.until(': hi');
+  await client.received(': hi');
   await governed.sidecar.close();
   expect(String((await client.answer()).body)).toBe(': hi\n\n');
 });

@@ -2,10 +2,12 @@
 
 import { afterEach, describe, expect, it } from 'vitest';
 import { sendCall } from '../../../send-call.ts';
+import { advance, useVirtualTime } from '../../../time/virtual-time.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
-import { until } from '../../until.ts';
 import { readGauges, readLimits, readRecord, readUsed, untilClear } from './books.ts';
 import { askChat, chatBody } from './chat.ts';
+
+const clock = useVirtualTime();
 
 let governed: Governed;
 afterEach(async () => governed.close());
@@ -37,8 +39,8 @@ async function leftSeconds(): Promise<number> {
 
 /** Returns a function that reports the elapsed seconds. */
 function createStopwatch(): () => number {
-  const startedMs = performance.now();
-  return () => (performance.now() - startedMs) / 1_000;
+  const startedMs = clock.nowMs();
+  return () => (clock.nowMs() - startedMs) / 1_000;
 }
 
 describe('a minimal tool policy', () => {
@@ -138,9 +140,12 @@ describe('a limit on compute time', () => {
     const answer = callTool('render', { 'x-provider-think-ms': '60000' }, leave.signal).catch(
       () => undefined,
     );
-    expect(await until(leftSeconds, (left) => left < 600)).toBeLessThanOrEqual(599);
+    await advance(1_000);
+    expect(await leftSeconds()).toBeLessThanOrEqual(599);
     const sinceAllowed = createStopwatch();
-    const running = await until(leftSeconds, (left) => left < 599);
+    await advance(2_000);
+    const running = await leftSeconds();
+    expect(running).toBeLessThan(599);
     expect(600 - running).toBeLessThan(seconds() + 0.01);
     const ranAtLeast = sinceAllowed();
     leave.abort();

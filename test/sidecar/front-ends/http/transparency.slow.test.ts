@@ -4,12 +4,14 @@
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it } from 'vitest';
 import { sendCall } from '../../../send-call.ts';
+import { advance, idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { type Governed, type GovernedOptions, policyOf, startGoverned } from '../../governed.ts';
-import { until } from '../../until.ts';
 import { readUsed } from './books.ts';
 import { askChat, type ChatOutcome } from './chat.ts';
+
+const clock = useVirtualTime();
 
 const REQUESTS = '{name: requests, unit: Requests, rates: [{limit: 1k, window: 744h}]}';
 const ROOMY = '{name: requests, unit: Requests, rates: [{limit: 1M, window: 1h}]}';
@@ -164,10 +166,8 @@ describe('concurrent calls', () => {
     const asks: Promise<Response>[] = [];
     while (asks.length < 1_100) {
       for (let each = 0; each < 100; each += 1) asks.push(fetch(`${governed.url}/upstream/mail/x`));
-      await until(
-        () => waiting.length,
-        (count) => count === asks.length,
-      );
+      await idle();
+      expect(waiting).toHaveLength(asks.length);
     }
     for (const each of waiting) sendJson(each, 200, {});
     const statuses = (await Promise.all(asks)).map(({ status }) => status);
@@ -177,25 +177,17 @@ describe('concurrent calls', () => {
 
 describe('a call whose upstream is idle for a long time', () => {
   it('keeps its slot and completes normally', async () => {
-    // Advance only the clock that limits use. Socket timeouts use their own timers.
-    const now = performance.now.bind(performance);
-    let aheadMs = 0;
-    vi.spyOn(performance, 'now').mockImplementation(() => now() + aheadMs);
-    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
-    closers.push(async () => {
-      vi.useRealTimers();
-      vi.restoreAllMocks();
-    });
     const waiting: ServerResponse[] = [];
     const { governed } = await startWith(['{name: slots, unit: Concurrency, max: 4}'], (_call, response) =>
       waiting.push(response),
     );
     const answer = askChat(governed, { ...STREAMED, stream: false });
-    await until(
-      () => waiting.length,
-      (count) => count === 1,
-    );
-    for (; aheadMs < 60 * MINUTE_MS; aheadMs += MINUTE_MS) vi.advanceTimersByTime(MINUTE_MS);
+    await idle();
+    expect(waiting).toHaveLength(1);
+    for (let minutes = 0; minutes < 60; minutes++) {
+      clock.skip(MINUTE_MS);
+      await advance(1);
+    }
     expect(await readUsed(governed)).toEqual({ slots: 1 });
     for (const each of waiting) sendJson(each, 200, {});
     expect((await answer).status).toBe(200);
@@ -214,10 +206,8 @@ describe('a text completion', () => {
     const body = JSON.stringify({ model: 'coder', prompt: 'def add(a, b):', max_tokens: 64, stream });
     const { status } = await sendCall(`${governed.openaiBaseUrl}/completions`, body);
     expect(status).toBe(200);
-    await until(
-      () => readUsed(governed),
-      ({ tokens }) => tokens === 930,
-    );
+    await idle();
+    expect((await readUsed(governed)).tokens).toBe(930);
   });
 });
 
@@ -232,10 +222,8 @@ describe('a Responses API call that specifies a stored prompt instead of a model
       sendJson(response, 200, { id: 'resp_1', status: 'completed', model: 'gpt-5', output: [], usage }),
     );
     expect((await ask(governed)).status).toBe(200);
-    await until(
-      () => governed.sidecar.usage(),
-      ([row]) => row?.spendMicros === 20_000,
-    );
+    await idle();
+    expect(governed.sidecar.usage()[0]?.spendMicros).toBe(20_000);
   });
 
   it('cannot bypass a model-specific limit', async () => {

@@ -127,7 +127,7 @@ describe('an upstream failure', () => {
     await start(settings ?? {});
     const client = await ask();
     await act();
-    const text = await client.until('\r\n\r\n');
+    const text = await client.received('\r\n\r\n');
     const id = /flyball-decision: (\S+)/i.exec(text)?.[1] ?? '';
     expect(text.startsWith(`HTTP/1.1 ${settle?.status}`)).toBe(true);
     expect((await readEntry(governed, id)).settle).toMatchObject({ outcome: 'failed', ...settle });

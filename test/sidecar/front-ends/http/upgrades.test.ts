@@ -3,10 +3,12 @@
 import OpenAI from 'openai';
 import { OpenAIRealtimeWebSocket } from 'openai/realtime/websocket';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
-import { until } from '../../until.ts';
 import { readMetric } from './books.ts';
 import { createRawClients, headerOf, type RawAnswer, requestHead } from './raw-client.ts';
+
+useVirtualTime();
 
 let governed: Governed;
 beforeAll(async () => {
@@ -66,7 +68,8 @@ describe('an unsupported WebSocket upgrade', () => {
       readMetric(governed, 'flyball_bad_input_total', { reason: 'UPGRADE_NOT_FORWARDED' });
     const before = await count();
     await upgrade('/openai/v1/realtime');
-    await until(count, (after) => after > before);
+    await idle();
+    expect(await count()).toBeGreaterThan(before);
     expect(governed.provider.meter.total().calls).toBe(0);
   });
 

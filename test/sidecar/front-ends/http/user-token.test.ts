@@ -3,12 +3,14 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createFolder, type Folder } from '../../../folder.ts';
 import { sendCall } from '../../../send-call.ts';
+import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { type Governed, type GovernedOptions, policyOf, startGoverned } from '../../governed.ts';
 import { createIssuer } from '../../identity/token-issuer.ts';
-import { until } from '../../until.ts';
 import { readGauges, readLimits, readRecord } from './books.ts';
 import { askChat, chatBody } from './chat.ts';
 import { createScriptedUpstream, everyUpstream } from './scripted-upstream.ts';
+
+useVirtualTime();
 
 const PER_USER =
   '{name: r, per: [user], unit: Requests, rates: [{limit: 2, window: 744h}], onLimit: {action: Deny}}';
@@ -141,10 +143,8 @@ describe('a user token', () => {
     });
     await Promise.all(gone);
     expect((await ask({ 'flyball-user-token': await issuer.sign() })).status).toBe(200);
-    await until(
-      () => governed.sidecar.openCalls,
-      (open) => open === 0,
-    );
+    await idle();
+    expect(governed.sidecar.openCalls).toBe(0);
     expect(await readGauges(governed)).toEqual([0, 0, 0]);
   });
 });

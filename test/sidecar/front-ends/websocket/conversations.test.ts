@@ -4,10 +4,13 @@ import { describe, expect, it } from 'vitest';
 import { call, inTurn, say, think } from '../../../../examples/provider/script/script.ts';
 import { BodyMemory } from '../../../../sidecar/front-ends/http/body-memory.ts';
 import { Conversations } from '../../../../sidecar/front-ends/websocket/responses/conversations.ts';
+import { useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf } from '../../governed.ts';
 import { PERSON, payments, personAt } from '../../steps/approvals/world.ts';
 import { watching } from '../../steps/runaways/loops.ts';
 import { CREATE, connect, type Event, startWorld, TOKENS } from './world.ts';
+
+useVirtualTime();
 
 const UNSTORED = { ...CREATE, store: false };
 const RESTRICTED = policyOf([TOKENS], '  restrictedTools: [delete_file]\n');

@@ -2,12 +2,14 @@
 
 import { once } from 'node:events';
 import { describe, expect, it } from 'vitest';
+import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf } from '../../governed.ts';
 import { PERSON, payments, personAt, untilParked } from '../../steps/approvals/world.ts';
-import { until } from '../../until.ts';
 import { readUsed, untilHeld, untilNothingOpen } from '../http/books.ts';
 import { END_OF_SPEECH, ENDLESS, RESPONSE_MICROS } from './mock-realtime.ts';
 import { connect, DOLLARS, refusalOf, startWorld, TOKENS } from './world.ts';
+
+useVirtualTime();
 
 const REALTIME = '/openai/v1/realtime?model=gpt-realtime';
 const CREATE = { type: 'response.create', event_id: 'mine' };
@@ -81,10 +83,8 @@ describe('a realtime response', () => {
     const agent = await connect(world, REALTIME);
     agent.send({ ...CREATE, response: { instructions: ENDLESS } });
     expect((await agent.ask(CREATE)).error.code).toBe('conversation_already_has_active_response');
-    await until(
-      () => world.sidecar.openCalls,
-      (open) => open === 1,
-    );
+    await idle();
+    expect(world.sidecar.openCalls).toBe(1);
     world.change(policyOf([TOKENS, DOLLARS], '  stops: [{allCalls: true, reason: it loops}]\n'));
     expect((await agent.last()).error.flyball.reason).toBe('INTERRUPTED');
     expect((await agent.closed)[0]).toBe(1008);

@@ -2,9 +2,9 @@
 
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ControlWorld } from '../../../operator/control-world.ts';
+import { advance, idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { readiness } from '../../control/controlled.ts';
 import { policyOf } from '../../governed.ts';
-import { until } from '../../until.ts';
 import { readGauges, readUsed, untilHeld, untilNothingOpen } from '../http/books.ts';
 import { CREATE, connect, DOLLARS, RESPONSES, startWorld, TOKENS } from './world.ts';
 
@@ -12,6 +12,8 @@ const SLOT = '{name: slot, unit: Concurrency, max: 1, onLimit: {maxWait: 60s}}';
 const STALLS = { 'x-provider-fault': 'stall:4' };
 
 describe('a response.create event', () => {
+  useVirtualTime();
+
   it('is forwarded byte for byte, as are its response events, even when it continues an earlier response', async () => {
     const world = await startWorld();
     const agent = await connect(world);
@@ -108,10 +110,8 @@ describe('a response.create event', () => {
     const delta = JSON.stringify({ type: 'response.output_text.delta', delta: 'word '.repeat(40_000) });
     world.sockets.serve = (socket) => socket.on('message', () => socket.send(delta));
     (await connect(world)).send(CREATE);
-    await until(
-      () => readUsed(world),
-      ({ output = 0 }) => output > 30_000,
-    );
+    await advance(1_000);
+    expect((await readUsed(world)).output).toBeGreaterThan(30_000);
     expect(world.sidecar.openCalls).toBe(1);
   });
 
@@ -125,10 +125,8 @@ describe('a response.create event', () => {
     const types: string[] = [];
     for (const pod of ['one', 'two']) {
       const world = await startWorld({ policies: undefined, settings, workload: { pod } });
-      await until(
-        () => readiness(world),
-        ({ status }) => status === 200,
-      );
+      await idle();
+      expect((await readiness(world)).status).toBe(200);
       const agent = await connect(world);
       for (let count = 0; count < 2; count++) types.push((await agent.ask()).type);
     }
@@ -313,6 +311,8 @@ describe('a WebSocket', () => {
 });
 
 describe('an agent that does not read', () => {
+  useVirtualTime();
+
   it('causes the upstream to be paused, and receives every event once it resumes reading', async () => {
     const world = await startWorld();
     const delta = JSON.stringify({ type: 'response.output_text.delta', delta: 'a'.repeat(2 ** 20) });
@@ -328,14 +328,13 @@ describe('an agent that does not read', () => {
     const agent = await connect(world);
     agent.socket.pause();
     agent.send(CREATE);
-    await until(() => written, Boolean);
+    await idle();
+    expect(written).toBeGreaterThan(0);
     // Each round trip gives the sidecar a chance to read more.
     for (let turn = 0; turn < 2 * total; turn++) await readGauges(world);
     expect(written).toBeLessThan(total / 2);
     agent.socket.resume();
-    await until(
-      () => agent.texts.length,
-      (count) => count === total + 1,
-    );
+    await idle();
+    expect(agent.texts).toHaveLength(total + 1);
   });
 });

@@ -7,7 +7,6 @@ import { text } from 'node:stream/consumers';
 import { onTestFinished } from 'vitest';
 import { WebSocket } from 'ws';
 import { type GovernedOptions, policyOf, startGoverned } from '../../governed.ts';
-import { until } from '../../until.ts';
 import { MockSockets } from './mock-sockets.ts';
 
 export const TOKENS = '{name: tokens, unit: TotalTokens, budget: {limit: 1000M, period: Total}}';
@@ -52,7 +51,8 @@ export async function connect(
   const upTo = async (type: RegExp = LAST): Promise<Event[]> => {
     const unread = (): Event[] => texts.slice(read).map((each) => JSON.parse(each));
     const isWanted = (event: Event): boolean => type.test(event.type);
-    const events = await until(unread, (some) => some.some(isWanted));
+    while (!unread().some(isWanted)) await once(socket, 'message');
+    const events = unread();
     const count = events.findIndex(isWanted) + 1;
     read += count;
     return events.slice(0, count);

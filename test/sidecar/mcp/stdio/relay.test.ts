@@ -1,5 +1,6 @@
 // The relay with a real sidecar, between a client and a server that both record every byte.
 
+import { once } from 'node:events';
 import { PassThrough } from 'node:stream';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { call, inTurn } from '../../../../examples/provider/script/script.ts';
@@ -14,7 +15,6 @@ import {
 } from '../../front-ends/http/books.ts';
 import { type GovernedOptions, policyOf, startGoverned } from '../../governed.ts';
 import { ask, STREAMED } from '../../steps/model-tools/forms.ts';
-import { until } from '../../until.ts';
 import { MAIL_POLICY, OURS, rpc, rpcError, rpcResult, toolCall } from '../sdks/messages.ts';
 import { ODD_IDS, withId } from '../sdks/odd-ids.ts';
 
@@ -32,11 +32,9 @@ class RecordingPeer {
   }
 
   /** Waits for `text`, then returns everything received. */
-  until(text: string): Promise<string> {
-    return until(
-      () => this.#received,
-      (received) => received.includes(text),
-    );
+  async received(text: string): Promise<string> {
+    while (!this.#received.includes(text)) await once(this.to, 'data');
+    return this.#received;
   }
 }
 
@@ -71,21 +69,21 @@ describe('the stdio relay', () => {
     ];
     const answered = ['Listening', `${rpcResult({ tools: [{ name: 'é' }] })} \r`, rpc('new/method')];
     client.say(...asked);
-    expect(await server.until('1.0')).toBe(`${asked.join('\n')}\n`);
+    expect(await server.received('1.0')).toBe(`${asked.join('\n')}\n`);
     server.say(...answered);
-    expect(await client.until('new/')).toBe(`${answered.join('\n')}\n`);
+    expect(await client.received('new/')).toBe(`${answered.join('\n')}\n`);
   });
 
   it('occupies a slot until the response arrives, and lets other messages overtake a held call', async () => {
     const { governed, client, server } = await start(ONE_SLOT);
     client.say(toolCall('first'));
-    await server.until('first');
+    await server.received('first');
     server.say(rpc('elicitation/create'));
     client.say(toolCall('second', {}, 2), rpc('ping', {}, 3));
     await untilHeld(governed, 1);
-    expect(await server.until('ping')).not.toContain('second');
+    expect(await server.received('ping')).not.toContain('second');
     server.say(rpcResult({ content: [] }));
-    await server.until('second');
+    await server.received('second');
     server.from.end();
     await untilNothingOpen(governed);
     expect(await readMetric(governed, 'flyball_calls_total', { outcome: 'aborted' })).toBe(0);
@@ -94,7 +92,7 @@ describe('the stdio relay', () => {
   it('frees a slot if the server echoes the id as a string, which clients accept', async () => {
     const { governed, client, server } = await start(ONE_SLOT);
     client.say(toolCall('first'));
-    await server.until('first');
+    await server.received('first');
     server.say(rpcResult({ content: [] }, '1'));
     await untilNothingOpen(governed);
   });
@@ -102,16 +100,16 @@ describe('the stdio relay', () => {
   it('never sends a call that was cancelled while it was held', async () => {
     const { governed, client, server } = await start(ONE_SLOT);
     client.say(toolCall('first'));
-    await server.until('first');
+    await server.received('first');
     client.say(toolCall('second', {}, 2), cancel(2), cancel(1), toolCall('third', {}, 3));
-    expect(await server.until('third')).not.toContain('second');
+    expect(await server.received('third')).not.toContain('second');
     expect(await readGauges(governed)).toEqual([1, 0, 1]);
   });
 
   it('does not let a series of held calls block later messages', async () => {
     const { governed, client, server } = await start(ONE_SLOT.replace('max: 1', 'max: 20'));
     client.say(...Array.from({ length: 90 }, (_, id) => toolCall('search', {}, id)), rpc('ping'));
-    await server.until('ping');
+    await server.received('ping');
     // If each call blocked the relay for 250 ms, the first holds would expire before the last one began.
     await untilHeld(governed, 70);
   });
@@ -120,24 +118,24 @@ describe('the stdio relay', () => {
     const { client, server } = await start(MAIL_POLICY);
     const hidden = `{"method":"ping","params":\r${toolCall('delete_file')}\r}`;
     client.say(toolCall('delete_file').replace('"params"', '"method":"ping","params"'), hidden);
-    await client.until('cannot be parsed');
-    expect(await server.until('ping')).toBe(`${hidden.replaceAll('\r', ' ')}\n`);
+    await client.received('cannot be parsed');
+    expect(await server.received('ping')).toBe(`${hidden.replaceAll('\r', ' ')}\n`);
   });
 
   it("also matches a tool by its server's name", async () => {
     const { client, server } = await start(`${ONE_SLOT}  allowedTools: ["mcp__office__s*"]\n`);
     server.say(rpcResult({ tools: [{ name: 'search' }, { name: 'deploy' }] }));
-    expect(await client.until('tools')).toBe(`${rpcResult({ tools: [{ name: 'search' }] })}\n`);
+    expect(await client.received('tools')).toBe(`${rpcResult({ tools: [{ name: 'search' }] })}\n`);
   });
 
   it('echoes each request id exactly, with and without a sidecar', async () => {
     const { governed, client } = await start(MAIL_POLICY);
     const batch = `[${ODD_IDS.map((id) => withId(toolCall('delete_file'), id))}]`;
     client.say(batch);
-    await client.until('\n');
+    await client.received('\n');
     await governed.sidecar.close();
     client.say(batch);
-    const ids = (await client.until('unavailable')).matchAll(/"id":(.+?),"result"/g);
+    const ids = (await client.received('unavailable')).matchAll(/"id":(.+?),"result"/g);
     expect(Array.from(ids, ([, id]) => id)).toEqual([...ODD_IDS, ...ODD_IDS]);
   });
 
@@ -146,7 +144,7 @@ describe('the stdio relay', () => {
     const [kept, cancelled] = ['9007199254740995', '9007199254740997'];
     client.say(toolCall('first'), withId(toolCall('kept'), kept), withId(toolCall('cancelled'), cancelled));
     client.say(withId(cancel(1), cancelled), cancel(1));
-    expect(await server.until('"name":"kept"')).not.toContain('"name":"cancelled"');
+    expect(await server.received('"name":"kept"')).not.toContain('"name":"cancelled"');
     server.say(rpcResult({ content: [] }, Number(kept)));
     await untilNothingOpen(governed);
   });
@@ -155,26 +153,32 @@ describe('the stdio relay', () => {
     const { governed, client, server } = await start(MAIL_POLICY);
     await governed.sidecar.close();
     client.say(toolCall('search'), rpc('ping'));
-    expect(JSON.parse(await client.until('unavailable'))).toMatchObject({ id: 1, result: { isError: true } });
-    expect(await server.until('ping')).not.toContain('search');
+    expect(JSON.parse(await client.received('unavailable'))).toMatchObject({
+      id: 1,
+      result: { isError: true },
+    });
+    expect(await server.received('ping')).not.toContain('search');
   });
 
   it('denies a task request with an error once the sidecar is unreachable', async () => {
     const { governed, client } = await start(MAIL_POLICY);
     await governed.sidecar.close();
     client.say(rpc('tools/call', { name: 'search', task: {} }));
-    expect(JSON.parse(await client.until('unavailable'))).toMatchObject({ id: 1, error: { code: 42_901 } });
+    expect(JSON.parse(await client.received('unavailable'))).toMatchObject({
+      id: 1,
+      error: { code: 42_901 },
+    });
   });
 
   it('refunds a call that the server did not run, unless another request had the same id', async () => {
     const { governed, client, server } = await start(MAIL_POLICY);
     client.say(`[${toolCall('send_email', OURS, 'a')},${toolCall('send_email', OURS, 'b')}]`);
-    await server.until('"b"');
+    await server.received('"b"');
     server.say(rpcError(-32_602, 'a'), rpcError(-32_603, 'b'));
-    await client.until('"b"');
+    await client.received('"b"');
     expect(await readUsed(governed)).toMatchObject({ mails: 1 });
     client.say(rpc('tools/list', {}, 'c'), toolCall('send_email', { ...OURS, last: true }, 'c'));
-    await server.until('last');
+    await server.received('last');
     server.say(rpcError(-32_602, 'c'));
     await untilNothingOpen(governed);
     expect(await readUsed(governed)).toMatchObject({ mails: 2 });
@@ -185,7 +189,7 @@ describe('the stdio relay', () => {
     onTestFinished(() => later.close());
     const { governed, client } = await start(MAIL_POLICY, {}, [later.url]);
     client.say(toolCall('send_email', OURS));
-    await client.until('TOOL_RESTRICTED');
+    await client.received('TOOL_RESTRICTED');
     expect(await readUsed(governed)).toMatchObject({ mails: 0 });
   });
 
@@ -195,7 +199,7 @@ describe('the stdio relay', () => {
     await ask(governed, STREAMED.anthropic);
     for (const mails of [1, 2]) {
       client.say(toolCall('send_email', OURS, `mail ${mails}`));
-      await server.until(`mail ${mails}`);
+      await server.received(`mail ${mails}`);
       expect(await readUsed(governed)).toMatchObject({ mails });
     }
   });

@@ -1,12 +1,14 @@
 // Tests which connection addresses are evidence of a bypass.
 
 import { describe, expect, it } from 'vitest';
-import { createClock } from '../../../../lib/runtime/clock.ts';
 import { AddressMatcher, type DnsResolver } from '../../../../sidecar/observe/bypass/address-matcher.ts';
 import { toPodRoutes } from '../../../../sidecar/observe/bypass/destinations.ts';
 import { PROVIDERS } from '../../../../sidecar/protocol/providers.ts';
 import { openUpstreams } from '../../../../sidecar/upstream/upstream-table.ts';
+import { useVirtualTime } from '../../../time/virtual-time.ts';
 import { defaultSettings } from '../../defaults.ts';
+
+const clock = useVirtualTime();
 
 const [SERVICE, INGRESS, CDN] = ['10.96.0.7', '10.96.0.8', '203.0.113.9'];
 
@@ -38,7 +40,6 @@ function openBook(
   names: Partial<DnsResolver> = {},
   proxy = '',
 ) {
-  const clock = { ...createClock(), atMs: 0, nowMs: () => clock.atMs, wallMs: () => clock.atMs };
   const asked: string[] = [];
   const addressesOf = async (host: string): Promise<readonly string[]> => {
     asked.push(host);
@@ -50,7 +51,7 @@ function openBook(
   const book = new AddressMatcher(destinations, { addressesOf, nameOf, ...names }, clock);
   const judge = async (address: string, port: number): Promise<string> =>
     (await book.judge([{ address, port }])).map((each) => `${each.certainty} ${each.upstream}`).join();
-  return { judge, asked, clock };
+  return { judge, asked };
 }
 
 describe('bypass matching', () => {
@@ -126,13 +127,13 @@ describe('bypass matching', () => {
 
   it("treats a connection to an upstream's former address as a possible bypass for ten minutes", async () => {
     let address = SERVICE;
-    const { judge, clock } = openBook(
-      { mail: 'http://mail.example:9000' },
-      { addressesOf: async () => [address] },
-    );
+    const { judge } = openBook({ mail: 'http://mail.example:9000' }, { addressesOf: async () => [address] });
     const judged = [await judge(SERVICE, 9_000)];
     address = INGRESS;
-    for (clock.atMs of [30_000, 600_001]) judged.push(await judge(SERVICE, 9_000));
+    for (const atMs of [30_000, 600_001]) {
+      clock.advance(atMs - clock.nowMs());
+      judged.push(await judge(SERVICE, 9_000));
+    }
     expect(judged).toEqual(['sure mail', 'hint mail', '']);
   });
 });

@@ -1,8 +1,7 @@
-// Tests the bypass watcher with fake socket tables and a fake clock.
+// Tests the bypass watcher with fake socket tables and a virtual clock.
 
 import { writeFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
-import { createClock } from '../../../../lib/runtime/clock.ts';
 import { createTelemetry } from '../../../../lib/runtime/telemetry.ts';
 import type { PodTraffic } from '../../../../lib/wire/pod-traffic.ts';
 import { createMetrics } from '../../../../sidecar/call/metrics.ts';
@@ -11,6 +10,7 @@ import { OwnConnections } from '../../../../sidecar/observe/bypass/own-connectio
 import { TrafficRecord } from '../../../../sidecar/observe/bypass/traffic-record.ts';
 import { createFolder } from '../../../folder.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { VirtualClock } from '../../../time/virtual-clock.ts';
 
 const HEAD =
   '  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n';
@@ -31,13 +31,13 @@ function createPod(files: Readonly<Record<string, string>> = {}) {
   const folder = createFolder(files);
   onTestFinished(folder.remove);
   const pod = {
-    atMs: 1_000,
+    clock: new VirtualClock(1_000),
     hasCalled: false,
     excused: [] as string[],
     warnings: [] as string[],
     list: (...rows: readonly string[]) => writeFileSync(folder.pathOf('tcp'), HEAD + rows.join('')),
     async startSidecar(proxyPorts: readonly number[] = []) {
-      const clock = { ...createClock(), nowMs: () => pod.atMs, wallMs: () => pod.atMs };
+      const { clock } = pod;
       const log = { ...SILENT, warn: (message: string) => void pod.warnings.push(message) };
       const [own, telemetry] = [new OwnConnections(clock), createTelemetry(clock)];
       const destinations = [
@@ -71,14 +71,14 @@ it('a detected bypass is logged once, and clears ten minutes after its last conn
   const { scan, metrics } = await pod.startSidecar();
   pod.list(LISTENER, AGENT);
   const first = await scan();
-  pod.atMs += 300_000;
+  pod.clock.skip(300_000);
   expect([first?.past, await scan()]).toEqual([PAST, first]);
   pod.list(LISTENER);
-  pod.atMs += 599_999;
+  pod.clock.skip(599_999);
   expect(await scan()).toEqual(first);
   expect(await metrics()).toMatch(/^flyball_past_sidecar\{upstream="openai",certainty="sure"\} 1$/m);
-  pod.atMs += 1;
-  expect(await scan()).toEqual({ changedAtMs: pod.atMs, unusedSinceMs: 1_000 });
+  pod.clock.skip(1);
+  expect(await scan()).toEqual({ changedAtMs: pod.clock.wallMs(), unusedSinceMs: 1_000 });
   expect(await metrics()).not.toMatch(/^flyball_past_sidecar\{.* 1$/m);
   expect(pod.warnings).toEqual([expect.stringMatching(/^calls are bypassing the sidecar/)]);
 });
@@ -137,9 +137,12 @@ it('attributes a closed connection to the previous sidecar only while the connec
   const closed = row(40_000, UPSTREAM, '06', 0);
   const { scan } = await pod.startSidecar();
   pod.list(LISTENER, closed);
-  for (pod.atMs of [0, 170_000, 340_000, 510_000]) expect((await scan())?.past).toBeUndefined();
+  for (const afterMs of [0, 170_000, 170_000, 170_000]) {
+    pod.clock.skip(afterMs);
+    expect((await scan())?.past).toBeUndefined();
+  }
   pod.list(LISTENER);
-  pod.atMs += 180_001;
+  pod.clock.skip(180_001);
   await scan();
   pod.list(LISTENER, closed);
   expect((await scan())?.past).toEqual(PAST);

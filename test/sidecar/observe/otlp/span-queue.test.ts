@@ -1,9 +1,9 @@
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { BATCH, MAX_QUEUED, SpanQueue } from '../../../../sidecar/observe/otlp/span-queue.ts';
 import { testClock } from '../../../time/test-clock.ts';
+import { advance, useVirtualTime } from '../../../time/virtual-time.ts';
 
-beforeEach(() => void vi.useFakeTimers());
-afterEach(() => void vi.useRealTimers());
+useVirtualTime();
 
 /** A queue of numbers whose collector responds when the test tells it to. */
 function createQueue() {
@@ -26,7 +26,7 @@ function createQueue() {
   };
   const answer = async (isTaken: boolean): Promise<void> => {
     answers.shift()?.(isTaken);
-    await vi.advanceTimersByTimeAsync(0);
+    await advance(1);
   };
   return { queue, sent, dropped, add, answer };
 }
@@ -34,22 +34,22 @@ function createQueue() {
 it('exports spans after one second or when a batch is full, but never synchronously during a call', async () => {
   const { sent, add, answer } = createQueue();
   add(2);
-  await vi.advanceTimersByTimeAsync(999);
+  await advance(999);
   expect(sent).toEqual([]);
-  await vi.advanceTimersByTimeAsync(1);
+  await advance(1);
   await answer(true);
   add(BATCH);
   expect(sent).toEqual([[0, 1]]);
-  await vi.advanceTimersByTimeAsync(0);
+  await advance(1);
   expect(sent[1]).toHaveLength(BATCH);
 });
 
 it('bounds the queue while the collector is unresponsive, and sends or counts every span', async () => {
   const { sent, dropped, add, answer } = createQueue();
   add(BATCH);
-  await vi.advanceTimersByTimeAsync(0);
+  await advance(1);
   add(MAX_QUEUED + 7);
-  await vi.advanceTimersByTimeAsync(60_000);
+  await advance(60_000);
   expect(sent).toHaveLength(1);
   await answer(false);
   for (let batch = 0; batch < MAX_QUEUED / BATCH; batch++) await answer(true);

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { createDecisionIds } from '../../../../sidecar/call/decision-id.ts';
 import {
   createDecisionLogger,
@@ -6,22 +6,20 @@ import {
 } from '../../../../sidecar/observe/records/decision-log.ts';
 import type { SettlementRecord } from '../../../../sidecar/observe/records/log-line.ts';
 import { heapBytes } from '../../../core/heap-bytes.ts';
-import { testClock } from '../../../time/test-clock.ts';
+import { VirtualClock } from '../../../time/virtual-clock.ts';
 import { CALL, DENIAL, decisionOf, settlementOf, VIOLATION } from './log-samples.ts';
 
-beforeEach(() => {
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
-});
+let clock: VirtualClock;
 
-afterEach(() => {
-  vi.useRealTimers();
+beforeEach(() => {
+  clock = new VirtualClock();
 });
 
 function createTestDecisionLogger(change: Partial<DecisionLoggerOptions> = {}) {
   const written: string[] = [];
   const dropped: number[] = [];
   const decisionLogger = createDecisionLogger({
-    clock: testClock(),
+    clock,
     write: (lines) => {
       written.push(lines);
       return true;
@@ -134,14 +132,14 @@ describe('the decision log', () => {
     const id = createDecisionIds(0, 1).next();
     decisionLogger.decide(decisionOf(id));
     decisionLogger.settle(settlementOf(id));
-    vi.advanceTimersByTime(49);
+    clock.advance(49);
     expect(written).toHaveLength(0);
-    vi.advanceTimersByTime(1);
+    clock.advance(1);
     expect(written).toHaveLength(1);
     expect(events()).toEqual(['decision', 'settle']);
-    vi.advanceTimersByTime(1_000);
+    clock.advance(1_000);
     expect(written).toHaveLength(1);
-    expect(vi.getTimerCount()).toBe(0);
+    expect(clock.timerCount).toBe(0);
   });
 
   it('flushes early under load, writing each complete line once', () => {
@@ -177,6 +175,6 @@ describe('the decision log', () => {
     expect(events()).toEqual(['decision']);
     decisionLogger.settle(settlementOf(id));
     expect(events()).toEqual(['decision', 'settle']);
-    expect(vi.getTimerCount()).toBe(0);
+    expect(clock.timerCount).toBe(0);
   });
 });

@@ -2,11 +2,11 @@ import { expect, it } from 'vitest';
 import { Governor } from '../../../../sidecar/call/governor.ts';
 import { type LimitsView, toLimitsView } from '../../../../sidecar/observe/views/limits-view.ts';
 import { costOf, createCall, createRule } from '../../../core/sample-rules.ts';
-import { createFakeClock } from '../../../lib/runtime/fake-clock.ts';
+import { VirtualClock } from '../../../time/virtual-clock.ts';
 import { WORKLOAD } from '../../defaults.ts';
 
 it("a key without its own bucket shows the overflow bucket's remaining amount", () => {
-  const governor = new Governor({ maxBuckets: 100, maxKeysPerAgent: 3, maxChains: 10 }, createFakeClock());
+  const governor = new Governor({ maxBuckets: 100, maxKeysPerAgent: 3, maxChains: 10 }, new VirtualClock());
   const shape = { capacity: 20_000, limit: 20_000, windowMs: 744 * 3_600_000 };
   governor.apply({ revision: 1, rules: [createRule({ per: ['session', 'model'], shape })], tools: [] });
   for (let n = 0; n < 5; n++) {

@@ -10,10 +10,13 @@ import OpenAI from 'openai';
 import { describe, expect, it } from 'vitest';
 import { MAX_OPEN_JOBS } from '../../../../core/late/late-job.ts';
 import { sendCall } from '../../../send-call.ts';
+import { useVirtualTime } from '../../../time/virtual-time.ts';
 import { readRecord } from '../../front-ends/http/books.ts';
 import { policyOf } from '../../governed.ts';
 import { addJobs } from '../../late/jobs.ts';
 import { BatchWorld, dollars, GPT, HAIKU, prompt, TOKENS, times, toLines } from './batch-world.ts';
+
+useVirtualTime();
 
 const STRICT = ', reserve: Strict';
 const REQUESTS = '{name: requests, unit: Requests, budget: {limit: 1000, period: Month}}';

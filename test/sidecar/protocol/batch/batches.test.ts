@@ -2,7 +2,10 @@
 // provider's own meter.
 
 import { expect, it } from 'vitest';
+import { useVirtualTime } from '../../../time/virtual-time.ts';
 import { BatchWorld, dollars, GPT, HAIKU, TOKENS, times } from './batch-world.ts';
+
+useVirtualTime();
 
 it('an Anthropic batch reserves its maximum cost and is settled by its results', async () => {
   const world = await BatchWorld.start([dollars(1), TOKENS]);

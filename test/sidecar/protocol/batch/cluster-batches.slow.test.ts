@@ -4,11 +4,13 @@ import Anthropic from '@anthropic-ai/sdk';
 import OpenAI from 'openai';
 import { expect, it, onTestFinished } from 'vitest';
 import { ControlWorld } from '../../../operator/control-world.ts';
+import { idle, settled, useVirtualTime } from '../../../time/virtual-time.ts';
 import { startControlled } from '../../control/controlled.ts';
 import { policyOf } from '../../governed.ts';
-import { until } from '../../until.ts';
 import { BatchProvider } from './batch-provider.ts';
 import { dollars, GPT, HAIKU, times, toLines } from './batch-world.ts';
+
+useVirtualTime();
 
 it('a batch can be uploaded, created and read by three different pods', async () => {
   const [cluster, provider] = [new ControlWorld(), await BatchProvider.start()];
@@ -18,7 +20,8 @@ it('a batch can be uploaded, created and read by three different pods', async ()
     provider.close();
   });
   const replica = await cluster.start(policyOf([dollars(2, ', per: [], reserve: Strict')]));
-  await until(replica.view, ({ policies }) => policies !== undefined);
+  await idle();
+  expect((await replica.view()).policies).toBeDefined();
   const inPod = async <Result>(
     pod: string,
     run: (clients: { openai: OpenAI; anthropic: Anthropic }) => Promise<Result>,
@@ -59,7 +62,9 @@ it('a batch can be uploaded, created and read by three different pods', async ()
     await (await openai.files.content(output)).text();
     await Array.fromAsync(await anthropic.messages.batches.results(second.id));
   });
-  const spent = await until(readSpent, (micros) => micros <= provider.totalMicros + 100);
+  await settled();
+  const spent = await readSpent();
+  expect(spent).toBeLessThanOrEqual(provider.totalMicros + 100);
   expect(spent).toBeGreaterThanOrEqual(provider.totalMicros);
   expect(await replica.admin.openJobs()).toEqual([]);
 });

@@ -10,6 +10,7 @@ import OpenAI, { AzureOpenAI } from 'openai';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { sendCall } from '../../../send-call.ts';
 import { ABORTS } from '../../../storm.ts';
+import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import {
   readGauges,
   readMetric,
@@ -21,6 +22,8 @@ import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { FORM_TYPE, toFormBody } from './form-body.ts';
 import { type MediaProvider, startMediaProvider } from './media-provider.ts';
 import { mp3Of, wavOf } from './recordings.ts';
+
+useVirtualTime();
 
 const TOKENS = '{name: tokens, unit: TotalTokens, rates: [{limit: 1M, window: 744h}]}';
 const dollars = (limit: string, more = ''): string =>
@@ -230,7 +233,8 @@ describe('a strict budget', () => {
     await untilNothingOpen(governed);
     const { micros } = provider.meter;
     governed.change(policyOf([dollars(((micros - 1) / 1e6).toFixed(6), STRICT).replace('dollars', 'less')]));
-    await expect.poll(() => readUsed(governed)).toEqual({ less: 0 });
+    await idle();
+    expect(await readUsed(governed)).toEqual({ less: 0 });
     await call().catch(() => undefined);
     expect(provider.meter.bodies).toHaveLength(1);
   });
@@ -336,7 +340,8 @@ describe('a media request body', () => {
       'one valid value',
     );
     governed.change(policyOf(['{name: calls, unit: Requests, rates: [{limit: 9, window: 744h}]}']));
-    await expect.poll(() => readUsed(governed)).toEqual({ calls: 0 });
+    await idle();
+    expect(await readUsed(governed)).toEqual({ calls: 0 });
     await (await post(`${governed.openaiBaseUrl}/videos`, body, type)).text();
     expect(provider.meter.bodies.map(String)).toEqual([body]);
   });

@@ -1,7 +1,10 @@
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { InterruptibleResponse } from '../../../../sidecar/protocol/response/interruptible-response.ts';
 import type { Fields } from '../../../../sidecar/transport/http1/fields.ts';
 import { testClock } from '../../../time/test-clock.ts';
+import { advance, useVirtualTime } from '../../../time/virtual-time.ts';
+
+useVirtualTime();
 
 const EVENTS = ['content-type', 'text/event-stream'];
 const INTERRUPTION = { response: { status: 403, headers: [], body: 'denied' }, event: 'data: last\n\n' };
@@ -69,12 +72,10 @@ it('a stream of JSON lines that is interrupted at any byte ends with complete li
 });
 
 it('aborts a stream whose current event does not complete in time', async () => {
-  vi.useFakeTimers();
-  onTestFinished(() => void vi.useRealTimers());
   const { seen, write, interrupt } = open(EVENTS);
   write('data: {');
   interrupt();
-  await vi.advanceTimersByTimeAsync(250);
+  await advance(250);
   write('}\n\n');
   expect(seen).toEqual({ text: '<200>data: {<broken>', ends: 1 });
 });

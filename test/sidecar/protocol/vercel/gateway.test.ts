@@ -8,7 +8,10 @@ import { createGateway, embed, generateText, jsonSchema, stepCountIs, streamText
 import { expect, it, onTestFinished } from 'vitest';
 import type { UsageRow } from '../../../../sidecar/observe/records/usage-totals.ts';
 import { sendCall } from '../../../send-call.ts';
+import { useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf, startGoverned } from '../../governed.ts';
+
+useVirtualTime();
 
 const MODEL = 'openai/gpt-5-mini';
 const DOLLARS = '{name: usd, unit: USD, budget: {limit: "10.00", period: Total}}';

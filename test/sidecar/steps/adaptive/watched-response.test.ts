@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { createClock } from '../../../../lib/runtime/clock.ts';
 import { WatchedResponse } from '../../../../sidecar/steps/adaptive/watched-response.ts';
 import { AdaptiveProcess, planOf } from '../../../core/adaptive/adaptive-process.ts';
 import { createWorld, RATE, specOf } from '../../../core/adaptive/scenarios.ts';
 import { costOf, createCall } from '../../../core/sample-rules.ts';
+import { VirtualClock } from '../../../time/virtual-clock.ts';
 
 describe('event streams that start immediately and then stall', () => {
   it.each([
@@ -15,7 +15,7 @@ describe('event streams that start immediately and then stall', () => {
       world,
       planOf(specOf(RATE, 'latency: {objective: 1s}')),
     );
-    const clock = { ...createClock(), nowMs: () => world.agenda.nowMs, wallMs: () => 0 };
+    const clock = { ...new VirtualClock(0), nowMs: () => world.agenda.nowMs };
     const [call, cost] = [createCall({ kind: 'HTTP' }), costOf({ Requests: 1 })];
     for (let opened = 0; opened < 10; opened++) {
       const { chain } = decider.resume(

@@ -5,14 +5,16 @@ import { describe, expect, it } from 'vitest';
 import { describeDecision } from '../../../../cli/explain/explain.ts';
 import { Verdict } from '../../../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { sendCall } from '../../../send-call.ts';
+import { advance, idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { LimitsClient, refused } from '../../front-ends/grpc/limits-client.ts';
 import { TOOL } from '../../front-ends/grpc/tool.ts';
 import { policyOf } from '../../governed.ts';
 import { callerAt } from '../../tasks/world.ts';
-import { until } from '../../until.ts';
 import { ask, PLAIN, post, startScripted } from '../model-tools/forms.ts';
 import { historyOf } from '../runaways/loops.ts';
 import { HASTY, PATIENT, PERSON, pay, payments, personAt, startAsking, untilParked } from './world.ts';
+
+useVirtualTime();
 
 const BIG = { amount: 500, to: 'secret-ann' };
 const NOW = { headers: HASTY };
@@ -116,9 +118,8 @@ describe('over HTTP', () => {
   ])('no approval is requested for a call that %s', async (_what, rest, args, result) => {
     const asking = await startAsking({ policies: payments(undefined, rest) });
     expect([await pay(asking, args), await asking.person.list()]).toEqual([result, []]);
-    await until(asking.metrics, (text) =>
-      text.includes(`outcome="${result === 'paid' ? 'shadow' : 'deny'}"`),
-    );
+    await idle();
+    expect(await asking.metrics()).toContain(`outcome="${result === 'paid' ? 'shadow' : 'deny'}"`);
   });
 
   it('a task stays queued while it waits, and runs after the approval', async () => {
@@ -131,7 +132,8 @@ describe('over HTTP', () => {
       body: JSON.stringify(BIG),
     };
     const { task } = await caller.send('/upstream/bank/make_payment', init);
-    await until(metrics, (text) => text.includes('class="THROTTLED"'));
+    await advance(100);
+    expect(await metrics()).toContain('class="THROTTLED"');
     await person.answerNext(true);
     expect([(await caller.ended(task)).status, bank.calls.length]).toEqual(['succeeded', 1]);
   });
@@ -172,10 +174,8 @@ describe('over other protocols', () => {
       const headers = { accept: 'application/json, text/event-stream' };
       return (await sendCall(`${url}/upstream/bank/mcp`, calls, headers)).text();
     };
-    const sent = until(
-      () => send(500, 600),
-      (text) => !text.includes('APPROVAL_PENDING'),
-    );
+    await idle();
+    const sent = send(500, 600);
     expect((await person.answerNext(true)).shown).toBe('{"amount":500}');
     await person.answerNext(false);
     expect([await sent, bank.calls.length]).toEqual([expect.stringContaining('reason=APPROVAL_DENIED'), 0]);

@@ -1,6 +1,7 @@
 // How long calls wait for approval, and which requests they send meanwhile. Uses virtual time.
 
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { expect, it, vi } from 'vitest';
 import type { Call } from '../../../../core/call/call.ts';
 import { UNSENT } from '../../../../core/decide/settlement.ts';
 import { ApprovalKeeper } from '../../../../lib/admin/approval-keeper.ts';
@@ -12,8 +13,8 @@ import { LocalApprovalStore } from '../../../../sidecar/steps/approvals/local-ap
 import { ParkedCalls } from '../../../../sidecar/steps/approvals/parked-calls.ts';
 import { type ModelCaller, ToolDecisions } from '../../../../sidecar/steps/model-tools/tool-decisions.ts';
 import { arriving, fromModel, planOf, requestOf } from '../../../core/action/tool-calls.ts';
-import { createFakeClock } from '../../../lib/runtime/fake-clock.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { VirtualClock } from '../../../time/virtual-clock.ts';
 import { REPEATABLE, startAdmitting } from '../../admitting.ts';
 
 const STEP_MS = 250;
@@ -35,9 +36,7 @@ function holdWith(headers: Record<string, string>) {
 
 /** `results` lists the decided calls, each with its time in seconds. */
 function startGate(spec: object) {
-  vi.useFakeTimers();
-  const clock = createFakeClock();
-  onTestFinished(() => void vi.useRealTimers());
+  const clock = new VirtualClock();
   const keeper: ApprovalKeeper = new ApprovalKeeper({
     clock,
     store: new LocalApprovalStore(undefined, SILENT),
@@ -57,10 +56,10 @@ function startGate(spec: object) {
       ]),
     );
   const pass = async (seconds: number): Promise<void> => {
-    await vi.advanceTimersByTimeAsync(0);
+    await nextTurn();
     for (let ms = 0; ms < seconds * 1_000; ms += STEP_MS) {
       clock.advance(STEP_MS);
-      await vi.advanceTimersByTimeAsync(STEP_MS);
+      await nextTurn();
     }
   };
   const approve = (): Promise<unknown> =>
@@ -78,11 +77,11 @@ it.each([
   ['MCP', MCP_HOLD, 15],
   ['an unknown client', holdWith({ 'user-agent': 'curl/8' }), 20],
 ])("a call waits for approval up to its client's timeout: %s", async (_who, hold, seconds) => {
-  const { send, pass, results } = startGate(PAYMENTS);
-  const timers = vi.getTimerCount();
+  const { clock, send, pass, results } = startGate(PAYMENTS);
+  const timers = clock.timerCount;
   send(hold);
   await pass(seconds + 1);
-  expect([results, vi.getTimerCount()]).toEqual([[['APPROVAL_PENDING', seconds]], timers]);
+  expect([results, clock.timerCount]).toEqual([[['APPROVAL_PENDING', seconds]], timers]);
 });
 
 it('after a late approval, limits can still hold a call until its deadline', async () => {

@@ -3,9 +3,12 @@
 import { describe, expect, it } from 'vitest';
 import { call, inTurn, say } from '../../../../examples/provider/script/script.ts';
 import { sendCall } from '../../../send-call.ts';
+import { useVirtualTime } from '../../../time/virtual-time.ts';
 import { readUsed } from '../../front-ends/http/books.ts';
 import { type Governed, policyOf } from '../../governed.ts';
 import { type Form, HEADERS, noDeletes, PLAIN, start } from './forms.ts';
+
+useVirtualTime();
 
 const runtime = (id: string) =>
   `Be helpful.\nRuntime: agent=main | session=agent:main:main | sessionId=${id} | host=laptop`;

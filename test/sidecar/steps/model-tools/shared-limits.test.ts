@@ -3,9 +3,11 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { ControlWorld } from '../../../operator/control-world.ts';
 import { sendCall } from '../../../send-call.ts';
+import { settled, useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf } from '../../governed.ts';
-import { until } from '../../until.ts';
 import { ask, HEADERS, PLAIN, startScripted } from './forms.ts';
+
+useVirtualTime();
 
 const BOUNDS = [
   'rates: [{limit: 3, window: 744h}]',
@@ -20,8 +22,7 @@ async function startShared(tool: string, bound: string) {
     policyOf([`{name: three, match: {tools: [${tool}]}, unit: ToolCalls, ${bound}}`]),
   );
   const governed = await startScripted({ addresses: [address], isEncrypted: false });
-  const untilUsedUp = () => until(shares, ({ limits }) => limits[0]?.remaining === 0);
-  return { ...governed, untilUsedUp };
+  return { ...governed, shares };
 }
 
 it.each(BOUNDS)("counts a model's tool call only once when the agent executes it: %s", async (bound) => {
@@ -45,10 +46,7 @@ it.each(BOUNDS)('removes a provider-side tool whose limit is exhausted: %s', asy
     return (await request).tools;
   };
   expect(await search(3)).toEqual(tools);
-  await governed.untilUsedUp();
-  // The owner's reply may still be on its way to the sidecar.
-  await until(
-    () => search(0),
-    (offered) => offered === undefined,
-  );
+  await settled();
+  expect((await governed.shares()).limits[0]?.remaining).toBe(0);
+  expect(await search(0)).toBeUndefined();
 });

@@ -1,15 +1,17 @@
 // Budgets with `tellModelAtPercent`, through real sidecars. The provider rejects a history whose prefix has changed.
 
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { call, say, think } from '../../../../examples/provider/script/script.ts';
 import { createFolder } from '../../../folder.ts';
+import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { type Governed, type GovernedOptions, policyOf, startGoverned } from '../../governed.ts';
-import { until } from '../../until.ts';
 import { PATIENT, startAsking } from '../approvals/world.ts';
 import { PLAIN, post, start } from '../model-tools/forms.ts';
 import { poll } from '../runaways/loops.ts';
 import { Agent, findCacheMisses, notesIn, WORDY_WORKER, WORKER } from './agent.ts';
+
+const clock = useVirtualTime();
 
 const THINKING = { thinking: { type: 'adaptive' } };
 const PROVIDER = { script: WORKER, checksPrefix: true };
@@ -38,10 +40,8 @@ function countNotes(governed: Governed): number[] {
 async function change(governed: Governed, policies: string): Promise<void> {
   const { revision } = governed.sidecar.limits(ANYONE);
   governed.change(policies);
-  await until(
-    () => governed.sidecar.limits(ANYONE),
-    (view) => view.revision > revision,
-  );
+  await idle();
+  expect(governed.sidecar.limits(ANYONE).revision).toBeGreaterThan(revision);
 }
 
 describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('a budget note in the %s API', (api) => {
@@ -220,12 +220,10 @@ describe('budget notes in conversations', () => {
   });
 
   it('a new period withdraws the note, and a new note is sent when the budget runs low again', async () => {
-    vi.useFakeTimers({ now: Date.UTC(2030, 0, 1, 12), toFake: ['Date'] });
-    onTestFinished(() => void vi.useRealTimers());
     const governed = await startWith(budgetOf('Requests', 10, 60).replace('Total', 'Day'));
     const agent = new Agent(governed, 'anthropic', THINKING);
     await agent.run();
-    vi.setSystemTime(Date.UTC(2030, 0, 2, 12));
+    clock.suspend(86_400_000);
     agent.say('Continue.');
     const { state, outcomes } = await agent.run();
     expect([state, outcomes.filter(Boolean)]).toEqual(['finished', ['resumed', 'told']]);

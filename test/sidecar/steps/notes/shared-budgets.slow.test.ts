@@ -2,10 +2,12 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { ControlWorld } from '../../../operator/control-world.ts';
+import { settled, useVirtualTime } from '../../../time/virtual-time.ts';
 import { startControlled } from '../../control/controlled.ts';
 import { policyOf } from '../../governed.ts';
-import { until } from '../../until.ts';
 import { Agent, notesIn, WORDY_WORKER, WORKER } from './agent.ts';
+
+useVirtualTime();
 
 async function startShared(unit: string, budget: string) {
   const world = new ControlWorld();
@@ -33,7 +35,8 @@ it("a sidecar's first call gets a note that reflects other sidecars' spending", 
   const two = await startControlled([address], { workload: { pod: 'two' }, provider: { script: WORKER } });
   const agent = new Agent(one, 'chat');
   for (let calls = 0; calls < 4; calls++) await agent.step();
-  await until(shares, ({ limits }) => limits[0]?.usedPercent === 40);
+  await settled();
+  expect((await shares()).limits[0]?.usedPercent).toBe(40);
   agent.sidecar = two;
   await agent.step();
   expect(notesIn(two.provider.exchanges[0]?.conversation.entries ?? [])).toEqual([

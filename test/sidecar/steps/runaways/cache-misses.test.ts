@@ -2,9 +2,12 @@
 
 import { expect, it } from 'vitest';
 import type { Api } from '../../../../examples/provider/script/script.ts';
+import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import type { Governed } from '../../governed.ts';
 import { ask, PLAIN, post, start } from '../model-tools/forms.ts';
 import { historyOf, type Step, watching } from './loops.ts';
+
+useVirtualTime();
 
 const TASK = 'Read the files. '.repeat(2_000);
 const APIS = ['anthropic', 'chat', 'responses', 'gemini'] as const;
@@ -49,7 +52,8 @@ async function converse(governed: Governed, { api = 'anthropic', read, request }
     const response = await post(governed, PLAIN[api], body, { headers });
     await response.text();
     expect([response.status, response.headers.get('flyball-runaway')]).toEqual([200, null]);
-    await expect.poll(inputOf, { interval: 1 }).toBeGreaterThan(before);
+    await idle();
+    expect(inputOf()).toBeGreaterThan(before);
     sentTokens = inputOf() - before;
   }
   return meter.total().costMicros - billedBefore;

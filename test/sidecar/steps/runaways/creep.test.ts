@@ -1,10 +1,13 @@
 // Slowly creeping usage, tested through a real sidecar whose clock is advanced by days.
 
 import { request } from 'node:http';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { DAY_MS } from '../../../../core/runaways/creep-watch.ts';
+import { useVirtualTime } from '../../../time/virtual-time.ts';
 import { start } from '../model-tools/forms.ts';
 import { watching } from './loops.ts';
+
+const clock = useVirtualTime();
 
 /** Uses a new connection, because an idle one would be closed when the clock jumps. */
 function search(url: string, user: string): Promise<number | undefined> {
@@ -22,15 +25,12 @@ it.each([
   ['None', 0],
 ])('under %s, sends %d notices about gradually rising usage and leaves calls unchanged', async (action, times) => {
   const governed = await start({ policies: watching(action, '  stops: []\n'), upstreams: { crm: '/tools' } });
-  const now = performance.now.bind(performance);
-  let days = 0;
-  const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() + days * DAY_MS);
-  onTestFinished(() => clock.mockRestore());
   const statuses = new Set();
-  for (; days < 4; days += 1) {
+  for (let days = 0; days < 4; days += 1) {
     statuses.add(await search(governed.url, 'ann'));
     // Flush the pending records.
     governed.sidecar.usage();
+    clock.skip(DAY_MS);
   }
   for (let user = 0; user < 180; user += 1) statuses.add(await search(governed.url, `user-${user}`));
   governed.sidecar.usage();

@@ -2,10 +2,12 @@
 
 import { expect, it } from 'vitest';
 import { sendCall } from '../../../send-call.ts';
+import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import type { Governed } from '../../governed.ts';
-import { until } from '../../until.ts';
 import { PLAIN, post, start } from '../model-tools/forms.ts';
 import { HASTY, watching } from './loops.ts';
+
+useVirtualTime();
 
 /** Allows one call every 50 s. */
 const LIMIT =
@@ -61,7 +63,8 @@ async function startHeld() {
   for (let at = 0; at < 4; at += 1) await (await post(governed, PLAIN.chat, {}, { headers: HASTY })).text();
   const leaving = new AbortController();
   const response = post(governed, PLAIN.chat, {}, { signal: leaving.signal });
-  await until(governed.metrics, (text) => /rule="ignored_wait".* 3$/m.test(text));
+  await idle();
+  expect(await governed.metrics()).toMatch(/rule="ignored_wait".* 3$/m);
   return { governed, leaving, response };
 }
 
@@ -75,7 +78,8 @@ it('a held retry is recorded as aborted when its caller disconnects', async () =
   const { governed, leaving, response } = await startHeld();
   leaving.abort();
   await expect(response).rejects.toThrow();
-  await until(governed.metrics, (text) => /flyball_decisions_total.*outcome="aborted".* 1$/m.test(text));
+  await idle();
+  expect(await governed.metrics()).toMatch(/flyball_decisions_total.*outcome="aborted".* 1$/m);
 });
 
 it('MCP retries are identified by their arguments, not their id', async () => {
@@ -94,7 +98,8 @@ it('MCP retries are identified by their arguments, not their id', async () => {
   for (const page of [1, 2, 3]) await call(page, page);
   expect(await governed.metrics()).not.toContain('rule="ignored_wait"');
   const repeat = call(4, 2);
-  await until(governed.metrics, (text) => text.includes('rule="ignored_wait"'));
+  await idle();
+  expect(await governed.metrics()).toContain('rule="ignored_wait"');
   governed.change(watching('Throttle', `${LIMIT}  stops: [{allCalls: true}]\n`));
   expect(await repeat).toContain('The call was not executed.');
 });

@@ -2,12 +2,14 @@
 
 import { describe, expect, it } from 'vitest';
 import { describeDecision } from '../../../../cli/explain/explain.ts';
+import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { everyUpstream } from '../../front-ends/http/scripted-upstream.ts';
 import type { Governed } from '../../governed.ts';
 import { startRecorder } from '../../tasks/world.ts';
-import { until } from '../../until.ts';
 import { PLAIN, post, start } from '../model-tools/forms.ts';
 import { historyOf, loop, POLL, poll, watching } from './loops.ts';
+
+const clock = useVirtualTime();
 
 /** Each response costs $0.015. */
 const ANSWER = JSON.stringify({
@@ -34,7 +36,9 @@ async function counted(governed: Governed): Promise<Record<string, number>> {
 }
 
 async function explain({ sidecar }: Governed, headers: Headers | undefined): Promise<string> {
-  const entry = await until(() => sidecar.decision(headers?.get('flyball-decision') ?? ''), Boolean);
+  await idle();
+  const entry = sidecar.decision(headers?.get('flyball-decision') ?? '');
+  expect(entry).toBeDefined();
   return entry === undefined ? '' : describeDecision(entry);
 }
 
@@ -165,7 +169,8 @@ describe('a call that is held as a runaway', () => {
     const response = post(governed, PLAIN.chat, historyOf('chat', Array(9).fill(POLL)), {
       signal: leaving.signal,
     });
-    await until(() => governed.runaways.length, Boolean);
+    await idle();
+    expect(governed.runaways.length).toBeGreaterThan(0);
     return { governed, leaving, response };
   }
 
@@ -188,7 +193,8 @@ describe('a call that is held as a runaway', () => {
   ])('is forwarded without a new note once no policy holds it (%#)', async (policies) => {
     const { governed, response } = await startHeld();
     governed.change(policies);
-    await until(() => governed.sent.length === 9, Boolean);
+    await idle();
+    expect(governed.sent).toHaveLength(9);
     expect((await response).headers.get('flyball-runaway')).toBe(null);
     expect(governed.sent[8]?.body).not.toContain('The last 8 calls');
   });
@@ -211,7 +217,8 @@ describe('a call that is held as a runaway', () => {
     const { governed, leaving, response } = await startHeld();
     leaving.abort();
     await expect(response).rejects.toThrow();
-    await until(governed.metrics, (text) => /flyball_decisions_total.*outcome="aborted".* 1$/m.test(text));
+    await idle();
+    expect(await governed.metrics()).toMatch(/flyball_decisions_total.*outcome="aborted".* 1$/m);
     expect(governed.sent).toHaveLength(8);
   });
 });
@@ -236,7 +243,7 @@ describe('a provider that has rejected ten retries', () => {
   });
 
   it('may send Retry-After as a date', async () => {
-    const { last } = await hammer('Throttle', new Date(Date.now() + 500_000).toUTCString());
+    const { last } = await hammer('Throttle', new Date(clock.wallMs() + 500_000).toUTCString());
     expect(Number(last.headers.get('retry-after'))).toBeGreaterThan(60);
   });
 

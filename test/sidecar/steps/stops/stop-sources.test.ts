@@ -8,6 +8,7 @@ import { StopSources } from '../../../../sidecar/steps/stops/stop-sources.ts';
 import { actionOf } from '../../../core/stops/actions.ts';
 import { createFolder } from '../../../folder.ts';
 import { SILENT } from '../../../silent-log.ts';
+import { VirtualClock } from '../../../time/virtual-clock.ts';
 import { WORKLOAD } from '../../defaults.ts';
 
 it('sends one notice for each change to a stop, even for two changes within one second', () => {
@@ -29,7 +30,7 @@ const QUARANTINE = { runaway: '0000abcd', policy: 'p', reason: '' };
 it('a quarantine ends when lifted, even if it was both saved and lifted between two polls of the stop file', async () => {
   const folder = createFolder();
   onTestFinished(() => folder.remove());
-  const clock = { ...createClock(), nowMs: () => 0, wallMs: () => 1_500 };
+  const clock = new VirtualClock(1_500);
   const held = new Map<string, readonly Stop[]>();
   const parts = { workload: WORKLOAD, log: SILENT, onEvent: () => undefined, stopFolder: folder.path };
   const sources = new StopSources({ setStops: (...set) => held.set(...set) }, clock, parts, {
@@ -47,8 +48,7 @@ it('a quarantine ends when lifted, even if it was both saved and lifted between 
 });
 
 it('a process starts at most 64 quarantines in ten minutes', () => {
-  let wallMs = 0;
-  const clock = { ...createClock(), nowMs: () => 0, wallMs: () => wallMs };
+  const clock = new VirtualClock(0);
   const sources = new StopSources({ setStops: () => undefined }, clock, {
     workload: WORKLOAD,
     onEvent: () => undefined,
@@ -56,7 +56,7 @@ it('a process starts at most 64 quarantines in ten minutes', () => {
   });
   let begun = 0;
   for (; sources.mayQuarantine && begun < 100; begun += 1) sources.quarantine(QUARANTINE);
-  wallMs = 600_000;
+  clock.setWall(600_000);
   expect([begun, sources.mayQuarantine]).toEqual([64, true]);
 });
 
@@ -65,7 +65,7 @@ it('the web UI of a stateless process writes to the stop file only to lift a sav
   onTestFinished(() => folder.remove());
   const file = new StopFile(folder.path);
   const held = new Map<string, readonly Stop[]>();
-  const clock = { ...createClock(), nowMs: () => 0, wallMs: () => 0 };
+  const clock = new VirtualClock(0);
   const parts = { workload: WORKLOAD, log: SILENT, onEvent: () => undefined, stopFolder: folder.path };
   const sources = new StopSources({ setStops: (...set) => held.set(...set) }, clock, parts);
   const stopped = () => [...held.values()].flat().map(({ target }) => target.agent);

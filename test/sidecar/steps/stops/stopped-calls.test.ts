@@ -6,13 +6,15 @@ import OpenAI from 'openai';
 import { describe, expect, it } from 'vitest';
 import { Verdict } from '../../../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { sendCall } from '../../../send-call.ts';
+import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { call } from '../../control/controlled.ts';
 import { refused } from '../../front-ends/grpc/limits-client.ts';
 import { startWorld as startGrpc, TOOL } from '../../front-ends/grpc/world.ts';
 import { type Governed, policyOf } from '../../governed.ts';
 import { startRecorder, startWorld as startTasks, taskPolicy } from '../../tasks/world.ts';
-import { until } from '../../until.ts';
 import { ask, PLAIN, post, start, startScripted } from '../model-tools/forms.ts';
+
+useVirtualTime();
 
 const SLOT = '{name: slot, unit: Concurrency, max: 1, onLimit: {maxWait: 60s}}';
 const TOKENS = '{name: tokens, unit: TotalTokens, rates: [{limit: 1G, window: 1m}]}';
@@ -21,11 +23,10 @@ const SAID = 'Stopped by the policy test: it loops.';
 
 const stopping = (stop: string, rest = ''): string => policyOf([SLOT, TOKENS], `${rest}  stops: [${stop}]\n`);
 
-const untilOpen = ({ sidecar }: Governed, count: number) =>
-  until(
-    () => sidecar.openCalls,
-    (open) => open === count,
-  );
+const expectOpen = async ({ sidecar }: Governed, count: number) => {
+  await idle();
+  expect(sidecar.openCalls).toBe(count);
+};
 
 const messages = [{ role: 'user' as const, content: 'Go on.' }];
 const openai = ({ openaiBaseUrl: baseURL }: Governed) => new OpenAI({ baseURL, apiKey: 'key' });
@@ -61,7 +62,7 @@ describe.each([
       for await (const _ of await open(governed)) governed.change(stopping(ALL, rest));
     };
     await expect(read()).rejects.toThrow(SAID);
-    await untilOpen(governed, 0);
+    await expectOpen(governed, 0);
     await expect(open(governed)).rejects.toThrow(`${SAID} The call was not executed.`);
     expect(governed.sidecar.usage()).toMatchObject([{ admitted: 1, refused: 1 }]);
   });
@@ -92,7 +93,7 @@ it('a stop denies a call that is awaiting its response, aborts the upstream requ
     { error: { flyball: { reason: 'INTERRUPTED', executed: null } } },
   ]);
   await sent.closed;
-  await untilOpen(governed, 0);
+  await expectOpen(governed, 0);
   expect(governed.sidecar.decision(response.headers.get('flyball-decision') ?? '')?.settle).toMatchObject({
     outcome: 'aborted',
     status: 403,
@@ -105,7 +106,7 @@ it("a stop denies held calls without sending them, and another user's call gets 
   const answers = [];
   for (const [at, user] of ['ann', 'ann', 'ann', 'bob'].entries()) {
     answers.push(call(governed, { 'flyball-user': user }));
-    await untilOpen(governed, at + 1);
+    await expectOpen(governed, at + 1);
   }
   await governed.upstream.next();
   governed.change(stopping('{user: ann}'));
@@ -126,9 +127,9 @@ it('a stop denies every held call, even one that would fit once the call ahead o
     post(governed, PLAIN.chat, { messages: [{ role: 'user', content: 'word '.repeat(words) }] });
   await (await send(1_200)).text();
   const large = send(1_200);
-  await untilOpen(governed, 1);
+  await expectOpen(governed, 1);
   const small = send(1);
-  await untilOpen(governed, 2);
+  await expectOpen(governed, 2);
   governed.change(policyOf([limit], `  stops: [${ALL}]\n`));
   expect((await Promise.all([large, small])).map(({ headers }) => headers.get('flyball-reason'))).toEqual([
     'STOPPED',
@@ -153,12 +154,14 @@ it('a stopped call is not sent if it was waiting for another call in the same re
   const running = send('slow');
   const { response } = await server.call();
   const batch = send('send_email', 'slow');
-  await until(governed.metrics, (all) => all.includes('flyball_held_calls 1'));
+  await idle();
+  expect(await governed.metrics()).toContain('flyball_held_calls 1');
   governed.change(policyOf(limits, '  stops: [{tool: send_email}]\n'));
   response.end();
   await running;
   expect([(await batch).headers.get('flyball-reason'), server.calls.length]).toEqual(['STOPPED', 1]);
-  await until(governed.metrics, (all) => all.includes('flyball_open_reservations 0'));
+  await idle();
+  expect(await governed.metrics()).toContain('flyball_open_reservations 0');
 });
 
 it('calls are allowed again once the stop is lifted or expires', async () => {
@@ -243,7 +246,7 @@ describe('a stop fails a running task and reports that the tool may have run', (
   });
 
   it('when the MCP stream has been resumed', async () => {
-    const { tool, send, change, idle } = await startTasks();
+    const { tool, send, change, expectNothingOpen } = await startTasks();
     const rpc = async (method: string, params: object) => {
       const body = JSON.stringify({ jsonrpc: '2.0', id: 1, method, params });
       const headers = { 'mcp-protocol-version': '2025-11-25', 'mcp-session-id': 's' };
@@ -254,7 +257,7 @@ describe('a stop fails a running task and reports that the tool may have run', (
     response.writeHead(200, { 'content-type': 'text/event-stream' }).end('id: 1\nretry: 0\ndata:\n\n');
     await tool.call(1);
     change(STOPPED);
-    await idle();
+    await expectNothingOpen();
     expect((await rpc('tasks/result', { taskId })).error).toMatchObject({
       message: expect.stringContaining('A stop interrupted'),
       data: { reason: 'INTERRUPTED', executed: null },

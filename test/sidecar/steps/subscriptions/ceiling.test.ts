@@ -7,8 +7,11 @@ import { RESUME_NOTE } from '../../../../core/budget-notes/note-words.ts';
 import { readSavedPlans } from '../../../../sidecar/steps/subscriptions/saved-plans.ts';
 import { sendCall } from '../../../send-call.ts';
 import { folderOf } from '../../../temporary-folder.ts';
+import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { startGoverned } from '../../governed.ts';
 import { readingOf, startPlanProvider, TOKEN } from './plan-provider.ts';
+
+const clock = useVirtualTime();
 
 const CEILING = { planCeilingPercent: 57 };
 const DENIED = 'PLAN_CEILING_REACHED';
@@ -58,7 +61,8 @@ async function start(headers: Record<string, string>, spec: object = CEILING, st
   const change = async (next: object) => {
     const before = revisions.length;
     governed.change(toPolicy(next));
-    await expect.poll(() => revisions.length).toBeGreaterThan(before);
+    await idle();
+    expect(revisions.length).toBeGreaterThan(before);
   };
   return { sidecar: governed.sidecar, provider, warnings, notes, send, call, change };
 }
@@ -66,7 +70,7 @@ async function start(headers: Record<string, string>, spec: object = CEILING, st
 it('a call is denied once a window is at the ceiling, with the window that resets last', async () => {
   const { provider, call, send, warnings } = await start(readingOf('5h', 0.569));
   expect([await call(), await call()]).toEqual([200, 200]);
-  const resetMs = Math.ceil(Date.now() / 60_000 + 3_000) * 60_000;
+  const resetMs = Math.ceil(clock.wallMs() / 60_000 + 3_000) * 60_000;
   provider.headers = { ...readingOf('5h', 0.9), ...readingOf('7d', 0.57, resetMs) };
   expect(Object.fromEntries((await send()).headers)).toMatchObject(provider.headers);
   const denied = await send();
@@ -113,7 +117,7 @@ it("a model's window also denies a call that has it as a fallback, as an advisor
 
 it("a run's movement survives a reading that lacks the window", async () => {
   const { provider, call, sidecar } = await start({});
-  const resetMs = Date.now() + 3_600_000;
+  const resetMs = clock.wallMs() + 3_600_000;
   for (const [window, used, token] of [
     ['7d_opus', 0.1, TOKEN],
     ['7d_opus', 0.3, TOKEN],
@@ -163,7 +167,7 @@ it('a reading survives a restart, and its file has no token', async () => {
   // The next response replaces a damaged file.
   writeFileSync(file, '{"format":1,"record":{"windows":[null,{"usedPercent":"9"}');
   expect([await second.call(), await second.call()]).toEqual([200, DENIED]);
-  expect(readSavedPlans(path, Date.now() + 2 * 3_600_000)).toEqual([]);
+  expect(readSavedPlans(path, clock.wallMs() + 2 * 3_600_000)).toEqual([]);
 });
 
 it('an account is listed once after its token was refreshed', async () => {
@@ -175,7 +179,7 @@ it('an account is listed once after its token was refreshed', async () => {
   );
   await call();
   await call({}, `${TOKEN}-2`);
-  expect(readSavedPlans(path, Date.now())).toMatchObject([
+  expect(readSavedPlans(path, clock.wallMs())).toMatchObject([
     { upstream: 'anthropic', windows: [{ usedPercent: 10 }] },
   ]);
 });
@@ -185,13 +189,14 @@ it.each([
   ['a reading that is not a number', readingOf('5h', 'high')],
   ["only another model's window", readingOf('7d_opus', 0.1)],
   ['an empty reading', readingOf('5h', '')],
-  ['a reset in milliseconds', readingOf('5h', 0.9, 1_000 * Date.now())],
+  ['a reset in milliseconds', readingOf('5h', 0.9, 1_000 * clock.wallMs())],
   ['a reset long ago', readingOf('5h', 0.9, 1_000)],
   ['an unknown window beside a known one', { ...readingOf('5h', 0.1), ...readingOf('lunar', 0.1) }],
 ])('calls with %s are allowed, counted, and reported once', async (_, headers) => {
   const { call, sidecar, warnings } = await start(headers);
   expect([await call(), await call()]).toEqual([200, 200]);
-  await expect.poll(sidecar.usage).toMatchObject([{ callsWithoutPlanReading: 2 }]);
+  await idle();
+  expect(sidecar.usage()).toMatchObject([{ callsWithoutPlanReading: 2 }]);
   expect(warnings).toHaveLength(1);
 });
 
@@ -228,6 +233,7 @@ it.each([
   const { provider, call, notes } = await start(readingOf('5h', 0.56), { ...CEILING, limits });
   await call();
   await call({ messages: historyOf(1), thinking: { type: 'adaptive' } });
-  await expect.poll(() => notes).toEqual([outcome]);
+  await idle();
+  expect(notes).toEqual([outcome]);
   expect(provider.bodies[1]?.includes('56 % used')).toBe(outcome === 'told');
 });

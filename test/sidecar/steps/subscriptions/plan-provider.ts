@@ -5,12 +5,17 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { onTestFinished } from 'vitest';
+import { testClock } from '../../../time/test-clock.ts';
 import { claudeWindow } from '../../protocol/subscriptions/headers.ts';
 
 export const TOKEN = 'sk-ant-oat01-not-a-real-token';
 
 /** Returns the headers of a window such as `5h`, which resets in an hour. */
-export function readingOf(window: string, utilization: number | string, resetMs = Date.now() + 3_600_000) {
+export function readingOf(
+  window: string,
+  utilization: number | string,
+  resetMs = testClock().wallMs() + 3_600_000,
+) {
   return claudeWindow(window, utilization, Math.ceil(resetMs / 1_000));
 }
 

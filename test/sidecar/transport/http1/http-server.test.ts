@@ -106,7 +106,7 @@ describe('a response', () => {
     });
     const client = open();
     await client.send(requestHead('POST /', ['Transfer-Encoding: chunked']));
-    await client.until('begun');
+    await client.received('begun');
     await client.send('xyz\r\n');
     await client.closed;
     expect([closes, client.text().endsWith(chunk('begun'))]).toEqual([1, true]);

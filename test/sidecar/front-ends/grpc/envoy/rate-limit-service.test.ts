@@ -8,9 +8,11 @@ import {
   RateLimitService,
 } from '../../../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
 import { ABORTS } from '../../../../storm.ts';
+import { idle, useVirtualTime } from '../../../../time/virtual-time.ts';
 import { policyOf } from '../../../governed.ts';
-import { until } from '../../../until.ts';
 import { startWorld, TOOL, type World } from '../world.ts';
+
+useVirtualTime();
 
 const { shouldRateLimit } = RateLimitService.method;
 
@@ -140,7 +142,8 @@ describe('ShouldRateLimit', () => {
     expect(await ask(world, [[MODEL]])).toBe('ROUTE_NOT_METERED');
     world.change(policyOf([budget('tokens', 'TotalTokens', 100, ', reserve: Strict')]));
     const announced = () => ask(world, [[MODEL], [{ unit: 'total_tokens' }, 0]]);
-    await until(announced, (reason) => reason === 'COST_NOT_BOUNDED');
+    await idle();
+    expect(await announced()).toBe('COST_NOT_BOUNDED');
   });
 
   it('explains in its denial how a proxy can declare that it reports tokens', async () => {
@@ -167,8 +170,10 @@ describe('ShouldRateLimit', () => {
       policyOf(['{name: slots, unit: Concurrency, max: 1, onLimit: {action: Hold, maxWait: 60s}}']),
     );
     await world.client.reserve({ call: TOOL });
-    const held = (count: number) =>
-      until(world.metrics, (text) => text.includes(`\nflyball_held_calls ${count}\n`));
+    const held = async (count: number) => {
+      await idle();
+      expect(await world.metrics()).toContain(`\nflyball_held_calls ${count}\n`);
+    };
     for (let round = 0; round < ABORTS / 80; round++) {
       // Node closes a connection after 1,000 resets in a short time.
       const client = world.connect();
