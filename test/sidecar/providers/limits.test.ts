@@ -3,13 +3,11 @@
 
 import { Ollama } from 'ollama';
 import { describe, expect, it } from 'vitest';
-import { advance, useVirtualTime } from '../../time/virtual-time.ts';
 import { readUsed, untilNothingOpen } from '../front-ends/http/books.ts';
 import { policyOf } from '../governed.ts';
+import { until } from '../until.ts';
 import { SDKS } from './sdks.ts';
 import { post, startWorld } from './world.ts';
-
-useVirtualTime();
 
 const chat = (content: string, more: object = {}) => ({
   model: 'qwen3',
@@ -28,8 +26,10 @@ describe('ComputeSeconds', () => {
       `${world.url}/upstream/fast/chat/completions`,
       chat('please stall', { stream: true }),
     );
-    await advance(2_000);
-    expect((await readUsed(world)).gpu).toBeGreaterThan(1);
+    await until(
+      () => readUsed(world),
+      (used) => (used.gpu ?? 0) > 1,
+    );
     await stalled.body?.cancel();
     await untilNothingOpen(world);
     const denied = await post(`${world.env.OLLAMA_HOST}/api/chat`, chat('hi'));
