@@ -119,7 +119,7 @@ export class HostAdmission {
 
   #countedTunnel(): Call | undefined {
     const { host, model } = this.#traffic;
-    if (model?.isOnSocket) return undefined;
+    if (model?.isTunnelCounted) return undefined;
     const call = this.#identifyTunnel();
     return model ? toModelTunnel(this.#context.governor, call, host.whole.name, model.upstream.name) : call;
   }

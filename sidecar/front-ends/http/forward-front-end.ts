@@ -39,8 +39,8 @@ export type ProxiedModelCall = {
   readonly upstream: Upstream;
   /** The host's name in the rules. */
   readonly hostName: string;
-  /** Whether the call is a message on a WebSocket, whose handshake was already counted as the tunnel. */
-  readonly isOnSocket?: boolean;
+  /** Whether the call's tunnel was already counted, such as at the handshake of its WebSocket. */
+  readonly isTunnelCounted?: boolean;
 };
 
 export interface ProxyFrontEnd extends ForwardFrontEnd {

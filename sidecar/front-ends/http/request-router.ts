@@ -214,6 +214,7 @@ export class RequestRouter implements RequestHandler {
   }
 
   #serveUpstream(given: Messages, target: UpstreamTarget, named: Upstream): void {
+    // Routing comes first, because it removes a user token that only the joined sidecar can verify.
     const route = this.#options.next?.route(given, target, named);
     const upstream = route?.upstream ?? named;
     this.#admitAtHost({ messages: route?.messages ?? given, target, upstream }, (allowed) =>
@@ -259,9 +260,7 @@ export class RequestRouter implements RequestHandler {
   async #serveSocket(request: SocketRequest): Promise<void> {
     this.#sockets ??= this.#options
       .openSockets?.(this.#context, (messages, target, upstream) =>
-        this.#admitAtHost({ messages, target, upstream, isOnSocket: true }, (allowed) =>
-          this.#start(allowed, target, upstream),
-        ),
+        this.#startIfHostAllowed(messages, target, upstream),
       )
       .catch(() => undefined);
     const sockets = await this.#sockets;
@@ -326,6 +325,13 @@ export class RequestRouter implements RequestHandler {
     return exchange;
   }
 
+  /** For a call whose tunnel was admitted earlier. The rules on its host may have changed since. */
+  #startIfHostAllowed(messages: Messages, target: UpstreamTarget, upstream: Upstream): void {
+    this.#admitAtHost({ messages, target, upstream, isTunnelCounted: true }, (allowed) =>
+      this.#start(allowed, target, upstream),
+    );
+  }
+
   /** Starts a request to a provider, after verifying its AWS signature if it has one. */
   #admit(messages: Messages, target: UpstreamTarget, upstream: Upstream): void {
     if (!isSigned(messages.request, upstream.service)) {
@@ -339,7 +345,7 @@ export class RequestRouter implements RequestHandler {
       deny: denyCall,
       start: (checked, signing) =>
         this.#port.isTakingCalls()
-          ? this.#start(checked, target, signing)
+          ? this.#startIfHostAllowed(checked, target, signing)
           : denyCall(stopping(messages.connection.id)),
     });
   }

@@ -107,3 +107,24 @@ it('a WebSocket counts as one tunnel, and its calls are denied once its host is 
   change(policyOf([ONCE, NEVER]));
   expect(await call()).toContain('LIMIT_IS_ZERO');
 });
+
+it('a signed call is denied if its host is forbidden during the upload', async () => {
+  const host = 'bedrock-runtime.eu-west-3.amazonaws.com';
+  const { url, change } = await start({ policies: policyOf([ONCE]) });
+  const credential = 'AKIDEXAMPLE/20270101/eu-west-3/bedrock/aws4_request';
+  const sent = request(url, {
+    method: 'POST',
+    path: `https://${host}/model/amazon.nova-lite-v1:0/converse`,
+    headers: {
+      host,
+      expect: '100-continue',
+      'x-amz-date': '20270101T000000Z',
+      authorization: `AWS4-HMAC-SHA256 Credential=${credential}, SignedHeaders=host;x-amz-date, Signature=${'0'.repeat(64)}`,
+    },
+    agent: false,
+  });
+  await once(sent, 'continue');
+  change(policyOf([ONCE], `  restrictedTools: [${host}]\n`));
+  const [response] = await once(sent.end('{"messages":[]}'), 'response');
+  expect([response.resume().headers['flyball-reason'], internet.seen]).toEqual(['TOOL_RESTRICTED', []]);
+});
