@@ -28,10 +28,11 @@ export const CLIENT_CHECKS: readonly LaptopCheck[] = [
 
 function checkCodex(env: NodeJS.ProcessEnv): CheckFinding[] {
   const where = codexConfigFile(env);
+  const settings = findCodexSettings(env, 'model_provider');
+  if (settings === undefined)
+    return [{ where, problem: "failed to parse Codex's configuration", fix: "check the file's TOML syntax" }];
   const problem = 'Codex uses the base_url of the custom model_provider';
-  return findCodexSettings(env, 'model_provider')?.some(
-    ({ value, isTopLevel }) => isTopLevel && value !== 'openai',
-  )
+  return settings.some(({ value, isTopLevel }) => isTopLevel && value !== 'openai')
     ? [{ where, problem, fix: 'remove model_provider, and set openai_base_url to its URL' }]
     : [];
 }

@@ -9,10 +9,11 @@ import { CODEX, clientOfWord } from '../../../lib/agent-env/clients.ts';
 import { parseUpstreamUrl } from '../../../lib/runtime/name-parsers.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { programAt, withOptions } from '../../capture/started-program.ts';
+import type { Terminal } from '../../command/command.ts';
 import { findExecutable, readText } from '../../command/local-files.ts';
 import { ownUpstreams } from '../../local-sidecar/environment.ts';
 import type { ClientSetup, StartedCommand } from './client-setup.ts';
-import { codexHome, findCodexSettings } from './codex-config.ts';
+import { codexConfigFile, codexHome, findCodexSettings } from './codex-config.ts';
 
 /** The folder that contains the `codex` shim, which adds arguments whenever Codex is started by name. */
 // The path is relative to the bundle, dist/bundle/.
@@ -35,7 +36,7 @@ export const codex: ClientSetup = ({ words, terminal, upstreams, isJoined }) => 
       ? { ...command, env: { ...command.env, ...variables, PATH: `${SHIMS}${delimiter}${command.env.PATH}` } }
       : command;
   const none: ReturnType<ClientSetup> = { apply: (command) => withShim(command) };
-  const own = at === undefined && !isInstalled ? undefined : codexUrl(env);
+  const own = at === undefined && !isInstalled ? undefined : codexUrl(terminal);
   const usual = upstreams?.get(OPENAI) ?? usualUrl(env);
   if (own === undefined || usual === undefined) return none;
   const isNamed = upstreams?.has(OPENAI) === true;
@@ -119,9 +120,14 @@ function isChatGptSignIn(auth: string): boolean {
 }
 
 /** The base URL in the user's Codex configuration, or the default; undefined if it is not valid. */
-function codexUrl(env: NodeJS.ProcessEnv): URL | undefined {
-  const settings = findCodexSettings(env, 'openai_base_url');
-  if (settings === undefined) return undefined;
+function codexUrl(terminal: Terminal): URL | undefined {
+  const settings = findCodexSettings(terminal.env, 'openai_base_url');
+  if (settings === undefined) {
+    terminal.err(
+      `flyball: warning: failed to parse ${codexConfigFile(terminal.env)}, so Codex keeps its base URL: check the file's TOML syntax\n`,
+    );
+    return undefined;
+  }
   const text = settings.find(({ isTopLevel }) => isTopLevel)?.value;
   if (text === undefined) return defaultUrl();
   const parsed = parseUpstreamUrl(text);

@@ -75,6 +75,7 @@ it.each<[string, number, Setup]>([
   ['ca-doubtful', 0, { env: { REQUESTS_CA_BUNDLE: '~/ca.pem', FLYBALL_CAPTURE: 'off' } }],
   ['join-fails', 1, { flags: '--join http://127.0.0.1:1' }],
   ['client-bypasses', 0, { files: { '.codex/config.toml': 'model_provider = "mine"' } }],
+  ['client-bypasses', 0, { files: { '.codex/config.toml': 'model_provider = "SECRET' } }],
   ['client-bypasses', 0, { files: { '.claude/settings.json': '{"env": {"ANTHROPIC_BASE_URL": "SECRET"}}' } }],
 ])('reports %s with exit code %i and a fix, without printing secrets: %j', async (check, code, {
   files,
