@@ -171,7 +171,7 @@ export class RunningTask {
     this.#stored = stored ?? this.#stored;
     if (stored !== undefined && isOpen(stored.task)) return;
     this.#isDone = true;
-    this.#saver?.cancel();
+    this.#saver.cancel();
     // Respond to the caller if it is still waiting, because another sidecar may have ended the task.
     this.#acknowledge();
     this.#call.abort({ state: 'cancelled' });

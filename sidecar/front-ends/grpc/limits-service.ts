@@ -40,6 +40,7 @@ import type { Connections } from './connections.ts';
 import { type FieldProblem, FieldProblems } from './field-problems.ts';
 import { type GrpcDenial, toGrpcDenial, toGrpcError } from './grpc-denial.ts';
 import { toLimitStatusMessage } from './limit-status-message.ts';
+import { remainingMsOf } from './remaining-time.ts';
 import { checkUsage, type ReportedOutcome, toReportedUsage } from './reported-usage.ts';
 import { MAX_OPEN, MAX_OPEN_PER_CONNECTION, MAX_TTL_MS } from './reservation-registry.ts';
 import { type ReserveContext, repeatableOf, reserveCall } from './reserve-call.ts';
@@ -103,8 +104,7 @@ function reserve(
     connection,
     request,
     requested: trace ? { ...read.requested, call: { ...read.requested.call, trace } } : read.requested,
-    // grpc-js computes the deadline on the system clock.
-    deadlineMs: context.clock.wallMs() + Number(rpc.getDeadline()) - Date.now(),
+    deadlineMs: context.clock.wallMs() + remainingMsOf(rpc),
     libraryRetries: () => retriesOf(rpc.metadata),
     onCancelled: (listener) => rpc.on('cancelled', listener),
     reply,

@@ -169,7 +169,7 @@ export class Spool {
 
   #drop(id: string): void {
     const kept = this.#entries.get(id);
-    kept?.expiry?.cancel();
+    kept?.expiry.cancel();
     this.#bytes -= kept?.body.length ?? 0;
     this.#entries.delete(id);
   }

@@ -35,6 +35,7 @@ import type { HttpResponse } from '../../../protocol/protocol.ts';
 import { appendLimitHeaders } from '../../http/limit-headers.ts';
 import { unreadCall } from '../call-request.ts';
 import type { LimitsContext } from '../limits-service.ts';
+import { remainingMsOf } from '../remaining-time.ts';
 import { repeatableOf } from '../reserve-call.ts';
 import { type EnvoyCall, readEnvoyCall } from './envoy-call.ts';
 
@@ -141,8 +142,7 @@ class RateLimitRpc {
   }
 
   #decide({ wanted, use }: EnvoyCall): void {
-    // grpc-js computes the deadline on the system clock.
-    const timeoutMs = Number(this.#rpc.getDeadline()) - Date.now();
+    const timeoutMs = remainingMsOf(this.#rpc);
     const toRepeatable = () => repeatableOf(wanted.call, this.#connection, undefined);
     const admission = new Admission(this.#context);
     admission.submit({
