@@ -21,12 +21,23 @@ const MODEL = 'test/real-model/*.test.ts';
 const IDENTITY = 'test/identity-provider/*.test.ts';
 const DOCKERFILE = 'test/dockerfile/*.test.ts';
 
+/**
+ * Each sidecar reserves megabytes of buffers that a test never touches. By default, V8 would run a full garbage
+ * collection after every few tests because of them. The slow tier keeps the defaults, because it measures memory.
+ */
+const RARE_COLLECTIONS = [
+  '--external-memory-accounted-in-global-limit',
+  '--initial-old-space-size=512',
+  '--min-semi-space-size=16',
+  '--no-memory-reducer',
+];
+
 /** The timeouts leave room for a busy machine, on which a test can take ten times as long. */
 function tier(
   name: string,
   timeoutMs: number,
   include: string[],
-  { exclude = [] as string[], isolate = false } = {},
+  { exclude = [] as string[], isolate = false, execArgv = [] as string[] } = {},
 ): TestProjectInlineConfiguration {
   return {
     test: {
@@ -39,6 +50,7 @@ function tier(
       expect: { poll: { timeout: 50_000 } },
       // No test mocks a module. So Node loads the sources itself, once for each worker.
       isolate,
+      execArgv,
       experimental: { viteModuleRunner: false, nodeLoader: false },
       env: {
         XDG_STATE_HOME: state,
@@ -79,11 +91,11 @@ function withVirtualTime(
   name: string,
   timeoutMs: number,
   include: string,
-  exclude: string[] = [],
+  { exclude, execArgv = [] }: { exclude: string[]; execArgv?: string[] },
 ): TestProjectInlineConfiguration[] {
   const virtual = globSync(include, { exclude }).filter((file) => IN_VIRTUAL_TIME.has(file));
   return [
-    tier(name, timeoutMs, [include], { exclude: [...exclude, ...virtual] }),
+    tier(name, timeoutMs, [include], { exclude: [...exclude, ...virtual], execArgv }),
     tier(`${name}-virtual-time`, timeoutMs, virtual, { isolate: true }),
   ];
 }
@@ -92,8 +104,11 @@ export default defineConfig({
   test: {
     reporters: ['default', new SummaryReporter()],
     projects: [
-      ...withVirtualTime('fast', 60_000, 'test/**/*.test.ts', [SLOW, SYSTEM, MODEL, IDENTITY, DOCKERFILE]),
-      ...withVirtualTime('slow', 180_000, SLOW, [SIMULATIONS]),
+      ...withVirtualTime('fast', 60_000, 'test/**/*.test.ts', {
+        exclude: [SLOW, SYSTEM, MODEL, IDENTITY, DOCKERFILE],
+        execArgv: RARE_COLLECTIONS,
+      }),
+      ...withVirtualTime('slow', 180_000, SLOW, { exclude: [SIMULATIONS] }),
       // They never wait, so `make test-all` runs them at a low priority.
       tier('slow-core', 1_200_000, [SIMULATIONS]),
       tier('system', 180_000, [SYSTEM], { exclude: [FAULTS] }),

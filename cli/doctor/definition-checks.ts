@@ -4,7 +4,7 @@ import { abbreviateList } from '../../core/common/abbreviate-list.ts';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { isMap, listOf, mapOf } from '../../core/common/plain-value.ts';
 import { crdOf } from '../../core/policy/crd/crd.ts';
-import { API_VERSION, POLICY_KINDS } from '../../core/policy/description.ts';
+import { API_VERSION, POLICY_KINDS, type PolicyKind } from '../../core/policy/description.ts';
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import { POLICY_PLURALS } from '../../operator/kube/policies/policy-resource.ts';
 import type { Check, ClusterSnapshot } from './check.ts';
@@ -37,6 +37,9 @@ type UnknownField = {
   readonly known: readonly string[];
 };
 
+/** Generating a CRD is the most expensive step of all checks. */
+const ownCrds = new Map<PolicyKind, ReturnType<typeof crdOf>>();
+
 const old: Check = {
   name: 'crd-old',
   title: 'A CustomResourceDefinition is older than Flyball: newer policy fields are rejected or dropped.',
@@ -45,7 +48,9 @@ const old: Check = {
     POLICY_KINDS.flatMap((kind) => {
       const lacking = (['spec', 'status'] as const).flatMap((part) => {
         const actual = schemaOf(cluster, kind, part);
-        return actual === undefined ? [] : missingFields(partOf(crdOf(kind), part) ?? {}, actual, part);
+        return actual === undefined
+          ? []
+          : missingFields(partOf(ownCrds.getOrInsertComputed(kind, crdOf), part) ?? {}, actual, part);
       });
       if (lacking.length === 0) return [];
       return [

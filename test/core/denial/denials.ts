@@ -13,6 +13,7 @@ import {
   type Violation,
 } from '../../../core/denial/denial.ts';
 import { mayCarry } from '../../../core/denial/deny-class.ts';
+import { ANY_CHARACTER } from '../../any-character.ts';
 
 /** Every class with every reason that it may carry. */
 export const CARRIED: readonly (readonly [DenyClass, Reason])[] = DENY_CLASSES.flatMap((denyClass) =>
@@ -139,7 +140,7 @@ export function denialOf(denyClass: DenyClass, reason: Reason, limits: 0 | 1 | 3
 /** Mostly valid Kubernetes names, plus arbitrary strings, which every signal must handle. */
 const anyName = fc.oneof(
   fc.stringMatching(/^[a-z0-9][a-z0-9.-]{0,62}$/),
-  fc.string({ unit: 'binary', maxLength: 300 }),
+  fc.string({ unit: ANY_CHARACTER, maxLength: 300 }),
   fc.constantFrom('billing', 'usage-quota', 'x'.repeat(253), '"', '\\', '\\"', 'a\r\nb: c', ''),
 );
 
@@ -184,6 +185,6 @@ export const anyDenial: fc.Arbitrary<Denial> = fc
     kind: fc.constantFrom(...CARRIED),
     waitMs: anyWaitMs,
     violations: fc.array(anyViolation, { maxLength: 12 }),
-    detail: fc.oneof(fc.constant(''), fc.string({ unit: 'binary', maxLength: 400 })),
+    detail: fc.oneof(fc.constant(''), fc.string({ unit: ANY_CHARACTER, maxLength: 400 })),
   })
   .map(({ kind: [denyClass, reason], ...rest }) => ({ class: denyClass, reason, ...rest }));

@@ -8,6 +8,7 @@ import { editLists } from '../../../sidecar/mcp/own-responses.ts';
 import { MAX_KEYS, readJson } from '../../../sidecar/protocol/http/json-body.ts';
 import { parseJson } from '../../../sidecar/protocol/json/json.ts';
 import { MessageStream } from '../../../sidecar/protocol/response/edited-response.ts';
+import { ANY_CHARACTER } from '../../any-character.ts';
 import { damaged } from '../../damaged-text.ts';
 import { inPieces } from '../protocol/cuts.ts';
 import { rpcResult, toolCall } from './sdks/messages.ts';
@@ -87,7 +88,7 @@ describe('findToolCall', () => {
 
 describe('contradictsBody', () => {
   it('decodes any base64-encoded tool name', () => {
-    const names = fc.oneof(fc.string({ unit: 'binary' }), fc.constantFrom('a', '$&', '=?base64?YQ==?='));
+    const names = fc.oneof(fc.string({ unit: ANY_CHARACTER }), fc.constantFrom('a', '$&', '=?base64?YQ==?='));
     fc.assert(
       fc.property(names, names, (inHeader, tool) => {
         const fields = ['mcp-name', `=?base64?${Buffer.from(inHeader).toString('base64')}?=`];

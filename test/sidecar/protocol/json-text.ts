@@ -1,6 +1,7 @@
 // JSON documents for property tests: any value, with arbitrary equivalent whitespace and escapes.
 
 import fc from 'fast-check';
+import { ANY_CHARACTER } from '../../any-character.ts';
 
 const SPACES = ['', '', '', ' ', '\n', '\t \r\n'];
 
@@ -10,7 +11,7 @@ type Json = null | boolean | number | string | readonly Json[] | { readonly [key
 export function jsonText({ plainStrings = false } = {}): fc.Arbitrary<string> {
   const string = plainStrings
     ? fc.stringMatching(/^[a-z0-9 {}[\],:]{0,8}$/)
-    : fc.string({ unit: 'binary', maxLength: 8 });
+    : fc.string({ unit: ANY_CHARACTER, maxLength: 8 });
   const { value } = fc.letrec<{ value: Json }>((tie) => ({
     value: fc.oneof(
       { maxDepth: 4, withCrossShrink: true },

@@ -4,10 +4,11 @@ import { inspect } from 'node:util';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { callsOfProgram } from '../../../../sidecar/protocol/tool-calls/program-calls.ts';
+import { ANY_CHARACTER } from '../../../any-character.ts';
 
 const PIECES = ['tools', 'tools.a(', 'const a=', '${', '\\u{110000}', '\\x', ...'.,:;()[]{}"\'`/*\\\n a1-'];
 const text = fc.string({
-  unit: fc.oneof(fc.constantFrom(...PIECES), fc.string({ unit: 'binary', maxLength: 1 })),
+  unit: fc.oneof(fc.constantFrom(...PIECES), fc.string({ unit: ANY_CHARACTER, maxLength: 1 })),
   size: 'medium',
 });
 

@@ -8,6 +8,7 @@ import { ActiveRules } from '../../../../../sidecar/call/active-rules.ts';
 import { readEnvoyCall } from '../../../../../sidecar/front-ends/grpc/envoy/envoy-call.ts';
 import { AgentRoster } from '../../../../../sidecar/identity/agent-roster.ts';
 import { ToolMeter } from '../../../../../sidecar/protocol/meter/tool-meter.ts';
+import { ANY_CHARACTER } from '../../../../any-character.ts';
 import { actionOf } from '../../../../core/stops/actions.ts';
 import { bookOf, startPrices } from '../../../../prices.ts';
 import { WORKLOAD } from '../../../defaults.ts';
@@ -30,7 +31,7 @@ const entry = fc.oneof(
   fc.record({ key: fc.constant('unit'), value: fc.constantFrom(...UNITS) }),
   fc.record({
     key: fc.constantFrom(...NAMES),
-    value: fc.oneof(fc.constant('a'), fc.string({ unit: 'binary' })),
+    value: fc.oneof(fc.constant('a'), fc.string({ unit: ANY_CHARACTER })),
   }),
 );
 const descriptor = fc.record(
