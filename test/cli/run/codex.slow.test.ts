@@ -115,6 +115,13 @@ describe('a package runner', () => {
     expect(readFileSync(folder.pathOf('started'), 'utf8')).toBe(`${command}\n`);
   });
 
+  it('is started with a warning if its configuration cannot be parsed', async () => {
+    const home = createFolder({ 'config.toml': `openai_base_url = "${own.openaiBaseUrl}"\n[` });
+    const end = await run(['npx', '@openai/codex', 'exec'], { CODEX_HOME: home.path });
+    home.remove();
+    expect(end.err).toMatch(/failed to parse \S+config\.toml, so Codex keeps its base URL/);
+  });
+
   it("is not invoked to detect a ChatGPT sign-in, because Codex's files are read instead", async () => {
     const home = createFolder({
       'config.toml': `openai_base_url = "${own.openaiBaseUrl}"`,
