@@ -3,8 +3,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { HourSum } from '../../../core/history/hour-sum.ts';
 import { type ReportStream, UsageReporter } from '../../../sidecar/control/usage-reporter.ts';
 import { sumOf } from '../../operator/history/sample-sums.ts';
-import { VirtualClock } from '../../time/virtual-clock.ts';
-import { idle, useVirtualTime } from '../../time/virtual-time.ts';
+import { advance, idle, useVirtualTime } from '../../time/virtual-time.ts';
 
 type Stream = ReportStream & { readonly heard: string[] };
 
@@ -15,15 +14,16 @@ function streamOf(reportEveryMs = 2_000): Stream {
   return { reportEveryMs, isFull: false, heard, send };
 }
 
-let clock: VirtualClock;
+const clock = useVirtualTime();
+
 let streams: Stream[];
 let sums: HourSum[];
 let reporter: UsageReporter;
 beforeEach(() => {
-  clock = new VirtualClock();
   [streams, sums] = [[], [sumOf()]];
   reporter = new UsageReporter(() => streams, clock);
   reporter.start({ sums: { drain: () => sums.splice(0) }, activity: () => [] });
+  return () => reporter.close();
 });
 
 function connect(stream = streamOf()): Stream {
@@ -33,39 +33,43 @@ function connect(stream = streamOf()): Stream {
 }
 
 describe('the usage reporter', () => {
-  it('sends nothing to a replica of an older version, and keeps the totals until it reaches a newer replica', () => {
+  it('sends nothing to a replica of an older version, and keeps the totals until it reaches a newer replica', async () => {
     const old = connect(streamOf(0));
-    clock.advance(60_000);
+    await advance(60_000);
     expect([old.heard, sums.length]).toEqual([[], 1]);
-    expect(connect().heard).toEqual(['activity', 'usage 1']);
+    const newer = connect();
+    await idle();
+    expect(newer.heard).toEqual(['activity', 'usage 1']);
   });
 
-  it('resends a report after 10 s or on a new stream, and sends the next report only after the first is stored', () => {
+  it('resends a report after 10 s or on a new stream, and sends the next report only after the first is stored', async () => {
     const first = connect();
+    await idle();
     sums.push(sumOf());
-    clock.advance(9_000);
+    await advance(9_000);
     expect(first.heard).toEqual(['activity', 'usage 1']);
-    clock.advance(4_000);
+    await advance(4_000);
     expect(first.heard).toEqual(['activity', 'usage 1', 'usage 1']);
     const second = connect();
+    await idle();
     reporter.stored({ seq: 1n, reportEveryMs: 2_000 });
-    clock.advance(3_000);
+    await advance(3_000);
     expect(second.heard).toEqual(['activity', 'usage 1', 'usage 2']);
   });
 
-  it('reports at the interval that its replica requests', () => {
+  it('reports at the interval that its replica requests', async () => {
     const stream = connect();
+    await idle();
     reporter.stored({ seq: 1n, reportEveryMs: 30_000 });
-    clock.advance(3_000);
+    await advance(3_000);
     sums.push(sumOf());
-    clock.advance(18_000);
+    await advance(18_000);
     expect(stream.heard).not.toContain('usage 2');
-    clock.advance(20_000);
+    await advance(20_000);
     expect(stream.heard).toContain('usage 2');
   });
 
   describe('with thousands of sessions', () => {
-    useVirtualTime();
     beforeEach(() => {
       sums = Array.from({ length: 8_000 }, (_, at) => sumOf({ session: `s${at}` }));
     });
@@ -76,7 +80,6 @@ describe('the usage reporter', () => {
       const second = connect();
       await idle();
       expect([stream.heard, second.heard]).toEqual([['activity'], ['activity', 'usage 1']]);
-      reporter.close();
     });
 
     it('flushes a partly built report at shutdown', async () => {
@@ -88,11 +91,12 @@ describe('the usage reporter', () => {
     });
   });
 
-  it('flushes all unacknowledged reports in order at shutdown', () => {
+  it('flushes all unacknowledged reports in order at shutdown', async () => {
     const stream = connect();
+    await idle();
     sums.push(sumOf());
     reporter.close();
-    clock.advance(60_000);
+    await advance(60_000);
     expect(stream.heard).toEqual(['activity', 'usage 1', 'usage 1', 'usage 2']);
   });
 });
