@@ -21,7 +21,7 @@ describe('flyball audit', () => {
     folder = createFolder();
     etcd = await startEtcd();
     store = createEtcdStore({ address: { urls: [etcd.url] }, clock: createClock() });
-    const registry = new Registry(store, new VirtualClock());
+    const registry = new Registry(store, new VirtualClock(1_764_000_000_000));
     const publish = (by: string, documents: readonly string[]) =>
       registry.publish({ documents: readDocuments(documents), by, conditions: [] });
     await publish('alice', [documentOf('a'), documentOf('b')]);
