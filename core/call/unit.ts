@@ -16,7 +16,7 @@ export const MICROS_PER_USD = 1_000_000;
 type Measure = 'count' | 'occupancy' | 'input' | 'output' | 'time' | 'argument';
 
 type UnitRow<Reason = string> = {
-  /** The position in a cost vector. Undefined if each limit has a separate amount (see argument-sum.ts). */
+  /** The position in a cost vector, or undefined if each limit has a separate amount (see argument-sum.ts). */
   readonly index: number | undefined;
   readonly label: {
     /** The name in the Backpressure object and over gRPC. It includes the denomination. */
