@@ -1,4 +1,4 @@
-// Replays of decision logs of every shape, and their reports. replay-sidecar.fuzz.test.ts compares them with a sidecar.
+// Replays of decision logs of every shape, and their reports. replay-sidecar.fuzz.slow.test.ts compares them with a sidecar.
 
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
