@@ -89,7 +89,7 @@ test-all: test ## run the checks and all test tiers, as CI does; needs root on D
 	$(MAKE) --no-print-directory --keep-going generated test-programs || status=1; \
 	mkdir -p .cache; \
 	VITEST_MAX_WORKERS=1 nice $(BUILT) check test-slow SLOW='--project slow-core' >.cache/background.log 2>&1 & \
-	$(BUILT) test-cluster test-system test-slow test-model SLOW='--project slow --project slow-virtual-time' || status=1; \
+	$(BUILT) test-cluster test-system test-slow test-model SLOW='--project slow --project slow-fake-timers' || status=1; \
 	wait $$! || status=1; \
 	cat .cache/background.log; \
 	exit $$status

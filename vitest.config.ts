@@ -76,27 +76,27 @@ const TEST_SOURCES = globSync('test/**/*.ts').map((file) => {
 });
 
 /** The files that fake the timers, or import one that does, directly or indirectly. */
-const IN_VIRTUAL_TIME = new Set(
+const WITH_FAKE_TIMERS = new Set(
   TEST_SOURCES.filter(({ fakesTimers }) => fakesTimers).map(({ file }) => file),
 );
 // The loop also visits the files that it adds.
-for (const imported of IN_VIRTUAL_TIME)
-  for (const { file, imports } of TEST_SOURCES) if (imports.includes(imported)) IN_VIRTUAL_TIME.add(file);
+for (const imported of WITH_FAKE_TIMERS)
+  for (const { file, imports } of TEST_SOURCES) if (imports.includes(imported)) WITH_FAKE_TIMERS.add(file);
 
 /**
- * A tier as two projects. Each file in virtual time gets a process of its own. In a shared one, the sockets and libraries
- * of earlier files would set their timers on the virtual clock, where they are counted and never fire.
+ * A tier as two projects. Each file with fake timers gets a process of its own. In a shared one, the sockets and libraries
+ * of earlier files would set their timers on the fake clock, where they are counted and never fire.
  */
-function withVirtualTime(
+function splitTier(
   name: string,
   timeoutMs: number,
   include: string,
   { exclude, execArgv = [] }: { exclude: string[]; execArgv?: string[] },
 ): TestProjectInlineConfiguration[] {
-  const virtual = globSync(include, { exclude }).filter((file) => IN_VIRTUAL_TIME.has(file));
+  const faking = globSync(include, { exclude }).filter((file) => WITH_FAKE_TIMERS.has(file));
   return [
-    tier(name, timeoutMs, [include], { exclude: [...exclude, ...virtual], execArgv }),
-    tier(`${name}-virtual-time`, timeoutMs, virtual, { isolate: true }),
+    tier(name, timeoutMs, [include], { exclude: [...exclude, ...faking], execArgv }),
+    tier(`${name}-fake-timers`, timeoutMs, faking, { isolate: true }),
   ];
 }
 
@@ -104,11 +104,11 @@ export default defineConfig({
   test: {
     reporters: ['default', new SummaryReporter()],
     projects: [
-      ...withVirtualTime('fast', 60_000, 'test/**/*.test.ts', {
+      ...splitTier('fast', 60_000, 'test/**/*.test.ts', {
         exclude: [SLOW, SYSTEM, MODEL, IDENTITY, DOCKERFILE],
         execArgv: RARE_COLLECTIONS,
       }),
-      ...withVirtualTime('slow', 180_000, SLOW, { exclude: [SIMULATIONS] }),
+      ...splitTier('slow', 180_000, SLOW, { exclude: [SIMULATIONS] }),
       // They never wait, so `make test-all` runs them at a low priority.
       tier('slow-core', 1_200_000, [SIMULATIONS]),
       tier('system', 180_000, [SYSTEM], { exclude: [FAULTS] }),
