@@ -216,6 +216,7 @@ export class ControlReplica implements ClaimUser {
       isAwaitingSidecars: this.#membership?.isAwaitingSidecars === true,
       sidecars: this.#register.connected,
       missing: this.#register.missing,
+      delay: this.sidecarServer.delay,
       hub: this.#options.hubLink?.state,
     };
   }

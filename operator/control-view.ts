@@ -5,6 +5,7 @@ import type { ReplicaMember } from './membership/cluster-layout.ts';
 import type { SourceState } from './registry/publisher.ts';
 import { type ReplicaState, savedShards, storeSilentMs } from './replica-state.ts';
 import type { ShardState } from './shards/owned-shard.ts';
+import type { DelayStatus } from './sidecars/owner-delay.ts';
 import type { RegisteredSidecar } from './sidecars/register-layout.ts';
 import type { MissingSidecar } from './sidecars/sidecar-register.ts';
 import type { StoreHealth } from './store/store.ts';
@@ -23,6 +24,8 @@ export type ControlView = {
   readonly storeProblem?: string;
   /** The link to the hub, if the cluster has one. */
   readonly hub?: HubLinkState;
+  /** Set while the replica is overloaded. */
+  readonly overload?: DelayStatus['overload'];
   readonly directory: SourceState;
   readonly publisher: string | undefined;
   readonly replicas: readonly ({ readonly name: string } & Pick<ReplicaMember, 'address' | 'healthPort'>)[];
@@ -54,6 +57,7 @@ export function toControlView(state: ReplicaState): ControlView {
     storeSilentMs: storeSilentMs(state),
     ...(store.kind === 'foreign' && { storeProblem: store.problem }),
     ...(state.hub && { hub: state.hub }),
+    ...(state.delay.overload && { overload: state.delay.overload }),
     directory: source,
     publisher: cluster?.holders.get('publisher')?.replica,
     replicas: [...(cluster?.members ?? [])].map(([name, { address, healthPort }]) => ({

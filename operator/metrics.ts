@@ -57,6 +57,20 @@ export const CONTROL_METRICS = {
     labels: { outcome: ['taken', 'not-owned'] },
     doc: 'Reports received from sidecars; `not-owned`: the report was for another replica',
   },
+  delay: {
+    name: 'flyball_control_delay_seconds',
+    type: 'gauge',
+    unit: 'seconds',
+    labels: { observer: ['replica', 'sidecars'] },
+    doc: 'Delay that has persisted for 15 s; `replica`: the mean wait in its queue and event loop; `sidecars`: the delay of late replies, as seen by a quarter of the reporting sidecars, and by at least two',
+  },
+  isOverloaded: {
+    name: 'flyball_control_overloaded',
+    type: 'gauge',
+    unit: '',
+    labels: {},
+    doc: '1 if either delay has reached 0.2 s in the last 30 s, otherwise 0',
+  },
   protocolErrors: {
     name: 'flyball_control_protocol_errors_total',
     type: 'counter',

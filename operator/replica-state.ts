@@ -8,6 +8,7 @@ import type { ControlMetrics } from './metrics.ts';
 import type { SourceState } from './registry/publisher.ts';
 import type { RegistryState } from './registry/registry.ts';
 import type { ShardState } from './shards/owned-shard.ts';
+import type { DelayStatus } from './sidecars/owner-delay.ts';
 import type { RegisteredSidecar } from './sidecars/register-layout.ts';
 import type { MissingSidecar } from './sidecars/sidecar-register.ts';
 import type { StoreHealth } from './store/store.ts';
@@ -33,6 +34,7 @@ export type ReplicaState = {
   /** The connected sidecars. */
   readonly sidecars: readonly RegisteredSidecar[];
   readonly missing: readonly MissingSidecar[];
+  readonly delay: DelayStatus;
   /** The link to the hub, if the cluster has one. An outage does not affect readiness: all other limits still work. */
   readonly hub?: HubLinkState | undefined;
 };
@@ -141,6 +143,11 @@ export function observeReplica(metrics: ControlMetrics, read: () => ReplicaState
   metrics.isPublisher.observe((set) => set({}, read().isPublisher ? 1 : 0));
   metrics.directory.observe((set) => set({ state: read().source }, 1));
   metrics.policyRevision.observe((set) => set({}, revisionOf(read().registry)));
+  metrics.delay.observe((set) => {
+    const { standingMs } = read().delay;
+    for (const observer of ['replica', 'sidecars'] as const) set({ observer }, standingMs[observer] / 1_000);
+  });
+  metrics.isOverloaded.observe((set) => set({}, read().delay.overload === undefined ? 0 : 1));
   metrics.storeSilence.observe((set) => set({}, (storeSilentMs(read()) ?? 0) / 1_000));
   metrics.storeUsage.observe((set) => {
     const { store } = read();

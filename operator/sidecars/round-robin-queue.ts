@@ -1,3 +1,5 @@
+import type { Clock } from '../../lib/runtime/clock.ts';
+
 /** A source of work, such as a stream with unread messages. */
 export interface Worker {
   /** True if the work should not wait for that of thousands of other workers. */
@@ -13,14 +15,23 @@ const SLICE_MS = 10;
  * workers have their own round, which gets every other turn.
  */
 export class RoundRobinQueue {
-  readonly #urgent = new Set<Worker>();
-  readonly #others = new Set<Worker>();
+  readonly #clock: Clock;
+  readonly #onTurn: (waitMs: number) => void;
+  /** Both rounds map each worker to the time at which it was queued. */
+  readonly #urgent = new Map<Worker, number>();
+  readonly #others = new Map<Worker, number>();
   #isScheduled = false;
+
+  /** `onTurn` is called before each turn, with the time that the worker waited for it. */
+  constructor(clock: Clock, onTurn: (waitMs: number) => void) {
+    this.#clock = clock;
+    this.#onTurn = onTurn;
+  }
 
   /** Schedules a worker that has pending work. */
   add(worker: Worker): void {
     if (this.#urgent.has(worker) || this.#others.has(worker)) return;
-    (worker.isUrgent ? this.#urgent : this.#others).add(worker);
+    (worker.isUrgent ? this.#urgent : this.#others).set(worker, this.#clock.nowMs());
     this.#schedule();
   }
 
@@ -46,8 +57,10 @@ export class RoundRobinQueue {
 
   #drain(endMs: number): void {
     do {
-      for (const [worker] of [this.#urgent, this.#others]) {
-        if (worker === undefined) continue;
+      for (const [next] of [this.#urgent, this.#others]) {
+        if (next === undefined) continue;
+        const [worker, queuedAtMs] = next;
+        this.#onTurn(this.#clock.nowMs() - queuedAtMs);
         this.remove(worker);
         if (worker.work()) this.add(worker);
       }

@@ -32,6 +32,7 @@ import type { ReplicaStops } from '../stops/replica-stops.ts';
 import type { SharedTasks } from '../tasks/shared-tasks.ts';
 import { handleTaskRequest } from '../tasks/task-requests.ts';
 import { LabelPush, type LabelSource } from './label-push.ts';
+import { type DelayStatus, OwnerDelay } from './owner-delay.ts';
 import { toOwnersMessage } from './owners-message.ts';
 import { PolicyPush } from './policy-push.ts';
 import { REMEMBERED_MS } from './register-layout.ts';
@@ -138,7 +139,8 @@ export class SidecarServer implements SidecarStreamListener {
   /** See `Welcome.sidecar_settings` in the protobuf definition. */
   sidecarSettings = '';
   readonly #options: SidecarServerOptions;
-  readonly #workQueue = new RoundRobinQueue();
+  readonly #delay: OwnerDelay;
+  readonly #workQueue: RoundRobinQueue;
   readonly #push: PolicyPush;
   readonly #labels: LabelPush;
   /** The connected sidecars, by instance id. */
@@ -161,6 +163,13 @@ export class SidecarServer implements SidecarStreamListener {
     this.#options = options;
     this.#labels = new LabelPush(options.podLabels, options.clock);
     this.#push = new PolicyPush(options.clock);
+    this.#delay = new OwnerDelay(options.clock, options.log);
+    this.#workQueue = new RoundRobinQueue(options.clock, (waitMs) => this.#delay.recordWait(waitMs));
+  }
+
+  /** How far this replica is behind its sidecars. */
+  get delay(): DelayStatus {
+    return this.#delay.status;
   }
 
   /** Starts to serve a stream. Its sidecar may use only the identity `verified`. */
@@ -222,6 +231,7 @@ export class SidecarServer implements SidecarStreamListener {
   /** Ends all streams. The sidecars continue with the other replicas. */
   async close(): Promise<void> {
     this.#ownersTimer?.cancel();
+    this.#delay.close();
     for (const [at, stream] of [...this.#streams()].entries()) {
       // Ending thousands of streams takes seconds, in which writes to etcd would time out.
       if (at % CLOSE_BATCH === CLOSE_BATCH - 1) await setImmediate();

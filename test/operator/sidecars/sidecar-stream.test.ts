@@ -27,7 +27,7 @@ function createBackloggedStream() {
   const stream = new SidecarStream(
     call as unknown as ConnectCall,
     'anybody',
-    { turns: new RoundRobinQueue(), clock: testClock() },
+    { turns: new RoundRobinQueue(testClock(), () => undefined), clock: testClock() },
     listener as SidecarStreamListener,
   );
   call.push({ message: create(ConnectRequestSchema, { message: { case: 'hello', value: HELLO } }) });
