@@ -29,6 +29,15 @@ groups:
       summary: '{{ $value }} sidecars cannot reach the owner of a shared limit'
       description: The sidecars stay ready, and use their fallback allowances for rates and their shares of budgets. Other calls are allowed or denied according to failureMode. Run kubectl flyball doctor for the cause.
       runbook_url: docs/help/runbook.md#flyballsidecarswithoutowner
+  - alert: FlyballOverloaded
+    # Scrapes of an overloaded replica may time out, and a gap would restart `for`.
+    expr: sum(last_over_time(flyball_control_overloaded{control_plane!="hub"}[2m])) > 0
+    for: 3m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ $value }} replicas of the Flyball control plane are overloaded'
+      description: Limits are still enforced, but calls under shared limits may wait or be denied. Give the replicas more CPU. Run kubectl flyball doctor to see the pod and the fix.
+      runbook_url: docs/help/runbook.md#flyballoverloaded
   - alert: FlyballAgentsDenied
     # A takeover ends within the window, so it does not fire the alert.
     expr: sum by (namespace) (rate(flyball_decisions_total{outcome="deny",class="UNAVAILABLE"}[2m])) > 0

@@ -21,6 +21,7 @@ const UNSAVED = 'flyball_control_use_writes_total{outcome="failed"}';
 const ETCD = 'etcd_mvcc_db_total_size_in_bytes{pod="flyball-etcd-0"}';
 const STORE_USED = 'flyball_control_store_used_ratio{pod="flyball-a"}';
 const HUB_OUTAGE = 'flyball_control_hub_outage_seconds';
+const OVERLOADED = 'flyball_control_overloaded';
 const DAY_S = 86_400;
 
 function certificate(name: string, lifetimeDays: number, remainingDays: number): Record<string, string> {
@@ -36,6 +37,7 @@ const WELL: Record<string, string> = {
   [SERVING]: '64x40',
   flyball_control_publisher: '1x40',
   [HUB_OUTAGE]: '0x40',
+  [OVERLOADED]: '0x40',
   // Certificates just before their renewal, and a long-lived CA in its last year.
   ...certificate('server', 7, 2.25),
   ...certificate('etcd-server', 90, 29),
@@ -73,6 +75,7 @@ const CASES: readonly (readonly [name: string, series: Record<string, string>, f
       [FAILED]: ONCE,
       [UNSAVED]: ONCE,
       [HUB_OUTAGE]: '0x5 25 0x34',
+      [OVERLOADED]: '0x5 1 1 0x33',
       [BEHIND]: '3x2 0x38',
     },
     {},
@@ -203,6 +206,11 @@ const CASES: readonly (readonly [name: string, series: Record<string, string>, f
     'the series of all sidecars are gone',
     { [SCRAPED]: GONE },
     { FlyballSidecarsNotScraped: ['Sidecars are running, but Prometheus is not scraping any of them'] },
+  ],
+  [
+    'a replica is overloaded, and misses every other scrape',
+    { [OVERLOADED]: '1 stale '.repeat(20).trim() },
+    { FlyballOverloaded: ['1 replicas of the Flyball control plane are overloaded'] },
   ],
   ['writes fail', { [UNSAVED]: '0+1x40' }, { FlyballUseNotSaved: ['Flyball cannot save budget usage'] }],
   [

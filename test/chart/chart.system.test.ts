@@ -60,6 +60,13 @@ function readRights({ rules }: Manifest): readonly Right[] {
 }
 
 describe('the chart', () => {
+  it('gives a busy operator time to respond to probes', () => {
+    expect(podsOf(render()).get('limits')?.spec.containers[0]).toMatchObject({
+      readinessProbe: { timeoutSeconds: 5 },
+      livenessProbe: { timeoutSeconds: 10, failureThreshold: 6 },
+    });
+  });
+
   it("configures the operators' keys, port and egress for the approval webhook", () => {
     const url = 'approvals.url=https://approvals.example:8443/in';
     const manifests = render('networkPolicy.enabled=true', 'approvals.keySecret=signing', url);

@@ -21,8 +21,8 @@ it('the hub container has probes and uses only settings that `flyball control` a
   const [container] = find(render(...HUB), 'Deployment', 'limits').spec.template.spec.containers;
   expect(container).toMatchObject({
     args: expect.arrayContaining(['control', '--clusters=eu,us']),
-    readinessProbe: { httpGet: { path: '/readyz' } },
-    livenessProbe: { httpGet: { path: '/healthz' } },
+    readinessProbe: { httpGet: { path: '/readyz' }, timeoutSeconds: 5 },
+    livenessProbe: { httpGet: { path: '/healthz' }, timeoutSeconds: 10 },
   });
   const given = [
     ...container.args.slice(1).map((word: string) => word.split('=')[0]),
@@ -53,8 +53,8 @@ it("the hub's alerts select only series labelled by the hub's PodMonitor", () =>
   const manifests = render(...HUB, ...EVERYTHING);
   const rules: readonly Rule[] = find(manifests, 'PrometheusRule', 'limits').spec.groups[0].rules;
   expect(rules.map(({ alert }) => alert?.replace('Flyball', '')).sort()).toEqual([
-    ...['CertificateExpiring', 'EtcdNearlyFull', 'ShardsWithoutOwner', 'UseNotSaved', 'WithoutEtcd'],
-    'WithoutPublisher',
+    ...['CertificateExpiring', 'EtcdNearlyFull', 'Overloaded', 'ShardsWithoutOwner', 'UseNotSaved'],
+    ...['WithoutEtcd', 'WithoutPublisher'],
   ]);
   for (const rule of rules)
     expect(rule).toMatchObject({

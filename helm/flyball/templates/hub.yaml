@@ -53,9 +53,9 @@ spec:
         {{- end }}
         {{- with .Values.extraEnv }}{{ toYaml . | nindent 8 }}{{ end }}
         ports: [{name: control, containerPort: 15590}, {name: health, containerPort: 15592}]
-        startupProbe: {httpGet: {path: /healthz, port: health}, periodSeconds: 1, failureThreshold: 120}
-        readinessProbe: {httpGet: {path: /readyz, port: health}, periodSeconds: 2}
-        livenessProbe: {httpGet: {path: /healthz, port: health}, periodSeconds: 10, failureThreshold: 6}
+        startupProbe: {httpGet: {path: /healthz, port: health}, periodSeconds: 1, timeoutSeconds: 5, failureThreshold: 120}
+        readinessProbe: {httpGet: {path: /readyz, port: health}, periodSeconds: 2, timeoutSeconds: 5}
+        livenessProbe: {httpGet: {path: /healthz, port: health}, periodSeconds: 10, timeoutSeconds: 10, failureThreshold: 6}
         resources: {{- toYaml .Values.resources | nindent 10 }}
         securityContext: {{- include "flyball.restricted" . | nindent 10 }}
         volumeMounts:

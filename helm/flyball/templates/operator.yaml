@@ -154,8 +154,9 @@ spec:
               ask();
           periodSeconds: 1
           timeoutSeconds: 90
-        readinessProbe: {httpGet: {path: /readyz, port: health}, periodSeconds: 2}
-        livenessProbe: {httpGet: {path: /healthz, port: health}, periodSeconds: 10, failureThreshold: 6}
+        # A busy replica responds late. Restarting it would move its load to the others, and make every sidecar reconnect.
+        readinessProbe: {httpGet: {path: /readyz, port: health}, periodSeconds: 2, timeoutSeconds: 5}
+        livenessProbe: {httpGet: {path: /healthz, port: health}, periodSeconds: 10, timeoutSeconds: 10, failureThreshold: 6}
         # The API server keeps calling this replica's webhook until it learns that the replica is terminating.
         lifecycle: {preStop: {sleep: {seconds: 5}}}
         resources: {{- toYaml .Values.resources | nindent 10 }}
