@@ -28,7 +28,7 @@ const NO_INJECTION = ['pods-not-restarted', 'namespace-not-labelled', 'agents-op
 
 const INSTALLATION_CHECK_NAMES = [
   ...['operator-not-ready', 'one-replica', 'etcd-unwell', 'etcd-foreign', 'etcd-forgets'],
-  ...['image-not-pulled', 'webhook-distrusted', 'certificate-ends'],
+  ...['operator-overloaded', 'image-not-pulled', 'webhook-distrusted', 'certificate-ends'],
 ];
 
 /** Ordered with root causes first: an effect never causes an earlier entry. */
@@ -44,7 +44,7 @@ export const CONSEQUENCES: readonly Consequence[] = [
     effects: ['etcd-unwell'],
     when: ({ where }) => /^statefulset\/\S+-etcd /.test(where),
   },
-  { cause: 'etcd-unwell', effects: ['operator-not-ready', ...NO_CONTROL_PLANE] },
+  { cause: 'etcd-unwell', effects: ['operator-not-ready', 'operator-overloaded', ...NO_CONTROL_PLANE] },
   { cause: 'etcd-foreign', effects: ['operator-not-ready', ...NO_CONTROL_PLANE] },
   { cause: 'operator-not-ready', effects: ['webhook-unreachable', ...NO_INJECTION, ...NO_CONTROL_PLANE] },
   // Sidecars reach the control plane through the same Service as the webhook.

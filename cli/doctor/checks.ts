@@ -8,6 +8,7 @@ import { DEFINITION_CHECKS } from './definition-checks.ts';
 import { HUB_CHECKS, HUB_NOT_READY, hubsOf } from './hub-checks.ts';
 import { INJECTION_CHECKS } from './injection-checks.ts';
 import { INSTALLATION_CHECKS } from './installation-checks.ts';
+import { OPERATOR_OVERLOADED } from './overload-check.ts';
 import { POLICY_CHECKS } from './policy-checks.ts';
 import { QUOTA_CHECKS } from './quota-checks.ts';
 import { SIDECAR_CHECKS } from './sidecar-checks.ts';
@@ -16,6 +17,7 @@ import { WEBHOOK_CHECKS } from './webhook-checks.ts';
 
 export const CHECKS: readonly Check[] = [
   ...INSTALLATION_CHECKS,
+  OPERATOR_OVERLOADED,
   ...HUB_CHECKS,
   ...DEFINITION_CHECKS,
   ...WEBHOOK_CHECKS,

@@ -144,6 +144,11 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
     /pod flyball\/flyball-etcd: the pod cannot be scheduled: pod has unbound.*kubectl patch pvc data-flyball-etcd -n flyball/,
   ],
   [
+    'operator-overloaded',
+    { replicas: [replicaOf({ store: 'well', overload: { delayMs: 800, durationMs: 60_000 } })] },
+    /pod flyball\/flyball-operator: .*replies 800 ms late.*--set resources\.requests\.cpu=500m$/,
+  ],
+  [
     'etcd-foreign',
     { replicas: [replicaOf({ store: 'foreign', storeProblem: 'etcd belongs to another installation' })] },
     /deployment flyball\/flyball: etcd belongs to another installation.*--set etcd\.prefix=\/NAME\//,
@@ -584,6 +589,11 @@ describe('the doctor', () => {
     const found = lines({ ...HEALTHY, ...namespaceWith(labels) });
     expect(found).toContainEqual(expect.stringMatching(/^label-misspelt namespace agents/));
     expect(found.join()).toContain(`kubectl label namespace agents ${fix}`);
+  });
+
+  it('ignores an overload of less than a minute', () => {
+    const replicas = [replicaOf({ store: 'well', overload: { delayMs: 800, durationMs: 55_000 } })];
+    expect(lines({ ...HEALTHY, replicas })).toEqual([]);
   });
 
   it('ignores unrelated labels', () => {

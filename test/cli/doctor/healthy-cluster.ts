@@ -166,6 +166,7 @@ export function replicaOf({
   store,
   storeProblem,
   hub,
+  overload,
   endsMs = NOW_MS + 5 * DAY_MS,
   distrust,
   missing = [],
@@ -175,6 +176,7 @@ export function replicaOf({
   readonly store: ControlView['store'];
   readonly storeProblem?: string;
   readonly hub?: ControlView['hub'];
+  readonly overload?: ControlView['overload'];
   readonly endsMs?: number;
   readonly distrust?: string;
   readonly missing?: readonly Pick<ControlView['missing'][number], 'namespace' | 'name' | 'missingMs'>[];
@@ -188,6 +190,7 @@ export function replicaOf({
       store,
       storeProblem,
       hub,
+      overload,
       missing,
       replica: 'flyball-operator',
       replicas: [{ name: 'flyball-operator' }],
