@@ -1,13 +1,12 @@
 // Builds the denials that an agent receives when its call needs approval. They never include text supplied by the
 // agent.
 
+import { denyAtCapacity } from '../denial/capacity.ts';
 import type { Denial, PolicyName } from '../denial/denial.ts';
 import type { ApprovalVerdict } from './approval.ts';
 
 /** The retry delay. It is short because the retried call is held again, and proceeds as soon as there is a verdict. */
 const REPEAT_MS = 1_000;
-
-const FULL_MS = 5_000;
 
 const WAITS = 'waits for a person to answer the approval request';
 
@@ -26,14 +25,18 @@ export type ApprovalRequirement = Pick<Denial, 'violations'> & { readonly policy
 
 /**
  * The denial for a call that timed out waiting for approval. `verdict` is undefined if the approval request could not
- * be created.
+ * be created. For `jitter`, see `denyAtCapacity`.
  */
-export function denyWaiting(requirement: ApprovalRequirement, verdict: ApprovalVerdict | undefined): Denial {
+export function denyWaiting(
+  requirement: ApprovalRequirement,
+  verdict: ApprovalVerdict | undefined,
+  jitter: number,
+): Denial {
   if (verdict === undefined || verdict.kind === 'full') {
     const cause =
       verdict === undefined ? 'the control plane did not accept the request' : 'too many requests are open';
     const detail = `This call requires approval, but approvals are currently unavailable: ${cause}.`;
-    return { ...requirement, class: 'UNAVAILABLE', reason: 'APPROVAL_UNAVAILABLE', waitMs: FULL_MS, detail };
+    return { ...denyAtCapacity('APPROVAL_UNAVAILABLE', jitter, detail), ...requirement };
   }
   const what = requirement.violations.length > 0 ? 'A budget is used up, and this call' : 'This call';
   const detail = `${what} ${WAITS} ${verdict.id}. Once it is approved, the same call will be allowed.`;

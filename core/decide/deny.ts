@@ -10,7 +10,7 @@ import type { DecideRequest } from '../chain/decide-request.ts';
 import type { Demand } from '../chain/demand-calculator.ts';
 import { type Denial, policyLabel, type Reason, type Violation, type WaitCauses } from '../denial/denial.ts';
 import { MAX_DETAIL_LENGTH } from '../denial/fit-denial.ts';
-import { classOfWait } from '../denial/retry-after.ts';
+import { classOfWait, jitteredWaitMs } from '../denial/retry-after.ts';
 import { waitCausesOf } from '../denial/violation.ts';
 import { type LimitRule, policyOf } from '../policy/plan.ts';
 import type { Mode } from '../policy/policy.ts';
@@ -162,11 +162,6 @@ export function denyUnbounded(chain: Chain, mode: Mode, why?: string): Denial | 
 /** A client-supplied name, truncated and sanitized for a message. */
 export function quoteModel(model: string): string {
   return `"${model.slice(0, MAX_MODEL).replaceAll(/[^\w.:@/+-]/g, '?')}"`;
-}
-
-/** The fallback wait when the actual one is unknown: 1 to 5 s, jittered by the caller's hash to spread out retries. */
-function jitteredWaitMs(callerHash: number): number {
-  return 1_000 + Math.floor((4_000 * (callerHash >>> 0)) / 2 ** 32);
 }
 
 /** Denies a call because no policies have been received yet. */

@@ -72,6 +72,11 @@ export const REASONS = [
   'SHUTTING_DOWN',
   'TOO_MUCH_HELD',
   'PLAN_CEILING_REACHED',
+  'TOO_MANY_CALLS',
+  'TOO_MANY_RESERVATIONS',
+  'TOO_MANY_WATCHERS',
+  'TOO_MANY_TASKS',
+  'TASKS_UNAVAILABLE',
 ] as const;
 export type Reason = (typeof REASONS)[number];
 

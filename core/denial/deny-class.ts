@@ -324,6 +324,27 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
     byNumbers: false,
     meaning: 'Other requests are using all of the memory that the sidecar has for request bodies.',
   },
+  TOO_MANY_CALLS: {
+    classes: BY_WAIT,
+    byNumbers: false,
+    meaning: 'Too many calls to this MCP server are already running or waiting.',
+  },
+  TOO_MANY_RESERVATIONS: {
+    classes: BY_WAIT,
+    byNumbers: false,
+    meaning: 'Too many gRPC reservations are open.',
+  },
+  TOO_MANY_WATCHERS: { classes: BY_WAIT, byNumbers: false, meaning: 'Too many gRPC watch streams are open.' },
+  TOO_MANY_TASKS: {
+    classes: BY_WAIT,
+    byNumbers: false,
+    meaning: 'Too many tasks are running, stored or being waited for.',
+  },
+  TASKS_UNAVAILABLE: {
+    classes: ['UNAVAILABLE'],
+    byNumbers: false,
+    meaning: 'Tasks cannot be stored or read at the moment.',
+  },
 };
 
 /** True if a denial of this class may have this reason. */

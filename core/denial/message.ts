@@ -10,13 +10,15 @@ import { toDollars } from '../call/dollars.ts';
 import { ESTIMATED_UNITS, UNIT_TABLE, type Unit } from '../call/unit.ts';
 import { periodWords } from '../common/calendar.ts';
 import { toBoundedInteger, toTenths, toWords } from './amount.ts';
+import { isCapacityReason } from './capacity.ts';
 import type { Denial, DenyClass, Reason, Violation, WaitCauses } from './denial.ts';
 import { executedOf, REASON_RULES } from './deny-class.ts';
 import { fitDenial } from './fit-denial.ts';
 import { announcedWait } from './retry-after.ts';
 import { burstOf, countedViolations, limitName, maxPerCallOf, PAUSED, SHRUNK } from './violation.ts';
 
-const NOT_EXECUTED = 'The call was not executed.';
+/** The sentence that follows the cause if the call reached no upstream. */
+export const NOT_EXECUTED = 'The call was not executed.';
 const MAY_BE_EXECUTED = 'The upstream may have executed the call.';
 const PACE =
   'This budget is paced: it is released gradually over its period, so more will be available later.';
@@ -39,6 +41,11 @@ const STOP_WORDS = /billing|quota|credit|reset at/i;
 export function toMessage(denial: Denial): string {
   const executed = executedOf(denial.reason) === false ? NOT_EXECUTED : MAY_BE_EXECUTED;
   return withRemedy(`${toCause(denial)} ${executed} ${adviceOf(denial)}`, denial);
+}
+
+/** The cause and the advice, for a request about a task. "Not executed" could be mistaken for the task's outcome. */
+export function toTaskMessage(denial: Denial): string {
+  return `${toCause(denial)} ${adviceOf(denial)}`;
 }
 
 /** Appends the denial's remedy, if it has one. A retryable denial gets none, because it must end with its wait. */
@@ -146,7 +153,8 @@ function toPlainCause(denial: Denial): string {
   // Agents parse retry messages, and the detail is produced by other code. Retry messages may therefore include only
   // the details that are vetted here.
   const isChecked =
-    (denial.reason === 'PROVIDER_REFUSES' ||
+    (isCapacityReason(denial.reason) ||
+      denial.reason === 'PROVIDER_REFUSES' ||
       denial.reason === 'LOOPING' ||
       denial.reason === 'PLAN_CEILING_REACHED' ||
       denial.reason === 'APPROVAL_PENDING') &&

@@ -41,3 +41,8 @@ export function announcedWait(denial: Pick<Denial, 'class' | 'waitMs'>): RetryAf
   if (rule.kind === 'none') return undefined;
   return toRetryAfter(denial.waitMs > rule.minMs ? Math.min(denial.waitMs, rule.maxMs) : rule.minMs);
 }
+
+/** The fallback wait when the actual one is unknown: 1 to 5 s, jittered by the caller's hash to spread out retries. */
+export function jitteredWaitMs(callerHash: number): number {
+  return 1_000 + Math.floor((4_000 * (callerHash >>> 0)) / 2 ** 32);
+}

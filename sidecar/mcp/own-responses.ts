@@ -3,7 +3,7 @@
 // server, because it would have to implement all of that capability's methods.
 
 import { isMap } from '../../core/common/plain-value.ts';
-import { toBackpressure } from '../../core/denial/backpressure.ts';
+import { type BackpressureContext, toBackpressure } from '../../core/denial/backpressure.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { toMessage } from '../../core/denial/message.ts';
 import { toToolResultText } from '../../core/denial/tool-result.ts';
@@ -53,14 +53,25 @@ export const LISTEN_LATER: HttpResponse = {
  * Denies every request in a body. A tool call gets a result with `isError` set, and any other request gets a JSON-RPC
  * error. If the body has no requests, the response uses the problem details format.
  */
-export function toMcpDenialResponse(
+export function toMcpDenialResponse(mcp: McpBody, denial: Denial, context: DenialContext): HttpResponse {
+  const plain = toHttpResponse(denial, context);
+  const body = toMcpDenial(mcp, denial, context);
+  if (body === undefined) return plain;
+  return {
+    status: denial === HEADERS_DIFFER ? 400 : 200,
+    headers: [JSON_TYPE, ...plain.headers.filter(([name]) => name !== JSON_TYPE[0])],
+    body,
+  };
+}
+
+/** The JSON-RPC message that denies every request in a body, or undefined if it has no requests. */
+export function toMcpDenial(
   { isBatch, messages }: McpBody,
   denial: Denial,
-  context: DenialContext,
-): HttpResponse {
-  const plain = toHttpResponse(denial, context);
+  context: BackpressureContext,
+): string | undefined {
   const requests = messages.filter(({ id }) => id !== undefined);
-  if (requests.length === 0) return plain;
+  if (requests.length === 0) return undefined;
   const isMismatch = denial === HEADERS_DIFFER;
   const data = toBackpressure(denial, context);
   const error = { code: isMismatch ? HEADER_MISMATCH : DENIED, message: toMessage(denial), data };
@@ -75,11 +86,7 @@ export function toMcpDenialResponse(
       ...(acceptsToolResult(params) ? { result } : { error: { ...error, message: text } }),
     };
   });
-  return {
-    status: isMismatch ? 400 : 200,
-    headers: [JSON_TYPE, ...plain.headers.filter(([name]) => name !== JSON_TYPE[0])],
-    body: JSON.stringify(isBatch ? responses : responses[0]),
-  };
+  return JSON.stringify(isBatch ? responses : responses[0]);
 }
 
 /**

@@ -3,15 +3,18 @@
 
 import { namesOfTool } from '../../core/call/tool-name.ts';
 import { listOf } from '../../core/common/plain-value.ts';
+import { toBackpressure } from '../../core/denial/backpressure.ts';
+import { toTaskMessage } from '../../core/denial/message.ts';
 import { isOpen, TASK_ID, type Task, type TaskKey } from '../../core/tasks/task.ts';
 import { pollIntervalMs, toAcceptedText, toStatusMessage } from '../../core/tasks/task-text.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
+import { UNRECORDED } from '../call/denials.ts';
 import { cleanId } from '../identity/identity.ts';
 import { readJson } from '../protocol/http/json-body.ts';
 import type { RpcId } from '../protocol/http/json-rpc.ts';
 import type { HttpResponse } from '../protocol/protocol.ts';
 import { toJsonResponse } from '../protocol/response/send-response.ts';
-import { TaskProblem } from '../tasks/task-problem.ts';
+import { TaskProblem, toTaskDenial } from '../tasks/task-problem.ts';
 import {
   type IncomingCall,
   type TaskIntent,
@@ -222,8 +225,11 @@ async function callMethod(context: MethodContext, method: string, key: TaskKey):
   }
 }
 
-function toErrorReply({ code, message }: Problem): JsonRpcReply {
-  return { error: { code: code === 'INVALID' ? INVALID_PARAMS : INTERNAL_ERROR, message } };
+function toErrorReply(problem: Problem): JsonRpcReply {
+  const code = problem.code === 'INVALID' ? INVALID_PARAMS : INTERNAL_ERROR;
+  const denial = toTaskDenial(problem);
+  if (denial === undefined) return { error: { code, message: problem.message } };
+  return { error: { code, message: toTaskMessage(denial), data: toBackpressure(denial, UNRECORDED) } };
 }
 
 async function describe(context: MethodContext, task: Task): Promise<JsonRpcReply> {

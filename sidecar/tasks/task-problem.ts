@@ -1,6 +1,9 @@
-// Errors for requests about a specific task.
+// Errors for requests about tasks.
 
+import { denyAtCapacity } from '../../core/denial/capacity.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import { Problem, type ProblemMeaning } from '../../lib/runtime/problem.ts';
+import { randomJitter } from '../call/denials.ts';
 
 const KINDS = {
   unknown: [
@@ -43,4 +46,14 @@ export class TaskProblem extends Problem {
   override get meaning(): ProblemMeaning {
     return { ...super.meaning, httpStatus: this.#httpStatus };
   }
+}
+
+/** The denial for a task request that failed at a bound or at an unavailable store; undefined for other problems. */
+export function toTaskDenial({ code, message }: Problem): Denial | undefined {
+  if (code !== 'EXHAUSTED' && code !== 'UNAVAILABLE') return undefined;
+  return denyAtCapacity(
+    code === 'EXHAUSTED' ? 'TOO_MANY_TASKS' : 'TASKS_UNAVAILABLE',
+    randomJitter(),
+    message,
+  );
 }

@@ -7,6 +7,7 @@ import { Metadata, type ServerErrorResponse, status } from '@grpc/grpc-js';
 import { UNIT_TABLE } from '../../../core/call/unit.ts';
 import { toBoundedInteger } from '../../../core/denial/amount.ts';
 import { type BackpressureContext, toBackpressure } from '../../../core/denial/backpressure.ts';
+import { type CapacityReason, denyAtCapacity } from '../../../core/denial/capacity.ts';
 import type { Denial, Violation } from '../../../core/denial/denial.ts';
 import { DENY_CLASS_RULES } from '../../../core/denial/deny-class.ts';
 import { fitDenial } from '../../../core/denial/fit-denial.ts';
@@ -21,6 +22,7 @@ import {
   RetryInfoSchema,
 } from '../../../proto/gen/google/rpc/error_details_pb.ts';
 import { StatusSchema } from '../../../proto/gen/google/rpc/status_pb.ts';
+import { randomJitter } from '../../call/denials.ts';
 import { toBackpressureMessage } from './backpressure-message.ts';
 import type { FieldProblem } from './field-problems.ts';
 
@@ -64,14 +66,31 @@ export function toGrpcDenial(
   return toError(code, toMessage(denial), metadata);
 }
 
+/** The gRPC error for a request that reached an internal bound. It is not a decision, so it has no id. */
+export function toGrpcCapacityDenial(
+  reason: CapacityReason,
+  detail: string,
+  remainingMs: number,
+): GrpcDenial {
+  return toGrpcDenial(denyAtCapacity(reason, randomJitter(), detail), {
+    decisionId: '',
+    attempt: 1,
+    remainingMs,
+  });
+}
+
 /** The trailer that carries the decision id of a denial. */
 const DECISION_TRAILER = 'flyball-decision';
 
 /**
  * Builds an error that is unrelated to limits. Use it if the target does not exist, or if the operation does not apply
- * to the target.
+ * to the target. For a lack of capacity, use `toGrpcCapacityDenial`.
  */
-export function toGrpcError(code: status, message: string, reason: string): GrpcDenial {
+export function toGrpcError(
+  code: Exclude<status, status.RESOURCE_EXHAUSTED>,
+  message: string,
+  reason: string,
+): GrpcDenial {
   const metadata = new Metadata();
   const info = create(ErrorInfoSchema, { reason, domain: DOMAIN });
   const encoded = create(StatusSchema, { code, message, details: [anyPack(ErrorInfoSchema, info)] });

@@ -38,7 +38,7 @@ import { toBackpressureMessage } from './backpressure-message.ts';
 import { agentProblemOf, type ReadCall, readCall, readQuery, unreadCall } from './call-request.ts';
 import type { Connections } from './connections.ts';
 import { type FieldProblem, FieldProblems } from './field-problems.ts';
-import { type GrpcDenial, toGrpcDenial, toGrpcError } from './grpc-denial.ts';
+import { type GrpcDenial, toGrpcCapacityDenial, toGrpcDenial, toGrpcError } from './grpc-denial.ts';
 import { toLimitStatusMessage } from './limit-status-message.ts';
 import { remainingMsOf } from './remaining-time.ts';
 import { checkUsage, type ReportedOutcome, toReportedUsage } from './reported-usage.ts';
@@ -95,7 +95,7 @@ function reserve(
     return;
   }
   if (!context.reservations.claim(connection)) {
-    reply(tooManyOpen());
+    reply(tooManyOpen(remainingMsOf(rpc)));
     return;
   }
   context.roster.register(read.requested.call.agent);
@@ -281,9 +281,9 @@ function invalid(problems: readonly FieldProblem[]): GrpcDenial {
 }
 
 /** The error for a connection or process that has reached its reservation limit. */
-function tooManyOpen(): GrpcDenial {
+function tooManyOpen(remainingMs: number): GrpcDenial {
   const text = `Too many open reservations: the maximum is ${MAX_OPEN_PER_CONNECTION} per connection and ${MAX_OPEN} in total. Settle some, or use a shorter ttl_ms.`;
-  return toGrpcError(status.RESOURCE_EXHAUSTED, text, 'TOO_MANY_RESERVATIONS');
+  return toGrpcCapacityDenial('TOO_MANY_RESERVATIONS', text, remainingMs);
 }
 
 function unknownReservation(): GrpcDenial {

@@ -4,7 +4,8 @@
 import { type DescMessage, equals, type MessageShape } from '@bufbuild/protobuf';
 import { type ServerWritableStream, status } from '@grpc/grpc-js';
 import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
-import { toGrpcError } from './grpc-denial.ts';
+import { toGrpcCapacityDenial, toGrpcError } from './grpc-denial.ts';
+import { remainingMsOf } from './remaining-time.ts';
 
 /** Maximum number of concurrent watchers. */
 export const MAX_WATCHERS = 32;
@@ -36,7 +37,7 @@ export class Watchers {
   ): void {
     if (this.#watchers.size === MAX_WATCHERS) {
       const text = `At most ${MAX_WATCHERS} watch streams may be open concurrently.`;
-      stream.emit('error', toGrpcError(status.RESOURCE_EXHAUSTED, text, 'TOO_MANY_WATCHERS'));
+      stream.emit('error', toGrpcCapacityDenial('TOO_MANY_WATCHERS', text, remainingMsOf(stream)));
       return;
     }
     let last: MessageShape<Schema> | undefined;

@@ -205,7 +205,7 @@ export class BodyClaim implements BodyGate, Claimant, ResponseMemory {
       return;
     }
     body.unwatch();
-    this.#host.deny((this.#context.admissions.isDraining ? stopping : tooMuchBuffered)(connection.id));
+    this.#host.deny(this.#context.admissions.isDraining ? stopping(connection.id) : tooMuchBuffered());
   }
 
   onPressure(): void {

@@ -3,6 +3,7 @@
 // own API's format.
 
 import type { Denial } from '../../../core/denial/denial.ts';
+import { UNRECORDED } from '../../call/denials.ts';
 import * as http from '../../protocol/http/denial-response.ts';
 import type { HttpResponse, Protocol } from '../../protocol/protocol.ts';
 import { routeOf } from '../../protocol/route.ts';
@@ -43,6 +44,6 @@ export function toRelayDenial(
   denial: Denial,
 ): HttpResponse {
   const render = denialFormatOf(upstreams, method, url);
-  const response = render(denial, { decisionId: 'none', wallClockMs: Date.now(), attempt: 1 });
+  const response = render(denial, { ...UNRECORDED, wallClockMs: Date.now() });
   return { ...response, headers: response.headers.filter(([name]) => name !== 'flyball-decision') };
 }

@@ -1,9 +1,6 @@
-// Denials that are specific to HTTP: upgrades, unknown paths and large bodies.
-
-import { hashString } from '../../../core/common/hash-string.ts';
-import { unavailable } from '../../../core/decide/deny.ts';
+import { denyAtCapacity } from '../../../core/denial/capacity.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
-import { denial } from '../../call/denials.ts';
+import { denial, randomJitter } from '../../call/denials.ts';
 import { MAX_RATIO, maxDecodedBytes } from '../../protocol/content-encoding.ts';
 
 /** Denies an upgrade or CONNECT, whose traffic cannot be metered. `protocol` is the requested protocol. */
@@ -58,11 +55,8 @@ export function bodyTooLarge(maxBytes: number, sentBytes = maxBytes): Denial {
   return denial('TOO_LARGE', 'BODY_TOO_LARGE', detail);
 }
 
-/**
- * Denies a request whose body does not fit in the memory budget. The retry delay has jitter that depends on the
- * connection.
- */
-export function tooMuchBuffered(connectionId: number): Denial {
+/** Denies a request whose body does not fit in the memory budget. */
+export function tooMuchBuffered(): Denial {
   const detail = 'Send fewer large requests at once and without pauses, or give the sidecar more memory.';
-  return unavailable('TOO_MUCH_HELD', hashString(String(connectionId)), detail);
+  return denyAtCapacity('TOO_MUCH_HELD', randomJitter(), detail);
 }

@@ -138,7 +138,7 @@ export class ModelCall {
     const { facts, decoded, asking, turn } = parsed;
     const { mayCopy } = this.#host;
     if (!mayCopy(decoded.length)) {
-      this.#host.deny(tooMuchBuffered(this.#request.messages.connection.id));
+      this.#host.deny(tooMuchBuffered());
       return;
     }
     this.#request.restore();

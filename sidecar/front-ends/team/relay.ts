@@ -8,7 +8,7 @@ import { unavailable } from '../../../core/decide/deny.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
 import { requestProblem } from '../../../lib/runtime/request-problem.ts';
-import { malformed } from '../../call/denials.ts';
+import { malformed, randomJitter } from '../../call/denials.ts';
 import {
   bindToHop,
   denyHop,
@@ -98,7 +98,7 @@ async function relay(hop: Hop, context: RelayContext): Promise<void> {
       firstFailureMs ??= performance.now();
       if (performance.now() - firstFailureMs >= context.maxWaitMs) {
         const detail = `The team server at ${context.link.origin} is unavailable: ${cause}.`;
-        return denyHop(hop, unavailable('SHUTTING_DOWN', hop.request.socket.remotePort ?? 0, detail));
+        return denyHop(hop, unavailable('SHUTTING_DOWN', randomJitter(), detail));
       }
       await pause(Math.min(pauseMs, MAX_PAUSE_MS));
     }

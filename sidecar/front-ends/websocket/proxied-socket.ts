@@ -3,7 +3,10 @@
 import type { Duplex } from 'node:stream';
 import type { Call } from '../../../core/call/call.ts';
 import { subjectOf } from '../../../core/call/subject.ts';
+import { denyAtCapacity } from '../../../core/denial/capacity.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
+import { toMessage } from '../../../core/denial/message.ts';
+import { randomJitter } from '../../call/denials.ts';
 import { deny } from '../../call/deny.ts';
 import type { HttpResponse } from '../../protocol/protocol.ts';
 import type { PlanReading } from '../../protocol/subscriptions/readings.ts';
@@ -27,7 +30,7 @@ const BROKE_OFF =
   'The connection to the upstream was lost: open a new socket. A call that was in progress may have been executed.';
 const TIMED_OUT = 'The upstream did not respond in time: open a new socket. The call may have been executed.';
 const ABORTED = 'The socket was closed because a running call had to be aborted: open a new one.';
-const NO_MEMORY = 'The sidecar has no memory for this message: open a new socket later, or send less.';
+const NO_MEMORY = 'TOO_MUCH_HELD: the sidecar has no memory for this message.';
 
 /** The state established by a socket's handshake. */
 export type Handshake = {
@@ -121,7 +124,9 @@ export class ProxiedSocket implements CallSocket {
     bodyMemory.release(this.#claim);
     this.#claim = undefined;
     if (bytes <= READ_AHEAD_BYTES) return;
-    const claimant = { subject: this.subject, evicted: () => this.close(CLOSE.tryLater, NO_MEMORY) };
+    const evicted = (): void =>
+      this.close(CLOSE.tryLater, toMessage(denyAtCapacity('TOO_MUCH_HELD', randomJitter(), NO_MEMORY)));
+    const claimant = { subject: this.subject, evicted };
     this.#claim = bodyMemory.count(claimant, 'held', bytes);
   }
 

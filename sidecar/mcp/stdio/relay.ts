@@ -4,15 +4,22 @@
 import type { Readable, Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import { isMap } from '../../../core/common/plain-value.ts';
+import type { Reason } from '../../../core/denial/denial.ts';
+import { toCause, toMessage } from '../../../core/denial/message.ts';
 import { readJson } from '../../protocol/http/json-body.ts';
 import { exactKeyOf, type RpcId, readIds, roundedKeyOf } from '../../protocol/http/json-rpc.ts';
 import { type JsonObject, parseJson } from '../../protocol/json/json.ts';
 import { JsonScan } from '../../protocol/json/json-scan.ts';
 import { saysUnrun } from '../../protocol/response/unrun-requests.ts';
-import { isFree, readMcp } from '../message.ts';
-import { acceptsToolResult, DENIED, MCP_UNRUN_CODES, toErrorResult } from '../own-responses.ts';
+import { isFree, type McpMessage, readMcp } from '../message.ts';
+import { acceptsToolResult, DENIED, MCP_UNRUN_CODES, toErrorResult, toMcpDenial } from '../own-responses.ts';
 import { readLines, withoutInnerReturns } from './lines.ts';
-import type { MessageDecision, SidecarClient } from './sidecar-client.ts';
+import {
+  type MessageDecision,
+  type MessageRejection,
+  type SidecarClient,
+  tooManyCalls,
+} from './sidecar-client.ts';
 
 const MAX_LINE_BYTES = 128 * 1_024 * 1_024;
 
@@ -57,11 +64,18 @@ type OpenRequest = { readonly open: OpenLine; readonly id: RpcId };
 /** A request or a response. */
 type IdentifiedMessage = JsonObject & { readonly id: RpcId };
 
-type RequestLine = { readonly requests: readonly IdentifiedMessage[]; readonly isBatch: boolean };
+type RequestLine = {
+  readonly requests: readonly IdentifiedMessage[];
+  readonly isBatch: boolean;
+  /** The line's MCP messages; empty if it cannot be parsed. */
+  readonly messages: readonly McpMessage[];
+};
 
 export class Relay {
   readonly #parts: RelayParts;
   readonly #open = new Set<OpenLine>();
+  /** The reasons that were reported since the relay was last idle, so that a flood causes one warning. */
+  readonly #warned = new Set<Reason>();
   readonly #deciding = new Set<Promise<void>>();
   /**
    * The requests that are waiting for a server response, keyed by `roundedKeyOf`. It is set to undefined if two
@@ -110,13 +124,10 @@ export class Relay {
     const requestLine = {
       requests: messagesIn(line, value).filter(isRequest),
       isBatch: Array.isArray(value),
+      messages,
     };
     if (!isCounted) return this.#toServer(line, requestLine);
-    if (this.#open.size >= MAX_OPEN)
-      return this.#fail(
-        requestLine,
-        `${MAX_OPEN} calls are already in progress. The call was not executed. Repeat it after some of them finish.`,
-      );
+    if (this.#open.size >= MAX_OPEN) return this.#reject(requestLine, tooManyCalls());
     const deciding = this.#decide(line, requestLine).finally(() => this.#deciding.delete(deciding));
     this.#deciding.add(deciding);
     await Promise.race([deciding, pause(IN_ORDER_MS / this.#deciding.size, undefined, { ref: false })]);
@@ -131,17 +142,13 @@ export class Relay {
     if (denial === undefined) await this.#toServer(line, requestLine);
     else open.unrun.push(...ids);
     if (denial !== undefined || ids.length === 0) await this.#close(open);
-    if (denial?.kind === 'answered') await send(this.#parts.client, `${denial.response}\n`);
-    if (denial?.kind === 'failed') await this.#fail(requestLine, denial.problem);
+    if (denial !== undefined) await this.#reject(requestLine, denial);
   }
 
   /**
    * Asks each sidecar in turn. Returns the first decision that does not allow the line, or undefined if all allow it.
    */
-  async #decideAtSidecars(
-    line: Buffer,
-    open: OpenLine,
-  ): Promise<Exclude<MessageDecision, { kind: 'allowed' }> | undefined> {
+  async #decideAtSidecars(line: Buffer, open: OpenLine): Promise<MessageRejection | undefined> {
     for (const sidecar of this.#parts.sidecars) {
       const decision = await sidecar.decide(line, open.ending.signal);
       if (decision.kind !== 'allowed') return decision;
@@ -157,6 +164,18 @@ export class Relay {
       this.#pendingIds?.add(key);
     }
     return send(this.#parts.server, line);
+  }
+
+  #reject(requestLine: RequestLine, rejection: MessageRejection): Promise<void> {
+    const { client, warn } = this.#parts;
+    if (rejection.kind === 'answered') return send(client, `${rejection.response}\n`);
+    if (rejection.kind === 'failed') return this.#fail(requestLine, rejection.problem);
+    const { denial, decisionId } = rejection;
+    const response = toMcpDenial(requestLine, denial, { decisionId, attempt: 1 });
+    if (response === undefined) return this.#fail(requestLine, toMessage(denial));
+    if (!this.#warned.has(denial.reason)) warn(`denying calls with ${denial.reason}: ${toCause(denial)}`);
+    this.#warned.add(denial.reason);
+    return send(client, `${response}\n`);
   }
 
   async #fail({ requests, isBatch }: RequestLine, problem: string): Promise<void> {
@@ -223,6 +242,7 @@ export class Relay {
   async #close(open: OpenLine): Promise<void> {
     const { unrun, allowed, ending } = open;
     this.#open.delete(open);
+    if (this.#open.size === 0) this.#warned.clear();
     if (unrun.length > 0) await Promise.all(allowed.map((decision) => decision.endUnrun(unrun)));
     ending.abort();
   }

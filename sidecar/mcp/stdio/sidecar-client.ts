@@ -4,6 +4,10 @@
 import { type IncomingMessage, request } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import { isMap } from '../../../core/common/plain-value.ts';
+import { denyAtCapacity } from '../../../core/denial/capacity.ts';
+import { type Denial, REASONS } from '../../../core/denial/denial.ts';
+import { NOT_EXECUTED } from '../../../core/denial/message.ts';
+import { randomJitter, UNRECORDED } from '../../call/denials.ts';
 import type { RpcId } from '../../protocol/http/json-rpc.ts';
 import { parseJson } from '../../protocol/json/json.ts';
 import { DENIED } from '../own-responses.ts';
@@ -11,13 +15,43 @@ import { DENIED } from '../own-responses.ts';
 /** The request timeout. It leaves room for a hold, which lasts at most 15 s. */
 const TIMEOUT_MS = 45_000;
 
+/** The errors of a connection for which there is no file descriptor or local port. */
+const OUT_OF_SOCKETS: ReadonlySet<string | undefined> = new Set(['EMFILE', 'ENFILE', 'EADDRNOTAVAIL']);
+
 export type MessageDecision =
   /** `endUnrun` ends the calls, and reports which of them did not run. It never rejects. */
   | { readonly kind: 'allowed'; endUnrun(ids: readonly RpcId[]): Promise<unknown> }
   /** The message must not reach the server. `response` goes to the client. */
   | { readonly kind: 'answered'; readonly response: Buffer }
+  /** The message was denied before a sidecar had read it, so the response is still to be written. */
+  | { readonly kind: 'denied'; readonly denial: Denial; readonly decisionId: string }
   /** The message must not reach the server, and there is no response. `problem` says why. */
   | { readonly kind: 'failed'; readonly problem: string };
+
+/** The decision for a message that is not allowed. */
+export type MessageRejection = Exclude<MessageDecision, { kind: 'allowed' }>;
+
+/** Denies a message for which no further connection to the sidecar can be opened. */
+export function tooManyCalls(): MessageRejection {
+  const denial = denyAtCapacity('TOO_MANY_CALLS', randomJitter());
+  return { kind: 'denied', denial, decisionId: UNRECORDED.decisionId };
+}
+
+/** Rebuilds a denial of class UNAVAILABLE from its backpressure object and its text. Undefined for anything else. */
+function readUnavailable(object: unknown, text: string): MessageRejection | undefined {
+  if (!isMap(object) || object.class !== 'UNAVAILABLE') return undefined;
+  const reason = REASONS.find((known) => known === object.reason);
+  if (reason === undefined) return undefined;
+  const [detail = ''] = text.split(` ${NOT_EXECUTED}`);
+  const denial: Denial = {
+    class: 'UNAVAILABLE',
+    reason,
+    waitMs: Number(object.retryAfterMs),
+    violations: [],
+    detail,
+  };
+  return { kind: 'denied', denial, decisionId: String(object.decisionId) };
+}
 
 export class SidecarClient {
   readonly #url: URL;
@@ -39,9 +73,12 @@ export class SidecarClient {
       if (response.statusCode === 200) return { kind: 'answered', response: body };
       const problem = parseJson(body);
       if (isMap(problem) && typeof problem.detail === 'string')
-        return { kind: 'failed', problem: problem.detail };
-    } catch {
-      // This error is handled below, in the same way as a response that does not come from a sidecar.
+        return (
+          readUnavailable(problem.flyball, problem.detail) ?? { kind: 'failed', problem: problem.detail }
+        );
+    } catch (error) {
+      if (OUT_OF_SOCKETS.has((error as NodeJS.ErrnoException).code)) return tooManyCalls();
+      // Any other error is handled below, in the same way as a response that does not come from a sidecar.
     }
     const problem = `The flyball sidecar at ${this.#url.origin} is unavailable. The call was not executed. Stop and report the problem.`;
     return { kind: 'failed', problem };

@@ -36,6 +36,7 @@ import { limitShadowOf } from '../../call/allowed-call.ts';
 import { digestArguments } from '../../call/argument-digest.ts';
 import { CountedCalls } from '../../call/counted-calls.ts';
 import { longestApprovalWaitMs } from '../../call/deadline.ts';
+import { randomJitter } from '../../call/denials.ts';
 import type { Governor } from '../../call/governor.ts';
 import { toPlainName } from '../../protocol/tool-calls/notice.ts';
 import type { ParkedCalls } from './parked-calls.ts';
@@ -217,7 +218,7 @@ class ApprovalRun implements StepRun {
     if (verdict?.kind === 'no')
       return { kind: 'deny', call, denial: denyRejected(requirement.policy, verdict.id, ofBudget) };
     if (verdict?.kind === 'full' || leftMs === 0)
-      return { kind: 'deny', call, denial: denyWaiting(requirement, verdict) };
+      return { kind: 'deny', call, denial: denyWaiting(requirement, verdict, randomJitter()) };
     return { kind: 'wait', call, waitsFor: 'person', forMs: ofBudget ? Math.min(leftMs, RETRY_MS) : leftMs };
   }
 

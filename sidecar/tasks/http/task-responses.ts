@@ -1,11 +1,15 @@
 // Renders tasks and their problems as plain HTTP responses.
 
 import { isUtf8 } from 'node:buffer';
+import { toTaskMessage } from '../../../core/denial/message.ts';
 import { isOpen, type ResultHead, type Task } from '../../../core/tasks/task.ts';
 import { pollIntervalMs } from '../../../core/tasks/task-text.ts';
 import { STATUS_CODES } from '../../../lib/runtime/node-http.ts';
 import type { Problem } from '../../../lib/runtime/problem.ts';
+import { UNRECORDED } from '../../call/denials.ts';
+import { toDenialResponse } from '../../protocol/http/denial-response.ts';
 import type { HttpResponse } from '../../protocol/protocol.ts';
+import { toTaskDenial } from '../task-problem.ts';
 import type { Tasks } from '../tasks.ts';
 
 export const TASKS_PATH = '/v1/tasks';
@@ -50,7 +54,11 @@ export function toPollHeaders({ pollIntervalMs: intervalMs }: TaskView): HttpRes
   return intervalMs === undefined ? [] : [['retry-after', String(intervalMs / 1_000)]];
 }
 
-export function toProblemResponse({ meaning, message: detail }: Problem): HttpResponse {
+export function toProblemResponse(problem: Problem): HttpResponse {
+  const denial = toTaskDenial(problem);
+  // Problem details contain no date.
+  if (denial !== undefined) return toDenialResponse(denial, { ...UNRECORDED, wallClockMs: 0 }, toTaskMessage);
+  const { meaning, message: detail } = problem;
   const status = meaning.httpStatus;
   return {
     status,
@@ -58,7 +66,6 @@ export function toProblemResponse({ meaning, message: detail }: Problem): HttpRe
       ['content-type', 'application/problem+json'],
       ['cache-control', 'no-store'],
       ['flyball-origin', 'flyball'],
-      ...(meaning.retryable ? [['retry-after', '5'] as const] : []),
       ...(status === 401 ? [['www-authenticate', 'Flyball'] as const] : []),
     ],
     body: `${JSON.stringify({ title: STATUS_CODES[status], status, detail })}\n`,

@@ -188,7 +188,9 @@ describe('the task lifecycle over HTTP', () => {
     const large = (key: number) => submit({ 'idempotency-key': `${key}` }, 'x'.repeat(4_000_000));
     const { task } = await large(0);
     for (let key = 1; key < 8; key++) await large(key);
-    expect((await large(8)).status).toBe(429);
+    const denied = await large(8);
+    expect(denied).toMatchObject({ status: 429, flyball: { reason: 'TOO_MANY_TASKS', action: 'wait' } });
+    expect(Number(denied.headers.get('retry-after-ms'))).toBeGreaterThanOrEqual(1_000);
     await cancel(task);
     expect((await large(8)).status).toBe(202);
   });

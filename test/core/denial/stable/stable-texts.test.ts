@@ -64,6 +64,7 @@ it('a pending approval is worded and recognized as in version 0.4', () => {
   const { detail } = denyWaiting(
     { policy: sampleViolation().policy, violations: [] },
     { kind: 'open', id: 'k3', by: '' },
+    0,
   );
   expect(detail.slice(0, released.length)).toBe(released);
   expect(isApprovalWait(`${released} After a yes the same call passes.`)).toBe(true);

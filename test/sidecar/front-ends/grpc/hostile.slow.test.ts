@@ -154,6 +154,7 @@ describe('the gRPC server under hostile input', () => {
     expect(failed[0]).toMatchObject({
       code: status.RESOURCE_EXHAUSTED,
       info: { reason: 'TOO_MANY_RESERVATIONS' },
+      backpressure: { action: 'wait', retryAfterMs: expect.any(BigInt) },
       details: expect.stringContaining('Settle some'),
     });
     // Other clients are unaffected, and released capacity can be reused.

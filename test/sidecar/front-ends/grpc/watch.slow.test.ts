@@ -107,6 +107,7 @@ describe('Watch', () => {
     expect(failureOf(error)).toMatchObject({
       code: status.RESOURCE_EXHAUSTED,
       info: { reason: 'TOO_MANY_WATCHERS' },
+      backpressure: { action: 'wait', retryAfterMs: expect.any(BigInt) },
     });
     streams[0]?.cancel();
     await idle();
