@@ -8,7 +8,7 @@ import type { BucketTable } from '../bucket/bucket-table.ts';
 import { chargeBudgetMore, isOfPeriod } from '../bucket/budget-rows.ts';
 import { withhold } from '../bucket/lease-rows.ts';
 import { type CallCost, FIRST_SUM, toAmount } from '../call/cost.ts';
-import type { CostVector } from '../call/unit.ts';
+import { type CostVector, UNIT_INDEX } from '../call/unit.ts';
 import type { Chain } from './chain.ts';
 import { DemandCalculator, type Demands, type RoomTime } from './demand-calculator.ts';
 import {
@@ -212,7 +212,7 @@ export class Engine {
   /**
    * Reports the progress of an open call: renews its deadline, and immediately charges any usage beyond the
    * reservation. Learned limits are charged the greater of `usedSoFar` and `reserved`. Both vectors are cumulative. Returns
-   * false if the reservation has ended.
+   * false if the reservation has ended. A call that reports its compute time is no longer charged by `chargeRunning`.
    */
   topUp(reservation: ReservationId, usedSoFar: CostVector, nowMs: number, toReserve = usedSoFar): boolean {
     const reservations = this.#reservations;
@@ -231,6 +231,7 @@ export class Engine {
       reservations.marginsOf(row)?.[i]?.update(reservations.chargedAt(row, i), usedHere);
     }
     reservations.setUsedSoFar(row, usedSoFar);
+    if ((usedSoFar[UNIT_INDEX.ComputeSeconds] as number) > 0) this.#running.delete(reservation);
     return true;
   }
 

@@ -51,6 +51,9 @@ export class AllowedCall {
   readonly #onEnd: PendingCall['onEnd'];
   readonly #allowedAtMs: number;
   #isRecorded = false;
+  #keepsSlots = false;
+  /** The settlement of a call whose reservations stay open until `releaseSlots`. */
+  #unreleased: CallSettlement | undefined;
 
   /** `pending` must already have been granted its reservations. */
   constructor(context: CallContext, pending: PendingCall, decidingMs: number) {
@@ -109,6 +112,13 @@ export class AllowedCall {
       (chain.whole ?? chain).rules.some(
         ({ shadow, reserve, unit }) => !shadow && reserve === 'Strict' && METERED_UNITS.has(unit),
       ),
+    );
+  }
+
+  /** Whether the call counts in an enforced concurrency limit. */
+  get hasSlots(): boolean {
+    return this.#reservations.some(({ chain }) =>
+      (chain.whole ?? chain).rules.some(({ shadow, unit }) => !shadow && unit === 'Concurrency'),
     );
   }
 
@@ -191,11 +201,12 @@ export class AllowedCall {
     const durationMs = this.ranMs;
     const ending = settlement.isUnseen ? 'left' : TARGET_ENDINGS[settlement.outcome];
     this.watched?.end(ending, settlement.actual, this.#allowedAtMs + durationMs);
-    for (const { id, group } of this.#reservations)
-      this.#context.governor.settle(
-        id,
-        group ? actualOfGroup(group, settlement.actual, settlement.byModel) : settlement.actual,
-      );
+    if (this.#keepsSlots) {
+      this.#unreleased = settlement;
+      // Only a positive compute time stops the charges for elapsed time.
+      if (settlement.actual?.[UNIT_INDEX.ToolCalls])
+        this.topUp(actualOf({ kind: 'ran', ranMs: Math.max(1, durationMs) }));
+    } else this.#settleReservations(settlement);
     this.#onEnd?.(settlement);
     this.#context.observer.settled({
       ...settlement,
@@ -204,6 +215,27 @@ export class AllowedCall {
       chain: this.chain,
       durationMs,
     });
+  }
+
+  /** Makes `settle` charge and record the call, but leave its slots and refunds to `releaseSlots`. */
+  keepSlots(): void {
+    this.#keepsSlots = true;
+  }
+
+  /** Ends the effect of `keepSlots`. It may be called before or after `settle`, and more than once. */
+  releaseSlots(): void {
+    const settlement = this.#unreleased;
+    this.#keepsSlots = false;
+    this.#unreleased = undefined;
+    if (settlement !== undefined) this.#settleReservations(settlement);
+  }
+
+  #settleReservations(settlement: CallSettlement): void {
+    for (const { id, group } of this.#reservations)
+      this.#context.governor.settle(
+        id,
+        group ? actualOfGroup(group, settlement.actual, settlement.byModel) : settlement.actual,
+      );
   }
 
   /**

@@ -47,6 +47,7 @@ import {
   toLimitsResponse,
   toMcpDenialResponse,
 } from './own-responses.ts';
+import { toProgress } from './progress.ts';
 import { stdioRouteOf } from './stdio-route.ts';
 import { withMcpTasks } from './tasks.ts';
 
@@ -178,7 +179,8 @@ function toRequest({ own }: McpParts, head: ToolHead, mcp: McpBody, body?: ToolB
   };
 }
 
-function toMessage({ request: { method, fields } }: ToolHead, mcp: McpBody): ToolMessage {
+function toMessage(head: ToolHead, mcp: McpBody): ToolMessage {
+  const { method, fields } = head.request;
   const { isBatch, messages } = mcp;
   const only = messages.length === 1 ? messages[0] : undefined;
   const session = fieldValue(fields, 'mcp-session-id');
@@ -191,6 +193,7 @@ function toMessage({ request: { method, fields } }: ToolHead, mcp: McpBody): Too
     hold: MCP_HOLD,
     traced: only && { protocol: 'mcp', method: only.method, meta: only.params._meta },
     hasOwnId: true,
+    toProgress: () => (messages.every(isFree) ? undefined : toProgress(head, mcp)),
     // Requests in a batch cannot be cancelled, because they share one response.
     name: isBatch ? undefined : nameOf(only?.id),
     cancels: messages.flatMap(({ cancels }) => nameOf(cancels) ?? []),

@@ -6,6 +6,7 @@
 // - POST /v1/mcp/NAME/response accepts a server message, and returns the version to send to the client.
 // - POST /v1/mcp/NAME/response/ID accepts the errors of calls that did not run, and uses them to end the 202 response
 //   that has this `reservation-id`.
+//   It also accepts the messages of stdio/cancellation.ts.
 
 import { NAME } from '../../lib/runtime/name-parsers.ts';
 import { NO_BYTES } from '../transport/http1/body-piece.ts';
@@ -14,6 +15,7 @@ import { NO_FIELDS } from '../transport/http1/fields.ts';
 import { createStandIn, STAND_IN, toStandInTarget } from '../upstream/stand-in.ts';
 import type { OwnTarget, UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
+import { CANCELLED, CANCELLED_EVENT } from './stdio/cancellation.ts';
 
 const ROUTE = /^\/v1\/mcp\/([^/]+)\/(request|response)(?:\/([\w-]+))?$/;
 
@@ -31,15 +33,19 @@ function keepOpen(): Dispatcher {
 }
 
 /**
- * Returns a stub upstream that echoes the message. It also ends the open 202 response with this id, if there is one.
+ * Returns a stub upstream that echoes the message. It also ends the open 202 response with this id, if there is one,
+ * or marks it as cancelled.
  */
 function echo(id: string): Dispatcher {
   return createStandIn((handler, body) => {
     const isRead = Buffer.isBuffer(body);
     const message = isRead ? body : NO_BYTES;
     const open = OPEN.get(id);
-    OPEN.delete(id);
-    open?.onEnd(message, NO_FIELDS);
+    if (message.equals(CANCELLED)) open?.onData(Buffer.from(CANCELLED_EVENT));
+    else {
+      OPEN.delete(id);
+      open?.onEnd(message, NO_FIELDS);
+    }
     handler.onHead({ status: isRead ? 200 : 413, reason: '', fields: ['content-type', 'application/json'] });
     handler.onEnd(message, NO_FIELDS);
   });

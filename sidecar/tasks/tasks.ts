@@ -229,7 +229,7 @@ export class Tasks {
     }
     if (stored === undefined) return false;
     // The id is negative, because real connections have positive ids.
-    const connection = { id: -++this.#started, isOpen: true };
+    const connection = { id: -++this.#started, isOpen: true, isTask: true };
     const done = (): void => {
       this.#running.delete(plan.id);
       release();

@@ -17,6 +17,7 @@ const BOUNDS = {
   'front-ends/http/abandoned-calls.ts MAX_DRAINS': 'estimates the usage',
   'front-ends/http/background-jobs.ts MAX_OPEN_JOBS': 'settles the oldest later',
   'front-ends/http/cap-edits.ts MAX_MODELS': 'clears a cache',
+  'front-ends/http/kept-slots.ts MAX_AWAITED': 'keeps the slots for the full time',
   'front-ends/http/tool-servers.ts MAX_UNREAD_MODELS': 'stops logging',
   'front-ends/join/joined-routes.ts MAX_REPORTED_HOSTS': 'stops logging',
   'front-ends/team/team-gate.ts MAX_CONNECTIONS': "the member's relay retries, and then denies with a wait",

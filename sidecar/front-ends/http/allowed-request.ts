@@ -16,6 +16,7 @@ import { withForwarded } from './header-pass.ts';
 import type { ProxiedRequest } from './proxied-request.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import type { AllowedRequest, MeteredRequest, ReadRequest } from './read-request.ts';
+import { ToolTransfer } from './tool-transfer.ts';
 import { toUpstreamRequest, withSplices, withUsageOption } from './upstream-request.ts';
 
 /** Creates the `Forwarding` for an allowed request. Nothing is sent until its `start` method is called. */
@@ -28,19 +29,23 @@ export function createForwarding(
   const { trace } = proxied.caller;
   const { facts, endpoint, job } = read;
   const { allowed, decisionId } = result;
-  const cap = planCapEdits(facts, allowed, upstream, context.rejectedEdits);
+  const { trial, splices, imposed, mostTokens } = planCapEdits(
+    facts,
+    allowed,
+    upstream,
+    context.rejectedEdits,
+  );
   const keyPlace = headers.single.get(CLIENT_LIMITS);
   if (keyPlace !== undefined) restoreKey(headers.forwarded, keyPlace);
   const isTraced = trace !== undefined && allowed.length > 0;
   const sent = {
     headers: isTraced ? withForwarded(headers, trace.passOn(decisionId, headers.forwarded)) : headers,
     body: facts.body,
-    splices: cap.splices,
+    splices,
     idleTimeoutMs: idleTimeoutMs(upstream.service, headers.single),
   };
   const request = toUpstreamRequest(messages, upstream, target, sent);
   const splice = needsUsage(context, upstream, allowed) ? facts.usageSplice : undefined;
-  const { trial } = cap;
   const sending: SendState = {
     request,
     toAskingRequest: splice && (() => withUsageOption(request, sent, splice)),
@@ -56,14 +61,14 @@ export function createForwarding(
     upstream,
     target,
     relay: proxied.toolMessage?.toRelay?.(allowed[0]?.call),
+    toolTransfer: ToolTransfer.of(context.keptSlots, proxied, read, allowed),
     onData: proxied.toolMessage?.onData,
     decisionId,
     // `allowed` and `calls` have the same order.
     calls: allowed.map(
-      (call, at) =>
-        new ForwardedCall(call, (calls[at] as MeteredRequest).meters, cap.imposed?.all, cap.mostTokens),
+      (call, at) => new ForwardedCall(call, (calls[at] as MeteredRequest).meters, imposed?.all, mostTokens),
     ),
-    outputCap: cap.imposed?.each,
+    outputCap: imposed?.each,
     isBackground: facts.background,
     showsLimits: keyPlace !== undefined,
     createReader: read.batch?.createReader ?? toReaderFactory(context, read),

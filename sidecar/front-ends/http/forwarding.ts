@@ -28,6 +28,7 @@ import { appendLimitHeaders } from './limit-headers.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import type { AllowedRequest, BatchHooks } from './read-request.ts';
 import type { SentModelCall } from './redirects.ts';
+import type { ToolTransfer } from './tool-transfer.ts';
 
 /**
  * Maximum number of informational (1xx) responses that are forwarded. Without a bound, an upstream could fill the
@@ -63,6 +64,7 @@ export type ForwardedRequest = Pick<AllowedRequest, 'begin' | 'toDenialResponse'
   readonly upstream: Upstream;
   readonly target: UpstreamTarget;
   readonly relay?: CallRelay | undefined;
+  readonly toolTransfer: ToolTransfer | undefined;
   /** Receives each chunk of the response body. See `ToolMessage.onData`. */
   readonly onData?: ((data: Buffer) => void) | undefined;
   readonly decisionId: string;
@@ -158,7 +160,8 @@ export class Forwarding implements ResponseHandler {
     const { dispatcher } = this.#forwarded.upstream;
     const trial = this.#sending?.trial;
     this.#attempts += 1;
-    if (trial === undefined) return dispatcher.dispatch(this.#withReleasableBody(request), this);
+    if (trial === undefined)
+      return (this.#forwarded.toolTransfer ?? dispatcher).dispatch(this.#withReleasableBody(request), this);
     const { onRejected } = trial;
     return dispatchWithFallback(
       dispatcher,
@@ -261,6 +264,8 @@ export class Forwarding implements ResponseHandler {
     }
     this.#onSettled = onSettled;
     if (this.#state === 'done') return;
+    const { messages, toolTransfer } = this.#forwarded;
+    if (outcome === 'client-abort' && messages.body.isComplete) toolTransfer?.detach();
     if (this.#drain === undefined) this.#abort(outcome);
     else this.#resume();
   }

@@ -22,6 +22,7 @@ import { BodyMemory, budgetBytesOf } from './body-memory.ts';
 import type { CallerSources } from './caller.ts';
 import { RejectedEdits } from './cap-edits.ts';
 import type { ForwardFrontEnd, TrackedRequest } from './forward-front-end.ts';
+import { KeptSlots } from './kept-slots.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { Redirects } from './redirects.ts';
 import { RequestRouter, type RouterOptions } from './request-router.ts';
@@ -37,6 +38,7 @@ export type HttpProxyOptions = Omit<
   | 'offerCache'
   | 'jobs'
   | 'abandoned'
+  | 'keptSlots'
   | 'bodyMemory'
   | 'redirects'
   | 'rejectedEdits'
@@ -87,6 +89,7 @@ export class HttpProxy {
       admissions: new Admissions(options.governor, options.steps),
       jobs: new BackgroundJobs(options),
       abandoned: new AbandonedCalls(options.log, options.clock),
+      keptSlots: new KeptSlots(options.clock),
       bodyMemory: new BodyMemory(budgetBytesOf(options.memoryLimitBytes, options.maxBodyBytes)),
       redirects: new Redirects(options.log),
       toolCatalog: new ToolCatalog(options.log),
@@ -184,6 +187,7 @@ export class HttpProxy {
     for (const exchange of this.#open.all()) exchange.stop();
     if (this.#open.size > 0) await this.#idle(READING_MS);
     this.#toppingUp.cancel();
+    this.#context.keptSlots.close();
     this.#context.jobs.close();
     // A client that waits for a task gets its response only after the task's call has ended.
     this.#server.finishConnections();

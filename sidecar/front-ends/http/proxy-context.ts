@@ -16,6 +16,7 @@ import type { BackgroundJobs } from './background-jobs.ts';
 import type { BodyMemory } from './body-memory.ts';
 import type { CallerSources } from './caller.ts';
 import type { RejectedEdits } from './cap-edits.ts';
+import type { KeptSlots } from './kept-slots.ts';
 import type { Redirects } from './redirects.ts';
 import type { ToolServers } from './tool-servers.ts';
 
@@ -39,6 +40,7 @@ export type ProxyContext = AdmissionContext & {
   readonly late: LateSettlements;
   readonly jobs: BackgroundJobs;
   readonly abandoned: AbandonedCalls;
+  readonly keptSlots: KeptSlots;
   readonly bodyMemory: BodyMemory;
   readonly knownRuns: KnownRuns;
   readonly redirects: Redirects;

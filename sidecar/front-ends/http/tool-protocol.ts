@@ -93,6 +93,8 @@ export interface ToolMessage {
    * is defined, the response is not compressed.
    */
   toRelay?(call: Call | undefined): CallRelay | undefined;
+  /** If this returns a value, the request keeps its concurrency slots while it runs without its client. */
+  toProgress?(): ToolProgress | undefined;
   /** Receives each chunk of the response body as the server sent it, before the calls are settled. */
   onData?(data: Buffer): void;
   /**
@@ -107,6 +109,14 @@ export interface ToolMessage {
   readonly cancels?: readonly string[];
   /** Whether the request only listens for messages from the server. A shutdown ends it like a cancellation. */
   readonly isListening?: boolean;
+}
+
+/** Tells from a response's event stream whether the server may still be working. It must not retain the request. */
+export interface ToolProgress {
+  /** Whether the protocol cancels a request by closing its connection. */
+  readonly isCancelledByClose: boolean;
+  readonly isRunning: boolean;
+  push(data: Buffer): void;
 }
 
 /** The proxy's view of a request to a tool server. */

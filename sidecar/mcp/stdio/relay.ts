@@ -3,6 +3,7 @@
 
 import type { Readable, Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
+import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import { isMap } from '../../../core/common/plain-value.ts';
 import type { Reason } from '../../../core/denial/denial.ts';
 import { toCause, toMessage } from '../../../core/denial/message.ts';
@@ -54,6 +55,8 @@ type OpenLine = {
   ids: readonly RpcId[];
   /** The ids of this line's requests that did not run. */
   readonly unrun: RpcId[];
+  /** The requests that were cancelled after they had been sent, and have no response yet. See `roundedKeyOf`. */
+  readonly cancelled: Set<string>;
   /** The decisions of the sidecars that have allowed this line. */
   readonly allowed: Extract<MessageDecision, { kind: 'allowed' }>[];
   readonly ending: AbortController;
@@ -74,6 +77,8 @@ type RequestLine = {
 export class Relay {
   readonly #parts: RelayParts;
   readonly #open = new Set<OpenLine>();
+  /** The lines of the latest cancelled requests, keyed by `roundedKeyOf`. Most never get a response. */
+  readonly #cancelled = new BoundedMap<OpenLine>(MAX_OPEN);
   /** The reasons that were reported since the relay was last idle, so that a flood causes one warning. */
   readonly #warned = new Set<Reason>();
   readonly #deciding = new Set<Promise<void>>();
@@ -100,6 +105,7 @@ export class Relay {
     await this.#readServer().catch(ignore);
     client.from.destroy();
     await Promise.all(Array.from(this.#open, (open) => this.#close(open)));
+    await Promise.all([...this.#cancelled.keys()].map((key) => this.#release(key)));
   }
 
   async #readClient(): Promise<void> {
@@ -116,8 +122,7 @@ export class Relay {
     const json = readJson(line);
     const read = readMcp(json);
     const messages = read.kind === 'mcp' ? read.body.messages : [];
-    for (const { cancels } of messages)
-      if (cancels !== undefined) await this.#end(this.#find(cancels, exactKeyOf), false);
+    for (const { cancels } of messages) if (cancels !== undefined) this.#cancel(cancels);
     const isCounted =
       read.kind === 'unreadable' ? /\S/.test(line.toString('latin1')) : !messages.every(isFree);
     const value = json?.value ?? parseJson(line);
@@ -135,7 +140,13 @@ export class Relay {
 
   async #decide(line: Buffer, requestLine: RequestLine): Promise<void> {
     const ids = requestLine.requests.map(({ id }) => id);
-    const open: OpenLine = { ids, unrun: [], allowed: [], ending: new AbortController() };
+    const open: OpenLine = {
+      ids,
+      unrun: [],
+      cancelled: new Set(),
+      allowed: [],
+      ending: new AbortController(),
+    };
     this.#open.add(open);
     const denial = await this.#decideAtSidecars(line, open);
     if (open.ending.signal.aborted) return;
@@ -205,7 +216,8 @@ export class Relay {
       const { id } = response;
       const isCertain = this.#pendingIds?.delete(roundedKeyOf(id)) === true;
       const request = this.#find(id, exactKeyOf) ?? this.#find(id, roundedKeyOf);
-      await this.#end(request, isCertain && saysUnrun(response, MCP_UNRUN_CODES));
+      if (request === undefined) await this.#release(roundedKeyOf(id));
+      else await this.#end(request, isCertain && saysUnrun(response, MCP_UNRUN_CODES));
     }
     const hasList = responses.some(
       ({ result }) => isMap(result) && ('tools' in result || 'resources' in result),
@@ -225,10 +237,29 @@ export class Relay {
     return undefined;
   }
 
-  /** Ends a request that has received its response or was cancelled. */
-  async #end(request: OpenRequest | undefined, isUnrun: boolean): Promise<void> {
+  #cancel(id: RpcId): void {
+    const request = this.#find(id, exactKeyOf);
     if (request === undefined) return;
-    const { open, id } = request;
+    const { open } = request;
+    if (open.allowed.length === this.#parts.sidecars.length) {
+      open.cancelled.add(roundedKeyOf(id));
+      this.#cancelled.set(roundedKeyOf(id), open);
+    }
+    // A slow sidecar must not delay the cancellation on its way to the server.
+    void this.#end(request, false);
+  }
+
+  /** Records that the server has finished a cancelled request. The last request of a line frees its slots. */
+  async #release(key: string): Promise<void> {
+    const open = this.#cancelled.get(key);
+    this.#cancelled.delete(key);
+    open?.cancelled.delete(key);
+    if (open?.cancelled.size === 0 && open.ids.length === 0)
+      await Promise.all(open.allowed.map((decision) => decision.release()));
+  }
+
+  /** Ends a request that has received its response or was cancelled. */
+  async #end({ open, id }: OpenRequest, isUnrun: boolean): Promise<void> {
     open.ids = open.ids.filter((each) => each !== id);
     // If the line is still held, the error belongs to an earlier request with the same id.
     if (isUnrun && open.allowed.length === this.#parts.sidecars.length) open.unrun.push(id);
@@ -240,7 +271,9 @@ export class Relay {
    * immediately.
    */
   async #close(open: OpenLine): Promise<void> {
-    const { unrun, allowed, ending } = open;
+    const { unrun, cancelled, allowed, ending } = open;
+    open.ids = [];
+    if (cancelled.size > 0) await Promise.all(allowed.map((decision) => decision.cancel()));
     this.#open.delete(open);
     if (this.#open.size === 0) this.#warned.clear();
     if (unrun.length > 0) await Promise.all(allowed.map((decision) => decision.endUnrun(unrun)));

@@ -11,6 +11,7 @@ import { randomJitter, UNRECORDED } from '../../call/denials.ts';
 import type { RpcId } from '../../protocol/http/json-rpc.ts';
 import { parseJson } from '../../protocol/json/json.ts';
 import { DENIED } from '../own-responses.ts';
+import { CANCELLED, ENDED } from './cancellation.ts';
 
 /** The request timeout. It leaves room for a hold, which lasts at most 15 s. */
 const TIMEOUT_MS = 45_000;
@@ -19,8 +20,15 @@ const TIMEOUT_MS = 45_000;
 const OUT_OF_SOCKETS: ReadonlySet<string | undefined> = new Set(['EMFILE', 'ENFILE', 'EADDRNOTAVAIL']);
 
 export type MessageDecision =
-  /** `endUnrun` ends the calls, and reports which of them did not run. It never rejects. */
-  | { readonly kind: 'allowed'; endUnrun(ids: readonly RpcId[]): Promise<unknown> }
+  /** None of these methods rejects. */
+  | {
+      readonly kind: 'allowed';
+      /** Ends the calls, and reports which of them did not run. */
+      endUnrun(ids: readonly RpcId[]): Promise<unknown>;
+      /** Makes the calls keep their concurrency slots when they end, until `release` or for a bounded time. */
+      cancel(): Promise<unknown>;
+      release(): Promise<unknown>;
+    }
   /** The message must not reach the server. `response` goes to the client. */
   | { readonly kind: 'answered'; readonly response: Buffer }
   /** The message was denied before a sidecar had read it, so the response is still to be written. */
@@ -67,7 +75,12 @@ export class SidecarClient {
       const response = await this.#post('request', message, ended);
       if (response.statusCode === 202) {
         const route = `response/${response.headers['reservation-id']}`;
-        return { kind: 'allowed', endUnrun: (ids) => this.#pass(route, toErrors(ids)) };
+        return {
+          kind: 'allowed',
+          endUnrun: (ids) => this.#pass(route, toErrors(ids)),
+          cancel: () => this.#pass(route, CANCELLED),
+          release: () => this.#pass(route, ENDED),
+        };
       }
       const body = await buffer(response);
       if (response.statusCode === 200) return { kind: 'answered', response: body };

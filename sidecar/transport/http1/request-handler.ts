@@ -17,7 +17,12 @@ export type Messages = {
   readonly body: IncomingBody;
   readonly response: ResponseWriter;
   /** The same object for all requests of one connection. It does not retain the socket. */
-  readonly connection: { readonly id: number; readonly isOpen: boolean };
+  readonly connection: {
+    readonly id: number;
+    readonly isOpen: boolean;
+    /** Set for the call of a task, which has no real connection. */
+    readonly isTask?: boolean;
+  };
   /**
    * Set only for an upgrade request without a body. Sends a 101 response with these fields, bypassing `response`, and
    * returns the connection. `response` still reports `close`.

@@ -121,7 +121,7 @@ describe('a keep-alive connection that the upstream closes', () => {
 
 describe('a caller that half-closes after its request', () => {
   it('is treated as disconnected and gets no response', async () => {
-    const client = await sent(GET);
+    const client = await sent(requestHead('GET /openai/v1/models'));
     const call = await upstream.next();
     client.socket.end();
     await Promise.all([client.closed, call.closed]);

@@ -11,7 +11,15 @@ import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { FOREIGN, MAIL_POLICY, OURS, rpc, rpcError, rpcResult, toolCall } from '../../mcp/sdks/messages.ts';
 import { ODD_IDS, withId } from '../../mcp/sdks/odd-ids.ts';
 import { ask, STREAMED } from '../../steps/model-tools/forms.ts';
-import { readGauges, readMetric, readUsed, untilHeld, untilNothingOpen, untilOpen } from './books.ts';
+import {
+  readEntry,
+  readGauges,
+  readMetric,
+  readUsed,
+  untilHeld,
+  untilNothingOpen,
+  untilOpen,
+} from './books.ts';
 import {
   chunk,
   connectRaw,
@@ -232,19 +240,33 @@ describe('MCP over HTTP', () => {
 
   it(`leaves every gauge at zero after ${ABORTS} aborted streams`, async () => {
     await start(policyOf(['{name: slots, per: [tool], unit: Concurrency, max: 24}']));
-    respond = (response) => response.writeHead(200, EVENTS).write('id: 1\ndata:\n\ndata: {"jsonrpc"');
+    const running = new Map<unknown, ServerResponse>();
+    respond = (response) => {
+      response.writeHead(200, EVENTS).write('id: 1\ndata:\n\ndata: {"jsonrpc"');
+      const caller = response.req.headers['x-caller'];
+      if (caller === undefined) response.end();
+      else running.set(caller, response);
+    };
     // If the batch includes a list request, the sidecar inspects the response stream.
     const bodies = [DELETE, `[${DELETE},${rpc('tools/list')}]`];
-    const abortMany = async (): Promise<void> => {
-      for (let turn = 0; turn < ABORTS / 40; turn++) {
-        const client = connectRaw(governed.sidecar.port);
-        await client.send(requestOf('POST /upstream/office/mcp', bodies[turn % 2] ?? ''));
-        if (turn % 5 > 0) await client.received('data:');
-        client.destroy();
-      }
+    const abortOne = async (caller: number, turn: number): Promise<void> => {
+      const client = connectRaw(governed.sidecar.port);
+      const waits = turn % 5 > 0;
+      const lines = waits ? [`X-Caller: ${caller}`] : [];
+      await client.send(requestOf('POST /upstream/office/mcp', bodies[turn % 2] ?? '', lines));
+      if (waits) await client.received('data:');
+      client.destroy();
+      if (!waits) return;
+      // The server finishes once the sidecar has recorded the abort. Until then the call keeps its slot.
+      await readEntry(governed, /flyball-decision: (\w+)/.exec(client.text())?.[1] ?? '');
+      running.get(String(caller))?.end();
+    };
+    const abortMany = async (_: unknown, caller: number): Promise<void> => {
+      for (let turn = 0; turn < ABORTS / 40; turn++) await abortOne(caller, turn);
     };
     await Promise.all(Array.from({ length: 40 }, abortMany));
     await untilOpen(governed, 0);
+    await untilNothingOpen(governed);
     expect(await readMetric(governed, 'flyball_calls_total', { outcome: 'aborted' })).toBeGreaterThanOrEqual(
       0.8 * ABORTS,
     );
@@ -274,18 +296,19 @@ describe('an MCP request cancelled on an open connection', () => {
   }
 
   it('is never sent to the server if it was being held', async () => {
-    const { client } = await startCall();
+    const { client, response } = await startCall();
     const held = send('/mcp', toolCall('second', {}, 2), SESSION);
     await untilHeld(governed, 1);
     const both = `[${cancel(1)},${cancel(2)}]`;
     await send('/mcp', both, SESSION);
+    response.end();
     await untilNothingOpen(governed);
     expect([await client.answer(), await held]).toMatchObject([EMPTY, EMPTY]);
     expect(received.map(({ body }) => String(body))).toEqual([toolCall('first'), both]);
   });
 
   it('is not confused with a request whose large id rounds to the same number', async () => {
-    await startCall();
+    const { response } = await startCall();
     const [kept, cancelled] = ['9007199254740992', '9007199254740993'];
     const first = send('/mcp', withId(toolCall('kept'), kept), SESSION);
     const held = send('/mcp', withId(toolCall('cancelled'), cancelled), SESSION);
@@ -293,6 +316,7 @@ describe('an MCP request cancelled on an open connection', () => {
     await send('/mcp', withId(cancel(1), cancelled), SESSION);
     expect(await held).toMatchObject(EMPTY);
     await send('/mcp', cancel(1), SESSION);
+    response.end();
     expect((await first).status).toBe(202);
   });
 
@@ -310,13 +334,14 @@ describe('an MCP request cancelled on an open connection', () => {
     expect(received.map(({ body }) => String(body))).toEqual([cancel(1)]);
   });
 
-  it('frees its slot, and its stream ends cleanly', async () => {
+  it('ends its stream cleanly, and frees its slot when the server has finished', async () => {
     const { client, response } = await startCall();
     response.writeHead(200, EVENTS).write(': hi\n\n');
     await client.received(': hi');
     await send('/mcp', cancel(1), SESSION);
-    await untilNothingOpen(governed);
     expect(String((await client.answer()).body)).toBe(': hi\n\n');
+    response.end();
+    await untilNothingOpen(governed);
   });
 
   it('still receives the full response if it is already in flight', async () => {

@@ -102,6 +102,8 @@ describe('the stdio relay', () => {
     client.say(toolCall('first'));
     await server.received('first');
     client.say(toolCall('second', {}, 2), cancel(2), cancel(1), toolCall('third', {}, 3));
+    await server.received('"requestId":1}');
+    server.say(rpcError(0, 1));
     expect(await server.received('third')).not.toContain('second');
     expect(await readGauges(governed)).toEqual([1, 0, 1]);
   });
@@ -144,6 +146,8 @@ describe('the stdio relay', () => {
     const [kept, cancelled] = ['9007199254740995', '9007199254740997'];
     client.say(toolCall('first'), withId(toolCall('kept'), kept), withId(toolCall('cancelled'), cancelled));
     client.say(withId(cancel(1), cancelled), cancel(1));
+    await server.received('"requestId":1}');
+    server.say(rpcError(0, 1));
     expect(await server.received('"name":"kept"')).not.toContain('"name":"cancelled"');
     server.say(rpcResult({ content: [] }, Number(kept)));
     await untilNothingOpen(governed);
@@ -206,6 +210,10 @@ describe('the stdio relay', () => {
 
   it('leaves every gauge at zero after 500 cancelled calls', async () => {
     const { governed, client, server } = await start(ONE_SLOT);
+    server.to.on('data', (line: Buffer) => {
+      const { requestId } = JSON.parse(String(line)).params;
+      if (requestId !== undefined) server.say(rpcError(0, requestId));
+    });
     for (let id = 0; id < 500; id++) client.say(toolCall('search', {}, id), cancel(id));
     client.from.end();
     await new Promise((resolve) => server.to.on('end', resolve));
