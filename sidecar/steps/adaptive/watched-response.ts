@@ -7,6 +7,7 @@ import type { AllowedCall } from '../../call/allowed-call.ts';
 import type { UsageReader } from '../../protocol/protocol.ts';
 import type { OutgoingRequest } from '../../transport/http1/dispatcher.ts';
 import { type Fields, fieldValue } from '../../transport/http1/fields.ts';
+import { RpcFailureReader } from './rpc-failure-reader.ts';
 import { toTargetResponse } from './target-response.ts';
 
 /** The headers in which providers and most tools expect an API key. */
@@ -18,6 +19,7 @@ export class WatchedResponse {
   readonly #calls: readonly WatchedCall[];
   readonly #clock: Clock;
   readonly #isModelStream: boolean;
+  #rpcFailures: RpcFailureReader | undefined;
 
   /**
    * Starts observing a request's response; call it when the request is sent. Returns undefined if no adaptive limit
@@ -44,9 +46,17 @@ export class WatchedResponse {
     const response = toTargetResponse(status, fields, this.#clock.wallMs());
     const key = hashString(KEY_HEADERS.map((name) => fieldValue(request.fields, name)).join('\n'));
     for (const call of this.#calls) call.recordResponse(response, key, this.#clock.nowMs());
+    // As with an error status, a failure applies to all calls of a batch.
+    if (request.method === 'POST' && status < 300 && !this.#isModelStream)
+      this.#rpcFailures = new RpcFailureReader(fields, () => this.#fail());
     // A client that only listens on an event stream, as MCP clients do, may receive no event for hours.
     if (request.method === 'GET' && fieldValue(fields, 'content-type')?.startsWith('text/event-stream'))
       for (const call of this.#calls) call.served(this.#clock.nowMs());
+  }
+
+  /** Call this with each chunk of the body, before `data` or `end`. JSON-RPC servers report overload with status 200. */
+  push(chunk: Buffer): void {
+    this.#rpcFailures?.push(chunk);
   }
 
   /**
@@ -60,7 +70,12 @@ export class WatchedResponse {
 
   /** Call this when the whole response is read. A model may report overload inside a stream. */
   end(reader: UsageReader | undefined): void {
-    if (this.#isModelStream && reader?.ending === 'failed') for (const call of this.#calls) call.fail();
+    this.#rpcFailures?.end();
+    if (this.#isModelStream && reader?.ending === 'failed') this.#fail();
+  }
+
+  #fail(): void {
+    for (const call of this.#calls) call.fail();
   }
 }
 
