@@ -4,8 +4,8 @@
 // - POST /v1/mcp/NAME/request accepts a client message. 202 allows it, and its calls run until the wrapper closes the
 //   response. Any other response is the reply for the client.
 // - POST /v1/mcp/NAME/response accepts a server message, and returns the version to send to the client.
-// - POST /v1/mcp/NAME/response/ID accepts the errors of calls that did not run, and uses them to end the 202 response
-//   that has this `reservation-id`.
+// - POST /v1/mcp/NAME/response/ID accepts the errors of calls that did not run or failed, and uses them to end the 202
+//   response that has this `reservation-id`.
 //   It also accepts the messages of stdio/cancellation.ts.
 
 import { NAME } from '../../lib/runtime/name-parsers.ts';

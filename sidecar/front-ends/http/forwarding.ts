@@ -377,6 +377,7 @@ export class Forwarding implements ResponseHandler {
   onData(data: Buffer): void {
     const reader = this.#reader;
     this.#forwarded.onData?.(data);
+    this.#watched?.push(data);
     if (this.#drain === undefined) this.#write(data);
     else reader?.push(data);
     this.#watched?.data(reader);
@@ -420,6 +421,7 @@ export class Forwarding implements ResponseHandler {
     // The response has already ended, so the remaining work adds no latency.
     if (!this.#requestsUsage) this.#readLast(data);
     this.#forwarded.onData?.(data);
+    this.#watched?.push(data);
     this.#settle('complete');
   }
 

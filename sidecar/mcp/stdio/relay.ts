@@ -12,6 +12,7 @@ import { exactKeyOf, type RpcId, readIds, roundedKeyOf } from '../../protocol/ht
 import { type JsonObject, parseJson } from '../../protocol/json/json.ts';
 import { JsonScan } from '../../protocol/json/json-scan.ts';
 import { saysUnrun } from '../../protocol/response/unrun-requests.ts';
+import { isServerFailure } from '../../steps/adaptive/rpc-failure.ts';
 import { isFree, type McpMessage, readMcp } from '../message.ts';
 import { acceptsToolResult, DENIED, MCP_UNRUN_CODES, toErrorResult, toMcpDenial } from '../own-responses.ts';
 import { readLines, withoutInnerReturns } from './lines.ts';
@@ -55,6 +56,8 @@ type OpenLine = {
   ids: readonly RpcId[];
   /** The ids of this line's requests that did not run. */
   readonly unrun: RpcId[];
+  /** The ids of this line's requests that adaptive limits count as failures. */
+  readonly failed: RpcId[];
   /** The requests that were cancelled after they had been sent, and have no response yet. See `roundedKeyOf`. */
   readonly cancelled: Set<string>;
   /** The decisions of the sidecars that have allowed this line. */
@@ -143,6 +146,7 @@ export class Relay {
     const open: OpenLine = {
       ids,
       unrun: [],
+      failed: [],
       cancelled: new Set(),
       allowed: [],
       ending: new AbortController(),
@@ -216,6 +220,7 @@ export class Relay {
       const { id } = response;
       const isCertain = this.#pendingIds?.delete(roundedKeyOf(id)) === true;
       const request = this.#find(id, exactKeyOf) ?? this.#find(id, roundedKeyOf);
+      if (isServerFailure(response)) request?.open.failed.push(request.id);
       if (request === undefined) await this.#release(roundedKeyOf(id));
       else await this.#end(request, isCertain && saysUnrun(response, MCP_UNRUN_CODES));
     }
@@ -271,12 +276,13 @@ export class Relay {
    * immediately.
    */
   async #close(open: OpenLine): Promise<void> {
-    const { unrun, cancelled, allowed, ending } = open;
+    const { unrun, failed, cancelled, allowed, ending } = open;
     open.ids = [];
     if (cancelled.size > 0) await Promise.all(allowed.map((decision) => decision.cancel()));
     this.#open.delete(open);
     if (this.#open.size === 0) this.#warned.clear();
-    if (unrun.length > 0) await Promise.all(allowed.map((decision) => decision.endUnrun(unrun)));
+    if (unrun.length + failed.length > 0)
+      await Promise.all(allowed.map((decision) => decision.end(unrun, failed)));
     ending.abort();
   }
 }

@@ -10,6 +10,7 @@ import { NOT_EXECUTED } from '../../../core/denial/message.ts';
 import { randomJitter, UNRECORDED } from '../../call/denials.ts';
 import type { RpcId } from '../../protocol/http/json-rpc.ts';
 import { parseJson } from '../../protocol/json/json.ts';
+import { INTERNAL_ERROR } from '../../steps/adaptive/rpc-failure.ts';
 import { DENIED } from '../own-responses.ts';
 import { CANCELLED, ENDED } from './cancellation.ts';
 
@@ -23,8 +24,8 @@ export type MessageDecision =
   /** None of these methods rejects. */
   | {
       readonly kind: 'allowed';
-      /** Ends the calls, and reports which of them did not run. */
-      endUnrun(ids: readonly RpcId[]): Promise<unknown>;
+      /** Ends the calls, and reports which of them did not run or failed. */
+      end(unrun: readonly RpcId[], failed: readonly RpcId[]): Promise<unknown>;
       /** Makes the calls keep their concurrency slots when they end, until `release` or for a bounded time. */
       cancel(): Promise<unknown>;
       release(): Promise<unknown>;
@@ -77,7 +78,7 @@ export class SidecarClient {
         const route = `response/${response.headers['reservation-id']}`;
         return {
           kind: 'allowed',
-          endUnrun: (ids) => this.#pass(route, toErrors(ids)),
+          end: (unrun, failed) => this.#pass(route, toErrors(unrun, failed)),
           cancel: () => this.#pass(route, CANCELLED),
           release: () => this.#pass(route, ENDED),
         };
@@ -135,6 +136,7 @@ export class SidecarClient {
 }
 
 /** Builds minimal errors for these ids, because the server's own errors may be long and may quote arguments. */
-function toErrors(ids: readonly RpcId[]): Buffer {
-  return Buffer.from(JSON.stringify(ids.map((id) => ({ jsonrpc: '2.0', id, error: { code: DENIED } }))));
+function toErrors(unrun: readonly RpcId[], failed: readonly RpcId[]): Buffer {
+  const toError = (code: number) => (id: RpcId) => ({ jsonrpc: '2.0', id, error: { code } });
+  return Buffer.from(JSON.stringify([...unrun.map(toError(DENIED)), ...failed.map(toError(INTERNAL_ERROR))]));
 }
