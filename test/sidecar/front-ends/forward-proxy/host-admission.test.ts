@@ -5,7 +5,9 @@ import { type IncomingMessage, type RequestOptions, request } from 'node:http';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import { PROXY_VARIABLES } from '../../../../lib/agent-env/container-variables.ts';
+import type { JoinedAddress } from '../../../../sidecar/front-ends/join/joined-routes.ts';
 import { startInternet } from '../../../cli/capture/internet.ts';
+import { sendCall } from '../../../send-call.ts';
 import { type GovernedOptions, policyOf, startGoverned } from '../../governed.ts';
 import { chatBody } from '../http/chat.ts';
 
@@ -16,6 +18,7 @@ const NEVER = `{name: never, unit: Concurrency, match: {upstreams: ${HOSTS}}, ma
 const RESTRICTED = `  restrictedTools: ${HOSTS}\n`;
 const APPROVAL = `  requireApproval: [{tools: ${HOSTS}}]\n`;
 const KEY = { authorization: 'Bearer key' };
+const USER_TOKEN = { 'flyball-user-token': 'a.b.c' };
 const UPGRADE = {
   connection: 'Upgrade',
   upgrade: 'websocket',
@@ -46,7 +49,13 @@ async function start(options: GovernedOptions) {
   const governed = await startGoverned({ ...options, settings });
   onTestFinished(governed.close);
   internet.seen.length = 0;
+  internet.requests.length = 0;
   return governed;
+}
+
+/** Starts the sidecar of a run that has joined another. It has no keys to verify a user token. */
+function startJoined(joined: JoinedAddress) {
+  return start({ policies: policyOf([ONCE]), parts: { joined } });
 }
 
 /** Resolves to the reason of the denial, or to `allowed`. */
@@ -127,4 +136,33 @@ it('a signed call is denied if its host is forbidden during the upload', async (
   change(policyOf([ONCE], `  restrictedTools: [${host}]\n`));
   const [response] = await once(sent.end('{"messages":[]}'), 'response');
   expect([response.resume().headers['flyball-reason'], internet.seen]).toEqual(['TOOL_RESTRICTED', []]);
+});
+
+it('a joined run leaves a user token to the joined sidecar, and still applies its rules on hosts', async () => {
+  const server = await start({ policies: policyOf([ONCE]) });
+  const { url, change } = await startJoined({ url: new URL(server.url), upstreams: {}, isLocal: true });
+  const { headers } = await sendCall(`${url}${BASE}/chat/completions`, chatBody({}), USER_TOKEN);
+  const entry = server.sidecar.decision(headers.get('flyball-decision') ?? '');
+  expect(entry?.decision.reason).toBe('IDENTITY_INVALID');
+  change(policyOf([NEVER]));
+  expect(await decide(url, { ...TRAFFIC['a model call at a base URL'], headers: USER_TOKEN })).toBe(
+    'LIMIT_IS_ZERO',
+  );
+  expect(internet.seen).toEqual([]);
+});
+
+it('a joined run removes the user token from a call that goes directly to its host', async () => {
+  const server = await start({ policies: policyOf([NEVER]) });
+  const { url } = await startJoined({
+    url: new URL(server.url),
+    upstreams: {},
+    isLocal: true,
+    lacksRelay: true,
+  });
+  expect(await decide(url, { ...TRAFFIC['a model call through the proxy'], headers: USER_TOKEN })).toBe(
+    'allowed',
+  );
+  const received = internet.requests.at(-1)?.headers;
+  expect(received).toMatchObject(KEY);
+  expect(received).not.toHaveProperty('flyball-user-token');
 });
