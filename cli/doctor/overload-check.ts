@@ -32,7 +32,7 @@ export const OPERATOR_OVERLOADED: Check = {
       const [slowest] = overloaded.toSorted((a, b) => b.delayMs - a.delayMs);
       if (slowest === undefined) return [];
       const { pod, name, durationMs, delayMs } = slowest;
-      const problem = `the operator has been overloaded for ${toDuration(durationMs)}, and replies ${delayMs} ms late`;
+      const problem = `the operator has been overloaded for ${toDuration(durationMs)}, and replies at least ${delayMs} ms late`;
       return [{ where: `pod ${name}`, problem, ...toFix(operator, pod) }];
     }),
 };

@@ -146,7 +146,7 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
   [
     'operator-overloaded',
     { replicas: [replicaOf({ store: 'well', overload: { delayMs: 800, durationMs: 60_000 } })] },
-    /pod flyball\/flyball-operator: .*replies 800 ms late.*--set resources\.requests\.cpu=500m$/,
+    /pod flyball\/flyball-operator: .*replies at least 800 ms late.*--set resources\.requests\.cpu=500m$/,
   ],
   [
     'etcd-foreign',
