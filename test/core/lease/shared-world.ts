@@ -24,6 +24,7 @@ import { amounts, costOf, createCall } from '../sample-rules.ts';
 import { Agenda } from './agenda.ts';
 import { Auditor } from './auditor.ts';
 import type { Faults } from './lossy-network.ts';
+import { OwnerInbox } from './owner-inbox.ts';
 import { SimulatedSidecar } from './simulated-sidecar.ts';
 import type { Transcript } from './transcript.ts';
 
@@ -94,6 +95,7 @@ export class SharedWorld {
   readonly agenda: Agenda;
   readonly auditor: Auditor;
   readonly choices: Choices;
+  readonly inbox: OwnerInbox;
   /** All calls, in decision order. */
   readonly calls: DecidedCall[] = [];
   readonly sidecars: SimulatedSidecar[] = [];
@@ -112,7 +114,6 @@ export class SharedWorld {
   /** How far the wall clock of the owner is ahead. */
   ownerClockAheadMs = 0;
   readonly #faults: Faults | undefined;
-  readonly #reportMs: number;
   /** The write in progress. It takes effect when it completes or its owner stops. */
   #writing: DueUsage | undefined;
   readonly #priorityOf: WorldOptions['priorityOf'];
@@ -139,7 +140,6 @@ export class SharedWorld {
   #isFinal = false;
   #epoch = 0;
   #processes = 0;
-  #busyUntilMs = 0;
 
   constructor(options: WorldOptions) {
     const { seed, rule, sidecars, faults, owner, reportMs = 0, priorityOf, cluster } = options;
@@ -154,7 +154,7 @@ export class SharedWorld {
     this.choices = createChoices(seed);
     this.#rule = rule;
     this.#faults = faults;
-    this.#reportMs = reportMs;
+    this.inbox = new OwnerInbox(this.agenda, reportMs);
     this.writeMs = options.writeMs ?? 0;
     this.startOwner(owner);
     for (let at = 0; at < sidecars; at++) this.start(at, undefined);
@@ -323,7 +323,7 @@ export class SharedWorld {
         this.reports += 1;
         this.#transcript?.addReport(this.nowMs, at, report);
         this.#send(at, 'up', () =>
-          this.#read(() => {
+          this.inbox.add(instance, report, () => {
             if (this.#register.has(instance)) owner?.applyReport(instance, report, this.nowMs);
             this.auditor.afterOwner(this.#owner, this.nowMs);
             this.#serveAt(this.nowMs);
@@ -494,12 +494,6 @@ export class SharedWorld {
   #endWrite(): void {
     this.#save(this.#writing);
     this.#writing = undefined;
-  }
-
-  #read(take: () => void): void {
-    this.#busyUntilMs = Math.max(this.#busyUntilMs, this.nowMs) + this.#reportMs;
-    if (this.#busyUntilMs < this.nowMs + 1) take();
-    else this.agenda.at(this.#busyUntilMs, take);
   }
 
   #serve(): void {

@@ -1,0 +1,111 @@
+// Measures how much of a limit passes while its owner has only a part of the CPU that it needs.
+
+import { OWNER_TUNING } from '../../../core/lease/owner/tuning.ts';
+import { SIDECAR_TUNING } from '../../../core/lease/sidecar/tuning.ts';
+import { createBudget, createRate, createSlots } from './figures.ts';
+import { allowedOf, excessOf, mostAtOnce } from './meter.ts';
+import { SharedWorld, type Wish, type WorldOptions } from './shared-world.ts';
+
+export const SIDECARS = 40;
+
+/** The first sidecar is Critical, and makes this many calls a second. */
+const CRITICAL_PER_S = 1;
+
+const HOLD = { maxWaitMs: 2_000, maxEndWaitMs: 60_000, failureMode: 'Closed' } as const;
+
+export type OverloadedLimit = Pick<WorldOptions, 'rule'> & {
+  /** The demand of all sidecars, in calls a second. */
+  readonly callsPerS: number;
+  readonly wish?: Wish;
+  /** The owner is tuned as if the fleet were this many times as large. Its replies are then valid for longer. */
+  readonly scale?: number;
+};
+
+export const OVERLOADED_LIMITS = {
+  'a rate': { rule: createRate(120, 1_000, HOLD), callsPerS: 240 },
+  'a rate in a large fleet': { rule: createRate(120, 1_000, HOLD), callsPerS: 240, scale: 50 },
+  'a rate that denies': { rule: createRate(120, 1_000, { failureMode: 'Closed' }), callsPerS: 240, scale: 10 },
+  'a lightly used rate': { rule: createRate(1_000, 5_000, HOLD), callsPerS: 80 },
+  'a budget': { rule: createBudget(1e9, HOLD), callsPerS: 60, wish: { units: 10_000 } },
+  concurrency: { rule: createSlots(20, HOLD), callsPerS: 60, wish: { lastsMs: 500 } },
+} as const satisfies Record<string, OverloadedLimit>;
+
+/** Each sidecar's part of the demand, relative to the mean. If it is uneven, a tenth of them make most calls. */
+export const DEMANDS = {
+  even: (): number => 1,
+  uneven: (at: number): number => (at % 10 === 1 ? 7.3 : 0.3),
+};
+
+export type Overload = {
+  readonly limit: OverloadedLimit;
+  readonly demand: keyof typeof DEMANDS;
+  /** The owner's CPU as a fraction of what it used before. With `none`, the owner is dead. */
+  readonly capacity: number | 'none';
+  readonly seed: number;
+};
+
+/**
+ * Runs 15 s with a fast owner, 60 s of overload, 20 s of recovery and 10 s more. Rates are in allowed calls a second:
+ * `during` covers the whole overload, and `steady` its last 40 s. `critical` is the fraction of the Critical sidecar's
+ * calls that passed in those 40 s. `backlog` is the largest number of unread reports for each sidecar.
+ */
+export function measureOverload({ limit, demand, capacity, seed }: Overload) {
+  let isCalling = true;
+  const world = createWorld(limit, seed);
+  for (const at of world.sidecars.keys()) {
+    const perS = at === 0 ? CRITICAL_PER_S : (DEMANDS[demand](at) * limit.callsPerS) / SIDECARS;
+    world.keepCalling(at, perS, () => (isCalling ? { ...limit.wish } : undefined));
+  }
+  const { inbox } = world;
+  const allowedPerS = (ms: number): number => (1_000 * allowedOf(world.run(ms)).length) / ms;
+  world.run(5_000);
+  inbox.work = 0;
+  const before = allowedPerS(10_000);
+  const neededMs = 10_000 / inbox.work;
+
+  if (capacity === 'none') world.killOwner();
+  else inbox.reportMs = neededMs / capacity;
+  const seconds = Array.from({ length: 60 }, () => ({ calls: world.run(1_000), unread: inbox.size }));
+  const steady = seconds.slice(20).flatMap(({ calls }) => calls);
+  const critical = steady.filter(({ sidecar }) => sidecar === 0);
+
+  if (capacity === 'none') world.startOwner();
+  inbox.reportMs = neededMs / 3;
+  world.run(20_000);
+  const after = allowedPerS(10_000);
+  isCalling = false;
+  return {
+    world,
+    before,
+    during: allowedOf(seconds.flatMap(({ calls }) => calls)).length / 60,
+    steady: allowedOf(steady).length / 40,
+    after,
+    critical: allowedOf(critical).length / critical.length,
+    backlog: Math.max(...seconds.map(({ unread }) => unread)) / SIDECARS,
+    over: overOf(limit, world),
+  };
+}
+
+function createWorld({ rule, scale = 1 }: OverloadedLimit, seed: number): SharedWorld {
+  const { rounds, shares } = OWNER_TUNING;
+  const owner = {
+    ...OWNER_TUNING,
+    rounds: { ...rounds, crowdedPerS: rounds.crowdedPerS / scale },
+    shares: {
+      ...shares,
+      validityPerSidecarMs: shares.validityPerSidecarMs * scale,
+      fewSidecars: Math.ceil(shares.fewSidecars / scale),
+    },
+  };
+  return new SharedWorld({
+    seed,
+    rule,
+    sidecars: SIDECARS,
+    tuning: { owner: () => owner, sidecar: () => SIDECAR_TUNING },
+    priorityOf: (at) => (at === 0 ? 'Critical' : 'Normal'),
+  });
+}
+
+function overOf({ rule }: OverloadedLimit, { calls }: SharedWorld): number {
+  return rule.unit === 'Concurrency' ? Math.max(0, mostAtOnce(calls) - rule.quota) : excessOf(rule, calls);
+}
