@@ -22,6 +22,11 @@ export function isPriority(word: unknown): word is Priority {
   return typeof word === 'string' && Object.hasOwn(WEIGHTS, word);
 }
 
+/** Whether an owner reads this agent's reports ahead of those of most others. */
+export function isAboveNormal({ namespace }: Priorities = NORMAL): boolean {
+  return WEIGHTS[namespace] > WEIGHTS.Normal;
+}
+
 /** The priority that a policy sets, and the agents that it selects. */
 export type PriorityRule = Pick<Policy, 'namespace' | 'selector' | 'namespaceSelector' | 'priority'>;
 

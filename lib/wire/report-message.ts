@@ -87,6 +87,7 @@ export function toReportMessage(report: SidecarReport): ShardReport {
     equalParts: report.equalAllowances.map(toEqualAllowanceReportMessage),
     slotShares: report.slotShares?.map(toSlotReportMessage) ?? [],
     leaving: report.leaving,
+    delayMs: Math.min(report.delayMs ?? 0, 2 ** 32 - 1),
     toldRunning: report.hasReportedRunning,
     revision: BigInt(report.revision),
     priority: toPriorityWord(report.priorities?.namespace),
@@ -210,6 +211,7 @@ export function readReport(message: ShardReport): SidecarReport {
       slotShares: readList('slot_shares', message.slotShares, REPORT_BOUNDS.slotShares).map(readSlotReport),
     }),
     leaving: message.leaving,
+    ...(message.delayMs > 0 && { delayMs: message.delayMs }),
     hasReportedRunning: message.toldRunning,
     revision: readInteger('revision', message.revision),
     ...(message.priority + message.clusterPriority !== '' && {

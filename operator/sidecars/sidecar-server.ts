@@ -275,6 +275,7 @@ export class SidecarServer implements SidecarStreamListener {
       this.#logCopy(connected.sidecar);
     connected.replyStream = stream;
     if (report.leaving) connected.leftShards.add(report.shard);
+    this.#delay.recordReported(instance, report.delayMs ?? 0);
     const isTaken = this.#options.handleReport(instance, { ...report, epoch: report.epoch - this.#offset });
     this.#options.metrics.reports.at({ outcome: isTaken ? 'taken' : 'not-owned' }).add(1);
     if (!isTaken) this.#sendOwners(stream);

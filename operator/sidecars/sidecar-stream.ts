@@ -8,6 +8,7 @@ import { type ServerDuplexStream, status } from '@grpc/grpc-js';
 import type { SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import { NOTICED_RULES, type RunawayReport } from '../../core/notices/runaway-notices.ts';
+import { isAboveNormal } from '../../core/policy/priority.ts';
 import { type Quarantine, RUNAWAY_ID } from '../../core/runaways/quarantine.ts';
 import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
@@ -28,6 +29,7 @@ import {
 } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { LateStoreReply, LateStoreRequest } from '../../proto/gen/flyball/v1/late_store_pb.ts';
 import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v1/task_store_pb.ts';
+import { MessageBacklog } from './message-backlog.ts';
 import type { RoundRobinQueue, Worker } from './round-robin-queue.ts';
 import type { VerifiedIdentity } from './sidecar-access.ts';
 import { checkCalls, readHello, type SidecarIdentity } from './sidecar-hello.ts';
@@ -88,6 +90,10 @@ export interface SidecarStreamListener {
   ended(stream: SidecarStream, sidecar: SidecarIdentity | undefined, problem: Problem | undefined): void;
 }
 
+/** A message that was read ahead. An invalid one ends the stream only when it is handled. */
+type Incoming = { readonly report?: SidecarReport; readonly handle: () => void };
+
+const HELLO_FIRST = 'hello must be the first message';
 const HELLO_TIMEOUT_MS = 5_000;
 
 /** A new pod's first call should not wait for the reports of a whole fleet to a new owner. */
@@ -110,6 +116,9 @@ export class SidecarStream implements Worker {
   readonly #helloTimer: Timer;
   readonly #urgentUntilMs: number;
   #sidecar: SidecarIdentity | undefined;
+  readonly #backlog = new MessageBacklog(() => this.#read());
+  /** As the sidecar claims it. Urgent streams together get only every other turn, so a false claim starves nobody. */
+  #hasHighPriority = false;
   #isReading = true;
   #isOver = false;
   readonly #requests = { taskReply: 0, approvalReply: 0, lateReply: 0 };
@@ -131,12 +140,13 @@ export class SidecarStream implements Worker {
     );
     call.on('readable', () => turns.add(this));
     call.on('drain', () => listener.drained(this));
-    call.on('end', () => this.end());
-    call.on('cancelled', () => {
+    const drainAndEnd = (): void => {
       // A sidecar that shuts down does not wait long for a busy replica, and its last report may still be buffered.
       while (this.#sidecar !== undefined && this.work());
       this.end();
-    });
+    };
+    call.on('end', drainAndEnd);
+    call.on('cancelled', drainAndEnd);
   }
 
   /**
@@ -147,7 +157,7 @@ export class SidecarStream implements Worker {
   }
 
   get isUrgent(): boolean {
-    return this.#clock.nowMs() < this.#urgentUntilMs;
+    return this.#hasHighPriority || this.#clock.nowMs() < this.#urgentUntilMs;
   }
 
   /** Sends a message, unless the stream has ended. `sent` is called once the message is written. */
@@ -172,20 +182,38 @@ export class SidecarStream implements Worker {
   /** Handles one message. Returns whether more are waiting. */
   work(): boolean {
     if (!this.#isReading) return false;
-    const received: Received<typeof ConnectRequestSchema> | null = this.#call.read();
-    if (received === null || this.#isOver) return false;
+    // Nothing is read ahead of the hello, because the stream then pauses.
+    const incoming = this.#sidecar === undefined ? this.#read() : this.#backlog.take();
+    if (incoming === undefined || this.#isOver) return false;
     try {
-      this.#handleMessage(readRequest(received));
+      incoming.handle();
     } catch (error) {
       this.#break(toProblem(error));
     }
-    return this.#call.readableLength > 0;
+    return this.#backlog.length + this.#call.readableLength > 0;
   }
 
-  #handleMessage({ message }: ConnectRequest): void {
+  #read(): Incoming | undefined {
+    const received: Received<typeof ConnectRequestSchema> | null = this.#call.read();
+    if (received === null) return undefined;
+    try {
+      const { message } = readRequest(received);
+      if (message.case !== 'report') return { handle: () => this.#handleMessage(message) };
+      const sidecar = this.#sidecar;
+      if (sidecar === undefined) throw new Problem('INVALID', HELLO_FIRST);
+      const report = readReport(message.value);
+      checkCalls(sidecar, report);
+      this.#hasHighPriority = isAboveNormal(report.priorities);
+      return { report, handle: () => this.#listener.reported(this, sidecar, report) };
+    } catch (error) {
+      return { handle: () => this.#break(toProblem(error)) };
+    }
+  }
+
+  #handleMessage(message: Exclude<ConnectRequest['message'], { case: 'report' }>): void {
     const sidecar = this.#sidecar;
     if (sidecar === undefined) {
-      if (message.case !== 'hello') throw new Problem('INVALID', 'hello must be the first message');
+      if (message.case !== 'hello') throw new Problem('INVALID', HELLO_FIRST);
       this.#greet(message.value);
       return;
     }
@@ -195,12 +223,6 @@ export class SidecarStream implements Worker {
       case 'policiesApplied': {
         const { revision, problem } = message.value;
         this.#listener.applied(sidecar, readInteger('policies_applied.revision', revision), problem);
-        return;
-      }
-      case 'report': {
-        const report = readReport(message.value);
-        checkCalls(sidecar, report);
-        this.#listener.reported(this, sidecar, report);
         return;
       }
       case 'ownersTaken': {

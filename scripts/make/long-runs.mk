@@ -15,7 +15,7 @@ verify: node_modules/.installed ## model-check the protocol between sidecars and
 	$(NODE) scripts/verify.ts
 
 .PHONY: sim
-sim: build ## simulate how sidecars share limits, and print the results; takes about 20 minutes; SEEDS=3 sets the number of runs
+sim: build ## simulate how sidecars share limits, and print the results; takes over an hour; SEEDS=3 sets the number of runs
 	@$(NODE) test/core/lease/main.ts
 
 .PHONY: sim-budgets

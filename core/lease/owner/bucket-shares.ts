@@ -393,6 +393,8 @@ export class BucketShares implements BucketStatus {
       report: { ...report, refilled: report.refilledKnown },
       leasedTotal: report.leasedTotal,
       leased: 0,
+      openedMs: nowMs,
+      requestedMs: nowMs,
       leasedMs: Number.NEGATIVE_INFINITY,
       frozen: 0,
       overlap: new Overlap(),

@@ -49,6 +49,9 @@ export type ShareAccount = {
   /** `leasedTotal` is the total ever leased to the sidecar. `leased` is the amount that the sidecar may still spend. */
   leasedTotal: number;
   leased: number;
+  /** When the account was opened, and when a reserve request of the sidecar was last decided. */
+  readonly openedMs: number;
+  requestedMs: number;
   /** When the sidecar last received a lease. */
   leasedMs: number;
   /**
@@ -123,7 +126,7 @@ export class LeaseGranter {
     const room = free.mostLeased - this.#bucket.leased;
     const share = this.#shareOf(account, nowMs);
     const units = Math.min(share - account.leased, spare, room);
-    if (units <= 0 || this.#canWait(account, share, nowMs)) return 0;
+    if (units <= 0 || this.#canWait(account, share, nowMs) || this.#isFirstBurst(account)) return 0;
     account.leasedMs = nowMs;
     this.#rounds?.recordGranted(id, units);
     return units;
@@ -177,6 +180,7 @@ export class LeaseGranter {
    */
   beforeRequest(id: string, units: number, nowMs: number): BucketOutlook {
     const account = this.#bucket.accounts.get(id);
+    if (account !== undefined) account.requestedMs = nowMs;
     // Subtract the sidecar's own share: a lease may have reached it after it sent this request.
     const forOthers =
       account === undefined ? 0 : Math.max(0, this.#forOthers(account, units, nowMs) - account.leased);
@@ -299,6 +303,16 @@ export class LeaseGranter {
     const { manyCalls, topUpBelow, topUpMs } = this.#tuning.budgets;
     const isAmple = leased >= Math.max(manyCalls * report.typical, topUpBelow * share);
     return hourlyUsage !== undefined && isAmple && nowMs < leasedMs + topUpMs;
+  }
+
+  /**
+   * Whether a sidecar of a large fleet has used a rate only in one burst so far. It then gets no lease, because it may
+   * not call again. If all start together, the first would lease the units that the last need, and a recall would queue
+   * behind their requests.
+   */
+  #isFirstBurst({ openedMs, requestedMs, leasedTotal }: ShareAccount): boolean {
+    const isNew = leasedTotal === 0 && requestedMs <= openedMs + this.#tuning.shares.firstBurstMs;
+    return isNew && !this.#bucket.limitShares.hasFewMembers;
   }
 
   /** The units that a sidecar should hold: its fraction of the leasable units, or 0 if that is less than one call. */

@@ -204,8 +204,7 @@ export class LimitShares {
     const member = this.#members.get(id);
     if (member === undefined) return undefined;
     member.lastSent = this.#grow(id);
-    const validityMs =
-      member.isIdle && this.#hasFewMembers ? MAX_VALIDITY_MS : this.validityMs(member.isIdle);
+    const validityMs = member.isIdle && this.hasFewMembers ? MAX_VALIDITY_MS : this.validityMs(member.isIdle);
     // The sidecar relays this value to the next owner. That owner uses it to bound how long a missing sidecar may have
     // been refilling.
     const sinceMs = Math.min(
@@ -221,7 +220,7 @@ export class LimitShares {
    * the change in its next reply instead.
    */
   consumeChanged(): readonly string[] {
-    if (!this.#isChanged || !this.#hasFewMembers) return [];
+    if (!this.#isChanged || !this.hasFewMembers) return [];
     this.#isChanged = false;
     return [...this.#members]
       .filter(([id, { lastSent }]) => Math.abs(this.#grow(id) - lastSent) > ROUNDING)
@@ -272,7 +271,8 @@ export class LimitShares {
     return Math.max(0, Math.ceil(this.#lost.units - refilledIn(this.#limit, nowMs - this.#lost.atMs)));
   }
 
-  get #hasFewMembers(): boolean {
+  /** Whether few sidecars have an equal allowance. Always true for a budget. */
+  get hasFewMembers(): boolean {
     return this.#members.size <= this.owner.tuning.shares.fewSidecars;
   }
 

@@ -51,6 +51,8 @@ export const OWNER_TUNING = {
   shares: {
     /** Operations that cost one message or computation per sidecar run only for up to this many sidecars. */
     fewSidecars: 32,
+    /** With more sidecars, each gets its first lease of a rate only for a call that comes this long after its first. */
+    firstBurstMs: 100,
     /** Reply validity grows by this much per sidecar, which keeps renewals at 200 reports per second in total. */
     validityPerSidecarMs: 15,
     /**

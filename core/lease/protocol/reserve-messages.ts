@@ -38,6 +38,9 @@ export type ReserveRequest = {
   readonly isRunning: boolean;
 };
 
+/** A reserve request before it is assigned an id. */
+export type NewRequest = Omit<ReserveRequest, 'id' | 'isRunning'>;
+
 /**
  * Ends a reserve request, whether or not the owner has replied to it. `used` is the call's usage. If it is undefined or
  * NaN, the reserved amount is charged.
@@ -109,6 +112,8 @@ export type SidecarReport = ShareReports & {
   readonly revision: number;
   /** The priorities that those policies give to the sidecar. Default: Normal. */
   readonly priorities?: Priorities;
+  /** How long the owner took for its last reply, as the sidecar measured it. Omitted unless that reply was late. */
+  readonly delayMs?: number;
   /**
    * Ids of the requests whose replies the sidecar has handled, by using the grant, discarding it, or receiving the
    * denial. Each id is sent only once. Losing one is harmless, because the grant soon expires and `endedBelow` covers

@@ -2,7 +2,15 @@
 // so an owner with a long backlog of reports could not allow any calls. Invariant: no pause is longer than
 // `maxPauseMs`. Pacing only delays reports, so it cannot cause a limit to be exceeded.
 
+import type { Priority } from '../../policy/policy.ts';
+import { WEIGHTS } from '../../policy/priority.ts';
 import type { SidecarTuning } from './tuning.ts';
+
+/**
+ * What the owner sends as soon as it reads a report. `lease` may make further reports unnecessary, so they wait for
+ * it. With `nothing`, it may hold the report's requests and send no reply.
+ */
+export type ExpectedReply = 'lease' | 'acknowledgement' | 'nothing';
 
 export class ReportPace {
   readonly #tuning: SidecarTuning;
@@ -15,43 +23,52 @@ export class ReportPace {
     this.#tuning = tuning;
   }
 
-  /** The earliest time for the next report. */
-  get quietUntilMs(): number {
+  /** The reports that expect a reply and have none yet, oldest first. */
+  get unanswered(): readonly { readonly atMs: number }[] {
+    return this.#sent;
+  }
+
+  /** The earliest time for the next report. Priorities above Normal pause less. */
+  quietUntilMs(priority: Priority): number {
     const { atMs, isAwaited } = this.#last;
     const { usualReplyMs, pausePerLateness, maxPauseMs } = this.#tuning;
+    const fraction = Math.min(1, WEIGHTS.Normal / WEIGHTS[priority]);
     // Without the first term, each call under a hot limit would send its own report.
     const pauseMs = Math.max(
       isAwaited ? usualReplyMs : 0,
-      Math.min(pausePerLateness * this.#lateMs, maxPauseMs),
+      Math.ceil(fraction * Math.min(pausePerLateness * this.#lateMs, maxPauseMs)),
     );
     return pauseMs === 0 ? Number.NEGATIVE_INFINITY : atMs + pauseMs;
   }
 
-  /**
-   * Records that a report was sent. `isAwaited` is true if the owner is expected to reply as soon as it reads the
-   * report.
-   */
-  sent(seq: number, isAwaited: boolean, nowMs: number): void {
-    this.#last = { seq, atMs: nowMs, isAwaited };
+  /** Records that a report was sent. */
+  sent(seq: number, expected: ExpectedReply, nowMs: number): void {
+    this.#last = { seq, atMs: nowMs, isAwaited: expected === 'lease' };
     const [oldest] = this.#sent;
     if (oldest !== undefined) this.#lateMs = Math.max(this.#lateMs, this.#latenessOf(oldest, nowMs));
-    if (isAwaited && this.#sent.length < this.#tuning.maxPendingReports)
-      this.#sent.push({ seq, atMs: nowMs });
+    if (expected === 'nothing') return;
+    // Keep the oldest report and the newest ones: they show how long an outage has lasted, and that it is over.
+    if (this.#sent.length >= this.#tuning.maxPendingReports) this.#sent.splice(1, 1);
+    this.#sent.push({ seq, atMs: nowMs });
   }
 
-  /** Records that the owner has read all reports up to this one. */
-  acknowledged(seq: number, nowMs: number): void {
+  /**
+   * Records that the owner has read all reports up to this one. Returns when the answered report was sent, or undefined
+   * if the reply does not show the owner's delay.
+   */
+  acknowledged(seq: number, nowMs: number): number | undefined {
     const newest = this.#sent.findLast((sent) => sent.seq <= seq);
     if (newest !== undefined) {
       this.#lateMs = this.#latenessOf(newest, nowMs);
       this.#sent = this.#sent.filter((sent) => sent.seq > seq);
     }
-    if (seq < this.#last.seq) return;
+    if (seq < this.#last.seq) return newest?.atMs;
     this.#last.isAwaited = false;
     // If no immediate reply was expected, the reply may be late only because the owner held the call. Such a reply can
     // therefore lower the delay estimate, but never raise it. It is still used because some sidecars receive no other
     // replies.
     this.#lateMs = Math.min(this.#lateMs, this.#latenessOf(this.#last, nowMs));
+    return newest && this.#last.atMs;
   }
 
   /**

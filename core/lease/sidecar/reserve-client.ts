@@ -5,7 +5,10 @@
 import { type CallCost, createRequestCost, NOTHING } from '../../call/cost.ts';
 import { type CostVector, createCostVector, UNIT_INDEX, VECTOR_LENGTH } from '../../call/unit.ts';
 import { deductWait } from '../../chain/hold-policy.ts';
+import type { LimitRule } from '../../policy/plan.ts';
+import type { Priority } from '../../policy/policy.ts';
 import {
+  type NewRequest,
   type OwnerReply,
   REPORT_BOUNDS,
   type ReserveEnd,
@@ -20,19 +23,14 @@ import {
 import { GRANT_MS } from '../protocol/safety.ts';
 import type { BucketOfCall } from '../protocol/share-messages.ts';
 import type { FinalUsage, GrantTally } from './grant-tally.ts';
-import { ReportPace } from './report-pace.ts';
+import { LoadShedder } from './load-shedder.ts';
+import { type ExpectedReply, ReportPace } from './report-pace.ts';
+import { type PendingRequest, RequestWindow } from './request-window.ts';
 import type { ShareHolder } from './share-holder.ts';
 import { SIDECAR_TUNING, type SidecarTuning } from './tuning.ts';
 
-/** A reserve request before it is assigned an id. */
-export type NewRequest = Omit<ReserveRequest, 'id' | 'isRunning'>;
-
-type SentRequest = {
-  /** The id that was returned to the caller. It stays the same when the request is resent under a new number. */
-  readonly id: number;
-  readonly wanted: NewRequest;
-  /** When the call was first requested. Its hold time is measured from then, across retries and owners. */
-  readonly sinceMs: number;
+/** A forwarded request. Its `id` stays the same when it is resent under a new number. */
+type SentRequest = PendingRequest & {
   /** The request in its wire form. It is rebuilt for each new owner. */
   request: ReserveRequest;
   isGranted: boolean;
@@ -53,6 +51,8 @@ type SentRequest = {
 type OpenEnd = {
   readonly open: SentRequest;
   readonly isUrgent: boolean;
+  /** Whether the owner has granted the call a concurrency slot, which a Critical call may be waiting for. */
+  freesSlot: boolean;
   readonly over: FinalUsage;
   readonly end: ReserveEnd;
   sentMs: number;
@@ -85,6 +85,10 @@ export class ReserveClient {
   readonly #sentMs = new Map<number, number>();
   #lastReportMs = DUE;
   readonly #pace: ReportPace;
+  readonly #shedder: LoadShedder;
+  readonly #window: RequestWindow;
+  /** The delay of the last reply that showed one. */
+  #delay = { ms: 0, atMs: 0 };
   /** The requests that received a reply since the last report, and the deadline for acknowledging them to the owner. */
   readonly #decided: number[] = [];
   #decidedDueMs = Number.POSITIVE_INFINITY;
@@ -95,6 +99,20 @@ export class ReserveClient {
     this.#shares = shares;
     this.#tuning = shares?.tuning ?? SIDECAR_TUNING;
     this.#pace = new ReportPace(this.#tuning);
+    this.#shedder = new LoadShedder(this.#tuning);
+    this.#window = new RequestWindow(this.#tuning, ({ id, wanted, rules, sinceMs }) =>
+      this.#add({ id, wanted, rules, sinceMs, charged: undefined, over: undefined }, false),
+    );
+  }
+
+  /** The sidecar's priority, which determines how soon it yields to others at an overloaded owner. */
+  set priority(priority: Priority) {
+    this.#shedder.priority = priority;
+  }
+
+  /** Whether the sidecar lets its shares expire, because the owner is overloaded. */
+  get isShedding(): boolean {
+    return !this.#shedder.shares.isClosed;
   }
 
   /** The number of open requests: those waiting for a reply, plus granted requests that have not ended. */
@@ -107,10 +125,10 @@ export class ReserveClient {
     return this.#open.size + this.#ends.size === 0;
   }
 
-  /** Queues a reserve request and returns its id. */
-  reserve(wanted: NewRequest, nowMs: number): number {
+  /** Queues a reserve request and returns its id. `rules` determine how many may wait at the owner. */
+  reserve(wanted: NewRequest, nowMs: number, rules: readonly LimitRule[] = []): number {
     const id = this.#nextId++;
-    this.#add({ id, wanted, sinceMs: nowMs, charged: undefined, over: undefined }, false);
+    this.#window.add({ id, wanted, rules, sinceMs: nowMs });
     return id;
   }
 
@@ -119,6 +137,7 @@ export class ReserveClient {
    * amount, or zeros if the call was never sent. Does nothing if the request has already ended or was denied.
    */
   end(id: number, used: CostVector | undefined): void {
+    this.#window.remove(id);
     const open = this.#open.get(id);
     if (open === undefined) return;
     // Defer the completion until the new owner knows the call. Otherwise the owner would drop it, along with any usage
@@ -154,7 +173,7 @@ export class ReserveClient {
     const isOlder = reply.epoch === this.#epoch ? reply.session < this.#session : reply.epoch < this.#epoch;
     // Ignore an earlier owner, because the new one may have granted the same units.
     if (isOlder) return [];
-    this.#pace.acknowledged(reply.inReplyTo, nowMs);
+    const sentMs = this.#pace.acknowledged(reply.inReplyTo, nowMs);
     this.#shares?.setOwnerLeases(reply.leasesShares, nowMs);
     if (reply.epoch !== this.#epoch || reply.session !== this.#session) {
       this.#pace.adopted(nowMs);
@@ -162,12 +181,27 @@ export class ReserveClient {
       return [];
     }
     for (const id of reply.ended) this.#ends.delete(id);
-    this.#shares?.applyReplies(reply, nowMs);
-    return reply.reserveReplies.flatMap((reserveReply) => this.#applyReserveReply(reserveReply, nowMs) ?? []);
+    if (sentMs !== undefined) this.#delay = { ms: nowMs - sentMs, atMs: nowMs };
+    this.#applyShareReplies(reply, sentMs, nowMs);
+    return reply.reserveReplies
+      .flatMap((reserveReply) => this.#applyReserveReply(reserveReply, nowMs) ?? [])
+      .flatMap((answer) => this.#window.answer(answer, nowMs));
+  }
+
+  /** `sentMs` is when the answered report was sent, if that is known. */
+  #applyShareReplies(reply: OwnerReply, sentMs: number | undefined, nowMs: number): void {
+    const mayShed = this.#shares?.failsOpen !== true;
+    if (sentMs !== undefined) this.#shedder.replied(mayShed ? sentMs : nowMs, nowMs);
+    // A reply that is this late would only postpone the fallback. So would one that overtakes such a reply.
+    const isLate = nowMs >= (sentMs ?? this.#pace.unanswered[0]?.atMs ?? nowMs) + GRANT_MS;
+    const prefersFallback = mayShed && (isLate || this.isShedding);
+    this.#shares?.applyReplies(prefersFallback ? this.#shares.essentialOf(reply, nowMs) : reply, nowMs);
   }
 
   /** Consumes the report to send now; undefined if none is due. `revision` is the active policy revision. */
   takeReport(revision: number, nowMs: number): SidecarReport | undefined {
+    this.#window.forwardDue(nowMs);
+    this.#shedder.waited(this.#pace.unanswered, nowMs);
     return nowMs < this.nextReportMs ? undefined : this.#buildReport(revision, false, nowMs);
   }
 
@@ -194,10 +228,10 @@ export class ReserveClient {
     const topUps = this.#takeTopUps(slotShares !== undefined);
     const decided = this.#decided.splice(0, REPORT_BOUNDS.decided);
     this.#decidedDueMs = this.#decided.length === 0 ? Number.POSITIVE_INFINITY : DUE;
-    // Before the first reply it is unknown whether the owner leases shares.
-    const isFirst = this.#epoch === 0 && this.#shares !== undefined;
-    this.#pace.sent(this.#seq, shares.length > 0 || isFirst, nowMs);
-    const reserveRequests = this.#takeDue(this.#dueRequests(nowMs), REPORT_BOUNDS.reserveRequests, nowMs).map(
+    // A report that frees a slot may be early, and must not let new requests skip their pause.
+    const due = nowMs < this.#pausedUntilMs ? [] : this.#dueRequests(nowMs);
+    this.#pace.sent(this.#seq, this.#expectedReply(shares, [ends, equalAllowances, slotShares]), nowMs);
+    const reserveRequests = this.#takeDue(due, REPORT_BOUNDS.reserveRequests, nowMs).map(
       ({ request, sinceMs }) => deductWait(request, nowMs - sinceMs),
     );
     this.#lastSent = Math.max(this.#lastSent, reserveRequests.at(-1)?.id ?? 0);
@@ -216,10 +250,29 @@ export class ReserveClient {
       equalAllowances,
       shares,
       ...(slotShares && { slotShares }),
+      ...this.#recentDelay(nowMs),
       // Requests for calls that were already running are sent first.
       hasReportedRunning: firstOf(this.#waiting)?.request.isRunning !== true,
       leaving,
     };
+  }
+
+  /** `acknowledged` are the report's other lists whose entries the owner answers at once. */
+  #expectedReply(
+    shares: readonly unknown[],
+    acknowledged: readonly (readonly unknown[] | undefined)[],
+  ): ExpectedReply {
+    // Before the first reply it is unknown whether the owner leases shares.
+    const isFirst = this.#epoch === 0 && this.#shares !== undefined;
+    if (shares.length > 0 || isFirst) return 'lease';
+    return acknowledged.some((list = []) => list.length > 0) ? 'acknowledgement' : 'nothing';
+  }
+
+  /** The delay of the last reply, if it was late and came no more than one pause ago. */
+  #recentDelay(nowMs: number): Pick<SidecarReport, 'delayMs'> {
+    const { usualReplyMs, maxBackoffMs, retryMs } = this.#tuning;
+    const { ms, atMs } = this.#delay;
+    return ms > usualReplyMs && nowMs <= atMs + maxBackoffMs + retryMs ? { delayMs: Math.ceil(ms) } : {};
   }
 
   /** Returns at most `most` items that are due, and marks them as sent. */
@@ -267,22 +320,43 @@ export class ReserveClient {
 
   /** When the next report is due; Infinity if there is nothing to report. */
   get nextReportMs(): number {
-    if (this.#shares?.isReportDue) return this.#pace.quietUntilMs;
+    const { shares } = this.#shedder;
+    const sharesMs = this.#shares?.isReportDue ? shares.openUntilMs : Number.POSITIVE_INFINITY;
+    const dueMs = Math.min(sharesMs, this.#requestsDueMs);
+    // A freed slot is reported even during a pause, because its next call may be Critical.
+    if (this.#hasFreedSlot) return this.#pace.quietUntilMs('Critical');
+    return Math.max(dueMs, this.#pausedUntilMs);
+  }
+
+  get #hasFreedSlot(): boolean {
+    for (const { freesSlot, sentMs } of this.#ends.values()) if (freesSlot && sentMs === DUE) return true;
+    return this.#shares?.isReportDue === true && this.#shares.slots.hasUnreportedReturns;
+  }
+
+  get #pausedUntilMs(): number {
+    const { requests, priority } = this.#shedder;
+    return Math.max(requests.openUntilMs, this.#pace.quietUntilMs(priority));
+  }
+
+  /** When requests, completions or acknowledgements need a report. */
+  get #requestsDueMs(): number {
     const { runningHeartbeatMs, waitingHeartbeatMs, retryMs } = this.#tuning;
     let nextMs = Math.min(
       this.#decidedDueMs,
+      this.#window.nextDueMs,
       this.#open.size > 0 ? this.#lastReportMs + runningHeartbeatMs : Number.POSITIVE_INFINITY,
       this.#waiting.size > 0 ? this.#lastReportMs + waitingHeartbeatMs : Number.POSITIVE_INFINITY,
     );
     for (const { sentMs } of this.#waiting.values()) nextMs = Math.min(nextMs, sentMs + retryMs);
     for (const { sentMs, isUrgent } of this.#ends.values())
       nextMs = Math.min(nextMs, (isUrgent ? sentMs : this.#lastReportMs) + retryMs);
-    return Math.max(nextMs, this.#pace.quietUntilMs);
+    return nextMs;
   }
 
   /** Call this on a new stream to the owner. Sends a report immediately, with everything that is unanswered. */
   repeat(): void {
     this.#pace.reset();
+    this.#shedder.endPauses();
     this.#decidedDueMs = DUE;
     for (const open of this.#waiting.values()) open.sentMs = DUE;
     for (const end of this.#ends.values()) end.sentMs = DUE;
@@ -296,14 +370,15 @@ export class ReserveClient {
     this.#sentMs.clear();
   }
 
-  #queueEnd(open: SentRequest, used: CostVector | undefined): void {
+  #queueEnd(open: SentRequest, used: CostVector | undefined, wasGranted = open.isGranted): void {
     const isUrgent = !open.isGranted || this.#shares?.canWait(open.wanted, used) !== true;
     const end = { id: open.request.id, used: beyond(used, open.charged) };
-    this.#ends.set(end.id, { open, over: { used }, end, sentMs: DUE, isUrgent });
+    const freesSlot = wasGranted && needsSlot(open);
+    this.#ends.set(end.id, { open, over: { used }, end, sentMs: DUE, isUrgent, freesSlot });
   }
 
   #add(
-    known: Pick<SentRequest, 'id' | 'wanted' | 'sinceMs' | 'charged' | 'over' | 'tally'>,
+    known: Pick<SentRequest, keyof PendingRequest | 'charged' | 'over' | 'tally'>,
     isRunning: boolean,
   ): void {
     const { id, wanted } = known;
@@ -328,10 +403,17 @@ export class ReserveClient {
     this.#topUps.delete(request.id);
   }
 
+  /** A grant for a request that has ended blocks its slot until the owner learns of that. */
+  #hurryIfCancelled(number: number): void {
+    const end = this.#ends.get(number);
+    if (end !== undefined) end.freesSlot = needsSlot(end.open);
+  }
+
   #applyReserveReply(reserveReply: ReserveReply, nowMs: number): ReserveReply | undefined {
+    if (reserveReply.kind === 'granted') this.#hurryIfCancelled(reserveReply.id);
     const open = this.#waiting.get(reserveReply.id);
     if (open === undefined) return undefined;
-    const { id, wanted, sinceMs, request } = open;
+    const { id, wanted, request } = open;
     if (reserveReply.kind === 'refused') {
       this.#drop(open);
       this.#decided.push(request.id);
@@ -341,8 +423,9 @@ export class ReserveClient {
     const isValid = nowMs < (this.#sentMs.get(reserveReply.asOf) ?? DUE) + GRANT_MS;
     // The owner may have given this grant's capacity to others. Using it could exceed the burst.
     if (!isValid && !request.isRunning) {
-      this.end(id, createCostVector());
-      this.#add({ id, wanted, sinceMs, charged: undefined, over: undefined }, false);
+      this.#drop(open);
+      this.#queueEnd(open, createCostVector(), true);
+      this.#add(open, false);
       return undefined;
     }
     const { acknowledgeMs, acknowledgeSmallMs } = this.#tuning;
@@ -363,6 +446,8 @@ export class ReserveClient {
   #adopt({ epoch, session, leasesSlots }: OwnerReply, nowMs: number): void {
     this.#epoch = epoch;
     this.#session = session;
+    this.#shedder.session = session;
+    this.#shedder.endPauses();
     this.#decidedDueMs = DUE;
     this.#shares?.adopt();
     const opens = [...this.#open.values()];
@@ -393,9 +478,13 @@ export class ReserveClient {
       maxHoldMs: 0,
       callerHash: 0,
     };
-    this.#add({ id, wanted, sinceMs: nowMs, charged: createCostVector(), over: undefined }, true);
+    this.#add({ id, wanted, rules: [], sinceMs: nowMs, charged: createCostVector(), over: undefined }, true);
     return () => this.end(id, undefined);
   }
+}
+
+function needsSlot({ rules }: SentRequest): boolean {
+  return rules.some(({ unit }) => unit === 'Concurrency');
 }
 
 /** Whether any owner has granted the call. */

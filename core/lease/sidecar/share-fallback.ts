@@ -76,6 +76,12 @@ export class ShareFallback {
     return this.#outage?.burst ?? 0;
   }
 
+  /** Whether calls can pass without an owner: under a rate with an allowance, or while a budget's share lasts. */
+  canServe(nowMs: number): boolean {
+    if (!this.#bucket.limit.isBudget) return this.#equal.fallback.allowance > 0;
+    return this.#bucket.usableOf(this.#bucket.levelAt(nowMs)) >= Math.max(1, this.largest);
+  }
+
   /** Records the cost of a call, and raises the capacity if the call is the largest so far. */
   fit(units: number, nowMs: number): void {
     if (units <= this.largest) return;

@@ -51,6 +51,10 @@ export class ShareHolder {
   readonly tuning: SidecarTuning;
   /** The equal allowances to report to the owner. Only rates have them. */
   equalAllowances: readonly EqualAllowance[] = [];
+  /** Whether a limit of the shard has `failureMode: Open`. Falling back would exceed it, so no load is shed. */
+  failsOpen = false;
+  /** Whether the shard has a cluster-wide limit, under which a namespace cannot raise its own priority. */
+  hasClusterLimits = false;
   readonly #tables: HolderTables;
   readonly #context: ShareContext;
   /** Keyed by rule. */
@@ -257,6 +261,17 @@ export class ShareHolder {
     // Save before reporting, because the owner reassigns any returned units to other sidecars.
     if (this.#save !== undefined && this.#mustSave(nowMs)) this.#write(nowMs);
     return reports;
+  }
+
+  /** Returns the replies without those about shares and allowances that can serve calls while there is no owner. */
+  essentialOf(replies: ShareReplies, nowMs: number): ShareReplies {
+    return {
+      ...replies,
+      equalAllowances: replies.equalAllowances.filter(
+        ({ rule }) => !this.#limits.get(rule)?.fallback.allowance,
+      ),
+      shares: replies.shares.filter(({ bucket }) => !this.#shares.get(bucket)?.fallback.canServe(nowMs)),
+    };
   }
 
   applyReplies({ equalAllowances, shares, closed, slotShares = [] }: ShareReplies, nowMs: number): void {

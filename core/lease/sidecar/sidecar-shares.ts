@@ -36,7 +36,14 @@ export class SidecarShares implements SharedBuckets {
     const leasable = own.filter((rule) => isLeasable(rule) || hasLeasableSlots(rule));
     this.#byRule.clear();
     for (const rule of leasable) this.#byRule.set(rule.id, this.holderOf(shardOf(rule)));
+    const enforced = Map.groupBy(
+      own.filter(({ shadow }) => !shadow),
+      (rule) => this.holderOf(shardOf(rule)),
+    );
     for (const holder of this.#holders.values()) {
+      const limits = enforced.get(holder) ?? [];
+      holder.failsOpen = limits.some(({ failureMode }) => failureMode === 'Open');
+      holder.hasClusterLimits = limits.some(({ namespace }) => namespace === undefined);
       const shardRules = leasable.filter((rule) => this.#byRule.get(rule.id) === holder);
       holder.apply(shardRules.filter(isLeasable), nowMs);
       holder.slots.apply(shardRules.filter(hasLeasableSlots));

@@ -28,6 +28,11 @@ export class SlotHolder {
     return this.#rules.size > 0;
   }
 
+  /** Whether the next report gives slots back. */
+  get hasUnreportedReturns(): boolean {
+    return this.#ownerLeases === true && this.all.some((share) => share.hasUnreportedReturns);
+  }
+
   /** Whether this sidecar has leased slots of the rule, under any key. */
   hasLeasedSlots({ id }: LimitRule): boolean {
     return (

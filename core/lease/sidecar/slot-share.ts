@@ -41,7 +41,7 @@ export class SlotShare {
   #largest = 0;
   #acked = 0;
   #seq = 0;
-  #reported = { atMs: Number.NEGATIVE_INFINITY, running: 0, largest: 0 };
+  #reported = { atMs: Number.NEGATIVE_INFINITY, running: 0, largest: 0, returned: 0 };
   #hasReply = false;
   #isUrgent = false;
   /**
@@ -69,6 +69,10 @@ export class SlotShare {
 
   get running(): number {
     return this.#leasedTotal - this.#returned - this.idle;
+  }
+
+  get hasUnreportedReturns(): boolean {
+    return this.#returned > this.#reported.returned;
   }
 
   /** Whether a call that needs this many slots can start on the share. */
@@ -124,7 +128,7 @@ export class SlotShare {
   /** Builds the report, which must be sent now. */
   report(nowMs: number): SlotReport {
     this.#seq += 1;
-    this.#reported = { atMs: nowMs, running: this.running, largest: this.#largest };
+    this.#reported = { atMs: nowMs, running: this.running, largest: this.#largest, returned: this.#returned };
     this.#hasReply = false;
     this.#isUrgent = false;
     return {

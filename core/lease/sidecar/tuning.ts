@@ -27,6 +27,11 @@ export const SIDECAR_TUNING = {
   /** Like `acknowledgeMs`, but for small grants. A grant is small if `smallGrants` of them fit into the burst. */
   acknowledgeSmallMs: 300,
   smallGrants: 10,
+  /** The bounds on the number of requests for the same buckets that wait at the owner. Others wait in the sidecar. */
+  minWindow: 8,
+  maxWindow: 1_000,
+  /** A denial also applies to queued requests that could wait up to this much longer than the denied one. */
+  denyAheadMs: 250,
 
   // ---- Pacing ----
   /**
@@ -39,6 +44,23 @@ export const SIDECAR_TUNING = {
   maxPauseMs: 900,
   /** After the sidecar uses its round, other calls wait at most this long for the reply. */
   roundReplyMs: 2_000,
+
+  // ---- Load shedding ----
+  /** The reply delay above which a sidecar falls back. It is `leastMs` plus a part of `rangeMs`, by priority. */
+  shareDelay: { leastMs: 150, rangeMs: 300 },
+  /** Like `shareDelay`, for pausing reserve requests. It ends near GRANT_MS. */
+  requestDelay: { leastMs: 125, rangeMs: 825 },
+  /** Up to this much of a delay is attributed to the network, and added to both. */
+  maxBaseDelayMs: 700,
+  /** How fast the estimate of that part rises, per millisecond, so that it follows a slower route. */
+  baseDelayDrift: 0.001,
+  /** Replies must be late for this long before the first pause. Other priorities scale it by their weight. */
+  standingDelayMs: 1_500,
+  /** The first pause, and the longest. A sidecar still reports to a new owner within REPORT_TIMEOUT_MS. */
+  minBackoffMs: 2_000,
+  maxBackoffMs: 8_000,
+  /** Replies must be timely for this long before a sidecar leaves its fallback. */
+  trialMs: 2_000,
 
   // ---- Allowances ----
   /** How many times the sidecar renews its allowance during one reply's validity period. */

@@ -185,6 +185,7 @@ export class ReservingCall implements SharedGrant {
     part.id = part.shardClient.reserve(
       wanted,
       (reply) => this.#handleReply(part, reply),
+      part.rules,
       this.#clock.nowMs(),
     );
   }

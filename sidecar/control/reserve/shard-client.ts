@@ -3,11 +3,12 @@
 import type { CostVector } from '../../../core/call/unit.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
 import type {
+  NewRequest,
   OwnerReply,
   ReserveReply,
   SidecarReport,
 } from '../../../core/lease/protocol/reserve-messages.ts';
-import { type NewRequest, ReserveClient } from '../../../core/lease/sidecar/reserve-client.ts';
+import { ReserveClient } from '../../../core/lease/sidecar/reserve-client.ts';
 import type { ShareHolder } from '../../../core/lease/sidecar/share-holder.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { NORMAL } from '../../../core/policy/priority.ts';
@@ -107,8 +108,13 @@ export class ShardClient {
   }
 
   /** Queues a reserve request. `onReply` is called at most once, and never after `end`. */
-  reserve(wanted: NewRequest, onReply: (reply: ReserveReply) => void, nowMs: number): number {
-    const id = this.#client.reserve(wanted, nowMs);
+  reserve(
+    wanted: NewRequest,
+    onReply: (reply: ReserveReply) => void,
+    rules: readonly LimitRule[],
+    nowMs: number,
+  ): number {
+    const id = this.#client.reserve(wanted, nowMs, rules);
     this.#waiting.set(id, onReply);
     this.#notify();
     return id;
@@ -136,7 +142,7 @@ export class ShardClient {
   handleReply(reply: OwnerReply, nowMs: number): void {
     this.#hasTimedOut = false;
     this.#silentSinceMs = undefined;
-    this.#lastSeenMs = nowMs;
+    if (!this.#client.isShedding) this.#lastSeenMs = nowMs;
     this.#unansweredSinceMs = Number.NEGATIVE_INFINITY;
     if (reply.holdsMs !== undefined) this.#heldUntilMs = nowMs + reply.holdsMs + OWNER_TIMEOUT_MS;
     for (const answer of this.#client.applyReply(reply, nowMs)) {
@@ -164,6 +170,7 @@ export class ShardClient {
 
   /** Sends the reports that are due, unless the stream is full. */
   send(revision: number, nowMs: number, priorities = NORMAL): void {
+    this.#client.priority = this.shares?.hasClusterLimits ? priorities.cluster : priorities.namespace;
     while (this.#stream !== undefined && !this.#stream.isFull && nowMs >= this.#pausedUntilMs) {
       const report = this.#client.takeReport(revision, nowMs);
       if (report === undefined) return;

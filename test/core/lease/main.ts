@@ -1,6 +1,6 @@
 // `make sim`: how well sidecars share rates and budgets (docs/kubernetes/guarantees.md). Exits with 1 if a limit was
-// exceeded by more than the guarantees allow. `node test/core/lease/main.ts TABLE` prints one table; SEEDS=10 runs more
-// of each.
+// exceeded by more than the guarantees allow, or an overload broke a promise.
+// `node test/core/lease/main.ts TABLE` prints one table; SEEDS=10 runs more of each.
 
 import { tableLines } from '../../../cli/terminal/table.ts';
 import {
@@ -13,6 +13,7 @@ import {
   measureOutage,
   RATES,
 } from './figures.ts';
+import { brokenPromisesOf, measureOverload, OVERLOADED_LIMITS } from './overload.ts';
 
 const SEEDS = Array.from({ length: Number(process.env.SEEDS ?? 1) }, (_, at) => at + 1);
 
@@ -132,9 +133,29 @@ function printBudgets(): void {
   );
 }
 
+/** Each cell has the percentage of the earlier throughput that passes during an overload, and that of Critical calls. */
+function printOverload(): void {
+  const capacities = [2, 1, 0.6, 0.3, 0.1, 0];
+  const rows = Object.entries(OVERLOADED_LIMITS).flatMap(([name, limit]) =>
+    (['even', 'uneven'] as const).map((demand) => {
+      const measure = (capacity: number | 'none') =>
+        meanOf((seed) => measureOverload({ limit, demand, capacity, seed }));
+      const [runs, dead] = [capacities.map(measure), measure('none')];
+      const broken = new Set(runs.flatMap((slow) => brokenPromisesOf({ limit, demand }, slow, dead)));
+      if (broken.size > 0) process.exitCode = 1;
+      const cells = [...runs, dead].map(
+        ({ during, before, critical }) => `${percent(during / before)}, ${percent(critical)}`,
+      );
+      return [`${name}, ${demand}`, ...cells, [...broken].join('; ')];
+    }),
+  );
+  printTable(["owner's CPU ÷ need", ...capacities.map(String), 'no owner', 'broken promises'], rows);
+}
+
 for (const [name, print] of Object.entries({
   connected: printConnected,
   outage: printOutage,
   budgets: printBudgets,
+  overload: printOverload,
 }))
   if ((process.argv[2] ?? name) === name) print();

@@ -2,18 +2,19 @@
 
 import { OWNER_TUNING } from '../../../core/lease/owner/tuning.ts';
 import { SIDECAR_TUNING } from '../../../core/lease/sidecar/tuning.ts';
+import { booksOf } from './books.ts';
 import { createBudget, createRate, createSlots } from './figures.ts';
 import { allowedOf, excessOf, mostAtOnce } from './meter.ts';
 import { SharedWorld, type Wish, type WorldOptions } from './shared-world.ts';
 
-export const SIDECARS = 40;
+const SIDECARS = 40;
 
 /** The first sidecar is Critical, and makes this many calls a second. */
 const CRITICAL_PER_S = 1;
 
 const HOLD = { maxWaitMs: 2_000, maxEndWaitMs: 60_000, failureMode: 'Closed' } as const;
 
-export type OverloadedLimit = Pick<WorldOptions, 'rule'> & {
+type OverloadedLimit = Pick<WorldOptions, 'rule'> & {
   /** The demand of all sidecars, in calls a second. */
   readonly callsPerS: number;
   readonly wish?: Wish;
@@ -24,19 +25,23 @@ export type OverloadedLimit = Pick<WorldOptions, 'rule'> & {
 export const OVERLOADED_LIMITS = {
   'a rate': { rule: createRate(120, 1_000, HOLD), callsPerS: 240 },
   'a rate in a large fleet': { rule: createRate(120, 1_000, HOLD), callsPerS: 240, scale: 50 },
-  'a rate that denies': { rule: createRate(120, 1_000, { failureMode: 'Closed' }), callsPerS: 240, scale: 10 },
+  'a rate that denies': {
+    rule: createRate(120, 1_000, { failureMode: 'Closed' }),
+    callsPerS: 240,
+    scale: 10,
+  },
   'a lightly used rate': { rule: createRate(1_000, 5_000, HOLD), callsPerS: 80 },
   'a budget': { rule: createBudget(1e9, HOLD), callsPerS: 60, wish: { units: 10_000 } },
   concurrency: { rule: createSlots(20, HOLD), callsPerS: 60, wish: { lastsMs: 500 } },
 } as const satisfies Record<string, OverloadedLimit>;
 
 /** Each sidecar's part of the demand, relative to the mean. If it is uneven, a tenth of them make most calls. */
-export const DEMANDS = {
+const DEMANDS = {
   even: (): number => 1,
   uneven: (at: number): number => (at % 10 === 1 ? 7.3 : 0.3),
 };
 
-export type Overload = {
+type Overload = {
   readonly limit: OverloadedLimit;
   readonly demand: keyof typeof DEMANDS;
   /** The owner's CPU as a fraction of what it used before. With `none`, the owner is dead. */
@@ -74,8 +79,10 @@ export function measureOverload({ limit, demand, capacity, seed }: Overload) {
   world.run(20_000);
   const after = allowedPerS(10_000);
   isCalling = false;
+  world.run(5_000);
+  const books = limit.rule.shape.calendar === undefined ? [] : booksOf(world);
   return {
-    world,
+    unexplained: books.reduce((sum, { unexplained }) => sum + Math.abs(unexplained), 0),
     before,
     during: allowedOf(seconds.flatMap(({ calls }) => calls)).length / 60,
     steady: allowedOf(steady).length / 40,
@@ -84,6 +91,26 @@ export function measureOverload({ limit, demand, capacity, seed }: Overload) {
     backlog: Math.max(...seconds.map(({ unread }) => unread)) / SIDECARS,
     over: overOf(limit, world),
   };
+}
+
+type Figures = ReturnType<typeof measureOverload>;
+
+/** Lists the promises that a run with a slow owner has broken. `dead` is the same run without an owner. */
+export function brokenPromisesOf(
+  { limit, demand }: Pick<Overload, 'limit' | 'demand'>,
+  slow: Figures,
+  dead: Figures,
+): string[] {
+  const { shape } = limit.rule;
+  const isRate = shape.windowMs > 0 && shape.calendar === undefined;
+  const promises = {
+    'the limit holds': slow.over === 0,
+    'the books balance': slow.unexplained === 0,
+    '90 % as much passes as without an owner': shape.windowMs === 0 || slow.during >= 0.9 * dead.during,
+    '80 % of a rate passes': !isRate || demand === 'uneven' || slow.steady >= 0.8 * slow.before,
+    'service returns within 20 s': slow.after >= 0.9 * slow.before,
+  };
+  return Object.entries(promises).flatMap(([promise, isKept]) => (isKept ? [] : promise));
 }
 
 function createWorld({ rule, scale = 1 }: OverloadedLimit, seed: number): SharedWorld {

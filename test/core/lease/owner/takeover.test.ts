@@ -3,9 +3,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ShardOwner } from '../../../../core/lease/owner/shard-owner.ts';
 import type { OwnerStart } from '../../../../core/lease/owner/takeover.ts';
-import type { OwnerReply } from '../../../../core/lease/protocol/reserve-messages.ts';
+import type { NewRequest, OwnerReply } from '../../../../core/lease/protocol/reserve-messages.ts';
 import { atOwnerMs, GRANT_MS } from '../../../../core/lease/protocol/safety.ts';
-import { type NewRequest, ReserveClient } from '../../../../core/lease/sidecar/reserve-client.ts';
+import { ReserveClient } from '../../../../core/lease/sidecar/reserve-client.ts';
 import type { LimitRule } from '../../../../core/policy/plan.ts';
 import { costOf, createCall, createRule } from '../../sample-rules.ts';
 

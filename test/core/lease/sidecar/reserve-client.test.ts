@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { createRequestCost } from '../../../../core/call/cost.ts';
+import type { NewRequest } from '../../../../core/lease/protocol/reserve-messages.ts';
 import { REPORT_BOUNDS } from '../../../../core/lease/protocol/reserve-messages.ts';
-import { type NewRequest, ReserveClient } from '../../../../core/lease/sidecar/reserve-client.ts';
+import { ReserveClient } from '../../../../core/lease/sidecar/reserve-client.ts';
 import { createCall } from '../../sample-rules.ts';
 
 const WANTED: NewRequest = {

@@ -1,0 +1,34 @@
+// An owner that is short of CPU, and fleets that start at once. `make sim` sweeps all capacities and kinds of limit.
+
+import { expect, it } from 'vitest';
+import { createRate } from './figures.ts';
+import { allowedOf, excessOf } from './meter.ts';
+import { brokenPromisesOf, measureOverload, OVERLOADED_LIMITS } from './overload.ts';
+import { SharedWorld } from './shared-world.ts';
+
+it.each([
+  ['a rate in a large fleet', 'even'],
+  ['a lightly used rate', 'uneven'],
+  ['a budget', 'uneven'],
+  ['concurrency', 'even'],
+] as const)('%s stays usable under %s demand, with 30 percent of the CPU that its owner needs', (name, demand) => {
+  const overload = { limit: OVERLOADED_LIMITS[name], demand, seed: 1 };
+  const slow = measureOverload({ ...overload, capacity: 0.3 });
+  expect(brokenPromisesOf(overload, slow, measureOverload({ ...overload, capacity: 'none' }))).toEqual([]);
+  expect(slow.critical).toBeGreaterThan(0.9);
+  expect(slow.backlog).toBeLessThan(10);
+});
+
+it.each([
+  [1_000, 1_000],
+  [100, 6_000],
+  [100, 60_000],
+])('a full bucket allows the first calls of %d sidecars, if a tenth refills in %d ms', (sidecars, windowMs) => {
+  const shape = { capacity: sidecars, limit: sidecars / 10, windowMs };
+  const rule = createRate(shape.limit, windowMs, { shape, maxWaitMs: 2_000 });
+  const world = new SharedWorld({ seed: 1, rule, sidecars, reportMs: 0.5 });
+  world.run(2_000);
+  for (const at of world.sidecars.keys()) world.call(at);
+  expect(allowedOf(world.run(2_500))).toHaveLength(sidecars);
+  expect(excessOf(rule, world.calls)).toBe(0);
+});

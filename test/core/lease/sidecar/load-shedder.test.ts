@@ -1,0 +1,51 @@
+import { expect, it } from 'vitest';
+import { REPORT_TIMEOUT_MS } from '../../../../core/lease/protocol/safety.ts';
+import { LoadShedder } from '../../../../core/lease/sidecar/load-shedder.ts';
+import { SIDECAR_TUNING } from '../../../../core/lease/sidecar/tuning.ts';
+import type { Priority } from '../../../../core/policy/policy.ts';
+
+/** Sends one report after another, each with the next delay. Returns the breaker of shares, and its remaining pause. */
+function replay(delaysMs: readonly number[], priority: Priority = 'Normal', session = 1) {
+  const shedder = Object.assign(new LoadShedder(SIDECAR_TUNING), { priority, session });
+  let nowMs = 0;
+  for (const delayMs of delaysMs) {
+    const sentMs = Math.max(nowMs + 500, shedder.shares.openUntilMs);
+    nowMs = sentMs + delayMs;
+    shedder.replied(sentMs, nowMs);
+  }
+  return { isClosed: shedder.shares.isClosed, pauseMs: shedder.shares.openUntilMs - nowMs };
+}
+
+const tenOf = (delayMs: number): number[] => Array.from({ length: 10 }, () => delayMs);
+
+it.each([
+  ['one stall', [5, 4_000]],
+  ['a slow network', tenOf(650)],
+  ['an overload on a slow network', [450, ...tenOf(2_000), ...tenOf(450)]],
+  ['an overload that has ended', [5, ...tenOf(900), ...tenOf(5)]],
+])('a sidecar renews its shares after %s', (_, delaysMs) => {
+  expect(replay(delaysMs).isClosed).toBe(true);
+});
+
+it('one timely reply does not end the fallback', () => {
+  expect(replay([5, ...tenOf(900), 5]).isClosed).toBe(false);
+});
+
+it.each([
+  [230, ['Background']],
+  [350, ['Background', 'Normal']],
+  [500, ['Background', 'Normal', 'Critical']],
+])('a standing delay of %d ms sheds %j', (delayMs, shed) => {
+  const priorities = ['Background', 'Normal', 'Critical'] as const;
+  expect(priorities.filter((each) => !replay([5, ...tenOf(delayMs)], each).isClosed)).toEqual(shed);
+});
+
+it('a fleet returns gradually, and in time for a new owner', () => {
+  const pausesMs = Array.from(
+    { length: 100 },
+    (_, at) => replay([5, ...tenOf(900)], 'Normal', at + 1).pauseMs,
+  );
+  const seconds = Map.groupBy(pausesMs, (ms) => Math.floor(ms / 1_000));
+  expect(Math.max(...Array.from(seconds.values(), ({ length }) => length))).toBeLessThan(30);
+  expect(Math.max(...pausesMs)).toBeLessThan(REPORT_TIMEOUT_MS);
+});
