@@ -7,7 +7,9 @@ import { listen } from '../../../../lib/runtime/listen.ts';
 import { KEEP_SLOTS_MS } from '../../../../sidecar/front-ends/http/kept-slots.ts';
 import { Relay } from '../../../../sidecar/mcp/stdio/relay.ts';
 import { SidecarClient } from '../../../../sidecar/mcp/stdio/sidecar-client.ts';
+import { ControlWorld } from '../../../operator/control-world.ts';
 import { advance, idle, useVirtualTime } from '../../../time/virtual-time.ts';
+import { call, startControlled } from '../../control/controlled.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { rpcResult, toolCall } from '../../mcp/sdks/messages.ts';
 import { readGauges, readUsed } from './books.ts';
@@ -32,15 +34,18 @@ const connect = createRawClients();
 let governed: Governed;
 let responses: ServerResponse[];
 
-async function start(limits = [SLOTS, TIME, CALLS]): Promise<void> {
+async function start(limits = [SLOTS, TIME, CALLS], replica?: string): Promise<void> {
   responses = [];
   const server = createServer((request, response) =>
     request.resume().on('end', () => responses.push(response)),
   );
   const url = new URL(`http://127.0.0.1:${await listen(server, '127.0.0.1', 0)}`);
   governed = await startGoverned({
-    policies: policyOf(limits),
-    settings: { upstreams: new Map([['db-mcp', url]]) },
+    policies: replica === undefined ? policyOf(limits) : undefined,
+    settings: {
+      upstreams: new Map([['db-mcp', url]]),
+      ...(replica && { control: { addresses: [replica], isEncrypted: false } }),
+    },
   });
   onTestFinished(async () => {
     server.close().closeAllConnections();
@@ -159,4 +164,19 @@ it('passes a cancellation in a batch to a stdio server, and keeps the slots unti
   expect(await gaugesAfter(0)).toEqual([2, 0, 2]);
   server.from.end();
   expect(await gaugesAfter(0)).toEqual(FREE);
+});
+
+it('a kept slot of a shared limit is unavailable to other sidecars until the server responds', async () => {
+  const world = new ControlWorld();
+  onTestFinished(() => world.close());
+  const { address } = await world.start(policyOf(['{name: slots, unit: Concurrency, max: 1}']));
+  await start([], address);
+  const other = await startControlled([address], { workload: { pod: 'other' } });
+  await advance(5_000);
+  const { leave, respond } = await post('/mcp', QUERY);
+  leave();
+  await advance(5_000);
+  expect((await call(other)).status).toBe(429);
+  respond();
+  expect((await call(other)).status).toBe(200);
 });
