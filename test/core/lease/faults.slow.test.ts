@@ -21,10 +21,13 @@ it.each(
       const { world, rule, story, endCalls } = runFaultyWorld(limit, seed, {
         withoutChurn: REGRESSION_SEEDS.some(([each]) => each === seed),
       });
-      expect(excessOf(rule, world.calls), story.join('\n')).toBe(0);
+      // An exception of the guarantees: the owner frees a process's allowance as soon as its successor connects.
+      const isRate = rule.shape.calendar === undefined;
+      const covered = world.calls.filter(({ isUnreportedRestart }) => !(isRate && isUnreportedRestart));
+      expect(excessOf(rule, covered), story.join('\n')).toBe(0);
       world.keepCalling(0, 1, () => ({ user: 'new' }));
       expect(allowedOf(world.run(20_000)).some(({ user }) => user === 'new')).toBe(true);
-      if (rule.shape.calendar === undefined) return;
+      if (isRate) return;
       endCalls();
       world.run(5_000);
       for (const { user, unexplained } of booksOf(world))

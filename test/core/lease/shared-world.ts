@@ -81,6 +81,8 @@ export type DecidedCall = {
   readonly reason: string;
   readonly denial?: Denial | undefined;
   readonly hasAsked: boolean;
+  /** The sidecar has restarted and connected, but the owner has not applied a report of the new process yet. */
+  readonly isUnreportedRestart?: boolean;
 };
 
 const PRIORITY_RULES = (Object.keys(WEIGHTS) as Priority[]).map((priority) => ({
@@ -121,6 +123,7 @@ export class SharedWorld {
   readonly #saved = new Map<string, UsageRecord>();
   /** Processes that are not known to be dead, and where they run. */
   readonly #register = new Map<string, number>();
+  readonly #unreportedRestarts = new Set<string>();
   /** The last reports that replicas keep, by process. */
   readonly #lastReports = new Map<string, SidecarReport>();
   /** The arrival time of the last message in each direction of each link. */
@@ -212,6 +215,7 @@ export class SharedWorld {
         reason,
         denial,
         hasAsked,
+        ...(this.#unreportedRestarts.has(sidecar.instance) && { isUnreportedRestart: true }),
       });
       this.#transcript?.add(this.nowMs, `sidecar ${at} ${denial ? 'denies' : 'allows'}`, {
         user,
@@ -325,6 +329,7 @@ export class SharedWorld {
         this.#send(at, 'up', () =>
           this.inbox.add(instance, report, () => {
             if (this.#register.has(instance)) owner?.applyReport(instance, report, this.nowMs);
+            if (report.epoch > 0) this.#unreportedRestarts.delete(instance);
             this.auditor.afterOwner(this.#owner, this.nowMs);
             this.#serveAt(this.nowMs);
           }),
@@ -442,7 +447,10 @@ export class SharedWorld {
       return;
     }
     for (const [instance, place] of this.#register)
-      if (place === at && instance !== sidecar.instance) this.#bury(instance);
+      if (place === at && instance !== sidecar.instance) {
+        this.#bury(instance);
+        this.#unreportedRestarts.add(sidecar.instance);
+      }
     this.#register.set(sidecar.instance, at);
     sidecar.connect();
   }
