@@ -10,7 +10,7 @@ import { ClusterViewer } from '../../../../operator/kube/status/start-status.ts'
 import { createFolder } from '../../../folder.ts';
 import { call, startControlled } from '../../../sidecar/control/controlled.ts';
 import { policyOf } from '../../../sidecar/governed.ts';
-import { settled, useVirtualTime } from '../../../time/virtual-time.ts';
+import { advance, settled, useVirtualTime } from '../../../time/virtual-time.ts';
 import { ControlWorld, type WorldReplica } from '../../control-world.ts';
 import { allow, readPolicy } from '../sample-policies.ts';
 
@@ -18,6 +18,8 @@ const clock = useVirtualTime();
 
 const POLICIES = policyOf(['{name: calls, unit: Requests, rates: [{limit: 600, window: 1m}]}']);
 const PAST = { upstream: 'anthropic', address: '160.79.104.10:443' };
+/** A sidecar reports what it has seen after its next scan, which comes at a random time within this. */
+const NEXT_SCAN_MS = 15_000;
 /** The pod name is locked machine-wide, and other tests need the default name. */
 const workload = { pod: 'calls-past' };
 
@@ -118,7 +120,7 @@ it("a pod's sidecar is reported as unused until its first call", async () => {
   await settled();
   expect(await trafficAt(first)).toMatchObject([{ unusedSinceMs: 5 }]);
   await call(sidecar);
-  await settled();
+  await advance(NEXT_SCAN_MS);
   expect(await trafficAt(first)).toEqual([{ changedAtMs: expect.any(Number), past: PAST }]);
 });
 
@@ -126,7 +128,7 @@ it('a pod running Claude Code through the sidecar is not reported as connecting 
   const { first } = await startWorld();
   const sidecar = await startControlled([first.address], { settings: createPodState().settings, workload });
   await call(sidecar, { 'user-agent': 'claude-cli/2.1.0 (external, cli)' });
-  await settled();
+  await advance(NEXT_SCAN_MS);
   expect(await trafficAt(first)).toEqual([{ changedAtMs: expect.any(Number), mayGoPast: PAST }]);
 });
 
