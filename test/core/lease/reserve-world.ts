@@ -127,7 +127,8 @@ export class ReserveWorld {
           maxHoldMs: this.#options.maxHoldMs,
           callerHash: this.#choices.between(0, 1e9),
         },
-        this.#nowMs,
+        this.#localMs(sidecar),
+        this.#options.rules,
       );
       waiting.set(id, tokens);
     }
