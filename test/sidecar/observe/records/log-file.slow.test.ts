@@ -81,10 +81,13 @@ describe('a decision log file', () => {
     appendFileSync(file, `\n${format.decision(decisionOf(id))}`);
     const maxBytes = 128 * 2 ** 20;
     const before = heapBytes();
+    // Earlier files in this process may have left buffers behind.
+    const buffersBefore = process.memoryUsage().arrayBuffers;
     let most = 0;
     const watch = setInterval(() => {
       // Garbage does not count, but collecting it is too slow for every sample.
-      if (process.memoryUsage().arrayBuffers > maxBytes) most = Math.max(most, heapBytes() - before);
+      if (process.memoryUsage().arrayBuffers - buffersBefore > maxBytes)
+        most = Math.max(most, heapBytes() - before);
     }, 1);
     expect((await readLogFile(file, id))?.decision.id).toBe(id);
     clearInterval(watch);
