@@ -33,7 +33,7 @@ import {
 } from './lease-granter.ts';
 import type { LimitShares } from './limit-shares.ts';
 import { OldLeases } from './old-leases.ts';
-import { Overlap } from './overlap.ts';
+import { Overlap, OverlapTotal } from './overlap.ts';
 import { toMark, unsettledOf } from './share-mark.ts';
 import { isResumed, type SidecarDeath } from './share-record.ts';
 
@@ -57,6 +57,8 @@ export class BucketShares implements BucketStatus {
   readonly #oldLeases = new OldLeases();
   readonly #openedMs: number;
   #headroom: Headroom;
+  /** Set only while many sidecars are disconnected. */
+  #overlaps: OverlapTotal | undefined;
   #leased = 0;
   /** The sum of `report.open` over all accounts. */
   #open = 0;
@@ -136,6 +138,7 @@ export class BucketShares implements BucketStatus {
       account.frozen = Math.max(0, account.frozen + burst - this.#limit.burst);
     this.#headroom = this.#createHeadroom(nowMs);
     this.granter.endRounds();
+    this.#overlaps = undefined;
     this.#updateFree(0, nowMs);
     return true;
   }
@@ -162,6 +165,11 @@ export class BucketShares implements BucketStatus {
     this.limitShares.countReport(nowMs);
     this.granter.reported(id, nowMs);
     return this.#applyReport(account, report, nowMs);
+  }
+
+  /** Call this after the sidecar has reported its equal allowance, which may reduce its overlap. */
+  invalidateOverlap(id: string): void {
+    this.#overlaps?.invalidate(id);
   }
 
   /** Tops up the sidecar's share with the units that `LeaseGranter` grants. Returns whether there were any. */
@@ -327,17 +335,31 @@ export class BucketShares implements BucketStatus {
   }
 
   /**
-   * The total overlap of disconnected sidecars (see overlap.ts). If many sidecars are disconnected, returns 0 to avoid
-   * scanning them. Underestimating the overlap is safe.
+   * The total overlap of disconnected sidecars (see overlap.ts). If many sidecars are disconnected, it may be
+   * slightly outdated. Underestimating the overlap is safe.
    */
   #overlapOfAll(nowMs: number): number {
     const { disconnectedIds } = this.allowances;
-    if (disconnectedIds.size > this.limitShares.owner.tuning.shares.fewSidecars) return 0;
+    if (disconnectedIds.size > this.limitShares.owner.tuning.shares.fewSidecars)
+      return Math.floor(this.#overlapOfMany(nowMs));
+    this.#overlaps = undefined;
     let units = 0;
     // Allowances are removed with their accounts.
     for (const id of disconnectedIds.keys())
       units += this.#updateOverlap(this.#accounts.get(id) as ShareAccount, nowMs);
     return Math.floor(units);
+  }
+
+  #overlapOfMany(nowMs: number): number {
+    if (this.#limit.isBudget) return 0;
+    const { allowances: equal, owner } = this.limitShares;
+    // An allowance that is not in use can grow without a report, which would reduce the overlap.
+    const overlapOf = (id: string): number =>
+      this.isDisconnected(id) && equal.inUseOf(id) !== undefined
+        ? this.#updateOverlap(this.#accounts.get(id) as ShareAccount, nowMs)
+        : 0;
+    this.#overlaps ??= new OverlapTotal(owner.tuning.shares.overlapRefreshMs);
+    return this.#overlaps.of(this.allowances.disconnectedIds.keys(), overlapOf, nowMs);
   }
 
   #updateOverlap(account: ShareAccount, nowMs: number): number {
@@ -527,6 +549,7 @@ export class BucketShares implements BucketStatus {
    */
   #setLeased(account: ShareAccount, units: number): void {
     const debt = Math.max(0, -units);
+    this.invalidateOverlap(account.id);
     this.free.charge(debt);
     account.leasedTotal += debt;
     this.#leased += units + debt - account.leased;

@@ -61,3 +61,44 @@ export class Overlap {
     if (this.#last === Number.POSITIVE_INFINITY) this.#last = 0;
   }
 }
+
+/**
+ * The total overlap of many accounts, without visiting each for every message. Invariant: it is at most the true total.
+ * An overlap only grows with time, and `invalidate` must be called after any other change.
+ */
+export class OverlapTotal {
+  readonly #refreshMs: number;
+  readonly #overlaps = new Map<string, number>();
+  readonly #stale = new Set<string>();
+  #total = 0;
+  #refreshedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(refreshMs: number) {
+    this.#refreshMs = refreshMs;
+  }
+
+  invalidate(id: string): void {
+    const overlap = this.#overlaps.get(id);
+    if (overlap === undefined) return;
+    this.#total -= overlap;
+    this.#overlaps.delete(id);
+    this.#stale.add(id);
+  }
+
+  /** Returns the total of these accounts. `overlapOf` must return 0 for any other. */
+  of(ids: Iterable<string>, overlapOf: (id: string) => number, nowMs: number): number {
+    const isDue = nowMs >= this.#refreshedMs + this.#refreshMs;
+    if (isDue) {
+      this.#overlaps.clear();
+      this.#total = 0;
+      this.#refreshedMs = nowMs;
+    }
+    for (const id of isDue ? ids : this.#stale) {
+      const overlap = overlapOf(id);
+      this.#overlaps.set(id, overlap);
+      this.#total += overlap;
+    }
+    this.#stale.clear();
+    return Math.max(0, this.#total);
+  }
+}

@@ -230,6 +230,8 @@ export class ShardShares {
       account.dueLimits.add(limitShares);
       this.#notifyChanged(limitShares);
     }
+    if (equalAllowances.length > 0)
+      for (const bucket of account.buckets.values()) bucket.invalidateOverlap(sidecar);
     for (const report of shares) this.#reportShare(sidecar, account, report, nowMs);
   }
 

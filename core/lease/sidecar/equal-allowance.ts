@@ -3,7 +3,7 @@
 // knows what was spent in the meantime. The owner therefore keeps the allowance set aside until then.
 
 import type { LimitRule } from '../../policy/plan.ts';
-import { LONGEST_OUTAGE_MS } from '../protocol/safety.ts';
+import { DISCONNECTED_AFTER, LONGEST_OUTAGE_MS } from '../protocol/safety.ts';
 import type { EqualAllowanceReply, EqualAllowanceReport } from '../protocol/share-messages.ts';
 import { type SharedLimit, scaleOf, toWidestLimit } from '../protocol/shared-limit.ts';
 import { type AllowanceContext, FallbackAllowance, type SavedAllowance } from './fallback-allowance.ts';
@@ -35,6 +35,8 @@ export class EqualAllowance {
   readonly #tuning: SidecarTuning;
   /** Whether the sidecar has reconnected but its refill is not yet known to the owner. */
   #isSettling = false;
+  /** When the last two replies arrived. Set only while `isProvisional`. */
+  #recentRepliesMs: readonly number[] | undefined = [];
   #outageSinceMs: number;
   /** The largest amount that earlier processes spent from a single bucket while disconnected. */
   #spentBefore = 0;
@@ -52,6 +54,20 @@ export class EqualAllowance {
 
   get isSettling(): boolean {
     return this.#isSettling;
+  }
+
+  /**
+   * Whether the allowance is too new to fall back on voluntarily. The owner first assigns the whole half of the rate to
+   * one sidecar, and the others get none until that one acknowledges a smaller allowance in time.
+   */
+  get isProvisional(): boolean {
+    return this.#recentRepliesMs !== undefined;
+  }
+
+  /** Whether the reply must be applied even if it postpones the fallback. */
+  needs(reply: EqualAllowanceReply): boolean {
+    const { allowance } = this.fallback;
+    return allowance === 0 || reply.allowance < allowance - this.#tuning.largeReduction;
   }
 
   reshape(rule: LimitRule): void {
@@ -102,7 +118,18 @@ export class EqualAllowance {
     this.#outageSinceMs = nowMs - reply.silentMs;
     this.#spentBefore = 0;
     this.hasOwnerReplied = true;
+    if (allowance === 0 || reply.allowance < allowance - this.#tuning.largeReduction)
+      this.#recentRepliesMs = [];
+    this.#confirmIfTimely(nowMs);
     return true;
+  }
+
+  /** Three replies in quick succession suggest that the owner has received a timely acknowledgement. */
+  #confirmIfTimely(nowMs: number): void {
+    if (this.#recentRepliesMs === undefined) return;
+    const earlier = this.#isSettling ? [] : this.#recentRepliesMs;
+    const recent = earlier.filter((atMs) => nowMs < atMs + DISCONNECTED_AFTER * this.fallback.validityMs);
+    this.#recentRepliesMs = recent.length >= 2 ? undefined : [...recent, nowMs];
   }
 
   /** Call once the owner has received all usage from the disconnected period. */

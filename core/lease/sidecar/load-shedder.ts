@@ -55,6 +55,12 @@ export class LoadShedder {
     this.requests.endPause();
   }
 
+  /** Stops shedding. */
+  close(): void {
+    this.shares.close();
+    this.requests.close();
+  }
+
   get #stages(): readonly (readonly [DelayBreaker, DelayTolerance])[] {
     const { usualReplyMs, maxBaseDelayMs, shareDelay, requestDelay, standingDelayMs } = this.#tuning;
     const jitter = (this.session * GOLDEN_RATIO) % 1;

@@ -190,8 +190,9 @@ export class ReserveClient {
 
   /** `sentMs` is when the answered report was sent, if that is known. */
   #applyShareReplies(reply: OwnerReply, sentMs: number | undefined, nowMs: number): void {
-    const mayShed = this.#shares?.failsOpen !== true;
-    if (sentMs !== undefined) this.#shedder.replied(mayShed ? sentMs : nowMs, nowMs);
+    const mayShed = this.#shares?.failsOpen !== true && this.#shares?.isProvisional !== true;
+    if (!mayShed) this.#shedder.close();
+    else if (sentMs !== undefined) this.#shedder.replied(sentMs, nowMs);
     // A reply that is this late would only postpone the fallback. So would one that overtakes such a reply.
     const isLate = nowMs >= (sentMs ?? this.#pace.unanswered[0]?.atMs ?? nowMs) + GRANT_MS;
     const prefersFallback = mayShed && (isLate || this.isShedding);

@@ -117,6 +117,11 @@ export class ShareHolder {
     return this.equalAllowances.length === 0 && !this.slots.hasLimits;
   }
 
+  /** See `EqualAllowance.isProvisional`. */
+  get isProvisional(): boolean {
+    return this.equalAllowances.some(({ isProvisional }) => isProvisional);
+  }
+
   /** The open shares of rates and budgets. */
   get all(): readonly Share[] {
     return [...this.#shares.values(), ...this.#extra];
@@ -267,9 +272,7 @@ export class ShareHolder {
   essentialOf(replies: ShareReplies, nowMs: number): ShareReplies {
     return {
       ...replies,
-      equalAllowances: replies.equalAllowances.filter(
-        ({ rule }) => !this.#limits.get(rule)?.fallback.allowance,
-      ),
+      equalAllowances: replies.equalAllowances.filter((reply) => this.#limits.get(reply.rule)?.needs(reply)),
       shares: replies.shares.filter(({ bucket }) => !this.#shares.get(bucket)?.fallback.canServe(nowMs)),
     };
   }

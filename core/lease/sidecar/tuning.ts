@@ -61,6 +61,8 @@ export const SIDECAR_TUNING = {
   maxBackoffMs: 8_000,
   /** Replies must be timely for this long before a sidecar leaves its fallback. */
   trialMs: 2_000,
+  /** A sidecar sheds no load while it gives up this much of a rate. */
+  largeReduction: 0.02,
 
   // ---- Allowances ----
   /** How many times the sidecar renews its allowance during one reply's validity period. */

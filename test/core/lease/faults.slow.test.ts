@@ -53,6 +53,22 @@ it.each(
     }
 });
 
+it.each([
+  'a rate a second',
+  'a rate a minute',
+] as const)('the accounting for %s holds with the cached overlaps of a large fleet', (name) => {
+  const owner = { ...OWNER_TUNING, shares: { ...OWNER_TUNING.shares, fewSidecars: 0 } };
+  const tuning = { owner: () => owner, sidecar: () => SIDECAR_TUNING };
+  for (const seed of AUDITED_SEEDS) {
+    const { world, rule } = runFaultyWorld(FAULTY_LIMITS[name], seed, {
+      withoutRestarts: true,
+      withoutChurn: true,
+      tuning,
+    });
+    expect(excessOf(rule, world.calls)).toBe(0);
+  }
+});
+
 it("the stale allowance in a repeated last report does not hide a missing sidecar's", () => {
   const { world } = runFaultyWorld(FAULTY_LIMITS['a rate a second'], 4, { withoutRestarts: true });
   expect(world.auditor.exception).toBeUndefined();
