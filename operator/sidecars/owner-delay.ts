@@ -31,7 +31,7 @@ type Delays = {
 /** How far a replica is behind. */
 export type DelayStatus = {
   readonly standingMs: Delays;
-  /** The overload, as of the last window that confirmed it. Undefined if the replica is not overloaded. */
+  /** The overload, as of the last window that confirmed it, or undefined if there is none. */
   readonly overload: { readonly delayMs: number; readonly durationMs: number } | undefined;
 };
 

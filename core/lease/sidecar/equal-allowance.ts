@@ -112,14 +112,14 @@ export class EqualAllowance {
   applyReply(reply: EqualAllowanceReply, nowMs: number): boolean {
     this.fallback.expire(nowMs);
     const { allowance, acked } = this.fallback;
+    const isNeeded = this.needs(reply);
     if (!this.fallback.applyReply(reply, nowMs)) return false;
     if (reply.allowance < allowance - this.#tuning.urgentReduction) this.fallback.hurry();
     this.#isSettling ||= acked === 0 && allowance > 0;
     this.#outageSinceMs = nowMs - reply.silentMs;
     this.#spentBefore = 0;
     this.hasOwnerReplied = true;
-    if (allowance === 0 || reply.allowance < allowance - this.#tuning.largeReduction)
-      this.#recentRepliesMs = [];
+    if (isNeeded) this.#recentRepliesMs = [];
     this.#confirmIfTimely(nowMs);
     return true;
   }

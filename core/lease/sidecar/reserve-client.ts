@@ -321,12 +321,10 @@ export class ReserveClient {
 
   /** When the next report is due; Infinity if there is nothing to report. */
   get nextReportMs(): number {
-    const { shares } = this.#shedder;
-    const sharesMs = this.#shares?.isReportDue ? shares.openUntilMs : Number.POSITIVE_INFINITY;
-    const dueMs = Math.min(sharesMs, this.#requestsDueMs);
     // A freed slot is reported even during a pause, because its next call may be Critical.
     if (this.#hasFreedSlot) return this.#pace.quietUntilMs('Critical');
-    return Math.max(dueMs, this.#pausedUntilMs);
+    const sharesMs = this.#shares?.isReportDue ? this.#shedder.shares.openUntilMs : Number.POSITIVE_INFINITY;
+    return Math.max(Math.min(sharesMs, this.#requestsDueMs), this.#pausedUntilMs);
   }
 
   get #hasFreedSlot(): boolean {
