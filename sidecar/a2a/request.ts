@@ -8,7 +8,7 @@ import { DENY_CLASS_RULES, httpStatusOf } from '../../core/denial/deny-class.ts'
 import { toMessage } from '../../core/denial/message.ts';
 import { ToolEndpoints } from '../front-ends/http/tool-protocol.ts';
 import type { JsonBody } from '../protocol/http/json-body.ts';
-import { type RpcId, readIds } from '../protocol/http/json-rpc.ts';
+import { INTERNAL_ERROR, type RpcId, readIds } from '../protocol/http/json-rpc.ts';
 import type { DenialContext, HttpResponse } from '../protocol/protocol.ts';
 import { renderDenial } from '../protocol/render-denial.ts';
 import { fieldValue } from '../transport/http1/fields.ts';
@@ -160,7 +160,6 @@ export function toEndpoint(base: string): string {
   return base.replace(/(?:\/v1)?\/?$/, '');
 }
 
-const INTERNAL_ERROR = -32_603;
 const TYPE = 'type.googleapis.com/google.rpc.';
 
 /**

@@ -11,7 +11,7 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import { UNRECORDED } from '../call/denials.ts';
 import { cleanId } from '../identity/identity.ts';
 import { readJson } from '../protocol/http/json-body.ts';
-import type { RpcId } from '../protocol/http/json-rpc.ts';
+import { INTERNAL_ERROR, type RpcId } from '../protocol/http/json-rpc.ts';
 import type { HttpResponse } from '../protocol/protocol.ts';
 import { toJsonResponse } from '../protocol/response/send-response.ts';
 import { TaskProblem, toTaskDenial } from '../tasks/task-problem.ts';
@@ -171,7 +171,6 @@ type JsonRpcReply = { readonly result: JsonMap } | { readonly error: JsonMap };
 
 const METHOD_NOT_FOUND = -32_601;
 const INVALID_PARAMS = -32_602;
-const INTERNAL_ERROR = -32_603;
 
 const COMPLETE = { resultType: 'complete' };
 

@@ -8,9 +8,8 @@ import { denyAtCapacity } from '../../../core/denial/capacity.ts';
 import { type Denial, REASONS } from '../../../core/denial/denial.ts';
 import { NOT_EXECUTED } from '../../../core/denial/message.ts';
 import { randomJitter, UNRECORDED } from '../../call/denials.ts';
-import type { RpcId } from '../../protocol/http/json-rpc.ts';
+import { INTERNAL_ERROR, type RpcId } from '../../protocol/http/json-rpc.ts';
 import { parseJson } from '../../protocol/json/json.ts';
-import { INTERNAL_ERROR } from '../../steps/adaptive/rpc-failure.ts';
 import { DENIED } from '../own-responses.ts';
 import { CANCELLED, ENDED } from './cancellation.ts';
 

@@ -1,5 +1,5 @@
-// Preserves JSON-RPC 2.0 ids, because a response must echo the id exactly. Some ids, such as 9007199254740993 and 1.0,
-// do not round-trip through a double.
+// The parts of JSON-RPC 2.0 that MCP and A2A share. Ids are preserved, because a response must echo the id exactly. Some
+// ids, such as 9007199254740993 and 1.0, do not round-trip through a double.
 
 import { isMap } from '../../../core/common/plain-value.ts';
 import { type RawNumber, rawJSON } from '../json/json.ts';
@@ -7,6 +7,9 @@ import type { JsonScan } from '../json/json-scan.ts';
 
 /** An id that `JSON.stringify` serializes exactly as it was received. */
 export type RpcId = string | number | RawNumber;
+
+/** JSON-RPC's equivalent of status 500. */
+export const INTERNAL_ERROR = -32_603;
 
 const OPEN_OBJECT = 0x7b;
 

@@ -1,11 +1,9 @@
 // Tells a failing JSON-RPC server from a caller's mistake. The code is not enough: MCP SDKs report every exception of a
 // tool in the same way, either as an internal error or as a result with `isError`. So the text decides.
 
+import { INTERNAL_ERROR } from '../../protocol/http/json-rpc.ts';
 import { isMap, type JsonObject, mapOf, mapsOf, numberOf, textOf } from '../../protocol/json/json.ts';
 import { RPC_UNRUN_CODES } from '../../protocol/response/unrun-requests.ts';
-
-/** JSON-RPC's equivalent of status 500. */
-export const INTERNAL_ERROR = -32_603;
 
 /** The cause comes first. Later text is often a stack trace, the query or a program's output. */
 const MAX_TEXT = 512;

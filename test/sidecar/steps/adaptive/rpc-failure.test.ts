@@ -1,6 +1,7 @@
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { INTERNAL_ERROR, isServerFailure } from '../../../../sidecar/steps/adaptive/rpc-failure.ts';
+import { INTERNAL_ERROR } from '../../../../sidecar/protocol/http/json-rpc.ts';
+import { isServerFailure } from '../../../../sidecar/steps/adaptive/rpc-failure.ts';
 import { RpcFailureReader } from '../../../../sidecar/steps/adaptive/rpc-failure-reader.ts';
 import { rpc, rpcError, rpcResult } from '../../mcp/sdks/messages.ts';
 
