@@ -144,11 +144,6 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
     /pod flyball\/flyball-etcd: the pod cannot be scheduled: pod has unbound.*kubectl patch pvc data-flyball-etcd -n flyball/,
   ],
   [
-    'operator-overloaded',
-    { replicas: [replicaOf({ store: 'well', overload: { delayMs: 800, durationMs: 60_000 } })] },
-    /pod flyball\/flyball-operator: .*replies at least 800 ms late.*--set resources\.requests\.cpu=500m$/,
-  ],
-  [
     'etcd-foreign',
     { replicas: [replicaOf({ store: 'foreign', storeProblem: 'etcd belongs to another installation' })] },
     /deployment flyball\/flyball: etcd belongs to another installation.*--set etcd\.prefix=\/NAME\//,
@@ -591,11 +586,6 @@ describe('the doctor', () => {
     expect(found.join()).toContain(`kubectl label namespace agents ${fix}`);
   });
 
-  it('ignores an overload of less than a minute', () => {
-    const replicas = [replicaOf({ store: 'well', overload: { delayMs: 800, durationMs: 55_000 } })];
-    expect(lines({ ...HEALTHY, replicas })).toEqual([]);
-  });
-
   it('ignores unrelated labels', () => {
     const labels = {
       'flyball.dev/enforce': 'true',
@@ -638,6 +628,8 @@ describe('the doctor', () => {
       ...['not-installed', 'label-misspelt', 'namespace-not-labelled', 'control-plane-hidden'],
       // This check is covered in template-checks.test.ts.
       'not-on-pod-template',
+      // This check is covered in overload-check.test.ts.
+      'operator-overloaded',
       // These checks are covered in bypass-checks.test.ts.
       ...BYPASS_CHECKS.map(({ name }) => name),
     ]);

@@ -1,89 +1,23 @@
 // Requests to tool servers, MCP and plain, between a client and a server that both record every byte.
 
 import { once } from 'node:events';
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import type { ServerResponse } from 'node:http';
 import { gzipSync } from 'node:zlib';
-import { describe, expect, it, onTestFinished } from 'vitest';
-import { call, inTurn } from '../../../../examples/provider/script/script.ts';
-import { ABORTS } from '../../../storm.ts';
-import { type Governed, policyOf, startGoverned } from '../../governed.ts';
+import { describe, expect, it } from 'vitest';
+import { policyOf } from '../../governed.ts';
 import { FOREIGN, MAIL_POLICY, OURS, rpc, rpcError, rpcResult, toolCall } from '../../mcp/sdks/messages.ts';
 import { ODD_IDS, withId } from '../../mcp/sdks/odd-ids.ts';
 import { ask, STREAMED } from '../../steps/model-tools/forms.ts';
-import {
-  readEntry,
-  readGauges,
-  readMetric,
-  readUsed,
-  untilHeld,
-  untilNothingOpen,
-  untilOpen,
-} from './books.ts';
-import {
-  chunk,
-  connectRaw,
-  createRawClients,
-  headerOf,
-  type RawAnswer,
-  requestHead,
-  requestOf,
-} from './raw-client.ts';
+import { readUsed, untilHeld } from './books.ts';
+import { DELETE, DONE, EVENTS, MAX_BODY, useOfficeServer } from './office-server.ts';
+import { chunk, headerOf, type RawAnswer, requestHead, requestOf } from './raw-client.ts';
 
-const MAX_BODY = 65_536;
 const PADDING = ' '.repeat(MAX_BODY);
-const DONE = rpcResult({ content: [] });
-const DELETE = toolCall('delete_file');
-const EVENTS = { 'content-type': 'text/event-stream' };
 const REQUESTS = '{name: requests, unit: Requests, rates: [{limit: 100, window: 744h}]}';
 const GZIP = ['Content-Encoding: gzip'];
 
-const connect = createRawClients();
-let governed: Governed;
-let received: { readonly request: IncomingMessage; body: Buffer }[];
-let respond: (response: ServerResponse) => void;
-
-async function start(policies = MAIL_POLICY, path = ''): Promise<ReturnType<typeof createServer>> {
-  received = [];
-  respond = (response) => response.end(DONE);
-  const server = createServer((request, response) => {
-    const seen = { request, body: Buffer.alloc(0) };
-    received.push(seen);
-    request.on('end', () => respond(response));
-    request.on('data', (data: Buffer) => {
-      seen.body = Buffer.concat([seen.body, data]);
-    });
-  });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const url = new URL(`http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`);
-  governed = await startGoverned({
-    policies,
-    provider: { script: inTurn([call('mcp__office__send_email', OURS)]) },
-    settings: { upstreams: new Map([['office', url]]), maxBody: MAX_BODY },
-  });
-  onTestFinished(async () => {
-    server.close().closeAllConnections();
-    await governed.close();
-  });
-  return server;
-}
-
-async function send(
-  path: string,
-  body: Buffer | string,
-  lines: readonly string[] = [],
-  method = 'POST',
-): Promise<RawAnswer> {
-  const client = connect(governed.sidecar.port);
-  await client.send(requestOf(`${method} /upstream/office${path}`, body, lines));
-  return client.answer();
-}
-
-/** Completes an MCP exchange with the server, then clears its recorded requests. */
-async function handshake(): Promise<void> {
-  await send('/mcp', rpc('initialize'));
-  received = [];
-}
+const office = useOfficeServer();
+const { connect, start, send, handshake } = office;
 
 const reasonOf = (answer: RawAnswer): string => headerOf(answer, 'flyball-reason') ?? 'allowed';
 const jsonOf = ({ body }: RawAnswer): unknown => JSON.parse(body.toString());
@@ -107,28 +41,31 @@ describe('MCP over HTTP', () => {
       [{}, list(kept)],
       [EVENTS, stream(list(kept))],
     ] as const) {
-      respond = (response) => response.writeHead(200, { ...headers, 'mcp-session-id': 's' }).end(text);
+      office.respond = (response) => response.writeHead(200, { ...headers, 'mcp-session-id': 's' }).end(text);
       const answer = await send('/mcp?a=1', body, ['Mcp-Session-Id: s']);
       expect([answer.body.toString(), headerOf(answer, 'mcp-session-id')]).toEqual([text, 's']);
-      expect(received.at(-1)?.body.toString()).toBe(body);
-      expect(received.at(-1)?.request).toMatchObject({ url: '/mcp?a=1', headers: { 'mcp-session-id': 's' } });
+      expect(office.received.at(-1)?.body.toString()).toBe(body);
+      expect(office.received.at(-1)?.request).toMatchObject({
+        url: '/mcp?a=1',
+        headers: { 'mcp-session-id': 's' },
+      });
     }
   });
 
   it('removes only the restricted tool from a list, even on a resumed stream', async () => {
     await start();
     const whole = list(`{"name":"delete_file"},${kept}`);
-    respond = (response) => response.end(whole);
+    office.respond = (response) => response.end(whole);
     expect(String((await send('/mcp', rpc('tools/list'), ['Accept-Encoding: gzip'])).body)).toBe(list(kept));
-    expect(received[0]?.request.headers['accept-encoding']).toBe('identity');
-    respond = (response) => response.setHeader('content-type', 'text/event-stream').end(stream(whole));
+    expect(office.received[0]?.request.headers['accept-encoding']).toBe('identity');
+    office.respond = (response) => response.setHeader('content-type', 'text/event-stream').end(stream(whole));
     expect(String((await send('/mcp', '', ['Last-Event-ID: 6'], 'GET')).body)).toBe(stream(list(kept)));
   });
 
   it.each(['/mcp', '/mcp/'])('uses the upstream URL exactly as configured: %s', async (path) => {
     await start(MAIL_POLICY, path);
     await send('?a=1', rpc('ping'));
-    expect(received[0]?.request.url).toBe(`${path}?a=1`);
+    expect(office.received[0]?.request.url).toBe(`${path}?a=1`);
   });
 
   it('does not count discovery, and counts other methods as requests', async () => {
@@ -137,7 +74,7 @@ describe('MCP over HTTP', () => {
     for (const method of ['initialize', 'server/discover', 'tools/list', 'ping'])
       await send('/mcp', rpc(method));
     for (const method of ['GET', 'DELETE']) await send('/mcp', '', [], method);
-    expect(received).toHaveLength(7);
+    expect(office.received).toHaveLength(7);
     const denied = await send('/mcp', rpc('prompts/get'));
     expect([denied.status, jsonOf(denied)]).toMatchObject([
       200,
@@ -150,9 +87,9 @@ describe('MCP over HTTP', () => {
     const mail = toolCall('send_email', OURS, 'a');
     const denied = await send('/mcp', `[${mail},${DELETE},${DONE}]`);
     expect(jsonOf(denied)).toMatchObject(['a', 1].map((id) => ({ id, result: { isError: true } })));
-    expect(received).toEqual([]);
+    expect(office.received).toEqual([]);
     expect(reasonOf(await send('/mcp', `[${mail},${mail}]`))).toBe('allowed');
-    expect(await readUsed(governed)).toMatchObject({ mails: 2, calls: 2 });
+    expect(await readUsed(office.governed)).toMatchObject({ mails: 2, calls: 2 });
   });
 
   it('echoes each request id exactly in responses that the sidecar generates', async () => {
@@ -183,7 +120,7 @@ describe('MCP over HTTP', () => {
       [rpc('prompts/get', { name: 'a' }), 'Mcp-Name: b'],
     ] as const)
       expect(jsonOf(await send('/mcp', body, [line]))).toMatchObject({ error: { code: -32_020 } });
-    expect(received).toEqual([]);
+    expect(office.received).toEqual([]);
     expect(reasonOf(await send('/mcp', toolCall('é'), ['Mcp-Name: =?base64?w6k=?=']))).toBe('allowed');
   });
 
@@ -207,7 +144,7 @@ describe('MCP over HTTP', () => {
   ])('never forwards a forbidden call, however it is encoded: %s', async (_, body, lines = []) => {
     await start();
     for (const path of ['/mcp', '/rpc']) expect(reasonOf(await send(path, body, lines))).not.toBe('allowed');
-    expect(received).toEqual([]);
+    expect(office.received).toEqual([]);
   });
 
   it.each([
@@ -216,151 +153,26 @@ describe('MCP over HTTP', () => {
   ])('forwards unreadable requests if no tool rule is enforced (%#)', async (policy) => {
     await start(policy);
     await send('/mcp', DELETE + PADDING);
-    expect(received[0]?.body.toString()).toBe(DELETE + PADDING);
+    expect(office.received[0]?.body.toString()).toBe(DELETE + PADDING);
   });
 
   it('holds a call until the limit has capacity', async () => {
     await start(policyOf(['{name: slots, unit: Concurrency, max: 1}']));
     const running = new Promise<ServerResponse>((resolve) => {
-      respond = resolve;
+      office.respond = resolve;
     });
     const answers = Promise.all([send('/mcp', DELETE), send('/mcp', DELETE)]);
     const first = await running;
-    await untilHeld(governed, 1);
-    respond = (response) => response.end(DONE);
-    respond(first);
+    await untilHeld(office.governed, 1);
+    office.respond = (response) => response.end(DONE);
+    office.respond(first);
     expect((await answers).map(reasonOf)).toEqual(['allowed', 'allowed']);
   });
 
   it('reports that a call may have run if the server failed', async () => {
     await start();
-    respond = (response) => response.destroy();
+    office.respond = (response) => response.destroy();
     expect(String((await send('/mcp', toolCall('search'))).body)).toContain('executed=unknown');
-  });
-
-  it(`leaves every gauge at zero after ${ABORTS} aborted streams`, async () => {
-    await start(policyOf(['{name: slots, per: [tool], unit: Concurrency, max: 24}']));
-    const running = new Map<unknown, ServerResponse>();
-    respond = (response) => {
-      response.writeHead(200, EVENTS).write('id: 1\ndata:\n\ndata: {"jsonrpc"');
-      const caller = response.req.headers['x-caller'];
-      if (caller === undefined) response.end();
-      else running.set(caller, response);
-    };
-    // If the batch includes a list request, the sidecar inspects the response stream.
-    const bodies = [DELETE, `[${DELETE},${rpc('tools/list')}]`];
-    const abortOne = async (caller: number, turn: number): Promise<void> => {
-      const client = connectRaw(governed.sidecar.port);
-      const waits = turn % 5 > 0;
-      const lines = waits ? [`X-Caller: ${caller}`] : [];
-      await client.send(requestOf('POST /upstream/office/mcp', bodies[turn % 2] ?? '', lines));
-      if (waits) await client.received('data:');
-      client.destroy();
-      if (!waits) return;
-      // The server finishes once the sidecar has recorded the abort. Until then the call keeps its slot.
-      await readEntry(governed, /flyball-decision: (\w+)/.exec(client.text())?.[1] ?? '');
-      running.get(String(caller))?.end();
-    };
-    const abortMany = async (_: unknown, caller: number): Promise<void> => {
-      for (let turn = 0; turn < ABORTS / 40; turn++) await abortOne(caller, turn);
-    };
-    await Promise.all(Array.from({ length: 40 }, abortMany));
-    await untilOpen(governed, 0);
-    await untilNothingOpen(governed);
-    expect(await readMetric(governed, 'flyball_calls_total', { outcome: 'aborted' })).toBeGreaterThanOrEqual(
-      0.8 * ABORTS,
-    );
-    expect(await readGauges(governed)).toEqual([0, 0, 0]);
-  });
-});
-
-describe('an MCP request cancelled on an open connection', () => {
-  const ONE_SLOT = policyOf(['{name: slots, unit: Concurrency, max: 1}']);
-  const SESSION = ['Mcp-Session-Id: s'];
-  const cancel = (requestId: number): string =>
-    JSON.stringify({ jsonrpc: '2.0', method: 'notifications/cancelled', params: { requestId } });
-  const EMPTY = { status: 200, body: Buffer.alloc(0) };
-
-  /** Starts a call that stays pending. The server responds only to later requests. */
-  async function startCall(lines = SESSION) {
-    await start(ONE_SLOT);
-    await handshake();
-    const arrived = new Promise<ServerResponse>((resolve) => {
-      respond = resolve;
-    });
-    const client = connect(governed.sidecar.port);
-    await client.send(requestOf('POST /upstream/office/mcp', toolCall('first'), lines));
-    const response = await arrived;
-    respond = (later) => later.writeHead(202).end();
-    return { client, response };
-  }
-
-  it('is never sent to the server if it was being held', async () => {
-    const { client, response } = await startCall();
-    const held = send('/mcp', toolCall('second', {}, 2), SESSION);
-    await untilHeld(governed, 1);
-    const both = `[${cancel(1)},${cancel(2)}]`;
-    await send('/mcp', both, SESSION);
-    response.end();
-    await untilNothingOpen(governed);
-    expect([await client.answer(), await held]).toMatchObject([EMPTY, EMPTY]);
-    expect(received.map(({ body }) => String(body))).toEqual([toolCall('first'), both]);
-  });
-
-  it('is not confused with a request whose large id rounds to the same number', async () => {
-    const { response } = await startCall();
-    const [kept, cancelled] = ['9007199254740992', '9007199254740993'];
-    const first = send('/mcp', withId(toolCall('kept'), kept), SESSION);
-    const held = send('/mcp', withId(toolCall('cancelled'), cancelled), SESSION);
-    await untilHeld(governed, 2);
-    await send('/mcp', withId(cancel(1), cancelled), SESSION);
-    expect(await held).toMatchObject(EMPTY);
-    await send('/mcp', cancel(1), SESSION);
-    response.end();
-    expect((await first).status).toBe(202);
-  });
-
-  it('is never sent to the server if its body was still being read', async () => {
-    await start(ONE_SLOT);
-    await handshake();
-    const client = connect(governed.sidecar.port);
-    const request = requestOf('POST /upstream/office/mcp', toolCall('first'), SESSION);
-    await client.send(request.subarray(0, -1));
-    await untilOpen(governed, 1);
-    await send('/mcp', cancel(1), SESSION);
-    await client.send(request.subarray(-1));
-    expect(await client.answer()).toMatchObject(EMPTY);
-    await untilNothingOpen(governed);
-    expect(received.map(({ body }) => String(body))).toEqual([cancel(1)]);
-  });
-
-  it('ends its stream cleanly, and frees its slot when the server has finished', async () => {
-    const { client, response } = await startCall();
-    response.writeHead(200, EVENTS).write(': hi\n\n');
-    await client.received(': hi');
-    await send('/mcp', cancel(1), SESSION);
-    expect(String((await client.answer()).body)).toBe(': hi\n\n');
-    response.end();
-    await untilNothingOpen(governed);
-  });
-
-  it('still receives the full response if it is already in flight', async () => {
-    const { client, response } = await startCall();
-    response.writeHead(200, { 'content-length': DONE.length }).write(DONE.slice(0, 10));
-    await client.received('jsonrpc');
-    await send('/mcp', cancel(1), SESSION);
-    response.end(DONE.slice(10));
-    expect(String((await client.answer()).body)).toBe(DONE);
-  });
-
-  it.each([
-    ['another id', SESSION, 2, SESSION],
-    ['another session', SESSION, 1, ['Mcp-Session-Id: t']],
-    ['no session, where ids are ambiguous', [], 1, []],
-  ])('is not affected by a cancellation with %s', async (_, ofCall, id, ofCancel) => {
-    await startCall(ofCall);
-    await send('/mcp', cancel(id), ofCancel);
-    expect(await readGauges(governed)).toEqual([1, 0, 1]);
   });
 });
 
@@ -370,11 +182,11 @@ it.each([
 ])('closes a listen-only MCP stream (%s) as soon as the sidecar stops', async (method, body) => {
   await start();
   await handshake();
-  respond = (response) => response.writeHead(200, EVENTS).write(': hi\n\n');
-  const client = connect(governed.sidecar.port);
+  office.respond = (response) => response.writeHead(200, EVENTS).write(': hi\n\n');
+  const client = connect(office.governed.sidecar.port);
   await client.send(requestOf(`${method} /upstream/office/mcp`, body));
   await client.received(': hi');
-  await governed.sidecar.close();
+  await office.governed.sidecar.close();
   expect(String((await client.answer()).body)).toBe(': hi\n\n');
 });
 
@@ -383,10 +195,10 @@ it.each([
   ['over plain HTTP', '/send_email', JSON.stringify(OURS)],
 ])('counts a tool call that a model requested only once when the call arrives %s', async (_, path, body) => {
   await start();
-  await ask(governed, STREAMED.anthropic);
+  await ask(office.governed, STREAMED.anthropic);
   for (const mails of [1, 2]) {
     expect(reasonOf(await send(path, body))).toBe('allowed');
-    expect(await readUsed(governed)).toMatchObject({ mails, calls: mails });
+    expect(await readUsed(office.governed)).toMatchObject({ mails, calls: mails });
   }
 });
 
@@ -426,27 +238,27 @@ describe('an MCP call that its server did not run', () => {
     ran,
   }) => {
     await start(POLICY, '/mcp');
-    respond = (response) => response.writeHead(status).end(answer);
+    office.respond = (response) => response.writeHead(status).end(answer);
     await send('', body);
     const requests = body.split('tools/call').length - 1;
-    expect(await readUsed(governed)).toEqual({ requests, calls: ran, sum: 5 * ran });
+    expect(await readUsed(office.governed)).toEqual({ requests, calls: ran, sum: 5 * ran });
   });
 
   it('is counted only once across the original attempt and the retry if a model requested the call', async () => {
     await start(MAIL_POLICY, '/mcp');
-    await ask(governed, STREAMED.anthropic);
+    await ask(office.governed, STREAMED.anthropic);
     for (const status of [404, 200]) {
-      respond = (response) => response.writeHead(status).end();
+      office.respond = (response) => response.writeHead(status).end();
       await send('', toolCall('send_email', OURS));
     }
-    expect(await readUsed(governed)).toMatchObject({ mails: 1 });
+    expect(await readUsed(office.governed)).toMatchObject({ mails: 1 });
   });
 
   it('counts as a call to the tool named by its path if the server is not known to use MCP', async () => {
     await start(POLICY);
-    respond = (response) => response.writeHead(404).end();
+    office.respond = (response) => response.writeHead(404).end();
     await send('/search', toolCall('search'));
-    expect(await readUsed(governed)).toMatchObject({ calls: 1 });
+    expect(await readUsed(office.governed)).toMatchObject({ calls: 1 });
   });
 });
 
@@ -489,7 +301,7 @@ describe('name matching for MCP calls', () => {
     await start(policyOf([limit], '  allowedTools: [search]\n'));
     for (const body of [rpc('initialize'), rpc('tools/list'), toolCall('search')])
       expect(reasonOf(await send('/mcp', body))).toBe('allowed');
-    expect(await readUsed(governed)).toEqual({ requests: 1 });
+    expect(await readUsed(office.governed)).toEqual({ requests: 1 });
   });
 
   it('still blocks a path that has a limit of 0 when allowedTools is set', async () => {
@@ -502,13 +314,13 @@ describe('name matching for MCP calls', () => {
     const shadow = REQUESTS.replace('requests', 'shadow, mode: Shadow, match: {tools: [mcp]}');
     await start(policyOf([REQUESTS, shadow]));
     await send('/mcp', rpc('initialize'));
-    expect(await readUsed(governed)).toMatchObject({ requests: 0 });
+    expect(await readUsed(office.governed)).toMatchObject({ requests: 0 });
   });
 
   it('counts every request against a limit that matches the path', async () => {
     await start(policyOf([REQUESTS.replace('unit', 'match: {tools: [mcp]}, unit')]));
     for (const body of [rpc('initialize'), DELETE]) await send('/mcp', body);
-    expect(await readUsed(governed)).toEqual({ requests: 2 });
+    expect(await readUsed(office.governed)).toEqual({ requests: 2 });
   });
 });
 
@@ -529,7 +341,7 @@ describe('before the server is known to use MCP', () => {
     ['DELETE', '', SESSION],
   ])('counts a request as one plain HTTP tool call: %s /mcp %s', async (method, body, lines) => {
     await start(policyOf([ONE_CALL]));
-    respond = (response) => response.end('sent');
+    office.respond = (response) => response.end('sent');
     expect(reasonOf(await send('/mcp', body, lines, method))).toBe('allowed');
     expect(reasonOf(await send('/mcp', body, lines, method))).toBe('TOOL_RATE_EXCEEDED');
   });
@@ -555,16 +367,16 @@ describe('before the server is known to use MCP', () => {
     ['GET', '', ['Last-Event-ID: 1']],
   ])("allows an MCP client's request under allowedTools and counts it once: %s /mcp %s", async (method, body, lines) => {
     await start(policyOf([REQUESTS], ONLY_SEARCH));
-    respond = (response) => response.writeHead(202).end();
+    office.respond = (response) => response.writeHead(202).end();
     expect((await send('/mcp', body, [...SESSION, ...lines], method)).status).toBe(202);
-    expect(await readUsed(governed)).toEqual({ requests: 1 });
+    expect(await readUsed(office.governed)).toEqual({ requests: 1 });
   });
 
   it('discovery requests are no longer counted after the first MCP response', async () => {
     await start(policyOf([ONE_CALL]));
     for (const method of ['initialize', 'ping']) await send('/mcp', rpc(method));
     await send('/mcp', '', SESSION, 'DELETE');
-    expect([received.length, await readUsed(governed)]).toEqual([3, { calls: 0 }]);
+    expect([office.received.length, await readUsed(office.governed)]).toEqual([3, { calls: 0 }]);
   });
 
   it.each([
@@ -579,7 +391,7 @@ describe('before the server is known to use MCP', () => {
 
   it('invented tool names do not create new buckets for a plain HTTP tool', async () => {
     await start(policyOf([ONE_SLOT, EACH_TOOL]));
-    respond = (response) => response.end('deployed');
+    office.respond = (response) => response.end('deployed');
     for (const name of ['a', 'b']) expect(reasonOf(await send('/deploy', toolCall(name)))).toBe('allowed');
     expect(reasonOf(await send('/deploy', toolCall('c')))).toBe('TOOL_RATE_EXCEEDED');
   });
@@ -596,7 +408,7 @@ describe('before the server is known to use MCP', () => {
   ])('a request for a listen-only stream at "%s" gets a reconnect delay and uses no slot (%#)', async (path, policy, method, body) => {
     await start(policy);
     const putOff = await send(path, body, SESSION, method);
-    expect([putOff.status, String(putOff.body), received]).toEqual([200, 'retry: 1000\n\n', []]);
+    expect([putOff.status, String(putOff.body), office.received]).toEqual([200, 'retry: 1000\n\n', []]);
     await send(path, toolCall('search'), SESSION);
     expect(String((await send(path, body, SESSION, method)).body)).toBe(DONE);
   });
@@ -629,7 +441,7 @@ describe('a plain HTTP tool', () => {
   ])('receives %s unchanged if its arguments are allowed', async (_, body, lines = []) => {
     await start();
     await send('/send_email', body, lines);
-    expect(received[0]?.body).toEqual(Buffer.from(body));
+    expect(office.received[0]?.body).toEqual(Buffer.from(body));
   });
 
   it.each<[string, Buffer | string, string[]?]>([
@@ -649,26 +461,26 @@ describe('a plain HTTP tool', () => {
     await start();
     expect(reasonOf(await send('/send_email', body, lines))).toBe('LIMIT_IS_ZERO');
     await send('/upload', body, lines);
-    expect(received.map((each) => each.body)).toEqual([Buffer.from(body)]);
+    expect(office.received.map((each) => each.body)).toEqual([Buffer.from(body)]);
   });
 
   it('is subject to its argument rule even if the body arrives late', async () => {
     await start();
-    const client = connect(governed.sidecar.port);
+    const client = connect(office.governed.sidecar.port);
     await client.send(requestHead('POST /upstream/office/send_email', ['Transfer-Encoding: chunked']));
     expect(reasonOf(await client.answer())).toBe('LIMIT_IS_ZERO');
   });
 
   it('is still counted and restricted if its caller sends MCP messages', async () => {
     await start(policyOf([REQUESTS], '  allowedTools: [search]\n'));
-    respond = (response) => response.end(received.at(-1)?.body);
+    office.respond = (response) => response.end(office.received.at(-1)?.body);
     const echoed = rpc('tools/list').replace('{', '{"result":{"tools":[]},');
     // The sidecar's own denial is an MCP result, but it must not mark the path as an MCP endpoint for the second
     // attempt.
     for (const body of [toolCall('search'), toolCall('search'), echoed]) await send('/deploy', body);
-    expect(received).toEqual([]);
+    expect(office.received).toEqual([]);
     for (const body of [echoed, echoed]) await send('/search?q=1', body);
-    expect(await readUsed(governed)).toEqual({ requests: 2 });
+    expect(await readUsed(office.governed)).toEqual({ requests: 2 });
   });
 
   it('receives a PUT of a file whose name contains "mcp"', async () => {
@@ -681,7 +493,7 @@ describe('a plain HTTP tool', () => {
     ['send_email', MAX_BODY + 1],
   ])('is denied before the body is uploaded if the body cannot change the decision: %s', async (tool, bytes) => {
     await start();
-    const client = connect(governed.sidecar.port);
+    const client = connect(office.governed.sidecar.port);
     await client.send(
       requestHead(`POST /upstream/office/${tool}`, ['Expect: 100-continue', `Content-Length: ${bytes}`]),
     );
@@ -699,8 +511,8 @@ describe('a plain HTTP tool', () => {
       'Transfer-Encoding: chunked',
       `Content-Type: ${type}`,
     ]);
-    await connect(governed.sidecar.port).send(head + (first && chunk(first)));
+    await connect(office.governed.sidecar.port).send(head + (first && chunk(first)));
     await arrived;
-    expect(received).toHaveLength(1);
+    expect(office.received).toHaveLength(1);
   });
 });
