@@ -8,9 +8,14 @@ import { CANCELLED_EVENT } from './stdio/cancellation.ts';
 /** From this revision on, a client cancels a request by closing its stream. Revisions are dates, so they compare as strings. */
 const CLOSE_CANCELS_REVISION = '2026-07-28';
 
-/** A key that every JSON-RPC response has. Messages are not parsed, because a result may be very large. */
-const RESPONSE_KEY = /"(?:result|error)" ?:/;
-const MAX_KEY_LENGTH = '"result" :'.length;
+/** Every JSON-RPC response has one of these keys at its top level. */
+const RESPONSE_KEYS: ReadonlySet<string> = new Set(['result', 'error']);
+
+/** The start of a data line, in Latin-1. The first line of a stream may have a byte order mark. */
+const DATA_FIELD = /^(?:\xef\xbb\xbf)?data:$/;
+
+/** How much of a field name or a string is kept. It is enough to recognize those above. */
+const MAX_NAME_LENGTH = 8;
 
 /** Returns the progress of the requests in a body. It does not retain the body. */
 export function toProgress({ upstream, request }: ToolHead, { messages }: McpBody): ToolProgress {
@@ -30,11 +35,21 @@ class StdioProgress implements ToolProgress {
   }
 }
 
-/** Counts responses, because some clients disconnect as soon as they have theirs, before the stream ends. */
-class StreamProgress implements ToolProgress {
+/**
+ * Counts responses, because some clients disconnect as soon as they have theirs, before the stream ends. A result may be
+ * very large, so no event is buffered, and a response counts as soon as its key has arrived.
+ */
+export class StreamProgress implements ToolProgress {
   readonly isCancelledByClose: boolean;
   #pending: number;
-  #tail = '';
+  #previous = '';
+  /** The start of the current line. */
+  #field = '';
+  #isInData = false;
+  #token: 'string' | 'escape' | 'other' = 'other';
+  #lastString = '';
+  /** The number of open objects. Arrays do not count, so the messages of a batch are at depth 1 too. */
+  #depth = 0;
 
   constructor(requests: number, isCancelledByClose: boolean) {
     this.#pending = requests;
@@ -47,8 +62,43 @@ class StreamProgress implements ToolProgress {
 
   push(data: Buffer): void {
     if (!this.isRunning) return;
-    const pieces = (this.#tail + data.toString('latin1')).split(RESPONSE_KEY);
-    this.#pending -= pieces.length - 1;
-    this.#tail = pieces.at(-1)?.slice(-MAX_KEY_LENGTH) ?? '';
+    for (const char of data.toString('latin1')) {
+      if (char === '\r' || char === '\n') this.#endLine(char);
+      else if (!this.#isInData) this.#readField(char);
+      else if (this.#token === 'other') this.#readStructure(char);
+      else this.#readString(char);
+      if (this.#pending === 0) return;
+      this.#previous = char;
+    }
+  }
+
+  #endLine(char: string): void {
+    const endsEvent = this.#field === '' && this.#previous + char !== '\r\n';
+    if (endsEvent) this.#depth = 0;
+    this.#field = '';
+    this.#isInData = false;
+    this.#token = 'other';
+  }
+
+  #readField(char: string): void {
+    if (this.#field.length === MAX_NAME_LENGTH) return;
+    this.#field += char;
+    this.#isInData = DATA_FIELD.test(this.#field);
+  }
+
+  #readStructure(char: string): void {
+    if (char === '"') {
+      this.#token = 'string';
+      this.#lastString = '';
+    } else if (char === '{') this.#depth += 1;
+    else if (char === '}') this.#depth -= 1;
+    else if (char === ':' && this.#depth === 1 && RESPONSE_KEYS.has(this.#lastString)) this.#pending -= 1;
+  }
+
+  #readString(char: string): void {
+    if (this.#token === 'escape') this.#token = 'string';
+    else if (char === '\\') this.#token = 'escape';
+    else if (char === '"') this.#token = 'other';
+    if (this.#token !== 'other' && this.#lastString.length < MAX_NAME_LENGTH) this.#lastString += char;
   }
 }
