@@ -11,6 +11,7 @@ import { actualOf, UNSENT } from '../../core/decide/settlement.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { type CallProgress, type ReservedPart, toCharges, toEstimate } from '../../core/late/estimate.ts';
 import type { LateCall } from '../../core/late/late-job.ts';
+import type { LimitRule } from '../../core/policy/plan.ts';
 import type { PendingCall } from './admission-step.ts';
 import type { CallContext } from './call-context.ts';
 import type { CallOutcome, DecidedCall, SettledCall } from './call-observer.ts';
@@ -117,8 +118,19 @@ export class AllowedCall {
 
   /** Whether the call counts in an enforced concurrency limit. */
   get hasSlots(): boolean {
+    return this.#hasSlotIn(() => true);
+  }
+
+  /** Whether other processes share one of those limits. */
+  get hasSharedSlots(): boolean {
+    return this.#hasSlotIn(({ shared, isMachineWide }) => shared || isMachineWide === true);
+  }
+
+  #hasSlotIn(matches: (rule: LimitRule) => boolean): boolean {
     return this.#reservations.some(({ chain }) =>
-      (chain.whole ?? chain).rules.some(({ shadow, unit }) => !shadow && unit === 'Concurrency'),
+      (chain.whole ?? chain).rules.some(
+        (rule) => !rule.shadow && rule.unit === 'Concurrency' && matches(rule),
+      ),
     );
   }
 

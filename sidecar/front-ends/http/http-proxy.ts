@@ -169,8 +169,8 @@ export class HttpProxy {
   }
 
   /**
-   * Shuts down gracefully: accepts no new calls, gives open calls `graceMs` to finish, then ends them. Held calls are
-   * denied immediately. Resolves when every call is settled and every connection is closed.
+   * Shuts down gracefully: accepts no new calls, gives open and cancelled calls `graceMs` to finish, then ends them. Held
+   * calls are denied immediately. Resolves when every call is settled and every connection is closed.
    */
   async close(graceMs: number): Promise<void> {
     const closed = this.#server.close();
@@ -179,7 +179,9 @@ export class HttpProxy {
     this.#context.admissions.drain();
     this.#context.bodyMemory.drain();
     for (const exchange of this.#open.all()) exchange.drain?.();
+    const graceEndMs = this.#context.clock.nowMs() + graceMs;
     if (this.#open.size > 0) await this.#idle(graceMs);
+    await this.#context.keptSlots.drain(graceEndMs - this.#context.clock.nowMs());
     this.#context.abandoned.close();
     // Stop tasks first, so that they record the shutdown as their reason for ending. Their writes are awaited by the
     // code that opened the tasks, not here.

@@ -1,6 +1,7 @@
 // Bounds how long a tool call keeps its concurrency slots after its client has left. See tool-transfer.ts.
 
 import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
+import { within } from '../../../lib/runtime/wait.ts';
 
 /**
  * How long the slots are kept if the server does not respond. A server that has stopped the call may never respond, so
@@ -11,12 +12,13 @@ export const KEEP_SLOTS_MS = 30_000;
 /** Maximum number of requests whose upstream connections stay open. Later ones keep their slots for the full time. */
 const MAX_AWAITED = 1_024;
 
-export type SlotKeeper = { release(): void };
+export type SlotKeeper = { readonly hasSharedSlots: boolean; release(): void };
 
 /** The requests that keep their slots. The concurrency limits themselves bound their number. */
 export class KeptSlots {
   readonly #clock: Clock;
   readonly #timers = new Map<SlotKeeper, Timer>();
+  #onDeleted: ((keeper: SlotKeeper) => void) | undefined;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -35,6 +37,22 @@ export class KeptSlots {
   delete(keeper: SlotKeeper): void {
     this.#timers.get(keeper)?.cancel();
     this.#timers.delete(keeper);
+    this.#onDeleted?.(keeper);
+  }
+
+  /**
+   * Resolves when the shared slots that are kept now have been released, or after `maxMs`. Other slots do not delay a
+   * shutdown, because no call could take them.
+   */
+  async drain(maxMs: number): Promise<void> {
+    const shared = new Set([...this.#timers.keys()].filter(({ hasSharedSlots }) => hasSharedSlots));
+    if (shared.size === 0 || maxMs <= 0) return;
+    const released = Promise.withResolvers<void>();
+    this.#onDeleted = (keeper) => {
+      shared.delete(keeper);
+      if (shared.size === 0) released.resolve();
+    };
+    await within(this.#clock, maxMs, released.promise);
   }
 
   /** Releases every keeper. Call it at shutdown, when no call is open. */

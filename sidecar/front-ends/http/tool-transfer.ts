@@ -64,6 +64,10 @@ export class ToolTransfer implements ResponseHandler, Transfer, SlotKeeper {
     this.#parts = parts;
   }
 
+  get hasSharedSlots(): boolean {
+    return this.#parts.calls.some(({ hasSharedSlots }) => hasSharedSlots);
+  }
+
   /** Sends the request. Call it once. */
   dispatch(request: OutgoingRequest, handler: ResponseHandler): Transfer {
     this.#handler = handler;

@@ -8,6 +8,7 @@ import { KEEP_SLOTS_MS } from '../../../../sidecar/front-ends/http/kept-slots.ts
 import { Relay } from '../../../../sidecar/mcp/stdio/relay.ts';
 import { SidecarClient } from '../../../../sidecar/mcp/stdio/sidecar-client.ts';
 import { ControlWorld } from '../../../operator/control-world.ts';
+import { testClock } from '../../../time/test-clock.ts';
 import { advance, idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { call, startControlled } from '../../control/controlled.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
@@ -24,6 +25,7 @@ const QUERY = toolCall('query');
 const DONE = rpcResult({ content: [] });
 const CANCEL = '{"jsonrpc":"2.0","method":"notifications/cancelled","params":{"requestId":1}}';
 const EVENTS = { 'content-type': 'text/event-stream' };
+const GRACE_MS = 10_000;
 const LATEST = ['MCP-Protocol-Version: 2026-07-28'];
 const [KEPT, FREE] = [
   [1, 0, 1],
@@ -43,6 +45,7 @@ async function start(limits = [SLOTS, TIME, CALLS], replica?: string): Promise<v
   governed = await startGoverned({
     policies: replica === undefined ? policyOf(limits) : undefined,
     settings: {
+      grace: GRACE_MS,
       upstreams: new Map([['db-mcp', url]]),
       ...(replica && { control: { addresses: [replica], isEncrypted: false } }),
     },
@@ -73,7 +76,7 @@ async function postInSession() {
   const { response } = await post('/mcp', QUERY, session);
   response
     .writeHead(200, EVENTS)
-    .write('data: {"method":"notifications/message","params":{"level":"error"}}\n\n');
+    .write('data: {"method":"notifications/message","params":{"data":{"error":"slow"}}}\n\n');
   return {
     leave: async () => (await post('/mcp', CANCEL, session)).response.writeHead(202).end(),
     respond: () => response.write(`data: ${DONE}\n\n`),
@@ -166,7 +169,8 @@ it('passes a cancellation in a batch to a stdio server, and keeps the slots unti
   expect(await gaugesAfter(0)).toEqual(FREE);
 });
 
-it('a kept slot of a shared limit is unavailable to other sidecars until the server responds', async () => {
+/** Leaves a call that has the only slot of a limit, which is shared with the sidecar `other`. */
+async function keepSharedSlot() {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
   const { address } = await world.start(policyOf(['{name: slots, unit: Concurrency, max: 1}']));
@@ -175,8 +179,46 @@ it('a kept slot of a shared limit is unavailable to other sidecars until the ser
   await advance(5_000);
   const { leave, respond } = await post('/mcp', QUERY);
   leave();
+  await idle();
+  return { other, respond };
+}
+
+it('a kept slot of a shared limit is unavailable to other sidecars until the server responds', async () => {
+  const { other, respond } = await keepSharedSlot();
   await advance(5_000);
   expect((await call(other)).status).toBe(429);
   respond();
   expect((await call(other)).status).toBe(200);
+});
+
+describe('a graceful shutdown', () => {
+  /** Resolves to the time that the shutdown took. */
+  async function shutDown(): Promise<number> {
+    const startMs = testClock().nowMs();
+    await governed.sidecar.close();
+    return testClock().nowMs() - startMs;
+  }
+
+  it('keeps a shared slot until the server responds', async () => {
+    const { other, respond } = await keepSharedSlot();
+    const [closing, held] = [shutDown(), call(other)];
+    await advance(1_000);
+    expect(other.provider.meter.total().calls).toBe(0);
+    respond();
+    expect(await closing).toBe(1_000);
+    expect((await held).status).toBe(200);
+  });
+
+  it('frees a shared slot when the grace period ends', async () => {
+    const { other } = await keepSharedSlot();
+    expect(await shutDown()).toBe(GRACE_MS);
+    expect((await call(other)).status).toBe(200);
+  });
+
+  it('does not wait for a slot that no other process could use', async () => {
+    await start();
+    (await post('/mcp', QUERY)).leave();
+    expect(await gaugesAfter(0)).toEqual(KEPT);
+    expect(await shutDown()).toBe(0);
+  });
 });
