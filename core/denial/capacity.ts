@@ -16,8 +16,14 @@ const CLASSES = {
 
 export type CapacityReason = keyof typeof CLASSES;
 
+/** The reasons that an internal bound can cause. */
+export const CAPACITY_REASONS: readonly CapacityReason[] = Object.keys(CLASSES) as CapacityReason[];
+
+/** A denial at an internal bound. */
+export type CapacityDenial = Denial & { readonly reason: CapacityReason };
+
 /** Whether an internal bound can cause a denial with this reason. */
-export function isCapacityReason(reason: Reason): boolean {
+export function isCapacityReason(reason: Reason): reason is CapacityReason {
   return reason in CLASSES;
 }
 
@@ -25,6 +31,6 @@ export function isCapacityReason(reason: Reason): boolean {
  * Denies a call at an internal bound. `jitter` selects the wait, and must be uniformly distributed over 32 bits. `detail`
  * names the bound and the fix.
  */
-export function denyAtCapacity(reason: CapacityReason, jitter: number, detail = ''): Denial {
+export function denyAtCapacity(reason: CapacityReason, jitter: number, detail = ''): CapacityDenial {
   return { class: CLASSES[reason], reason, waitMs: jitteredWaitMs(jitter), violations: [], detail };
 }

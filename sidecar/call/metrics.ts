@@ -4,6 +4,7 @@
 
 import { TROUBLES } from '../../core/adaptive/pace.ts';
 import { CALL_KINDS } from '../../core/call/call.ts';
+import { CAPACITY_REASONS } from '../../core/denial/capacity.ts';
 import { DENY_CLASSES, type Reason } from '../../core/denial/denial.ts';
 import { TRUSTS } from '../../core/key/key.ts';
 import { RUNAWAY_ACTS, RUNAWAY_RULES } from '../../core/runaways/runaway-rules.ts';
@@ -316,6 +317,13 @@ export const METRICS = {
     unit: '',
     labels: { reason: BAD_INPUT_REASONS },
     doc: 'Requests that were rejected because they could not be parsed or governed',
+  },
+  capacityDenials: {
+    name: 'flyball_capacity_denials_total',
+    type: 'counter',
+    unit: '',
+    labels: { reason: CAPACITY_REASONS },
+    doc: 'Requests that were denied at an [internal bound](errors.md#when-flyball-is-at-capacity), or because tasks or approvals were unavailable',
   },
   policyRevision: {
     name: 'flyball_policy_revision',

@@ -8,6 +8,7 @@ import { UNIT_TABLE } from '../../core/call/unit.ts';
 import type { HoldPolicy } from '../../core/chain/hold-policy.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Steps } from '../../lib/runtime/slices.ts';
+import type { RecordCapacityDenial } from '../call/capacity-denials.ts';
 import { approvalWaitBoundMs, holdBoundMs } from '../call/deadline.ts';
 import { malformed } from '../call/denials.ts';
 import { NO_FACTS } from '../front-ends/http/caller.ts';
@@ -51,7 +52,11 @@ import { toProgress } from './progress.ts';
 import { stdioRouteOf } from './stdio-route.ts';
 import { withMcpTasks } from './tasks.ts';
 
-export type McpParts = { readonly own: Pick<OwnRoutes, 'limits'>; readonly maxBodyBytes: number };
+export type McpParts = {
+  readonly own: Pick<OwnRoutes, 'limits'>;
+  readonly maxBodyBytes: number;
+  readonly recordCapacityDenial: RecordCapacityDenial;
+};
 
 /** How long an MCP call may be held. MCP SDKs time out after 60 s. */
 export const MCP_HOLD: HoldPolicy = {
@@ -82,7 +87,7 @@ export function createMcp(parts: McpParts): ToolProtocol {
     needsBody: (head) => expectsMcp(head) || acceptsEvents(head.request.fields),
     needsWholeBody: mayBeMcp,
     read: (head, body) => read(parts, head, body),
-    standInFor: stdioRouteOf,
+    standInFor: (method, target) => stdioRouteOf(method, target, parts.recordCapacityDenial),
     withTasks: withMcpTasks,
   };
 }

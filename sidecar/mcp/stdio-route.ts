@@ -4,11 +4,13 @@
 // - POST /v1/mcp/NAME/request accepts a client message. 202 allows it, and its calls run until the wrapper closes the
 //   response. Any other response is the reply for the client.
 // - POST /v1/mcp/NAME/response accepts a server message, and returns the version to send to the client.
+//   It also accepts the reports of stdio/denial-report.ts.
 // - POST /v1/mcp/NAME/response/ID accepts the errors of calls that did not run or failed, and uses them to end the 202
 //   response that has this `reservation-id`.
 //   It also accepts the messages of stdio/cancellation.ts.
 
 import { NAME } from '../../lib/runtime/name-parsers.ts';
+import type { RecordCapacityDenial } from '../call/capacity-denials.ts';
 import { NO_BYTES } from '../transport/http1/body-piece.ts';
 import type { Dispatcher, ResponseHandler } from '../transport/http1/dispatcher.ts';
 import { NO_FIELDS } from '../transport/http1/fields.ts';
@@ -16,6 +18,7 @@ import { createStandIn, STAND_IN, toStandInTarget } from '../upstream/stand-in.t
 import type { OwnTarget, UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { CANCELLED, CANCELLED_EVENT } from './stdio/cancellation.ts';
+import { readDenialReport } from './stdio/denial-report.ts';
 
 const ROUTE = /^\/v1\/mcp\/([^/]+)\/(request|response)(?:\/([\w-]+))?$/;
 
@@ -34,12 +37,14 @@ function keepOpen(): Dispatcher {
 
 /**
  * Returns a stub upstream that echoes the message. It also ends the open 202 response with this id, if there is one,
- * or marks it as cancelled.
+ * or marks it as cancelled. A report of denials is recorded.
  */
-function echo(id: string): Dispatcher {
+function echo(id: string, recordDenial: RecordCapacityDenial): Dispatcher {
   return createStandIn((handler, body) => {
     const isRead = Buffer.isBuffer(body);
     const message = isRead ? body : NO_BYTES;
+    const denied = readDenialReport(message);
+    if (denied !== undefined) recordDenial('TOO_MANY_CALLS', denied);
     const open = OPEN.get(id);
     if (message.equals(CANCELLED)) open?.onData(Buffer.from(CANCELLED_EVENT));
     else {
@@ -55,6 +60,7 @@ function echo(id: string): Dispatcher {
 export function stdioRouteOf(
   method: string,
   target: OwnTarget,
+  recordDenial: RecordCapacityDenial,
 ): { readonly target: UpstreamTarget; readonly upstream: Upstream } | undefined {
   if (method !== 'POST') return undefined;
   const [, name = '', side, id = ''] = ROUTE.exec(target.path) ?? [];
@@ -66,7 +72,7 @@ export function stdioRouteOf(
       isStdio: true,
       name,
       description: 'mcp',
-      dispatcher: side === 'request' ? keepOpen() : echo(id),
+      dispatcher: side === 'request' ? keepOpen() : echo(id, recordDenial),
     },
   };
 }

@@ -12,6 +12,7 @@ import {
   type ProcessContext,
 } from '../../lib/runtime/lifecycle.ts';
 import { createTelemetry, type Telemetry } from '../../lib/runtime/telemetry.ts';
+import { createCapacityRecorder } from '../call/capacity-denials.ts';
 import { createDecisionIds } from '../call/decision-id.ts';
 import { createMetrics, type Metrics } from '../call/metrics.ts';
 import type { Captured } from '../front-ends/capture/captured.ts';
@@ -330,6 +331,7 @@ type SharedForCalls = Pick<
   | 'remedyOf'
   | 'nextDecisionId'
   | 'steps'
+  | 'recordCapacityDenial'
 > &
   CallObservation;
 
@@ -347,6 +349,7 @@ async function shareForCalls(
     steps,
     ...(await openOtlp(settings, parts, given)),
     workload,
+    recordCapacityDenial: createCapacityRecorder(given.metrics, parts.log, clock),
     gate: createGate(settings, workload, governor.active, clock),
     tools: new ToolMeter(),
     roster: parts.team?.roster ?? new AgentRoster(workload.agents, workload.claim),

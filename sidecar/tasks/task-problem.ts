@@ -1,7 +1,6 @@
 // Errors for requests about tasks.
 
-import { denyAtCapacity } from '../../core/denial/capacity.ts';
-import type { Denial } from '../../core/denial/denial.ts';
+import { type CapacityDenial, denyAtCapacity } from '../../core/denial/capacity.ts';
 import { Problem, type ProblemMeaning } from '../../lib/runtime/problem.ts';
 import { randomJitter } from '../call/denials.ts';
 
@@ -49,7 +48,7 @@ export class TaskProblem extends Problem {
 }
 
 /** The denial for a task request that failed at a bound or at an unavailable store; undefined for other problems. */
-export function toTaskDenial({ code, message }: Problem): Denial | undefined {
+export function toTaskDenial({ code, message }: Problem): CapacityDenial | undefined {
   if (code !== 'EXHAUSTED' && code !== 'UNAVAILABLE') return undefined;
   return denyAtCapacity(
     code === 'EXHAUSTED' ? 'TOO_MANY_TASKS' : 'TASKS_UNAVAILABLE',

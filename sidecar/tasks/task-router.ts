@@ -2,6 +2,7 @@
 
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import type { CallContext } from '../call/call-context.ts';
+import type { RecordCapacityDenial } from '../call/capacity-denials.ts';
 import { agentOf, userOf } from '../identity/identity.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
@@ -17,12 +18,16 @@ import { toProblemResponse } from './http/task-responses.ts';
 import { handleTaskRoute } from './http/task-routes.ts';
 import type { OpenedTasks } from './open-tasks.ts';
 import { taskCallerOf } from './task-caller.ts';
+import { toTaskDenial } from './task-problem.ts';
 import { MAX_REQUEST_BYTES, type ServedIntent, type TaskProtocol, toCallHead } from './task-protocol.ts';
 import type { StartCall } from './task-request.ts';
 import type { Submission } from './tasks.ts';
 
 export type TaskRouterOptions = OpenedTasks &
-  Pick<CallContext, 'governor' | 'workload'> & { readonly userTokens: UserTokens };
+  Pick<CallContext, 'governor' | 'workload'> & {
+    readonly userTokens: UserTokens;
+    readonly recordCapacityDenial: RecordCapacityDenial;
+  };
 
 export class TaskRouter {
   readonly #options: TaskRouterOptions;
@@ -140,8 +145,11 @@ export class TaskRouter {
 
   #fail({ response }: Messages, error: unknown, protocol: Pick<ServedIntent, 'toProblemResponse'>): void {
     if (!(error instanceof Problem)) this.#options.tasks.records.warn(error);
+    const problem = toProblem(error);
+    const denial = toTaskDenial(problem);
+    if (denial !== undefined) this.#options.recordCapacityDenial(denial.reason);
     if (response.hasBegun) response.destroy();
-    else sendResponse(response, protocol.toProblemResponse(toProblem(error)));
+    else sendResponse(response, protocol.toProblemResponse(problem));
   }
 }
 

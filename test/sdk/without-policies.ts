@@ -54,6 +54,7 @@ export async function startProxy(dialect: string, url: URL, toolProtocols: reado
       log: SILENT,
     }),
     toolProtocols,
+    recordCapacityDenial: () => undefined,
     governor,
     steps: [ownLimits(governor)],
     clock,

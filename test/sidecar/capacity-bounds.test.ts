@@ -1,5 +1,5 @@
 // Lists the bounds on counts in the code that receives calls. A new one fails this test until it is listed. If it rejects
-// a call, use `denyAtCapacity`, and add it to docs/reference/errors.md.
+// a call, use `denyAtCapacity`, record the denial, and add it to docs/reference/errors.md.
 
 import { globSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';

@@ -76,7 +76,7 @@ export class GrpcServer {
 
   constructor(context: GrpcContext) {
     this.#clock = context.clock;
-    this.#watchers = new Watchers(context.clock);
+    this.#watchers = new Watchers(context.clock, context.recordCapacityDenial);
     this.#reservations = new ReservationRegistry(() => this.#onIdle(), context.clock);
     this.#connections = new Connections((connection) => {
       this.#reservations.connectionClosed(connection);

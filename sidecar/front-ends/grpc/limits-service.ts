@@ -95,6 +95,7 @@ function reserve(
     return;
   }
   if (!context.reservations.claim(connection)) {
+    context.recordCapacityDenial('TOO_MANY_RESERVATIONS');
     reply(tooManyOpen(remainingMsOf(rpc)));
     return;
   }

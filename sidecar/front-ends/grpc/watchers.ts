@@ -4,6 +4,7 @@
 import { type DescMessage, equals, type MessageShape } from '@bufbuild/protobuf';
 import { type ServerWritableStream, status } from '@grpc/grpc-js';
 import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
+import type { RecordCapacityDenial } from '../../call/capacity-denials.ts';
 import { toGrpcCapacityDenial, toGrpcError } from './grpc-denial.ts';
 import { remainingMsOf } from './remaining-time.ts';
 
@@ -18,11 +19,13 @@ type Watcher = { sendChanges(): void; end(): void };
 /** Tracks the clients that are watching a state, and sends them updates. */
 export class Watchers {
   readonly #clock: Clock;
+  readonly #recordDenial: RecordCapacityDenial;
   readonly #watchers = new Set<Watcher>();
   #ticker: Timer | undefined;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, recordDenial: RecordCapacityDenial) {
     this.#clock = clock;
+    this.#recordDenial = recordDenial;
   }
 
   get size(): number {
@@ -36,6 +39,7 @@ export class Watchers {
     read: () => MessageShape<Schema>,
   ): void {
     if (this.#watchers.size === MAX_WATCHERS) {
+      this.#recordDenial('TOO_MANY_WATCHERS');
       const text = `At most ${MAX_WATCHERS} watch streams may be open concurrently.`;
       stream.emit('error', toGrpcCapacityDenial('TOO_MANY_WATCHERS', text, remainingMsOf(stream)));
       return;

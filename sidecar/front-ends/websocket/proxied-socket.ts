@@ -124,8 +124,11 @@ export class ProxiedSocket implements CallSocket {
     bodyMemory.release(this.#claim);
     this.#claim = undefined;
     if (bytes <= READ_AHEAD_BYTES) return;
-    const evicted = (): void =>
-      this.close(CLOSE.tryLater, toMessage(denyAtCapacity('TOO_MUCH_HELD', randomJitter(), NO_MEMORY)));
+    const evicted = (): void => {
+      const denial = denyAtCapacity('TOO_MUCH_HELD', randomJitter(), NO_MEMORY);
+      this.record(denial);
+      this.close(CLOSE.tryLater, toMessage(denial));
+    };
     const claimant = { subject: this.subject, evicted };
     this.#claim = bodyMemory.count(claimant, 'held', bytes);
   }

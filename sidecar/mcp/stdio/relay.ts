@@ -182,10 +182,11 @@ export class Relay {
   }
 
   #reject(requestLine: RequestLine, rejection: MessageRejection): Promise<void> {
-    const { client, warn } = this.#parts;
+    const { client, sidecars, warn } = this.#parts;
     if (rejection.kind === 'answered') return send(client, `${rejection.response}\n`);
     if (rejection.kind === 'failed') return this.#fail(requestLine, rejection.problem);
     const { denial, decisionId } = rejection;
+    if (denial.reason === 'TOO_MANY_CALLS') sidecars[0]?.reportDenial();
     const response = toMcpDenial(requestLine, denial, { decisionId, attempt: 1 });
     if (response === undefined) return this.#fail(requestLine, toMessage(denial));
     if (!this.#warned.has(denial.reason)) warn(`denying calls with ${denial.reason}: ${toCause(denial)}`);

@@ -12,6 +12,7 @@ import { INTERNAL_ERROR, type RpcId } from '../../protocol/http/json-rpc.ts';
 import { parseJson } from '../../protocol/json/json.ts';
 import { DENIED } from '../own-responses.ts';
 import { CANCELLED, ENDED } from './cancellation.ts';
+import { toDenialReport } from './denial-report.ts';
 
 /** The request timeout. It leaves room for a hold, which lasts at most 15 s. */
 const TIMEOUT_MS = 45_000;
@@ -63,6 +64,8 @@ function readUnavailable(object: unknown, text: string): MessageRejection | unde
 
 export class SidecarClient {
   readonly #url: URL;
+  #unreported = 0;
+  #reporting: Promise<unknown> = Promise.resolve();
 
   /** `base` is the sidecar's URL. Its path may name an agent. */
   constructor(base: URL, server: string) {
@@ -103,6 +106,20 @@ export class SidecarClient {
    */
   edit(message: Buffer): Promise<Buffer> {
     return this.#pass('response', message);
+  }
+
+  /**
+   * Reports a denial with TOO_MANY_CALLS. One report is in flight at a time, and the next one carries all denials since.
+   * A report that fails is not repeated.
+   */
+  reportDenial(): void {
+    this.#unreported += 1;
+    if (this.#unreported > 1) return;
+    this.#reporting = this.#reporting.then(() => {
+      const report = toDenialReport(this.#unreported);
+      this.#unreported = 0;
+      return this.#pass('response', report);
+    });
   }
 
   async #pass(route: string, message: Buffer): Promise<Buffer> {

@@ -8,6 +8,7 @@ import type { Chain } from '../../../core/chain/chain.ts';
 import { rememberLast } from '../../../core/common/remember-last.ts';
 import type { ModelChange } from '../../../core/decide/cheaper-models.ts';
 import { toViolation } from '../../../core/decide/deny.ts';
+import { isCapacityReason } from '../../../core/denial/capacity.ts';
 import {
   type Denial,
   isUpstreamFailure,
@@ -254,6 +255,12 @@ export function bindingOf(
   return denial.violations[0] ?? (denial.policy && { policy: denial.policy });
 }
 
+function countReason(metrics: Metrics, reason: Reason): void {
+  const badInput = BAD_INPUT_REASONS.find((each) => each === reason);
+  if (badInput !== undefined) metrics.badInput.at({ reason: badInput }).add(1);
+  if (isCapacityReason(reason)) metrics.capacityDenials.at({ reason }).add(1);
+}
+
 function countDecision(
   metrics: Metrics,
   decided: DecidedCall,
@@ -267,8 +274,7 @@ function countDecision(
       class: denial?.class ?? 'none',
     })
     .add(1);
-  const badInput = BAD_INPUT_REASONS.find((reason) => reason === decided.denial?.reason);
-  if (badInput !== undefined) metrics.badInput.at({ reason: badInput }).add(1);
+  if (decided.denial !== undefined) countReason(metrics, decided.denial.reason);
   const isAllowed = decided.denial === undefined;
   if (isAllowed && !decided.call.isFromModel)
     metrics.addedLatency.at({ kind: decided.call.kind }).record(decided.decidingMs / 1_000);

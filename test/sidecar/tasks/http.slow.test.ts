@@ -4,6 +4,7 @@ import { DatabaseSync } from 'node:sqlite';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { advance, idle, useVirtualTime } from '../../time/virtual-time.ts';
+import { readMetric } from '../front-ends/http/books.ts';
 import { DEAD_UPSTREAM } from '../governed.ts';
 import { createState, startRecorder, startTaskSidecar, startWorld, taskPolicy } from './world.ts';
 
@@ -184,13 +185,16 @@ describe('the task lifecycle over HTTP', () => {
   });
 
   test('open tasks use bounded memory and release it', async () => {
-    const { submit, cancel } = await startWorld(onePer('1m'));
+    const { submit, cancel, metrics } = await startWorld(onePer('1m'));
     const large = (key: number) => submit({ 'idempotency-key': `${key}` }, 'x'.repeat(4_000_000));
     const { task } = await large(0);
     for (let key = 1; key < 8; key++) await large(key);
     const denied = await large(8);
     expect(denied).toMatchObject({ status: 429, flyball: { reason: 'TOO_MANY_TASKS', action: 'wait' } });
     expect(Number(denied.headers.get('retry-after-ms'))).toBeGreaterThanOrEqual(1_000);
+    expect(
+      await readMetric({ metrics }, 'flyball_capacity_denials_total', { reason: 'TOO_MANY_TASKS' }),
+    ).toBe(1);
     await cancel(task);
     expect((await large(8)).status).toBe(202);
   });

@@ -6,6 +6,7 @@ import { CallKind } from '../../../../proto/gen/flyball/v1/call_pb.ts';
 import { LimitsService } from '../../../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { WORKLOAD } from '../../defaults.ts';
 import { policyOf, startGoverned } from '../../governed.ts';
+import { readMetric } from '../http/books.ts';
 import { failureOf, refused } from './limits-client.ts';
 import { CHAT, startWorld, TOOL } from './world.ts';
 
@@ -142,7 +143,7 @@ describe('the gRPC server under hostile input', () => {
   });
 
   it('rejects more than 1,024 open reservations on one connection', async () => {
-    const { client, connect, sidecar } = await startWorld(WIDE);
+    const { client, connect, sidecar, metrics } = await startWorld(WIDE);
     const answers = await Promise.allSettled(
       Array.from({ length: 1_100 }, () => client.reserve({ call: TOOL })),
     );
@@ -157,6 +158,9 @@ describe('the gRPC server under hostile input', () => {
       backpressure: { action: 'wait', retryAfterMs: expect.any(BigInt) },
       details: expect.stringContaining('Settle some'),
     });
+    expect(
+      await readMetric({ metrics }, 'flyball_capacity_denials_total', { reason: 'TOO_MANY_RESERVATIONS' }),
+    ).toBe(76);
     // Other clients are unaffected, and released capacity can be reused.
     await connect().reserve({ call: TOOL });
     const [first] = open;

@@ -8,6 +8,7 @@ import {
 } from '../../../../proto/gen/grpc/health/v1/health_pb.ts';
 import { advance, idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf } from '../../governed.ts';
+import { readMetric } from '../http/books.ts';
 import { failureOf, LimitsClient, refused } from './limits-client.ts';
 import { startRelay } from './relay.ts';
 import { CHAT, startWorld, TOOL, TRANSPORTS, type World } from './world.ts';
@@ -109,6 +110,9 @@ describe('Watch', () => {
       info: { reason: 'TOO_MANY_WATCHERS' },
       backpressure: { action: 'wait', retryAfterMs: expect.any(BigInt) },
     });
+    expect(await readMetric(world, 'flyball_capacity_denials_total', { reason: 'TOO_MANY_WATCHERS' })).toBe(
+      1,
+    );
     streams[0]?.cancel();
     await idle();
     await once(

@@ -27,7 +27,7 @@ class SlowStream extends EventEmitter {
 
 function start(): { stream: SlowStream; watchers: Watchers; state: { revision: bigint } } {
   const stream = new SlowStream();
-  const watchers = new Watchers(testClock());
+  const watchers = new Watchers(testClock(), () => undefined);
   const state = { revision: 1n };
   // Watchers use only these parts of a stream.
   const writable = stream as unknown as ServerWritableStream<unknown, WatchResponse>;

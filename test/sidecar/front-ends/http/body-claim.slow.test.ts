@@ -15,6 +15,7 @@ import { policyOf } from '../../governed.ts';
 import { type Form, HEADERS, noDeletes, STREAMED, start } from '../../steps/model-tools/forms.ts';
 import { until } from '../../until.ts';
 import { CREATE, connect as connectSocket, startWorld } from '../websocket/world.ts';
+import { readMetric } from './books.ts';
 import { createRawClients, requestHead, requestOf } from './raw-client.ts';
 import { everyUpstream } from './scripted-upstream.ts';
 
@@ -180,6 +181,7 @@ describe('when the memory budget for bodies is exhausted', () => {
       1013,
       expect.stringContaining('memory'),
     ]);
+    expect(await readMetric(world, 'flyball_capacity_denials_total', { reason: 'TOO_MUCH_HELD' })).toBe(1);
   });
 });
 
