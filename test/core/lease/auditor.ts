@@ -101,8 +101,13 @@ export class Auditor {
     const seen = this.#seen.get(sidecar) ?? new Map<Share, SeenShare>();
     this.#seen.set(sidecar, seen);
     const shares = sidecar.isDead ? [] : sidecar.shares.all;
+    let kept = 0;
     for (const [share, { meter, level, byUsage }] of seen) {
-      if (shares.includes(share)) continue;
+      // Both lists are usually in the same order, which avoids a search for each of thousands of shares.
+      if (shares[kept] === share || shares.includes(share)) {
+        kept += 1;
+        continue;
+      }
       meter.shares -= level;
       meter.byUsage -= byUsage;
       seen.delete(share);

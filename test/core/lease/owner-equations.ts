@@ -5,6 +5,7 @@ import type { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import type { Chunk } from '../../../core/bucket/chunk.ts';
 import type { AllowanceTable } from '../../../core/lease/owner/allowance-table.ts';
 import type { BucketShares } from '../../../core/lease/owner/bucket-shares.ts';
+import type { OpenRequest } from '../../../core/lease/owner/reserve-requests.ts';
 import type { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import { ROUNDING } from '../../../core/lease/protocol/safety.ts';
 
@@ -36,7 +37,10 @@ export function assertOwnerEquations({ accounts }: ShardOwner): void {
 function grantedUnits({ sessions, decider }: ShardOwner['accounts']): ReadonlyMap<BucketIndex, number> {
   const { buckets } = decider.ownerBuckets.tables;
   const units = new Map<BucketIndex, number>();
-  const open = [...sessions.values()].flatMap(({ requests }) => [...requests.open.values()]);
+  const open: OpenRequest[] = [];
+  // This runs after every step, and most sessions of a large fleet have no request.
+  for (const { requests } of sessions.values())
+    if (requests.open.size > 0) open.push(...requests.open.values());
   for (const { state, request, isWithheld } of open) {
     if (state.kind !== 'granted') continue;
     for (const [at, slot] of state.chain.rows.entries()) {
