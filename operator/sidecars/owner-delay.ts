@@ -24,7 +24,7 @@ const QUORUM = { fraction: 0.25, min: 2 };
 type Delays = {
   /** The mean wait of a message in the work queue, plus the mean lag of the event loop. */
   readonly replica: number;
-  /** The reply delay that a quorum of sidecars reports. It includes the network and CPU throttling. */
+  /** The reply delay that a quorum of sidecars reports. It includes CPU throttling and unread sockets. */
   readonly sidecars: number;
 };
 

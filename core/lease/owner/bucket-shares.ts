@@ -336,7 +336,7 @@ export class BucketShares implements BucketStatus {
 
   /**
    * The total overlap of disconnected sidecars (see overlap.ts). If many sidecars are disconnected, it may be
-   * slightly outdated. Underestimating the overlap is safe.
+   * slightly outdated, and omits those whose equal allowance is not in use. Underestimating the overlap is safe.
    */
   #overlapOfAll(nowMs: number): number {
     const { disconnectedIds } = this.allowances;

@@ -15,7 +15,7 @@ import type { HourlyUsage } from './hourly-usage.ts';
 import type { LimitShares } from './limit-shares.ts';
 import type { Overlap } from './overlap.ts';
 import { Parties, type RecentUnits } from './parties.ts';
-import { Recall, recalledUpTo } from './recall.ts';
+import { Recall, type RecalledLimit, recalledUpTo } from './recall.ts';
 import { Rounds } from './rounds.ts';
 import type { OwnerTuning } from './tuning.ts';
 
@@ -192,7 +192,7 @@ export class LeaseGranter {
     // For a budget, recalling even one unit can help, because the remaining units may be enough even for a call that
     // requests more.
     const helps = missing > 0 && this.#bucket.leased >= (this.#limit.isBudget ? 1 : missing);
-    const comesByMs = helps ? this.#recall.comesByMs(id, this.#limit, nowMs) : nowMs;
+    const comesByMs = helps ? this.#recall.comesByMs(id, this.#recalledLimit, nowMs) : nowMs;
     if (comesByMs !== undefined) return { forOthers, comesByMs, recalled: [] };
     const holding = [...this.#bucket.accounts.values()]
       .filter((other) => other.leased > 0 && !this.#bucket.isDisconnected(other.id))
@@ -204,7 +204,7 @@ export class LeaseGranter {
       .map((other) => other.id);
     return {
       forOthers,
-      comesByMs: recalled.length === 0 ? nowMs : this.#recall.begin(id, this.#limit, upTo, nowMs),
+      comesByMs: recalled.length === 0 ? nowMs : this.#recall.begin(id, this.#recalledLimit, upTo, nowMs),
       recalled,
     };
   }
@@ -293,6 +293,13 @@ export class LeaseGranter {
 
   get #limit(): SharedLimit {
     return this.#bucket.free.limit;
+  }
+
+  /** A queue admits only the calls that the refill can serve in time. It would deny others that fit the leased units. */
+  get #recalledLimit(): RecalledLimit {
+    const { isSlow, queues, perMs } = this.#limit;
+    const { leased, limitShares } = this.#bucket;
+    return { isSlow, queues: queues && leased <= perMs * limitShares.rule.maxWaitMs };
   }
 
   /**

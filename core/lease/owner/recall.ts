@@ -4,6 +4,9 @@
 import type { SharedLimit } from '../protocol/shared-limit.ts';
 import type { OwnerTuning } from './tuning.ts';
 
+/** `queues` is true if the bucket's queue has room for all calls that the recalled units could serve. */
+export type RecalledLimit = Pick<SharedLimit, 'isSlow' | 'queues'>;
+
 /** The recalls of one bucket. */
 export class Recall {
   readonly #tuning: OwnerTuning['recall'];
@@ -20,7 +23,7 @@ export class Recall {
    * Recalls the shares of sidecars whose weight is at most `upTo`. Returns the time at which the call stops waiting for
    * the units.
    */
-  begin(id: string, limit: SharedLimit, upTo: number, nowMs: number): number {
+  begin(id: string, limit: RecalledLimit, upTo: number, nowMs: number): number {
     this.#atMs = nowMs;
     this.#upTo = upTo;
     this.#requestedBy = id;
@@ -37,7 +40,7 @@ export class Recall {
   }
 
   /** Whether a recall is in progress. Returned units then go to reserve requests, not to new leases. */
-  isOn({ isSlow }: SharedLimit, nowMs: number): boolean {
+  isOn({ isSlow }: RecalledLimit, nowMs: number): boolean {
     return (
       nowMs < this.#atMs + (isSlow && !this.#hasReturned ? this.#tuning.slowWaitMs : this.#tuning.waitMs)
     );
@@ -47,7 +50,7 @@ export class Recall {
    * Returns the time at which this sidecar's call stops waiting for the current recall, or undefined if the caller
    * should `begin` a new recall.
    */
-  comesByMs(id: string, limit: SharedLimit, nowMs: number): number | undefined {
+  comesByMs(id: string, limit: RecalledLimit, nowMs: number): number | undefined {
     const waitMs = this.#waitMsOf(limit);
     const nextMs = this.#atMs + this.#tuning.pauseMs;
     if (limit.isSlow && waitMs > 0) {
@@ -60,9 +63,9 @@ export class Recall {
     return isNext ? nextMs : this.#atMs + waitMs;
   }
 
-  /** No wait is needed for a rate that queues calls, because a queued call keeps its position. */
-  #waitMsOf({ isBudget, queues, isSlow }: SharedLimit): number {
-    if (queues && !isBudget) return 0;
+  /** No wait is needed if calls are queued, because a queued call keeps its position. */
+  #waitMsOf({ queues, isSlow }: RecalledLimit): number {
+    if (queues) return 0;
     return isSlow ? this.#tuning.slowWaitMs : this.#tuning.waitMs;
   }
 

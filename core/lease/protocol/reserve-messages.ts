@@ -112,7 +112,7 @@ export type SidecarReport = ShareReports & {
   readonly revision: number;
   /** The priorities that those policies give to the sidecar. Default: Normal. */
   readonly priorities?: Priorities;
-  /** How long the owner took for its last reply, as the sidecar measured it. Omitted unless that reply was late. */
+  /** How long the owner took for its last reply, beyond the usual round trip. Omitted unless that reply was late. */
   readonly delayMs?: number;
   /**
    * Ids of the requests whose replies the sidecar has handled, by using the grant, discarding it, or receiving the

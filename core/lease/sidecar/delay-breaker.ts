@@ -68,11 +68,6 @@ export class DelayBreaker {
     this.#backoffMs = Math.min(this.#backoffMs, this.#tuning.minBackoffMs / 2);
   }
 
-  close(): void {
-    this.endPause();
-    this.#backoffMs = 0;
-  }
-
   #isLate(delayMs: number, { closedMs, trialMs }: DelayTolerance): boolean {
     return delayMs > (this.isClosed ? closedMs : trialMs);
   }

@@ -3,7 +3,7 @@
 // knows what was spent in the meantime. The owner therefore keeps the allowance set aside until then.
 
 import type { LimitRule } from '../../policy/plan.ts';
-import { DISCONNECTED_AFTER, LONGEST_OUTAGE_MS } from '../protocol/safety.ts';
+import { LONGEST_OUTAGE_MS } from '../protocol/safety.ts';
 import type { EqualAllowanceReply, EqualAllowanceReport } from '../protocol/share-messages.ts';
 import { type SharedLimit, scaleOf, toWidestLimit } from '../protocol/shared-limit.ts';
 import { type AllowanceContext, FallbackAllowance, type SavedAllowance } from './fallback-allowance.ts';
@@ -32,11 +32,14 @@ export class EqualAllowance {
    * already have done so.
    */
   hasOwnerReplied = false;
+  /**
+   * When the allowance was last reduced by much. The owner first assigns the whole half of the rate to one sidecar, and
+   * the others get none until that one acknowledges a smaller allowance in time.
+   */
+  reducedAtMs = Number.NEGATIVE_INFINITY;
   readonly #tuning: SidecarTuning;
   /** Whether the sidecar has reconnected but its refill is not yet known to the owner. */
   #isSettling = false;
-  /** When the last two replies arrived. Set only while `isProvisional`. */
-  #recentRepliesMs: readonly number[] | undefined = [];
   #outageSinceMs: number;
   /** The largest amount that earlier processes spent from a single bucket while disconnected. */
   #spentBefore = 0;
@@ -56,18 +59,13 @@ export class EqualAllowance {
     return this.#isSettling;
   }
 
-  /**
-   * Whether the allowance is too new to fall back on voluntarily. The owner first assigns the whole half of the rate to
-   * one sidecar, and the others get none until that one acknowledges a smaller allowance in time.
-   */
-  get isProvisional(): boolean {
-    return this.#recentRepliesMs !== undefined;
-  }
-
   /** Whether the reply must be applied even if it postpones the fallback. */
   needs(reply: EqualAllowanceReply): boolean {
-    const { allowance } = this.fallback;
-    return allowance === 0 || reply.allowance < allowance - this.#tuning.largeReduction;
+    return this.fallback.allowance === 0 || this.#isLargeReduction(reply);
+  }
+
+  #isLargeReduction({ allowance }: EqualAllowanceReply): boolean {
+    return allowance < this.fallback.allowance - this.#tuning.largeReduction;
   }
 
   reshape(rule: LimitRule): void {
@@ -112,24 +110,15 @@ export class EqualAllowance {
   applyReply(reply: EqualAllowanceReply, nowMs: number): boolean {
     this.fallback.expire(nowMs);
     const { allowance, acked } = this.fallback;
-    const isNeeded = this.needs(reply);
+    const isLargeReduction = this.#isLargeReduction(reply);
     if (!this.fallback.applyReply(reply, nowMs)) return false;
     if (reply.allowance < allowance - this.#tuning.urgentReduction) this.fallback.hurry();
     this.#isSettling ||= acked === 0 && allowance > 0;
     this.#outageSinceMs = nowMs - reply.silentMs;
     this.#spentBefore = 0;
     this.hasOwnerReplied = true;
-    if (isNeeded) this.#recentRepliesMs = [];
-    this.#confirmIfTimely(nowMs);
+    if (isLargeReduction) this.reducedAtMs = nowMs;
     return true;
-  }
-
-  /** Three replies in quick succession suggest that the owner has received a timely acknowledgement. */
-  #confirmIfTimely(nowMs: number): void {
-    if (this.#recentRepliesMs === undefined) return;
-    const earlier = this.#isSettling ? [] : this.#recentRepliesMs;
-    const recent = earlier.filter((atMs) => nowMs < atMs + DISCONNECTED_AFTER * this.fallback.validityMs);
-    this.#recentRepliesMs = recent.length >= 2 ? undefined : [...recent, nowMs];
   }
 
   /** Call once the owner has received all usage from the disconnected period. */

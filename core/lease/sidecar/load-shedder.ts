@@ -9,6 +9,8 @@
 
 import type { Priority } from '../../policy/policy.ts';
 import { WEIGHTS } from '../../policy/priority.ts';
+import type { SidecarReport } from '../protocol/reserve-messages.ts';
+import { GRANT_MS } from '../protocol/safety.ts';
 import { DelayBreaker, type DelayTolerance } from './delay-breaker.ts';
 import type { SidecarTuning } from './tuning.ts';
 
@@ -21,11 +23,13 @@ export class LoadShedder {
   priority: Priority = 'Normal';
   /** The sidecar's session number, which is unique at its owner. */
   session = 0;
+  /** Whether to shed load only once grants expire in transit, which makes the owner unavailable in any case. */
+  isLastResort = false;
   readonly shares: DelayBreaker;
   readonly requests: DelayBreaker;
   readonly #tuning: SidecarTuning;
-  /** The shortest recent delay. It is that of the network, which shedding cannot reduce. */
-  #base = { delayMs: Number.POSITIVE_INFINITY, atMs: 0 };
+  /** The last reply. `minDelayMs` is the shortest recent delay. */
+  #last = { delayMs: 0, minDelayMs: Number.POSITIVE_INFINITY, atMs: 0 };
 
   constructor(tuning: SidecarTuning) {
     this.#tuning = tuning;
@@ -35,8 +39,9 @@ export class LoadShedder {
 
   /** Records the reply to a report that was sent at `sentMs`. */
   replied(sentMs: number, nowMs: number): void {
-    const driftedMs = this.#base.delayMs + this.#tuning.baseDelayDrift * (nowMs - this.#base.atMs);
-    this.#base = { delayMs: Math.min(driftedMs, nowMs - sentMs), atMs: nowMs };
+    const delayMs = nowMs - sentMs;
+    const driftedMs = this.#last.minDelayMs + this.#tuning.baseDelayDrift * (nowMs - this.#last.atMs);
+    this.#last = { delayMs, minDelayMs: Math.min(driftedMs, delayMs), atMs: nowMs };
     for (const [breaker, tolerance] of this.#stages) breaker.replied(sentMs, tolerance, nowMs);
   }
 
@@ -55,23 +60,30 @@ export class LoadShedder {
     this.requests.endPause();
   }
 
-  /** Stops shedding. */
-  close(): void {
-    this.shares.close();
-    this.requests.close();
+  /** The owner's part of the last reply's delay, if that reply was late and came no more than one pause ago. */
+  reportDelay(nowMs: number): Pick<SidecarReport, 'delayMs'> {
+    const { usualReplyMs, maxBackoffMs, retryMs } = this.#tuning;
+    const delayMs = Math.ceil(this.#last.delayMs - this.#baseMs);
+    return delayMs > usualReplyMs && nowMs <= this.#last.atMs + maxBackoffMs + retryMs ? { delayMs } : {};
+  }
+
+  /** The delay of the network, which shedding cannot reduce. */
+  get #baseMs(): number {
+    return Math.min(this.#last.minDelayMs, this.#tuning.maxBaseDelayMs);
   }
 
   get #stages(): readonly (readonly [DelayBreaker, DelayTolerance])[] {
-    const { usualReplyMs, maxBaseDelayMs, shareDelay, requestDelay, standingDelayMs } = this.#tuning;
+    const { usualReplyMs, shareDelay, requestDelay, standingDelayMs } = this.#tuning;
     const jitter = (this.session * GOLDEN_RATIO) % 1;
     const rank = (LOWEST_FIRST.indexOf(this.priority) + jitter) / LOWEST_FIRST.length;
-    const baseMs = Math.min(this.#base.delayMs, maxBaseDelayMs);
-    const sharesMs = baseMs + shareDelay.leastMs + rank * shareDelay.rangeMs;
-    const requestsMs = baseMs + requestDelay.leastMs + rank * requestDelay.rangeMs;
     const standingMs = (standingDelayMs * WEIGHTS[this.priority]) / WEIGHTS.Normal;
+    const tolerate = (queuedMs: number): number =>
+      Math.max(this.#baseMs + queuedMs, this.isLastResort ? GRANT_MS : 0);
+    const sharesMs = tolerate(shareDelay.leastMs + rank * shareDelay.rangeMs);
+    const requestsMs = tolerate(requestDelay.leastMs + rank * requestDelay.rangeMs);
     return [
       // Each return that fails costs the validity of a reply. So it takes an owner with CPU to spare.
-      [this.shares, { closedMs: sharesMs, trialMs: baseMs + usualReplyMs, standingMs, jitter }],
+      [this.shares, { closedMs: sharesMs, trialMs: tolerate(usualReplyMs), standingMs, jitter }],
       [this.requests, { closedMs: requestsMs, trialMs: requestsMs, standingMs, jitter }],
     ];
   }

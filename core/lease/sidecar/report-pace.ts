@@ -53,22 +53,23 @@ export class ReportPace {
   }
 
   /**
-   * Records that the owner has read all reports up to this one. Returns when the answered report was sent, or undefined
-   * if the reply does not show the owner's delay.
+   * Records that the owner has read all reports up to this one. Returns when the oldest of them was sent, or undefined
+   * if none awaited a reply. An owner that is behind skips to the newest report, whose age would hide the delay.
    */
   acknowledged(seq: number, nowMs: number): number | undefined {
+    const oldest = this.#sent.find((sent) => sent.seq <= seq);
     const newest = this.#sent.findLast((sent) => sent.seq <= seq);
     if (newest !== undefined) {
       this.#lateMs = this.#latenessOf(newest, nowMs);
       this.#sent = this.#sent.filter((sent) => sent.seq > seq);
     }
-    if (seq < this.#last.seq) return newest?.atMs;
+    if (seq < this.#last.seq) return oldest?.atMs;
     this.#last.isAwaited = false;
     // If no immediate reply was expected, the reply may be late only because the owner held the call. Such a reply can
     // therefore lower the delay estimate, but never raise it. It is still used because some sidecars receive no other
     // replies.
     this.#lateMs = Math.min(this.#lateMs, this.#latenessOf(this.#last, nowMs));
-    return newest && this.#last.atMs;
+    return oldest?.atMs;
   }
 
   /**

@@ -87,8 +87,6 @@ export class ReserveClient {
   readonly #pace: ReportPace;
   readonly #shedder: LoadShedder;
   readonly #window: RequestWindow;
-  /** The delay of the last reply that showed one. */
-  #delay = { ms: 0, atMs: 0 };
   /** The requests that received a reply since the last report, and the deadline for acknowledging them to the owner. */
   readonly #decided: number[] = [];
   #decidedDueMs = Number.POSITIVE_INFINITY;
@@ -181,21 +179,20 @@ export class ReserveClient {
       return [];
     }
     for (const id of reply.ended) this.#ends.delete(id);
-    if (sentMs !== undefined) this.#delay = { ms: nowMs - sentMs, atMs: nowMs };
     this.#applyShareReplies(reply, sentMs, nowMs);
     return reply.reserveReplies
       .flatMap((reserveReply) => this.#applyReserveReply(reserveReply, nowMs) ?? [])
       .flatMap((answer) => this.#window.answer(answer, nowMs));
   }
 
-  /** `sentMs` is when the answered report was sent, if that is known. */
+  /** `sentMs` is when the oldest answered report was sent, if that is known. */
   #applyShareReplies(reply: OwnerReply, sentMs: number | undefined, nowMs: number): void {
-    const mayShed = this.#shares?.failsOpen !== true && this.#shares?.isProvisional !== true;
-    if (!mayShed) this.#shedder.close();
-    else if (sentMs !== undefined) this.#shedder.replied(sentMs, nowMs);
+    const isLastResort = this.#shares?.isFallbackCostly(nowMs) === true;
+    this.#shedder.isLastResort = isLastResort;
+    if (sentMs !== undefined) this.#shedder.replied(sentMs, nowMs);
     // A reply that is this late would only postpone the fallback. So would one that overtakes such a reply.
     const isLate = nowMs >= (sentMs ?? this.#pace.unanswered[0]?.atMs ?? nowMs) + GRANT_MS;
-    const prefersFallback = mayShed && (isLate || this.isShedding);
+    const prefersFallback = this.isShedding || (isLate && !isLastResort);
     this.#shares?.applyReplies(prefersFallback ? this.#shares.essentialOf(reply, nowMs) : reply, nowMs);
   }
 
@@ -251,7 +248,7 @@ export class ReserveClient {
       equalAllowances,
       shares,
       ...(slotShares && { slotShares }),
-      ...this.#recentDelay(nowMs),
+      ...this.#shedder.reportDelay(nowMs),
       // Requests for calls that were already running are sent first.
       hasReportedRunning: firstOf(this.#waiting)?.request.isRunning !== true,
       leaving,
@@ -267,13 +264,6 @@ export class ReserveClient {
     const isFirst = this.#epoch === 0 && this.#shares !== undefined;
     if (shares.length > 0 || isFirst) return 'lease';
     return acknowledged.some((list = []) => list.length > 0) ? 'acknowledgement' : 'nothing';
-  }
-
-  /** The delay of the last reply, if it was late and came no more than one pause ago. */
-  #recentDelay(nowMs: number): Pick<SidecarReport, 'delayMs'> {
-    const { usualReplyMs, maxBackoffMs, retryMs } = this.#tuning;
-    const { ms, atMs } = this.#delay;
-    return ms > usualReplyMs && nowMs <= atMs + maxBackoffMs + retryMs ? { delayMs: Math.ceil(ms) } : {};
   }
 
   /** Returns at most `most` items that are due, and marks them as sent. */

@@ -51,7 +51,7 @@ export class ShareHolder {
   readonly tuning: SidecarTuning;
   /** The equal allowances to report to the owner. Only rates have them. */
   equalAllowances: readonly EqualAllowance[] = [];
-  /** Whether a limit of the shard has `failureMode: Open`. Falling back would exceed it, so no load is shed. */
+  /** Whether a limit of the shard has `failureMode: Open`. */
   failsOpen = false;
   /** Whether the shard has a cluster-wide limit, under which a namespace cannot raise its own priority. */
   hasClusterLimits = false;
@@ -117,9 +117,10 @@ export class ShareHolder {
     return this.equalAllowances.length === 0 && !this.slots.hasLimits;
   }
 
-  /** See `EqualAllowance.isProvisional`. */
-  get isProvisional(): boolean {
-    return this.equalAllowances.some(({ isProvisional }) => isProvisional);
+  /** Whether a fallback would exceed a limit, or keep other sidecars from getting their allowances. */
+  isFallbackCostly(nowMs: number): boolean {
+    const sinceMs = nowMs - this.tuning.reductionMs;
+    return this.failsOpen || this.equalAllowances.some(({ reducedAtMs }) => reducedAtMs > sinceMs);
   }
 
   /** The open shares of rates and budgets. */

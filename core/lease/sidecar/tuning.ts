@@ -61,8 +61,12 @@ export const SIDECAR_TUNING = {
   maxBackoffMs: 8_000,
   /** Replies must be timely for this long before a sidecar leaves its fallback. */
   trialMs: 2_000,
-  /** A sidecar sheds no load while it gives up this much of a rate. */
+  /**
+   * After a sidecar has given up this much of a rate, it is among the last to shed load for `reductionMs`. The amount is
+   * absolute, so that this applies to few sidecars in any fleet.
+   */
   largeReduction: 0.02,
+  reductionMs: 30_000,
 
   // ---- Allowances ----
   /** How many times the sidecar renews its allowance during one reply's validity period. */

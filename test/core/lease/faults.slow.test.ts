@@ -57,7 +57,7 @@ it.each([
   'a rate a second',
   'a rate a minute',
 ] as const)('the accounting for %s holds with the cached overlaps of a large fleet', (name) => {
-  const owner = { ...OWNER_TUNING, shares: { ...OWNER_TUNING.shares, fewSidecars: 0 } };
+  const owner = { ...OWNER_TUNING, shares: { ...OWNER_TUNING.shares, fewSidecars: 1 } };
   const tuning = { owner: () => owner, sidecar: () => SIDECAR_TUNING };
   for (const seed of AUDITED_SEEDS) {
     const { world, rule } = runFaultyWorld(FAULTY_LIMITS[name], seed, {
@@ -65,6 +65,7 @@ it.each([
       withoutChurn: true,
       tuning,
     });
+    expect(world.auditor.exception).toBeUndefined();
     expect(excessOf(rule, world.calls)).toBe(0);
   }
 });

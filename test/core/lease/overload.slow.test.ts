@@ -8,6 +8,7 @@ import { SharedWorld } from './shared-world.ts';
 
 it.each([
   ['a rate in a large fleet', 'even'],
+  ['a lightly used rate', 'even'],
   ['a lightly used rate', 'uneven'],
   ['a budget', 'uneven'],
   ['concurrency', 'even'],
@@ -19,16 +20,29 @@ it.each([
   expect(slow.backlog).toBeLessThan(10);
 });
 
+it('a fleet that starts during an overload can use most of a rate', () => {
+  const rule = createRate(600, 10_000, { maxWaitMs: 2_000, failureMode: 'Closed' });
+  const world = new SharedWorld({ seed: 1, rule, sidecars: 40, reportMs: 25 });
+  for (const at of world.sidecars.keys()) world.keepCalling(at, 2);
+  world.run(20_000);
+  expect(allowedOf(world.run(20_000)).length).toBeGreaterThan(0.8 * 1_200);
+  expect(excessOf(rule, world.calls)).toBe(0);
+});
+
 it.each([
-  [1_000, 1_000],
-  [100, 6_000],
-  [100, 60_000],
-])('a full bucket allows the first calls of %d sidecars, if a tenth refills in %d ms', (sidecars, windowMs) => {
-  const shape = { capacity: sidecars, limit: sidecars / 10, windowMs };
+  [1_000, 1, 1_000],
+  [100, 1, 6_000],
+  [100, 1, 60_000],
+  [20, 5, 1_000],
+  [20, 5, 6_000],
+  [3, 30, 3_600_000],
+])('a full bucket allows %d new sidecars %d calls each, if a tenth refills in %d ms', (sidecars, each, windowMs) => {
+  const capacity = sidecars * each;
+  const shape = { capacity, limit: capacity / 10, windowMs };
   const rule = createRate(shape.limit, windowMs, { shape, maxWaitMs: 2_000 });
   const world = new SharedWorld({ seed: 1, rule, sidecars, reportMs: 0.5 });
   world.run(2_000);
-  for (const at of world.sidecars.keys()) world.call(at);
-  expect(allowedOf(world.run(2_500))).toHaveLength(sidecars);
+  for (const at of world.sidecars.keys()) for (let call = 0; call < each; call++) world.call(at);
+  expect(allowedOf(world.run(2_500))).toHaveLength(capacity);
   expect(excessOf(rule, world.calls)).toBe(0);
 });

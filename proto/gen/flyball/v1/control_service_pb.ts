@@ -1167,7 +1167,7 @@ export type ShardReport = Message<"flyball.v1.ShardReport"> & {
   slotShares: ShareReport[];
 
   /**
-   * The milliseconds between the last reply and the report that it answered; 0 unless that reply was late. Replicas use
+   * The milliseconds that the last reply took beyond the usual round trip; 0 unless that reply was late. Replicas use
    * it only for their metrics and logs.
    *
    * @generated from field: uint32 delay_ms = 43;

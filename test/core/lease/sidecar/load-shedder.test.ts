@@ -2,18 +2,21 @@ import { expect, it } from 'vitest';
 import { REPORT_TIMEOUT_MS } from '../../../../core/lease/protocol/safety.ts';
 import { LoadShedder } from '../../../../core/lease/sidecar/load-shedder.ts';
 import { SIDECAR_TUNING } from '../../../../core/lease/sidecar/tuning.ts';
-import type { Priority } from '../../../../core/policy/policy.ts';
 
-/** Sends one report after another, each with the next delay. Returns the breaker of shares, and its remaining pause. */
-function replay(delaysMs: readonly number[], priority: Priority = 'Normal', session = 1) {
-  const shedder = Object.assign(new LoadShedder(SIDECAR_TUNING), { priority, session });
+/** Sends one report after another, each with the next delay. Returns the state of the breaker of shares. */
+function replay(delaysMs: readonly number[], settings: Partial<LoadShedder> = {}) {
+  const shedder = Object.assign(new LoadShedder(SIDECAR_TUNING), { session: 1 }, settings);
   let nowMs = 0;
   for (const delayMs of delaysMs) {
     const sentMs = Math.max(nowMs + 500, shedder.shares.openUntilMs);
     nowMs = sentMs + delayMs;
     shedder.replied(sentMs, nowMs);
   }
-  return { isClosed: shedder.shares.isClosed, pauseMs: shedder.shares.openUntilMs - nowMs };
+  return {
+    isClosed: shedder.shares.isClosed,
+    pauseMs: shedder.shares.openUntilMs - nowMs,
+    reported: shedder.reportDelay(nowMs),
+  };
 }
 
 const tenOf = (delayMs: number): number[] => Array.from({ length: 10 }, () => delayMs);
@@ -37,13 +40,27 @@ it.each([
   [500, ['Background', 'Normal', 'Critical']],
 ])('a standing delay of %d ms sheds %j', (delayMs, shed) => {
   const priorities = ['Background', 'Normal', 'Critical'] as const;
-  expect(priorities.filter((each) => !replay([5, ...tenOf(delayMs)], each).isClosed)).toEqual(shed);
+  expect(priorities.filter((each) => !replay([5, ...tenOf(delayMs)], { priority: each }).isClosed)).toEqual(
+    shed,
+  );
+});
+
+it.each([
+  [900, true],
+  [1_100, false],
+])('a sidecar whose fallback is costly tolerates a standing delay of %d ms: %s', (delayMs, isClosed) => {
+  expect(replay([5, ...tenOf(delayMs)], { isLastResort: true }).isClosed).toBe(isClosed);
+});
+
+it('the reported delay excludes that of the network', () => {
+  expect(replay(tenOf(300)).reported).toEqual({});
+  expect(replay([300, 800]).reported.delayMs).toBeCloseTo(500, -1);
 });
 
 it('a fleet returns gradually, and in time for a new owner', () => {
   const pausesMs = Array.from(
     { length: 100 },
-    (_, at) => replay([5, ...tenOf(900)], 'Normal', at + 1).pauseMs,
+    (_, at) => replay([5, ...tenOf(900)], { session: at + 1 }).pauseMs,
   );
   const seconds = Map.groupBy(pausesMs, (ms) => Math.floor(ms / 1_000));
   expect(Math.max(...Array.from(seconds.values(), ({ length }) => length))).toBeLessThan(30);
