@@ -1,7 +1,9 @@
 // `make sim`: how well sidecars share rates and budgets (docs/kubernetes/guarantees.md). Exits with 1 if a limit was
 // exceeded by more than the guarantees allow, or an overload broke a promise.
 // `node test/core/lease/main.ts TABLE` prints one table; SEEDS=10 runs more of each.
+// With REWRITE=1, the table `overload` also redraws the plot of the backpressure guide.
 
+import { writeFileSync } from 'node:fs';
 import { tableLines } from '../../../cli/terminal/table.ts';
 import {
   DAY_MS,
@@ -14,6 +16,7 @@ import {
   RATES,
 } from './figures.ts';
 import { brokenPromisesOf, measureOverload, OVERLOADED_LIMITS } from './overload.ts';
+import { type Curve, drawOverloadPlot } from './overload-plot.ts';
 
 const SEEDS = Array.from({ length: Number(process.env.SEEDS ?? 1) }, (_, at) => at + 1);
 
@@ -133,14 +136,21 @@ function printBudgets(): void {
   );
 }
 
+const PLOT = new URL('../../../docs/images/overload.svg', import.meta.url);
+const PLOTTED = ['a rate in a large fleet', 'a budget', 'concurrency'];
+
 /** Each cell has the percentage of the earlier throughput that passes during an overload, and that of Critical calls. */
 function printOverload(): void {
   const capacities = [2, 1, 0.6, 0.3, 0.1, 0];
+  const curves: Curve[] = [];
   const rows = Object.entries(OVERLOADED_LIMITS).flatMap(([name, limit]) =>
     (['even', 'uneven'] as const).map((demand) => {
       const measure = (capacity: number | 'none') =>
         meanOf((seed) => measureOverload({ limit, demand, capacity, seed }));
-      const [runs, dead] = [capacities.map(measure), measure('none')];
+      const runs = capacities.map((capacity) => ({ ...measure(capacity), capacity }));
+      const dead = measure('none');
+      if (demand === 'even' && PLOTTED.includes(name))
+        curves.push({ label: name, points: runs.map((run) => [run.capacity, run.during / run.before]) });
       const broken = new Set(runs.flatMap((slow) => brokenPromisesOf({ limit, demand }, slow, dead)));
       if (broken.size > 0) process.exitCode = 1;
       const cells = [...runs, dead].map(
@@ -150,6 +160,7 @@ function printOverload(): void {
     }),
   );
   printTable(["owner's CPU ÷ need", ...capacities.map(String), 'no owner', 'broken promises'], rows);
+  if (process.env.REWRITE) writeFileSync(PLOT, drawOverloadPlot(curves));
 }
 
 for (const [name, print] of Object.entries({
