@@ -10,6 +10,8 @@ type StopFailure = { readonly name: string; readonly error: unknown };
 export interface Lifecycle {
   /** Whether `stop` has been called. `/readyz` then fails, and new work is rejected. */
   readonly stopping: boolean;
+  /** The time since `stop` was first called; 0 until then. */
+  readonly stoppingMs: number;
   /**
    * Registers the shutdown hook of a component that has just started. Shutdown waits up to `graceMs` for it.
    *
@@ -37,15 +39,20 @@ type Part = { readonly name: string; readonly stop: () => void | Promise<void>; 
 export function createLifecycle(clock: Clock): Lifecycle {
   const parts: Part[] = [];
   let stopped: Promise<readonly StopFailure[]> | undefined;
+  let sinceMs: number | undefined;
   return {
     get stopping() {
       return stopped !== undefined;
+    },
+    get stoppingMs() {
+      return sinceMs === undefined ? 0 : clock.nowMs() - sinceMs;
     },
     onStop(name, stop, graceMs) {
       if (stopped !== undefined) throw new Error(`${name} was started during shutdown`);
       parts.push({ name, stop, graceMs });
     },
     stop(graceMs) {
+      sinceMs ??= clock.nowMs();
       // Starts in a later microtask, so that every part's stop function already sees `stopping`.
       stopped ??= Promise.resolve().then(() => stopAll(parts, clock, clock.nowMs() + graceMs));
       return stopped;

@@ -33,7 +33,12 @@ export async function serveCalls(
   // Stop capture after the HTTP port, because stopping the HTTP port also drains the captured calls.
   lifecycle.onStop('capture', async () => captured?.close(), CLOSE_GRACE_MS);
   const port = await proxy.listen('127.0.0.1', settings.port);
-  lifecycle.onStop('http proxy', () => proxy.close(settings.grace), settings.grace + CLOSE_GRACE_MS);
+  const close = (): Promise<void> => {
+    // The gRPC server may have used the grace period already. A second one would leave no time for the last report.
+    const overrunMs = Math.max(0, lifecycle.stoppingMs - CLOSE_GRACE_MS);
+    return proxy.close(Math.max(0, settings.grace - overrunMs));
+  };
+  lifecycle.onStop('http proxy', close, settings.grace + CLOSE_GRACE_MS);
   if (settings.port !== 0) checkNoLoop(table, port);
   const take: OtherHostHandler = (socket, { bytes }) => proxy.accept(takeOverAfter(socket, bytes));
   const ownProxy = settings.forwardProxy ? { url: new URL(`http://127.0.0.1:${port}`), take } : undefined;

@@ -13,6 +13,8 @@ import { advance, idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { call, startControlled } from '../../control/controlled.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { rpcResult, toolCall } from '../../mcp/sdks/messages.ts';
+import { LimitsClient } from '../grpc/limits-client.ts';
+import { TOOL } from '../grpc/tool.ts';
 import { readGauges, readUsed } from './books.ts';
 import { createRawClients, requestOf } from './raw-client.ts';
 
@@ -46,6 +48,7 @@ async function start(limits = [SLOTS, TIME, CALLS], replica?: string): Promise<v
     policies: replica === undefined ? policyOf(limits) : undefined,
     settings: {
       grace: GRACE_MS,
+      grpcPort: 0,
       upstreams: new Map([['db-mcp', url]]),
       ...(replica && { control: { addresses: [replica], isEncrypted: false } }),
     },
@@ -173,7 +176,9 @@ it('passes a cancellation in a batch to a stdio server, and keeps the slots unti
 async function keepSharedSlot() {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
-  const { address } = await world.start(policyOf(['{name: slots, unit: Concurrency, max: 1}']));
+  const { address } = await world.start(
+    policyOf(['{name: slots, match: {upstreams: [db-mcp, openai]}, unit: Concurrency, max: 1}']),
+  );
   await start([], address);
   const other = await startControlled([address], { workload: { pod: 'other' } });
   await advance(5_000);
@@ -212,6 +217,15 @@ describe('a graceful shutdown', () => {
   it('frees a shared slot when the grace period ends', async () => {
     const { other } = await keepSharedSlot();
     expect(await shutDown()).toBe(GRACE_MS);
+    expect((await call(other)).status).toBe(200);
+  });
+
+  it('still frees that slot if a gRPC reservation has used up the grace period', async () => {
+    const { other } = await keepSharedSlot();
+    const client = new LimitsClient(governed.sidecar.grpcTarget ?? '');
+    onTestFinished(() => client.close());
+    await client.reserve({ call: TOOL });
+    expect(await shutDown()).toBeLessThan(1.5 * GRACE_MS);
     expect((await call(other)).status).toBe(200);
   });
 
