@@ -29,6 +29,7 @@ import {
   type BucketStatus,
   LeaseGranter,
   NOT_DENIED,
+  type RequestOrigin,
   type ShareAccount,
 } from './lease-granter.ts';
 import type { LimitShares } from './limit-shares.ts';
@@ -219,10 +220,10 @@ export class BucketShares implements BucketStatus {
   }
 
   /** Call this before a reserve request of the sidecar is decided. See {@link LeaseGranter.beforeRequest}. */
-  beforeRequest(id: string, units: number, nowMs: number): BucketOutlook {
+  beforeRequest(request: RequestOrigin, units: number, nowMs: number): BucketOutlook {
     this.#advance(nowMs);
     this.limitShares.countReport(nowMs);
-    return this.granter.beforeRequest(id, units, nowMs);
+    return this.granter.beforeRequest(request, units, nowMs);
   }
 
   /** Records a timed lease that a previous owner granted to a sidecar running an older version. */

@@ -5,6 +5,7 @@
 // - A share of a budget is lost with its sidecar, so except under `large` it is also bounded by what that sidecar uses.
 
 import type { Call } from '../../call/call.ts';
+import { WEIGHTS } from '../../policy/priority.ts';
 import { HALF_OF_RATE } from '../protocol/safety.ts';
 import type { ShareReport } from '../protocol/share-messages.ts';
 import { leasable, refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
@@ -15,12 +16,15 @@ import type { HourlyUsage } from './hourly-usage.ts';
 import type { LimitShares } from './limit-shares.ts';
 import type { Overlap } from './overlap.ts';
 import { Parties, type RecentUnits } from './parties.ts';
-import { Recall, type RecalledLimit, recalledUpTo } from './recall.ts';
+import { Recall, recalledUpTo } from './recall.ts';
 import { Rounds } from './rounds.ts';
 import type { OwnerTuning } from './tuning.ts';
 
 /** The value for a reply that does not ask the sidecar to deny calls locally. */
 export const NOT_DENIED = { deniedUnits: 0, denyMs: 0 };
+
+/** Who sent a reserve request, and when it reached the owner. */
+export type RequestOrigin = { readonly sidecar: string; readonly sinceMs: number };
 
 /** The expected availability of one bucket for a reserve request. */
 export type BucketOutlook = {
@@ -49,7 +53,7 @@ export type ShareAccount = {
   /** `leasedTotal` is the total ever leased to the sidecar. `leased` is the amount that the sidecar may still spend. */
   leasedTotal: number;
   leased: number;
-  /** When the account was opened, and when a reserve request of the sidecar was last decided. */
+  /** When the account was opened, and when the sidecar's last reserve request arrived. */
   readonly openedMs: number;
   requestedMs: number;
   /** When the sidecar last received a lease. */
@@ -178,9 +182,10 @@ export class LeaseGranter {
   /**
    * Returns the expected availability for a reserve request of `units`. Recalls shares if the bucket lacks the units.
    */
-  beforeRequest(id: string, units: number, nowMs: number): BucketOutlook {
+  beforeRequest(request: RequestOrigin, units: number, nowMs: number): BucketOutlook {
+    const { sidecar: id, sinceMs } = request;
     const account = this.#bucket.accounts.get(id);
-    if (account !== undefined) account.requestedMs = nowMs;
+    if (account !== undefined) account.requestedMs = Math.max(account.requestedMs, sinceMs);
     // Subtract the sidecar's own share: a lease may have reached it after it sent this request.
     const forOthers =
       account === undefined ? 0 : Math.max(0, this.#forOthers(account, units, nowMs) - account.leased);
@@ -192,7 +197,9 @@ export class LeaseGranter {
     // For a budget, recalling even one unit can help, because the remaining units may be enough even for a call that
     // requests more.
     const helps = missing > 0 && this.#bucket.leased >= (this.#limit.isBudget ? 1 : missing);
-    const comesByMs = helps ? this.#recall.comesByMs(id, this.#recalledLimit, nowMs) : nowMs;
+    if (!helps) return { forOthers, comesByMs: nowMs, recalled: [] };
+    const limit = { isSlow: this.#limit.isSlow, queues: this.#queuesNow(request, missing, nowMs) };
+    const comesByMs = this.#recall.comesByMs(id, limit, nowMs);
     if (comesByMs !== undefined) return { forOthers, comesByMs, recalled: [] };
     const holding = [...this.#bucket.accounts.values()]
       .filter((other) => other.leased > 0 && !this.#bucket.isDisconnected(other.id))
@@ -204,7 +211,7 @@ export class LeaseGranter {
       .map((other) => other.id);
     return {
       forOthers,
-      comesByMs: recalled.length === 0 ? nowMs : this.#recall.begin(id, this.#recalledLimit, upTo, nowMs),
+      comesByMs: recalled.length === 0 ? nowMs : this.#recall.begin(id, limit, upTo, nowMs),
       recalled,
     };
   }
@@ -295,11 +302,17 @@ export class LeaseGranter {
     return this.#bucket.free.limit;
   }
 
-  /** A queue admits only the calls that the refill can serve in time. It would deny others that fit the leased units. */
-  get #recalledLimit(): RecalledLimit {
-    const { isSlow, queues, perMs } = this.#limit;
-    const { leased, limitShares } = this.#bucket;
-    return { isSlow, queues: queues && leased <= perMs * limitShares.rule.maxWaitMs };
+  /**
+   * Whether a request that lacks `missing` units goes to the queue, instead of waiting for a recall. A queue admits only
+   * the calls that the refill can serve in time, so it would deny others that fit the leased units.
+   */
+  #queuesNow({ sidecar, sinceMs }: RequestOrigin, missing: number, nowMs: number): boolean {
+    const { queues, isBudget, perMs } = this.#limit;
+    if (!queues || isBudget) return false;
+    if (nowMs >= sinceMs + this.#tuning.recall.slowWaitMs) return true;
+    // Only the queue serves calls by priority, and few calls are ahead of a high one.
+    const units = this.#parties.weightOf(sidecar) > WEIGHTS.Normal ? missing : this.#bucket.leased;
+    return units <= perMs * this.#bucket.limitShares.rule.maxWaitMs;
   }
 
   /**

@@ -4,8 +4,8 @@
 import type { SharedLimit } from '../protocol/shared-limit.ts';
 import type { OwnerTuning } from './tuning.ts';
 
-/** `queues` is true if the bucket's queue has room for all calls that the recalled units could serve. */
-export type RecalledLimit = Pick<SharedLimit, 'isSlow' | 'queues'>;
+/** `queues` is true if the call that lacks units is queued at once. */
+type RecalledLimit = Pick<SharedLimit, 'isSlow' | 'queues'>;
 
 /** The recalls of one bucket. */
 export class Recall {

@@ -337,6 +337,6 @@ function toDecideRequest(request: ReserveRequest, weightUnder: DecideRequest['we
   };
 }
 
-function toRequestedCall({ sidecar, request: { rules, call, cost } }: OpenRequest): CallAtOwner {
-  return { sidecar, rules, call: toFullCall(call), cost };
+function toRequestedCall({ sidecar, sinceMs, request: { rules, call, cost } }: OpenRequest): CallAtOwner {
+  return { sidecar, sinceMs, rules, call: toFullCall(call), cost };
 }

@@ -47,6 +47,8 @@ export type LeasedShare = Holding & {
 export type CallAtOwner = Pick<ReserveRequest, 'rules' | 'cost'> & {
   readonly sidecar: string;
   readonly call: Call;
+  /** When the request reached the owner. */
+  readonly sinceMs: number;
 };
 
 /** The expected availability of leased buckets for a reserve request. */
@@ -165,7 +167,7 @@ export class ShardShares {
     let isUnknown = false;
     for (const { bucket, units } of this.#bucketsOf(requested, nowMs)) {
       bucket.granter.note(requested.sidecar, requested.call, true);
-      const outlook = bucket.beforeRequest(requested.sidecar, units, nowMs);
+      const outlook = bucket.beforeRequest(requested, units, nowMs);
       if (outlook.forOthers > 0) forOthers.set(bucket.free.row, outlook.forOthers);
       comesByMs = Math.max(
         comesByMs,

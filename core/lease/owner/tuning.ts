@@ -128,7 +128,10 @@ export const OWNER_TUNING = {
   recall: {
     /** The maximum time that a call waits for recalled units. */
     waitMs: 120,
-    /** Like `waitMs`, for slow limits, where a denial would last hours. */
+    /**
+     * Like `waitMs`, for slow limits, where a denial would last hours. After this time, a call that can be queued waits
+     * for no further recall.
+     */
     slowWaitMs: 1_000,
     /** The shortest time between two recalls. */
     pauseMs: 250,

@@ -33,8 +33,8 @@ export class EqualAllowance {
    */
   hasOwnerReplied = false;
   /**
-   * When the allowance was last reduced by much. The owner first assigns the whole half of the rate to one sidecar, and
-   * the others get none until that one acknowledges a smaller allowance in time.
+   * When the allowance was last reduced by more than `largeReduction`. The owner first assigns the whole half of the
+   * rate to one sidecar, and the others get none until that one acknowledges a smaller allowance in time.
    */
   reducedAtMs = Number.NEGATIVE_INFINITY;
   readonly #tuning: SidecarTuning;

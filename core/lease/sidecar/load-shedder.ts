@@ -5,7 +5,7 @@
 // 2. It pauses its reserve requests, before their grants would expire in transit.
 //
 // Lower priorities tolerate less delay. Within a priority the tolerances differ too, so that only as many sidecars leave
-// as necessary. Invariant: messages are only delayed or ignored, as a network may do. So no limit is exceeded.
+// as necessary. Invariant: messages are only delayed or ignored, as a network may do. So limits hold as in an outage.
 
 import type { Priority } from '../../policy/policy.ts';
 import { WEIGHTS } from '../../policy/priority.ts';
@@ -23,18 +23,27 @@ export class LoadShedder {
   priority: Priority = 'Normal';
   /** The sidecar's session number, which is unique at its owner. */
   session = 0;
-  /** Whether to shed load only once grants expire in transit, which makes the owner unavailable in any case. */
-  isLastResort = false;
   readonly shares: DelayBreaker;
   readonly requests: DelayBreaker;
   readonly #tuning: SidecarTuning;
-  /** The last reply. `minDelayMs` is the shortest recent delay. */
+  #isLastResort = false;
+  /** The last reply. `minDelayMs` is the shortest recent delay: that of the network, which shedding cannot reduce. */
   #last = { delayMs: 0, minDelayMs: Number.POSITIVE_INFINITY, atMs: 0 };
 
   constructor(tuning: SidecarTuning) {
     this.#tuning = tuning;
     this.shares = new DelayBreaker(tuning);
     this.requests = new DelayBreaker(tuning);
+  }
+
+  /** Whether to shed load only once grants expire in transit, which makes the owner unavailable in any case. */
+  get isLastResort(): boolean {
+    return this.#isLastResort;
+  }
+
+  set isLastResort(isLastResort: boolean) {
+    if (isLastResort && !this.#isLastResort) this.endPauses();
+    this.#isLastResort = isLastResort;
   }
 
   /** Records the reply to a report that was sent at `sentMs`. */
@@ -62,14 +71,9 @@ export class LoadShedder {
 
   /** The owner's part of the last reply's delay, if that reply was late and came no more than one pause ago. */
   reportDelay(nowMs: number): Pick<SidecarReport, 'delayMs'> {
-    const { usualReplyMs, maxBackoffMs, retryMs } = this.#tuning;
-    const delayMs = Math.ceil(this.#last.delayMs - this.#baseMs);
+    const { usualReplyMs, maxBackoffMs, retryMs, maxUnreportedMs } = this.#tuning;
+    const delayMs = Math.ceil(this.#last.delayMs - Math.min(this.#last.minDelayMs, maxUnreportedMs));
     return delayMs > usualReplyMs && nowMs <= this.#last.atMs + maxBackoffMs + retryMs ? { delayMs } : {};
-  }
-
-  /** The delay of the network, which shedding cannot reduce. */
-  get #baseMs(): number {
-    return Math.min(this.#last.minDelayMs, this.#tuning.maxBaseDelayMs);
   }
 
   get #stages(): readonly (readonly [DelayBreaker, DelayTolerance])[] {
@@ -77,8 +81,9 @@ export class LoadShedder {
     const jitter = (this.session * GOLDEN_RATIO) % 1;
     const rank = (LOWEST_FIRST.indexOf(this.priority) + jitter) / LOWEST_FIRST.length;
     const standingMs = (standingDelayMs * WEIGHTS[this.priority]) / WEIGHTS.Normal;
+    const baseMs = Math.min(this.#last.minDelayMs, this.#tuning.maxBaseDelayMs);
     const tolerate = (queuedMs: number): number =>
-      Math.max(this.#baseMs + queuedMs, this.isLastResort ? GRANT_MS : 0);
+      Math.max(baseMs + queuedMs, this.isLastResort ? GRANT_MS : 0);
     const sharesMs = tolerate(shareDelay.leastMs + rank * shareDelay.rangeMs);
     const requestsMs = tolerate(requestDelay.leastMs + rank * requestDelay.rangeMs);
     return [

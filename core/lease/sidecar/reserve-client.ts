@@ -185,20 +185,19 @@ export class ReserveClient {
       .flatMap((answer) => this.#window.answer(answer, nowMs));
   }
 
-  /** `sentMs` is when the oldest answered report was sent, if that is known. */
+  /** `sentMs` is when the oldest acknowledged report was sent, if that is known. */
   #applyShareReplies(reply: OwnerReply, sentMs: number | undefined, nowMs: number): void {
-    const isLastResort = this.#shares?.isFallbackCostly(nowMs) === true;
-    this.#shedder.isLastResort = isLastResort;
     if (sentMs !== undefined) this.#shedder.replied(sentMs, nowMs);
     // A reply that is this late would only postpone the fallback. So would one that overtakes such a reply.
     const isLate = nowMs >= (sentMs ?? this.#pace.unanswered[0]?.atMs ?? nowMs) + GRANT_MS;
-    const prefersFallback = this.isShedding || (isLate && !isLastResort);
+    const prefersFallback = this.isShedding || (isLate && !this.#shedder.isLastResort);
     this.#shares?.applyReplies(prefersFallback ? this.#shares.essentialOf(reply, nowMs) : reply, nowMs);
   }
 
   /** Consumes the report to send now; undefined if none is due. `revision` is the active policy revision. */
   takeReport(revision: number, nowMs: number): SidecarReport | undefined {
     this.#window.forwardDue(nowMs);
+    this.#shedder.isLastResort = this.#shares?.isFallbackCostly(nowMs) === true;
     this.#shedder.waited(this.#pace.unanswered, nowMs);
     return nowMs < this.nextReportMs ? undefined : this.#buildReport(revision, false, nowMs);
   }

@@ -52,6 +52,8 @@ export const SIDECAR_TUNING = {
   requestDelay: { leastMs: 125, rangeMs: 825 },
   /** Up to this much of a delay is attributed to the network, and added to both. */
   maxBaseDelayMs: 700,
+  /** Up to this much of that part is left out of the reported delay. More could hide a steady overload. */
+  maxUnreportedMs: 200,
   /** How fast the estimate of that part rises, per millisecond, so that it follows a slower route. */
   baseDelayDrift: 0.001,
   /** Replies must be late for this long before the first pause. Other priorities scale it by their weight. */

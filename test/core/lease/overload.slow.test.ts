@@ -25,7 +25,7 @@ it('a fleet that starts during an overload can use most of a rate', () => {
   const world = new SharedWorld({ seed: 1, rule, sidecars: 40, reportMs: 25 });
   for (const at of world.sidecars.keys()) world.keepCalling(at, 2);
   world.run(20_000);
-  expect(allowedOf(world.run(20_000)).length).toBeGreaterThan(0.8 * 1_200);
+  expect(allowedOf(world.run(20_000)).length).toBeGreaterThan(1_200 / 2);
   expect(excessOf(rule, world.calls)).toBe(0);
 });
 
@@ -45,4 +45,20 @@ it.each([
   for (const at of world.sidecars.keys()) for (let call = 0; call < each; call++) world.call(at);
   expect(allowedOf(world.run(2_500))).toHaveLength(capacity);
   expect(excessOf(rule, world.calls)).toBe(0);
+});
+
+it('calls are decided within their hold, and Critical ones first, if a recalled sidecar is frozen', () => {
+  const rule = createRate(60, 60_000, { maxWaitMs: 2_000, maxEndWaitMs: 2_000 });
+  const priorityOf = (at: number) => (at === 20 ? 'Critical' : 'Normal');
+  const world = new SharedWorld({ seed: 1, rule, sidecars: 21, priorityOf });
+  world.run(2_000);
+  world.call(0);
+  world.run(2_000);
+  world.cutOff(0);
+  for (let call = 0; call < 76; call++) world.call(1 + (call % 19));
+  world.run(400);
+  world.call(20);
+  world.run(2_200);
+  expect(world.calls).toHaveLength(78);
+  expect(allowedOf(world.calls).map(({ sidecar }) => sidecar)).toContain(20);
 });

@@ -52,9 +52,9 @@ it.each([
   expect(replay([5, ...tenOf(delayMs)], { isLastResort: true }).isClosed).toBe(isClosed);
 });
 
-it('the reported delay excludes that of the network', () => {
-  expect(replay(tenOf(300)).reported).toEqual({});
-  expect(replay([300, 800]).reported.delayMs).toBeCloseTo(500, -1);
+it('the reported delay excludes that of the network, but not a steady overload', () => {
+  expect(replay(tenOf(250)).reported).toEqual({});
+  expect(replay(tenOf(500)).reported).toEqual({ delayMs: 300 });
 });
 
 it('a fleet returns gradually, and in time for a new owner', () => {
