@@ -37,11 +37,7 @@ export function assertOwnerEquations({ accounts }: ShardOwner): void {
 function grantedUnits({ sessions, decider }: ShardOwner['accounts']): ReadonlyMap<BucketIndex, number> {
   const { buckets } = decider.ownerBuckets.tables;
   const units = new Map<BucketIndex, number>();
-  const open: OpenRequest[] = [];
-  // This runs after every step, and most sessions of a large fleet have no request.
-  for (const { requests } of sessions.values())
-    if (requests.open.size > 0) open.push(...requests.open.values());
-  for (const { state, request, isWithheld } of open) {
+  for (const { state, request, isWithheld } of openRequestsOf(sessions)) {
     if (state.kind !== 'granted') continue;
     for (const [at, slot] of state.chain.rows.entries()) {
       const cost = request.cost[state.chain.chargeAt[at] as number] as number;
@@ -49,6 +45,14 @@ function grantedUnits({ sessions, decider }: ShardOwner['accounts']): ReadonlyMa
     }
   }
   return units;
+}
+
+function openRequestsOf(sessions: ShardOwner['accounts']['sessions']): OpenRequest[] {
+  const open: OpenRequest[] = [];
+  // This runs after every step, and most sessions of a large fleet have no request.
+  for (const { requests } of sessions.values())
+    if (requests.open.size > 0) open.push(...requests.open.values());
+  return open;
 }
 
 function assertAccounts({ accounts, leased, unsettled, inheritance }: BucketShares): void {
