@@ -18,7 +18,8 @@ export type SlotKeeper = { readonly hasSharedSlots: boolean; release(): void };
 export class KeptSlots {
   readonly #clock: Clock;
   readonly #timers = new Map<SlotKeeper, Timer>();
-  #onDeleted: ((keeper: SlotKeeper) => void) | undefined;
+  /** Set during `drain`: the keepers that it still waits for. */
+  #draining: { readonly shared: Set<SlotKeeper>; readonly resolve: () => void } | undefined;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -37,7 +38,8 @@ export class KeptSlots {
   delete(keeper: SlotKeeper): void {
     this.#timers.get(keeper)?.cancel();
     this.#timers.delete(keeper);
-    this.#onDeleted?.(keeper);
+    this.#draining?.shared.delete(keeper);
+    if (this.#draining?.shared.size === 0) this.#draining.resolve();
   }
 
   /**
@@ -47,12 +49,9 @@ export class KeptSlots {
   async drain(maxMs: number): Promise<void> {
     const shared = new Set([...this.#timers.keys()].filter(({ hasSharedSlots }) => hasSharedSlots));
     if (shared.size === 0 || maxMs <= 0) return;
-    const released = Promise.withResolvers<void>();
-    this.#onDeleted = (keeper) => {
-      shared.delete(keeper);
-      if (shared.size === 0) released.resolve();
-    };
-    await within(this.#clock, maxMs, released.promise);
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#draining = { shared, resolve };
+    await within(this.#clock, maxMs, promise);
   }
 
   /** Releases every keeper. Call it at shutdown, when no call is open. */
