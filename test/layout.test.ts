@@ -70,3 +70,10 @@ it('no test on the real clock puts an upper bound on a duration', () => {
   expect(files).toContain('test/sidecar/until.ts');
   expect(files.filter((file) => bound.test(read(file)) && !/FakeTimers\(/.test(read(file)))).toEqual([]);
 });
+
+// A server saves its state while it shuts down, and so races with the next hook, which removes its folder.
+it('no teardown signals a process without waiting for it to exit', () => {
+  const signal =
+    /(?:onTestFinished|afterAll|afterEach)\(\(\) => (?:void )?[\w.]+\.process\.kill\((?!'SIGCONT')/;
+  expect(globSync('test/**/*.ts', { cwd: ROOT }).filter((file) => signal.test(read(file)))).toEqual([]);
+});

@@ -22,7 +22,7 @@ it('flyball run prints how to approve a request, and requires its confirmation c
     runWords(folder.pathOf('p.yaml'), ['--upstream', `bank=${bank.url}`], nodeCommand(script)),
     env,
   );
-  onTestFinished(() => void running.process.kill());
+  onTestFinished(() => running.stop());
   const screen = await running.printed('flyball deny');
   const [, code, id = ''] =
     /the code (\S+).*the tool make_payment at bank.*flyball approve (\w+)/s.exec(screen) ?? [];
@@ -54,7 +54,7 @@ it('an approval request rings the terminal bell and is drawn as a banner while a
     runWords(folder.pathOf('p.yaml'), ['--upstream', `bank=${bank.url}`], nodeCommand(script)),
     { XDG_STATE_HOME: folder.path },
   );
-  onTestFinished(() => void running.process.kill());
+  onTestFinished(() => running.stop());
   const screen = await running.printed('\x07\x07');
   const [banner, notification] = screen.split('drawing')[1]?.trim().split('\x1b]9;') ?? [];
   expect([banner?.slice(0, 2), banner?.slice(-2), banner?.includes('\n')]).toEqual(['\x1b7', '\x1b8', false]);

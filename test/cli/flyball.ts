@@ -1,6 +1,7 @@
 // Runs bin/flyball as a user would: as a separate process, from any folder.
 
 import { type ChildProcess, type ChildProcessByStdio, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { tmpdir } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
@@ -23,6 +24,8 @@ export type Running = {
   printed(text: string): Promise<string>;
   /** Like `printed`, for standard error. */
   said(text: string): Promise<string>;
+  /** Sends the signal, and resolves once the process has exited. Until then, it may still write to its folders. */
+  stop(signal?: NodeJS.Signals): Promise<void>;
 };
 
 /**
@@ -82,6 +85,10 @@ export function startFlyball(
     finished,
     printed: (text) => until('out', text),
     said: (text) => until('err', text),
+    stop: async (signal) => {
+      // Do not wait for `finished`: a child that outlives the process keeps its output open.
+      if (child.kill(signal)) await once(child, 'exit');
+    },
   };
 }
 

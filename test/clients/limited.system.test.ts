@@ -47,7 +47,7 @@ async function govern(limits: readonly string[], rest = '', options: Partial<Gov
 describe.each(CLIENTS)('%s', (client) => {
   const begin = ({ url }: Pick<Governed, 'url'>, calls: readonly DriverCall[]): Running => {
     const running = project.start(client, calls, { FLYBALL_URL: `${url}/run/r1/@coder` });
-    onTestFinished(() => void running.process.kill('SIGKILL'));
+    onTestFinished(() => running.stop('SIGKILL'));
     return running;
   };
   const run = (sidecar: Pick<Governed, 'url'>, calls: readonly DriverCall[]) =>
@@ -214,7 +214,7 @@ it.each([
     { tool: 'last', does: 'block' },
   ] as const;
   const running = project.start(client, calls, { FLYBALL_URL: sidecar.url });
-  onTestFinished(() => void running.process.kill('SIGKILL'));
+  onTestFinished(() => running.stop('SIGKILL'));
   await running.printed('running');
   await until(
     () => readGauges(sidecar),
@@ -319,7 +319,7 @@ describe('docs/guides/your-own-code.md#limit-a-function', () => {
 
   it('the second example reports its usage, both under `run --join` and with the variable that `serve` prints', async () => {
     const serving = await startServe(['--policies', project.folder.pathOf('mail.yaml'), '--summary', 'json']);
-    onTestFinished(() => void serving.process.kill('SIGKILL'));
+    onTestFinished(() => serving.stop('SIGKILL'));
     const variable = /FLYBALL_URL=\S+/.exec(await serving.said('FLYBALL_URL'))?.[0];
     const joined = [
       'run',

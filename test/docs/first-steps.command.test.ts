@@ -21,7 +21,7 @@ function run(folder: Folder, script: string) {
 it('a new user gets from init to a first denial', async () => {
   const start = scriptOf('docs/start/quick-start.md#start-a-mock-provider', { 4010: '0' });
   const mock = startFlyball(['-c', `exec ${start}`], { file: 'sh', env: { PATH } });
-  onTestFinished(() => void mock.process.kill());
+  onTestFinished(() => mock.stop());
   const port = /:(\d+)/.exec(await mock.printed('meter:'))?.[1] ?? '';
   const steps = [
     scriptOf('docs/start/quick-start.md#write-a-policy'),

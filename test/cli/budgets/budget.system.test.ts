@@ -31,7 +31,7 @@ it("a top-up requires the running process's confirmation code and persists after
     XDG_STATE_HOME: folder.path,
     OPENAI_BASE_URL: provider.openaiBaseUrl,
   });
-  onTestFinished(() => void serving.process.kill('SIGKILL'));
+  onTestFinished(() => serving.stop('SIGKILL'));
   const screen = await serving.printed('To connect an agent');
   const [code, url] = [/the code (\S+)/, /listening on (\S+),/].map((pattern) => pattern.exec(screen)?.[1]);
   const isAllowed = async (agent: string) => (await fetch(`${url}/@${agent}/openai/v1/models`)).ok;

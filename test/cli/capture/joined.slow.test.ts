@@ -24,7 +24,7 @@ it.each([
     '{name: few, unit: Requests, match: {upstreams: [openai]}, budget: {limit: 3, period: Total}}';
   const policies = folderOf({ 'p.yaml': policyOf([limit]) }).path;
   const serve = await startServe(['--policies', policies, '--upstream', 'crm=https://tools.test/crm'], env);
-  onTestFinished(() => void serve.process.kill());
+  onTestFinished(() => serve.stop());
   const azure = 'fetch https://acme.openai.azure.com/openai/v1/chat/completions';
   const steps = [
     ...[`fetch ${CHAT}`, `http2 ${CHAT}`, 'socket wss://api.openai.com/v1/responses', `fetch ${CHAT}`],

@@ -92,7 +92,7 @@ it('hides the confirmation code when output goes to a file, so a stop cannot be 
 
 it('a suspended process is not treated as exited', async () => {
   const serving = await startServe(['--policies', folder.pathOf('p.yaml')], env);
-  onTestFinished(() => void serving.process.kill('SIGKILL'));
+  onTestFinished(() => serving.stop('SIGKILL'));
   await flyball(['stop', '--everything'], { env });
   suspend(serving.process.pid);
   const ends = await Promise.all([resume(''), flyball(['budget', 'reset', 'test/calls'], { env })]);

@@ -102,7 +102,7 @@ it('reports an active stop, and a running server with its port and version', asy
   const { home, examine } = laptop();
   const env = { XDG_STATE_HOME: home.path };
   const server = await startServe(['--policies', home.pathOf('p.yaml'), '--page-port', 'off'], env);
-  onTestFinished(() => void server.process.kill());
+  onTestFinished(() => server.stop());
   await invoke(stop, ['--agent', 'a'], env);
   const end = await examine(`--port ${new URL(server.url).port}`, env);
   expect(end.checks).toEqual(['port-taken', 'stop-active', 'server-doubtful']);

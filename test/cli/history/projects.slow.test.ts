@@ -53,7 +53,7 @@ it('plain, always-on and joined runs record their project, and no provider, coll
     ['--shared-state', '--policies', folder.pathOf('config/flyball/policies')],
     env,
   );
-  onTestFinished(() => void serve.process.kill());
+  onTestFinished(() => serve.stop());
   const run = async (session: string, flags: readonly string[], more: NodeJS.ProcessEnv) => {
     const words = ['run', '--agent', 'me', ...flags, '--', ...callIn(session)];
     const { code, err } = await flyball(words, { env: more, cwd: folder.pathOf(PROJECT) });

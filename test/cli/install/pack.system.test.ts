@@ -77,7 +77,7 @@ describe.each([
 
   it('governs a command that calls its mock provider', async () => {
     const mock = startFlyball(['--port', '0'], { file: bin('flyball-mock') });
-    onTestFinished(() => void mock.process.kill());
+    onTestFinished(() => mock.stop());
     const env = { OPENAI_BASE_URL: /OPENAI_BASE_URL=(\S+)/.exec(await mock.printed('meter:'))?.[1] };
     const words = runWords(project.pathOf('policy.yaml'), [], nodeCommand(CALL_TWICE));
     expect(await flyball(words, { file: bin('flyball'), env })).toMatchObject({ code: 0, out: '200\n429\n' });

@@ -34,7 +34,7 @@ async function serve(...flags: string[]) {
     ['--policies', folder.pathOf('p.yaml'), '--page-port', 'off', ...flags],
     env,
   );
-  onTestFinished(() => void serving.process.kill('SIGKILL'));
+  onTestFinished(() => serving.stop('SIGKILL'));
   const ask = async (agent = 'editor') =>
     (await fetch(`${serving.url}/@${agent}/openai/v1/chat/completions`, REQUEST)).status;
   const stop = () => {

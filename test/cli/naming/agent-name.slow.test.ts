@@ -46,7 +46,7 @@ async function machine(policy = policyOf([limit()])) {
       chooseAgentName(['python', 'review.py'], { ...own, ...settings }, env),
     serve: async (...flags: string[]) => {
       const server = await startServe(['--policies', policies, '--page-port', 'off', ...flags], env);
-      onTestFinished(() => void server.process.kill());
+      onTestFinished(() => server.stop());
       return new URL(server.url);
     },
   };

@@ -55,7 +55,7 @@ describe('any command', () => {
   it('gets them under --join', async () => {
     const policy = policyOf(['{name: calls, unit: Requests, rates: [{limit: 1, window: 1h}]}']);
     const serve = await startServe(['--policies', folderOf({ 'p.yaml': policy }).pathOf('p.yaml')]);
-    onTestFinished(() => void serve.process.kill());
+    onTestFinished(() => serve.stop());
     expect((await flyball(['run', '--join', serve.url, '--', ...PRINT])).out).toBe('1 local []\n');
   });
 

@@ -114,7 +114,7 @@ it('a top-up applies only to the selected run, and a killed run is not listed', 
     console.log(await ask(), await ask(), await ask(), 'pids', parent, process.pid, 'ready');`;
   const start = async () => {
     const running = startOnTerminal(wordsOf(`--budget ${TWO_CALLS}`, script), env);
-    onTestFinished(() => void running.process.kill('SIGKILL'));
+    onTestFinished(() => running.stop('SIGKILL'));
     const screen = await running.printed('ready');
     const [, code, pid, child] = /the code (\S+).*429 pids (\d+) (\d+)/s.exec(screen) ?? [];
     const askAgain = async () => {

@@ -25,7 +25,7 @@ it('a daily budget can be topped up, keys are held, and the shared history has e
   };
   const policies = folderOf({ 'p.yaml': POLICY }).path;
   const serve = await startServe(['--policies', policies, '--shared-state', '--forward-proxy'], env);
-  onTestFinished(() => void serve.process.kill());
+  onTestFinished(() => serve.stop());
   const flags =
     '--agent coder --budget 0.000001/day --confirmation none --hold-keys --forward-proxy --capture all';
   const call = post('https://api.openai.com/v1');
@@ -94,7 +94,7 @@ it('if both sidecars deny a tool call in one response, the model learns of each 
   const env = { OPENAI_BASE_URL: provider.openaiBaseUrl, XDG_STATE_HOME: folderOf({}).path };
   const { out: policy } = await flyball(['run', '--deny-tools', 'by_server', '--print-policy']);
   const serve = await startServe(['--policies', folderOf({ 'p.yaml': policy }).path, '--shared-state'], env);
-  onTestFinished(() => void serve.process.kill());
+  onTestFinished(() => serve.stop());
   const tools = names.map((name) => ({ type: 'function', function: { name, parameters: {} } }));
   const agent = nodeCommand(`const body = ${JSON.stringify({ ...CHAT, max_completion_tokens: 999, tools })};
     const ask = () => fetch(process.env.OPENAI_BASE_URL + '/chat/completions',

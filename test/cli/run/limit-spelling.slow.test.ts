@@ -18,7 +18,7 @@ it('limits are written as POLICY/LIMIT in all human-readable output', async () =
     ['--policies', folder.pathOf('p.yaml'), '--shared-state', '--confirmation', 'none'],
     env,
   );
-  onTestFinished(() => void serve.process.kill());
+  onTestFinished(() => serve.stop());
   const body = JSON.stringify({ model: 'gpt-5', messages: [{ role: 'user', content: 'Hello' }] });
   const call = async () => (await sendCall(`${serve.url}/openai/v1/chat/completions`, body)).text();
   await call();

@@ -42,7 +42,7 @@ it('run --summary json logs JSON', async () => {
 it('serve logs JSON when its output is piped', async () => {
   const { policies, env } = await createWorld();
   const serving = await startServe(['--policies', policies], env);
-  onTestFinished(() => void serving.process.kill());
+  onTestFinished(() => serving.stop());
   await fetch(`${serving.url}/openai/v1/chat/completions`, REQUEST);
   expect(await serving.said('a model has no price')).toMatch(JSON_LINE);
 });

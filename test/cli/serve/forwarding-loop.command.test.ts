@@ -13,7 +13,7 @@ it('flyball run can join the sidecar that its base URL points to, and flyball se
   const url = `http://127.0.0.1:${port}`;
   const words = ['serve', '--policies', folderOf(POLICY).path, '--port', port, '--health-port', '0'];
   const serve = startFlyball(words);
-  onTestFinished(() => void serve.process.kill());
+  onTestFinished(() => serve.stop());
   await serve.said('listening on');
   const env = { OPENAI_BASE_URL: `${url}/@me/openai/v1` };
   expect(await flyball(['run', '--join', url, '--', 'true'], { env })).toMatchObject({ code: 0 });

@@ -22,7 +22,7 @@ async function createUser(policy: string, variables: NodeJS.ProcessEnv = {}) {
   const env = { XDG_STATE_HOME: home, OPENAI_BASE_URL: provider.openaiBaseUrl, ...variables };
   const start = (...words: readonly string[]) => {
     const running = startFlyball(['-c', 'cd "$0" && exec "$@"', cwd, FLYBALL, ...words], { file: 'sh', env });
-    onTestFinished(() => void running.process.kill());
+    onTestFinished(() => running.stop());
     return running;
   };
   return {

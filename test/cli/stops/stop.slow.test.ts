@@ -26,7 +26,7 @@ it("one command stops an agent in all of the user's current and future processes
   onTestFinished(() => provider.close());
   const env = { XDG_STATE_HOME: folder.path, OPENAI_BASE_URL: provider.openaiBaseUrl };
   const serving = await startServe(['--policies', folder.pathOf('p.yaml'), '--confirmation', 'none'], env);
-  onTestFinished(() => void serving.process.kill('SIGKILL'));
+  onTestFinished(() => serving.stop('SIGKILL'));
   const callAs = (agent: string) => fetch(`${serving.url}/@${agent}/openai/v1/models`);
 
   const stopped = await type('stop', '--agent', 'coder', '--reason', 'it loops');
@@ -61,7 +61,7 @@ it('warns if a stop matches no running agent, and succeeds anyway', async () => 
   const serving = await startServe(['--policies', folder.pathOf('p.yaml'), '--agent', 'coder'], {
     XDG_STATE_HOME: folder.path,
   });
-  onTestFinished(() => void serving.process.kill('SIGKILL'));
+  onTestFinished(() => serving.stop('SIGKILL'));
   await fetch(`${serving.url}/@early/openai/v1/models`);
   for (const agent of ['cod*', 'early'])
     expect(await type('stop', '--agent', agent)).toMatchObject({ code: 0, err: '' });
@@ -78,7 +78,7 @@ it("a stop on a key affects only that key's calls, even if no policy uses the ke
   const env = { XDG_STATE_HOME: folder.path, OPENAI_BASE_URL: provider.openaiBaseUrl };
   const flags = ['--policies', folder.pathOf('p.yaml'), '--confirmation', 'none', '--label', 'team=research'];
   const serving = await startServe(flags, env);
-  onTestFinished(() => void serving.process.kill('SIGKILL'));
+  onTestFinished(() => serving.stop('SIGKILL'));
   const statusOf = async (job: string) =>
     (await fetch(`${serving.url}/openai/v1/models`, { headers: { 'flyball-tag-job': job } })).status;
 
@@ -104,7 +104,7 @@ it('a quarantine is listed with its expiry time, and the printed command lifts i
   folder.write('p.yaml', watching('Quarantine'));
   const env = { XDG_STATE_HOME: folder.path, OPENAI_BASE_URL: provider.openaiBaseUrl };
   const serving = await startServe(['--policies', folder.pathOf('p.yaml'), '--confirmation', 'none'], env);
-  onTestFinished(() => void serving.process.kill('SIGKILL'));
+  onTestFinished(() => serving.stop('SIGKILL'));
   expect((await loop(serving, 17)).at(-1)?.status).toBe(403);
   const { out } = await until(
     () => type('stops'),

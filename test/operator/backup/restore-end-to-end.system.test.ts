@@ -183,7 +183,7 @@ it('a backup of an emptied etcd does not overwrite an earlier backup', async () 
     const at = ['--etcd', etcd.url.origin];
     const places = [...at, '--listen', '127.0.0.1:0', '--health', '127.0.0.1:0'];
     const replica = startFlyball(['control', '--policies', folder.pathOf('policy.yaml'), ...places]);
-    onTestFinished(() => void replica.process.kill('SIGKILL'));
+    onTestFinished(() => replica.stop('SIGKILL'));
     const saveTo = (file: string) => flyball(['backup', 'save', folder.pathOf(file), ...at]);
     await expect.poll(async () => (await saveTo(`${etcd.url.port}`)).code, { timeout: 120_000 }).toBe(0);
     return [(await saveTo('nightly')).code, (await saveTo('nightly')).code];

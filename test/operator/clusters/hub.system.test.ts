@@ -39,7 +39,7 @@ async function createWorld() {
       'off',
     ];
     const running = startFlyball(['control', ...usual, ...storeOf(name), ...words]);
-    onTestFinished(() => void running.process.kill('SIGKILL'));
+    onTestFinished(() => running.stop('SIGKILL'));
     const [, address = '', health = ''] =
       / on (\S+), metrics on (\S+)\/m/.exec(await running.said('/metrics')) ?? [];
     return { ...running, address, health };

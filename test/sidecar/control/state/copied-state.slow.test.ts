@@ -70,7 +70,7 @@ it('a sidecar exits when its token names another pod', { timeout: 60_000 }, asyn
   const serving = startFlyball(['serve', '--port', '0', '--health-port', '0', ...flags], {
     env: { FLYBALL_POD_STATE: folder.pathOf('state') },
   });
-  onTestFinished(() => void serving.process.kill('SIGKILL'));
+  onTestFinished(() => serving.stop('SIGKILL'));
   await serving.said('listening on');
   folder.write('one', tokenOf('two'));
   expect(await serving.finished).toMatchObject({

@@ -10,7 +10,7 @@ it('rejects a second sidecar on the same --state folder until the first sidecar 
   onTestFinished(() => folder.remove());
   const words = ['--control', `http://${address}`, '--state', folder.path];
   const first = await startServe(words, {});
-  onTestFinished(() => void first.process.kill('SIGKILL'));
+  onTestFinished(() => first.stop('SIGKILL'));
   const second = await flyball(['run', ...words, '--port', '0', '--health-port', '0', '--', 'true']);
   expect(second.err).toContain(
     `${folder.path} is in use by another flyball process; use a separate --state DIR for each process`,
