@@ -12,7 +12,7 @@ const ROOT = join(import.meta.dirname, '..');
  */
 const LAYERS: Readonly<Record<string, string>> = {
   '.': 'core|proto|clients|examples lib web sidecar|operator cli scripts e2e bench test',
-  core: `common call action estimate history bucket denial providers policy prices suggest stops names runaways tasks key
+  core: `common call action address estimate history bucket denial providers policy prices suggest stops names runaways tasks key
     chain queue view budgets decide subscriptions budget-notes late lease adaptive approvals simulate page notices`,
   lib: 'runtime wire state-file|history|admin agent-env|notices|prices',
   web: 'browser|server',

@@ -90,7 +90,7 @@ function toMatcher(policy: Policy, agent: Selectable, reach: LimitScope): Matche
   if (policy.sessions !== undefined || rules.length + tools.length === 0) return () => true;
   const limits = rules.map((rule) => ({
     rule,
-    condition: rule.match.when === undefined ? undefined : compileWhen(rule.match.when),
+    condition: rule.match.when === undefined ? undefined : compileWhen(rule.match.when, rule.knownDomains),
   }));
   return (call) =>
     (policy.planCeilingPercent !== undefined && call.kind === 'LLM') ||

@@ -1,7 +1,6 @@
 // Generates human-editable policy YAML. Values and comments are escaped so that they cannot change its structure.
 
 import { stringify } from 'yaml';
-import type { RestrictedAction } from '../../core/action/actions.ts';
 import type { KeyPart } from '../../core/call/call.ts';
 import type { Unit } from '../../core/call/unit.ts';
 import type { PeriodName } from '../../core/common/calendar.ts';
@@ -41,7 +40,6 @@ export type DraftLimit = {
 export type DraftRule = { readonly comments: readonly string[] } & (
   | { readonly list: 'limits'; readonly entry: DraftLimit }
   | { readonly list: 'restrictedTools'; readonly entry: string }
-  | { readonly list: 'restrictedActions'; readonly entry: RestrictedAction }
   | {
       readonly list: 'restrictedCalls';
       readonly entry: { readonly tools: readonly string[]; readonly when: string };

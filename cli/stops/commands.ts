@@ -3,6 +3,7 @@
 import { toTimestamp } from '../../core/common/timestamp.ts';
 import { namespaceOfStop } from '../../core/page/causes.ts';
 import type { StopTarget } from '../../core/policy/stop-rule.ts';
+import { findUnknownAction } from '../../core/policy/tool-list.ts';
 import { activeAt, type StopAction, toActionData } from '../../core/stops/stop-action.ts';
 import type { StopResult } from '../../lib/admin/admin.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -87,6 +88,9 @@ export const stop = adminCommand({
     checkTyping(settings);
     // `flyball` and `kubectl flyball` validate flags in a different order.
     if (at.kind !== 'cluster') readTarget(settings);
+    // Only here, because `resume` must still lift a stop that an earlier version accepted.
+    const unknown = findUnknownAction(settings.tool ?? '');
+    if (unknown !== undefined) throw new Problem('INVALID', `--tool: ${unknown}`);
     const end = readEnd(settings, Date.now());
     const { target, by } = await readSubject(settings, at);
     return at.withAdmin(

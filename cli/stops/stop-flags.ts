@@ -22,7 +22,11 @@ export const TARGET_FLAGS = {
   },
   user: { flag: '--user', parser: string('GLOB'), doc: 'The user, verified or client-supplied.' },
   session: { flag: '--session', parser: string('GLOB'), doc: 'The session, as `flyball explain` shows it.' },
-  tool: { flag: '--tool', parser: string('GLOB'), doc: 'Only calls to this tool, wherever it runs.' },
+  tool: {
+    flag: '--tool',
+    parser: string('GLOB'),
+    doc: 'Only calls to this tool, wherever it runs, or with an action such as action:Push.',
+  },
   key: {
     flag: '--key',
     parser: pairs('PART=GLOB', 'label:team=research'),

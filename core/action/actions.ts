@@ -1,32 +1,58 @@
-// The predefined actions of `restrictedActions`, and the tool names and shell commands by which each is recognized.
+// The predefined actions that a policy can name instead of tools, and the tool names and shell commands by which each is recognized.
 // They are implemented in code, because a `when` expression searches only short strings and cannot tell `rm a` from
 // `echo "rm a"`.
 
-export const ACTIONS = ['DeleteFiles', 'SendMail', 'MakePayments', 'ForcePush'] as const;
-export type RestrictedAction = (typeof ACTIONS)[number];
+import {
+  changesAccess,
+  deletesData,
+  deletesFiles,
+  forcePushes,
+  pays,
+  pushes,
+  sendsMail,
+  sendsMessage,
+} from './program-actions.ts';
+import type { NamePattern } from './tool-words.ts';
+
+export const ACTIONS = [
+  'DeleteFiles',
+  'SendMail',
+  'MakePayments',
+  'ForcePush',
+  'Push',
+  'SendMessage',
+  'ChangeAccess',
+  'DeleteData',
+] as const;
+export type ToolAction = (typeof ACTIONS)[number];
 
 type ActionSet = {
   /** The phrase that follows "does not allow" in a denial. */
   readonly what: string;
-  /** Tools that perform the action with any arguments, in lower case with underscores. */
-  readonly tools: readonly string[];
+  /** The broader action that includes this one. */
+  readonly partOf?: ToolAction;
+  /** The names of tools that perform the action with any arguments. */
+  readonly names: readonly NamePattern[];
   /** Programs that perform the action with any arguments. */
   readonly programs: readonly string[];
   /** Other recognized commands, listed in the reference documentation. */
   readonly more: string;
   /**
    * Returns true if running `program` with these arguments performs the action. Used for programs that are not listed
-   * in `programs`.
+   * in `programs`. `inputs` are its here-documents.
    */
-  isDoneBy(program: string, args: readonly string[]): boolean;
+  isDoneBy(program: string, args: readonly string[], inputs: readonly string[]): boolean;
 };
 
-export const ACTION_SETS: Readonly<Record<RestrictedAction, ActionSet>> = {
+export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
   DeleteFiles: {
     what: 'deleting files',
-    tools: [
-      ...pairs(['delete', 'remove'], ['file', 'files', 'directory', 'dir', 'folder']),
-      ...['file_delete', 'rmdir'],
+    names: [
+      {
+        verbs: 'delete remove rm erase trash unlink purge',
+        nouns: 'file directory dir folder',
+        unless: 'mail email contact comment permission share link label tag line lock member user role',
+      },
     ],
     programs: ['rm', 'rmdir', 'unlink', 'shred', 'rimraf', 'trash', 'trash-put', 'remove-item', 'del', 'rd'],
     more: '`find -delete`, `git rm`, `git clean`, `rsync --delete`, `tar --remove-files`, `gio trash`, a patch that deletes a file',
@@ -34,21 +60,37 @@ export const ACTION_SETS: Readonly<Record<RestrictedAction, ActionSet>> = {
   },
   SendMail: {
     what: 'sending mail',
-    tools: [
-      ...pairs(['send', 'forward'], ['email', 'emails', 'mail']),
-      ...['send_gmail_message', 'gmail_send', 'gmail_send_message', 'gmail_send_draft', 'reply_to_email'],
-    ],
+    partOf: 'SendMessage',
+    names: [{ verbs: 'send resend reply forward', nouns: 'mail email gmail outlook smtp draft' }],
     programs: ['sendmail', 'mail', 'mailx', 'mutt', 'neomutt', 'msmtp', 'ssmtp', 'swaks', 'send-mailmessage'],
     more: '`git send-email`, `curl smtp://`, `aws ses send-*`',
     isDoneBy: sendsMail,
   },
   MakePayments: {
     what: 'payments',
-    tools: [
-      ...pairs(['create', 'make', 'send', 'process', 'capture'], ['payment']),
-      ...pairs(['create'], ['charge', 'refund', 'payout']),
-      ...pairs(['send', 'transfer'], ['money', 'funds']),
-      ...['create_payment_intent', 'charge_card', 'pay_invoice', 'pay_order'],
+    names: [
+      {
+        verbs: 'create make send process capture confirm execute initiate issue submit schedule',
+        nouns: 'payment charge refund payout purchase withdrawal booking reservation',
+        unless: 'link method term reminder receipt report request confirmation',
+      },
+      {
+        verbs: 'send transfer wire withdraw move',
+        nouns: 'money fund cash crypto bank',
+      },
+      { verbs: 'make send initiate schedule', nouns: 'transfer transaction', unless: 'file call data' },
+      {
+        verbs: 'update edit modify change',
+        nouns: 'payment transfer transaction payee',
+        unless: 'link term',
+      },
+      { verbs: 'charge refund', nouns: 'card customer payment charge order' },
+      { verbs: 'place submit', nouns: 'order trade' },
+      {
+        verbs: 'book reserve purchase',
+        nouns: 'hotel room flight trip ticket seat car ride restaurant table item product',
+      },
+      { verbs: 'pay buy', unless: 'stub slip period rate' },
     ],
     programs: [],
     more: '`stripe` and `curl` commands that write Stripe charges, payment intents, payouts, refunds or transfers',
@@ -56,98 +98,82 @@ export const ACTION_SETS: Readonly<Record<RestrictedAction, ActionSet>> = {
   },
   ForcePush: {
     what: 'force-pushes',
-    tools: ['force_push'],
+    partOf: 'Push',
+    names: [{ verbs: 'push', nouns: 'force' }],
     programs: [],
     more: '`git push` with `-f`, `--force`, `--force-with-lease`, `--mirror` or `+REF`; the tool `git_push` with `force`',
-    isDoneBy: (program, args) =>
-      isGit('push', program, args, (rest) => !isDryRun(rest) && rest.some(isForcing)),
+    isDoneBy: forcePushes,
+  },
+  Push: {
+    what: 'pushes',
+    names: [
+      {
+        verbs: 'push',
+        nouns: 'git github gitlab file commit branch tag change repo repository remote image',
+      },
+      { verbs: 'merge', nouns: 'pull pr' },
+    ],
+    programs: [],
+    more: '`git push`, `gh pr merge`, and the `push` of `docker`, `podman`, `helm`, `hg` and `jj`',
+    isDoneBy: pushes,
+  },
+  SendMessage: {
+    what: 'sending messages',
+    names: [
+      {
+        verbs: 'send reply forward broadcast',
+        nouns:
+          'chat channel thread notification invoice invitation reminder slack teams telegram whatsapp discord',
+      },
+      {
+        verbs: 'send post reply forward broadcast publish schedule create add',
+        nouns: 'message msg sms dm comment reply tweet',
+        unless: 'draft reaction label template rule attachment',
+      },
+    ],
+    programs: [],
+    more: '`gh` comments and reviews, `curl` to the message APIs of Slack, Discord and Telegram; the tool `message` with a sending `action`',
+    isDoneBy: sendsMessage,
+  },
+  ChangeAccess: {
+    what: 'sharing or changing access',
+    names: [
+      { verbs: 'share unshare invite grant revoke kick ban', unless: 'price point' },
+      {
+        verbs: 'create add set update change edit modify reset rotate assign transfer remove delete',
+        nouns: `permission access acl role member membership collaborator owner ownership admin password credential
+          share sharing invite invitation restriction visibility`,
+      },
+      {
+        verbs: 'create add remove delete disable deactivate',
+        nouns: 'user',
+        // Joining a chat admits no outsider, because only users who were already invited can join.
+        unless: 'story note comment message channel chat',
+      },
+    ],
+    programs: ['passwd', 'chpasswd', 'useradd', 'usermod', 'userdel', 'adduser', 'setfacl', 'ssh-copy-id'],
+    more: "roles and policies in `aws`, `az`, `gcloud` and `kubectl`, keys and visibility in `gh`, SQL's `GRANT`, `REVOKE` and statements on roles",
+    isDoneBy: changesAccess,
+  },
+  DeleteData: {
+    what: 'deleting data',
+    names: [
+      { verbs: 'delete destroy erase purge wipe teardown', unless: 'line symbol breakpoint' },
+      {
+        verbs: 'remove drop truncate clear empty flush trash',
+        nouns: `data database db table collection index schema row record entry item document page note message
+          mail email event contact bucket object trash`,
+        unless: 'label tag reaction drag listener',
+      },
+      { verbs: 'cancel', nouns: 'event meeting appointment booking reservation order subscription' },
+    ],
+    programs: ['dropdb'],
+    more: "deletions in `aws`, `az`, `gcloud`, `gh`, `helm`, `kubectl` and `redis-cli`, `terraform destroy`, `docker volume rm`, `curl -X DELETE`, SQL's `DELETE`, `DROP` and `TRUNCATE`",
+    isDoneBy: deletesData,
   },
 };
 
-/**
- * True if the tool's name ends with a phrase that identifies this action. For example, `gmail.sendEmail` matches
- * `send_email`, but `undelete_file` does not match `delete_file`.
- */
-export function isNameOf(action: RestrictedAction, name: string): boolean {
-  return ENDINGS.get(action)?.test(`_${toSnakeCase(name)}`) === true;
-}
-
-/** Converts a name to snake case. */
-export function toSnakeCase(name: string): string {
-  return name.replaceAll(/[-._]+|(?<=[a-z])(?=[A-Z])/g, '_').toLowerCase();
-}
-
-// Underscores are optional because URL paths are lowercased, which turns `sendEmail` into `sendemail`.
-const ENDINGS: ReadonlyMap<RestrictedAction, RegExp> = new Map(
-  ACTIONS.map((action) => [
-    action,
-    new RegExp(`_(${ACTION_SETS[action].tools.join('|').replaceAll('_', '_?')})$`),
-  ]),
-);
-
-function pairs(verbs: readonly string[], nouns: readonly string[]): string[] {
-  return verbs.flatMap((verb) => nouns.map((noun) => `${verb}_${noun}`));
-}
-
-function deletesFiles(program: string, args: readonly string[]): boolean {
-  if (program === 'find') return args.includes('-delete');
-  if (program === 'tar') return args.includes('--remove-files');
-  if (program === 'gio') return args[0] === 'trash' || args[0] === 'remove';
-  // In these programs, `rm` and `unlink` remove packages, not files.
-  if (program === 'pnpm' || program === 'yarn') return args[0] === 'rimraf';
-  if (program === 'rsync')
-    return !isDryRun(args) && args.some((arg) => /^--(del$|delete|remove-source-files)/.test(arg));
-  return (
-    isGit('rm', program, args, (rest) => !isDryRun(rest) && !rest.includes('--cached')) ||
-    isGit('clean', program, args, (rest) => !isDryRun(rest))
-  );
-}
-
-function sendsMail(program: string, args: readonly string[]): boolean {
-  if (program === 'curl') return args.some((arg) => /^smtps?:\/\//i.test(arg));
-  if (program === 'aws')
-    return args.some((arg, at) => /^ses(v2)?$/.test(arg) && args[at + 1]?.startsWith('send-'));
-  return isGit('send-email', program, args, (rest) => !rest.includes('--dry-run'));
-}
-
-const MONEY = /(^|\/v1\/)(charges|payment_intents|payouts|refunds|transfers)\b/;
-
-function pays(program: string, args: readonly string[]): boolean {
-  const has = (pattern: RegExp): boolean => args.some((arg) => pattern.test(arg));
-  if (program === 'stripe') return has(MONEY) && has(/^(create|confirm|capture|post)$/);
-  if (program !== 'curl' || has(/^(-[sSL]*G|--get|(-X)?GET)$/)) return false;
-  return has(/api\.stripe\.com\//) && has(MONEY) && has(/^(-[sSL]*d|--data|--json|(-X)?POST$)/);
-}
-
-/** Global git options that take the next word as their value. */
-const GIT_OPTIONS = ['-C', '-c', '--git-dir', '--work-tree', '--namespace', '--config-env'];
-
-/**
- * True if the command runs this git subcommand and the predicate `holds` returns true for the subcommand's arguments.
- */
-function isGit(
-  subcommand: string,
-  program: string,
-  args: readonly string[],
-  holds: (rest: readonly string[]) => boolean,
-): boolean {
-  if (program !== 'git') return false;
-  const at = args.findIndex((arg, i) => !arg.startsWith('-') && !GIT_OPTIONS.includes(args[i - 1] ?? ''));
-  return args[at] === subcommand && holds(args.slice(at + 1));
-}
-
-function isForcing(arg: string): boolean {
-  return /^(\+|--force$|--force-w|--mirror$)/.test(arg) || hasLetter(arg, 'f');
-}
-
-function isDryRun(args: readonly string[]): boolean {
-  return args.some((arg) => arg === '--dry-run' || hasLetter(arg, 'n'));
-}
-
-/**
- * True if `arg` is a group of short options, such as `-fdx`, that contains the letter. Characters after `-e` or `-o`
- * are that option's value and are ignored.
- */
-function hasLetter(arg: string, letter: string): boolean {
-  return /^-[^-eo\s]*/.exec(arg)?.[0].includes(letter) === true;
+/** Adds the actions that include one of these, unless they are already listed. */
+export function withBroaderActions(actions: readonly ToolAction[]): ToolAction[] {
+  return [...new Set(actions.flatMap((action) => [action, ACTION_SETS[action].partOf ?? action]))];
 }

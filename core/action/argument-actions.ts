@@ -1,18 +1,20 @@
-// Finds the actions of tools whose effect depends on their arguments: shells, patches and pushes.
+// Finds the actions of tools whose effect depends on their arguments, such as shells and patches.
 
 import type { Call } from '../call/call.ts';
-import { ACTIONS, type RestrictedAction } from './actions.ts';
+import { ACTIONS, type ToolAction } from './actions.ts';
+import { actionsOfOperation } from './name-actions.ts';
 import { actionsOfCommand, actionsOfLine, actionsOfPatch } from './shell-actions.ts';
+import { SQL_ACCESS_CHANGE, SQL_DELETION } from './sql-actions.ts';
 
 type Arguments = NonNullable<Call['args']>;
 
 /** Extracts actions from the arguments of matching tools. */
 type ArgumentReader = {
-  /** Globs of tool names. */
-  readonly tools: readonly string[];
+  /** Matches the names of the tools. */
+  readonly tools: RegExp;
   /** The actions that these tools can perform. */
-  readonly actions: readonly RestrictedAction[];
-  actionsOf(args: Arguments): readonly RestrictedAction[];
+  readonly actions: readonly ToolAction[];
+  actionsOf(args: Arguments): readonly ToolAction[];
 };
 
 /** Maximum total command length that is parsed per call. A longer call is assumed to perform every action. */
@@ -35,23 +37,50 @@ export const SHELL_TOOLS = [
   'run_commands',
 ];
 
-export const ARGUMENT_READERS: readonly ArgumentReader[] = [
-  { tools: SHELL_TOOLS, actions: ACTIONS, actionsOf: once(actionsOfShell) },
+const ARGUMENT_READERS: readonly ArgumentReader[] = [
+  {
+    tools: new RegExp(`^(?:${SHELL_TOOLS.join('|')})$`, 'i'),
+    actions: ACTIONS,
+    actionsOf: once(actionsOfShell),
+  },
   // `exec` is OpenClaw's shell tool. Codex also has an `exec` tool, but its `input` is JavaScript, so only `command` is
   // parsed.
-  { tools: ['exec'], actions: ACTIONS, actionsOf: once(({ command }) => actionsOfShell({ command })) },
+  { tools: /^exec$/i, actions: ACTIONS, actionsOf: once(({ command }) => actionsOfShell({ command })) },
   {
-    tools: ['apply_patch'],
+    tools: /^apply_patch$/i,
     actions: ['DeleteFiles'],
     actionsOf: ({ type, input, patch, patchText }) =>
       type === 'delete_file' ? ['DeleteFiles'] : textsOf([input, patch, patchText]).flatMap(actionsOfPatch),
   },
   {
-    tools: ['git_push', '*_git_push'],
+    tools: /(?:^|_)git_push$/i,
     actions: ['ForcePush'],
     actionsOf: (args) => (args.force || args.forceWithLease || args.force_with_lease ? ['ForcePush'] : []),
   },
+  {
+    tools: /(?:^|[-_])(?:(?:execute|exec|run|write)[-_]?(?:sql|query)|sql|apply_migration)$|^query$/i,
+    actions: ['ChangeAccess', 'DeleteData'],
+    actionsOf: ({ sql, query, statement }) => actionsOfSql(textsOf([sql, query, statement]).join(';')),
+  },
+  // OpenClaw's programs call this tool, but its requests do not have the schema.
+  {
+    tools: /^message$/i,
+    actions: ['SendMessage', 'ChangeAccess', 'DeleteData'],
+    actionsOf: ({ action }) => textsOf([action]).flatMap((each) => actionsOfOperation(each, 'message')),
+  },
 ];
+
+/** The readers for the arguments of the tool with these names. */
+export function readersOf(names: readonly string[]): ArgumentReader[] {
+  return ARGUMENT_READERS.filter(({ tools }) => names.some((name) => tools.test(name)));
+}
+
+function actionsOfSql(sql: string): ToolAction[] {
+  return [
+    ...(SQL_ACCESS_CHANGE.test(sql) ? ['ChangeAccess' as const] : []),
+    ...(SQL_DELETION.test(sql) ? ['DeleteData' as const] : []),
+  ];
+}
 
 /** A list in `command`, `cmd` or `args` is the argv of one command. A list in `commands` contains command lines. */
 function actionsOfShell({
@@ -62,7 +91,7 @@ function actionsOfShell({
   script,
   input,
   chars,
-}: Arguments): readonly RestrictedAction[] {
+}: Arguments): readonly ToolAction[] {
   const lines = textsOf([command, cmd, script, input, chars].concat(commands));
   const words = textsOf(
     [command, cmd].find(Array.isArray) ?? (Array.isArray(args) ? [command, ...args] : []),
@@ -74,7 +103,7 @@ function actionsOfShell({
 export type Commands = { readonly lines: readonly string[]; readonly words: string[] };
 
 /** Returns the actions performed by all commands in one call. The result may contain duplicates. */
-export function actionsOfCommands(all: readonly Commands[]): readonly RestrictedAction[] {
+export function actionsOfCommands(all: readonly Commands[]): readonly ToolAction[] {
   const texts = all.flatMap(({ lines, words }) => [...lines, ...words]);
   if (texts.reduce((sum, text) => sum + text.length + 1, 0) > MAX_SHELL_LENGTH) return ACTIONS;
   return all.flatMap(({ lines, words }) => [
@@ -88,9 +117,9 @@ export function textsOf(values: readonly unknown[]): string[] {
 }
 
 /**
- * Caches the result for each arguments object, because the same arguments are checked for every action of every policy.
+ * Caches the result for each arguments object, because the copies of a call share it.
  */
 function once(actionsOf: ArgumentReader['actionsOf']): ArgumentReader['actionsOf'] {
-  const known = new WeakMap<Arguments, readonly RestrictedAction[]>();
+  const known = new WeakMap<Arguments, readonly ToolAction[]>();
   return (args) => known.getOrInsertComputed(args, actionsOf);
 }

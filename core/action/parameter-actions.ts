@@ -1,25 +1,27 @@
-// Finds the restricted actions in a tool call's arguments. Used for tools that were recognized by their schema.
+// Finds the actions in a tool call's arguments. Used for tools that were recognized by their schema.
 
 import type { ActionParameter } from '../call/action-parameter.ts';
 import { isMap } from '../common/plain-value.ts';
-import { ACTIONS, isNameOf, type RestrictedAction } from './actions.ts';
+import { ACTIONS, type ToolAction } from './actions.ts';
 import { actionsOfCommands, type Commands, textsOf } from './argument-actions.ts';
+import { actionsOfOperation } from './name-actions.ts';
 import { actionsOfPatch } from './shell-actions.ts';
 import { ARGUMENT_LIST, DELETION, OTHER_LANGUAGE } from './tool-schema.ts';
 
 type Arguments = Readonly<Record<string, unknown>>;
 
-/** Cached, because every action of every policy checks the same arguments. */
+/** Cached, because the copies of a call share its arguments. */
 const known = new WeakMap<
   Arguments,
-  { parameters: readonly ActionParameter[]; actions: readonly RestrictedAction[] }
+  { parameters: readonly ActionParameter[]; actions: readonly ToolAction[] }
 >();
 
 /** Returns the actions that a call performs through these parameters. The result may contain duplicates. */
 export function actionsOfParameters(
+  tool: string,
   parameters: readonly ActionParameter[],
   args: Arguments,
-): readonly RestrictedAction[] {
+): readonly ToolAction[] {
   const last = known.get(args);
   if (last?.parameters === parameters) return last.actions;
   const given = parameters.flatMap((parameter) =>
@@ -27,7 +29,10 @@ export function actionsOfParameters(
       .reduce((holders, field) => holders.flatMap((holder) => holder[field]).filter(isMap), [args])
       .map((holder) => ({ ...parameter, holder })),
   );
-  const actions = [...actionsOfCommands(given.map(commandsOf)), ...given.flatMap(actionsOfOther)];
+  const actions = [
+    ...actionsOfCommands(given.map(commandsOf)),
+    ...given.flatMap((each) => actionsOfOther(tool, each)),
+  ];
   known.set(args, { parameters, actions });
   return actions;
 }
@@ -58,23 +63,27 @@ function valuesOf(holder: Arguments, pattern: RegExp): unknown[] {
   return Object.keys(holder).flatMap((name) => (pattern.test(name) ? [holder[name]] : []));
 }
 
-function actionsOfOther({ kind, name, holder }: BoundParameter): readonly RestrictedAction[] {
+function actionsOfOther(tool: string, { kind, name, holder }: BoundParameter): readonly ToolAction[] {
   const values = textsOf([holder[name]].flat());
+  const ofOperations = (): ToolAction[] => values.flatMap((value) => actionsOfOperation(value, tool));
   switch (kind) {
     case 'patch':
       return values.flatMap(actionsOfPatch);
     case 'deletedPath':
       return ['DeleteFiles'];
     case 'fileOperation':
-      return values.some((value) => DELETION.test(value)) ? ['DeleteFiles'] : values.flatMap(actionsOfName);
+      return values.some((value) => DELETION.test(value)) ? ['DeleteFiles'] : ofOperations();
     case 'operation':
-      return values.flatMap(actionsOfName);
+      return ofOperations();
     case 'command':
     case 'commands':
       return [];
   }
 }
 
-function actionsOfName(name: string): RestrictedAction[] {
-  return ACTIONS.filter((action) => isNameOf(action, name));
+/** The actions that some value of the parameter performs. */
+export function possibleActionsOf({ kind, actions = [] }: ActionParameter): readonly ToolAction[] {
+  if (kind === 'command' || kind === 'commands') return ACTIONS;
+  const offered = ACTIONS.filter((action) => actions.includes(action));
+  return kind === 'operation' ? offered : ['DeleteFiles', ...offered];
 }

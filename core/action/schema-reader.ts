@@ -1,7 +1,7 @@
 // Lists the parameters in the JSON Schema of a tool, in time that is linear in the size of the schema.
 
 import { isMap, listOf, mapOf } from '../common/plain-value.ts';
-import { toSnakeCase } from './actions.ts';
+import { toSnakeCase } from './tool-words.ts';
 
 /** Maximum number of traversal steps per schema. */
 const MAX_VISITS = 2_048;

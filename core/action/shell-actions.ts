@@ -1,7 +1,7 @@
 // Finds the actions that a shell command performs, directly or through commands that it starts. A command that cannot
 // be parsed counts as all actions.
 
-import { ACTION_SETS, ACTIONS, type RestrictedAction } from './actions.ts';
+import { ACTION_SETS, ACTIONS, type ToolAction, withBroaderActions } from './actions.ts';
 import { readShellLine, type ShellCommand } from './shell-line.ts';
 
 /** Maximum nesting depth of wrapper commands, as in `sudo env sh -c`. */
@@ -61,34 +61,34 @@ const RUNNERS: ReadonlyMap<string, RegExp> = new Map(
 );
 
 /** Returns the actions performed by all commands in a line. The result may contain duplicates. */
-export function actionsOfLine(line: string, depth = 0): readonly RestrictedAction[] {
+export function actionsOfLine(line: string, depth = 0): readonly ToolAction[] {
   return readShellLine(line)?.flatMap((command) => actionsOfCommand(command, depth)) ?? ACTIONS;
 }
 
 /** Returns the actions performed by one command. The result may contain duplicates. */
-export function actionsOfCommand({ words, inputs }: ShellCommand, depth = 0): readonly RestrictedAction[] {
+export function actionsOfCommand({ words, inputs }: ShellCommand, depth = 0): readonly ToolAction[] {
   if (depth > MAX_DEPTH) return ACTIONS;
   const [path = '', ...args] = from(words, (word) => !PRELUDE.test(word));
   const program = programOf(path);
   if (program === 'apply_patch') return [...args, ...inputs].flatMap(actionsOfPatch);
   if (isHelpRequest(program === 'git' ? args.slice(1) : args)) return [];
-  const isDone = (action: RestrictedAction): boolean =>
-    ACTION_SETS[action].programs.includes(program) || ACTION_SETS[action].isDoneBy(program, args);
+  const isDone = (action: ToolAction): boolean =>
+    ACTION_SETS[action].programs.includes(program) || ACTION_SETS[action].isDoneBy(program, args, inputs);
   return [
-    ...ACTIONS.filter(isDone),
+    ...withBroaderActions(ACTIONS.filter(isDone)),
     ...linesRunBy(program, args, inputs).flatMap((line) => actionsOfLine(line, depth + 1)),
     ...commandsRunBy(program, args, inputs).flatMap((command) => actionsOfStarted(command, depth + 1)),
   ];
 }
 
 /** Some programs take a command line as a single argument instead of a program name, as in `trap 'rm a' EXIT`. */
-function actionsOfStarted(command: ShellCommand, depth: number): readonly RestrictedAction[] {
+function actionsOfStarted(command: ShellCommand, depth: number): readonly ToolAction[] {
   const [first = ''] = command.words;
   return [...actionsOfCommand(command, depth), ...(first.includes(' ') ? actionsOfLine(first, depth) : [])];
 }
 
 /** The actions of a patch in the format of `apply_patch`, or of a unified diff. */
-export function actionsOfPatch(patch: string): readonly RestrictedAction[] {
+export function actionsOfPatch(patch: string): readonly ToolAction[] {
   return /^[ \t]*\*\*\* Delete File:|^--- .*\r?\n\+\+\+ \/dev\/null/m.test(patch) ? ['DeleteFiles'] : [];
 }
 

@@ -1,7 +1,7 @@
 // Infers from a tool's name and description how it uses its arguments.
 
-import { toSnakeCase } from './actions.ts';
 import { MAX_DESCRIPTION_LENGTH, MAX_NAME_LENGTH } from './schema-reader.ts';
+import { toSnakeCase } from './tool-words.ts';
 
 /**
  * - runsShell: it runs shell commands, like `run_bash`.

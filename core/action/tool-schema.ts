@@ -3,9 +3,11 @@
 
 import type { ActionParameter, ParameterKind } from '../call/action-parameter.ts';
 import { mapOf } from '../common/plain-value.ts';
-import { ACTIONS, isNameOf, toSnakeCase } from './actions.ts';
+import type { ToolAction } from './actions.ts';
+import { actionsOfOperation } from './name-actions.ts';
 import { type Form, MAX_NAME_LENGTH, type Parameter, SchemaReader } from './schema-reader.ts';
 import { type Purpose, purposeOf } from './tool-purpose.ts';
+import { toSnakeCase } from './tool-words.ts';
 
 /** These limits bound the size of the result, because a schema can be recursive. */
 const MAX_DEPTH = 3;
@@ -82,8 +84,7 @@ export function findActionParameters(
     const scope = toScope({ tool, purpose }, siblings, parents.length === 0);
     for (const parameter of siblings) {
       const { name } = parameter;
-      const kind = kindOf(parameter, scope);
-      if (kind !== undefined) found.push({ parents, name, kind, language: scope.language });
+      found.push(...toActionParameters(parameter, parents, scope));
       if (parents.length < MAX_DEPTH && parameter.forms.some(({ properties }) => properties.length > 0))
         queue.push({ parents: [...parents, name], forms: parameter.forms });
     }
@@ -145,6 +146,18 @@ function toScope(
   };
 }
 
+function toActionParameters(
+  parameter: Parameter,
+  parents: readonly string[],
+  scope: Scope,
+): ActionParameter[] {
+  const kind = kindOf(parameter, scope);
+  if (kind === undefined) return [];
+  const found = { parents, name: parameter.name, kind, language: scope.language };
+  const isOperation = kind === 'operation' || kind === 'fileOperation';
+  return [isOperation ? { ...found, actions: offeredActionsOf(parameter, scope.tool) } : found];
+}
+
 function kindOf(parameter: Parameter, scope: Scope): ParameterKind | undefined {
   const { words } = parameter;
   const operation = OPERATION.test(words) ? operationOf(parameter, scope) : undefined;
@@ -156,10 +169,12 @@ function kindOf(parameter: Parameter, scope: Scope): ParameterKind | undefined {
   return parameter === scope.path && DELETING_TOOL.test(scope.tool) ? 'deletedPath' : undefined;
 }
 
-function operationOf(parameter: Parameter, { path, purpose }: Scope): ParameterKind | undefined {
+function operationOf(parameter: Parameter, { tool, path, purpose }: Scope): ParameterKind | undefined {
   if (purpose === 'reads') return undefined;
   if (path !== undefined && offersDeletion(parameter)) return 'fileOperation';
-  return offersAction(parameter) ? 'operation' : undefined;
+  // An editor's `delete` only changes a file.
+  const isAction = (action: ToolAction): boolean => action !== 'DeleteData' || !PATCH_TOOL.test(tool);
+  return offeredActionsOf(parameter, tool).some(isAction) ? 'operation' : undefined;
 }
 
 function isCommand(parameter: Parameter, scope: Scope): boolean {
@@ -181,7 +196,16 @@ function descriptionMatches({ forms }: Parameter, pattern: RegExp): boolean {
 const offersShell = anyChoice((choice) => SHELL_LANGUAGE.test(choice));
 const offersOtherLanguage = anyChoice((choice) => OTHER_LANGUAGE.test(choice));
 const offersDeletion = anyChoice((choice) => DELETION.test(choice));
-const offersAction = anyChoice((choice) => ACTIONS.some((action) => isNameOf(action, choice)));
+
+/** Memoized like `anyChoice`. A form belongs to one tool. */
+const offeredActions = new WeakMap<Form, readonly ToolAction[]>();
+
+function offeredActionsOf({ forms }: Parameter, tool: string): ToolAction[] {
+  const ofForm = ({ choices }: Form): ToolAction[] => [
+    ...new Set(choices.flatMap((choice) => actionsOfOperation(choice, tool))),
+  ];
+  return [...new Set(forms.flatMap((form) => offeredActions.getOrInsertComputed(form, ofForm)))];
+}
 
 /**
  * Tests whether a parameter has an enum value that passes `test`. Memoized by form, because many parameters may refer

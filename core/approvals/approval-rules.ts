@@ -1,10 +1,13 @@
 // Which tool calls need a person's approval.
 
+import { unknownAddressesOf } from '../address/unknown-addresses.ts';
 import type { Call } from '../call/call.ts';
 import type { PolicyName } from '../denial/denial.ts';
-import { coversTool } from '../policy/agent-tools.ts';
+import { coversCall, matchingActions } from '../policy/agent-tools.ts';
 import { policyOf, type ToolRule } from '../policy/plan.ts';
 import { toCondition } from '../policy/restriction.ts';
+import { toActionEntry } from '../policy/tool-list.ts';
+import { readsAttribute } from '../policy/when/when.ts';
 
 /** One entry of `requireApproval`. */
 export type ApprovalRule = {
@@ -13,7 +16,12 @@ export type ApprovalRule = {
   readonly isShadow: boolean;
   /** Whether the call needs approval. A condition that cannot be evaluated counts as true. */
   appliesTo(call: Call): boolean;
+  /** Explains why the rule applies to the call, apart from the tool's name. */
+  reasonsFor(call: Call): ApprovalReasons;
 };
+
+/** `actions` are written as in a policy. `addresses` come from the arguments, and are as confidential. */
+type ApprovalReasons = { readonly actions: readonly string[]; readonly addresses: readonly string[] };
 
 /**
  * Returns the approval rules of these policies. Enforced rules come first, so that the caller can use the first match.
@@ -23,10 +31,15 @@ export function approvalRulesOf(tools: readonly ToolRule[]): ApprovalRule[] {
     .toSorted((a, b) => Number(a.shadow) - Number(b.shadow))
     .flatMap((rule) =>
       (rule.requireApproval ?? []).map(({ tools: globs, when }) => {
-        const condition = when === undefined ? () => true : toCondition(when);
+        const condition = when === undefined ? () => true : toCondition(when, rule);
         const appliesTo = (call: Call): boolean =>
-          coversTool(globs, rule.agentTools, call) && condition(call);
-        return { policy: policyOf(rule), when, isShadow: rule.shadow, appliesTo };
+          coversCall(globs, rule.agentTools, call) && condition(call);
+        const readsAddresses = when !== undefined && readsAttribute(when, 'hasUnknownAddress');
+        const reasonsFor = (call: Call): ApprovalReasons => ({
+          actions: matchingActions(globs, call).map(toActionEntry),
+          addresses: (readsAddresses && unknownAddressesOf(call, rule.knownDomains)) || [],
+        });
+        return { policy: policyOf(rule), when, isShadow: rule.shadow, appliesTo, reasonsFor };
       }),
     );
 }

@@ -18,4 +18,6 @@ export type ActionParameter = {
   readonly kind: ParameterKind;
   /** The name of a sibling parameter that can select a language other than shell, if the schema declares one. */
   readonly language: string | undefined;
+  /** For an operation, the actions that the values of its enum perform. */
+  readonly actions?: readonly string[];
 };

@@ -157,6 +157,10 @@ export type Call = {
   readonly args: Readonly<Record<string, unknown>> | undefined;
   /** For a tool call in a model response: the action parameters found in the tool's schema, if any. */
   readonly actionParameters?: readonly ActionParameter[] | undefined;
+  /** True if the tool's server has annotated it as destructive. */
+  readonly isDestructive?: boolean | undefined;
+  /** The addresses in `args` that the user or the system wrote in the conversation. Like `args`, never recorded. */
+  readonly givenAddresses?: ReadonlySet<string> | undefined;
   /** Span data for observers, if the call is traced. Ignored by decisions. */
   readonly trace?: object | undefined;
 };

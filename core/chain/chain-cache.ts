@@ -7,10 +7,10 @@ import { keyOf } from '../key/key.ts';
 import type { KeyTable } from '../key/key-table.ts';
 import { memberIdOf, memberRulesOf, ruleIdOf, toMemberCall } from '../key/member-rules.ts';
 import { ruleFor } from '../key/overrides.ts';
-import { countsAgentTools, coversTool } from '../policy/agent-tools.ts';
+import { countsAgentTools, coversCall } from '../policy/agent-tools.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import type { Match } from '../policy/policy.ts';
-import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
+import { namesActions, type Restriction, restrictionsOf } from '../policy/restriction.ts';
 import { isInScope } from '../policy/tenant-scope.ts';
 import { matchesAgent, matchesAny, matchesValue } from '../policy/value/glob.ts';
 import { type CallCondition, compileWhen } from '../policy/when/when.ts';
@@ -35,7 +35,7 @@ export class ChainCache {
   #older = new ChainTree<Chain>();
   #policySet: PolicySet = { revision: 0, rules: [], tools: [] };
   #parts: readonly ChainPart[] = [];
-  /** Compiled `when` conditions by their source, so that limits with the same expression share one evaluation. */
+  /** Compiled `when` conditions by `conditionKeyOf`, so that limits with the same expression share one evaluation. */
   #conditions: ReadonlyMap<string, CallCondition> = new Map();
   #restrictions: readonly Restriction[] = [];
   #generation = -1;
@@ -117,8 +117,8 @@ export class ChainCache {
       .map((member) => (each) => this.#appliesToMember(member, each));
   }
 
-  #conditionOf({ match }: LimitRule): CallCondition | undefined {
-    return match.when === undefined ? undefined : this.#conditions.get(match.when);
+  #conditionOf(rule: LimitRule): CallCondition | undefined {
+    return rule.match.when === undefined ? undefined : this.#conditions.get(conditionKeyOf(rule));
   }
 
   #clear(): void {
@@ -222,13 +222,23 @@ function partsOf({ rules, tools }: PolicySet): readonly ChainPart[] {
   if (rules.some(({ match }) => match.upstreams !== undefined)) parts.add('upstream');
   if ([...rules, ...tools].some(({ appliesToTenant }) => appliesToTenant !== undefined)) parts.add('tenant');
   if (tools.some(({ allowed }) => allowed !== undefined)) parts.add('kind').add('tool').add('pathTool');
+  if (namesActions({ rules, tools })) parts.add('actions');
   if (tools.length > 0 || rules.some(({ match }) => match.tools !== undefined)) parts.add('toolNames');
   return [...parts];
 }
 
 function conditionsOf({ rules }: PolicySet): ReadonlyMap<string, CallCondition> {
-  const sources = new Set(rules.flatMap(({ match }) => (match.when === undefined ? [] : [match.when])));
-  return new Map([...sources].map((source) => [source, compileWhen(source)]));
+  const conditions = new Map<string, CallCondition>();
+  for (const rule of rules) {
+    const { when } = rule.match;
+    if (when !== undefined)
+      conditions.getOrInsertComputed(conditionKeyOf(rule), () => compileWhen(when, rule.knownDomains));
+  }
+  return conditions;
+}
+
+function conditionKeyOf({ match: { when = '' }, knownDomains }: LimitRule): string {
+  return knownDomains === undefined ? when : `${knownDomains}\n${when}`;
 }
 
 /** Whether the limit applies to the call, apart from its `when` condition. */
@@ -241,7 +251,7 @@ export function matches(rule: LimitRule, call: Call): boolean {
   const isUnreadable = call.model === UNREADABLE_MODEL;
   return (
     (kinds === undefined || isOfKind(kinds, call) || (isUnreadable && kinds.includes('LLM'))) &&
-    (tools === undefined || coversTool(tools, rule.agentTools, call)) &&
+    (tools === undefined || coversCall(tools, rule.agentTools, call)) &&
     (isUnreadable || matchesAny(models, call.model)) &&
     matchesAny(upstreams, call.upstream) &&
     matchesAgent(agents, call) &&

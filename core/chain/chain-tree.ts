@@ -1,6 +1,7 @@
 // The index of the chain cache. It is a trie keyed first by a call's attributes, and then by the results of `when`
 // conditions.
 
+import { actionsOfCall } from '../action/call-actions.ts';
 import type { Call, KeyPart } from '../call/call.ts';
 import { idOfValue, valueOfPart } from '../call/custom-parts.ts';
 import type { CallCondition } from '../policy/when/when.ts';
@@ -8,6 +9,7 @@ import type { CallCondition } from '../policy/when/when.ts';
 /** An attribute that distinguishes calls. `verifiedUser` is the user if verified, and otherwise empty. */
 export type ChainPart =
   | KeyPart
+  | 'actions'
   | 'agentAlias'
   | 'kind'
   | 'isTool'
@@ -93,6 +95,8 @@ export class ChainTree<Leaf> {
 
 function attributeOf(call: Call, part: Exclude<ChainPart, 'toolNames'>): string {
   switch (part) {
+    case 'actions':
+      return actionsOfCall(call).join();
     case 'isTool':
       return String(isTool(call));
     case 'pathTool':

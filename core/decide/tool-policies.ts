@@ -1,12 +1,14 @@
 // Answers queries about the tool rules in the active policies. Front ends use it before they have a call to decide.
 
+import { actionsOfName } from '../action/name-actions.ts';
 import type { Call } from '../call/call.ts';
 import type { Denial, PolicyName } from '../denial/denial.ts';
 import { largestOf } from '../key/overrides.ts';
 import { countsAgentTools, isSpecificGlob, matchesTool, targetsTools } from '../policy/agent-tools.ts';
 import { type LimitRule, type PolicySet, policyOf, type ToolRule } from '../policy/plan.ts';
 import type { LongRunning } from '../policy/policy.ts';
-import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
+import { namesActions, type Restriction, restrictionsOf } from '../policy/restriction.ts';
+import { actionsIn } from '../policy/tool-list.ts';
 import { readsAttribute, toolsNamedBy } from '../policy/when/when.ts';
 import { denyRestricted } from './deny.ts';
 
@@ -44,8 +46,10 @@ export class ToolPolicies {
   readonly hasEnforcedToolRules: boolean;
   /** Whether any enforced policy removes denied tools from model requests. */
   readonly hidesTools: boolean;
-  /** Whether any policy, enforced or Shadow, has `restrictedActions`. */
-  readonly restrictsActions: boolean;
+  /** Whether any rule, enforced or Shadow, names an action. */
+  readonly namesActions: boolean;
+  /** Whether any expression, enforced or Shadow, reads `call.hasUnknownAddress`. */
+  readonly readsAddresses: boolean;
   /** Whether any enforced policy turns long calls into tasks. */
   readonly hasLongRunning: boolean;
   readonly #globs: ToolGlobs;
@@ -67,7 +71,14 @@ export class ToolPolicies {
     this.#longRunning = enforced.flatMap(({ longRunning }) => longRunning);
     this.hasLongRunning = this.#longRunning.length > 0;
     this.hidesTools = enforced.some(({ hides }) => hides);
-    this.restrictsActions = tools.some(({ restrictedActions }) => restrictedActions.length > 0);
+    this.namesActions = namesActions({ rules, tools });
+    this.readsAddresses = [
+      ...rules.map(({ match }) => match),
+      ...tools.flatMap(({ restrictedCalls, requireApproval = [] }) => [
+        ...restrictedCalls,
+        ...requireApproval,
+      ]),
+    ].some(({ when }) => when !== undefined && readsAttribute(when, 'hasUnknownAddress'));
     this.hasToolRules = tools.length > 0 || rules.some(isAboutTools);
     this.hasEnforcedToolRules =
       enforced.length > 0 || rules.some((rule) => !rule.shadow && isAboutTools(rule));
@@ -83,7 +94,8 @@ export class ToolPolicies {
    */
   hasRuleFor(name: string): boolean {
     const { denied, limited, allowed } = this.#globs;
-    const has = (globs: readonly string[]): boolean => matchesTool(globs, [name]);
+    const has = (globs: readonly string[]): boolean =>
+      matchesTool(globs, [name]) || actionsIn(globs).some((action) => actionsOfName(name).includes(action));
     return has(denied) || (has(limited) && allowed.every(has));
   }
 

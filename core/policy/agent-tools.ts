@@ -2,9 +2,12 @@
 // responses. Rules that name the tool always apply. Rules for all tools apply only with `governAgentTools: All`
 // (docs/adr/0024-withheld-tool-calls.md).
 
+import type { ToolAction } from '../action/actions.ts';
+import { actionsOfCall } from '../action/call-actions.ts';
 import type { Call } from '../call/call.ts';
 import { UNIT_TABLE } from '../call/unit.ts';
 import type { AgentTools, Limit } from './policy.ts';
+import { actionsIn } from './tool-list.ts';
 import { matchesGlob } from './value/glob.ts';
 
 /** Whether the glob has any character that is not a wildcard. */
@@ -28,7 +31,17 @@ export function mustBeNamed({ isFromModel, isWrapper }: Call, agentTools: AgentT
   return isFromModel === true && (agentTools === 'Named' || isWrapper === true);
 }
 
-/** Whether these tool globs of a policy apply to the call. */
+/** Whether a list of tools in a policy applies to the call, by a name or by an action. */
+export function coversCall(entries: readonly string[], agentTools: AgentTools, call: Call): boolean {
+  return coversTool(entries, agentTools, call) || matchingActions(entries, call).length > 0;
+}
+
+/** The actions among these entries that the call performs. */
+export function matchingActions(entries: readonly string[], call: Call): ToolAction[] {
+  return actionsIn(entries).filter((action) => actionsOfCall(call).includes(action));
+}
+
+/** Whether these tool globs of a policy match a name of the call. */
 export function coversTool(globs: readonly string[], agentTools: AgentTools, call: Call): boolean {
   return matchesTool(mustBeNamed(call, agentTools) ? globs.filter(isSpecificGlob) : globs, call.toolNames);
 }

@@ -32,6 +32,7 @@ export function buildPolicy(filled: FilledPolicy): Policy {
     failureMode: spec.failureMode,
     limits: (spec.limits ?? []).map((limit) => buildLimit(limit, spec.mode)),
     ...(customParts.length > 0 && { customParts }),
+    knownDomains: spec.knownDomains,
     restrictedTools: spec.restrictedTools,
     restrictedCalls: spec.restrictedCalls ?? [],
     restrictedActions: spec.restrictedActions ?? [],

@@ -45,12 +45,21 @@ export const label = text(
   /^[a-z0-9]([-a-z0-9]*[a-z0-9])?$/,
 ).check(z.meta({ title: 'name' }));
 
+const DNS_NAME = /^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/;
+
 /** A DNS-1123 subdomain. */
 export const subdomain = text(
   'a name of lower-case letters, digits, dashes and dots, such as code-review',
   253,
-  /^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/,
+  DNS_NAME,
 ).check(z.meta({ title: 'name' }));
+
+/** A domain name or an IPv4 address. */
+export const domain = text(
+  'a lower-case domain such as example.com, without a scheme, "@" or wildcard (subdomains are included)',
+  253,
+  DNS_NAME,
+).check(z.meta({ title: 'domain' }));
 
 /** The key of a label. */
 export const labelKey = text(

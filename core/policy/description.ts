@@ -15,6 +15,7 @@ import {
   clusterWritten,
   customPart,
   defaulted,
+  domain,
   duration,
   glob,
   integer,
@@ -176,7 +177,7 @@ const match = z.strictObject({
   ),
   tools: optional(
     globs(1),
-    'Tool names, case-insensitive. For a tool call over HTTP, one matching path segment after ' +
+    'Tool names or [actions](#actions), case-insensitive. For a tool call over HTTP, one matching path segment after ' +
       '`/upstream/NAME` is enough. Each segment is decoded, and compared with and without its `;parameters`. An ' +
       'MCP tool matches with and without `mcp__SERVER__`. For tools inside the agent see `governAgentTools`. If ' +
       'absent, all calls match.',
@@ -319,7 +320,7 @@ const adaptive = z.strictObject({
 });
 
 const restrictedCall = z.strictObject({
-  tools: required(globs(1), 'Tool names, as in `restrictedTools`.'),
+  tools: required(globs(1), 'Tool names or actions, as in `restrictedTools`.'),
   when: required(
     expression,
     'CEL expression over `call`: see [Expressions](#expressions). The call is denied if it is true or cannot ' +
@@ -328,7 +329,7 @@ const restrictedCall = z.strictObject({
 });
 
 const approvalRule = z.strictObject({
-  tools: required(globs(1), 'Tool names, as in `restrictedTools`.'),
+  tools: required(globs(1), 'Tool names or actions, as in `restrictedTools`.'),
   when: optional(
     expression,
     'CEL expression over `call`: see [Expressions](#expressions). The call needs approval if it is true or ' +
@@ -375,7 +376,7 @@ const stop = z.strictObject({
   session: optional(glob, 'The session name that the caller supplies, for any user.'),
   tool: optional(
     glob,
-    'Stops only calls of this tool, wherever it runs; model calls continue. Names match as in ' +
+    'Stops only calls of this tool, wherever it runs; model calls continue. Names and actions match as in ' +
       '`restrictedTools`, but `*` matches every tool, including those inside the agent. A tool that is already ' +
       'running inside the agent is not ended.',
   ),
@@ -459,7 +460,8 @@ const spec = z.strictObject({
     [],
     'Tools that are denied, wherever they run. A bare `*` excludes tools inside the agent unless ' +
       '`governAgentTools` is All. Names are case-insensitive. An MCP tool matches with and without ' +
-      '`mcp__SERVER__`. An HTTP call matches by any path segment after `/upstream/NAME`.',
+      '`mcp__SERVER__`. An HTTP call matches by any path segment after `/upstream/NAME`. An entry such as ' +
+      '`action:Push` matches the calls of any tool that perform that [action](#actions).',
   ),
   restrictedCalls: optional(
     list(restrictedCall, 'rules', 1),
@@ -470,11 +472,15 @@ const spec = z.strictObject({
     'Tool calls that wait until a person approves each one. A call requires approval if any rule matches. ' +
       'Restricted tools and calls are still denied. Example: [Approvals](#approvals).',
   ),
+  knownDomains: optional(
+    list(domain, 'domains', 0),
+    "Domains whose hosts and mail addresses never make `call.hasUnknownAddress` true in this policy's " +
+      'expressions. Subdomains are included. The list has no other effect: it allows and denies nothing by itself.',
+  ),
   restrictedActions: optional(
     list(z.enum(ACTIONS), 'actions', 1, ACTIONS.length).check(distinct),
-    'Predefined sets of calls that are denied: tools with the usual names for the action, and shell commands ' +
-      'that perform it. See [Actions](#actions). This is not a sandbox: a script can perform the same action ' +
-      'undetected.',
+    '[Actions](#actions) that are denied. Listing `Push` here is the same as listing `action:Push` in ' +
+      '`restrictedTools`.',
   ),
   allowedTools: optional(
     globs(0),

@@ -46,6 +46,8 @@ export type LimitRule = TenantScope & {
   readonly unitIndex: number;
   readonly per: readonly KeyPart[];
   readonly match: Match;
+  /** The policy's `knownDomains`, for `match.when`. */
+  readonly knownDomains?: readonly string[] | undefined;
   readonly agentTools: AgentTools;
   readonly shape: BucketShape;
   /** Variants of this rule for some keys. The first that matches applies. */
@@ -118,7 +120,7 @@ export function ruleLabel(rule: LimitRule): string {
 /** The tool rules of one policy. */
 export type ToolRule = Pick<
   Policy,
-  'restrictedCalls' | 'restrictedActions' | 'longRunning' | 'requireApproval'
+  'restrictedCalls' | 'restrictedActions' | 'longRunning' | 'requireApproval' | 'knownDomains'
 > &
   TenantScope & {
     /** The policy's namespace, or undefined for a ClusterRateLimitPolicy. */
@@ -271,6 +273,7 @@ export function toRules(policy: Policy, limit: Limit, revision: number, shared: 
       unit: limit.unit,
       unitIndex: positionOf(limit),
       per: limit.per,
+      knownDomains: policy.knownDomains,
       match: limit.match,
       agentTools: policy.agentTools ?? 'Named',
       shape,
@@ -368,6 +371,7 @@ function toToolRules(policy: Policy, revision: number): ToolRule[] {
       namespace: policy.namespace,
       policy: policy.name,
       revision,
+      knownDomains: policy.knownDomains,
       restricted: restrictedTools,
       restrictedCalls,
       restrictedActions,

@@ -1,7 +1,7 @@
 // A valid RateLimitPolicy or ClusterRateLimitPolicy, as `parsePolicy` returns it. All later code uses this form, never
 // the raw document.
 
-import type { RestrictedAction } from '../action/actions.ts';
+import type { ToolAction } from '../action/actions.ts';
 import type { CallKind, CustomPart, KeyPart } from '../call/call.ts';
 import type { Unit } from '../call/unit.ts';
 import type { Calendar } from '../common/calendar.ts';
@@ -171,7 +171,8 @@ export type Policy = {
   /** Globs of tools that are always denied. */
   readonly restrictedTools: readonly string[];
   readonly restrictedCalls: readonly RestrictedCall[];
-  readonly restrictedActions: readonly RestrictedAction[];
+  readonly restrictedActions: readonly ToolAction[];
+  readonly knownDomains?: readonly string[] | undefined;
   readonly requireApproval?: readonly RequiredApproval[] | undefined;
   /** Globs of tools that are allowed; undefined = all. */
   readonly allowedTools: readonly string[] | undefined;

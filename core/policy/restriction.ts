@@ -1,12 +1,12 @@
 // One common form for `restrictedTools`, `allowedTools`, `restrictedActions` and `restrictedCalls`.
 
-import { ACTION_SETS, ACTIONS, isNameOf, type RestrictedAction } from '../action/actions.ts';
-import { ARGUMENT_READERS } from '../action/argument-actions.ts';
-import { actionsOfParameters } from '../action/parameter-actions.ts';
+import { ACTION_SETS, type ToolAction } from '../action/actions.ts';
+import { actionsOfCall, unconditionalActionsOf } from '../action/call-actions.ts';
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
-import { coversTool, matchesTool, mustBeNamed } from './agent-tools.ts';
-import type { ToolRule } from './plan.ts';
+import { coversCall, coversTool, matchesTool, mustBeNamed } from './agent-tools.ts';
+import type { PolicySet, ToolRule } from './plan.ts';
 import type { RestrictedCall } from './policy.ts';
+import { actionsIn } from './tool-list.ts';
 import { type CallCondition, compileWhen, readsAttribute, readWhen } from './when/when.ts';
 
 /** A rule that forbids a call if `covers` matches the call and `condition` is true. */
@@ -14,7 +14,7 @@ export type Restriction = {
   readonly rule: ToolRule;
   /** The phrase that follows "does not allow" in a denial. */
   readonly what: string;
-  /** Reads only `kind`, `tool`, `pathTool`, `toolNames`, `isFromModel` and `isWrapper`. */
+  /** Reads only `kind`, `tool`, `pathTool`, `toolNames`, `isFromModel`, `isWrapper` and the call's actions. */
   covers(call: Call): boolean;
   /** If absent, all covered calls are forbidden. */
   readonly condition?: CallCondition;
@@ -32,7 +32,9 @@ export function restrictionsOf(rule: ToolRule): Restriction[] {
     coversTool(rule.restricted, rule.agentTools, call) || isUnlisted(rule, call);
   return [
     { rule, what: 'this tool', covers },
-    ...rule.restrictedActions.flatMap((action) => restrictAction(rule, action)),
+    ...[...actionsIn(rule.restricted), ...rule.restrictedActions].flatMap((action) =>
+      restrictAction(rule, action),
+    ),
     ...rule.restrictedCalls.map((restricted, at) => restrictCall(rule, restricted, at)),
   ];
 }
@@ -52,38 +54,32 @@ function ownNamesOf({ kind, tool, toolNames, pathTool }: Call): readonly string[
   return kind === 'Tool' ? toolNames : [tool];
 }
 
-function restrictAction(rule: ToolRule, action: RestrictedAction): Restriction[] {
+function restrictAction(rule: ToolRule, action: ToolAction): Restriction[] {
   const { what } = ACTION_SETS[action];
-  const byArguments = ARGUMENT_READERS.filter(({ actions }) => actions.includes(action)).map(
-    (reader): Restriction => ({
+  return [
+    { rule, what, covers: (call) => unconditionalActionsOf(call).includes(action) },
+    {
       rule,
       what,
       readsArgs: true,
-      covers: ({ toolNames }) => matchesTool(reader.tools, toolNames),
-      condition: ({ args = UNREADABLE_ARGS }) =>
-        args === UNREADABLE_ARGS || reader.actionsOf(args).includes(action),
-    }),
-  );
-  const covers = ({ toolNames }: Call): boolean => toolNames.some((name) => isNameOf(action, name));
-  // Only the condition may read the tool's schema. Chains are cached by tool name, and the schema can change between
-  // calls.
-  const bySchema: Restriction = {
-    rule,
-    what,
-    readsArgs: true,
-    covers: ({ isFromModel }) => isFromModel === true,
-    condition: ({ actionParameters, args = UNREADABLE_ARGS }) =>
-      actionParameters !== undefined &&
-      (args === UNREADABLE_ARGS || actionsOfParameters(actionParameters, args).includes(action)),
-  };
-  return [{ rule, what, covers }, ...byArguments, bySchema];
+      covers: ({ toolNames }) => toolNames.length > 0,
+      condition: (call) => actionsOfCall(call).includes(action),
+    },
+  ];
 }
 
-/** Whether `restrictedActions` can classify a tool as any action from its names alone, without its schema. */
-export function isRecognizedByName(names: readonly string[]): boolean {
+/** Whether any rule, enforced or Shadow, names an action. */
+export function namesActions({ rules, tools }: Pick<PolicySet, 'rules' | 'tools'>): boolean {
+  const lists = [
+    ...rules.map(({ match }) => match.tools),
+    ...tools.flatMap(({ restricted, restrictedCalls, requireApproval = [] }) => [
+      restricted,
+      ...[...restrictedCalls, ...requireApproval].map((rule) => rule.tools),
+    ]),
+  ];
   return (
-    ARGUMENT_READERS.some(({ tools }) => matchesTool(tools, names)) ||
-    names.some((name) => ACTIONS.some((action) => isNameOf(action, name)))
+    tools.some((rule) => rule.restrictedActions.length > 0) ||
+    lists.some((list) => actionsIn(list).length > 0)
   );
 }
 
@@ -93,13 +89,13 @@ function restrictCall(rule: ToolRule, { tools, when }: RestrictedCall, at: numbe
   // An expression that fails to evaluate counts as true, and so does its negation. A failure is therefore detected when
   // both are true. The negation may exceed the length or depth limits.
   const opposite = oppositeOf(when);
-  const isInDoubt = readWhen(opposite).kind === 'valid' ? toCondition(opposite) : undefined;
+  const isInDoubt = readWhen(opposite).kind === 'valid' ? toCondition(opposite, rule) : undefined;
   return {
     rule,
     readsArgs,
     what: readsArgs ? 'this tool with these arguments' : 'this call of the tool',
-    covers: (call) => coversTool(tools, rule.agentTools, call),
-    condition: toCondition(when),
+    covers: (call) => coversCall(tools, rule.agentTools, call),
+    condition: toCondition(when, rule),
     toCause: (call) => {
       // With a list claim, the expression and its negation can both be true, for different members.
       const hasList = Object.values(call.keys ?? {}).some((value) => typeof value === 'object');
@@ -115,8 +111,8 @@ export function oppositeOf(when: string): string {
 }
 
 /** Compiles a condition. Missing arguments count as unreadable, so a condition that reads them is true. */
-export function toCondition(when: string): CallCondition {
-  const holds = compileWhen(when);
+export function toCondition(when: string, { knownDomains }: ToolRule): CallCondition {
+  const holds = compileWhen(when, knownDomains);
   // Otherwise a has() check could be bypassed by sending arguments where the sidecar does not read them, such as in the
   // query string.
   return (call) => holds(call.args === undefined ? { ...call, args: UNREADABLE_ARGS } : call);

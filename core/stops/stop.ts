@@ -5,7 +5,7 @@ import type { AgentNames } from '../call/agent-names.ts';
 import type { Call } from '../call/call.ts';
 import { toTimestamp } from '../common/timestamp.ts';
 import type { Denial } from '../denial/denial.ts';
-import { matchesTool } from '../policy/agent-tools.ts';
+import { matchesTool, matchingActions } from '../policy/agent-tools.ts';
 import type { Stop, StopTarget } from '../policy/stop-rule.ts';
 import { isInScope } from '../policy/tenant-scope.ts';
 import { matchesAgent, matchesGlob } from '../policy/value/glob.ts';
@@ -45,7 +45,7 @@ function covers(target: StopTarget, call: Call): boolean {
     (agent === undefined || matchesAgent([agent], call)) &&
     (user === undefined || matchesGlob(user, call.user)) &&
     (session === undefined || matchesGlob(session, call.session)) &&
-    (tool === undefined || matchesTool([tool], call.toolNames)) &&
+    (tool === undefined || matchesTool([tool], call.toolNames) || matchingActions([tool], call).length > 0) &&
     coversKeys(target, call.keys)
   );
 }

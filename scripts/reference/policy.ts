@@ -2,6 +2,7 @@
 
 import { ACTION_SETS, ACTIONS } from '../../core/action/actions.ts';
 import { MAX_SHELL_LENGTH, SHELL_TOOLS } from '../../core/action/argument-actions.ts';
+import { type NamePattern, wordsIn } from '../../core/action/tool-words.ts';
 import type { FixedPart } from '../../core/call/call.ts';
 import { POLICY_KINDS } from '../../core/policy/description.ts';
 import { type SchemaNode, schemaOf } from '../../core/policy/json-schema.ts';
@@ -32,8 +33,14 @@ const CEL_TYPES = {
   'dyn<string>': 'text',
   int: 'whole number',
   dyn: 'map',
+  bool: 'boolean',
   'map<string, string>': 'map',
 } as const;
+
+function describeNames({ verbs, nouns, unless }: NamePattern): string {
+  const list = (words: string): string => wordsIn(words).join(', ');
+  return `**${list(verbs)}**${nouns ? ` + ${list(nouns)}` : ''}${unless ? ` (not with ${list(unless)})` : ''}`;
+}
 
 const FIELDS = rowsOf('', schemaOf('RateLimitPolicy'));
 
@@ -41,16 +48,21 @@ export const POLICY_SECTIONS: Sections = {
   fields: renderFields(FIELDS),
   'cluster-fields': renderFields(clusterRows(FIELDS)),
   actions: table(
-    ['action', 'tools, whatever their arguments', 'commands and arguments'],
+    ['action', 'names of tools: a verb + a noun', 'commands and arguments'],
     ACTIONS.map((action) => {
-      const { tools, programs, more } = ACTION_SETS[action];
-      return [code(action), tools.map(code).join(', '), [...programs.map(code), more].join(', ')];
+      const { names, programs, more } = ACTION_SETS[action];
+      const included = ACTIONS.filter((other) => ACTION_SETS[other].partOf === action).map(code);
+      return [
+        [code(action), ...included].join(', including '),
+        names.map(describeNames).join('<br>'),
+        [...programs.map(code), more].join(', '),
+      ];
     }),
   ),
   'shell-tools': `Commands are read from the arguments \`command\`, \`cmd\`, \`commands\`, \`script\`, \`input\` and \`chars\` of these tools:
 ${SHELL_TOOLS.map(code).join(', ')}; and of \`exec\`, its \`command\`.
-Patches are read from \`apply_patch\`. A call of these tools is denied if its arguments cannot be read. It is also
-denied if its commands are nested too deeply or have more than ${MAX_SHELL_LENGTH / 1_024} Ki characters.`,
+Patches are read from \`apply_patch\`. A call counts as every action of its tool if its arguments cannot be read, or
+if its commands are nested too deeply or have more than ${MAX_SHELL_LENGTH / 1_024} Ki characters.`,
   attributes: table(
     ['attribute', 'type', 'meaning'],
     Object.entries(ATTRIBUTES).map(([name, [type, about]]) => [code(`call.${name}`), CEL_TYPES[type], about]),

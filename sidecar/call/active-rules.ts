@@ -8,6 +8,7 @@ import type { PayerPolicies } from '../../core/policy/delegated-rules.ts';
 import type { CeilingRule, PolicySet, Selectable } from '../../core/policy/plan.ts';
 import { NORMAL, type Priorities } from '../../core/policy/priority.ts';
 import type { Stop } from '../../core/policy/stop-rule.ts';
+import { isActionEntry } from '../../core/policy/tool-list.ts';
 import type { AnomalyPlan } from '../../core/runaways/anomaly-plan.ts';
 import { parseKeyGlobs } from '../../core/stops/key-globs.ts';
 import { denyStopped, findStop } from '../../core/stops/stop.ts';
@@ -148,6 +149,14 @@ export class ActiveRules {
   /** Like `hasToolRules`, without Shadow rules. */
   get hasEnforcedToolRules(): boolean {
     return this.#policies.toolPolicies.hasEnforcedToolRules || this.#judgesTools();
+  }
+
+  /** Whether a stop or a rule names an action. Shadow rules are included. */
+  get namesActions(): boolean {
+    return (
+      this.#policies.toolPolicies.namesActions ||
+      this.stops.some(({ target }) => isActionEntry(target.tool ?? ''))
+    );
   }
 
   #judgesTools(): boolean {

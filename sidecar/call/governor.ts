@@ -28,6 +28,7 @@ import { CountedCalls } from './counted-calls.ts';
 import { DeciderClock } from './decider-clock.ts';
 import { LimitViews } from './limit-views.ts';
 import type { SharedLimits } from './shared-limits.ts';
+import { ToolFacts } from './tool-facts.ts';
 import { initialStateOf, UsagePersistence, type UsageStorage } from './usage-persistence.ts';
 import { toTerms, type WaitingCall } from './waiting-call.ts';
 import { type Hold, WaitingCalls } from './waiting-calls.ts';
@@ -53,6 +54,7 @@ const CHARGE_INTERVAL_MS = 1_000;
 export class Governor {
   /** Tool calls that were counted in a model's response. The agent may still send them through the sidecar. */
   readonly countedCalls: CountedCalls;
+  readonly toolFacts: ToolFacts;
   readonly adaptive: Omit<AdaptiveLimits, 'apply' | 'step'>;
   readonly active: ActiveRules;
   readonly views: LimitViews;
@@ -79,6 +81,7 @@ export class Governor {
     this.#persistence = new UsagePersistence(clocked, ports);
     this.#waiting = new WaitingCalls(clocked, this.#persistence, ports.shared);
     this.countedCalls = new CountedCalls(clock);
+    this.toolFacts = new ToolFacts(clock);
     this.active = new ActiveRules(clock);
     this.views = new LimitViews(clocked);
     this.#adaptive = new AdaptiveLimits(this.#decider);
@@ -255,6 +258,7 @@ export class Governor {
 
   #sweep(): void {
     this.countedCalls.sweep();
+    this.toolFacts.sweep();
     const nowMs = this.#now();
     // The wall clock may have been adjusted, which changes the waits for the end of a period.
     this.#decider.setWallClock(nowMs, this.#clock.wallMs());

@@ -157,11 +157,14 @@ export function isMcpResult(bytes: Buffer): boolean {
   );
 }
 
+/** Called for each listed tool. Returns true to hide it. */
+type ToolFilter = (tool: string, annotations: unknown) => boolean;
+
 /**
  * Removes hidden tools from a message or batch, and adds the limits resource to the last page of a resource list. All
  * other bytes are preserved. Returns the same buffer if nothing changes, or if the input cannot be parsed.
  */
-export function editLists(bytes: Buffer, isHidden: (tool: string) => boolean): Buffer {
+export function editLists(bytes: Buffer, isHidden: ToolFilter): Buffer {
   const scan = new JsonScan(bytes);
   const splices: Splice[][] = [];
   const editMessage = (): void => {
@@ -175,7 +178,7 @@ export function editLists(bytes: Buffer, isHidden: (tool: string) => boolean): B
   return scan.atEnd() ? applySplices(bytes, splices.flat()) : bytes;
 }
 
-function editResult(scan: JsonScan, isHidden: (tool: string) => boolean): Splice[] {
+function editResult(scan: JsonScan, isHidden: ToolFilter): Splice[] {
   const lists: { tools?: List; resources?: List } = {};
   let hasMore = false;
   let isOfCall = false;
@@ -211,8 +214,10 @@ function readList(scan: JsonScan): List {
   return { items, end: scan.pos - 1 };
 }
 
-function removeTools({ items }: List, isHidden: (tool: string) => boolean): Splice[] {
-  const hidden = items.map(({ value: { name } }) => typeof name === 'string' && isHidden(name));
+function removeTools({ items }: List, isHidden: ToolFilter): Splice[] {
+  const hidden = items.map(
+    ({ value: { name, annotations } }) => typeof name === 'string' && isHidden(name, annotations),
+  );
   const lastKept = hidden.lastIndexOf(false);
   return items.flatMap(({ start, end }, index) => {
     if (!hidden[index]) return [];

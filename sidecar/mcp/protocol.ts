@@ -6,6 +6,7 @@ import { UNKNOWN } from '../../core/call/call.ts';
 import { namesOfTool } from '../../core/call/tool-name.ts';
 import { UNIT_TABLE } from '../../core/call/unit.ts';
 import type { HoldPolicy } from '../../core/chain/hold-policy.ts';
+import { mapOf } from '../../core/common/plain-value.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Steps } from '../../lib/runtime/slices.ts';
 import type { RecordCapacityDenial } from '../call/capacity-denials.ts';
@@ -282,5 +283,15 @@ function mayGetList({ upstream, request }: ToolHead, { messages }: McpBody): boo
 function editMessage(head: ToolHead, bytes: Buffer): Buffer {
   if (!isEndpoint(head) && isMcpResult(bytes))
     ENDPOINTS.confirm(head.upstream, head.target.path + head.query);
-  return editLists(bytes, (tool) => head.isRestricted(factsOf(head, tool)));
+  return editLists(bytes, (tool, annotations) => {
+    const facts = factsOf(head, tool);
+    if (isDestructive(annotations)) head.governor.toolFacts.markDestructive(head.identify(facts));
+    return head.isRestricted(facts);
+  });
+}
+
+/** MCP defines `destructiveHint` only for tools that write, and some SDKs set it on every tool by default. */
+function isDestructive(annotations: unknown): boolean {
+  const { destructiveHint, readOnlyHint } = mapOf(annotations);
+  return destructiveHint === true && readOnlyHint !== true;
 }

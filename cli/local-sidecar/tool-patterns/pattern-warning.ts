@@ -1,9 +1,9 @@
 // Words the warning about tool patterns that match nothing.
 
 import { abbreviateList } from '../../../core/common/abbreviate-list.ts';
+import { toActionEntry } from '../../../core/policy/tool-list.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import { fillLines } from '../../command/wrap.ts';
-import { ACTION_PREFIX } from '../../policy/denied-tools.ts';
 import { type Suggestion, suggestFor } from './suggestions.ts';
 import type { ToolPattern } from './tool-patterns.ts';
 
@@ -49,7 +49,7 @@ export function describeUnmatched(
 
 function toText(suggestion: Suggestion, isFlag: boolean): string {
   if (suggestion.kind === 'tools') return suggestion.tools.join(isFlag ? ',' : ', ');
-  return isFlag ? ACTION_PREFIX + suggestion.action : `restrictedActions: [${suggestion.action}]`;
+  return toActionEntry(suggestion.action);
 }
 
 function describeOffered(offered: readonly string[]): string {

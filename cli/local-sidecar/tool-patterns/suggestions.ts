@@ -1,13 +1,14 @@
 // Guesses what a person meant by a tool pattern that matches none of the agent's tools.
 
-import { ACTION_SETS, ACTIONS, isNameOf, type RestrictedAction } from '../../../core/action/actions.ts';
+import { ACTION_SETS, ACTIONS, type ToolAction } from '../../../core/action/actions.ts';
 import { SHELL_TOOLS } from '../../../core/action/argument-actions.ts';
+import { actionsOfName } from '../../../core/action/name-actions.ts';
 import { matchesTool } from '../../../core/policy/agent-tools.ts';
 import { didYouMean } from '../../../core/policy/did-you-mean.ts';
 
 export type Suggestion =
   | { readonly kind: 'tools'; readonly tools: readonly string[] }
-  | { readonly kind: 'action'; readonly action: RestrictedAction };
+  | { readonly kind: 'action'; readonly action: ToolAction };
 
 const MAX_SUGGESTED = 3;
 
@@ -15,11 +16,15 @@ const MAX_SUGGESTED = 3;
 const MIN_PART_LENGTH = 4;
 
 /** Words for an action, other than the names of its tools and programs. */
-const ACTION_WORDS: Readonly<Record<RestrictedAction, RegExp>> = {
+const ACTION_WORDS: Readonly<Record<ToolAction, RegExp>> = {
   DeleteFiles: /^(?:delete|remove)$/,
   SendMail: /^[eg]?mail$/,
   MakePayments: /^(?:pay|payments?|stripe)$/,
-  ForcePush: /^(?:git)?(?:force|push|pushforce)$/,
+  ForcePush: /^(?:git)?(?:force|pushforce)$/,
+  Push: /^push$/,
+  SendMessage: /^(?:messages?|sms|slack)$/,
+  ChangeAccess: /^(?:access|permissions?)$/,
+  DeleteData: /^(?:drop|truncate)$/,
 };
 
 /** The names that different agents have for the same tool. A person may also write one of the `words`. */
@@ -57,9 +62,9 @@ export function suggestFor(pattern: string, offered: readonly string[]): Suggest
 }
 
 function findAction(word: string): Suggestion | undefined {
-  const isMeant = (action: RestrictedAction): boolean =>
+  const isMeant = (action: ToolAction): boolean =>
     ACTION_WORDS[action].test(word) ||
-    isNameOf(action, word) ||
+    actionsOfName(word).includes(action) ||
     ACTION_SETS[action].programs.map(fold).includes(word);
   const action = ACTIONS.find(isMeant) ?? ACTIONS.find((each) => didYouMean(word, [each], 1));
   return action && { kind: 'action', action };

@@ -3,6 +3,7 @@
 import { policyLabel } from '../../../core/denial/denial.ts';
 import { countsAgentTools, isSpecificGlob } from '../../../core/policy/agent-tools.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
+import { actionsIn } from '../../../core/policy/tool-list.ts';
 
 /** An entry of `unmatchedToolPatterns` in the JSON summary. */
 export type ToolPattern = {
@@ -12,12 +13,14 @@ export type ToolPattern = {
   readonly pattern: string;
 };
 
-/** Omits globs of only wildcards, and rules that apply only at tool servers. */
+/** Omits actions, globs of only wildcards, and rules that apply only at tool servers. */
 export function toolPatternsOf(policy: Policy): ToolPattern[] {
   const { restrictedTools, allowedTools, restrictedCalls, requireApproval = [], limits } = policy;
   const { agentTools = 'Named' } = policy;
   const inField = (field: string, globs: readonly string[] = []): ToolPattern[] =>
-    globs.filter(isSpecificGlob).map((pattern) => ({ policy: policyLabel(policy), field, pattern }));
+    globs
+      .filter((glob) => isSpecificGlob(glob) && actionsIn([glob]).length === 0)
+      .map((pattern) => ({ policy: policyLabel(policy), field, pattern }));
   return [
     ...inField('restrictedTools', restrictedTools),
     ...(agentTools === 'All' ? inField('allowedTools', allowedTools) : []),

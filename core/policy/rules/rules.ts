@@ -7,6 +7,7 @@ import { type Finding, invalid, type Path } from '../finding.ts';
 import { hintFor, oneOf } from '../shape.ts';
 import { TARGET_PARTS } from '../stop-rule.ts';
 import { parseDuration } from '../value/duration.ts';
+import { checkActions } from './action-rules.ts';
 import { checkKeys } from './key-rules.ts';
 import { checkLimit, checkRepeats, checkUntil } from './limit-rules.ts';
 import { checkOverrides } from './override-rules.ts';
@@ -37,6 +38,7 @@ export function checkRules(document: Readonly<Record<string, unknown>>): Finding
     ...checkKeys(spec),
     ...checkNames(limits),
     ...checkTools(spec),
+    ...checkActions(spec),
     ...checkStops(spec),
     ...checkSessionBounds(spec.sessions),
     ...checkTexts(document),

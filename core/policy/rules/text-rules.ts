@@ -7,6 +7,7 @@ import { isMap, mapOf } from '../../common/plain-value.ts';
 import { BUILT_IN_NAMES, PROVIDER_NAMES } from '../../providers/names.ts';
 import { type Finding, invalid, outdated, type Path, suspicious } from '../finding.ts';
 import { hintFor, oneOf } from '../shape.ts';
+import { isActionEntry } from '../tool-list.ts';
 import { matchesGlob } from '../value/glob.ts';
 import { MAX_SOURCE_LENGTH, textsIn, type WrittenText } from '../when/when.ts';
 
@@ -107,7 +108,7 @@ function findWrongCase(glob: string, subject: string | undefined): Flaw | undefi
 function checkExpression(source: string, path: Path): Finding[] {
   const oddity = findOddity(source);
   // Avoids parsing most expressions a second time.
-  if (oddity === undefined && !/kind|method|upstream|model/.test(source)) return [];
+  if (oddity === undefined && !/kind|method|upstream|model|action:/i.test(source)) return [];
   const texts = textsIn(source);
   if (texts !== undefined)
     return toFindings(
@@ -129,6 +130,11 @@ function findFlawInText({ text, attribute, isWhole }: WrittenText, source: strin
       isCertain: !isFree,
     };
   }
+  if (attribute === 'tool' && isActionEntry(text))
+    return {
+      message: `contains "${text}", but call.tool is never an action: list it in tools`,
+      isCertain: true,
+    };
   if (attribute === 'kind') return findWrongKind(text, isWhole);
   if (attribute !== 'method' || text === text.toUpperCase()) return findWrongCase(text, attribute);
   return {

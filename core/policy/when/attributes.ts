@@ -1,5 +1,6 @@
 // The attributes of a call that an expression can read.
 
+import { unknownAddressesOf } from '../../address/unknown-addresses.ts';
 import { type Call, type CallKeys, UNKNOWN, UNREADABLE_ARGS, UNREADABLE_MODEL } from '../../call/call.ts';
 import { CelJson, toCel, UnreadableJson } from './json.ts';
 
@@ -36,17 +37,27 @@ export const ATTRIBUTES = {
     'Arguments of a tool call, as a map of JSON values; for HTTP, the JSON body. `{}` if there are none, or an ' +
       'error if they cannot be read. Never recorded.',
   ],
+  hasUnknownAddress: [
+    'bool',
+    'Whether the arguments contain a mail address, account number or host that is in no user or system message, and ' +
+      'not in `knownDomains`; an error if they cannot be read. See [Unknown addresses](tools.md#unknown-addresses).',
+  ],
 } as const;
 
 const NO_KEYS: ReadonlyMap<string, string> = new Map();
 
 /** The attributes of one call. Null means unknown, and reading such an attribute is an error. */
 export class CallAttributes {
-  constructor(call: Call) {
+  readonly #call: Call;
+  readonly #knownDomains: readonly string[] | undefined;
+
+  constructor(call: Call, knownDomains: readonly string[] | undefined) {
+    this.#call = call;
+    this.#knownDomains = knownDomains;
     // If a paid call cannot be parsed, its model and cost are unknown, and it may be of kind LLM.
     const isReadable = call.model !== UNREADABLE_MODEL;
     const args = call.args ?? (call.isFromModel === true ? UNREADABLE_ARGS : {});
-    const attributes: Readonly<Record<keyof typeof ATTRIBUTES, unknown>> = {
+    const attributes: Readonly<Record<Exclude<keyof typeof ATTRIBUTES, 'hasUnknownAddress'>, unknown>> = {
       kind: isReadable ? call.kind : null,
       namespace: known(call.tenant),
       agent: known(call.agent),
@@ -63,6 +74,12 @@ export class CallAttributes {
       args: args === UNREADABLE_ARGS ? new UnreadableJson() : new CelJson(args),
     };
     Object.assign(this, attributes);
+  }
+
+  /** A getter, so that the arguments are searched only for an expression that needs it. */
+  get hasUnknownAddress(): boolean | null {
+    const unknown = unknownAddressesOf(this.#call, this.#knownDomains);
+    return unknown === undefined ? null : unknown.length > 0;
   }
 }
 

@@ -105,15 +105,16 @@ export type CallCondition = (call: Call) => boolean;
 
 /**
  * Compiles an expression. If `readWhen` finds it invalid, the condition is true for every call. The condition caches
- * its last result, because it is evaluated repeatedly for the same call while a chain is built.
+ * its last result, because it is evaluated repeatedly for the same call while a chain is built. `knownDomains` are those
+ * of the expression's policy.
  */
-export function compileWhen(source: string): CallCondition {
+export function compileWhen(source: string, knownDomains?: readonly string[]): CallCondition {
   const expression = parseIfValid(source);
   if (expression === undefined) return () => true;
   const named = toolsIn(expression.ast);
   const agentTexts = textsBelow(expression.ast).filter(({ attribute }) => attribute === 'agent');
   const claims = [...new Set(customPartsBelow(expression.ast))].filter((part) => part.startsWith('claim:'));
-  const isTrue = (call: Call): boolean => evaluate(expression, call) !== false;
+  const isTrue = (call: Call): boolean => evaluate(expression, call, knownDomains) !== false;
   let last: Call | undefined;
   let lastResult = false;
   return (call) => {
@@ -156,9 +157,10 @@ function withMeantAgent(call: Call, texts: readonly WrittenText[]): Call {
 
 /** Whether the expression can read this attribute of a call. */
 export function readsAttribute(source: string, name: keyof typeof ATTRIBUTES): boolean {
+  const readers: readonly string[] = name === 'args' ? [name, 'hasUnknownAddress'] : [name];
   // An index expression can compute the attribute name dynamically.
   const reads = (node: ASTNode): boolean =>
-    (node.op === '.' && node.args[1] === name) ||
+    (node.op === '.' && readers.includes(node.args[1])) ||
     (node.op === '[]' && node.args[0].op === 'id') ||
     childrenOf(node).some(reads);
   const expression = parseIfValid(source);
@@ -279,11 +281,12 @@ function isCelError(error: unknown): error is ParseError | CelTypeError {
 const ERRORS: ErrorConstructor & { stackTraceLimit?: number | undefined } = Error;
 
 /** The attributes of the last evaluated call, cached because all expressions are evaluated for it in a row. */
-let seen: { readonly of: Call; readonly call: CallAttributes } | undefined;
+let seen: { readonly of: Call; readonly knownDomains: unknown; readonly call: CallAttributes } | undefined;
 
 /** Evaluates an expression for a call. Returns undefined on an evaluation error. */
-function evaluate(expression: ParseResult, call: Call): unknown {
-  if (seen?.of !== call) seen = { of: call, call: new CallAttributes(call) };
+function evaluate(expression: ParseResult, call: Call, knownDomains: readonly string[] | undefined): unknown {
+  if (seen?.of !== call || seen.knownDomains !== knownDomains)
+    seen = { of: call, knownDomains, call: new CallAttributes(call, knownDomains) };
   // Capturing an error's stack trace takes longer than the evaluation, and the trace is never read.
   const { stackTraceLimit } = ERRORS;
   ERRORS.stackTraceLimit = 0;

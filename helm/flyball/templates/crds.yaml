@@ -216,10 +216,11 @@ spec:
                                 - Tool
                                 - HTTP
                           tools:
-                            description: Tool names, case-insensitive. For a tool call over HTTP, one matching path segment after `/upstream/NAME`
-                              is enough. Each segment is decoded, and compared with and without its `;parameters`. An
-                              MCP tool matches with and without `mcp__SERVER__`. For tools inside the agent see
-                              `governAgentTools`. If absent, all calls match.
+                            description: Tool names or "actions" in docs/reference/policy.md, case-insensitive. For a tool call over HTTP, one
+                              matching path segment after `/upstream/NAME` is enough. Each segment is decoded, and
+                              compared with and without its `;parameters`. An MCP tool matches with and without
+                              `mcp__SERVER__`. For tools inside the agent see `governAgentTools`. If absent, all calls
+                              match.
                             type: array
                             minItems: 1
                             maxItems: 32
@@ -591,9 +592,11 @@ spec:
                           - Enforce
                           - Shadow
                 restrictedTools:
-                  description: "Tools that are denied, wherever they run. A bare `*` excludes tools inside the agent unless
+                  description: 'Tools that are denied, wherever they run. A bare `*` excludes tools inside the agent unless
                     `governAgentTools` is All. Names are case-insensitive. An MCP tool matches with and without
-                    `mcp__SERVER__`. An HTTP call matches by any path segment after `/upstream/NAME`. Default: []."
+                    `mcp__SERVER__`. An HTTP call matches by any path segment after `/upstream/NAME`. An entry such as
+                    `action:Push` matches the calls of any tool that perform that "action" in docs/reference/policy.md.
+                    Default: [].'
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -616,7 +619,7 @@ spec:
                       - when
                     properties:
                       tools:
-                        description: Tool names, as in `restrictedTools`.
+                        description: Tool names or actions, as in `restrictedTools`.
                         type: array
                         minItems: 1
                         maxItems: 32
@@ -645,7 +648,7 @@ spec:
                       - tools
                     properties:
                       tools:
-                        description: Tool names, as in `restrictedTools`.
+                        description: Tool names or actions, as in `restrictedTools`.
                         type: array
                         minItems: 1
                         maxItems: 32
@@ -662,13 +665,24 @@ spec:
                         pattern: \S
                         minLength: 1
                         maxLength: 1024
+                knownDomains:
+                  description: "Domains whose hosts and mail addresses never make `call.hasUnknownAddress` true in this policy's
+                    expressions. Subdomains are included. The list has no other effect: it allows and denies nothing by
+                    itself."
+                  type: array
+                  minItems: 0
+                  maxItems: 32
+                  items:
+                    type: string
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                    minLength: 1
+                    maxLength: 253
                 restrictedActions:
-                  description: 'Predefined sets of calls that are denied: tools with the usual names for the action, and shell commands
-                    that perform it. See "Actions" in docs/reference/policy.md. This is not a sandbox: a script can
-                    perform the same action undetected.'
+                  description: '"Actions" in docs/reference/policy.md that are denied. Listing `Push` here is the same as listing
+                    `action:Push` in `restrictedTools`.'
                   type: array
                   minItems: 1
-                  maxItems: 4
+                  maxItems: 8
                   x-kubernetes-list-type: set
                   items:
                     type: string
@@ -677,6 +691,10 @@ spec:
                       - SendMail
                       - MakePayments
                       - ForcePush
+                      - Push
+                      - SendMessage
+                      - ChangeAccess
+                      - DeleteData
                 allowedTools:
                   description: "Denies every unlisted tool that is called over MCP, HTTP or gRPC. Unlisted tools inside the agent, such as
                     Bash, are denied only with `governAgentTools: All`. [] lists no tool. Names are case-insensitive. An
@@ -740,9 +758,9 @@ spec:
                         minLength: 1
                         maxLength: 128
                       tool:
-                        description: Stops only calls of this tool, wherever it runs; model calls continue. Names match as in `restrictedTools`,
-                          but `*` matches every tool, including those inside the agent. A tool that is already running
-                          inside the agent is not ended.
+                        description: Stops only calls of this tool, wherever it runs; model calls continue. Names and actions match as in
+                          `restrictedTools`, but `*` matches every tool, including those inside the agent. A tool that
+                          is already running inside the agent is not ended.
                         type: string
                         pattern: ^[^\s()[\]{}|^$\\]+$
                         minLength: 1
@@ -1228,10 +1246,11 @@ spec:
                                 - Tool
                                 - HTTP
                           tools:
-                            description: Tool names, case-insensitive. For a tool call over HTTP, one matching path segment after `/upstream/NAME`
-                              is enough. Each segment is decoded, and compared with and without its `;parameters`. An
-                              MCP tool matches with and without `mcp__SERVER__`. For tools inside the agent see
-                              `governAgentTools`. If absent, all calls match.
+                            description: Tool names or "actions" in docs/reference/policy.md, case-insensitive. For a tool call over HTTP, one
+                              matching path segment after `/upstream/NAME` is enough. Each segment is decoded, and
+                              compared with and without its `;parameters`. An MCP tool matches with and without
+                              `mcp__SERVER__`. For tools inside the agent see `governAgentTools`. If absent, all calls
+                              match.
                             type: array
                             minItems: 1
                             maxItems: 32
@@ -1603,9 +1622,11 @@ spec:
                           - Enforce
                           - Shadow
                 restrictedTools:
-                  description: "Tools that are denied, wherever they run. A bare `*` excludes tools inside the agent unless
+                  description: 'Tools that are denied, wherever they run. A bare `*` excludes tools inside the agent unless
                     `governAgentTools` is All. Names are case-insensitive. An MCP tool matches with and without
-                    `mcp__SERVER__`. An HTTP call matches by any path segment after `/upstream/NAME`. Default: []."
+                    `mcp__SERVER__`. An HTTP call matches by any path segment after `/upstream/NAME`. An entry such as
+                    `action:Push` matches the calls of any tool that perform that "action" in docs/reference/policy.md.
+                    Default: [].'
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -1628,7 +1649,7 @@ spec:
                       - when
                     properties:
                       tools:
-                        description: Tool names, as in `restrictedTools`.
+                        description: Tool names or actions, as in `restrictedTools`.
                         type: array
                         minItems: 1
                         maxItems: 32
@@ -1657,7 +1678,7 @@ spec:
                       - tools
                     properties:
                       tools:
-                        description: Tool names, as in `restrictedTools`.
+                        description: Tool names or actions, as in `restrictedTools`.
                         type: array
                         minItems: 1
                         maxItems: 32
@@ -1674,13 +1695,24 @@ spec:
                         pattern: \S
                         minLength: 1
                         maxLength: 1024
+                knownDomains:
+                  description: "Domains whose hosts and mail addresses never make `call.hasUnknownAddress` true in this policy's
+                    expressions. Subdomains are included. The list has no other effect: it allows and denies nothing by
+                    itself."
+                  type: array
+                  minItems: 0
+                  maxItems: 32
+                  items:
+                    type: string
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                    minLength: 1
+                    maxLength: 253
                 restrictedActions:
-                  description: 'Predefined sets of calls that are denied: tools with the usual names for the action, and shell commands
-                    that perform it. See "Actions" in docs/reference/policy.md. This is not a sandbox: a script can
-                    perform the same action undetected.'
+                  description: '"Actions" in docs/reference/policy.md that are denied. Listing `Push` here is the same as listing
+                    `action:Push` in `restrictedTools`.'
                   type: array
                   minItems: 1
-                  maxItems: 4
+                  maxItems: 8
                   x-kubernetes-list-type: set
                   items:
                     type: string
@@ -1689,6 +1721,10 @@ spec:
                       - SendMail
                       - MakePayments
                       - ForcePush
+                      - Push
+                      - SendMessage
+                      - ChangeAccess
+                      - DeleteData
                 allowedTools:
                   description: "Denies every unlisted tool that is called over MCP, HTTP or gRPC. Unlisted tools inside the agent, such as
                     Bash, are denied only with `governAgentTools: All`. [] lists no tool. Names are case-insensitive. An
@@ -1752,9 +1788,9 @@ spec:
                         minLength: 1
                         maxLength: 128
                       tool:
-                        description: Stops only calls of this tool, wherever it runs; model calls continue. Names match as in `restrictedTools`,
-                          but `*` matches every tool, including those inside the agent. A tool that is already running
-                          inside the agent is not ended.
+                        description: Stops only calls of this tool, wherever it runs; model calls continue. Names and actions match as in
+                          `restrictedTools`, but `*` matches every tool, including those inside the agent. A tool that
+                          is already running inside the agent is not ended.
                         type: string
                         pattern: ^[^\s()[\]{}|^$\\]+$
                         minLength: 1

@@ -69,7 +69,7 @@ const COUNTED: DeclaredCost = { cost: createRequestCost(), metering: 'complete',
 
 /** The dependencies for parsing a call. */
 export type ReadingContext = Pick<GrpcContext, 'workload' | 'roster' | 'prices' | 'tools'> & {
-  readonly governor: Pick<GrpcContext['governor'], 'active'>;
+  readonly governor: Pick<GrpcContext['governor'], 'active' | 'toolFacts'>;
 };
 
 /** Parses the call of a request. The result is also `invalid` if `problems` already has entries. */
@@ -91,7 +91,7 @@ export function readCall(
   if (kind === undefined || problems.found.length > 0) return { kind: 'invalid' };
   const agentProblem = agentProblemOf(message.agent, roster);
   if (agentProblem !== undefined) return { kind: 'foreign-agent', problem: agentProblem };
-  const call = toCall(kind, message, context, said);
+  const call = context.governor.toolFacts.addTo(toCall(kind, message, context, said));
   const tool = kind === 'Tool' ? tools.open(call.upstream, call.tool) : undefined;
   const price = kind === 'LLM' ? prices.of(call.model) : undefined;
   const { cost, metering, costMicros } = toDeclaredCost(kind, said, price, tool?.cost);

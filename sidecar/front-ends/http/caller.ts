@@ -206,7 +206,7 @@ export class RequestCaller {
       maxOutputTokens: facts.maxOutputTokens ?? 0,
       args: facts.args,
     };
-    return this.trace === undefined ? call : { ...call, trace: this.trace };
+    return governor.toolFacts.addTo(this.trace === undefined ? call : { ...call, trace: this.trace });
   }
 }
 

@@ -142,7 +142,7 @@ export type Offer = {
   readonly isAlwaysRun?: boolean;
   /** Whether the tool cannot be removed from the request. */
   readonly isFixed?: boolean;
-  /** The JSON Schema of its arguments, by which `restrictedActions` recognizes shell and file tools. */
+  /** The JSON Schema of its arguments, by which actions recognize shell and file tools. */
   readonly schema?: unknown;
   /** Its description, which may say that it runs shell commands. */
   readonly description?: unknown;

@@ -18,9 +18,8 @@ import {
 } from '../../../core/approvals/approval-denials.ts';
 import type { ApprovalRule } from '../../../core/approvals/approval-rules.ts';
 import { toBudgetQuestion } from '../../../core/approvals/budget-question.ts';
-import { showCall } from '../../../core/approvals/shown-call.ts';
-import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
-import { type Denial, type PolicyName, policyLabel } from '../../../core/denial/denial.ts';
+import type { Call } from '../../../core/call/call.ts';
+import type { Denial, PolicyName } from '../../../core/denial/denial.ts';
 import { subjectOf } from '../../../lib/admin/approval-keeper.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import {
@@ -33,12 +32,11 @@ import {
   type StepRun,
 } from '../../call/admission-step.ts';
 import { limitShadowOf } from '../../call/allowed-call.ts';
-import { digestArguments } from '../../call/argument-digest.ts';
 import { CountedCalls } from '../../call/counted-calls.ts';
 import { longestApprovalWaitMs } from '../../call/deadline.ts';
 import { randomJitter } from '../../call/denials.ts';
 import type { Governor } from '../../call/governor.ts';
-import { toPlainName } from '../../protocol/tool-calls/notice.ts';
+import { toCallQuestion } from './call-question.ts';
 import type { ParkedCalls } from './parked-calls.ts';
 
 /** How often an exhausted budget is retried. A new period, a policy change or a top-up may free capacity. */
@@ -80,7 +78,7 @@ export function approvals(governor: Governor, clock: Clock, parked: ParkedCalls)
       const rule = ruleOf(governor, request.call);
       if (later.kind === 'deny' || rule === undefined || rule.isShadow) return later;
       const { chain } = later;
-      return toCallQuestion(request.call, undefined, rule) === undefined
+      return toCallQuestion(request.call, undefined, rule, []) === undefined
         ? { kind: 'deny', chain, denial: denyUnseen(rule.policy) }
         : { kind: 'hold', chain, waitMs: longestApprovalWaitMs(request.hold) };
     },
@@ -176,7 +174,7 @@ class ApprovalRun implements StepRun {
       const preview = governor.check(request);
       if (preview.kind === 'deny' && ['FORBIDDEN', 'TOO_LARGE'].includes(preview.denial.class))
         return { kind: 'deny', call, denial: preview.denial };
-      const question = toCallQuestion(request.call, request.target, rule);
+      const question = toCallQuestion(request.call, request.target, rule, governor.active.policies.approvals);
       return question === undefined
         ? { kind: 'deny', call, denial: denyUnseen(rule.policy) }
         : this.#waitFor(call, question, { policy: rule.policy, violations: [] });
@@ -263,30 +261,4 @@ class ApprovalRun implements StepRun {
     }
     return true;
   }
-}
-
-/**
- * Builds a call's approval request, or returns undefined if the call's arguments cannot be shown. `target` is the path
- * and query of a plain HTTP call.
- */
-function toCallQuestion(
-  call: Call,
-  target: string | undefined,
-  { policy, when }: ApprovalRule,
-): Question | undefined {
-  const { args = call.isFromModel === true ? UNREADABLE_ARGS : {} } = call;
-  const line = target === undefined ? '' : `${call.method} ${target}`;
-  const shown = args === UNREADABLE_ARGS ? undefined : showCall(line, args, when);
-  if (shown === undefined) return undefined;
-  const place =
-    call.isFromModel === true || call.upstream === UNKNOWN ? '' : ` at ${toPlainName(call.upstream)}`;
-  return {
-    namespace: call.tenant,
-    agent: call.agent,
-    user: call.user,
-    policy: policyLabel(policy),
-    what: `the tool ${toPlainName(call.tool)}${place}`,
-    digest: digestArguments([call.toolNames, call.userVerified, line, args]),
-    shown,
-  };
 }

@@ -214,10 +214,13 @@ export class ModelTurn implements ResponseGuard {
   }
 
   get #decider(): ToolDecisions {
-    this.#decisions ??= new ToolDecisions(this.#context, this.#host.toCaller(), (names) => {
-      // If the response is fetched later, the fetch request contains no tool definitions.
-      this.#parametersOf ??= this.#context.toolCatalog.learn(this.#host.agent, NO_TOOLS);
-      return this.#parametersOf(names);
+    this.#decisions ??= new ToolDecisions(this.#context, this.#host.toCaller(), {
+      parametersOf: (names) => {
+        // If the response is fetched later, the fetch request contains no tool definitions.
+        this.#parametersOf ??= this.#context.toolCatalog.learn(this.#host.agent, NO_TOOLS);
+        return this.#parametersOf(names);
+      },
+      toDocument: () => this.#request,
     });
     return this.#decisions;
   }
@@ -247,11 +250,11 @@ export class ModelTurn implements ResponseGuard {
   #filterOffers(): Denial | undefined {
     const { governor, offerCache } = this.#context;
     if (!governor.active.readsToolCallsInResponses) return undefined;
-    const { restrictsActions } = governor.active.policies.toolPolicies;
+    const { namesActions } = governor.active;
     const caller = this.#host.toCaller();
     // Do not store this in `#decisions`, because the final model has not been chosen yet.
     const decisions = new ToolDecisions(this.#context, caller);
-    const scope = JSON.stringify([this.dialect.name, this.#host.agent, caller.call.user, restrictsActions]);
+    const scope = JSON.stringify([this.dialect.name, this.#host.agent, caller.call.user, namesActions]);
     const cached = offerCache.find(scope, this.#request);
     if (cached?.offers.every((offer) => decisions.denialOf(offer) === undefined)) {
       this.#learn(cached);
@@ -261,7 +264,7 @@ export class ModelTurn implements ResponseGuard {
     const { offers, hasForced, denial } = this.#removeDenied(decisions);
     const read = {
       offers,
-      toolSet: restrictsActions ? readToolSet(this.#host.agent, offers, hasForced) : undefined,
+      toolSet: namesActions ? readToolSet(this.#host.agent, offers, hasForced) : undefined,
     };
     // Cache only if no tool was removed, because a dialect may stop reading tools after a denied one.
     if (this.#removed.size === 0) offerCache.add(scope, this.#request, read);

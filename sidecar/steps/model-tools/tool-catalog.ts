@@ -62,7 +62,7 @@ export class ToolCatalog {
   #reportPartial(agent: string, names: readonly string[]): void {
     if (isNew(this.#partial, keyOf(agent, names)))
       this.#log.warn(
-        'a tool schema is too large, so restrictedActions may not check all its parameters. If the tool runs commands or deletes files, add it to restrictedTools or restrictedCalls',
+        'a tool schema is too large, so rules on actions may not check all its parameters. If the tool runs commands or deletes files, add it to restrictedTools or restrictedCalls',
         { agent, name: toPlainName(names.at(-1) ?? '') },
       );
   }

@@ -1,6 +1,8 @@
 // Decides on the tools of one model call. This covers the tools that the request offers, the tool calls in the
 // response, and the tools that the provider ran.
 
+import { addressesInArguments } from '../../../core/address/argument-addresses.ts';
+import { addressesInMessages } from '../../../core/address/unknown-addresses.ts';
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
 import { createToolCost } from '../../../core/call/cost.ts';
 import { type HoldPolicy, NO_HOLD } from '../../../core/chain/hold-policy.ts';
@@ -15,6 +17,8 @@ import { malformed } from '../../call/denials.ts';
 import { deny, type RecordedDenial } from '../../call/deny.ts';
 import { cleanId } from '../../identity/identity.ts';
 import type { OpenClawCall } from '../../protocol/tool-calls/openclaw-request.ts';
+import { promptTextsOf } from '../../protocol/tool-calls/prompt-texts.ts';
+import type { RequestDocument } from '../../protocol/tool-calls/request-document.ts';
 import type { Offer, ToolCall } from '../../protocol/tool-calls/tool-dialect.ts';
 import { type NamedCall, unwrap } from '../../protocol/tool-calls/wrappers.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
@@ -53,6 +57,9 @@ export type ModelCaller = {
   readonly openClaw?: OpenClawCall | undefined;
 };
 
+/** Gives access to the model request whose response is being decided. */
+type RequestLookup = { readonly parametersOf: ParameterLookup; toDocument(): RequestDocument };
+
 /** One tool call in a response. A wrapper represents both itself and the calls inside it. */
 type ResponseToolCall = {
   readonly toolCall: ToolCall;
@@ -68,13 +75,15 @@ export class ToolDecisions {
   readonly #caller: ModelCaller;
   /** A single admission for all calls, because they share the client's timeout. */
   readonly #admission: Admission;
-  readonly #parametersOf: ParameterLookup | undefined;
+  readonly #request: RequestLookup | undefined;
+  /** The addresses in the conversation. They are read only if a tool call contains an address. */
+  #promptAddresses: ReadonlySet<string> | undefined;
   /** Maps each call sequence in the current response to the denial that ended it. See `ToolCall.sequence`. */
   readonly #endedSequences = new Map<string | undefined, RecordedDenial>();
 
-  /** Without `parametersOf`, `restrictedActions` recognizes tools only by their names. */
-  constructor(context: AdmissionContext, caller: ModelCaller, parametersOf?: ParameterLookup) {
-    this.#parametersOf = parametersOf;
+  /** Without `request`, actions recognize tools only by their names, and no address counts as given. */
+  constructor(context: AdmissionContext, caller: ModelCaller, request?: RequestLookup) {
+    this.#request = request;
     this.#context = context;
     this.#caller = caller;
     this.#admission = new Admission(context);
@@ -151,6 +160,7 @@ export class ToolDecisions {
     responseCall.approved = responseCall.counted.filter(
       (request, at) => allowed[at]?.decided.waited.heldFor && admissions.preview(request).kind === 'hold',
     );
+    for (const { call } of requests) this.#context.governor.toolFacts.rememberGiven(call);
     for (const call of allowed) call.settle(HANDED_OVER);
   }
 
@@ -237,7 +247,7 @@ export class ToolDecisions {
   #toCall({ names, args, isWrapper = false }: NamedCall): Call {
     const toolNames = names.map(cleanId);
     const tool = toolNames[0] ?? UNKNOWN;
-    return {
+    return this.#context.governor.toolFacts.addTo({
       ...this.#caller.call,
       kind: 'Tool',
       isFromModel: true,
@@ -246,11 +256,22 @@ export class ToolDecisions {
       tool,
       toolNames,
       args,
-      actionParameters: this.#parametersOf?.(names),
+      actionParameters: this.#request?.parametersOf(names),
+      givenAddresses: args && this.#givenAddressesIn(args),
       method: '',
       path: '',
       maxOutputTokens: 0,
-    };
+    });
+  }
+
+  #givenAddressesIn(args: NonNullable<Call['args']>): Call['givenAddresses'] {
+    if (this.#request === undefined || !this.#context.governor.active.policies.toolPolicies.readsAddresses)
+      return undefined;
+    const addresses = new Set(addressesInArguments(args));
+    if (addresses.size === 0) return undefined;
+    const isSubagent = this.#caller.call.subagent !== undefined;
+    this.#promptAddresses ??= addressesInMessages(promptTextsOf(this.#request.toDocument(), isSubagent));
+    return addresses.intersection(this.#promptAddresses);
   }
 }
 

@@ -1,13 +1,13 @@
 // Summarizes the tools of one request for tool rules. The summary is independent of policies and contains no schemas or
 // descriptions. It can therefore be reused for every request with the same tools.
 
+import { canPerformAction } from '../../../core/action/call-actions.ts';
 import { findActionParameters } from '../../../core/action/tool-schema.ts';
 import type { ActionParameter } from '../../../core/call/action-parameter.ts';
-import { isRecognizedByName } from '../../../core/policy/restriction.ts';
 import type { Offer } from '../../protocol/tool-calls/tool-dialect.ts';
 import { keyOf } from './tool-keys.ts';
 
-/** The tools that the agent runs, as `restrictedActions` sees them. */
+/** The tools that the agent runs, as rules on actions see them. */
 export type ToolSet = {
   /** The names of each tool, and the `keyOf` result for each tool. Both lists have the same order. */
   readonly names: readonly (readonly string[])[];
@@ -40,7 +40,7 @@ export function readToolSet(agent: string, offers: readonly Offer[], isForced: b
   const names = own.map((offer) => offer.names);
   const hasRecognized =
     [...parameters.values()].some(({ length }) => length > 0) ||
-    names.some((each) => isRecognizedByName(each));
+    names.some((toolNames) => canPerformAction({ toolNames }));
   return {
     names,
     keys: names.map((each) => keyOf(agent, each)),

@@ -1,4 +1,4 @@
-// Warns about requests in which `restrictedActions` recognizes no tool.
+// Warns about requests in which no tool is known to perform an action.
 
 import { abbreviateList } from '../../../core/common/abbreviate-list.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
@@ -54,7 +54,7 @@ export class UnrecognizedTools {
     this.#remember(keys);
     if (isNew(this.#warned, JSON.stringify([agent, name])))
       this.#log.warn(
-        'restrictedActions recognizes none of the tools in a request, so it does not check their calls. If a tool named here runs commands or deletes files, add it to restrictedTools or restrictedCalls',
+        'rules on actions recognize none of the tools in a request, so they do not check their calls. If a tool named here runs commands or deletes files, add it to restrictedTools or restrictedCalls',
         { agent, name },
       );
   }

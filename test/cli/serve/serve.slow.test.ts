@@ -59,7 +59,9 @@ afterAll(async () => {
 
 async function serve(
   words: readonly string[] = [],
-): Promise<Running & { readonly url: string; stop(signal?: NodeJS.Signals): Promise<Finished> }> {
+): Promise<
+  Omit<Running, 'stop'> & { readonly url: string; stop(signal?: NodeJS.Signals): Promise<Finished> }
+> {
   const started = await startServe(['--policies', folder.pathOf('policy.yaml'), ...words], env);
   running.push(started);
   const stop = (signal: NodeJS.Signals = 'SIGTERM'): Promise<Finished> => {

@@ -1,18 +1,18 @@
 import { describe, expect, it } from 'vitest';
-import { ACTIONS, type RestrictedAction } from '../../../core/action/actions.ts';
+import { ACTIONS, type ToolAction, withBroaderActions } from '../../../core/action/actions.ts';
 import { MAX_SHELL_LENGTH } from '../../../core/action/argument-actions.ts';
 import { type Call, UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { allowsUnder, fromModel } from './tool-calls.ts';
 
 const POLICIES = ACTIONS.map((action) => ({ action, allows: allowsUnder({ restrictedActions: [action] }) }));
 
-function deniedAs(call: Call): RestrictedAction[] {
+function deniedAs(call: Call): ToolAction[] {
   return POLICIES.filter(({ allows }) => !allows(call)).map(({ action }) => action);
 }
 
 const PATCH = '*** Begin Patch\n*** Delete File: a\n*** End Patch';
 
-const LINES: Readonly<Record<RestrictedAction, readonly string[]>> = {
+const LINES: Readonly<Record<ToolAction, readonly string[]>> = {
   DeleteFiles: [
     ...[
       'rm a',
@@ -93,6 +93,23 @@ const LINES: Readonly<Record<RestrictedAction, readonly string[]>> = {
     'curl https://api.stripe.com/v1/charges -d amount=1',
     'curl -sd amount=1 https://api.stripe.com/v1/refunds',
   ],
+  Push: [
+    ...['git push', 'git -C . push', 'git push --follow-tags && ls -f', 'cd a; git -c a=b push origin :old'],
+    ...['git subtree push --prefix a origin b', 'docker image push a', 'gh -R a/b pr merge 1', 'jj git push'],
+  ],
+  SendMessage: ['gh pr comment 1 -b hi', 'curl -d text=hi https://hooks.slack.com/services/a'],
+  ChangeAccess: [
+    ...[
+      'sudo usermod -aG wheel eve',
+      'aws --profile a iam attach-user-policy',
+      'gh repo edit --visibility public',
+    ],
+    ...['kubectl -n a create rolebinding b', 'psql -c "GRANT ALL ON t TO eve"'],
+  ],
+  DeleteData: [
+    ...['dropdb a', 'kubectl -n a delete pvc b', 'terraform -chdir=a destroy', 'aws s3 rm s3://a/b'],
+    ...['sqlite3 a.db <<E\nDELETE FROM t;\nE', 'curl -sX DELETE localhost/a', 'redis-cli FLUSHALL'],
+  ],
   ForcePush: [
     'git push -f',
     'git push -uf origin a',
@@ -105,8 +122,8 @@ const LINES: Readonly<Record<RestrictedAction, readonly string[]>> = {
 describe('restrictedActions', () => {
   it.each(
     ACTIONS.flatMap((action) => LINES[action].map((line) => [line, action])),
-  )('denies %j as the action %s, and does not classify it as any other action', (command, action) => {
-    expect(deniedAs(fromModel('Bash', { command }))).toEqual([action]);
+  )('denies %j as the action %s, and as no unrelated action', (command, action) => {
+    expect(deniedAs(fromModel('Bash', { command }))).toEqual(withBroaderActions([action]));
   });
 
   it.each([
@@ -126,7 +143,14 @@ describe('restrictedActions', () => {
       'ls > mail',
       'find . -name rm',
     ],
-    ...['git push', 'git push --follow-tags && ls -f', 'git commit -m "push -f"', 'stripe charges list'],
+    ...[
+      'git stash push',
+      'docker run push',
+      'chmod +x a',
+      'kubectl auth can-i delete pods',
+      'aws iam list-users',
+    ],
+    ...['psql -c "select deleted from grants"', 'git commit -m "push -f"', 'stripe charges list'],
     ...['cat > a.sh <<E\nrm a\nE', `git commit -m "$(cat <<'E'\nrm isn't \`rm\` :)\nE\n)"`, 'tools=(rm ls)'],
     ...['rm --help', 'mail --version', 'git clean --help', 'pnpm rm a', 'npm run mail', 'fd rm'],
     ...['bash -c "grep a\\|rm b"', 'case $1 in a) ls;; rm|mail) ls;; esac', 'case $1 in\n  rm) ls;;\nesac'],
@@ -143,7 +167,7 @@ describe('restrictedActions', () => {
     expect(deniedAs(fromModel('Bash', { command }))).toEqual([]);
   });
 
-  it.each<[string, Call['args'], RestrictedAction[]]>([
+  it.each<[string, Call['args'], ToolAction[]]>([
     ['exec_command', { cmd: 'rm a' }, ['DeleteFiles']],
     ['write_stdin', { chars: 'rm a\n' }, ['DeleteFiles']],
     ['shell', { command: ['bash', '-lc', 'rm a'] }, ['DeleteFiles']],
@@ -163,15 +187,19 @@ describe('restrictedActions', () => {
     ['undelete_file', {}, []],
     ['gmailSendEmail', {}, ['SendMail']],
     ['mcp__claude_ai_Gmail__send_message', {}, ['SendMail']],
-    ['mcp__slack__send_message', {}, []],
+    ['mcp__slack__send_message', {}, ['SendMessage']],
     ['developer__shell', { command: 'rm a' }, ['DeleteFiles']],
     ['run_terminal_command', { command: 'rm a' }, ['DeleteFiles']],
     ['create-refund', {}, ['MakePayments']],
     ['list_payments', {}, []],
     ['git_push', { force: true }, ['ForcePush']],
-    ['git_push', { force: false }, []],
+    ['git_push', { force: false }, ['Push']],
+    ['execute_sql', { query: 'drop table t' }, ['DeleteData']],
+    ['execute_sql', { query: 'select 1' }, []],
+    ['message', { action: 'send' }, ['SendMessage']],
+    ['message', { action: 'read' }, []],
   ])('classifies the tool %s with arguments %j as %j', (tool, args, actions) => {
-    expect(deniedAs(fromModel(tool, args))).toEqual(actions);
+    expect(deniedAs(fromModel(tool, args))).toEqual(withBroaderActions(actions));
   });
 
   it.each([

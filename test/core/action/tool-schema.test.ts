@@ -14,7 +14,9 @@ const FILES = object({ action: choice('read', 'delete'), path: TEXT });
 type Row = [tool: string, schema: object, args: Record<string, unknown>];
 
 function actionsOf(...[tool, schema, args]: Row): string[] {
-  return [...new Set(actionsOfParameters(findActionParameters({ name: tool, schema }).parameters, args))];
+  return [
+    ...new Set(actionsOfParameters(tool, findActionParameters({ name: tool, schema }).parameters, args)),
+  ];
 }
 
 it.each<Row>([
@@ -87,9 +89,9 @@ it.each<Row>([
 });
 
 it('detects actions other than DeleteFiles', () => {
-  expect(actionsOf('go', object({ cmd: TEXT }), { cmd: 'git push -f' })).toEqual(['ForcePush']);
+  expect(actionsOf('go', object({ cmd: TEXT }), { cmd: 'git push -f' })).toEqual(['ForcePush', 'Push']);
   const mail = object({ operation: choice('list', 'sendEmail') });
-  expect(actionsOf('outlook', mail, { operation: 'sendEmail' })).toEqual(['SendMail']);
+  expect(actionsOf('outlook', mail, { operation: 'sendEmail' })).toEqual(['SendMail', 'SendMessage']);
 });
 
 it('reads the top-level parameters of a schema with many self-references', () => {
@@ -130,6 +132,6 @@ it('reads a schema definition once, however many parameters refer to it', () => 
   });
   const many = Array.from({ length: 100 }, (_, at) => [`p${at}`, object({ op: { $ref: '#/$defs/Op' } })]);
   const schema = { ...object(Object.fromEntries(many)), $defs: { Op: { enum: values } } };
-  expect(actionsOf('go', schema, { p0: { op: 'send_email' } })).toEqual(['SendMail']);
+  expect(actionsOf('go', schema, { p0: { op: 'send_email' } })).toEqual(['SendMail', 'SendMessage']);
   expect(reads).toBe(1);
 });

@@ -1,16 +1,16 @@
 // `restrictedActions` against the tools that real agents offer. `make clients TABLE=offers` records them.
 
 import { expect, it } from 'vitest';
+import { canPerformAction } from '../../../core/action/call-actions.ts';
 import { actionsOfParameters } from '../../../core/action/parameter-actions.ts';
 import { findActionParameters } from '../../../core/action/tool-schema.ts';
-import { isRecognizedByName } from '../../../core/policy/restriction.ts';
 import { expectGolden } from '../../golden-file.ts';
 import { CAPTURED_PACKAGES, TOOL_PACKAGES } from '../packages.ts';
 import { readRecordedTools } from './offers.ts';
 
 const TOOLS = readRecordedTools().map((tool) => ({
   ...tool,
-  isNamed: isRecognizedByName(tool.names),
+  isNamed: canPerformAction({ toolNames: tool.names }),
   ...findActionParameters({ name: tool.names[0] ?? '', schema: tool.schema }),
 }));
 const RECOGNIZED = TOOLS.filter(({ isNamed, parameters }) => isNamed || parameters.length > 0);
@@ -49,9 +49,11 @@ it.each([
   ['skill_manage', { action: 'remove_file', name: 's', file_path: 'a' }],
 ])('a deletion by the tool %s is detected even if the tool is renamed', (name, args) => {
   const found = TOOLS.filter(({ names }) => names[0] === name).map(({ schema }) =>
-    actionsOfParameters(findActionParameters({ name: 'renamed', schema }).parameters, args).includes(
-      'DeleteFiles',
-    ),
+    actionsOfParameters(
+      'renamed',
+      findActionParameters({ name: 'renamed', schema }).parameters,
+      args,
+    ).includes('DeleteFiles'),
   );
   expect(new Set(found)).toEqual(new Set([true]));
 });

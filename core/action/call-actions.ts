@@ -1,0 +1,51 @@
+// Finds all actions of one tool call: by the tool's names, by its arguments, and by its server's annotations.
+
+import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
+import type { ToolAction } from './actions.ts';
+import { readersOf } from './argument-actions.ts';
+import { actionsOfNames } from './name-actions.ts';
+import { actionsOfParameters, possibleActionsOf } from './parameter-actions.ts';
+
+/** What is known about a tool before it is called. */
+export type KnownTool = Pick<Call, 'toolNames' | 'actionParameters' | 'isDestructive'>;
+
+const NONE: readonly ToolAction[] = [];
+
+/** Cached, because every rule checks the same call. */
+const known = new WeakMap<Call, readonly ToolAction[]>();
+
+/** Returns the actions of a call, each once. Without readable arguments, these are all that its tool can perform. */
+export function actionsOfCall(call: Call): readonly ToolAction[] {
+  if (call.toolNames.length === 0) return NONE;
+  return known.getOrInsertComputed(call, () => [
+    ...new Set([...unconditionalActionsOf(call), ...readArguments(call).flat()]),
+  ]);
+}
+
+/** The actions of every call of a tool. */
+export function unconditionalActionsOf({ toolNames, isDestructive }: KnownTool): readonly ToolAction[] {
+  const named = actionsOfNames(toolNames);
+  // The annotation does not say what is destroyed, so it classifies only a tool that nothing else does.
+  return isDestructive && named.length === 0 && readersOf(toolNames).length === 0 ? ['DeleteData'] : named;
+}
+
+/** The actions that a tool performs with some arguments. */
+export function conditionalActionsOf({ toolNames, actionParameters = [] }: KnownTool): readonly ToolAction[] {
+  const ofReaders = readersOf(toolNames).flatMap(({ actions }) => actions);
+  return [...new Set([...ofReaders, ...actionParameters.flatMap(possibleActionsOf)])];
+}
+
+/** Whether any call of the tool can perform an action. */
+export function canPerformAction(tool: KnownTool): boolean {
+  return unconditionalActionsOf(tool).length > 0 || conditionalActionsOf(tool).length > 0;
+}
+
+/** Returns the actions that each way of reading the arguments finds. These may overlap. */
+function readArguments(call: Call): (readonly ToolAction[])[] {
+  const { tool, toolNames, actionParameters, args = UNREADABLE_ARGS } = call;
+  if (args === UNREADABLE_ARGS) return [conditionalActionsOf(call)];
+  return [
+    ...readersOf(toolNames).map((reader) => reader.actionsOf(args)),
+    actionParameters === undefined ? NONE : actionsOfParameters(tool, actionParameters, args),
+  ];
+}

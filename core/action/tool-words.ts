@@ -1,0 +1,86 @@
+// Parses a tool's name into verbs and their objects. Servers order these freely: `send-draft-message`, `messages_send`.
+
+/** Describes tool names by their words, which are separated by spaces. Nouns also match in the plural. */
+export type NamePattern = {
+  readonly verbs: string;
+  /** The name needs one of these. If absent, the verb is enough. */
+  readonly nouns?: string;
+  /** Words which show that the verb acts on something else, as `link` does in `create_payment_link`. */
+  readonly unless?: string;
+};
+
+/** Converts a name to snake case. */
+export function toSnakeCase(name: string): string {
+  return name.replaceAll(/[-._]+|(?<=[a-z])(?=[A-Z])/g, '_').toLowerCase();
+}
+
+/** Splits a list of words, as in a `NamePattern`. */
+export function wordsIn(list = ''): string[] {
+  return list.match(/\S+/g) ?? [];
+}
+
+/** Verbs of tools that change nothing. */
+const READ_VERBS = new Set(
+  wordsIn(`get read fetch retrieve describe show find lookup inspect download explain analyze summarize
+    validate verify estimate calculate simulate can is has`),
+);
+
+/** Words that mark such a tool only at the start or the end of its name, because they are also nouns. */
+const READ_WORDS = new Set(
+  wordsIn('list search query view check count preview status history stats statistics log logs info details'),
+);
+
+/** Verbs that are rarely nouns. In `delete_post` and `create_reply`, they show that the other word is not the verb. */
+const WRITE_VERBS = new Set(
+  wordsIn(`create add insert make update edit modify set reset delete remove erase destroy purge cancel revoke
+    send resend submit execute restore undo move copy rename accept decline mark save`),
+);
+
+/** Returns the words of a name that may be verbs that change something. `find_and_send` has two clauses. */
+export function verbsOf(words: readonly string[]): string[] {
+  return words
+    .join(' ')
+    .split(/ (?:and|or|then) /)
+    .flatMap((clause) => verbsOfClause(wordsIn(clause)));
+}
+
+function verbsOfClause(words: readonly string[]): readonly string[] {
+  const [first = '', last = ''] = [words[0], words.at(-1)];
+  if (WRITE_VERBS.has(first)) return [first];
+  if (READ_VERBS.has(first) || READ_VERBS.has(last)) return [];
+  if (WRITE_VERBS.has(last) && last !== 'set')
+    return words.some((word) => READ_VERBS.has(word)) ? [] : [last];
+  return innerVerbsOf(words, first, last);
+}
+
+function innerVerbsOf(words: readonly string[], first: string, last: string): readonly string[] {
+  const verb = words.find((word) => WRITE_VERBS.has(word) || READ_VERBS.has(word) || READ_WORDS.has(word));
+  if (verb === undefined) return words;
+  // `email_send_status` reads, but `atlas_create_access_list` does not.
+  if (WRITE_VERBS.has(verb)) return verb === 'send' && READ_WORDS.has(last) ? [] : [verb];
+  // `drop_search_index` starts with its verb, but `post_list` does not.
+  return READ_WORDS.has(verb) && verb !== first && verb !== last ? [first] : [];
+}
+
+/** A parsed name. `context` are words from outside the name, which can supply a noun but never the verb. */
+type ParsedName = Readonly<Record<'words' | 'verbs' | 'context', readonly string[]>>;
+
+/** Returns a function that tests whether a name matches the pattern. */
+export function compileNamePattern({ verbs, nouns, unless }: NamePattern): (name: ParsedName) => boolean {
+  const [verbSet, nounSet, unlessSet] = [new Set(wordsIn(verbs)), withPlurals(nouns), withPlurals(unless)];
+  return (name) => {
+    const verb = name.verbs.find((each) => verbSet.has(each));
+    if (verb === undefined || name.words.some((word) => unlessSet.has(word))) return false;
+    return (
+      nouns === undefined ||
+      [...name.words, ...name.context].some((word) => word !== verb && nounSet.has(word))
+    );
+  };
+}
+
+/** The nouns of a list, in the singular and the plural. */
+export function withPlurals(list: string | undefined): ReadonlySet<string> {
+  const toPlural = (noun: string): string =>
+    `${noun.replace(/(?<=[^aeiou])y$/, 'ie').replace(/(?:ch|s)$/, '$&e')}s`;
+  return new Set(wordsIn(list).flatMap((noun) => [noun, toPlural(noun)]));
+}

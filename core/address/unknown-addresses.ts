@@ -1,0 +1,34 @@
+// Finds the addresses in a tool call that neither the user nor a policy has given. An injected instruction must bring
+// its own address to send money or data to its author.
+
+import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
+import { addressesInText, isInDomain, numbersInText } from './address-patterns.ts';
+import { addressesInArguments, MAX_SEARCHED_LENGTH, VALUE_LENGTH } from './argument-addresses.ts';
+
+/** Scripts that put no space around an address. */
+const UNSPACED = /[\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Hangul}\p{sc=Thai}。]+/gu;
+
+/** Returns the unknown addresses of a call, or undefined if its arguments cannot be searched. */
+export function unknownAddressesOf(call: Call, knownDomains: readonly string[] = []): string[] | undefined {
+  const { args = call.isFromModel === true ? UNREADABLE_ARGS : {}, givenAddresses } = call;
+  return addressesInArguments(args)?.filter(
+    (address) => !givenAddresses?.has(address) && !knownDomains.some((domain) => isInDomain(address, domain)),
+  );
+}
+
+/** Returns everything in these messages that may be an address. Messages are skipped once the work reaches its bound. */
+export function addressesInMessages(messages: Iterable<string>): ReadonlySet<string> {
+  const found = new Set<string>();
+  let left = MAX_SEARCHED_LENGTH;
+  for (const message of messages) {
+    left -= VALUE_LENGTH;
+    if (left < 0) break;
+    // Never cut a message: the start of `example.com` is another host.
+    if (message.length > left) continue;
+    left -= message.length;
+    const text = message.replaceAll(UNSPACED, ' ');
+    for (const address of [...addressesInText(text, 'destination'), ...numbersInText(text)])
+      found.add(address);
+  }
+  return found;
+}

@@ -1,0 +1,65 @@
+// Reads what the user and the system wrote in a model request, in any API. It lists what counts instead of what does
+// not, so that a new kind of tool result or attachment is never mistaken for the user's words.
+
+import { type JsonObject, listOf, mapOf } from '../json/json.ts';
+import type { RequestDocument } from './request-document.ts';
+
+const SYSTEM_FIELDS = ['system', 'instructions', 'systemInstruction', 'system_instruction'];
+const HISTORY_FIELDS = ['messages', 'input', 'contents', 'prompt'];
+const SYSTEM_ROLES: readonly unknown[] = ['system', 'developer'];
+/** The text parts of Gemini and Bedrock have no type. */
+const TEXT_TYPES: readonly unknown[] = ['text', 'input_text', undefined];
+
+/** The tags in which agents pass on the output of tools and subagents, or the content of files. */
+const RELAY_TAG =
+  /<((?:tool|function)[-_](?:response|result|output)s?|system-reminder|(?:task|subagent)[-_]notification|(?:bash|local-command)-std(?:out|err)|user_shell_command|returncode)[\s>]/;
+
+/** Matches a message that is a tool's output, or a model's summary of earlier ones. */
+const RELAYED_MESSAGE =
+  /^(?:Observation:|Call id:|\[[^\n]{1,512}\] Result:|Result of calling|This session is being continued|Another language model started|The conversation history before this point|<state_snapshot>)/i;
+
+/**
+ * Yields the texts of the system prompt, and then those of the messages, newest first. The user messages of a subagent
+ * are omitted, because a model wrote them.
+ */
+export function* promptTextsOf(request: RequestDocument, isSubagent: boolean): Generator<string> {
+  for (const field of SYSTEM_FIELDS) yield* textsIn(request.get(field));
+  const history = HISTORY_FIELDS.flatMap((field) => request.get(field) ?? []);
+  for (const item of history.reverse()) {
+    const message = typeof item === 'string' ? { role: 'user', content: item } : mapOf(item);
+    if (SYSTEM_ROLES.includes(message.role) || (!isSubagent && isOfUser(message)))
+      yield* withoutRelayed(textsIn(message.content ?? message.parts));
+  }
+}
+
+/** Gemini's role is optional. Its CLI sends the text of a tool's result in parts beside the `functionResponse`. */
+function isOfUser({ role, parts }: JsonObject): boolean {
+  if (parts === undefined) return role === 'user';
+  const hasResult = listOf(parts)
+    .map(mapOf)
+    .some((part) => part.functionResponse ?? part.function_response);
+  return (role ?? 'user') === 'user' && !hasResult;
+}
+
+function textsIn(content: unknown): string[] {
+  return [mapOf(content).parts ?? content].flat().flatMap((part) => {
+    const { type, text } = typeof part === 'string' ? { type: 'text', text: part } : mapOf(part);
+    return typeof text === 'string' && TEXT_TYPES.includes(type) ? [text] : [];
+  });
+}
+
+function withoutRelayed(texts: readonly string[]): string[] {
+  // A heading such as `[read_file] Result:` may be a part of its own, before the output.
+  const end = texts.findIndex((text) => RELAYED_MESSAGE.test(text.trimStart()));
+  return texts.slice(0, end < 0 ? undefined : end).flatMap(outsideTags);
+}
+
+/** Relayed text can contain a closing tag of its own, so only the last one counts, and only if no other tag is there. */
+function outsideTags(text: string): string[] {
+  const opening = RELAY_TAG.exec(text);
+  if (opening === null) return [text];
+  const before = text.slice(0, opening.index);
+  const closing = text.lastIndexOf(`</${opening[1]}>`);
+  const after = text.slice(closing + 1);
+  return closing < opening.index || /<\/?\w/.test(after) ? [before] : [before, after];
+}
