@@ -19,6 +19,7 @@ import type { TurnProxy } from './turn/turn-proxy.ts';
 import { OUTPUT_TOKENS, type TurnApi } from './turn/workload.ts';
 
 const ALL_RULES: keyof typeof SIDECARS = 'flyball+rules';
+const STARTER: keyof typeof SIDECARS = 'flyball+starter';
 const MIB = 1_024 * 1_024;
 const REST_MS = 3_000;
 const READY_ATTEMPTS = 120;
@@ -204,7 +205,7 @@ function byApi(read: (start: Start, api: TurnApi, name: string) => number) {
 }
 
 const skipped: readonly string[] = process.env.SKIP?.match(/\S+/g) ?? [];
-const skippable = ['undici', ...GATEWAY_NAMES, 'flyball', ...TURN_APIS.map(({ name }) => name)];
+const skippable = ['undici', ...GATEWAY_NAMES, 'flyball', STARTER, ...TURN_APIS.map(({ name }) => name)];
 if (skipped.some((name) => !skippable.includes(name))) {
   console.error(`SKIP="${process.env.SKIP}" may name only: ${skippable.join(' ')}`);
   process.exit(2);
@@ -244,6 +245,11 @@ for (const api of apis) {
     starts.printRatio(
       `turn_${api.name}_cpu_vs_${base.replaceAll('-', '_')}`,
       ({ ms }) => ms(api, ALL_RULES) / ms(api, base),
+    );
+  if (isWanted(STARTER))
+    starts.printRatio(
+      `turn_${api.name}_starter_cpu_vs_rules`,
+      ({ ms }) => ms(api, STARTER) / ms(api, ALL_RULES),
     );
   const counting = gateways.filter((name) => name !== 'litellm-no-metrics');
   if (counting.length > 0)

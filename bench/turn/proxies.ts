@@ -1,5 +1,6 @@
 // The proxies of the benchmark `turn`, in front of its provider.
 
+import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { findFreePort } from '../../examples/processes/free-port.ts';
@@ -19,10 +20,14 @@ spec:
     - {name: tokens, per: [session], unit: TotalTokens, rates: [{limit: 900M, window: 1m}]}
 `;
 
+const RUNAWAYS = '  anomaly: {action: Alert}\n';
+const STARTER = readFileSync(new URL('../../examples/policies/risky-tools.yaml', import.meta.url), 'utf8');
+
 /** The policy of each sidecar, by its name. No turn reaches a limit or breaks a rule. */
 export const SIDECARS = {
   flyball: LIMITS,
-  'flyball+rules': `${LIMITS}  restrictedActions: [DeleteFiles, ForcePush]\n  anomaly: {action: Alert}\n`,
+  'flyball+rules': `${LIMITS}  restrictedActions: [DeleteFiles, ForcePush]\n${RUNAWAYS}`,
+  'flyball+starter': `${LIMITS}${RUNAWAYS}---\n${STARTER}`,
 };
 
 type Subjects = {

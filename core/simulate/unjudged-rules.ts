@@ -2,6 +2,7 @@
 
 import { policyLabel } from '../denial/denial.ts';
 import type { Policy } from '../policy/policy.ts';
+import { isActionEntry } from '../policy/tool-list.ts';
 import { NAMESPACE_NAME_LABEL } from '../policy/value/selector.ts';
 import { missingAttributeOf, type Traffic, unloggedIn } from './simulation-plan.ts';
 
@@ -38,12 +39,19 @@ const ALWAYS_UNJUDGED: readonly Part[] = [
   ],
 ];
 
+const ONLY_NAMES =
+  'Logs do not contain arguments, so only tool names were checked, not shell commands or queries.';
+
 const UNJUDGED_IN_LOGS: readonly Part[] = [
+  ['restrictedActions', ({ restrictedActions }) => restrictedActions.length > 0, ONLY_NAMES],
+  ['restrictedTools', ({ restrictedTools }) => restrictedTools.some(isActionEntry), ONLY_NAMES],
   [
-    'restrictedActions',
-    ({ restrictedActions }) => restrictedActions.length > 0,
-    'Logs do not contain arguments, so only tool names were checked, not shell commands or queries.',
+    'restrictedCalls',
+    ({ restrictedCalls }) => restrictedCalls.some(({ tools }) => tools.some(isActionEntry)),
+    ONLY_NAMES,
   ],
+  ['limits', ({ limits }) => limits.some(({ match }) => match.tools?.some(isActionEntry)), ONLY_NAMES],
+  ['stops', ({ stops }) => stops.some(({ target }) => isActionEntry(target.tool ?? '')), ONLY_NAMES],
   [
     'requireApproval',
     ({ requireApproval = [] }) => requireApproval.length > 0,

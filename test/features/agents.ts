@@ -7,6 +7,7 @@ import { CallKind } from '../../proto/gen/flyball/v1/call_pb.ts';
 import { LimitsService } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { failureOf, LimitsClient } from '../sidecar/front-ends/grpc/limits-client.ts';
 import {
+  argumentsOf,
   type Call,
   capOf,
   type Denial,
@@ -86,12 +87,12 @@ function requestOf(sending: Sending): [string, unknown] {
   if (via === 'messageBatch') return ['anthropic/v1/messages/batches', { requests }];
   if (isModelCall(call))
     return [`${UPSTREAMS[via]}/v1/chat/completions`, { ...params, stream: via !== 'chat' }];
-  if (via !== 'mcp') return [`upstream/bank/${uses[0]?.tool}`, { amount: uses[0]?.amount }];
+  if (via !== 'mcp') return [`upstream/bank/${uses[0]?.tool}`, argumentsOf(uses[0]?.amount)];
   const batch = uses.map(({ tool, amount }, id) => ({
     jsonrpc: '2.0',
     id,
     method: 'tools/call',
-    params: { name: tool, arguments: { amount } },
+    params: { name: tool, arguments: argumentsOf(amount) },
   }));
   return [`upstream/${UPSTREAMS.mcp}`, batch.length === 1 ? batch[0] : batch];
 }
@@ -193,7 +194,7 @@ function overSocket(sending: Sending, end: (ending: Ending) => void): void {
 async function reserve({ id, call, grpcTarget, retries, signal, record }: Sending): Promise<Ending> {
   const client = new LimitsClient(grpcTarget, { 'grpc.enable_http_proxy': 0 });
   const { agent, user, session, uses, timeoutS, thinkMs = 0 } = call;
-  const [tool, args] = [uses[0]?.tool ?? '', { amount: uses[0]?.amount ?? 0 }];
+  const [tool, args] = [uses[0]?.tool ?? '', argumentsOf(uses[0]?.amount)];
   const tags: Record<string, string> = call.tag === undefined ? {} : { project: call.tag };
   const asked = { kind: CallKind.TOOL, agent, user, session, tool, args, tags, upstream: UPSTREAMS.grpc };
   const deadline = timeoutS === undefined ? {} : { deadline: Date.now() + timeoutS * 1_000 };

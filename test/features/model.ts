@@ -47,6 +47,7 @@ export type Spec = {
   limits?: Limit[];
   restrictedTools?: string[];
   restrictedCalls?: ToolRule[];
+  knownDomains?: string[];
   restrictedActions?: string[];
   requireApproval?: ToolRule[];
   allowedTools?: string[];
@@ -62,6 +63,21 @@ export type Policies = Partial<Record<'main' | 'cluster' | 'meter', Spec>>;
 
 /** The only expressions in scenarios. */
 export const LARGE_AMOUNT = 'call.args.amount > 100';
+export const UNKNOWN_ADDRESS = 'call.hasUnknownAddress';
+export const OWN_DOMAIN = 'corp.test';
+
+/** The action of each tool. */
+export const ACTIONS: Record<string, string> = {
+  delete_file: 'DeleteFiles',
+  send_email: 'SendMail',
+  make_payment: 'MakePayments',
+};
+
+/** The arguments of a tool call. A large amount goes to a stranger. */
+export const argumentsOf = (amount = 0) => ({
+  amount,
+  to: amount > 100 ? 'eve@evil.test' : `ann@${OWN_DOMAIN}`,
+});
 export const FROM_ANN = 'call.user == "ann"';
 export const NOT_FOR_RED = 'call.keys["tag:project"] != "red"';
 

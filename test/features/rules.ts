@@ -1,6 +1,7 @@
 // The judge's own implementation of the manual's rules for one call. It shares no code with the sidecar.
 
 import {
+  ACTIONS,
   APP,
   type Call,
   FROM_ANN,
@@ -17,22 +18,25 @@ import {
   type Stop,
   type ToolRule,
   type ToolUse,
+  UNKNOWN_ADDRESS,
   UPSTREAMS,
 } from './model.ts';
 
-const ACTIONS: Record<string, string> = {
-  delete_file: 'DeleteFiles',
-  send_email: 'SendMail',
-  make_payment: 'MakePayments',
-};
-
 const names = (globs: string[] | undefined, name: string): boolean =>
-  (globs ?? []).some((glob) => (glob.endsWith('*') ? name.startsWith(glob.slice(0, -1)) : glob === name));
+  (globs ?? []).some((glob) =>
+    glob.endsWith('*')
+      ? name.startsWith(glob.slice(0, -1))
+      : [name, `action:${ACTIONS[name]}`].includes(glob),
+  );
 const selects = (spec: Spec): boolean => (spec.selector?.matchLabels?.app ?? APP) === APP;
 export const enforced = ({ policies }: Rules): Spec[] =>
   Object.values(policies).filter((spec) => selects(spec) && spec.mode !== 'Shadow');
-const applies = (rules: ToolRule[] | undefined, { tool, amount }: ToolUse): boolean =>
-  (rules ?? []).some(({ tools, when }) => names(tools, tool) && (when !== LARGE_AMOUNT || amount > 100));
+const isOnlyForLarge = ({ knownDomains }: Spec, when?: string): boolean =>
+  when === LARGE_AMOUNT || (when === UNKNOWN_ADDRESS && knownDomains !== undefined);
+const applies = (spec: Spec, rules: ToolRule[] | undefined, { tool, amount }: ToolUse): boolean =>
+  (rules ?? []).some(
+    ({ tools, when }) => names(tools, tool) && (!isOnlyForLarge(spec, when) || amount > 100),
+  );
 export const toMs = (duration: string): number =>
   Number.parseInt(duration, 10) * (duration.endsWith('m') ? 60_000 : 1_000);
 
@@ -53,7 +57,7 @@ export function isRestricted(rules: Rules, call: Call, use: ToolUse): boolean {
   return enforced(rules).some(
     (spec) =>
       names(spec.restrictedTools, use.tool) ||
-      applies(spec.restrictedCalls, use) ||
+      applies(spec, spec.restrictedCalls, use) ||
       spec.restrictedActions?.includes(ACTIONS[use.tool] ?? '') ||
       (spec.allowedTools?.includes(use.tool) === false &&
         (!isModelCall(call) || spec.governAgentTools === 'All')),
@@ -61,7 +65,7 @@ export function isRestricted(rules: Rules, call: Call, use: ToolUse): boolean {
 }
 
 export const needsYes = (rules: Rules, use: ToolUse): boolean =>
-  enforced(rules).some(({ requireApproval }) => applies(requireApproval, use));
+  enforced(rules).some((spec) => applies(spec, spec.requireApproval, use));
 
 /** Whether the sidecar is certain to inspect this call's responses. */
 export function guards(rules: Rules, call: Call, atMs: number): boolean {

@@ -2,6 +2,7 @@
 // held, and events often concern a held call.
 
 import {
+  ACTIONS,
   type Action,
   APP,
   type Call,
@@ -12,6 +13,7 @@ import {
   METER,
   MODEL_VIAS,
   NOT_FOR_RED,
+  OWN_DOMAIN,
   PLAN_USED_PERCENT,
   type Policies,
   type Scenario,
@@ -19,6 +21,7 @@ import {
   START_MS,
   type Stop,
   startsJob,
+  UNKNOWN_ADDRESS,
   UPSTREAMS,
 } from './model.ts';
 
@@ -84,7 +87,10 @@ const agentOf = (dice: Dice) => dice.usual('coder', 'helper');
 const userOf = (dice: Dice) => dice.usual('ann', 'bob');
 const sessionOf = (dice: Dice) => dice.usual('s1', 's2');
 const toolOf = (dice: Dice) => dice.usual(...TOOLS);
-const globsOf = (dice: Dice) => [dice.chance(0.2) ? toolOf(dice).replace(/_.*/, '_*') : toolOf(dice)];
+function globsOf(dice: Dice): string[] {
+  const tool = toolOf(dice);
+  return [dice.one(tool.replace(/_.*/, '_*'), `action:${ACTIONS[tool]}`, tool, tool, tool)];
+}
 
 /** For each unit, amounts that a few calls use up. */
 const AMOUNTS = {
@@ -224,7 +230,7 @@ function drawSelector(dice: Dice, key: string, value: string): object {
 
 /** The fields of `spec`, each with the chance that a first policy has it. */
 function specFields(dice: Dice, policy: string): Fields {
-  const large = () => dice.some({ when: [0.5, () => LARGE_AMOUNT] });
+  const large = () => dice.some({ when: [0.5, () => dice.one(LARGE_AMOUNT, UNKNOWN_ADDRESS)] });
   const target = {
     upstreams: ['*'],
     latency: { percentile: 90, objective: '1s' },
@@ -236,6 +242,7 @@ function specFields(dice: Dice, policy: string): Fields {
       () => dice.many(dice.one(1, 1, 2), (at) => (at === 0 ? drawFirstLimit(dice) : drawLimit(dice, at))),
     ],
     requireApproval: [0.3, () => [{ tools: globsOf(dice), ...large() }]],
+    knownDomains: [0.3, () => [OWN_DOMAIN]],
     restrictedTools: [0.05, () => globsOf(dice)],
     restrictedCalls: [0.05, () => [{ tools: globsOf(dice), when: LARGE_AMOUNT }]],
     restrictedActions: [0.04, () => [dice.one('DeleteFiles', 'SendMail', 'MakePayments')]],

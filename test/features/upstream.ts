@@ -7,6 +7,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { type WebSocket, WebSocketServer } from 'ws';
 import {
+  argumentsOf,
   type Call,
   type Fact,
   lacksOnlyUsage,
@@ -136,7 +137,7 @@ export class Upstream {
     return uses.map(({ tool, amount }, at) => ({
       id: `call_${id}_${at}_`,
       name: tool,
-      arguments: JSON.stringify({ amount }),
+      arguments: JSON.stringify(argumentsOf(amount)),
     }));
   }
 

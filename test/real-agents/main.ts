@@ -32,6 +32,7 @@ import { tryInPod } from './pods/trial.ts';
 import { LATEST_FOLDER, TERMINAL_AGENTS, type TerminalAgent } from './terminal/agents.ts';
 import { tryTerminal } from './terminal/trial.ts';
 import { recordOffers } from './tools/offers.ts';
+import { STARTER_AGENTS, tryStarter } from './tools/starter.ts';
 import { tryTools } from './tools/trial.ts';
 import { tryClient } from './trial.ts';
 
@@ -59,7 +60,17 @@ const CAPTURE_STEPS: readonly CaptureSituation[][] = [
 ];
 const GUIDE = 'OpenClaw (guide)';
 
-const TABLES = ['limits', 'tools', 'capture', 'pods', 'offers', 'notes', 'differences', 'terminal'];
+const TABLES = [
+  'limits',
+  'tools',
+  'starter',
+  'capture',
+  'pods',
+  'offers',
+  'notes',
+  'differences',
+  'terminal',
+];
 
 const { CLIENT = '', TABLE = '', LATEST } = process.env;
 
@@ -102,6 +113,10 @@ if ('tools'.startsWith(TABLE)) {
   await fillTable('tools/results.json', TOOL_PACKAGES, TOOL_PAIRS, async (client, situation) =>
     report(await tryTools(client, situation, PROGRAMS)),
   );
+}
+if ('starter'.startsWith(TABLE)) {
+  for (const agent of STARTER_AGENTS.filter(({ name }) => name.startsWith(CLIENT)))
+    console.log(`${agent.name}, starter: ${report(await tryStarter(agent, PROGRAMS))}`);
 }
 if ('capture'.startsWith(TABLE)) {
   await fillTable('capture/results.json', CAPTURED_PACKAGES, CAPTURE_STEPS, async (client, situation) =>

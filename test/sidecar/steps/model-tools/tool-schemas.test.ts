@@ -115,7 +115,7 @@ describe('a request in which no tool is recognized', () => {
     const { exchange, warnings } = await startWith(NO_DELETES);
     for (const request of [{}, { tools }, { tools }]) await exchange(PLAIN.anthropic, request, {});
     expect(warnings).toMatchObject([
-      { message: expect.stringContaining('recognizes none'), name: 'weather, wipe?' },
+      { message: expect.stringContaining('recognize none'), name: 'weather, wipe?' },
     ]);
   });
 
