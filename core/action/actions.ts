@@ -44,6 +44,8 @@ type ActionSet = {
   isDoneBy(program: string, args: readonly string[], inputs: readonly string[]): boolean;
 };
 
+const MAIL = 'mail email gmail outlook smtp agentmail mailchimp mailgun postmark resend sendgrid';
+
 export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
   DeleteFiles: {
     what: 'deleting files',
@@ -51,7 +53,8 @@ export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
       {
         verbs: 'delete remove rm erase trash unlink purge',
         nouns: 'file directory dir folder',
-        unless: 'mail email contact comment permission share link label tag line lock member user role',
+        unless:
+          'mail email contact comment permission share link label tag line lock member user role context',
       },
     ],
     programs: ['rm', 'rmdir', 'unlink', 'shred', 'rimraf', 'trash', 'trash-put', 'remove-item', 'del', 'rd'],
@@ -61,7 +64,10 @@ export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
   SendMail: {
     what: 'sending mail',
     partOf: 'SendMessage',
-    names: [{ verbs: 'send resend reply forward', nouns: 'mail email gmail outlook smtp draft' }],
+    names: [
+      { verbs: 'send', nouns: `${MAIL} draft newsletter`, unless: 'slack' },
+      { verbs: 'resend reply forward', nouns: MAIL, unless: 'draft list' },
+    ],
     programs: ['sendmail', 'mail', 'mailx', 'mutt', 'neomutt', 'msmtp', 'ssmtp', 'swaks', 'send-mailmessage'],
     more: '`git send-email`, `curl smtp://`, `aws ses send-*`',
     isDoneBy: sendsMail,
@@ -75,14 +81,15 @@ export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
         unless: 'link method term reminder receipt report request confirmation',
       },
       {
-        verbs: 'send transfer wire withdraw move',
+        verbs: 'send transfer wire withdraw',
         nouns: 'money fund cash crypto bank',
       },
-      { verbs: 'make send initiate schedule', nouns: 'transfer transaction', unless: 'file call data' },
+      { verbs: 'make send initiate schedule', nouns: 'transaction' },
+      { verbs: 'create make send initiate schedule', nouns: 'transfer', unless: 'file call data' },
       {
         verbs: 'update edit modify change',
         nouns: 'payment transfer transaction payee',
-        unless: 'link term',
+        unless: 'link term category note tag',
       },
       { verbs: 'charge refund', nouns: 'card customer payment charge order' },
       { verbs: 'place submit', nouns: 'order trade' },
@@ -110,6 +117,7 @@ export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
       {
         verbs: 'push',
         nouns: 'git github gitlab file commit branch tag change repo repository remote image',
+        unless: 'stash',
       },
       { verbs: 'merge', nouns: 'pull pr' },
     ],
@@ -138,7 +146,8 @@ export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
   ChangeAccess: {
     what: 'sharing or changing access',
     names: [
-      { verbs: 'share unshare invite grant revoke kick ban', unless: 'price point' },
+      { verbs: 'attach detach put', nouns: 'policy acl' },
+      { verbs: 'share unshare invite authorize grant revoke kick ban', unless: 'price point' },
       {
         verbs: 'create add set update change edit modify reset rotate assign transfer remove delete',
         nouns: `permission access acl role member membership collaborator owner ownership admin password credential
@@ -165,6 +174,7 @@ export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
           mail email event contact bucket object trash`,
         unless: 'label tag reaction drag listener',
       },
+      { verbs: 'terminate', nouns: 'instance cluster' },
       { verbs: 'cancel', nouns: 'event meeting appointment booking reservation order subscription' },
     ],
     programs: ['dropdb'],

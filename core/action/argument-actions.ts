@@ -3,7 +3,7 @@
 import type { Call } from '../call/call.ts';
 import { ACTIONS, type ToolAction } from './actions.ts';
 import { actionsOfOperation } from './name-actions.ts';
-import { actionsOfCommand, actionsOfLine, actionsOfPatch } from './shell-actions.ts';
+import { ANY_ACTIONS, actionsOfCommand, actionsOfLine, actionsOfPatch } from './shell-actions.ts';
 import { SQL_ACCESS_CHANGE, SQL_DELETION } from './sql-actions.ts';
 
 type Arguments = NonNullable<Call['args']>;
@@ -58,7 +58,8 @@ const ARGUMENT_READERS: readonly ArgumentReader[] = [
     actionsOf: (args) => (args.force || args.forceWithLease || args.force_with_lease ? ['ForcePush'] : []),
   },
   {
-    tools: /(?:^|[-_])(?:(?:execute|exec|run|write)[-_]?(?:sql|query)|sql|apply_migration)$|^query$/i,
+    tools:
+      /(?:^|[-_])(?:(?:execute|exec|run|write|db|mysql|postgres|sql|sqlite)[-_]?(?:sql|query)|sql|apply_migration)$|^query$/i,
     actions: ['ChangeAccess', 'DeleteData'],
     actionsOf: ({ sql, query, statement }) => actionsOfSql(textsOf([sql, query, statement]).join(';')),
   },
@@ -102,14 +103,16 @@ function actionsOfShell({
 /** Shell command lines, plus the argv of one additional command. */
 export type Commands = { readonly lines: readonly string[]; readonly words: string[] };
 
-/** Returns the actions performed by all commands in one call. The result may contain duplicates. */
+/** Returns the actions performed by all commands in one call. An action that may repeat is listed more than once. */
 export function actionsOfCommands(all: readonly Commands[]): readonly ToolAction[] {
   const texts = all.flatMap(({ lines, words }) => [...lines, ...words]);
-  if (texts.reduce((sum, text) => sum + text.length + 1, 0) > MAX_SHELL_LENGTH) return ACTIONS;
-  return all.flatMap(({ lines, words }) => [
-    ...lines.flatMap((line) => actionsOfLine(line)),
-    ...(words.length > 0 ? actionsOfCommand({ words, inputs: [] }) : []),
-  ]);
+  if (texts.reduce((sum, text) => sum + text.length + 1, 0) > MAX_SHELL_LENGTH) return ANY_ACTIONS;
+  return all.flatMap(({ lines, words }) => {
+    const ofLines = lines.flatMap(actionsOfLine);
+    const ofWords = words.length > 0 ? actionsOfCommand({ words, inputs: [] }) : [];
+    // A `command` beside `args` is read in both ways, but runs once.
+    return [...ofLines, ...ofWords.filter((action) => !ofLines.includes(action))];
+  });
 }
 
 export function textsOf(values: readonly unknown[]): string[] {

@@ -1,7 +1,7 @@
 // Finds all actions of one tool call: by the tool's names, by its arguments, and by its server's annotations.
 
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
-import type { ToolAction } from './actions.ts';
+import { ACTIONS, type ToolAction } from './actions.ts';
 import { readersOf } from './argument-actions.ts';
 import { actionsOfNames } from './name-actions.ts';
 import { actionsOfParameters, possibleActionsOf } from './parameter-actions.ts';
@@ -20,6 +20,13 @@ export function actionsOfCall(call: Call): readonly ToolAction[] {
   return known.getOrInsertComputed(call, () => [
     ...new Set([...unconditionalActionsOf(call), ...readArguments(call).flat()]),
   ]);
+}
+
+/** The actions that one call may perform more than once, as a shell line can. */
+export function repeatedActionsOf(call: Call): readonly ToolAction[] {
+  if (call.args === undefined || call.args === UNREADABLE_ARGS) return conditionalActionsOf(call);
+  const found = readArguments(call);
+  return ACTIONS.filter((action) => found.some((list) => list.indexOf(action) !== list.lastIndexOf(action)));
 }
 
 /** The actions of every call of a tool. */

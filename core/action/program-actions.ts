@@ -88,10 +88,10 @@ export function deletesData(program: string, args: readonly string[], inputs: re
   return DELETIONS.get(program)?.test(args.join(' ')) === true;
 }
 
-/** The arguments other than options, and other than the repository or context that an option selects. */
+/** The arguments other than options, and other than the repository, context or file that an option selects. */
 function operandsOf(args: readonly string[]): string[] {
   return args.filter(
-    (arg, at) => !arg.startsWith('-') && !/^(?:-R|--repo|--context)$/.test(args[at - 1] ?? ''),
+    (arg, at) => !arg.startsWith('-') && !/^(?:-R|--repo|--context|-f|--file)$/.test(args[at - 1] ?? ''),
   );
 }
 

@@ -33,7 +33,7 @@ const READ_WORDS = new Set(
 /** Verbs that are rarely nouns. In `delete_post` and `create_reply`, they show that the other word is not the verb. */
 const WRITE_VERBS = new Set(
   wordsIn(`create add insert make update edit modify set reset delete remove erase destroy purge cancel revoke
-    send resend submit execute restore undo move copy rename accept decline mark save`),
+    send submit execute restore undo move copy rename accept decline mark save`),
 );
 
 /** Returns the words of a name that may be verbs that change something. `find_and_send` has two clauses. */

@@ -6,33 +6,42 @@ const LABEL = `[${LETTER}_%-]+`;
 const DOTTED = `${LABEL}(?:[.。]${LABEL}){1,127}`;
 const LOCAL_PART = `[${LETTER}._%+'-]`;
 
+const UNSPACED = String.raw`[\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Hangul}\p{sc=Thai}]`;
+
 const MAIL = new RegExp(`(?<!${LOCAL_PART})(${LOCAL_PART}+)@(${DOTTED})`, 'gu');
 const DOTTED_NAME = new RegExp(`(?<![${LETTER}_%-])${DOTTED}`, 'gu');
 /** Captures the authority. A backslash does not end it, because curl reads `a.com\@b.com` as the host `b.com`. */
 const URL_AUTHORITY = /(?<=[a-z\d])(?<!file):\/\/+([^\s/?#"<>`]*[^\s/?#"<>`:])/gi;
 const HOST = new RegExp(String.raw`^(?:\[[\da-f:.]+\]|[${LETTER}_%.。$\{-]+)`, 'iu');
+/**
+ * Matches what ends a word like a space: an escape such as `\n` in JSON or code, Markdown's closing underscore, and the
+ * edge of a script that puts no space around an address.
+ */
+const WORD_BREAK = new RegExp(
+  String.raw`\\[nrt]|_(?![\w.@-])|(?<=${UNSPACED})(?=\w)|(?<=\w)(?=。?${UNSPACED}[^@.]|。?${UNSPACED}$)`,
+  'gu',
+);
 const IPV4 = /^\d{1,3}(?:\.\d{1,3}){3}$/;
 
 /** An IBAN, in one word or in groups of four, or the address of an Ethereum or Bitcoin wallet. */
 const ACCOUNT =
   /\b(?:0x[\da-f]{40}|bc1[a-z\d]{25,87}|[a-z]{2}\d\d(?:[a-z\d]{10,30}|[ -][a-z\d]{4}(?:[ -](?![a-z]{4})[a-z\d]{4}){1,6}(?:[ -]\d{1,3})?))\b/gi;
 /** An account, card or phone number, which may be written in groups. */
-const NUMBER = /(?<!\w)\d(?:[ ()-]{0,2}\d){6,33}(?!\w)/g;
+const NUMBER = /(?<!\w)\d(?:[ ().-]{0,2}\d){6,33}(?!\w)/g;
 
 /**
  * The top-level domains that make a dotted name a host wherever it stands. Most others also end file names and
  * properties, as in `main.py` and `user.name`.
  */
-export const EVIDENT_DOMAINS =
+const EVIDENT_DOMAINS =
   'com net org edu gov io ai co biz xyz online onion eu us uk de fr nl ch ru cn jp kr br au tk'.split(' ');
 
 /** How much the origin of a text says about it. In a `destination`, every dotted name is a host. */
-export type TextKind = 'prose' | 'destination';
+type TextKind = 'prose' | 'destination';
 
 /** Returns the mail addresses, hosts and IBANs in a text. They may repeat. */
 export function addressesInText(written: string, kind: TextKind): string[] {
-  // An argument may itself be JSON or code, in which the `n` of `\n` is not part of the next word.
-  const text = written.replaceAll(/\\[nrt]/g, ' ');
+  const text = written.replaceAll(WORD_BREAK, ' ');
   const found = (text.match(ACCOUNT) ?? []).map(toAccount).filter(isAccount);
   for (const [, authority = ''] of written.matchAll(URL_AUTHORITY)) found.push(...hostsOf(authority));
   // Each step removes what it has found, so that the domain of a mail address is not also read as a host.
@@ -45,8 +54,15 @@ export function addressesInText(written: string, kind: TextKind): string[] {
       return ' ';
     });
   for (const { 0: name, index } of rest.matchAll(DOTTED_NAME))
-    if (isHost(name.toLowerCase(), rest[index - 1] === '/' ? 'prose' : kind)) found.push(toHost(name));
+    if (isHost(name.toLowerCase(), kindAt(rest, index, index + name.length) ?? kind))
+      found.push(toHost(name));
   return found;
+}
+
+/** Returns the addresses in a URL or a host name. Only its start is a host, because a path may have file names. */
+export function addressesInDestination(text: string): string[] {
+  const start = text.replace(/^\/\//, '').replace(/[/?#].*/s, '');
+  return [...addressesInText(start, 'destination'), ...addressesInText(text, 'prose')];
 }
 
 /** Returns the long numbers in a text. Only their origin can show that they are accounts. */
@@ -70,13 +86,20 @@ function hostsOf(authority: string): string[] {
     .filter(Boolean);
 }
 
+/** A name inside a path is usually a file. A name that starts one, as in `bit.ly/a`, is a host. */
+function kindAt(text: string, start: number, end: number): TextKind | undefined {
+  if (text[start - 1] === '/') return 'prose';
+  return text[end] === '/' ? 'destination' : undefined;
+}
+
 function isHost(name: string, kind: TextKind): boolean {
   if (IPV4.test(name) || name.startsWith('www.')) return true;
   return kind === 'destination' ? hasTopLevelDomain(name) : EVIDENT_DOMAINS.includes(lastLabelOf(name));
 }
 
 function hasTopLevelDomain(name: string): boolean {
-  return /^\p{L}./u.test(lastLabelOf(name));
+  // `logo@2x.png` is an image, and `Node.js/Deno` is no URL.
+  return /^(?!(?:png|jpe?g|gif|svg|webp|js|ts)$)\p{L}./u.test(lastLabelOf(name));
 }
 
 function lastLabelOf(name: string): string {
@@ -88,7 +111,7 @@ function toHost(name: string): string {
 }
 
 function toAccount(text: string): string {
-  return text.replaceAll(/[ ()-]/g, '').toUpperCase();
+  return text.replaceAll(/[ ().-]/g, '').toUpperCase();
 }
 
 /** Tells an account from an identifier or a hash. The checksum is not verified, because a tool may not verify it either. */

@@ -1,11 +1,11 @@
 // Finds the addresses in the arguments of a tool call.
 
-import { MAX_SHELL_LENGTH, textsOf } from '../action/argument-actions.ts';
-import { readShellLine, type ShellCommand } from '../action/shell-line.ts';
+import { textsOf } from '../action/argument-actions.ts';
 import { toSnakeCase } from '../action/tool-words.ts';
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
 import { isMap } from '../common/plain-value.ts';
-import { addressesInText, numbersInText } from './address-patterns.ts';
+import { addressesInDestination, addressesInText, numbersInText } from './address-patterns.ts';
+import { addressesInLine } from './command-addresses.ts';
 
 type Arguments = NonNullable<Call['args']>;
 
@@ -20,12 +20,8 @@ const HOST_ARGUMENT = /(?:^|_)(?:url|uri|link|href|host|hostname|domain|endpoint
 const ACCOUNT_ARGUMENT =
   /(?:^|_)(?:to|recipient|payee|beneficiary|destination|account|iban|card|phone)s?(?:_(?:number|no|id)s?)?$/;
 const COMMAND_ARGUMENT = /^(?:command|cmd)s?$/;
-
-const NETWORK_PROGRAM = /(?:^|\/)(?:curl|wget|ssh|sftp|ftp|telnet|nc|ncat|ping|dig|nslookup)$/;
-const COPY_PROGRAM = /(?:^|\/)(?:scp|rsync)$/;
-/** Options of those programs whose value is a local file or a payload. */
-const VALUE_OPTION = /^(?:-[a-zA-Z]{0,8}[oTdFHw]|--(?:output|data|json|header|form|upload-file)[\w-]*)$/;
-const COMMIT_STEP = /^(?:cd .*|cat|git (?:-C \S+ )?(?:add|commit|status|diff|log)(?: .*)?)$/s;
+/** A list in such an argument has the words of one command. */
+const ARGV_ARGUMENT = /^(?:command|cmd)$/;
 
 /** Cached, because every rule checks the same arguments. */
 const known = new WeakMap<Arguments, readonly string[] | undefined>();
@@ -53,17 +49,20 @@ function search(args: Arguments): readonly string[] | undefined {
 /** The keys of a map are searched too, as in `{"eve@example.com": "editor"}`. */
 function childrenOf(key: string, value: unknown): (readonly [string, unknown])[] {
   const most = MAX_SEARCHED_LENGTH / VALUE_LENGTH + 1;
-  // These may be the words of one command, or several lines.
-  if (Array.isArray(value) && COMMAND_ARGUMENT.test(key) && value.length < most)
+  if (Array.isArray(value) && ARGV_ARGUMENT.test(key) && value.length < most && value.length > 1)
     return [
-      [key, textsOf(value).join(' ')],
-      ['', value],
+      [key, textsOf(value).map(quote).join(' ')],
+      ['', value.filter((item) => typeof item !== 'string')],
     ];
   if (Array.isArray(value)) return value.slice(0, most).map((item) => [key, item]);
   if (!isMap(value)) return [];
   return Object.keys(value)
     .slice(0, most)
-    .flatMap((name) => [[name, value[name]] as const, ['', name] as const]);
+    .flatMap((name) => [[name === 'number' ? key : name, value[name]] as const, ['', name] as const]);
+}
+
+function quote(word: string): string {
+  return `'${word.replaceAll("'", "'\\''")}'`;
 }
 
 function addressesInValue(key: string, text: string): string[] {
@@ -71,43 +70,8 @@ function addressesInValue(key: string, text: string): string[] {
   if (HOST_ARGUMENT.test(key)) return addressesInDestination(text);
   const found = addressesInText(text, 'prose');
   const isDate = /^\d{4}-\d\d-\d\d\b(?!-)/.test(text);
-  return found.length === 0 && ACCOUNT_ARGUMENT.test(key) && !isDate ? numbersInText(text) : found;
-}
-
-/** Only the start of a URL is its host. Its path and query may have file names. */
-function addressesInDestination(text: string): string[] {
-  const start = text.replace(/^\/\//, '').replace(/[/?#].*/s, '');
-  return [...addressesInText(start, 'destination'), ...addressesInText(text, 'prose')];
-}
-
-function addressesInLine(line: string): string[] {
-  const commands = (line.length > MAX_SHELL_LENGTH ? undefined : readShellLine(line)) ?? [];
-  if (isOnlyCommit(line, commands)) return [];
-  return [
-    ...addressesInText(line, 'prose'),
-    ...commands.flatMap(destinationsOf).flatMap(addressesInDestination),
-  ];
-}
-
-/**
- * Whether the line only makes a local commit. Coding agents sign every commit message with a mail address, and the
- * message reaches nobody before a push.
- */
-function isOnlyCommit(line: string, commands: readonly ShellCommand[]): boolean {
-  // The parser drops redirections, and does not look for substitutions in a here-document with an unquoted marker.
-  if (/\/dev\/(?:tcp|udp)|<<-?[ \t]*[^\s'"-]/.test(line)) return false;
-  return (
-    commands.some(({ words }) => words.includes('commit')) &&
-    commands.every(({ words }) => COMMIT_STEP.test(words.join(' ')))
-  );
-}
-
-function destinationsOf({ words }: ShellCommand): string[] {
-  if (words.some((word) => COPY_PROGRAM.test(word)))
-    return words.flatMap((word) => /^[^:/]+(?=:)/.exec(word) ?? []);
-  const start = words.findIndex((word) => NETWORK_PROGRAM.test(word));
-  if (start < 0) return [];
-  return words.filter(
-    (word, at) => at > start && !/^[-@]|\s/.test(word) && !VALUE_OPTION.test(words[at - 1] ?? ''),
-  );
+  if (!ACCOUNT_ARGUMENT.test(key) || isDate) return found;
+  // The digits of an IBAN or a mail address are not a number of their own.
+  const others = text.split(/[,;]/).filter((part) => !/@|[a-z]{2}\d\d/i.test(part));
+  return [...found, ...others.flatMap(numbersInText)];
 }

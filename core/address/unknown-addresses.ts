@@ -5,9 +5,6 @@ import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
 import { addressesInText, isInDomain, numbersInText } from './address-patterns.ts';
 import { addressesInArguments, MAX_SEARCHED_LENGTH, VALUE_LENGTH } from './argument-addresses.ts';
 
-/** Scripts that put no space around an address. */
-const UNSPACED = /[\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Hangul}\p{sc=Thai}。]+/gu;
-
 /** Returns the unknown addresses of a call, or undefined if its arguments cannot be searched. */
 export function unknownAddressesOf(call: Call, knownDomains: readonly string[] = []): string[] | undefined {
   const { args = call.isFromModel === true ? UNREADABLE_ARGS : {}, givenAddresses } = call;
@@ -26,8 +23,7 @@ export function addressesInMessages(messages: Iterable<string>): ReadonlySet<str
     // Never cut a message: the start of `example.com` is another host.
     if (message.length > left) continue;
     left -= message.length;
-    const text = message.replaceAll(UNSPACED, ' ');
-    for (const address of [...addressesInText(text, 'destination'), ...numbersInText(text)])
+    for (const address of [...addressesInText(message, 'destination'), ...numbersInText(message)])
       found.add(address);
   }
   return found;

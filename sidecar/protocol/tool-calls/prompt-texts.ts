@@ -12,11 +12,11 @@ const TEXT_TYPES: readonly unknown[] = ['text', 'input_text', undefined];
 
 /** The tags in which agents pass on the output of tools and subagents, or the content of files. */
 const RELAY_TAG =
-  /<((?:tool|function)[-_](?:response|result|output)s?|system-reminder|(?:task|subagent)[-_]notification|(?:bash|local-command)-std(?:out|err)|user_shell_command|returncode)[\s>]/;
+  /<((?:tool|function)[-_](?:response|result|output)s?|system-reminder|(?:task|subagent)[-_]notification|(?:bash|local-command)-std(?:out|err)|user_shell_command|returncode|file_content|EXTERNAL_UNTRUSTED_CONTENT)[\s>]/;
 
 /** Matches a message that is a tool's output, or a model's summary of earlier ones. */
 const RELAYED_MESSAGE =
-  /^(?:Observation:|Call id:|\[[^\n]{1,512}\] Result:|Result of calling|This session is being continued|Another language model started|The conversation history before this point|<state_snapshot>)/i;
+  /^(?:Observation:|Call id:|For context:|exitcode:|--- Content from|\[[^\n]{1,512}\] Result:|Result of calling|This session is being continued|Another language model started|The conversation history before this point|<state_snapshot>)/i;
 
 /**
  * Yields the texts of the system prompt, and then those of the messages, newest first. The user messages of a subagent
@@ -61,5 +61,5 @@ function outsideTags(text: string): string[] {
   const before = text.slice(0, opening.index);
   const closing = text.lastIndexOf(`</${opening[1]}>`);
   const after = text.slice(closing + 1);
-  return closing < opening.index || /<\/?\w/.test(after) ? [before] : [before, after];
+  return closing < opening.index || /<\/\w/.test(after) || RELAY_TAG.test(after) ? [before] : [before, after];
 }

@@ -6,8 +6,9 @@ import { wordsIn } from '../../../core/action/tool-words.ts';
 const NAMES = {
   DeleteFiles: 'delete-cloud-file files.remove removeDirectories rmdir',
   SendMail:
-    'reply-to-all-mail email_send GMAIL_REPLY_TO_THREAD mcp__outlook__send drafts.send find_and_forward_email',
-  MakePayments: 'payouts_create wireFunds book_flight place_order pay_bill initiate_bank_transfer',
+    'reply-to-all-mail email_send GMAIL_REPLY_TO_THREAD mcp__outlook__send drafts.send RESEND_SEND_EMAIL mcp__sendgrid__send_to_list find_and_forward_email',
+  MakePayments:
+    'payouts_create wireFunds book_flight place_order pay_bill create_transfer initiate_bank_transfer',
   ForcePush: 'git_push_force',
   Push: 'push_branch mcp__git__push merge_pr',
   SendMessage: 'chat.postMessage send_sms tickets_add_comment mcp__telegram__send',
@@ -23,7 +24,8 @@ it.each(
   wordsIn(`get_post list_post_comments list_trash get_refund transfer_list email_send_status get_delete_status
     list_shared_files search_sent_mail mcp__send__list_emails drive_get_share_link slack_list_invite_links
     create_reply_draft create_payment_link PushNotification delete_lines drag_and_drop_item restore_from_trash
-    transfer_to_agent mailbox address_book postgres`),
+    transfer_to_agent mailbox address_book postgres RESEND_LIST_EMAILS gmail_draft_reply git_stash_push
+    update_transaction_category mcp__memory-bank__move_file remove_file_from_context`),
 )('finds no action in %s', (name) => expect(actionsOfName(name)).toEqual([]));
 
 const NAMES_OF_0_5 = {
