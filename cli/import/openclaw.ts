@@ -67,7 +67,10 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
     /(?:^|\.)(?:toolsBySender|tools\.(?:deny|byProvider|sandbox|subagents))$/,
     'the setting applies only to certain callers, which Flyball cannot distinguish',
   ],
-  [/(?:^|\.)tools\.(?:exec|elevated|fs)$/, 'use restrictedActions, restrictedCalls or requireApproval'],
+  [
+    /(?:^|\.)tools\.(?:exec|elevated|fs)$/,
+    'use restrictedCalls, or an action such as action:DeleteFiles in restrictedTools or requireApproval',
+  ],
   [/\.loopDetection$/, 'Flyball has its own loop detection: use anomaly'],
   [/\.max(?:SpawnDepth|Children\w+|TotalPerGroup)$/, "Flyball cannot distinguish OpenClaw's subagents"],
   [/\.(?:maxConcurrent\w*|concurrency)$/, 'Flyball cannot distinguish these calls from other calls'],

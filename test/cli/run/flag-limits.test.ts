@@ -46,8 +46,7 @@ it('denies actions that have the prefix, and reads any other entry as a tool nam
   expect(
     await specOf('--deny-tools', 'action:DeleteFiles,SendMail ACTION:forcepush,action:ForcePush'),
   ).toEqual({
-    restrictedActions: ['DeleteFiles', 'ForcePush'],
-    restrictedTools: ['SendMail'],
+    restrictedTools: ['action:DeleteFiles', 'SendMail', 'action:ForcePush'],
   });
 });
 
