@@ -14,6 +14,8 @@ import { toShellWord } from '../command/shell-word.ts';
 import { parseDeniedTools } from '../policy/denied-tools.ts';
 import { type DraftRule, findRuleProblem, renderComments, renderPolicies } from '../policy/policy-draft.ts';
 import { callRateRule, localTimeZone } from '../policy/starter-rules.ts';
+import { ACCEPT, OFFER, promptForRiskyTools } from './risky-tools.ts';
+import { findRiskyTools, schemaLine } from './shipped-files.ts';
 
 const NO_TOOLS = 'none';
 const MAX_LINE = 1_024;
@@ -46,10 +48,9 @@ type Question = {
   rulesOf(input: string): DraftRule[] | string;
 };
 
-const QUESTIONS: readonly Question[] = [
+const LIMIT_QUESTIONS: readonly Question[] = [
   { setting: 'dailyUsd', text: 'Dollars per day, shared by all agents', rulesOf: budgetRules },
   { setting: 'callsPerMinute', text: 'Model calls per minute, for each agent', rulesOf: rateRules },
-  { setting: 'denyTools', text: 'Tools to deny, such as send_email, action:DeleteFiles', rulesOf: toolRules },
 ];
 
 const HEAD = ['Edit this file at any time: a running flyball reloads it. Run flyball check to validate it.'];
@@ -64,7 +65,8 @@ export const init: Command<typeof TABLE> = reportingProblems({
   description:
     'Writes a policy with a daily budget and a call rate limit. PATH is a file, or a\n' +
     'folder for limits.yaml (default: policies/). In a terminal, prompts for values\n' +
-    'not set by flags; otherwise uses the defaults. Never overwrites a file.',
+    'not set by flags; otherwise uses the defaults. Never overwrites a file.\n' +
+    'The prompt for tools also offers rules that ask you before risky actions.',
   examples: [
     ['flyball init', 'prompt for three values'],
     ['flyball init --daily-usd 20 < /dev/null', 'no prompts'],
@@ -86,25 +88,57 @@ export const init: Command<typeof TABLE> = reportingProblems({
         EXIT.problems,
       );
     const rules: DraftRule[] = [];
-    for (const question of QUESTIONS) rules.push(...(await promptUntilValid(question, invocation)));
+    for (const question of LIMIT_QUESTIONS) rules.push(...(await promptUntilValid(question, invocation)));
+    const example = findRiskyTools();
+    const tools = await promptForTools(invocation, example !== undefined);
     const isAlwaysOn = withoutFolder([dirname(file)], alwaysOnPath(terminal.env)).length === 0;
     // Policies of one name share their budgets, so avoid the default name of a project's policy.
     const name = isAlwaysOn && file !== path ? 'always-on' : basename(file, extname(file));
-    write(file, renderComments(HEAD) + renderPolicies(name, rules));
+    const policies = [renderComments(HEAD) + renderPolicies(name, [...rules, ...tools.rules])];
+    if (example && tools.isAccepted) policies.push(await promptForRiskyTools(example, name, terminal));
+    // Editors look for the schema line in each document.
+    write(file, policies.map((policy) => schemaLine() + policy).join('---\n'));
     const next = isAlwaysOn
       ? 'It applies to every flyball run from now on.'
       : `To run your agent with this policy:\n  flyball run --policies ${toShellWord(path)} -- python agent.py`;
     terminal.out(`Wrote ${file}. ${next}\n`);
+    if (example && !tools.isAccepted)
+      terminal.out(`To be asked before risky actions, add a copy of ${toShellWord(example)}\n`);
     return EXIT.ok;
   },
 });
 
+/** Returns the rules for denied tools, and whether the user accepted the offer of the policy for risky tools. */
+async function promptForTools(
+  invocation: Invocation<typeof TABLE>,
+  hasExample: boolean,
+): Promise<{ readonly rules: DraftRule[]; readonly isAccepted: boolean }> {
+  const isOffered = hasExample && isPrompted('denyTools', invocation);
+  if (isOffered) invocation.terminal.err(OFFER);
+  let isAccepted = false;
+  const rulesOf = (input: string): DraftRule[] | string => {
+    const entries = input.match(/[^\s,]+/g) ?? [];
+    const tools = entries.filter((entry) => entry.toLowerCase() !== ACCEPT);
+    isAccepted = tools.length < entries.length;
+    if (!isAccepted) return toolRules(input);
+    return isOffered ? toolRules(tools.join(' ')) : `${ACCEPT} works only at the prompt that offers it`;
+  };
+  const text = 'Tools to deny, such as send_email, action:DeleteFiles';
+  const rules = await promptUntilValid({ setting: 'denyTools', text, rulesOf }, invocation);
+  return { rules, isAccepted };
+}
+
+function isPrompted(setting: keyof typeof TABLE, { given, terminal }: Invocation<typeof TABLE>): boolean {
+  return !given.has(setting) && process.stdin.isTTY && terminal.isErrOnScreen();
+}
+
 /** Prompts until the input is valid. Throws a Problem for an invalid flag. */
 async function promptUntilValid(
   { setting, text, rulesOf }: Question,
-  { settings, given, terminal }: Invocation<typeof TABLE>,
+  invocation: Invocation<typeof TABLE>,
 ): Promise<DraftRule[]> {
-  const isAsked = !given.has(setting) && process.stdin.isTTY && terminal.isErrOnScreen();
+  const { settings, terminal } = invocation;
+  const isAsked = isPrompted(setting, invocation);
   for (;;) {
     const typed = isAsked ? await terminal.readLine(`${text} [${settings[setting]}]: `) : '';
     const result = validate(rulesOf(typed.trim() || settings[setting]));

@@ -139,7 +139,7 @@ function withUniqueNames(rules: readonly DraftRule[]): DraftRule[] {
  * Converts a string to a valid name. A long name is truncated in a way that preserves its end, because the end
  * distinguishes a model's limits from each other.
  */
-function toName(text: string): string {
+export function toName(text: string): string {
   const words = text.toLowerCase().replace(/[^a-z0-9]+/g, '-');
   return words.slice(-MAX_NAME).replace(/^-|-$/g, '') || 'limits';
 }
@@ -177,7 +177,8 @@ function toFields(map: object): string[] {
     .filter((field) => !field.endsWith(': {}'));
 }
 
-function toFlow(value: unknown): string {
+/** Renders a value on one line, with quotes where YAML needs them. */
+export function toFlow(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(toFlow).join(', ')}]`;
   if (isMap(value)) return `{${toFields(value).join(', ')}}`;
   if (typeof value !== 'string') return String(value);

@@ -1,10 +1,17 @@
 import { existsSync, readFileSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { parseAllDocuments } from 'yaml';
 import { init } from '../../cli/init/command.ts';
 import { readPolicyFiles } from '../../cli/policy/policy-directory.ts';
 import { folderOf, temporaryFolder } from '../temporary-folder.ts';
 import { FLYBALL, flyball } from './flyball.ts';
 import { invoke } from './invoke.ts';
+
+const EXAMPLE = join(import.meta.dirname, '../../examples/policies/risky-tools.yaml');
+
+const initOnTerminal = (words: string, input: string) =>
+  flyball(['-qec', `'${FLYBALL}' init ${words}`, '/dev/null'], { file: 'script', input });
 
 const policyWith = (micros: number, calls: number, restrictedTools: readonly string[]) => ({
   warnings: [],
@@ -24,8 +31,7 @@ it('writes the defaults when there is no terminal', async () => {
 
 it('prompts on a terminal for values not set by flags, and again after invalid input', async () => {
   const path = temporaryFolder();
-  const words = ['-qec', `'${FLYBALL}' init '${path}' --calls-per-minute 7`, '/dev/null'];
-  const { out } = await flyball(words, { file: 'script', input: 'lots\n$2.50\nno, delete_*\n' });
+  const { out } = await initOnTerminal(`'${path}' --calls-per-minute 7`, 'lots\n$2.50\nno, delete_*\n');
   expect(out.match(/Dollars per day/g)).toHaveLength(2);
   expect(out).not.toContain('Model calls');
   expect(await readPolicyFiles(path)).toMatchObject(policyWith(2.5e6, 7, ['no', 'delete_*']));
@@ -57,4 +63,44 @@ it('reports an invalid flag and writes nothing', async () => {
   const end = await invoke(init, [folder.path, '--calls-per-minute', '10K']);
   expect(end).toMatchObject({ code: 2, err: expect.stringMatching(/--calls-per-minute: .*10k/) });
   expect(existsSync(folder.pathOf('limits.yaml'))).toBe(false);
+});
+
+it('points editors to the schema, and the user to the policy for risky tools', async () => {
+  const folder = folderOf();
+  const { out } = await invoke(init, [folder.path]);
+  const [, schema = ''] =
+    /^# yaml-language-server: \$schema=(.+)/.exec(readFileSync(folder.pathOf('limits.yaml'), 'utf8')) ?? [];
+  expect(JSON.parse(readFileSync(new URL(schema), 'utf8')).title).toBe('Flyball policies');
+  expect(out).toContain(EXAMPLE);
+});
+
+it.each([
+  ['+ask, rm\nhttps://a.test/$&\nAcme.test, b.test\n', ['rm'], ['acme.test', 'b.test']],
+  ['+ask\n\n', [], undefined],
+])('adds the example policy for risky tools after the input %j', async (input, denied, knownDomains) => {
+  const file = folderOf().pathOf('risky-tools.yaml');
+  await initOnTerminal(`'${file}'`, `\n\n${input}`);
+  expect(await readPolicyFiles(file)).toMatchObject({
+    warnings: [],
+    policies: [{ restrictedTools: denied }, {}],
+  });
+  const specsOf = (path: string) =>
+    parseAllDocuments(readFileSync(path, 'utf8')).map((each) => each.toJS().spec);
+  expect(specsOf(file)[1]).toEqual({ ...specsOf(EXAMPLE)[0], knownDomains });
+});
+
+it.each([
+  ['', 3],
+  ['--daily-usd 5 --calls-per-minute 60 --deny-tools none', 0],
+])('the offer adds no prompt and no rule unless it is accepted: init %s', async (flags, prompts) => {
+  const path = temporaryFolder();
+  const { out } = await initOnTerminal(`'${path}' ${flags}`, '\n'.repeat(prompts));
+  expect(out.match(/\]: /g) ?? []).toHaveLength(prompts);
+  expect(out.includes('+ask')).toBe(prompts > 0);
+  expect(await readPolicyFiles(path)).toMatchObject(policyWith(5e6, 60, []));
+});
+
+it('rejects +ask in a flag instead of denying a tool of that name', async () => {
+  const end = await invoke(init, [temporaryFolder(), '--deny-tools', '+ask']);
+  expect(end).toMatchObject({ code: 2, err: expect.stringContaining('only at the prompt') });
 });
