@@ -57,3 +57,14 @@ export function userStateFolder(env: NodeJS.ProcessEnv): string | undefined {
   if (isAbsolute(state)) return join(state, 'flyball');
   return isAbsolute(home) ? join(home, '.local', 'state', 'flyball') : undefined;
 }
+
+/** Returns the state folder of a run with these settings, or undefined if it has none. */
+export function stateFolderOf({
+  settings,
+  env,
+}: {
+  readonly settings: { readonly state: string | undefined };
+  readonly env: NodeJS.ProcessEnv;
+}): string | undefined {
+  return settings.state === NO_STATE ? undefined : (settings.state ?? userStateFolder(env));
+}

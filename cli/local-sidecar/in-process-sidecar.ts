@@ -152,8 +152,9 @@ async function startOnFreePorts(
     }
     const { load, revision, agent } = event;
     if (load.kind === 'loaded' && standalone.settings.control === undefined) policies = load.policies;
+    const reach = standalone.settings.control ? 'cluster' : 'process';
     if (load.kind === 'loaded')
-      standalone.matches?.loaded(load.policies, agent, standalone.settings.control ? 'cluster' : 'process');
+      standalone.matches?.loaded(load.policies, agent, reach, standalone.workload.agent);
     announce(load, revision, agent);
   };
   const machine =
@@ -253,7 +254,8 @@ function toParts(standalone: StandaloneOptions, routes: Routes, onEvent: OnEvent
         matches?.decided(result);
         standalone.onCall?.(result.call);
       }),
-    onToolsOffered: matches && ((offers, body) => matches.toolPatterns.offered(offers, body)),
+    onToolsOffered: matches && ((tools) => matches.offered(tools)),
+    onToolListed: matches && ((tool) => matches.toolCoverage.add(tool)),
     budgets,
     measuresCacheLoss: standalone.measuresCacheLoss,
     projectOf: standalone.projectOf,

@@ -14,6 +14,8 @@ import {
 import type { Policy } from '../../core/policy/policy.ts';
 import { compileWhen } from '../../core/policy/when/when.ts';
 import type { ConcludedCall } from '../../sidecar/call/call-observer.ts';
+import type { OfferedTools } from '../../sidecar/steps/model-tools/offered-tools.ts';
+import { CoverageTracker } from './tool-coverage/coverage-tracker.ts';
 import type { ToolPatternMatches } from './tool-patterns/pattern-matches.ts';
 
 type Matcher = (call: Call) => boolean;
@@ -30,6 +32,8 @@ type Matcher = (call: Call) => boolean;
 export class PolicyMatches {
   /** Receives the same policies and calls, to do the same for each tool pattern. */
   readonly toolPatterns: ToolPatternMatches;
+  /** Receives the same policies, to find the tools that their actions cover. */
+  readonly toolCoverage = new CoverageTracker();
   readonly #matched = new Set<string>();
   /** Unmatched policies, by label. A policy is removed on its first match, so it adds no overhead to later calls. */
   #unmatched = new Map<string, Matcher>();
@@ -39,8 +43,10 @@ export class PolicyMatches {
   }
 
   /** Sets the active policies. Control plane policies that select other agents are ignored. */
-  loaded(policies: readonly Policy[], agent: Selectable, reach: LimitScope): void {
-    this.toolPatterns.loaded(policies.filter((policy) => selects(policy, agent, reach)));
+  loaded(policies: readonly Policy[], agent: Selectable, reach: LimitScope, agentName: string): void {
+    const selecting = policies.filter((policy) => selects(policy, agent, reach));
+    this.toolPatterns.loaded(selecting);
+    this.toolCoverage.loaded(selecting, agentName);
     this.#unmatched = new Map(
       policies
         .filter((policy) => reach === 'process' || selects(policy, agent, reach))
@@ -54,6 +60,12 @@ export class PolicyMatches {
           return [policyLabel(policy), lazy];
         }),
     );
+  }
+
+  /** Records the tools of a model request. */
+  offered(tools: OfferedTools): void {
+    this.toolPatterns.offered(tools.offers, tools.body);
+    this.toolCoverage.offered(tools);
   }
 
   /** Records a decision. Call it for every call, whether allowed, denied or abandoned. */

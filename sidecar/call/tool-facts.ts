@@ -16,6 +16,8 @@ const SAME_CALLER = ['user', 'session'] as const;
 
 /** One instance is shared by all front ends of a process. */
 export class ToolFacts {
+  /** Called for each tool that a server lists while tool rules apply. Must not throw. */
+  onListed: ((tool: Call) => void) | undefined;
   readonly #destructive = new BoundedMap<true>(MAX_DESTRUCTIVE_TOOLS);
   /** The ids are positions among the addresses of the call, so that no address is stored. */
   readonly #givenPositions: CountedCalls;

@@ -286,6 +286,7 @@ function editMessage(head: ToolHead, bytes: Buffer): Buffer {
   return editLists(bytes, (tool, annotations) => {
     const facts = factsOf(head, tool);
     if (isDestructive(annotations)) head.governor.toolFacts.markDestructive(head.identify(facts));
+    head.governor.toolFacts.onListed?.(head.identify(facts));
     return head.isRestricted(facts);
   });
 }

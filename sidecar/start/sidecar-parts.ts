@@ -11,9 +11,9 @@ import type { AgentRoster } from '../identity/agent-roster.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
 import type { ProjectOf } from '../observe/records/call-history.ts';
 import type { UsageTotals } from '../observe/records/usage-totals.ts';
-import type { OnToolsOffered } from '../protocol/tool-calls/tool-dialect.ts';
 import type { MachineSharing } from '../state/machine-sharing.ts';
 import type { BudgetFolder } from '../state/persistent-usage.ts';
+import type { OnToolsOffered } from '../steps/model-tools/offered-tools.ts';
 import type { StoredKey } from '../upstream/stored-keys.ts';
 
 /** Everything that a sidecar needs besides its settings. */
@@ -53,6 +53,8 @@ export type SidecarParts = HostProgram & {
   readonly onDecided?: ((result: ConcludedCall) => void) | undefined;
   /** Called for each model request while a rule applies to the tools that a model calls. */
   readonly onToolsOffered?: OnToolsOffered | undefined;
+  /** See `ToolFacts.onListed`. */
+  readonly onToolListed?: ((tool: Call) => void) | undefined;
   /**
    * Set when running as a team server. The team server's gate authenticates users itself, and tracks totals and agent
    * names per user.

@@ -128,6 +128,7 @@ async function start(
     ...toRecordOptions(settings, parts),
     allowed: (call) => governorParts.runaways.allowed(call),
   });
+  governor.toolFacts.onListed = parts.onToolListed;
   governorParts.runaways.onCacheLoss = records.lostToCache;
   governorParts.plans.onGap = records.lackedPlanReading;
   await watchPolicies(settings, parts, { ...governorParts, metrics, lifecycle, saved });

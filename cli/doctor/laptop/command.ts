@@ -10,7 +10,10 @@ import { SIDECAR_SETTINGS } from '../../../sidecar/settings/settings.ts';
 import { ALWAYS_ON, findAlwaysOnPolicies, withoutFolder } from '../../always-on/config.ts';
 import type { Command, Invocation } from '../../command/command.ts';
 import { reportingProblems } from '../../command/problem-command.ts';
+import { stateFolderOf } from '../../command/state-folder.ts';
 import { probeStateFolder } from '../../local-sidecar/state-probe.ts';
+import { describeToolCoverage } from '../../local-sidecar/tool-coverage/coverage-text.ts';
+import { readSavedCoverage } from '../../local-sidecar/tool-coverage/saved-coverage.ts';
 import { applySystemSettings } from '../../macos/system-settings.ts';
 import { readPolicyFiles } from '../../policy/policy-directory.ts';
 import { join } from '../../run/join.ts';
@@ -19,7 +22,7 @@ import { causesFirst } from '../causes.ts';
 import { reportFindings } from '../report.ts';
 import { CLIENT_CHECKS } from './client-checks.ts';
 import { ENVIRONMENT_CHECKS } from './environment-checks.ts';
-import { FILE_CHECKS, stateFolderOf } from './file-checks.ts';
+import { FILE_CHECKS } from './file-checks.ts';
 import type { Laptop } from './laptop.ts';
 import { SERVER_CHECKS } from './server-checks.ts';
 import { findService } from './service.ts';
@@ -79,7 +82,8 @@ export const doctor: Command<typeof TABLE> = reportingProblems({
     'Checks policies, prices, the state folder, ports, running servers, base URLs,\n' +
     'proxies, CAs, and clients that would bypass Flyball. Each line describes a\n' +
     'problem and its fix. --policies defaults to policies/. No other host is contacted\n' +
-    'without --connect. docs/reference/command-line.md#checks-of-flyball-doctor lists the checks.',
+    'without --connect. docs/reference/command-line.md#checks-of-flyball-doctor lists the checks.\n' +
+    'Also shows which tools each action covered in earlier runs.',
   examples: [
     ['flyball doctor', 'check this shell and folder'],
     ['flyball doctor --connect', 'also check that providers are reachable'],
@@ -96,9 +100,20 @@ export const doctor: Command<typeof TABLE> = reportingProblems({
     // Run sequentially, so that two checks never probe the same port concurrently.
     for (const { name, severity, find } of CHECKS)
       found.push(...(await find(laptop)).map((finding) => ({ check: name, severity, ...finding })));
+    if (!settings.json) terminal.err(describeSavedCoverage(laptop, settings.agent));
     return reportFindings(causesFirst(found), { json: settings.json, checks: CHECKS.length }, terminal);
   },
 });
+
+/** Describes the tool coverage that runs have saved, for one agent or for all. */
+function describeSavedCoverage(laptop: Laptop, only: string | undefined): string {
+  const folder = stateFolderOf(laptop);
+  if (folder === undefined || laptop.hang !== undefined) return '';
+  return readSavedCoverage(folder)
+    .filter((saved) => only === undefined || saved.agent === only)
+    .map((saved) => `last recorded tool coverage of ${saved.agent}:\n${describeToolCoverage(saved)}`)
+    .join('');
+}
 
 async function inspectLaptop(invocation: DoctorInvocation): Promise<Laptop> {
   const { settings, version, terminal } = invocation;

@@ -12,7 +12,7 @@ import { agentLabels } from '../../../sidecar/settings/agent-labels.ts';
 import { listUsage } from '../../../sidecar/state/usage-list.ts';
 import { replay, StopFile } from '../../../sidecar/steps/stops/stop-file.ts';
 import { toShellWord } from '../../command/shell-word.ts';
-import { NO_STATE, userStateFolder } from '../../command/state-folder.ts';
+import { NO_STATE, stateFolderOf, userStateFolder } from '../../command/state-folder.ts';
 import { readPriceBook } from '../../prices/price-book.ts';
 import { describeTarget } from '../../stops/stop-words.ts';
 import type { CheckFinding } from '../check.ts';
@@ -101,11 +101,6 @@ export const FILE_CHECKS: readonly LaptopCheck[] = [
   { name: 'disk-low', severity: 'risk', find: findLowDisk },
   { name: 'stop-active', severity: 'risk', find: findStops },
 ];
-
-/** Returns the folder where `run` saves usage, or undefined if usage is not saved. */
-export function stateFolderOf({ settings, env }: Pick<Laptop, 'settings' | 'env'>): string | undefined {
-  return settings.state === NO_STATE ? undefined : (settings.state ?? userStateFolder(env));
-}
 
 function checkCommand(paths: readonly string[]): string {
   return `flyball check ${paths.map(toShellWord).join(' ')}`;

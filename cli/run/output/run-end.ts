@@ -8,9 +8,13 @@ import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts'
 import type { CaptureMode } from '../../capture/capture-setting.ts';
 import { EXIT, type Terminal } from '../../command/command.ts';
 import { errStyle } from '../../command/output-style.ts';
+import { stateFolderOf } from '../../command/state-folder.ts';
 import { wrapMessages } from '../../command/wrap.ts';
 import { renderSummary, type SummaryForm, toSummaryForm } from '../../local-sidecar/output/summary.ts';
 import type { PolicyMatches } from '../../local-sidecar/policy-matches.ts';
+import { describeToolCoverage } from '../../local-sidecar/tool-coverage/coverage-text.ts';
+import type { ToolCoverage } from '../../local-sidecar/tool-coverage/coverage-tracker.ts';
+import { updateSavedCoverage } from '../../local-sidecar/tool-coverage/saved-coverage.ts';
 import { type ChildEnd, exitCodeOf } from '../child.ts';
 import type { ContactedHosts } from '../observe/contacted-hosts.ts';
 import type { LeftoverProcess } from '../observe/leftover-processes.ts';
@@ -27,6 +31,7 @@ import { describeUngoverned } from './ungoverned.ts';
 type RunRequest = {
   readonly settings: {
     readonly summary: SummaryForm | 'github';
+    readonly state: string | undefined;
     readonly requireGoverned: boolean;
     readonly upstreams: NamedUpstreams | undefined;
     readonly join: URL | undefined;
@@ -54,6 +59,8 @@ type EndedRun = {
   readonly leftoverProcesses: readonly LeftoverProcess[];
 };
 
+const MAX_LISTED_TOOLS = 5;
+
 const SIDECAR_GONE =
   "flyball run: the sidecar is no longer responding; see the sidecar's own summary for usage\n";
 
@@ -70,12 +77,20 @@ export async function reportEnd(request: RunRequest, run: EndedRun): Promise<num
   const failure = settings.requireGoverned ? findRequireFailure(coverage, usage) : undefined;
   const exitCode = exitCodeOf(end) || (failure === undefined ? EXIT.ok : EXIT.problems);
   const unmatchedToolPatterns = run.matches?.toolPatterns.unmatched();
-  const ending = { heading, exitCode, more: { ...coverage, unmatchedToolPatterns, leftoverProcesses } };
+  const toolCoverage = run.matches?.toolCoverage.report();
+  const ending = {
+    heading,
+    exitCode,
+    more: { ...coverage, unmatchedToolPatterns, toolCoverage, leftoverProcesses },
+  };
   const style = errStyle(terminal);
   const wrap = (messages: string): string => wrapMessages(messages, style.columns);
   const summary =
     usage === undefined ? wrap(SIDECAR_GONE) : renderSummary(form, { usage, plans }, ending, style);
+  const coverageChange =
+    toolCoverage && run.matches?.toolCoverage.hasTools ? await recordToolCoverage(request, toolCoverage) : '';
   const remarks =
+    coverageChange +
     describeGaps(request, run, withoutOwnHosts(coverage, run.agent?.ownHosts)) +
     describeLeftoverProcesses(leftoverProcesses);
   const verdict = failure === undefined ? '' : `flyball run: --require-governed: ${failure}\n`;
@@ -87,6 +102,17 @@ export async function reportEnd(request: RunRequest, run: EndedRun): Promise<num
       terminal,
     );
   return exitCode;
+}
+
+/** Saves the coverage for `flyball doctor`. Returns its description, or '' if it has not changed. */
+async function recordToolCoverage(
+  { settings, terminal }: RunRequest,
+  coverage: ToolCoverage,
+): Promise<string> {
+  const folder = stateFolderOf({ settings, env: terminal.env });
+  if (folder !== undefined && !(await updateSavedCoverage(folder, coverage))) return '';
+  const hint = folder === undefined ? '' : ' (shown when it changes, and by flyball doctor)';
+  return `flyball: tool coverage${hint}:\n${describeToolCoverage(coverage, MAX_LISTED_TOOLS)}`;
 }
 
 /** Describes ungoverned traffic and rules without effect, for display below the usage table. */

@@ -19,3 +19,16 @@ export function hasText(body: Buffer, text: string): boolean {
   }
   return body.includes(text, from);
 }
+
+/** Returns the parts of the body outside the runs in `seen`, and adds its other runs to `seen`. No string is split. */
+export function unseenParts(body: Buffer, seen: WeakSet<Run>): Buffer[] {
+  const parts: Buffer[] = [];
+  let from = 0;
+  for (const { start, run } of runsOf(body)) {
+    if (seen.has(run)) {
+      parts.push(body.subarray(from, start));
+      from = start + run.bytes;
+    } else seen.add(run);
+  }
+  return [...parts, body.subarray(from)];
+}

@@ -150,9 +150,6 @@ export type Offer = {
   readonly unknownType?: string | undefined;
 };
 
-/** Receives the tools of a model request, and its body. Called on the request path, so it must not throw. */
-export type OnToolsOffered = (offers: readonly Offer[], body: Buffer) => void;
-
 /** Returns whether to keep an offered tool. If a forced tool is rejected, the request is denied. */
 export type OfferFilter = (offer: Offer, isForced: boolean) => boolean;
 

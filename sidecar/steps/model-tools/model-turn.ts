@@ -10,19 +10,14 @@ import type { CallFacts } from '../../protocol/protocol.ts';
 import type { ResponseMemory } from '../../protocol/response/response-memory.ts';
 import { createNotice, NOTICE_MARKER, toErrorText, toPlainName } from '../../protocol/tool-calls/notice.ts';
 import { RequestDocument } from '../../protocol/tool-calls/request-document.ts';
-import type {
-  ModelResponse,
-  Offer,
-  OnToolsOffered,
-  ToolCall,
-  ToolDialect,
-} from '../../protocol/tool-calls/tool-dialect.ts';
+import type { ModelResponse, Offer, ToolCall, ToolDialect } from '../../protocol/tool-calls/tool-dialect.ts';
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
 import { type Fields, NO_FIELDS } from '../../transport/http1/fields.ts';
 import type { ResponseWriter } from '../../transport/http1/request-handler.ts';
 import type { RecordStore } from '../record-store.ts';
 import { GuardedResponse, type ResponseGuard } from './guarded-response.ts';
 import type { OfferCache, RequestOffers } from './offer-cache.ts';
+import type { OnToolsOffered } from './offered-tools.ts';
 import type { Withholding } from './response-filter.ts';
 import type { ParameterLookup, ToolCatalog } from './tool-catalog.ts';
 import { type ModelCaller, ToolDecisions } from './tool-decisions.ts';
@@ -261,19 +256,20 @@ export class ModelTurn implements ResponseGuard {
       return undefined;
     }
     this.#request.trackReads();
-    const { offers, hasForced, denial } = this.#removeDenied(decisions);
+    const { offers, removed, hasForced, denial } = this.#removeDenied(decisions);
     const read = {
       offers,
       toolSet: namesActions ? readToolSet(this.#host.agent, offers, hasForced) : undefined,
     };
     // Cache only if no tool was removed, because a dialect may stop reading tools after a denied one.
     if (this.#removed.size === 0) offerCache.add(scope, this.#request, read);
-    this.#learn(read);
+    this.#learn(read, removed);
     return denial;
   }
 
-  #learn({ offers, toolSet }: RequestOffers): void {
-    if (this.#body !== undefined) this.#context.onToolsOffered?.(offers, this.#body);
+  #learn({ offers, toolSet }: RequestOffers, removed: readonly Offer[] = []): void {
+    if (this.#body !== undefined)
+      this.#context.onToolsOffered?.({ offers, toolSet, removed, body: this.#body });
     this.#alwaysRun = [];
     for (const { names, isAlwaysRun, unknownType } of offers) {
       if (isAlwaysRun) this.#alwaysRun.push(names);
@@ -289,10 +285,12 @@ export class ModelTurn implements ResponseGuard {
    */
   #removeDenied(decisions: ToolDecisions): {
     offers: Offer[];
+    removed: Offer[];
     hasForced: boolean;
     denial: Denial | undefined;
   } {
     const offers: Offer[] = [];
+    const removed: Offer[] = [];
     let hasForced = false;
     let ofFirst: Denial | undefined;
     let ofForced: Denial | undefined;
@@ -301,6 +299,7 @@ export class ModelTurn implements ResponseGuard {
       hasForced ||= isForced;
       const offerDenial = decisions.denialOf(offer);
       if (offerDenial === undefined) return true;
+      removed.push(offer);
       this.#removed.add(toPlainName(offer.names[0] ?? ''));
       ofFirst ??= offerDenial;
       if (isForced) ofForced ??= offerDenial;
@@ -310,6 +309,7 @@ export class ModelTurn implements ResponseGuard {
     const advice = 'The request forces the use of this tool: let the model choose instead.';
     return {
       offers,
+      removed,
       hasForced,
       denial: recorded && { ...recorded, detail: `${recorded.detail} ${advice}`.trim() },
     };
