@@ -4,6 +4,8 @@ import { create } from '@bufbuild/protobuf';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { RateLimitRequestSchema } from '../../../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
+import { ToolFacts } from '../../../../../sidecar/call/tool-facts.ts';
+import { VirtualClock } from '../../../../time/virtual-clock.ts';
 import { ActiveRules } from '../../../../../sidecar/call/active-rules.ts';
 import { readEnvoyCall } from '../../../../../sidecar/front-ends/grpc/envoy/envoy-call.ts';
 import { AgentRoster } from '../../../../../sidecar/identity/agent-roster.ts';
@@ -18,7 +20,7 @@ active.setStops('machine', [actionOf({ key: 'tag:job=a' })]);
 
 const CONTEXT = {
   workload: WORKLOAD,
-  governor: { active },
+  governor: { active, toolFacts: new ToolFacts(new VirtualClock()) },
   roster: new AgentRoster(undefined),
   prices: startPrices(bookOf({}, 'alone')).prices,
   tools: new ToolMeter(),
