@@ -1,5 +1,7 @@
 // The "nothing new" rule. Healthy agents repeat calls too, so loops are detected by repeated results instead.
 
+import { type Move, Repetition } from './repetition.ts';
+
 /** A tool result or a message that a model call adds to its conversation, as unsigned 32-bit hashes. */
 export type NewItem = {
   /** A hash of the start of the call, ignoring numbers. */
@@ -28,6 +30,8 @@ export type ConversationTurn = {
   readonly length: number;
   /** The items added since the model's last response; empty in the first call. */
   readonly news: readonly NewItem[];
+  /** The last turn as a whole, or undefined if the rules on repetition do not apply to it. */
+  readonly move?: Move | undefined;
 };
 
 /** The number of remembered results. With 64, a session that reads 45 files a second time would count as a loop. */
@@ -54,9 +58,10 @@ export class Conversation {
   /** The total cost of the calls counted in `calls`. */
   spentMicros = 0;
   /** True once users have been notified of this streak of calls. */
-  isNotified = false;
+  #isNotified = false;
   /** When the conversation history first reached its current length. */
   sinceMs = 0;
+  repetition = new Repetition();
   /** The hashes of each result, in the order of `NewItem`, without `call`. */
   readonly #seen = new Uint32Array(HASHES * MEMORY).fill(UNUSED);
   /** How often a failure has recurred, regardless of successes in between. */
@@ -72,8 +77,11 @@ export class Conversation {
    * A shorter history indicates a new run of the same task, and clears the remembered results. Returns the longest
    * streak of calls that may be a loop.
    */
-  recordTurn({ length, news }: ConversationTurn, nowMs: number): number {
-    if (length < this.#length) this.#seen.fill(UNUSED);
+  recordTurn({ length, news, move }: ConversationTurn, nowMs: number): number {
+    if (length < this.#length) {
+      this.#seen.fill(UNUSED);
+      this.repetition = new Repetition();
+    }
     if (length !== this.#length) this.sinceMs = nowMs;
     const hasGrown = length > this.#length;
     this.#length = length;
@@ -81,21 +89,35 @@ export class Conversation {
     let known = news.length === 0 ? NEW : KNOWN;
     for (const each of news) known = Math.min(known, this.#remember(each));
     if (hasGrown) {
+      this.repetition.record(move);
       this.alikeCalls += 1;
       this.calls += 1;
       this.score += known === MOVED ? 0.5 : 1;
     }
-    if (known < MOVED) this.resetCounts();
+    if (known < MOVED) this.#resetCounts();
     if (known === NEW) this.alikeCalls = 0;
     return Math.max(this.alikeCalls, failures);
   }
 
+  /** Records a hold, or a stop, which resets the counts. Returns true if users must be notified of it. */
+  recordAction(act: 'hold' | 'stop'): boolean {
+    if (act === 'stop') {
+      this.#resetCounts();
+      this.repetition.reset();
+      return true;
+    }
+    const isFirst = !this.#isNotified && !this.repetition.isNotified;
+    this.#isNotified = true;
+    this.repetition.isNotified = true;
+    return isFirst;
+  }
+
   /** Resets the streak of calls without a new result. */
-  resetCounts(): void {
+  #resetCounts(): void {
     this.calls = 0;
     this.score = 0;
     this.spentMicros = 0;
-    this.isNotified = false;
+    this.#isNotified = false;
   }
 
   /** Tracks repeated failures. The relapse count resets on a new failure, or when the failing call succeeds. */

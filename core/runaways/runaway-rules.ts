@@ -5,6 +5,7 @@ import { mix } from '../common/hash-string.ts';
 import { Conversation, type ConversationTurn } from './conversation.ts';
 import { EXPLOSION_WINDOW_MS, type Explosion, Family } from './family.ts';
 import { RecentTable } from './recent-table.ts';
+import type { Loop } from './repetition.ts';
 import { UpstreamErrorRun } from './upstream-error-run.ts';
 
 export const RUNAWAY_RULES = ['nothing_new', 'hammering', 'explosion', 'ignored_wait'] as const;
@@ -44,6 +45,8 @@ export type RunawayVerdict = {
        * False if the results were merely similar to earlier ones, and may be real progress. The action is then a note.
        */
       readonly isCertain: boolean;
+      /** Set if the call is held for repetition, rather than for a streak of known results. */
+      readonly pattern?: Loop['pattern'];
       readonly spentMicros: number;
       /** For a retry: the time since this call was first sent. */
       readonly waitedMs: number;
@@ -132,16 +135,15 @@ export class RunawayRules {
     const conversation =
       this.#conversations.get(subject) ?? this.#conversations.set(subject, new Conversation());
     const doubts = conversation.recordTurn(turn, nowMs);
-    const { score, spentMicros, isNotified, sinceMs } = conversation;
-    const isCertain = score >= NOTE_AT;
+    const { score, spentMicros, sinceMs, repetition } = conversation;
+    const loop = score < HOLD_AT ? repetition.loop : undefined;
+    const isCertain = score >= NOTE_AT || loop !== undefined;
     if (!isCertain && (doubts === 0 || doubts % DOUBT_EVERY !== 0)) return undefined;
     const calls = isCertain ? conversation.calls : doubts;
-    const act = actFor(score, mayStop);
-    if (act === 'hold') conversation.isNotified = true;
-    if (act === 'stop') conversation.resetCounts();
-    const isFirst = act === 'stop' || (act === 'hold' && !isNotified);
+    const act = loop === undefined ? actFor(score, mayStop) : 'hold';
+    const isFirst = act !== 'note' && conversation.recordAction(act);
     const waitedMs = nowMs - sinceMs;
-    return { rule: 'nothing_new', act, subject, isFirst, calls, isCertain, spentMicros, waitedMs };
+    return { rule: 'nothing_new', act, subject, isFirst, calls, isCertain, spentMicros, waitedMs, ...loop };
   }
 
   #judgePause({ conversation: subject, target }: HashedCall, nowMs: number): RuleVerdict | undefined {

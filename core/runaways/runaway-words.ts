@@ -5,6 +5,7 @@ import { toTimestamp } from '../common/timestamp.ts';
 import type { CacheLoss } from './cache-misses.ts';
 import { type Creep, HEAVY_TODAY } from './creep-watch.ts';
 import { EXPLOSION_WINDOW_MS } from './family.ts';
+import { type Loop, REPEAT_WINDOW } from './repetition.ts';
 import type { RunawayVerdict } from './runaway-rules.ts';
 import { HAMMERING_CALLS, HAMMERING_WINDOW_MS } from './upstream-error-run.ts';
 
@@ -13,9 +14,13 @@ import { HAMMERING_CALLS, HAMMERING_WINDOW_MS } from './upstream-error-run.ts';
  * tools or plain messages are repeating.
  */
 export function toNote(
-  { calls, isCertain }: { calls: number; isCertain: boolean },
+  { calls, isCertain, pattern }: { calls: number; isCertain: boolean; pattern?: Loop['pattern'] },
   tool: string | undefined,
 ): string {
+  if (pattern === 'repeats')
+    return `${calls} of the last ${REPEAT_WINDOW} calls repeated an earlier call. Try a different approach.`;
+  if (pattern === 'idle')
+    return `The last ${calls} responses took no action, and each got the same reply. Take the next step, or end the task.`;
   if (!isCertain)
     return `${calls} calls returned results very similar to earlier ones. If that is expected, continue. Otherwise, try a different approach.`;
   const which = tool === undefined ? '' : ` (\`${tool}\` keeps returning the same result)`;
@@ -26,6 +31,7 @@ export function toNote(
 export function toFinding(verdict: RunawayVerdict, agent: string): string {
   switch (verdict.rule) {
     case 'nothing_new': {
+      if (verdict.pattern !== undefined) return `${agent} ${describeLoop(verdict.pattern, verdict.calls)}`;
       const dollars = (verdict.spentMicros / 1_000_000).toFixed(2);
       const cost = verdict.act === 'stop' && dollars !== '0.00' ? `, which cost $${dollars}` : '';
       return `${agent} made no progress in ${verdict.calls} calls${cost}`;
@@ -37,6 +43,12 @@ export function toFinding(verdict: RunawayVerdict, agent: string): string {
     case 'explosion':
       return `${verdict.isNested ? 'Subagents of ' : ''}${agent} started ${verdict.agents} agents in ${EXPLOSION_WINDOW_MS / 60_000} minutes`;
   }
+}
+
+function describeLoop(pattern: Loop['pattern'], calls: number): string {
+  return pattern === 'repeats'
+    ? `repeated an earlier call in ${calls} of its last ${REPEAT_WINDOW} calls`
+    : `was told to continue ${calls} times, and took no action`;
 }
 
 /**

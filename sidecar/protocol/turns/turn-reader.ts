@@ -9,8 +9,9 @@ import type { ConversationTurn, NewItem } from '../../../core/runaways/conversat
 import type { Steps } from '../../../lib/runtime/slices.ts';
 import type { Item, JsonScan } from '../json/json-scan.ts';
 import { withoutNoticeIds } from '../tool-calls/notice.ts';
-import { fingerprintOf } from './fingerprint.ts';
+import { type CallResult, fingerprintOf } from './fingerprint.ts';
 import { History, isOfModel, MAX_FIRST_ITEMS } from './history.ts';
+import { MoveBuilder } from './move.ts';
 import { NoteWriter } from './note-writer.ts';
 import { type ConversationPiece, type TurnDialect, textsOf } from './turn-dialect.ts';
 
@@ -35,6 +36,9 @@ type ToolResult = Extract<ConversationPiece, { kind: 'result' }>;
  */
 const SEARCHED_LENGTH = { call: 2_048, result: 32_768 };
 
+/** The start of an action in the model's text. */
+const TEXT_ACTION = /^(?:```|Action:)/m;
+
 /** The number of characters hashed per step, which takes at most about a tenth of a millisecond. */
 const HASH_STEP_LENGTH = 64 * 1_024;
 
@@ -58,9 +62,15 @@ export function* readTurnInSteps(
   const opening = yield* openingOf(history);
   const calls = responsePieces.filter((piece) => piece.kind === 'call');
   const first = calls[0];
+  const { news, move } = yield* fingerprintTurn(
+    responsePieces.length === 0 ? [] : added,
+    responsePieces,
+    history,
+  );
   return {
     length,
-    news: responsePieces.length === 0 ? [] : yield* toNewItems(added, responsePieces, history),
+    news,
+    move,
     opening,
     link: turn && (yield* linkOf(history, turn, opening)),
     tool: calls.every(({ tool }) => tool === first?.tool) ? first?.tool : undefined,
@@ -138,11 +148,11 @@ function* hashOfResponse(pieces: readonly ConversationPiece[]): Steps<number> {
   return hashString(yield* shortened(texts, 'call'));
 }
 
-function* toNewItems(
+function* fingerprintTurn(
   added: readonly ConversationPiece[],
   responsePieces: readonly ConversationPiece[],
   { needsPauses }: History,
-): Steps<NewItem[]> {
+): Steps<Pick<ConversationTurn, 'news' | 'move'>> {
   const calls = responsePieces.filter((piece) => piece.kind === 'call');
   const texts: string[] = [];
   for (const { tool, args } of calls) {
@@ -160,28 +170,38 @@ function* toNewItems(
   // Treat a message as a reply to the model's text, unless it only accompanies tool results.
   const said = calls.length === 0 ? yield* modelTextOf(responsePieces) : undefined;
   const news: NewItem[] = [];
+  const builder = new MoveBuilder(said === undefined || TEXT_ACTION.test(said));
+  const add = (result: CallResult | undefined): void => {
+    if (result === undefined) return;
+    const item = fingerprintOf(result);
+    news.push(item);
+    builder.add(result, item);
+  };
   for (const piece of added) {
-    if (piece.kind === 'message')
-      news.push(fingerprintMessage(said, yield* shortened(textsOf(piece.content))));
-    if (piece.kind === 'result') news.push(...(yield* fingerprintResult(callOf(piece.id), piece)));
+    if (piece.kind === 'message') add(readMessage(said, yield* shortened(textsOf(piece.content))));
+    if (piece.kind === 'result') add(yield* readResult(callOf(piece.id), piece));
     if (needsPauses) yield;
   }
-  return news;
+  return { news, move: builder.move };
 }
 
-function* fingerprintResult(call: string, { content, isFailure = false }: ToolResult): Steps<NewItem[]> {
+/** Reads a tool result. Returns undefined if the call still waits for approval. */
+function* readResult(
+  call: string,
+  { content, isFailure = false }: ToolResult,
+): Steps<CallResult | undefined> {
   const text = yield* shortened(textsOf(content));
-  return isApprovalWait(text) ? [] : [fingerprintOf({ call, text, isFailure })];
+  return isApprovalWait(text) ? undefined : { call, text, isFailure };
 }
 
 /**
- * Fingerprints a message. Some clients add tagged reminders alongside tool results. Numbers in those reminders are
+ * Reads a message. Some clients add tagged reminders alongside tool results. Numbers in those reminders are
  * ignored, because they contain token or turn counts that keep changing.
  */
-function fingerprintMessage(said: string | undefined, text: string): NewItem {
+function readMessage(said: string | undefined, text: string): CallResult {
   const isReminder = said === undefined && text.startsWith('<');
   const counted = isReminder ? text.replace(/\d+/g, '') : text;
-  return fingerprintOf({ call: said ?? '', text: counted, isFailure: false });
+  return { call: said ?? '', text: counted, isFailure: false };
 }
 
 /**
@@ -192,7 +212,7 @@ function* modelTextOf(responsePieces: readonly ConversationPiece[]): Steps<strin
   const text = responsePieces
     .flatMap((piece) => (piece.kind === 'answer' ? textsOf(piece.content) : []))
     .join('\n');
-  const action = text.slice(Math.max(0, text.search(/^(?:```|Action:)/m)));
+  const action = text.slice(Math.max(0, text.search(TEXT_ACTION)));
   return yield* shortened([withoutNoticeIds(action)], 'call');
 }
 

@@ -214,7 +214,7 @@ function toHashed({ request: { call } }: PendingCall, turn: EditableModelCall['t
     conversation: mix(caller, turn?.opening ?? 0),
     target: hashString(`${call.upstream}\n${call.model}`),
     // Copy these fields, because the parsed turn references the body.
-    turn: turn && { length: turn.length, news: turn.news },
+    turn: turn && { length: turn.length, news: turn.news, move: turn.move },
     lineage,
   };
 }

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { NewItem } from '../../../core/runaways/conversation.ts';
 import { Ladder } from '../../../core/runaways/ladder.ts';
 import { RecentTable } from '../../../core/runaways/recent-table.ts';
+import type { Move } from '../../../core/runaways/repetition.ts';
 import { type HashedCall, RunawayRules } from '../../../core/runaways/runaway-rules.ts';
 import { toFinding } from '../../../core/runaways/runaway-words.ts';
 
@@ -30,6 +31,30 @@ function acts(rules: RunawayRules, calls: readonly HashedCall[], nowMs = 0, mayS
 
 const loop = (calls: number): HashedCall[] => range(calls).map((length) => turn(length));
 const agents = (count: number): HashedCall[] => range(count).map((agent) => by(agent));
+
+describe('a loop with new results', () => {
+  const IDLE: Move = { kind: 'idle', message: 1 };
+  const moved = (length: number, move: Move): HashedCall => ({ ...CALL, turn: { length, news: [], move } });
+  const idling = (lengths: number[]): HashedCall[] => lengths.map((length) => moved(length, IDLE));
+
+  it('is reported once, and its new calls are not held', () => {
+    const calls = range(25).map((at) => moved(at, { kind: 'call', call: at % 6 ? 0 : at, result: 0 }));
+    expect(acts(new RunawayRules(), calls)).toBe('............Hhhhh.hhhhh.h');
+  });
+
+  it('does not count retries, and holds the retry of a held call', () => {
+    expect(acts(new RunawayRules(), idling([1, 1, ...range(8), 8]))).toBe('.........Hh');
+  });
+
+  it('ends with a new run of the same task', () => {
+    expect(acts(new RunawayRules(), idling([...range(8), ...range(9)]))).toBe('.......H........H');
+  });
+
+  it('restarts its count after a stop', () => {
+    const calls = loop(26).map((call) => ({ ...call, turn: call.turn && { ...call.turn, move: IDLE } }));
+    expect(acts(new RunawayRules(), calls)).toBe('....nnnHhhhhhhhhS...nnnnHh');
+  });
+});
 
 describe('a loop', () => {
   it('is reported when first held and when stopped, and a later loop is reported again', () => {

@@ -13,6 +13,7 @@ import { HEALTHY_2 } from './patterns/healthy-2.ts';
 import { LOOPING } from './patterns/looping.ts';
 import { LOOPING_2 } from './patterns/looping-2.ts';
 import type { PatternTurn } from './patterns/pattern.ts';
+import { REPEATING, REPEATING_HEALTHY } from './patterns/repeating.ts';
 
 const DIALECTS = { anthropic, chat, responses, gemini };
 type Dialect = keyof typeof DIALECTS;
@@ -90,10 +91,10 @@ const REQUESTS: Record<Dialect, (turn: PatternTurn) => object> = {
 function play(pattern: (turn: number) => PatternTurn, api: Dialect, calls: number): (string | undefined)[] {
   const rules = new RunawayRules();
   return Array.from({ length: calls }, (_, at) => {
-    const { news = [] } =
+    const { news = [], move } =
       readTurn(Buffer.from(JSON.stringify(REQUESTS[api](pattern(at)))), DIALECTS[api]) ?? {};
     expect(news).not.toEqual([]);
-    const turn = { length: at + 1, news };
+    const turn = { length: at + 1, news, move };
     return rules.judge({ conversation: 1, target: 1, turn, lineage: undefined }, 0, true)?.act;
   });
 }
@@ -109,6 +110,16 @@ describe.each([
       play(pattern, api, 60).some(Boolean),
     );
     expect(met.map(([name]) => name)).toEqual([]);
+  });
+
+  it.each(REPEATING)('holds %s from call %d, but never stops it', (_, heldAt, pattern) => {
+    const acts = play(pattern, api, 60);
+    expect(acts.indexOf('hold') + 1).toBe(heldAt);
+    expect(acts).not.toContain('stop');
+  });
+
+  it.each(Object.entries(REPEATING_HEALTHY))('does not hold %s', (_, pattern) => {
+    expect(play(pattern, api, 60)).not.toContain('hold');
   });
 
   it.each([

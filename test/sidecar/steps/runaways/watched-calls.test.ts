@@ -7,7 +7,7 @@ import { everyUpstream } from '../../front-ends/http/scripted-upstream.ts';
 import type { Governed } from '../../governed.ts';
 import { startRecorder } from '../../tasks/world.ts';
 import { PLAIN, post, start } from '../model-tools/forms.ts';
-import { historyOf, loop, POLL, poll, watching } from './loops.ts';
+import { HASTY, historyOf, ITEMS, loop, POLL, poll, watching } from './loops.ts';
 
 const clock = useVirtualTime();
 
@@ -44,6 +44,34 @@ async function explain({ sidecar }: Governed, headers: Headers | undefined): Pro
 
 const NOTE =
   'The last 4 calls returned nothing new (`process_log` keeps returning the same result). Try a different approach or, if you are polling, wait longer between checks.';
+
+it.each([
+  {
+    finding: 'was told to continue 8 times, and took no action',
+    note: 'The last 14 responses took no action',
+    held: 7,
+    toItems: (at: number) => [
+      { role: 'assistant', content: `Goodbye${'!'.repeat(at)}` },
+      { role: 'user', content: 'Continue.' },
+    ],
+  },
+  {
+    finding: 'repeated an earlier call in 10 of its last 12 calls',
+    note: '11 of the last 12 calls repeated an earlier call',
+    held: 3,
+    toItems: (at: number) => ITEMS.chat(at === 6 ? { args: {}, result: 'ok' } : POLL, `c${at}`, false),
+  },
+])('holds an agent that $finding', async ({ finding, note, held, toItems }) => {
+  const governed = await startWatched(watching('Quarantine'));
+  const messages: object[] = [{ role: 'user', content: 'Fix the build.' }];
+  for (let at = 0; at < 14; at += 1) {
+    messages.push(...toItems(at));
+    await (await post(governed, PLAIN.chat, { messages }, { headers: HASTY })).text();
+  }
+  expect(governed.runaways).toEqual([`coder ${finding}. Each further call waits a minute.`]);
+  expect(governed.sent.at(-1)?.body).toContain(note);
+  expect(await counted(governed)).toMatchObject({ hold: held });
+});
 
 describe('a looping agent', () => {
   it.each([
