@@ -5,8 +5,6 @@
 
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import type { Call } from '../core/call/call.ts';
-import { CreepWatch, DAY_MS } from '../core/runaways/creep-watch.ts';
 import { type HashedCall, RunawayRules } from '../core/runaways/runaway-rules.ts';
 import { runToCompletion } from '../lib/runtime/slices.ts';
 import { JsonScan } from '../sidecar/protocol/json/json-scan.ts';
@@ -29,8 +27,9 @@ function spread(values: readonly number[], digits: number): string {
 /** Builds a subagent's call, to which all three runaway rules apply. */
 function toCall(subject: number, turn: number): HashedCall {
   const news = [{ call: turn, same: turn + 1, alike: turn + 1, failure: 0, wording: 0, lines: 0 }];
+  const move = { kind: 'call', call: turn, result: turn } as const;
   const lineage = { family: subject, agent: subject, parent: -1 };
-  return { conversation: subject, target: 1, turn: { length: turn, news }, lineage };
+  return { conversation: subject, target: 1, turn: { length: turn, news, move }, lineage };
 }
 
 function rulesNanoseconds(): number {
@@ -43,27 +42,6 @@ function rulesNanoseconds(): number {
     rules.recordResponse(call, 200, undefined, 0);
     rules.spent(call, 1);
     return verdict === undefined ? 1 : 0;
-  });
-}
-
-/** Returns the nanoseconds that `CreepWatch` takes per call, in a simulated day of 100,000 calls. */
-function creepNanoseconds(): number {
-  const watch = new CreepWatch();
-  const calls = Array.from(
-    { length: SUBJECTS },
-    // CreepWatch reads only these fields of a call.
-    (_, at) =>
-      ({
-        kind: 'LLM',
-        upstream: 'anthropic',
-        model: 'claude-sonnet-4-5',
-        user: `user-${at}@example.com`,
-      }) as Call,
-  );
-  let nowMs = 0;
-  return leastNanoseconds(calls, (call) => {
-    nowMs += DAY_MS / 100_000;
-    return watch.count(call, nowMs) === undefined ? 1 : 0;
   });
 }
 
@@ -113,7 +91,6 @@ function readingRow(turnCount: number): string[] {
 
 const bytes = bytesOfSubject();
 const nanoseconds = rulesNanoseconds();
-const creepNs = creepNanoseconds();
 printTable(
   ['runaway: median (95 %)', 'calls until slowed', 'dollars', 'calls until stopped', 'dollars'],
   Object.entries(RUNAWAYS).map(([name, kind]) => [
@@ -143,11 +120,10 @@ printTable(
   ['cost', ''],
   [
     ['the rules, a call', `${nanoseconds.toFixed(0)} ns`],
-    ['low and slow use, a call', `${creepNs.toFixed(0)} ns`],
     ['a subject', `${bytes.toFixed(0)} bytes`],
     readingRow(1),
     readingRow(100),
   ],
 );
-printRatio('runaway-rules-us', (nanoseconds + creepNs) / 1_000);
+printRatio('runaway-rules-us', nanoseconds / 1_000);
 printRatio('runaway-mib-per-1000-subjects', (bytes * SUBJECTS) / 2 ** 20);

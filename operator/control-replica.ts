@@ -19,6 +19,7 @@ import { startCorrectionWorker } from './late/correction-worker.ts';
 import { SharedJobs } from './late/shared-jobs.ts';
 import type { Cluster, ReplicaClaim, ReplicaMember } from './membership/cluster-layout.ts';
 import { type ClaimUser, Membership } from './membership/membership.ts';
+import { ReplicaGrowth } from './notices/replica-growth.ts';
 import { ReplicaNotices } from './notices/replica-notices.ts';
 import { NOTICES_PREFIX } from './notices/stored-sent.ts';
 import { PageData } from './page/page-data.ts';
@@ -77,6 +78,7 @@ export class ControlReplica implements ClaimUser {
   readonly #register: SidecarRegister;
   readonly #reconciler: RegisterReconciler;
   readonly #tasks: SharedTasks;
+  readonly #growth: ReplicaGrowth;
   readonly jobs: SharedJobs;
   readonly approvals: ReplicaApprovals;
   readonly notices: ReplicaNotices;
@@ -116,6 +118,7 @@ export class ControlReplica implements ClaimUser {
       isResponsible: () => this.policyFlow.publisher.isActive,
     });
     const history = new ReplicaHistory(options);
+    this.#growth = new ReplicaGrowth(options, history.reader, this.notices);
     this.admin = createReplicaAdmin(this, history.reader, options);
     this.pageData = new PageData(this, this.#shards, history, options);
     this.pageSource = this.pageData.source;
@@ -141,11 +144,7 @@ export class ControlReplica implements ClaimUser {
         this.#shards.removeSidecar(sidecar, death);
       },
     });
-    this.policyFlow = new PolicyFlow(options, {
-      owners: this.#shards,
-      sidecars: this.sidecarServer,
-      announce: (digest) => this.#membership?.setPolicies(digest),
-    });
+    this.policyFlow = this.#createPolicyFlow();
   }
 
   /** Joins the other replicas, and starts to claim shards. */
@@ -183,6 +182,7 @@ export class ControlReplica implements ClaimUser {
     await this.#shards.untilSavable();
     this.#isLeaving = true;
     this.#sweeper?.cancel();
+    this.#growth.close();
     this.#stopWatching?.();
     for (const stop of this.#stopWorkers) stop();
     await this.policyFlow.publisher.close();
@@ -293,6 +293,15 @@ export class ControlReplica implements ClaimUser {
     if (!isRedundant) this.sidecarServer.setOwners(cluster);
   }
 
+  #createPolicyFlow(): PolicyFlow {
+    return new PolicyFlow(this.#options, {
+      owners: this.#shards,
+      sidecars: this.sidecarServer,
+      growth: this.#growth,
+      announce: (digest) => this.#membership?.setPolicies(digest),
+    });
+  }
+
   #createReconciler(): RegisterReconciler {
     return new RegisterReconciler({
       ...this.#options,
@@ -376,6 +385,7 @@ export class ControlReplica implements ClaimUser {
     const { store, clock, log } = this.#options;
     this.#logStore();
     this.sidecarServer.announceFleetSizeIfChanged();
+    this.#growth.poll();
     this.#tasks.sweep().catch((error: unknown) => log.debug('failed to delete expired tasks', { error }));
     this.jobs.refresh().catch((error: unknown) => log.debug('failed to read the open jobs', { error }));
     if (this.policyFlow.publisher.isActive && clock.nowMs() >= this.#pruneAtMs) {

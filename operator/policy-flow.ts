@@ -10,6 +10,7 @@ import { toSidecarDocuments } from '../core/policy/sidecar-documents.ts';
 import type { Lifecycle } from '../lib/runtime/lifecycle.ts';
 import type { Steps } from '../lib/runtime/slices.ts';
 import { StepQueue } from '../lib/runtime/step-queue.ts';
+import type { ReplicaGrowth } from './notices/replica-growth.ts';
 import { Publisher } from './registry/publisher.ts';
 import { Registry, type RegistryState } from './registry/registry.ts';
 import type { PublishedPolicies } from './registry/registry-reader.ts';
@@ -22,6 +23,7 @@ import type { SidecarServer } from './sidecars/sidecar-server.ts';
 export type PolicyReceivers = {
   readonly owners: Pick<OwnedShards, 'apply'>;
   readonly sidecars: Pick<SidecarServer, 'setPolicies'>;
+  readonly growth: Pick<ReplicaGrowth, 'setPolicies'>;
   /** Announces the digest of this replica's source to the other replicas. */
   announce(digest: string): void;
 };
@@ -114,6 +116,7 @@ export class PolicyFlow {
       if (!this.#warnings.has(warning)) log.warn('a stored policy needs to be updated', { problem: warning });
     this.#warnings = new Set(load.warnings);
     this.#receivers.owners.apply(load.policies, revision, problem !== '');
+    this.#receivers.growth.setPolicies(load.policies);
   }
 
   /** 4. Sidecars: each one receives the documents, parses them, and reports the revision that it enforces. */

@@ -235,7 +235,7 @@ function createRunawayWatch({ active }: Governor, clock: VirtualTime, onEvent: (
     active,
     onEvent,
     reported: undefined,
-    metrics: { runawayCalls: UNCOUNTED, creeps: UNCOUNTED, cacheLoss: UNCOUNTED },
+    metrics: { runawayCalls: UNCOUNTED, cacheLoss: UNCOUNTED },
     stops: {
       mayQuarantine: true,
       toResume: () => '',

@@ -5,12 +5,12 @@ import { RUNAWAY_RULES } from '../runaways/runaway-rules.ts';
 import type { Notice } from './notice.ts';
 import { hourOf, summarizeByNamespace } from './storm.ts';
 
-/** `creep`: unusually high usage by many callers together. `cache_misses`: see `CacheMisses`. */
+/** `creep`: see `findGrowth`. `cache_misses`: see `CacheMisses`. */
 export const NOTICED_RULES = [...RUNAWAY_RULES, 'creep', 'cache_misses'] as const;
 
 export type RunawayReport = {
   readonly rule: (typeof NOTICED_RULES)[number];
-  /** The agent's name, or '' for the `creep` rule, which covers many callers. */
+  /** The agent's name, or '' for the `creep` rule, which covers a whole namespace. */
   readonly agent: string;
   /** What was detected, and its consequence. */
   readonly sentences: string;

@@ -8,14 +8,14 @@ export type Move =
   /** A short response without an action, followed by a message that asks the model to continue. */
   | { readonly kind: 'idle'; readonly message: number };
 
-export type Loop = {
+export type RepetitionLoop = {
   /** `repeats`: most recent calls repeat an earlier one. `idle`: the model only talks, and is told to continue. */
   readonly pattern: 'repeats' | 'idle';
   /** The number of calls that show the pattern. */
   readonly calls: number;
 };
 
-/** A loop has at least MIN_REPEATS repeats among this many calls. Recorded runs that solved their task had up to 9. */
+/** A loop has at least MIN_REPEATS repeats among this many calls. Healthy recorded runs had up to 9. */
 export const REPEAT_WINDOW = 12;
 const MIN_REPEATS = 10;
 
@@ -31,7 +31,7 @@ const MIN_IDLE = 8;
 /** The recent moves of one conversation. */
 export class Repetition {
   /** The loop that the last move belongs to, if any. */
-  loop: Loop | undefined;
+  loop: RepetitionLoop | undefined;
   /** True once users have been notified of a loop. The new results within a loop do not reset it. */
   isNotified = false;
   /** The hashes of recent calls and of their results, oldest first. */

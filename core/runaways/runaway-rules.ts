@@ -5,7 +5,7 @@ import { mix } from '../common/hash-string.ts';
 import { Conversation, type ConversationTurn } from './conversation.ts';
 import { EXPLOSION_WINDOW_MS, type Explosion, Family } from './family.ts';
 import { RecentTable } from './recent-table.ts';
-import type { Loop } from './repetition.ts';
+import type { RepetitionLoop } from './repetition.ts';
 import { UpstreamErrorRun } from './upstream-error-run.ts';
 
 export const RUNAWAY_RULES = ['nothing_new', 'hammering', 'explosion', 'ignored_wait'] as const;
@@ -46,7 +46,7 @@ export type RunawayVerdict = {
        */
       readonly isCertain: boolean;
       /** Set if the call is held for repetition, rather than for a streak of known results. */
-      readonly pattern?: Loop['pattern'];
+      readonly pattern?: RepetitionLoop['pattern'];
       readonly spentMicros: number;
       /** For a retry: the time since this call was first sent. */
       readonly waitedMs: number;

@@ -3,9 +3,8 @@
 
 import { toTimestamp } from '../common/timestamp.ts';
 import type { CacheLoss } from './cache-misses.ts';
-import { type Creep, HEAVY_TODAY } from './creep-watch.ts';
 import { EXPLOSION_WINDOW_MS } from './family.ts';
-import { type Loop, REPEAT_WINDOW } from './repetition.ts';
+import { REPEAT_WINDOW, type RepetitionLoop } from './repetition.ts';
 import type { RunawayVerdict } from './runaway-rules.ts';
 import { HAMMERING_CALLS, HAMMERING_WINDOW_MS } from './upstream-error-run.ts';
 
@@ -14,7 +13,7 @@ import { HAMMERING_CALLS, HAMMERING_WINDOW_MS } from './upstream-error-run.ts';
  * tools or plain messages are repeating.
  */
 export function toNote(
-  { calls, isCertain, pattern }: { calls: number; isCertain: boolean; pattern?: Loop['pattern'] },
+  { calls, isCertain, pattern }: { calls: number; isCertain: boolean; pattern?: RepetitionLoop['pattern'] },
   tool: string | undefined,
 ): string {
   if (pattern === 'repeats')
@@ -45,19 +44,10 @@ export function toFinding(verdict: RunawayVerdict, agent: string): string {
   }
 }
 
-function describeLoop(pattern: Loop['pattern'], calls: number): string {
+function describeLoop(pattern: RepetitionLoop['pattern'], calls: number): string {
   return pattern === 'repeats'
     ? `repeated an earlier call in ${calls} of its last ${REPEAT_WINDOW} calls`
     : `was told to continue ${calls} times, and took no action`;
-}
-
-/**
- * Builds the notice text for creep, a gradual rise in usage across many callers. `target` is a phrase such as "the tool
- * search at crm".
- */
-export function toCreepSentences({ calls, usualCalls }: Creep, target: string): string {
-  const found = `Many callers made a total of ${calls} calls to ${target} within a day, compared with the usual ${usualCalls}.`;
-  return `${found} The ${HEAVY_TODAY} heaviest callers are excluded, so no single caller explains the increase. No calls were affected.`;
 }
 
 /** The notice about repeated cache misses, for display. */

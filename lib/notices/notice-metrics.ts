@@ -1,5 +1,6 @@
 // The metrics for notices and for the usage of limits. Both sidecars and replicas export them.
 
+import { CALL_KINDS } from '../../core/call/call.ts';
 import { largestOf } from '../../core/key/overrides.ts';
 import { isEnforcedBudget } from '../../core/notices/budget-keys.ts';
 import { type RuleUsage, readRuleUsage } from '../../core/notices/budget-usage.ts';
@@ -22,6 +23,13 @@ export const NOTICE_METRICS = {
     unit: '',
     labels: { policy: 'open', limit: 'open', mode: ['Enforce', 'Shadow'] },
     doc: 'Highest utilization among the keys and rates of each other limit that this process owns: rates, concurrency limits, and budgets in Shadow mode',
+  },
+  creeps: {
+    name: 'flyball_creeps_total',
+    type: 'counter',
+    unit: '',
+    labels: { policy: 'open', upstream: 'open', kind: CALL_KINDS },
+    doc: 'Models and tools that were reported for gradual growth in usage, by the process that keeps the usage history',
   },
   notices: {
     name: 'flyball_notices_total',

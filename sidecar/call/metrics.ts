@@ -211,13 +211,6 @@ export const METRICS = {
     },
     doc: 'Calls that matched a runaway rule, by the action taken. Under `Alert`, by the action that `Throttle` would have taken',
   },
-  creeps: {
-    name: 'flyball_creeps_total',
-    type: 'counter',
-    unit: '',
-    labels: { policy: 'open', upstream: 'open', kind: CALL_KINDS },
-    doc: 'Days on which many callers together used one tool or model far more than usual, and no single caller explains it',
-  },
   cacheLoss: {
     name: 'flyball_cache_lost_micros_total',
     type: 'counter',

@@ -24,9 +24,10 @@ import type { OpenSockets } from '../front-ends/http/socket-front-end.ts';
 import { AgentRoster } from '../identity/agent-roster.ts';
 import { openLocalLate, openSharedLate } from '../late/open-late.ts';
 import { openBypassWatch } from '../observe/bypass/open-bypass-watch.ts';
+import { watchGrowth } from '../observe/notices/watch-growth.ts';
 import { openOtlp } from '../observe/otlp/open-otlp.ts';
 import type { CallObservation, OtlpContext } from '../observe/otlp/otlp-context.ts';
-import { openCallRecords } from '../observe/records/call-records.ts';
+import { type CallRecords, openCallRecords } from '../observe/records/call-records.ts';
 import type { LogEntry } from '../observe/records/decision-log.ts';
 import { type UsageRow, withSellers } from '../observe/records/usage-totals.ts';
 import type { LimitsView, ViewQuery } from '../observe/views/limits-view.ts';
@@ -119,18 +120,8 @@ async function start(
     ...context,
     requirePolicy: (needsPolicy) => governor.active.requirePolicy(needsPolicy),
   });
-  const records = openCallRecords({
-    clock,
-    lifecycle,
-    governor,
-    metrics,
-    closeGraceMs: CLOSE_GRACE_MS,
-    ...toRecordOptions(settings, parts),
-    allowed: (call) => governorParts.runaways.allowed(call),
-  });
+  const records = openRecords(settings, parts, { ...governorParts, ...context });
   governor.toolFacts.onListed = parts.onToolListed;
-  governorParts.runaways.onCacheLoss = records.lostToCache;
-  governorParts.plans.onGap = records.lackedPlanReading;
   await watchPolicies(settings, parts, { ...governorParts, metrics, lifecycle, saved });
   const { table, forward, relay } = await openDestinations(settings, parts, lifecycle);
   const { upstreams, catalog, providers } = table;
@@ -294,21 +285,45 @@ function stateFolder({ state }: SidecarSettings, { budgets, joined }: SidecarPar
   return folder !== undefined && joined !== undefined ? resolve(folder, 'joined') : folder;
 }
 
-/** The usage history is saved next to the budgets. Under a control plane, the control plane stores both. */
-function toRecordOptions({ decisionLog, control, state }: SidecarSettings, parts: SidecarParts) {
-  const historyStorage = control === undefined ? { folder: state ?? parts.budgets?.path } : undefined;
-  const totals = parts.team?.totals;
-  const { workload, onEvent, onDecided: decided, isRecordedElsewhere } = parts;
-  return {
+/**
+ * Opens the call records, and connects the watches to them. The usage history is saved next to the budgets. Under a
+ * control plane, the control plane stores both.
+ */
+function openRecords(
+  { decisionLog, control, state }: SidecarSettings,
+  parts: SidecarParts,
+  {
+    clock,
+    lifecycle,
+    governor,
+    metrics,
+    runaways,
+    plans,
+  }: ProcessContext & Awaited<ReturnType<typeof openGovernor>>,
+): CallRecords {
+  const folder = state ?? parts.budgets?.path;
+  const historyStorage = control === undefined ? { folder } : undefined;
+  const { workload, log, onEvent, onDecided: decided, isRecordedElsewhere } = parts;
+  const records = openCallRecords({
+    clock,
+    lifecycle,
+    governor,
+    metrics,
+    closeGraceMs: CLOSE_GRACE_MS,
     decisionLog,
     historyStorage,
-    totals,
+    totals: parts.team?.totals,
     namespace: workload.tenant,
     onEvent,
     decided,
     isRecordedElsewhere,
     projectOf: historyStorage && parts.projectOf,
-  };
+  });
+  runaways.onCacheLoss = records.lostToCache;
+  plans.onGap = records.lackedPlanReading;
+  const { history } = records;
+  if (history !== undefined) watchGrowth({ clock, lifecycle, log, metrics, runaways, history, folder });
+  return records;
 }
 
 /**

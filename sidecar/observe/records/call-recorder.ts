@@ -59,8 +59,6 @@ export type RecorderContext = {
   limited(call: LimitedCall): void;
   /** Called for each allowed, denied or abandoned call. Must not throw. */
   decided?: ((result: ConcludedCall) => void) | undefined;
-  /** Called for each allowed call. Must not throw. */
-  allowed?: ((call: Call) => void) | undefined;
   /** The priorities of this process's agents. */
   priorities(): Priorities;
   /** Returns the chain's tightest limit, which is the one with the least remaining capacity. */
@@ -153,7 +151,6 @@ function recordDecision(
   records.totals.decided(call, decided.denial?.class, waited.heldMs);
   if (!(denial && isUpstreamFailure(denial))) records.history.decided(decided, wallMs, binding);
   records.decided?.(decided);
-  if (decided.denial === undefined) records.allowed?.(call);
   if (denial !== undefined) countDenial(records.totals, decided, denial);
   records.decisionLogger.decide({
     id: decided.id,

@@ -66,7 +66,6 @@ export type CallRecordsContext = {
   /** The time allowed for flushing at shutdown. */
   readonly closeGraceMs: number;
   readonly decided?: RecorderContext['decided'];
-  readonly allowed: RecorderContext['allowed'];
   readonly onEvent: OnEvent;
 };
 
@@ -108,7 +107,6 @@ export function openCallRecords(context: CallRecordsContext): CallRecords {
     warnings: (chain) => governor.views.warnings(chain),
     warned: (warning, call) => onEvent({ kind: 'limit-warning', warning, call }),
     decided: context.decided,
-    allowed: context.allowed,
     limited: (call) => onEvent({ kind: 'call-limited', call }),
   });
   lifecycle.onStop('call recorder', () => recorder.flush(), 0);

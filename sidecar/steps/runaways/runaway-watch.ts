@@ -6,17 +6,10 @@ import { classOfWait } from '../../../core/denial/retry-after.ts';
 import type { RunawayReport } from '../../../core/notices/runaway-notices.ts';
 import type { AnomalyPlan } from '../../../core/runaways/anomaly-plan.ts';
 import { CacheMisses, type ReportedCall } from '../../../core/runaways/cache-misses.ts';
-import { CreepWatch, targetOf } from '../../../core/runaways/creep-watch.ts';
 import { Ladder } from '../../../core/runaways/ladder.ts';
 import { toRunawayId } from '../../../core/runaways/quarantine.ts';
 import { type HashedCall, RunawayRules, type RunawayVerdict } from '../../../core/runaways/runaway-rules.ts';
-import {
-  toCacheSentences,
-  toCreepSentences,
-  toFinding,
-  toNote,
-  toSentences,
-} from '../../../core/runaways/runaway-words.ts';
+import { toCacheSentences, toFinding, toNote, toSentences } from '../../../core/runaways/runaway-words.ts';
 import { denyStopped } from '../../../core/stops/stop.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { ActiveRules } from '../../call/active-rules.ts';
@@ -30,7 +23,7 @@ import type { StopSources } from '../stops/stop-sources.ts';
 
 export type WatchParts = {
   readonly clock: Clock;
-  readonly metrics: Pick<Metrics, 'runawayCalls' | 'creeps' | 'cacheLoss'>;
+  readonly metrics: Pick<Metrics, 'runawayCalls' | 'cacheLoss'>;
   readonly active: ActiveRules;
   readonly stops: Pick<StopSources, 'mayQuarantine' | 'quarantine' | 'toResume'>;
   readonly onEvent: OnEvent;
@@ -63,7 +56,6 @@ export class RunawayWatch {
   onCacheLoss: ((call: Call, micros: number) => void) | undefined;
   readonly #parts: WatchParts;
   readonly #rules = new RunawayRules();
-  readonly #creeps = new CreepWatch();
   readonly #cacheMisses = new CacheMisses();
 
   constructor(parts: WatchParts) {
@@ -136,21 +128,10 @@ export class RunawayWatch {
     return act === 'hold' ? { forMs, cause } : { denial: denyFor('LOOPING', forMs, cause) };
   }
 
-  /**
-   * Counts an allowed call of any kind, to detect slow but sustained usage. Such usage is only reported, and never
-   * blocked.
-   */
-  allowed(call: Call): void {
-    const { plan } = this;
-    const { clock, metrics, onEvent, reported } = this.#parts;
-    const creep = plan && this.#creeps.count(call, clock.nowMs());
-    if (plan === undefined || creep === undefined) return;
-    const { kind, upstream } = call;
-    metrics.creeps.at({ policy: policyLabel(plan.policy), upstream, kind }).add(1);
-    const target = `the ${kind === 'LLM' ? 'model' : 'tool'} ${toPlainName(targetOf(call))} at ${toPlainName(upstream)}`;
-    const sentences = toCreepSentences(creep, target);
-    onEvent({ kind: 'runaway', sentences });
-    reported?.({ rule: 'creep', agent: '', sentences });
+  /** Shows a report to the user, and sends it as a notice. */
+  notify(report: RunawayReport): void {
+    this.#parts.onEvent({ kind: 'runaway', sentences: report.sentences });
+    this.#parts.reported?.(report);
   }
 
   /**
@@ -160,14 +141,12 @@ export class RunawayWatch {
   countCacheUsage(call: Call, ended: ReportedCall): void {
     const loss = this.#cacheMisses.count(ended);
     if (loss === undefined) return;
-    const { metrics, onEvent, reported } = this.#parts;
     const { agent, upstream } = call;
-    metrics.cacheLoss.at({ agent, upstream }).add(loss.micros);
+    this.#parts.metrics.cacheLoss.at({ agent, upstream }).add(loss.micros);
     this.onCacheLoss?.(call, loss.micros);
     if (this.plan === undefined || !loss.isNews) return;
     const sentences = toCacheSentences(loss, agent, toPlainName(call.model));
-    onEvent({ kind: 'runaway', sentences });
-    reported?.({ rule: 'cache_misses', agent, sentences });
+    this.notify({ rule: 'cache_misses', agent, sentences });
   }
 
   /** Records the provider's response head for a call. */

@@ -101,3 +101,15 @@ export function answerOf(
 export function sorted(rows: readonly HistoryRow[]): string[] {
   return rows.map((row) => JSON.stringify(Object.entries(row).sort())).sort();
 }
+
+/** One sum for each of the 35 days before `wallMs`. The calls grow by 5 % a day in the last 14. */
+export function growingSums(wallMs: number, given: Partial<HourSum> = {}): HourSum[] {
+  const firstMs = wallMs - (wallMs % DAY_MS) - 35 * DAY_MS;
+  return Array.from({ length: 35 }, (_, day) =>
+    sumOf({
+      hourMs: firstMs + day * DAY_MS,
+      calls: Math.round(100 * 1.05 ** Math.max(0, day - 20)),
+      ...given,
+    }),
+  );
+}
