@@ -35,8 +35,8 @@ export class Repetition {
   /** True once users have been notified of a loop. The new results within a loop do not reset it. */
   isNotified = false;
   /** The hashes of recent calls and of their results, oldest first. */
-  #calls: readonly number[] = [];
-  #results: readonly number[] = [];
+  readonly #calls: number[] = [];
+  readonly #results: number[] = [];
   /** One bit for each call in the window, which is set for a repeat. */
   #repeats = 0;
   #followsSameEdit = false;
@@ -78,8 +78,8 @@ export class Repetition {
     this.loop = isLoop ? { pattern: 'repeats', calls } : undefined;
     this.#followsSameEdit = kind === 'edit' && last >= 0 && !hasChanged;
     this.#idleCalls = 0;
-    this.#calls = this.#calls.slice(1 - MEMORY).concat(call);
-    this.#results = this.#results.slice(1 - MEMORY).concat(result);
+    if (this.#calls.push(call) > MEMORY) this.#calls.shift();
+    if (this.#results.push(result) > MEMORY) this.#results.shift();
   }
 }
 
