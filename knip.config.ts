@@ -33,7 +33,7 @@ export default {
         'e2e/programs/*.ts',
         'test/sdk/drivers/*.ts',
         'test/cli/capture/{agents/*,every-provider/{agent,hosts},namespace,run-in-namespace}.ts',
-        'test/cli/run/top-ups/screen-agent.ts',
+        'test/cli/run/prompts/screen-agent.ts',
         'bench/peers/*.ts',
         'examples/demo/*.ts',
         'examples/grpc/*',

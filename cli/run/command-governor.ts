@@ -18,8 +18,8 @@ import type { CommandGovernor, GovernorOptions } from './governor-types.ts';
 import { LimitNotes } from './output/limit-notes.ts';
 import { hintAtSubscription } from './output/subscription-hint.ts';
 import { findProject } from './project.ts';
+import { openTopUps } from './prompts/run-top-ups.ts';
 import { runStateOf } from './run-state.ts';
-import { openTopUps } from './top-ups/run-top-ups.ts';
 
 /**
  * Joins the sidecar specified in the settings, or starts a new one. A descendant `flyball mcp` process can find the
