@@ -1,11 +1,10 @@
 // Formats approval requests for the sidecar's terminal and for command output.
 
-import type { Approval, Question } from '../../core/approvals/approval.ts';
+import type { Approval, AskedQuestion, Question } from '../../core/approvals/approval.ts';
 import { shortenIds } from '../../core/call/short-ids.ts';
 import { toTimestamp } from '../../core/common/timestamp.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
-import type { Confirmation } from '../../sidecar/identity/confirmation.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 
 const MAX_LINE = 1_200;
@@ -13,25 +12,51 @@ const MAX_LINE = 1_200;
 const CANNOT_APPROVE =
   'requests cannot be approved in this process: start flyball run or serve in a terminal, or with your own confirmation code (docs/guides/stops-and-runaways.md#the-confirmation-code)';
 
+/** The settings that determine where a request is stored. Without any, it is in a process on this machine. */
+export type ApprovalPlace = Partial<Pick<SidecarSettings, 'control' | 'podState'>>;
+
+/** How a person can give a verdict: also with Ctrl-Z, only with a command, or not at all. */
+export type VerdictRoute = 'prompt' | 'command' | 'none';
+
 /**
  * Describes a pending request and how to approve or deny it. Tool arguments are omitted, because this text may be
  * logged.
  */
-export function describeWaiting(
-  request: Question & { readonly id: string },
-  { control, podState }: Pick<SidecarSettings, 'control' | 'podState'>,
-  confirmation: Confirmation | undefined,
+export function describeWaiting(request: AskedQuestion, place: ApprovalPlace, route: VerdictRoute): string {
+  return `${describeWait(request)}\n  ${describeRoute(request, place, route)}`;
+}
+
+/** Like `describeWaiting`, but with the tool arguments and the number of other requests. Never log this text. */
+export function describeHeld(
+  request: AskedQuestion,
+  others: number,
+  place: ApprovalPlace,
+  hasPrompt: boolean,
 ): string {
-  const waits = toLine(
-    `${describeRequester(request)} is waiting for approval of ${describeSubject(request)}`,
-  );
-  if (control === undefined && (confirmation?.kind ?? 'unseen') === 'unseen')
-    return `${waits}\n  ${CANNOT_APPROVE}`;
+  const more = others === 0 ? '' : `${others} more waiting; `;
+  return [
+    describeWait(request),
+    ...(request.shown === '' ? [] : [toLine(request.shown)]),
+    more + describeRoute(request, place, hasPrompt ? 'prompt' : 'command'),
+  ].join('\n');
+}
+
+function describeWait(request: Question): string {
+  return toLine(`${describeRequester(request)} is waiting for approval of ${describeSubject(request)}`);
+}
+
+function describeRoute(
+  { id, budget }: AskedQuestion,
+  { control, podState }: ApprovalPlace,
+  route: VerdictRoute,
+): string {
+  if (route === 'none') return CANNOT_APPROVE;
   const program = podState === undefined ? 'flyball' : 'kubectl flyball';
   const flags = control !== undefined && podState === undefined ? ' --control URL' : '';
-  const { id, budget } = request;
+  const commands = `${program} approve ${id}${budget ? ' [--amount N]' : ''}${flags}, or ${program} deny ${id}${flags}`;
+  if (route === 'prompt') return `Ctrl-Z to decide; in another terminal: ${commands}`;
   const see = budget === undefined ? `to see the call: ${program} approvals${flags}; ` : '';
-  return `${waits}\n  ${see}to decide: ${program} approve ${id}${budget ? ' [--amount N]' : ''}${flags}, or ${program} deny ${id}${flags}`;
+  return `${see}to decide: ${commands}`;
 }
 
 /** Describes who approved or denied the request. */

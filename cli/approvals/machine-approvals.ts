@@ -1,5 +1,7 @@
 // Access to the current user's approval requests on this machine.
 
+import type { Approval } from '../../core/approvals/approval.ts';
+import { withoutEnded } from '../../core/approvals/approval-list.ts';
 import { parseApprovals } from '../../core/approvals/parse-approval.ts';
 import { type Admin, ROUTES } from '../../lib/admin/admin.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -7,16 +9,39 @@ import { readVerdicts } from '../../sidecar/steps/approvals/local-approval-store
 import type { Terminal } from '../command/command.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
-import { askAll, findMachine, type Machine } from '../machine/machine.ts';
+import {
+  askAll,
+  checkResponded,
+  findMachine,
+  isUnresponsive,
+  type Machine,
+  type SidecarReply,
+} from '../machine/machine.ts';
 import { describeApproval } from './approval-lines.ts';
 
 type ApprovalAdmin = Pick<Admin, 'approvals' | 'approvalHistory' | 'answer'>;
 
-/** Lists the approval requests, each with the process that has it. */
+const LIST_PATH = ROUTES.approvals.toPath(undefined);
+
+/** Lists the approval requests, each with the process that has it. Those of a suspended process have no arguments. */
 export async function listApprovals(machine: Machine) {
-  return (await askAll(machine, ROUTES.approvals.toPath(undefined))).flatMap(({ sidecar, body = [] }) =>
-    parseApprovals(body).map((approval) => ({ sidecar, approval })),
+  return toListed(await askAll(machine, LIST_PATH));
+}
+
+function toListed(replies: readonly SidecarReply[]) {
+  return replies.flatMap((reply) =>
+    approvalsIn(reply).map((approval) => ({ sidecar: reply.sidecar, approval })),
   );
+}
+
+function approvalsIn({ sidecar: { openApprovals }, body }: SidecarReply): readonly Approval[] {
+  return openApprovals ? withoutEnded(openApprovals, Date.now()) : parseApprovals(body);
+}
+
+function describeUnresponsive({ sidecar: { name, isSuspended } }: SidecarReply): string {
+  return isSuspended
+    ? `${name} is suspended: resume it with fg to see the arguments of its calls, or to decide a request\n`
+    : `${name} is not responding, so its requests are not listed\n`;
 }
 
 /**
@@ -26,12 +51,18 @@ export async function listApprovals(machine: Machine) {
  * @throws Problem (as a rejection) from any method. The message includes the fix.
  */
 export function machineApprovals(terminal: Terminal): ApprovalAdmin {
-  const listAll = () => listApprovals(findMachine(terminal.env));
+  const askMachine = () => askAll(findMachine(terminal.env), LIST_PATH);
   return {
-    approvals: async () => (await listAll()).map(({ approval }) => approval),
+    approvals: async () => {
+      const replies = await askMachine();
+      for (const reply of replies.filter(isUnresponsive)) terminal.err(describeUnresponsive(reply));
+      return replies.flatMap(approvalsIn);
+    },
     approvalHistory: () => readVerdicts(userStateFolder(terminal.env)),
     answer: async (verdict) => {
-      const found = (await listAll()).find(({ approval }) => approval.id === verdict.id);
+      const replies = await askMachine();
+      const found = toListed(replies).find(({ approval }) => approval.id === verdict.id);
+      checkResponded(replies.filter(({ sidecar }) => found === undefined || sidecar === found.sidecar));
       if (found === undefined) return { outcome: 'unknown' };
       terminal.err(`${describeApproval(found.approval)}\n`);
       const { toPath, parseBody } = ROUTES.answer;

@@ -29,6 +29,13 @@ export type Terminal = {
   alert?(text: string, level?: LogLevel): void;
   /** Like `alert`, but for a message that must be shown now or not at all. */
   flash?(text: string, level?: LogLevel): void;
+  /**
+   * Keeps a banner over a full-screen UI until the returned function is called. The text is never printed as a message
+   * or sent as a notification, so it may contain tool arguments.
+   */
+  pin?(text: string): () => void;
+  /** Leaves the screen to a prompt: shows no banner and no delayed message until the returned function is called. */
+  hideBanners?(): () => void;
   /** Whether standard error is a terminal, and not a file or a pipe. */
   isErrOnScreen(): boolean;
   /**

@@ -1,6 +1,7 @@
 // Reads the status of a process on Linux: see proc_pid_stat(5).
 
 import { readFileSync } from 'node:fs';
+import { attempt } from '../../core/common/attempt.ts';
 
 export type ProcStat = {
   /** The name that the process has given itself, or that of its program. It may contain any character. */
@@ -17,6 +18,11 @@ export type ProcStat = {
   /** The start time, in clock ticks since boot. */
   readonly startTicks: number;
 };
+
+/** Whether another process group has this process's terminal. Only Linux tells, so it is false elsewhere. */
+export function isInBackground(): boolean {
+  return process.stderr.isTTY === true && attempt(() => readProcStat(process.pid).isInForeground) === false;
+}
 
 /** @throws A system error if the process does not exist. */
 export function readProcStat(pid: number): ProcStat {

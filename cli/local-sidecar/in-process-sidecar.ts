@@ -9,7 +9,7 @@ import type { Policy } from '../../core/policy/policy.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
 import { createLog } from '../../lib/runtime/log.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
-import type { LimitedCall, OnEvent } from '../../sidecar/call/host-program.ts';
+import type { LimitedCall, OnEvent, SidecarEvent } from '../../sidecar/call/host-program.ts';
 import type { Confirmation } from '../../sidecar/identity/confirmation.ts';
 import type { Workload } from '../../sidecar/identity/identity.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
@@ -20,14 +20,20 @@ import type { BudgetFolder } from '../../sidecar/state/persistent-usage.ts';
 import type { Terminal } from '../command/command.ts';
 import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
 import { type ConfirmationSetting, chooseConfirmation, describeCode } from '../confirm/shown-code.ts';
-import { markOverlap, registerPagePort, registerThisProcess, type StorageKind } from '../machine/registry.ts';
+import {
+  markOverlap,
+  registerApprovals,
+  registerPagePort,
+  registerThisProcess,
+  type StorageKind,
+} from '../machine/registry.ts';
 import type { PolicyFile } from '../policy/policy-yaml.ts';
 import { writerOf } from '../terminal/terminal-writer.ts';
 import { createTextLog } from '../terminal/text-log.ts';
 import { allUpstreams } from './environment.ts';
 import { describeOuter, findOuterSidecars, receives } from './outer-sidecars.ts';
 import { announcePolicies } from './output/policy-notes.ts';
-import { reportEvent } from './output/sidecar-events.ts';
+import { type ApprovalListener, reportEvent } from './output/sidecar-events.ts';
 import type { TopUpAdviser } from './output/usage-warning.ts';
 import type { PolicyMatches } from './policy-matches.ts';
 import { openPolicySource } from './policy-source.ts';
@@ -82,6 +88,8 @@ export type StandaloneOptions = {
   readonly onCall?: ((call: Call) => void) | undefined;
   /** Says how to top up a budget that runs low. */
   readonly topUps?: TopUpAdviser | undefined;
+  /** Is told of approval requests and their verdicts. */
+  readonly approvals?: ApprovalListener | undefined;
   /** Called with the loaded policies once the sidecar has started, before the confirmation code is shown. */
   readonly onStarted?: ((policies: readonly Policy[]) => void) | undefined;
 };
@@ -145,7 +153,9 @@ async function startOnFreePorts(
   const announce = announcePolicies(standalone);
   let policies: readonly Policy[] = [];
   const confirmation = confirmationOf(standalone);
+  let sidecar: Sidecar | undefined;
   const onEvent: OnEvent = (event) => {
+    recordApprovals(event, sidecar, standalone.terminal);
     if (event.kind !== 'policies-changed') {
       reportEvent(event, standalone, confirmation);
       return;
@@ -172,7 +182,7 @@ async function startOnFreePorts(
           ? undefined
           : (agent) => policies.some((policy) => namesAgent(policy, agent)),
       };
-      const sidecar = await startSidecar({ ...standalone.settings, ...ports, state }, parts);
+      sidecar = await startSidecar({ ...standalone.settings, ...ports, state }, parts);
       standalone.onStarted?.(policies);
       const offered = confirmation ? offer(sidecar, confirmation, standalone, routes) : sidecar;
       return { kind: 'started', sidecar: offered, policies };
@@ -182,6 +192,12 @@ async function startOnFreePorts(
     }
   }
   return { kind: 'failed', problems: [startProblem(failure, standalone.settings)] };
+}
+
+/** Updates the registry if the event has changed the open approval requests. */
+function recordApprovals({ kind }: SidecarEvent, sidecar: Sidecar | undefined, { env }: Terminal): void {
+  if (kind === 'approval-asked' || kind === 'approval-answered')
+    void sidecar?.approvals.listOpen().then((open) => registerApprovals(env, open));
 }
 
 function confirmationOf({

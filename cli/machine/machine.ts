@@ -68,9 +68,14 @@ export function askAll({ sidecars }: Machine, path: string, get = getView): Prom
   return Promise.all(replies);
 }
 
+/** Whether the process is suspended, or the request timed out. */
+export function isUnresponsive({ fetched }: SidecarReply): boolean {
+  return fetched.kind === 'unavailable' && fetched.isLate === true;
+}
+
 /** @throws Problem if a request timed out. That process may have stops, budgets or decisions that are not on disk. */
 export function checkResponded(replies: readonly SidecarReply[]): void {
-  const late = replies.find(({ fetched }) => fetched.kind === 'unavailable' && fetched.isLate);
+  const late = replies.find(isUnresponsive);
   const fix = 'if it is suspended, resume it with fg and try again';
   if (late !== undefined) throw new Problem('UNAVAILABLE', `${late.sidecar.name} is not responding: ${fix}`);
 }

@@ -7,6 +7,8 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Approval } from '../../core/approvals/approval.ts';
+import { parseApprovals } from '../../core/approvals/parse-approval.ts';
 import { attempt } from '../../core/common/attempt.ts';
 import { hashString } from '../../core/common/hash-string.ts';
 import { parseJsonText } from '../../core/common/json-text.ts';
@@ -39,6 +41,8 @@ export type LocalSidecar = Registration & {
   readonly origin: URL;
   readonly pid: number;
   readonly isSuspended?: boolean;
+  /** Set only while it is suspended: see `registerApprovals`. Some of the requests may have expired. */
+  readonly openApprovals?: readonly Approval[] | undefined;
   /** See `markOverlap`. */
   readonly overlaps?: boolean;
   /** The address of its web UI, if it serves one. Version 0.4 does not register it. */
@@ -68,6 +72,7 @@ export function registerThisProcess(
     '.json': JSON.stringify({ ...details, started }),
     '.overlaps': '',
     '.page': '',
+    '.approvals': '',
     '': name,
   };
   if (maySave) attempt(() => makeFolderSync(join(home, FOLDER)));
@@ -79,14 +84,29 @@ export function registerThisProcess(
 
 /** Records that the history of these processes contains calls that another history on this machine contains too. */
 export function markOverlap(env: NodeJS.ProcessEnv, pids: readonly number[]): void {
-  for (const { path, pid } of listEntries([userStateFolder(env)]))
-    if (pids.includes(pid)) writeEntry(() => path, { '.overlaps': 'true' });
+  updateEntries(env, pids, { '.overlaps': 'true' });
 }
 
 /** Records the port of this process's web UI. */
 export function registerPagePort(env: NodeJS.ProcessEnv, port: number): void {
+  updateEntries(env, [process.pid], { '.page': String(port) });
+}
+
+/**
+ * Records this process's open approval requests, so that they can be listed while it is suspended. Tool arguments are
+ * omitted, because the file outlives a killed process. An agent can edit the file, so no verdict may depend on it.
+ */
+export function registerApprovals(env: NodeJS.ProcessEnv, open: readonly Approval[]): void {
+  updateEntries(env, [process.pid], { '.approvals': JSON.stringify(open.map(withoutArguments)) });
+}
+
+function withoutArguments(approval: Approval): Approval {
+  return { ...approval, shown: '' };
+}
+
+function updateEntries(env: NodeJS.ProcessEnv, pids: readonly number[], files: Record<string, string>): void {
   for (const { path, pid } of listEntries([userStateFolder(env)]))
-    if (pid === process.pid) writeEntry(() => path, { '.page': String(port) });
+    if (pids.includes(pid)) writeEntry(() => path, files);
 }
 
 /** Returns the running sidecars. `other` is a state folder to search in addition to the default one. */
@@ -157,6 +177,9 @@ function readEntry({ path, pid, port }: Entry): LocalSidecar | undefined {
     isAlwaysOn: typeof isAlwaysOn === 'boolean' ? isAlwaysOn : undefined,
     outerPids: listOf(outerPids).map(Number),
     isSuspended: now?.isStopped === true,
+    openApprovals: now?.isStopped
+      ? parseApprovals(parseJsonText(read('.approvals'))).map(withoutArguments)
+      : undefined,
     overlaps: read('.overlaps') !== '',
     pageUrl: pagePort > 0 ? `http://127.0.0.1:${pagePort}/` : undefined,
   };

@@ -18,7 +18,7 @@ import type { CommandGovernor, GovernorOptions } from './governor-types.ts';
 import { LimitNotes } from './output/limit-notes.ts';
 import { hintAtSubscription } from './output/subscription-hint.ts';
 import { findProject } from './project.ts';
-import { openTopUps } from './prompts/run-top-ups.ts';
+import { openPrompts } from './prompts/run-prompts.ts';
 import { runStateOf } from './run-state.ts';
 
 /**
@@ -57,13 +57,12 @@ async function joinOrStart(options: GovernorOptions, agent: string): Promise<Com
 async function startOwn(options: GovernorOptions, agent: string): Promise<CommandGovernor> {
   const { settings, terminal, flagPolicy } = options;
   const state = runStateOf(settings, terminal);
-  const folder = settings.state === NO_STATE ? undefined : userStateFolder(terminal.env);
   let sidecar: Sidecar | undefined;
-  const saved = new SavedDecisions(folder, (id) => sidecar?.decision(id));
+  const saved = new SavedDecisions(decisionFolderOf(options), (id) => sidecar?.decision(id));
   // Print no notes with a JSON summary, because a program parses standard error.
   const say = settings.summary === 'text' ? terminal.err : () => undefined;
   const notes = new LimitNotes((text) => say(wrapMessages(text, errStyle(terminal).columns)), saved);
-  const topUps = openTopUps(options, () => sidecar?.budgets);
+  const { topUps, approvals, commandStarted, close: closePrompts } = openPrompts(options, () => sidecar);
   const workload = workloadOf(settings, agent);
   const started = await startStandalone({
     ...options,
@@ -72,12 +71,13 @@ async function startOwn(options: GovernorOptions, agent: string): Promise<Comman
     logForm: settings.summary === 'json' ? 'json' : 'text',
     budgets: state.budgets,
     measuresCacheLoss: true,
-    topUps: topUps?.guide,
-    remedyOf: (denial, call) => topUps?.guide.remedyOf(denial, call) ?? (flagPolicy && toFlagRemedy(denial)),
+    topUps,
+    approvals,
+    remedyOf: (denial, call) => topUps?.remedyOf(denial, call) ?? (flagPolicy && toFlagRemedy(denial)),
     onCall: settings.summary === 'text' ? hintAtSubscription(settings, terminal) : undefined,
     callLimited: (call) => {
       notes.limited(call);
-      topUps?.guide.limited(call);
+      topUps?.limited(call);
     },
   });
   if (started.kind === 'failed') return { kind: 'none', problems: started.problems };
@@ -100,15 +100,19 @@ async function startOwn(options: GovernorOptions, agent: string): Promise<Comman
     sidecar: own,
     captured: own.captured,
     policies: started.policies,
-    commandStarted: topUps?.commandStarted,
+    commandStarted,
     leave: async () => {
-      topUps?.close();
+      closePrompts();
       await own.close();
       saved.end();
       await state.forgetBudgets();
       return usageOf(own);
     },
   };
+}
+
+function decisionFolderOf({ settings, terminal }: GovernorOptions): string | undefined {
+  return settings.state === NO_STATE ? undefined : userStateFolder(terminal.env);
 }
 
 function describeRun(

@@ -15,6 +15,7 @@ import { publishProject } from '../machine/run-projects.ts';
 import type { CommandGovernor, GovernorOptions } from './governor-types.ts';
 import { isHere, join } from './join.ts';
 import { mergeUsage } from './joined-usage.ts';
+import { watchJoinedApprovals } from './output/joined-approvals.ts';
 import { watchJoinedPlans } from './output/joined-plans.ts';
 import { findProject } from './project.ts';
 
@@ -79,7 +80,11 @@ async function joinSidecar(base: URL, request: JoinRequest, server?: URL): Promi
   // If the run's own ceiling is the lowest, its own sidecar gives the warnings.
   const isServerLowest = (about.planCeilingPercent ?? Infinity) < (settings.planCeiling ?? Infinity);
   const stopWatch = isServerLowest ? watchJoinedPlans(() => currentUsage(run), terminal) : undefined;
-  return { ...governor, leave: () => governor.leave().finally(stopWatch).finally(removeProject) };
+  const stopApprovals = watchJoinedApprovals(address, agent, terminal);
+  return {
+    ...governor,
+    leave: () => governor.leave().finally(stopWatch).finally(stopApprovals).finally(removeProject),
+  };
 }
 
 /**

@@ -44,6 +44,9 @@ export type Question = {
   readonly budget?: ExhaustedBudget | undefined;
 };
 
+/** A question with the id of its approval request. */
+export type AskedQuestion = Question & { readonly id: string };
+
 /**
  * The states of an approval request. `used` means that a call has consumed the approval, or that the approved amount
  * was added to the budget.

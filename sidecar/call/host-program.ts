@@ -1,6 +1,6 @@
 // The interface to the program that hosts a sidecar: the dependencies it provides and the events it receives.
 
-import type { Approval, Question } from '../../core/approvals/approval.ts';
+import type { Approval, AskedQuestion } from '../../core/approvals/approval.ts';
 import type { BudgetNote } from '../../core/budget-notes/budget-note.ts';
 import type { BudgetAction, BudgetDone } from '../../core/budgets/budget-action.ts';
 import type { BudgetSearch } from '../../core/budgets/budget-search.ts';
@@ -99,7 +99,7 @@ export type SidecarEvent =
   /** Emitted once for each runaway, and again when it is stopped. */
   | { readonly kind: 'runaway'; readonly sentences: string }
   /** Emitted once for each approval request that a call waits for. The call's arguments are omitted. */
-  | { readonly kind: 'approval-asked'; readonly asked: Question & { readonly id: string } }
+  | { readonly kind: 'approval-asked'; readonly asked: AskedQuestion }
   | { readonly kind: 'approval-answered'; readonly approval: Approval };
 
 /** Called on the request path, so it must not throw. */

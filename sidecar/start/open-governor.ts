@@ -88,7 +88,7 @@ export async function openGovernor(
   });
   observeGovernor(metrics, governor, runaways.held);
   const budgets = new OwnBudgets({ ...parts, governor, savedUsage: saved, metrics });
-  const { parked, keeper } = openApprovals(parts, { clock, metrics, budgets }, control?.approvals);
+  const { parked, keeper, approvals } = openApprovals(parts, { clock, metrics, budgets }, control?.approvals);
   const edits = new PolicyEdits(clock);
   const planFolder = settings.state ?? parts.budgets?.path;
   const savedPlans = new SavedPlans(planFolder, clock, parts.log);
@@ -101,7 +101,20 @@ export async function openGovernor(
     plans,
     notes: { store: notes, log: parts.log },
   });
-  return { governor, control, stops, steps, runaways, keeper, metrics, budgets, edits, plans, planFolder };
+  return {
+    governor,
+    control,
+    stops,
+    steps,
+    runaways,
+    keeper,
+    approvals,
+    metrics,
+    budgets,
+    edits,
+    plans,
+    planFolder,
+  };
 }
 
 /** Creates the control plane client without connecting it. Undefined for a standalone sidecar. */

@@ -39,6 +39,7 @@ import { openSettings } from '../settings/open-settings.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
 import type { OwnBudgets } from '../state/own-budgets.ts';
 import { openPersistentUsage } from '../state/persistent-usage.ts';
+import type { OwnApprovals } from '../steps/approvals/open-approvals.ts';
 import { RecordStore } from '../steps/record-store.ts';
 import { openUpstreams, toEgress, type UpstreamTable, withStoredKeys } from '../upstream/upstream-table.ts';
 import { createGate } from './create-gate.ts';
@@ -61,6 +62,7 @@ export type Sidecar = {
   readonly openCalls: number;
   /** Finds and changes the budgets that this process manages. Needs no confirmation code. */
   readonly budgets: Pick<OwnBudgets, 'find' | 'act'>;
+  readonly approvals: OwnApprovals;
   /** The usage so far, by agent, upstream and model or tool. */
   usage(): readonly UsageRow[];
   /** The subscription plans that the runs of this process have seen, the most recent last. */
@@ -211,6 +213,7 @@ async function start(
       return proxy.openCalls + (grpc?.openCalls() ?? 0);
     },
     budgets: governorParts.budgets,
+    approvals: governorParts.approvals,
     usage,
     plans,
     limits: own.limits,

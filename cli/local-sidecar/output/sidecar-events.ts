@@ -4,24 +4,35 @@ import type { LogLevel } from '../../../lib/runtime/log.ts';
 import type { LimitedCall, SidecarEvent } from '../../../sidecar/call/host-program.ts';
 import type { Confirmation } from '../../../sidecar/identity/confirmation.ts';
 import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
-import { describeVerdict, describeWaiting } from '../../approvals/approval-lines.ts';
+import { describeVerdict, describeWaiting, type VerdictRoute } from '../../approvals/approval-lines.ts';
 import { describeChange } from '../../budgets/budget-words.ts';
 import type { Terminal } from '../../command/command.ts';
 import { describeLeftOpen } from '../../history/open-jobs.ts';
 import { describeStop, describeTarget } from '../../stops/stop-words.ts';
 import { type TopUpAdviser, warnOfUsage } from './usage-warning.ts';
 
+/** Follows a sidecar's approval requests for the person at the terminal. */
+export type ApprovalListener = {
+  /** Whether Ctrl-Z can open the approval prompt at the moment. */
+  hasPrompt(): boolean;
+  /** Called for each new request. */
+  asked(): void;
+  /** Called for each verdict that this process records. */
+  decided(id: string): void;
+};
+
 type EventOptions = {
   readonly settings: SidecarSettings;
   readonly terminal: Terminal;
   readonly topUps?: TopUpAdviser | undefined;
+  readonly approvals?: ApprovalListener | undefined;
   callLimited?(call: LimitedCall): void;
 };
 
 /** Reports a sidecar event on the terminal. */
 export function reportEvent(
   event: Exclude<SidecarEvent, { kind: 'policies-changed' }>,
-  { terminal, settings, callLimited, topUps }: EventOptions,
+  { terminal, settings, callLimited, topUps, approvals }: EventOptions,
   confirmation: Confirmation | undefined,
 ): void {
   const say = (text: string, level?: LogLevel): void => terminal.err(`flyball: ${text}\n`, level);
@@ -45,12 +56,14 @@ export function reportEvent(
       return;
     }
     case 'approval-asked':
+      approvals?.asked();
       (terminal.alert ?? terminal.err)(
-        `flyball: ${describeWaiting(event.asked, settings, confirmation)}\n`,
+        `flyball: ${describeWaiting(event.asked, settings, routeOf(settings, confirmation, approvals))}\n`,
         'warn',
       );
       return;
     case 'approval-answered':
+      approvals?.decided(event.approval.id);
       // This replaces the banner that announced the request.
       (terminal.alert ?? terminal.err)(`flyball: ${describeVerdict(event.approval)}\n`);
       return;
@@ -70,4 +83,13 @@ export function reportEvent(
     case 'runaway':
       say(event.sentences, 'warn');
   }
+}
+
+function routeOf(
+  { control }: SidecarSettings,
+  confirmation: Confirmation | undefined,
+  approvals: ApprovalListener | undefined,
+): VerdictRoute {
+  if (control === undefined && (confirmation?.kind ?? 'unseen') === 'unseen') return 'none';
+  return approvals?.hasPrompt() ? 'prompt' : 'command';
 }

@@ -11,29 +11,16 @@ import { NO_STATE } from '../../command/state-folder.ts';
 import { canConfirm } from '../../confirm/shown-code.ts';
 import type { GovernorOptions } from '../governor-types.ts';
 import { TopUpGuide } from '../output/top-up-guide.ts';
-import { canBorrowTerminal, type Dialog, Suspension } from './suspension.ts';
+import type { Dialog, Suspension } from './suspension.ts';
 
-export type RunTopUps = {
-  readonly guide: TopUpGuide;
-  commandStarted(pid: number): void;
-  /** Makes Ctrl-Z suspend the run as usual. Call it when the command has ended. */
-  close(): void;
-};
-
-/**
- * Returns undefined if a control plane manages the budgets. `budgetsOf` is called only after a budget has run low, so
- * the sidecar may start later.
- */
+/** `budgetsOf` is called only after a budget has run low, so the sidecar may start later. */
 export function openTopUps(
-  { settings, terminal, client }: Pick<GovernorOptions, 'settings' | 'terminal' | 'client'>,
+  { settings, terminal }: Pick<GovernorOptions, 'settings' | 'terminal'>,
+  suspension: Suspension,
   budgetsOf: () => Sidecar['budgets'] | undefined,
-): RunTopUps | undefined {
-  const { control, state, confirmation, summary } = settings;
-  if (control !== undefined) return undefined;
-  // A person who chose their own code does not trust the screen, so the prompt's code would be too weak.
-  let mayPrompt = (confirmation === 'code' || confirmation === 'none') && !client?.ignoresCtrlZ;
-  const hasPrompt = (): boolean => mayPrompt && canBorrowTerminal();
-  const suspension = new Suspension();
+): TopUpGuide {
+  const { state, confirmation, summary } = settings;
+  const hasPrompt = (): boolean => suspension.canPrompt();
   let offered: BudgetSearch | undefined;
   const toDialog = (budget: BudgetSearch, budgets: Sidecar['budgets']): Dialog => {
     const request = {
@@ -50,21 +37,12 @@ export function openTopUps(
     if (isDeepStrictEqual(budget, offered) || (budget && !hasPrompt())) return;
     const budgets = budgetsOf();
     offered = budget;
-    suspension.offer(budget && budgets && toDialog(budget, budgets));
+    suspension.offer('top-up', budget && budgets && toDialog(budget, budgets));
   };
   const route = { flags: toBudgetFlags(state), canConfirm: canConfirm(confirmation, terminal), hasPrompt };
   // Print no notes with a JSON summary, because a program parses standard error.
   const notes: Pick<Terminal, 'err'> = summary === 'text' ? terminal : { err: () => undefined };
-  return {
-    guide: new TopUpGuide(route, notes, onLow),
-    commandStarted: (pid) => {
-      suspension.commandPid = pid;
-    },
-    close: () => {
-      mayPrompt = false;
-      suspension.close();
-    },
-  };
+  return new TopUpGuide(route, notes, onLow);
 }
 
 function toBudgetFlags(state: string | undefined): string {

@@ -1,26 +1,17 @@
 // The top-up prompt that Ctrl-Z opens when a budget is low.
 
-import { setTimeout as delay } from 'node:timers/promises';
 import { isDone } from '../../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../../core/budgets/budget-name.ts';
 import type { BudgetSearch, FoundBudgets } from '../../../core/budgets/budget-search.ts';
 import { UNIT_TABLE } from '../../../core/call/unit.ts';
 import type { BucketName } from '../../../core/key/durable-usage.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
-import { createCode, isConfirmed } from '../../../sidecar/identity/confirmation.ts';
 import type { Sidecar } from '../../../sidecar/start/sidecar.ts';
 import { chooseBucket, createActionId, toChange } from '../../budgets/budget-actions.ts';
 import { describeFailure } from '../../budgets/budget-words.ts';
 import { systemUser } from '../../command/system-user.ts';
+import { askConfirmed, createPromptCode } from './confirmed-input.ts';
 import type { Prompt } from './suspension.ts';
-
-/**
- * The agent may be able to suspend itself and to type into its terminal, so the person copies a code from the screen.
- * Each dialog has a new one, which is useless to a process that reads what the person types. It has 25 bits, and a
- * wrong one causes a delay, so guessing it takes months.
- */
-const CODE_LENGTH = 5;
-const WRONG_CODE_DELAY_MS = 500;
 
 export type TopUpRequest = {
   readonly budget: BudgetSearch;
@@ -31,27 +22,21 @@ export type TopUpRequest = {
   readonly needsCode: boolean;
 };
 
-/** Asks for an amount until it has been added to the budget, or until the person leaves. */
-export async function askForTopUp(request: TopUpRequest, { say, ask }: Prompt): Promise<void> {
+/** Asks for an amount until it has been added to the budget, or until the person leaves. Resolves to whether it was added. */
+export async function askForTopUp(request: TopUpRequest, prompt: Prompt): Promise<boolean> {
+  const { say } = prompt;
   const { budget, budgets, foundEarlier, needsCode } = request;
   const found = budgets.find(budget);
   const bucket = chooseBucket(found.buckets.length > 0 ? found : foundEarlier, budget);
-  const code = needsCode ? createCode().slice(0, CODE_LENGTH) : undefined;
+  const code = needsCode ? createPromptCode() : undefined;
   say(`flyball: add to the budget ${budget.limit}`);
   say(`  ${describeInput(bucket, code)}`);
   say('  Or press Enter to return to the agent, or Ctrl-Z to go to the shell.');
-  // A suspended agent tells the person to run `fg`.
-  for (let line = (await ask()).trim(); line !== '' && line !== 'fg'; line = (await ask()).trim()) {
-    const [amount = '', ...typed] = code ? line.split(/\s+/) : [line];
-    if (code && !isConfirmed({ kind: 'code', code }, typed.join(''))) {
-      await delay(WRONG_CODE_DELAY_MS);
-      say(`  nothing was added: type the amount, a space, and the code ${code}`);
-      continue;
-    }
-    const problem = add(amount, bucket, request);
-    if (problem === undefined) return;
-    say(`  ${problem}`);
-  }
+  return askConfirmed(prompt, {
+    code,
+    mismatch: `nothing was added: type the amount, a space, and the code ${code}`,
+    apply: (amount) => add(amount, bucket, request),
+  });
 }
 
 function describeInput({ ruleId }: BucketName, code: string | undefined): string {

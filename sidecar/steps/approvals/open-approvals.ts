@@ -1,7 +1,8 @@
 // Sets up approvals in a sidecar. Approval requests are stored in the control plane if there is one, and otherwise in
 // the sidecar.
 
-import type { Question } from '../../../core/approvals/approval.ts';
+import type { Approval, ApproverVerdict, AskedQuestion, Question } from '../../../core/approvals/approval.ts';
+import type { VerdictOutcome } from '../../../core/approvals/approval-list.ts';
 import {
   ApprovalKeeper,
   type ApprovalService,
@@ -18,6 +19,16 @@ type ApprovalsContext = Pick<KeeperParts, 'budgets'> & {
   readonly metrics: Metrics;
 };
 
+/** A sidecar's approval requests, for the program that hosts it. They include tool arguments. */
+export type OwnApprovals = {
+  /** Lists the requests without a verdict, oldest first. It is empty if a control plane stores them. */
+  listOpen(): Promise<readonly Approval[]>;
+  /** Lists the requests that a call is waiting for, including those in a control plane. */
+  held(): readonly AskedQuestion[];
+  /** Records a verdict. Needs no confirmation code. */
+  decide(verdict: ApproverVerdict): Promise<VerdictOutcome>;
+};
+
 /**
  * Creates the approval service. If there is a control plane, `keeper` stays empty, because verdicts are then not
  * submitted to the sidecar.
@@ -26,7 +37,7 @@ export function openApprovals(
   parts: Pick<HostProgram, 'log' | 'recordFolder' | 'onEvent'> & { readonly team?: object | undefined },
   { clock, metrics, budgets }: ApprovalsContext,
   control: ApprovalService | undefined,
-): { readonly parked: ParkedCalls; readonly keeper: ApprovalKeeper } {
+): { readonly parked: ParkedCalls; readonly keeper: ApprovalKeeper; readonly approvals: OwnApprovals } {
   const own = new ApprovalKeeper({
     clock,
     store: new LocalApprovalStore(parts.recordFolder, parts.log),
@@ -45,5 +56,10 @@ export function openApprovals(
     parts.onEvent({ kind: 'approval-asked', asked: { ...toAsked(question), shown: '', id } });
   });
   metrics.parkedCalls.observe((set) => set({}, parked.size));
-  return { parked, keeper: own };
+  const approvals: OwnApprovals = {
+    listOpen: async () => (await own.list()).filter(({ state }) => state === 'open'),
+    held: () => parked.held(),
+    decide: (verdict) => own.recordVerdict(verdict),
+  };
+  return { parked, keeper: own, approvals };
 }

@@ -6,7 +6,7 @@
 // store would give both the same approval.
 
 import { randomUUID } from 'node:crypto';
-import type { ApprovalVerdict, Question } from '../../../core/approvals/approval.ts';
+import type { ApprovalVerdict, AskedQuestion, Question } from '../../../core/approvals/approval.ts';
 import { MAX_OPEN } from '../../../core/approvals/approval-list.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import { type ApprovalService, subjectOf } from '../../../lib/admin/approval-keeper.ts';
@@ -32,6 +32,8 @@ type Group = {
    */
   claim: string;
   isConsulting: boolean;
+  /** The id of the approval request, if the last successful lookup found it open. */
+  openId?: string | undefined;
 };
 
 export class ParkedCalls {
@@ -57,6 +59,13 @@ export class ParkedCalls {
 
   get size(): number {
     return [...this.#groups.values()].reduce((sum, { calls }) => sum + calls.size, 0);
+  }
+
+  /** Lists the open approval requests that a call is waiting for, in order of arrival. */
+  held(): AskedQuestion[] {
+    return [...this.#groups.values()].flatMap(({ question, calls, openId: id }) =>
+      id === undefined || calls.size === 0 ? [] : { ...question, id },
+    );
   }
 
   /**
@@ -99,7 +108,7 @@ export class ParkedCalls {
       .then(() => (isOver ? undefined : this.#service.consult(question, claim)))
       .catch(() => undefined);
     group.isConsulting = false;
-    if (verdict?.kind === 'open') this.#announce(question, verdict.id);
+    if (verdict !== undefined) this.#track(group, verdict);
     const isRaised = verdict?.kind === 'yes' && question.budget !== undefined;
     const isClaimed = verdict?.kind === 'yes' && !isRaised;
     if (isClaimed) this.#handOver(group, verdict);
@@ -126,10 +135,12 @@ export class ParkedCalls {
     else first(yes, giveBack);
   }
 
-  #announce(question: Question, id: string): void {
-    if (this.#announcedIds.has(id)) return;
+  /** Records whether the group's request is open, and announces a new one. */
+  #track(group: Group, { kind, id }: ApprovalVerdict): void {
+    group.openId = kind === 'open' ? id : undefined;
+    if (kind !== 'open' || this.#announcedIds.has(id)) return;
     this.#announcedIds.set(id, true);
-    this.#opened(question, id);
+    this.#opened(group.question, id);
   }
 }
 

@@ -8,16 +8,29 @@ import { CLAUDE_CODE, CODEX } from './agents.ts';
 
 const NAMESPACE = join(import.meta.dirname, '../../cli/capture/namespace.ts');
 
+/** Resolves to the output of a script in this folder, for the agent with this name. */
+async function runInNamespace(script: string, name: string): Promise<unknown> {
+  const inside = [process.execPath, join(import.meta.dirname, script), name];
+  return JSON.parse((await promisify(execFile)(process.execPath, [NAMESPACE, ...inside])).stdout);
+}
+
 it.each([
   CLAUDE_CODE,
   CODEX,
 ])('a run of $name counts exactly the calls of its conversation and stops at a plan ceiling, and the agent still works without Flyball', {
   timeout: 600_000,
 }, async ({ name }) => {
-  const inside = [process.execPath, join(import.meta.dirname, 'main.ts'), name];
-  const { stdout } = await promisify(execFile)(process.execPath, [NAMESPACE, ...inside]);
-  expect(JSON.parse(stdout)).toMatchObject({
+  expect(await runInNamespace('main.ts', name)).toMatchObject({
     failures: [],
     cells: { twoRuns: 'each counts its own', planCeiling: 'stops' },
+  });
+});
+
+it.each([CLAUDE_CODE, CODEX])('$name runs a command only after it is approved with Ctrl-Z', {
+  timeout: 300_000,
+}, async ({ name }) => {
+  expect(await runInNamespace('approval.ts', name)).toEqual({
+    approve: { ranEarly: false, ran: true },
+    deny: { ranEarly: false, ran: false },
   });
 });

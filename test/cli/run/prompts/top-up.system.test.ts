@@ -1,58 +1,8 @@
 // The end of a budget, for a person who sees only a full-screen agent in a terminal with job control.
 
 import { chmodSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
-import { createProvider } from '../../../../examples/provider/provider.ts';
-import { createFolder } from '../../../folder.ts';
-import { startTmux, type TerminalWindow } from '../../../real-agents/terminal/tmux.ts';
-import { FLYBALL } from '../../flyball.ts';
-
-const AGENT = `node ${join(import.meta.dirname, 'screen-agent.ts')}`;
-const PROMPT_CODE = /such as: 2 (\w{5})/;
-
-async function enter(window: TerminalWindow, line: string): Promise<void> {
-  await window.type(line);
-  await window.press('Enter');
-}
-
-/** Starts a run in an interactive shell. Each call costs just over $0.25. */
-async function startRun(flags: string, toLine = (run: string) => run, agent = AGENT) {
-  const provider = await createProvider({ behaviour: { outputTokens: 25_000 } });
-  const folder = createFolder();
-  const tmux = await startTmux(folder.pathOf('tmux'), folder.path, {
-    PATH: [folder.pathOf('bin'), dirname(FLYBALL), dirname(process.execPath), process.env.PATH].join(':'),
-    HOME: folder.path,
-    OPENAI_BASE_URL: provider.openaiBaseUrl,
-  });
-  onTestFinished(async () => {
-    await Promise.all([tmux.close(), provider.close()]);
-    folder.remove();
-  });
-  const openShell = () => tmux.open('exec bash --norc', 240);
-  const window = await openShell();
-  await enter(window, toLine(`flyball run --port 0 --health-port 0 --agent coder ${flags} -- ${agent}`));
-  const start = await window.waitFor(/agent ready under \d+\./);
-  let calls = 0;
-  /** Resolves to the status and message that the agent shows. */
-  const call = async () => {
-    const shown = new RegExp(`call ${++calls}: (\\d.*)\\n`);
-    await window.type('c');
-    return shown.exec(await window.waitFor(shown))?.[1]?.trim() ?? '';
-  };
-  /** Calls until the budget ends, and resolves to the denial. */
-  const spend = async () => {
-    let shown = '200';
-    while (shown === '200' && calls < 5) shown = await call();
-    return shown;
-  };
-  const openPrompt = async () => {
-    await window.press('C-z');
-    return PROMPT_CODE.exec(await window.waitFor(/^> *$/m))?.[1];
-  };
-  const pid = /ready under (\d+)/.exec(start)?.[1];
-  return { folder, window, start, pid, call, spend, openPrompt, openShell };
-}
+import { expect, it } from 'vitest';
+import { AGENT, enter, PROMPT_CODE, startRun } from './shell-run.ts';
 
 it.each([
   ['a budget for the run', '0.3'],
@@ -88,7 +38,7 @@ it('the command in the denial works in another terminal, and makes the run show 
   const { window, call, spend, openShell } = await startRun(
     '--budget 0.3',
     // The first run leaves a saved key of the same budget.
-    (run) => `flyball run --budget 1 --pod other -- ${AGENT} call-once; sh -c '${run}; exit'`,
+    { toLine: (run) => `flyball run --budget 1 --pod other -- ${AGENT} call-once; sh -c '${run}; exit'` },
   );
   await window.type('l');
   const [, command = ''] = /add to the budget: run "(.*)" in another terminal/.exec(await spend()) ?? [];
@@ -143,10 +93,9 @@ it('Ctrl-Z suspends the run at once while no budget is low', async () => {
 });
 
 it('SIGTERM during the prompt ends the suspended agent, and the run prints its summary', async () => {
-  const { window, pid, call, openPrompt, openShell } = await startRun(
-    '--budget 0.3',
-    (run) => `${run}; echo "exit $?"`,
-  );
+  const { window, pid, call, openPrompt, openShell } = await startRun('--budget 0.3', {
+    toLine: (run) => `${run}; echo "exit $?"`,
+  });
   await call();
   await window.waitFor('Ctrl-Z to top up');
   await openPrompt();
@@ -155,7 +104,7 @@ it('SIGTERM during the prompt ends the suspended agent, and the run prints its s
 });
 
 it.each(['stops-alone', 'keeps-running'])('the prompt opens for an agent that %s on Ctrl-Z', async (mode) => {
-  const { window, call, spend, openPrompt } = await startRun('--budget 0.3', undefined, `${AGENT} ${mode}`);
+  const { window, call, spend, openPrompt } = await startRun('--budget 0.3', { mode });
   await spend();
   await enter(window, `2 ${await openPrompt()}`);
   await window.waitFor('agent resumed');
@@ -180,4 +129,12 @@ it('Ctrl-Z opens the prompt again after a top-up that was too small', async () =
   await enter(window, `0.01 ${await openPrompt()}`);
   await window.waitFor('agent resumed');
   expect(await openPrompt()).toHaveLength(5);
+});
+
+it("the terminal's replies to the agent do not become a part of the amount", async () => {
+  const { window, spend } = await startRun('--budget 0.3', { mode: 'queries' });
+  await spend();
+  await window.press('C-z');
+  await enter(window, `2 ${PROMPT_CODE.exec(await window.waitFor(/^>/m))?.[1]}`);
+  expect(await window.waitFor(/ added/)).toContain('added $2.00');
 });

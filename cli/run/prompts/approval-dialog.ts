@@ -1,0 +1,89 @@
+// The prompt that Ctrl-Z opens while approval requests are open.
+
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Approval } from '../../../core/approvals/approval.ts';
+import type { OwnApprovals } from '../../../sidecar/steps/approvals/open-approvals.ts';
+import { describeApproval } from '../../approvals/approval-lines.ts';
+import { systemUser } from '../../command/system-user.ts';
+import { askConfirmed, createPromptCode } from './confirmed-input.ts';
+import type { Prompt } from './suspension.ts';
+
+const VERDICT = /^(?:(?<yes>y|yes)(?: (?<amount>\S+))?|n|no)$/i;
+
+/** A held call gets this long to receive its verdict, in steps. */
+const DELIVERY_STEP_MS = 50;
+const DELIVERY_STEPS = 20;
+
+/**
+ * Asks for a verdict on each open request, starting with those that a call is waiting for. Resolves to whether any was
+ * decided. `needsCode` is false under `--confirmation none`.
+ */
+export async function askForVerdicts(
+  approvals: OwnApprovals,
+  needsCode: boolean,
+  prompt: Prompt,
+): Promise<boolean> {
+  const shown = new Set<string>();
+  let hasDecided = false;
+  while (!prompt.hasLeft()) {
+    const open = (await approvals.listOpen()).filter(({ id }) => !shown.has(id));
+    const request = open.find((each) => isHeld(approvals, each)) ?? open[0];
+    if (request === undefined) break;
+    shown.add(request.id);
+    const code = needsCode ? createPromptCode() : undefined;
+    const usage = describeInput(request, code);
+    for (const line of describeQuestion(request, usage, isHeld(approvals, request), open.length - 1))
+      prompt.say(line);
+    const mismatch = `nothing was decided: type ${usage}`;
+    const apply = (text: string) => decide(approvals, request, text, mismatch);
+    if (await askConfirmed(prompt, { code, mismatch, apply })) hasDecided = true;
+  }
+  return hasDecided;
+}
+
+function isHeld(approvals: OwnApprovals, request: Approval): boolean {
+  return approvals.held().some(({ id }) => id === request.id);
+}
+
+function describeQuestion(request: Approval, usage: string, hasCall: boolean, others: number): string[] {
+  const next = others > 0 ? `see the next request (${others} more)` : 'decide later';
+  return [
+    ...`flyball: approval request ${describeApproval(request)}`.split('\n'),
+    ...(hasCall ? [] : ['  The call is no longer held. Your verdict applies when the agent tries it again.']),
+    `  Type ${usage}.`,
+    `  Or press Enter to ${next}, or Ctrl-Z to go to the shell.`,
+  ];
+}
+
+function describeInput({ budget }: Approval, code: string | undefined): string {
+  const quote = (words: string): string => (code ? `"${words} ${code}"` : `"${words}"`);
+  const other = budget ? `${quote('y AMOUNT')} to add another amount, ` : '';
+  return `${quote('y')} to approve, ${other}or ${quote('n')} to deny`;
+}
+
+/** Resolves to why the verdict in `text` had no effect, or to undefined if it was recorded. */
+async function decide(
+  approvals: OwnApprovals,
+  request: Approval,
+  text: string,
+  mismatch: string,
+): Promise<string | undefined> {
+  const typed = VERDICT.exec(text)?.groups;
+  if (typed === undefined || (typed.amount && !request.budget)) return mismatch;
+  const amount = request.budget?.unit === 'USD' ? typed.amount?.replace(/^\$/, '') : typed.amount;
+  const result = await approvals.decide({
+    id: request.id,
+    isYes: typed.yes !== undefined,
+    amount,
+    by: systemUser(),
+  });
+  if (result.outcome === 'invalid') return `nothing was decided: the amount ${result.problem}`;
+  if (result.outcome === 'failed') return `${result.problem}; press Enter to continue`;
+  if (result.outcome === 'used')
+    return `${result.approval.by} has already approved this request; press Enter to continue`;
+  if (result.outcome === 'unknown') return 'this request has expired; press Enter to continue';
+  // The next call of the same response opens its request only after this one has its verdict.
+  for (let step = 0; step < DELIVERY_STEPS && isHeld(approvals, request); step++)
+    await delay(DELIVERY_STEP_MS);
+  return undefined;
+}

@@ -1,0 +1,45 @@
+// Sets up what a person can do with Ctrl-Z in a run that has its own sidecar.
+
+import type { Sidecar } from '../../../sidecar/start/sidecar.ts';
+import type { ApprovalListener } from '../../local-sidecar/output/sidecar-events.ts';
+import type { GovernorOptions } from '../governor-types.ts';
+import type { TopUpGuide } from '../output/top-up-guide.ts';
+import { watchOwnApprovals } from './run-approvals.ts';
+import { openTopUps } from './run-top-ups.ts';
+import { Suspension } from './suspension.ts';
+
+type RunPrompts = {
+  /** Undefined if a control plane manages the budgets. */
+  readonly topUps: TopUpGuide | undefined;
+  readonly approvals: ApprovalListener;
+  commandStarted(pid: number): void;
+  /** Makes Ctrl-Z suspend the run as usual. Call it when the command has ended. */
+  close(): void;
+};
+
+/** `sidecarOf` is called only after an event of the sidecar, so the sidecar may start later. */
+export function openPrompts(
+  options: Pick<GovernorOptions, 'settings' | 'terminal' | 'client'>,
+  sidecarOf: () => Sidecar | undefined,
+): RunPrompts {
+  const { control, confirmation } = options.settings;
+  const isStandalone = control === undefined;
+  // A person who chose their own code does not trust the screen, so the prompt's code would be too weak.
+  const trustsScreen = confirmation === 'code' || confirmation === 'none';
+  const suspension = new Suspension(
+    options.terminal,
+    isStandalone && trustsScreen && !options.client?.ignoresCtrlZ,
+  );
+  const approvals = watchOwnApprovals(options, suspension, () => sidecarOf()?.approvals);
+  return {
+    topUps: isStandalone ? openTopUps(options, suspension, () => sidecarOf()?.budgets) : undefined,
+    approvals,
+    commandStarted: (pid) => {
+      suspension.commandPid = pid;
+    },
+    close: () => {
+      approvals.close();
+      suspension.close();
+    },
+  };
+}
