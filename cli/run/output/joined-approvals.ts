@@ -16,7 +16,7 @@ import { createApprovalBanner } from './approval-banner.ts';
 const POLL_MS = 2_000;
 
 /**
- * Polls the joined sidecar until the returned function is called. Returns undefined without a screen, and for a team
+ * Polls the joined sidecar until the returned function is called. Returns undefined without banners, and for a team
  * server, which does not list requests to its members.
  */
 export function watchJoinedApprovals(
@@ -24,7 +24,7 @@ export function watchJoinedApprovals(
   agent: string,
   terminal: Terminal,
 ): (() => void) | undefined {
-  if (isTeam || !terminal.isErrOnScreen()) return undefined;
+  if (isTeam || terminal.pin === undefined || !terminal.isErrOnScreen()) return undefined;
   const { err, alert = err, flash = err } = terminal;
   const showBanner = createApprovalBanner(terminal, {});
   const announced = new Set<string>();

@@ -74,7 +74,7 @@ try {
   const approve = await decide('approve-1', 'y', 'reply-approve-1');
   const deny = await decide('deny-1', 'n', /reply-deny-1|approver\s+denied/);
   await quit();
-  console.log(JSON.stringify({ approve, deny }));
+  process.stdout.write(JSON.stringify({ approve, deny }));
 } finally {
   await workstation.close();
 }
