@@ -26,7 +26,7 @@ export const runnerOfItem: Classifier = toClassifier({
     program_output mcp_list_tools mcp_approval_request mcp_approval_response tool_search_output function_call_output
     custom_tool_call_output computer_call_output local_shell_call_output apply_patch_call_output shell_call_output
     video_read_call_output video_metadata_call_output clock_call_output multi_agent_call_output
-    ${PERPLEXITY_RESULTS}`,
+    configuration_update ${PERPLEXITY_RESULTS}`,
 });
 
 /** Whether a tool or call is a shell in one of the provider's containers. */

@@ -40,7 +40,8 @@ const inUsage = (usage: object): object => ({ usage });
 const inMetadata = (usageMetadata: object): object => ({ usageMetadata });
 const audio = (count: string, tokens: number): object[] => [{ modality: 'AUDIO', [count]: tokens }];
 
-export const SUM = 'the sum of counts that are read';
+export const LIVE_SECONDS = 'the duration of live input, which an HTTP request does not have';
+const SUM = 'the sum of counts that are read';
 export const TEXT = 'text is what remains of a count after its media';
 export const IN_OUTPUT = 'a part of the output, at the same price';
 export const DEFAULT_TTL = 'what remains of the cache writes after those with the long lifetime';
@@ -312,7 +313,13 @@ export const USAGE_APIS: readonly UsageApi[] = [
         grounding_tool_count: [{ type: 'google_search', count: 2 }],
       },
     ],
-    unread: { total_tokens: SUM, initial_input_tokens: 'a part of the input, at the same price' },
+    unread: {
+      total_tokens: SUM,
+      initial_input_tokens: 'a part of the input, at the same price',
+      total_audio_seconds: LIVE_SECONDS,
+      total_audio_video_seconds: LIVE_SECONDS,
+      total_standby_seconds: LIVE_SECONDS,
+    },
   },
   {
     name: 'Vertex AI embeddings',

@@ -17,5 +17,5 @@ export const runnerOfPart: Classifier = toClassifier({
   provider: 'executableCode toolCall',
   none: `text thought thoughtSignature inlineData fileData functionResponse toolResponse codeExecutionResult
     audioTranscription mediaResolution mediaProcessing partMetadata videoMetadata audioMetadata speechMetadata
-    documentMetadata spreadsheetMetadata`,
+    imageMetadata documentMetadata spreadsheetMetadata`,
 });
