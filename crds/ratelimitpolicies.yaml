@@ -706,6 +706,16 @@ spec:
                     When the list changes, prompts miss the provider's cache once. Calls to these tools are denied
                     whether or not they are hidden. Default: false."
                   type: boolean
+                uncountedToolCalls:
+                  description: "What happens to a [program](tools.md#tools-called-from-a-program) whose tool calls cannot be counted, such
+                    as a loop. Deny: the program is withheld if a limit or `requireApproval` of this policy applies to
+                    such a call, and the model is told to call the tool directly. Allow: the call is counted and
+                    approved once, however often it runs, and a Codex program may compute the name of a tool, which no
+                    rule then sees. Default: `Deny`."
+                  type: string
+                  enum:
+                    - Deny
+                    - Allow
                 stops:
                   description: 'Denies calls of the selected agents regardless of limits, and ends their calls in flight through the
                     sidecar. A call is stopped if any entry matches. Remove the entry to resume, and use `[]` if no

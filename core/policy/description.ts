@@ -503,6 +503,14 @@ const spec = z.strictObject({
       "When the list changes, prompts miss the provider's cache once. Calls to these tools are denied whether " +
       'or not they are hidden.',
   ),
+  uncountedToolCalls: optional(
+    z.enum(['Deny', 'Allow']),
+    'What happens to a [program](tools.md#tools-called-from-a-program) whose tool calls cannot be counted, ' +
+      'such as a loop. Deny: the program is withheld if a limit or `requireApproval` of this policy applies to ' +
+      'such a call, and the model is told to call the tool directly. Allow: the call is counted and approved ' +
+      'once, however often it runs, and a Codex program may compute the name of a tool, which no rule then sees.',
+    '`Deny`',
+  ),
   stops: optional(
     list(stop, 'stops', 0),
     'Denies calls of the selected agents regardless of limits, and ends their calls in flight through the ' +

@@ -47,6 +47,8 @@ export type LimitRule = TenantScope & {
   readonly per: readonly KeyPart[];
   readonly match: Match;
   readonly agentTools: AgentTools;
+  /** Copied from `Policy`. */
+  readonly allowsUncounted?: true;
   readonly shape: BucketShape;
   /** Variants of this rule for some keys. The first that matches applies. */
   readonly overrides?: readonly RuleOverride[];
@@ -118,7 +120,7 @@ export function ruleLabel(rule: LimitRule): string {
 /** The tool rules of one policy. */
 export type ToolRule = Pick<
   Policy,
-  'restrictedCalls' | 'restrictedActions' | 'longRunning' | 'requireApproval'
+  'restrictedCalls' | 'restrictedActions' | 'longRunning' | 'requireApproval' | 'allowsUncounted'
 > &
   TenantScope & {
     /** The policy's namespace, or undefined for a ClusterRateLimitPolicy. */
@@ -273,6 +275,7 @@ export function toRules(policy: Policy, limit: Limit, revision: number, shared: 
       per: limit.per,
       match: limit.match,
       agentTools: policy.agentTools ?? 'Named',
+      ...(policy.allowsUncounted && { allowsUncounted: true }),
       shape,
       quota,
       strict,
@@ -375,6 +378,7 @@ function toToolRules(policy: Policy, revision: number): ToolRule[] {
       allowed: policy.allowedTools,
       agentTools: policy.agentTools ?? 'Named',
       hides: policy.hideRestrictedTools,
+      ...(policy.allowsUncounted && { allowsUncounted: true }),
       longRunning,
       shadow: policy.mode === 'Shadow',
     },

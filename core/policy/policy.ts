@@ -181,6 +181,8 @@ export type Policy = {
    */
   readonly agentTools: AgentTools | undefined;
   readonly hideRestrictedTools: boolean;
+  /** Set by `uncountedToolCalls: Allow`. */
+  readonly allowsUncounted?: true;
   readonly longRunning: readonly LongRunning[];
   readonly sessions?: Sessions;
   readonly planCeilingPercent?: number;

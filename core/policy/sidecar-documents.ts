@@ -2,8 +2,8 @@
 //
 // A sidecar ignores a policy that it cannot parse, and every version uses the first valid document of a policy. Fields
 // that only owners need are therefore removed. A policy that older sidecars still cannot parse is followed by a
-// fallback document that selects the same agents and denies their calls. If the unsupported field only refines a budget, the
-// fallback is a copy without that field, so that older sidecars still enforce the budget.
+// fallback document that selects the same agents and denies their calls. If the unsupported field only refines a rule, the
+// fallback is a copy without that field, so that older sidecars still enforce the rule.
 
 import { parseJsonText } from '../common/json-text.ts';
 import { listOf, mapOf } from '../common/plain-value.ts';
@@ -24,7 +24,7 @@ const DENY_ALL = {
 
 /** A cheap prefilter for fields that older sidecars do not support, which avoids parsing most documents. */
 const MAY_BE_NEW =
-  /"scope"|"planCeilingPercent"|"assumeMaxCost"|"tellModelAtPercent"|"overrides"|(label|claim|tag):|keys/;
+  /"scope"|"uncountedToolCalls"|"planCeilingPercent"|"assumeMaxCost"|"tellModelAtPercent"|"overrides"|(label|claim|tag):|keys/;
 
 /**
  * Returns the documents to send to sidecars for one published document. A policy that uses no newer fields is sent
@@ -42,6 +42,9 @@ export function toSidecarDocuments(text: string): string[] {
     });
   const has = (field: string): boolean => limits.some(({ budget }) => mapOf(budget)[field] !== undefined);
   const own = [has('scope') ? without('scope') : text];
+  const { uncountedToolCalls, ...older } = spec;
+  if (uncountedToolCalls !== undefined)
+    return [...own, ...toSidecarDocuments(JSON.stringify({ ...document, spec: older }))];
   const { planCeilingPercent, ...rest } = spec;
   if (planCeilingPercent !== undefined) {
     if (spec.mode !== 'Shadow') return [...own, toStandIn(document)];

@@ -498,12 +498,11 @@ export function drawScenario(seed: number): Scenario {
   const needsHub = JSON.stringify(scenario).includes('AllClusters');
   const hasControl = scenario.hasControl || (needsHub && dice.chance(0.7));
   if (dice.chance(0.25)) addPlan(dice, scenario);
+  const keepsPauses = !hasControl || (!needsHub && dice.chance(0.1));
+  // No scenario has a program, so this setting must change nothing.
+  if (dice.chance(0.1)) Object.assign(scenario.policies.main ?? {}, { uncountedToolCalls: 'Allow' });
   if (!hasControl) return scenario;
-  return {
-    ...scenario,
-    hasControl: true,
-    steps: !needsHub && dice.chance(0.1) ? scenario.steps : withoutLongPauses(scenario),
-  };
+  return { ...scenario, hasControl: true, steps: keepsPauses ? scenario.steps : withoutLongPauses(scenario) };
 }
 
 /** A control plane takes seconds to simulate `LATE_MS`. An outage during the fetches makes a settlement late too. */

@@ -88,3 +88,11 @@ it.each([
     { limits: [{ name }] },
   ]);
 });
+
+it('a sidecar that is too old for uncountedToolCalls gets the policy without it', () => {
+  const sent = send(withSpec({ uncountedToolCalls: 'Allow', limits: [writtenLimit({ name: 'own' })] }));
+  expect(read(sent).policies).toMatchObject([{ allowsUncounted: true }]);
+  expect(read(sent.map((text) => text.replace('uncountedToolCalls', 'later'))).policies).toMatchObject([
+    { limits: [{ name: 'own' }] },
+  ]);
+});
