@@ -7,7 +7,7 @@ import { policyOf, type ToolRule } from '../policy/plan.ts';
 import { toCondition } from '../policy/restriction.ts';
 
 /** One entry of `requireApproval`. */
-export type ApprovalRule = {
+export type ApprovalRule = Pick<ToolRule, 'uncountedToolCalls'> & {
   readonly policy: PolicyName;
   readonly when: string | undefined;
   readonly isShadow: boolean;
@@ -26,7 +26,13 @@ export function approvalRulesOf(tools: readonly ToolRule[]): ApprovalRule[] {
         const condition = when === undefined ? () => true : toCondition(when);
         const appliesTo = (call: Call): boolean =>
           coversTool(globs, rule.agentTools, call) && condition(call);
-        return { policy: policyOf(rule), when, isShadow: rule.shadow, appliesTo };
+        return {
+          policy: policyOf(rule),
+          when,
+          isShadow: rule.shadow,
+          uncountedToolCalls: rule.uncountedToolCalls,
+          appliesTo,
+        };
       }),
     );
 }

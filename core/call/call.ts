@@ -126,6 +126,8 @@ export type Call = {
    * names the wrapper tool.
    */
   readonly isWrapper?: boolean;
+  /** Set if a program in a model's response may make this call any number of times, for example in a loop. */
+  readonly mayRepeat?: true | undefined;
   readonly model: string;
   /** Name of the upstream: openai, anthropic, or the name given by the user. */
   readonly upstream: string;

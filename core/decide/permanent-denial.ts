@@ -6,6 +6,7 @@ import type { Denial } from '../denial/denial.ts';
 import type { Mode } from '../policy/policy.ts';
 import { denyUnsummed } from './argument-sum.ts';
 import { denyForbidden, denyUnbounded, denyUnkeyed, denyUnmetered, denyWithoutTokens } from './deny.ts';
+import { denyUncounted } from './uncounted-calls.ts';
 
 /** Checks the rules in the given mode for a denial that waiting cannot resolve. Returns undefined if there is none. */
 export function findPermanentDenial(request: DecideRequest, chain: Chain, mode: Mode): Denial | undefined {
@@ -13,6 +14,7 @@ export function findPermanentDenial(request: DecideRequest, chain: Chain, mode: 
   return (
     denyForbidden(chain, call, cost, mode) ??
     denyUnkeyed(chain.whole ?? chain, cost, mode) ??
+    denyUncounted(call, chain, mode) ??
     denyUnsummed(request, chain, mode) ??
     denyUnmetered(chain, request, mode) ??
     (isWithoutTokens ? denyWithoutTokens(chain, mode) : undefined) ??

@@ -42,6 +42,8 @@ export class ToolPolicies {
   readonly hasToolRules: boolean;
   /** Like `hasToolRules`, for enforced rules only. */
   readonly hasEnforcedToolRules: boolean;
+  /** A rule whose policy denies programs that call a tool without naming it. Enforced rules take precedence. */
+  readonly ruleAgainstUnnamed: LimitRule | ToolRule | undefined;
   /** Whether any enforced policy removes denied tools from model requests. */
   readonly hidesTools: boolean;
   /** Whether any policy, enforced or Shadow, has `restrictedActions`. */
@@ -62,6 +64,8 @@ export class ToolPolicies {
     this.readsToolCallsInResponses = first !== undefined;
     this.enforcesToolCallsInResponses = firstEnforced !== undefined;
     this.toolCallPolicy = first && policyOf(first);
+    const strict = onToolCalls.filter(({ uncountedToolCalls }) => uncountedToolCalls !== 'Allow');
+    this.ruleAgainstUnnamed = strict.find(({ shadow }) => !shadow) ?? strict[0];
     const enforced = tools.filter(({ shadow }) => !shadow);
     this.#unconditional = enforced.flatMap(restrictionsOf).filter(({ condition }) => condition === undefined);
     this.#longRunning = enforced.flatMap(({ longRunning }) => longRunning);

@@ -258,7 +258,7 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
     classes: ['FORBIDDEN'],
     byNumbers: false,
     meaning:
-      'A limit is strict, but the cost of the call has no upper bound, for example because of a web search.',
+      'The cost of the call has no upper bound, as with a web search under a strict limit, or a limited tool in a loop.',
   },
   ARGUMENT_NOT_SUMMED: {
     classes: ['FORBIDDEN'],

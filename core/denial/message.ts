@@ -217,11 +217,7 @@ function adviceOf(denial: Denial): string {
     case 'TOO_LARGE':
       return toReduceAdvice(countedViolations(denial)[0]);
     case 'FORBIDDEN':
-      if (denial.reason === 'STOPPED' || denial.reason === 'INTERRUPTED')
-        return 'Do not repeat it while the stop is active: report the stop.';
-      return denial.remedy === undefined
-        ? `Do not repeat it: continue without it, or ask ${ownerOf(denial)} to allow it.`
-        : 'Do not repeat it.';
+      return forbiddenAdvice(denial);
     case 'INVALID':
       return 'Correct the request before sending it again.';
     case 'UNAUTHENTICATED':
@@ -229,6 +225,15 @@ function adviceOf(denial: Denial): string {
     case 'UPSTREAM_FAILED':
       return upstreamAdvice(denial.reason);
   }
+}
+
+function forbiddenAdvice(denial: Denial): string {
+  if (denial.reason === 'STOPPED' || denial.reason === 'INTERRUPTED')
+    return 'Do not repeat it while the stop is active: report the stop.';
+  if (denial.reason === 'COST_NOT_BOUNDED') return 'Do not repeat it unchanged.';
+  return denial.remedy === undefined
+    ? `Do not repeat it: continue without it, or ask ${ownerOf(denial)} to allow it.`
+    : 'Do not repeat it.';
 }
 
 function upstreamAdvice(reason: Reason): string {

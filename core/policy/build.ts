@@ -39,7 +39,7 @@ export function buildPolicy(filled: FilledPolicy): Policy {
     allowedTools: spec.allowedTools,
     agentTools: spec.governAgentTools,
     hideRestrictedTools: spec.hideRestrictedTools,
-    ...(spec.uncountedToolCalls === 'Allow' && { allowsUncounted: true }),
+    uncountedToolCalls: spec.uncountedToolCalls,
     longRunning: (spec.longRunning ?? []).map(({ tools, after, resultTTL }) => ({
       tools,
       afterMs: milliseconds(after),

@@ -47,8 +47,7 @@ export type LimitRule = TenantScope & {
   readonly per: readonly KeyPart[];
   readonly match: Match;
   readonly agentTools: AgentTools;
-  /** Copied from `Policy`. */
-  readonly allowsUncounted?: true;
+  readonly uncountedToolCalls?: Policy['uncountedToolCalls'];
   readonly shape: BucketShape;
   /** Variants of this rule for some keys. The first that matches applies. */
   readonly overrides?: readonly RuleOverride[];
@@ -120,7 +119,7 @@ export function ruleLabel(rule: LimitRule): string {
 /** The tool rules of one policy. */
 export type ToolRule = Pick<
   Policy,
-  'restrictedCalls' | 'restrictedActions' | 'longRunning' | 'requireApproval' | 'allowsUncounted'
+  'restrictedCalls' | 'restrictedActions' | 'longRunning' | 'requireApproval' | 'uncountedToolCalls'
 > &
   TenantScope & {
     /** The policy's namespace, or undefined for a ClusterRateLimitPolicy. */
@@ -275,7 +274,7 @@ export function toRules(policy: Policy, limit: Limit, revision: number, shared: 
       per: limit.per,
       match: limit.match,
       agentTools: policy.agentTools ?? 'Named',
-      ...(policy.allowsUncounted && { allowsUncounted: true }),
+      uncountedToolCalls: policy.uncountedToolCalls,
       shape,
       quota,
       strict,
@@ -378,7 +377,7 @@ function toToolRules(policy: Policy, revision: number): ToolRule[] {
       allowed: policy.allowedTools,
       agentTools: policy.agentTools ?? 'Named',
       hides: policy.hideRestrictedTools,
-      ...(policy.allowsUncounted && { allowsUncounted: true }),
+      uncountedToolCalls: policy.uncountedToolCalls,
       longRunning,
       shadow: policy.mode === 'Shadow',
     },

@@ -181,8 +181,8 @@ export type Policy = {
    */
   readonly agentTools: AgentTools | undefined;
   readonly hideRestrictedTools: boolean;
-  /** Set by `uncountedToolCalls: Allow`. */
-  readonly allowsUncounted?: true;
+  /** Undefined means `Deny`. */
+  readonly uncountedToolCalls?: 'Deny' | 'Allow' | undefined;
   readonly longRunning: readonly LongRunning[];
   readonly sessions?: Sessions;
   readonly planCeilingPercent?: number;

@@ -360,7 +360,7 @@ function toPending(
     caller: toReturningCaller(admissions.deniedCallers, clock, request.toRepeatable),
     reservations: [],
     waited,
-    shadow: undefined,
+    shadow: request.shadow,
     modelChange: undefined,
     budgetNote: undefined,
     onEnd: undefined,

@@ -2,6 +2,7 @@
 
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import type { ModelGroup, ModelRequest } from '../../core/decide/model-groups.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import type { RepeatableCall } from './denied-callers.ts';
 
 /** The source of a request that Flyball forwards. Clients that make their calls themselves have none. */
@@ -29,6 +30,8 @@ export type CallRequest = Omit<DecideRequest, 'callerHash' | 'terms'> &
     readonly group?: ModelGroup | undefined;
     /** The path and query of a plain HTTP call. An approval of the call covers them too. */
     readonly target?: string | undefined;
+    /** The denial of a Shadow rule that the front end has checked itself. */
+    readonly shadow?: Denial | undefined;
     /** See `CallFacts.httpFallbackReason`. */
     readonly httpFallbackReason?: string | undefined;
   };

@@ -4,11 +4,11 @@
 import { namesOfTool } from '../../../core/call/tool-name.ts';
 import { isMap } from '../../../core/common/plain-value.ts';
 import type { JsonObject } from '../json/json.ts';
-import { ModelProgram, type Reference } from './program-calls.ts';
-import type { Token } from './program-tokens.ts';
+import { isProperty, ModelProgram, type Reference } from './program-calls.ts';
+import { codeOf, type Token } from './program-tokens.ts';
 import type { ToolCall } from './tool-dialect.ts';
 
-type InnerCall = Pick<ToolCall, 'names' | 'args'>;
+type InnerCall = Pick<ToolCall, 'names' | 'args'> & Partial<Pick<Reference, 'mayRepeat'>>;
 
 const ALIASES: ReadonlyMap<string, string> = new Map([
   ['bash', 'exec'],
@@ -111,13 +111,15 @@ function namesOfSelected(id: string): readonly string[] {
  */
 export function callsOfBridge(source: string): readonly InnerCall[] | undefined {
   const program = new ModelProgram(source);
-  const calls = program.referencesTo('openclaw').map(({ path, values }): readonly InnerCall[] | undefined => {
-    if (/^openclaw\.tools\.(?:search|describe)$/.test(path.join('.'))) return [];
-    const [id] = values;
-    if (path.join('.') !== 'openclaw.tools.call' || typeof id !== 'string') return undefined;
-    return [{ names: namesOfSelected(id), args: argsAt(values, 1) }];
-  });
-  return hidesNames(program) ? undefined : allOf(calls);
+  const calls = program
+    .referencesTo('openclaw')
+    .map(({ path, values, mayRepeat }): readonly InnerCall[] | undefined => {
+      if (/^openclaw\.tools\.(?:search|describe)$/.test(path.join('.'))) return [];
+      const [id] = values;
+      if (path.join('.') !== 'openclaw.tools.call' || typeof id !== 'string') return undefined;
+      return [{ names: namesOfSelected(id), args: argsAt(values, 1), mayRepeat }];
+    });
+  return program.hidesNames ? undefined : allOf(calls);
 }
 
 /** The globals in code mode that are not tools. Capitalized names are not listed. */
@@ -134,23 +136,25 @@ export function callsOfCodeMode(source: string): readonly InnerCall[] | undefine
   const program = new ModelProgram(source);
   const { free, values } = namesIn(program.tokens);
   const usesCatalog = program.referencesTo('catalog').length > 0;
-  if (hidesNames(program) || (usesCatalog && callsValue(program, values))) return undefined;
+  if (program.hidesNames || (usesCatalog && callsValue(program, values))) return undefined;
   return allOf(free.map((at) => callsOfGlobal(program.referenceAt(at))));
 }
 
-function callsOfGlobal({ path, values }: Reference): readonly InnerCall[] | undefined {
+function callsOfGlobal({ path, values, mayRepeat }: Reference): readonly InnerCall[] | undefined {
   const [name = '', server, tool] = path;
   const args = argsAt(values, 0);
   if (name === 'MCP') {
     if (path.includes('$api')) return [];
-    return server === undefined || tool === undefined ? undefined : [{ names: mcpNames(server, tool), args }];
+    return server === undefined || tool === undefined
+      ? undefined
+      : [{ names: mcpNames(server, tool), args, mayRepeat }];
   }
   if (name === 'namespaces') return undefined;
   if (HELPERS.has(name) || /^[A-Z]/.test(name)) return [];
   const own = name === 'agents' ? 'sessions_spawn' : name;
   // Code mode writes `_` for the `-` in a name.
   const names = [...new Set([own, own.replaceAll('_', '-')])];
-  return [{ names, args: path.length === 1 ? args : undefined }];
+  return [{ names, args: path.length === 1 ? args : undefined, mayRepeat }];
 }
 
 /** Code mode converts MCP names to camel case, so this returns every spelling that the server might use. */
@@ -163,20 +167,15 @@ function mcpNames(server: string, tool: string): readonly string[] {
   return [...new Set(ids.flatMap(namesOfSelected))];
 }
 
-/** Whether the program calls a variable, or the result of an expression. */
+/** Whether the program calls a variable or the result of an expression, or maps a list with a variable. */
 function callsValue({ tokens }: ModelProgram, values: ReadonlySet<string>): boolean {
   return tokens.some(({ kind, text }, at) => {
     if (kind === 'string' || tokens[at + 1]?.text !== '(') return false;
     const isMember = tokens[at - 1]?.text === '.';
+    if (isMember && /^(?:map|flatMap|forEach)$/.test(text))
+      return values.has(codeOf(tokens[at + 2])) && codeOf(tokens[at + 3]) !== '=';
     return isMember ? /^(?:call|apply|bind)$/.test(text) : values.has(text) || /^(?:\)|\]|\?\.)$/.test(text);
   });
-}
-
-/** Whether the program can access a global without naming it. */
-function hidesNames({ tokens }: ModelProgram): boolean {
-  return tokens.some(
-    ({ kind, text }) => kind !== 'string' && /^(?:globalThis|this|eval|Function|\\)$/.test(text),
-  );
 }
 
 function argsAt(values: Reference['values'], at: number): InnerCall['args'] {
@@ -193,12 +192,15 @@ function allOf(calls: readonly (readonly InnerCall[] | undefined)[]): readonly I
  * anywhere counts as declared everywhere.
  */
 function namesIn(tokens: readonly Token[]): Names {
-  const textAt = (at: number): string => (tokens[at]?.kind === 'string' ? '' : (tokens[at]?.text ?? ''));
-  const uses = tokens.flatMap(({ kind }, at) => (kind === 'word' && isVariable(textAt, at) ? [at] : []));
+  const textAt = (at: number): string => codeOf(tokens[at]);
+  const uses = tokens.flatMap(({ kind, text }, at) =>
+    kind === 'word' && !KEYWORDS.has(text) && !isProperty(tokens, at) ? [at] : [],
+  );
   const { bound, closers } = findPatterns(
     tokens.length,
     textAt,
-    new Set(uses.filter((at) => textAt(at + 1) !== '(')),
+    // A default value declares nothing.
+    new Set(uses.filter((at) => textAt(at + 1) !== '(' && textAt(at - 1) !== '=')),
   );
   const hasBody = (at: number): boolean =>
     textAt(at + 1) === '(' && textAt((closers.get(at + 1) ?? at) + 1) === '{';
@@ -215,12 +217,6 @@ function namesIn(tokens: readonly Token[]): Names {
   const values = new Set(uses.filter((at) => isValue(at) && !functions.has(textAt(at))).map(textAt));
   const isDeclared = (at: number): boolean => values.has(textAt(at)) || functions.has(textAt(at));
   return { free: uses.filter((at) => !isDeclared(at) && !hasBody(at)), values };
-}
-
-function isVariable(textAt: TextAt, at: number): boolean {
-  const before = textAt(at - 1);
-  const isKey = textAt(at + 1) === ':' && (before === '{' || before === ',');
-  return !isKey && before !== '.' && before !== '?.' && !KEYWORDS.has(textAt(at));
 }
 
 function isArrowAt(textAt: TextAt, at: number): boolean {

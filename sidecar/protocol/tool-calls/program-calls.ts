@@ -2,7 +2,8 @@
 // input is JavaScript that calls the others: `await tools.exec_command({ cmd: "ls" })`.
 
 import { isMap } from '../../../core/common/plain-value.ts';
-import { type Token, tokensOf } from './program-tokens.ts';
+import { findRepeats } from './program-repeats.ts';
+import { codeOf, type Token, tokensOf } from './program-tokens.ts';
 
 export type ProgramCall = {
   readonly name: string;
@@ -11,6 +12,8 @@ export type ProgramCall = {
    * a custom tool.
    */
   readonly args: Readonly<Record<string, unknown>> | undefined;
+  /** See `Reference.mayRepeat`. */
+  readonly mayRepeat: true | undefined;
 };
 
 /** Maximum nesting depth of literal arguments. Deeper arguments are treated as computed. */
@@ -24,20 +27,61 @@ const KEYWORDS: ReadonlyMap<string, boolean | null> = new Map([
   ['null', null],
 ]);
 
+/** Matches the code before a use of `tools` that only reads the names of tools. */
+const READS_NAMES = /(?:^| )(?:in|typeof|Object \. (?:keys|getOwnPropertyNames|hasOwn) \()$/;
+
 /**
- * Returns one call for each `tools.NAME` and `tools["NAME"]` in the source, however often it would run. A tool that is
- * reached in another way, such as `tools[name]`, is not found. Takes linear time, and never throws.
+ * Returns one call for each `tools.NAME` and `tools["NAME"]` in the source. `hasUnnamed` is true if the program may
+ * reach a tool in another way, such as `tools[name]`. Takes linear time, and never throws.
  */
-export function callsOfProgram(source: string): ProgramCall[] {
-  return new ModelProgram(source).referencesTo('tools').flatMap(({ path: [, name, member], values }) => {
-    if (name === undefined) return [];
-    const [first] = values.length === 0 ? [{}] : values;
-    const args = typeof first === 'string' ? { input: first } : first;
-    return {
-      name,
-      args: member === undefined && isMap(args) && !values.includes(undefined) ? args : undefined,
-    };
+export function callsOfProgram(source: string): {
+  readonly calls: ProgramCall[];
+  readonly hasUnnamed: boolean;
+} {
+  const program = new ModelProgram(source);
+  const { tokens, hidesNames } = program;
+  const references = tokens.flatMap((token, at) =>
+    isCode(token, 'tools') && (hidesNames || reachesTools(tokens, at)) ? program.referenceAt(at) : [],
+  );
+  const isPassedOn = references.some(({ path }) => path.length === 1) && !shadowsTools(tokens);
+  return { calls: references.flatMap(toCalls), hasUnnamed: hidesNames || isPassedOn };
+}
+
+function toCalls({ path: [, name, member], values, mayRepeat }: Reference): ProgramCall[] {
+  if (name === undefined) return [];
+  const [first] = values.length === 0 ? [{}] : values;
+  const args = typeof first === 'string' ? { input: first } : first;
+  const isLiteral = member === undefined && isMap(args) && !values.includes(undefined);
+  return [{ name, args: isLiteral ? args : undefined, mayRepeat }];
+}
+
+/** Whether the word `tools` at this position is a variable through which a tool may be called. */
+function reachesTools(tokens: readonly Token[], at: number): boolean {
+  if (isProperty(tokens, at)) return false;
+  const before = tokens
+    .slice(Math.max(0, at - 4), at)
+    .map(codeOf)
+    .join(' ');
+  return /^(?:\??\.|\[)$/.test(codeOf(tokens[at + 1])) || !READS_NAMES.test(before);
+}
+
+/** Whether the program declares its own `tools` outside all brackets, which hides the global. */
+function shadowsTools(tokens: readonly Token[]): boolean {
+  let depth = 0;
+  return tokens.some((token, at) => {
+    const code = codeOf(token);
+    if (code === '(' || code === '{') depth += 1;
+    if (code === ')' || code === '}') depth -= 1;
+    return depth === 0 && (code === 'const' || code === 'let') && isCode(tokens[at + 1], 'tools');
   });
+}
+
+/** Whether the word at this position names a property, as in `a.b` or `{ b: 1 }`. */
+export function isProperty(tokens: readonly Token[], at: number): boolean {
+  const before = codeOf(tokens[at - 1]);
+  return (
+    before === '.' || before === '?.' || (isCode(tokens[at + 1], ':') && (before === '{' || before === ','))
+  );
 }
 
 /** A use of a name in a program, such as `tools["read"]({ path: "a" })`. */
@@ -49,16 +93,25 @@ export type Reference = {
    * `[undefined]` if the reference is not called.
    */
   readonly values: readonly unknown[];
+  /** Set if it may be called more than once: it is in a loop or a function, or is passed on as a value. */
+  readonly mayRepeat: true | undefined;
 };
 
 /** A model-written program, which is analyzed but never executed. */
 export class ModelProgram {
   readonly tokens: readonly Token[];
   readonly #constants: ReadonlyMap<string, string>;
+  readonly #repeats: readonly boolean[];
 
   constructor(source: string) {
     this.tokens = tokensOf(source);
     this.#constants = constantsOf(this.tokens);
+    this.#repeats = findRepeats(this.tokens);
+  }
+
+  /** Whether the program can access a global without naming it. */
+  get hidesNames(): boolean {
+    return this.tokens.some((token) => /^(?:globalThis|this|eval|Function|\\)$/.test(codeOf(token)));
   }
 
   referencesTo(name: string): Reference[] {
@@ -67,12 +120,14 @@ export class ModelProgram {
 
   /** The reference that begins with the word at this position. */
   referenceAt(at: number): Reference {
-    return new CallReader(this.tokens, this.#constants, at).read();
+    const { path, values } = new CallReader(this.tokens, this.#constants, at).read();
+    const isAlias = values === undefined ? !isCode(this.tokens[at - 1], 'typeof') : path.includes('bind');
+    return { path, values: values ?? [undefined], mayRepeat: isAlias || this.#repeats[at] || undefined };
   }
 }
 
 function isCode(token: Token | undefined, text: string): boolean {
-  return token?.text === text && token.kind !== 'string';
+  return codeOf(token) === text;
 }
 
 /**
@@ -105,14 +160,15 @@ class CallReader {
     this.#at = at;
   }
 
-  read(): Reference {
+  /** `values` is absent if the reference is not called. */
+  read(): { readonly path: readonly string[]; readonly values?: readonly unknown[] } {
     const path = [this.#next()?.text ?? ''];
     while (path.length <= MAX_PATH && !this.#skip('(')) {
       const member = this.#readMember();
-      if (typeof member !== 'string') return { path, values: [undefined] };
+      if (typeof member !== 'string') return { path };
       path.push(member);
     }
-    return { path, values: path.length > MAX_PATH ? [undefined] : this.#readArguments() };
+    return path.length > MAX_PATH ? { path } : { path, values: this.#readArguments() };
   }
 
   #readMember(): unknown {

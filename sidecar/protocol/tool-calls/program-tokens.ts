@@ -2,9 +2,18 @@
 
 /**
  * A JavaScript token. For a string, `text` is its value. `other` is punctuation, a regular expression, or a piece of a
- * template with substitutions.
+ * template with substitutions. The first piece is `${`, the last is a backtick, and each one between them is a comma.
  */
-export type Token = { readonly kind: 'word' | 'number' | 'string' | 'other'; readonly text: string };
+export type Token = {
+  readonly kind: 'word' | 'number' | 'string' | 'other';
+  readonly text: string;
+  readonly startsLine?: true;
+};
+
+/** The text of a token; empty for a string, or without a token. */
+export function codeOf(token: Token | undefined): string {
+  return token === undefined || token.kind === 'string' ? '' : token.text;
+}
 
 const BLANK = /\s+|\/\/.*|\/\*[\s\S]*?(?:\*\/|$)/y;
 const WORD = /[A-Za-z_$][\w$]*/y;
@@ -47,8 +56,12 @@ class Tokenizer {
   }
 
   read(): readonly Token[] {
+    let startsLine = false;
     while (this.#at < this.#source.length) {
-      if (this.#consume(BLANK) === '') this.#tokens.push(this.#readToken());
+      const blank = this.#consume(BLANK);
+      if (blank === '')
+        this.#tokens.push(startsLine ? { ...this.#readToken(), startsLine } : this.#readToken());
+      startsLine = blank !== '' && (startsLine || blank.includes('\n'));
     }
     return this.#tokens;
   }
@@ -79,7 +92,7 @@ class Tokenizer {
     if (end === '${') this.#openBraces.push(end);
     return isFirstPiece && end === '`'
       ? toStringToken(raw.replaceAll(/\r\n?/g, '\n'))
-      : { kind: 'other', text: end };
+      : { kind: 'other', text: !isFirstPiece && end === '${' ? ',' : end };
   }
 
   #skipPattern(): void {

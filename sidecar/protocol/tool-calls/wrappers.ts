@@ -1,6 +1,7 @@
 // Wrapper tools, through which an agent calls other tools. A nested call is allowed or withheld together with its
 // wrapper.
 
+import type { Call } from '../../../core/call/call.ts';
 import { namesOfTool } from '../../../core/call/tool-name.ts';
 import { textOf, toArguments } from '../json/json.ts';
 import { callsOfBridge, callsOfCodeMode, callsOfSelector, namesInOpenClaw } from './openclaw-calls.ts';
@@ -8,12 +9,12 @@ import type { OpenClawCall } from './openclaw-request.ts';
 import { callsOfProgram } from './program-calls.ts';
 import type { ToolCall } from './tool-dialect.ts';
 
-/** A call to decide. See `Call.isWrapper`. */
-export type NamedCall = Pick<ToolCall, 'names' | 'args'> & { readonly isWrapper?: boolean };
+/** A call to decide. */
+export type NamedCall = Pick<ToolCall, 'names' | 'args'> & Pick<Call, 'isWrapper' | 'mayRepeat'>;
 
 type Wrapper = {
-  /** Finds the calls nested in the wrapper's arguments. Returns undefined if a nested call cannot be parsed. */
-  unwrap(args: ToolCall['args']): readonly NamedCall[] | undefined;
+  /** Finds the calls nested in the wrapper's arguments. */
+  unwrap(args: ToolCall['args']): Omit<Unwrapped, 'outer'>;
   /** The rules that apply to the wrapper itself. */
   readonly rules: 'all' | 'named' | 'none';
 };
@@ -23,11 +24,13 @@ const WRAPPERS: ReadonlyMap<string, Wrapper> = new Map<string, Wrapper>([
   [
     'exec',
     {
-      unwrap: (args) =>
-        callsOfProgram(textOf(args?.input)).map((call) => ({
-          names: namesOfTool(call.name),
-          args: call.args,
-        })),
+      unwrap: (args) => {
+        const { calls, hasUnnamed } = callsOfProgram(textOf(args?.input));
+        return {
+          inner: calls.map(({ name, ...call }) => ({ ...call, names: namesOfTool(name) })),
+          hasUnnamed,
+        };
+      },
       rules: 'all',
     },
   ],
@@ -35,14 +38,20 @@ const WRAPPERS: ReadonlyMap<string, Wrapper> = new Map<string, Wrapper>([
   // Qwen Code also uses the first form.
   [
     'tool_call',
-    { unwrap: (args) => args && (callsOfDeferred(args) ?? callsOfSelector(args)), rules: 'named' },
+    {
+      unwrap: (args) => ({ inner: args && (callsOfDeferred(args) ?? callsOfSelector(args)) }),
+      rules: 'named',
+    },
   ],
-  ['tool_search_code', { unwrap: (args) => args && callsOfBridge(textOf(args.code)), rules: 'named' }],
+  [
+    'tool_search_code',
+    { unwrap: (args) => ({ inner: args && callsOfBridge(textOf(args.code)) }), rules: 'named' },
+  ],
 ]);
 
 /** OpenClaw's `exec` in code mode. Rules for `exec` refer to the shell tool, which a program calls by the same name. */
 const CODE_MODE: Wrapper = {
-  unwrap: (args) => args && callsOfCodeMode(textOf(args.code).trim() || textOf(args.command)),
+  unwrap: (args) => ({ inner: args && callsOfCodeMode(textOf(args.code).trim() || textOf(args.command)) }),
   rules: 'none',
 };
 
@@ -50,7 +59,10 @@ const CODE_MODE: Wrapper = {
  * The wrapper for `exec` if the request does not indicate code mode. In that case `exec` may be the shell tool,
  * regardless of its arguments.
  */
-const SHELL_OR_CODE_MODE: Wrapper = { unwrap: (args) => callsOfCodeMode(textOf(args?.code)), rules: 'all' };
+const SHELL_OR_CODE_MODE: Wrapper = {
+  unwrap: (args) => ({ inner: callsOfCodeMode(textOf(args?.code)) }),
+  rules: 'all',
+};
 
 /** A tool in a model request or response, as its agent interprets it. */
 export type Unwrapped = {
@@ -58,6 +70,8 @@ export type Unwrapped = {
   readonly outer: readonly NamedCall[];
   /** The nested calls. Undefined if they cannot be parsed. */
   readonly inner: readonly NamedCall[] | undefined;
+  /** Whether a Codex program may make further calls, without naming their tools. */
+  readonly hasUnnamed?: boolean;
 };
 
 /** Returns a call together with the calls nested in it. `openClaw` is undefined for all other agents. */
@@ -67,10 +81,10 @@ export function unwrap({ names: written, args }: NamedCall, openClaw?: OpenClawC
   const ofExec = openClaw?.isInCodeMode ? CODE_MODE : SHELL_OR_CODE_MODE;
   const wrapper = name === 'exec' && openClaw !== undefined ? ofExec : WRAPPERS.get(name);
   if (wrapper === undefined) return { outer: [{ names, args }], inner: [] };
-  const inner = wrapper.unwrap(args);
+  const nested = wrapper.unwrap(args);
   // In other agents, a tool with the same name may not be a wrapper.
-  const isWrapper = wrapper.rules === 'named' && (openClaw !== undefined || Boolean(inner?.length));
-  return { outer: wrapper.rules === 'none' ? [] : [{ names, args, isWrapper }], inner };
+  const isWrapper = wrapper.rules === 'named' && (openClaw !== undefined || Boolean(nested.inner?.length));
+  return { outer: wrapper.rules === 'none' ? [] : [{ names, args, isWrapper }], ...nested };
 }
 
 /** Qwen Code calls a deferred tool with exactly a `name` and `arguments`. Undefined for any other form. */

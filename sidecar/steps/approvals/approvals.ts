@@ -20,7 +20,9 @@ import type { ApprovalRule } from '../../../core/approvals/approval-rules.ts';
 import { toBudgetQuestion } from '../../../core/approvals/budget-question.ts';
 import { showCall } from '../../../core/approvals/shown-call.ts';
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
+import { denyRepeatedApproval, isUncounted } from '../../../core/decide/uncounted-calls.ts';
 import { type Denial, type PolicyName, policyLabel } from '../../../core/denial/denial.ts';
+import type { Mode } from '../../../core/policy/policy.ts';
 import { subjectOf } from '../../../lib/admin/approval-keeper.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import {
@@ -80,6 +82,8 @@ export function approvals(governor: Governor, clock: Clock, parked: ParkedCalls)
       const rule = ruleOf(governor, request.call);
       if (later.kind === 'deny' || rule === undefined || rule.isShadow) return later;
       const { chain } = later;
+      const denial = denyRepeated(governor, request.call, 'Enforce');
+      if (denial !== undefined) return { kind: 'deny', chain, denial };
       return toCallQuestion(request.call, undefined, rule) === undefined
         ? { kind: 'deny', chain, denial: denyUnseen(rule.policy) }
         : { kind: 'hold', chain, waitMs: longestApprovalWaitMs(request.hold) };
@@ -89,6 +93,14 @@ export function approvals(governor: Governor, clock: Clock, parked: ParkedCalls)
 
 function ruleOf({ active }: Governor, call: Call): ApprovalRule | undefined {
   return active.policies.approvals.find((rule) => rule.appliesTo(call));
+}
+
+/** Denies a call that would need more than one approval. Any matching rule can do so, not only the first. */
+function denyRepeated({ active }: Governor, call: Call, mode: Mode): Denial | undefined {
+  const rule = active.policies.approvals.find(
+    (each) => each.isShadow === (mode === 'Shadow') && isUncounted(call, each) && each.appliesTo(call),
+  );
+  return rule && denyRepeatedApproval(rule.policy);
 }
 
 class ApprovalRun implements StepRun {
@@ -106,6 +118,11 @@ class ApprovalRun implements StepRun {
   }
 
   judge(): Objection | undefined {
+    // Check every call first, so that nobody is asked about a program that is withheld anyway.
+    for (const call of this.#admission.calls) {
+      const denial = denyRepeated(this.#parts.governor, call.request.call, 'Enforce');
+      if (denial !== undefined) return { kind: 'deny', call, denial };
+    }
     return this.#requestApproval(this.#admission.calls.filter((call) => !this.#approved.has(call)));
   }
 
@@ -154,7 +171,11 @@ class ApprovalRun implements StepRun {
   #rememberApproval(pending: PendingCall): void {
     const { call } = pending.request;
     const rule = ruleOf(this.#parts.governor, call);
-    if (rule?.isShadow) pending.shadow ??= limitShadowOf(pending) ?? denyUnasked(rule.policy);
+    if (rule?.isShadow)
+      pending.shadow ??=
+        limitShadowOf(pending) ??
+        denyRepeated(this.#parts.governor, call, 'Shadow') ??
+        denyUnasked(rule.policy);
     const giveBack = this.#approved.get(pending);
     if (giveBack === undefined) return;
     const id = pending.waited.heldFor?.detail ?? '';

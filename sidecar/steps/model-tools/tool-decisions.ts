@@ -6,7 +6,9 @@ import { createToolCost } from '../../../core/call/cost.ts';
 import { type HoldPolicy, NO_HOLD } from '../../../core/chain/hold-policy.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
 import { actualOf } from '../../../core/decide/settlement.ts';
+import { denyUnnamedTool } from '../../../core/decide/uncounted-calls.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
+import { policyOf } from '../../../core/policy/plan.ts';
 import { Admission, type AdmissionContext } from '../../call/admission.ts';
 import type { AllowedCall, CallSettlement } from '../../call/allowed-call.ts';
 import type { CallRequest, UnqueuedRequest } from '../../call/call-request.ts';
@@ -16,7 +18,7 @@ import { deny, type RecordedDenial } from '../../call/deny.ts';
 import { cleanId } from '../../identity/identity.ts';
 import type { OpenClawCall } from '../../protocol/tool-calls/openclaw-request.ts';
 import type { Offer, ToolCall } from '../../protocol/tool-calls/tool-dialect.ts';
-import { type NamedCall, unwrap } from '../../protocol/tool-calls/wrappers.ts';
+import { type NamedCall, type Unwrapped, unwrap } from '../../protocol/tool-calls/wrappers.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
 import type { ParameterLookup } from './tool-catalog.ts';
 
@@ -109,14 +111,18 @@ export class ToolDecisions {
       responseCall.denied = { ...earlier, denial: { ...earlier.denial, detail: SKIPPED } };
       return true;
     }
-    const { outer, inner } = unwrap(toolCall, this.#caller.openClaw);
-    if (inner === undefined && this.#context.governor.active.hasEnforcedToolRules) {
+    const unwrapped = unwrap(toolCall, this.#caller.openClaw);
+    const { outer, inner = [] } = unwrapped;
+    const { denial, shadow } = this.#checkReadable(unwrapped);
+    if (denial !== undefined) {
       const call = this.#toCall({ names: toolCall.names, args: undefined });
-      responseCall.denied = deny(this.#context, { call, denial: UNREADABLE });
+      responseCall.denied = deny(this.#context, { call, denial });
       return true;
     }
-    const requests =
-      responseCall.counted ?? [...outer, ...(inner ?? [])].map((call) => this.#toHeldRequest(call));
+    const requests = responseCall.counted ?? [
+      ...outer.map((call) => this.#toHeldRequest(call, shadow)),
+      ...inner.map((call) => this.#toHeldRequest(call)),
+    ];
     let isLater = false;
     this.#admission.submit({
       requests,
@@ -125,7 +131,7 @@ export class ToolDecisions {
         else
           responseCall.denied = {
             ...result.recorded,
-            denial: this.#withHint(result.recorded.denial, inner ?? []),
+            denial: this.#withHint(result.recorded.denial, inner),
           };
         if (responseCall.denied !== undefined && toolCall.sequence !== undefined)
           this.#endedSequences.set(toolCall.sequence, responseCall.denied);
@@ -134,6 +140,16 @@ export class ToolDecisions {
     });
     isLater = this.#admission.isHeld;
     return !isLater;
+  }
+
+  /** Denies a wrapper whose calls are not all known. `shadow` is the denial that a Shadow rule would cause. */
+  #checkReadable({ inner, hasUnnamed }: Unwrapped): { readonly denial?: Denial; readonly shadow?: Denial } {
+    const { active } = this.#context.governor;
+    if (inner === undefined && active.hasEnforcedToolRules) return { denial: UNREADABLE };
+    const rule = active.policies.toolPolicies.ruleAgainstUnnamed;
+    if (!hasUnnamed || rule === undefined) return {};
+    const denial = denyUnnamedTool(policyOf(rule));
+    return rule.shadow ? { shadow: denial } : { denial };
   }
 
   #handOver(
@@ -206,7 +222,7 @@ export class ToolDecisions {
    * not run.
    */
   #withHint(denial: Denial, inner: readonly NamedCall[]): Denial {
-    if (denial.class !== 'FORBIDDEN') return denial;
+    if (denial.class !== 'FORBIDDEN' || denial.reason === 'COST_NOT_BOUNDED') return denial;
     const calls = inner.map((call) => this.#toCall(call));
     const { toolPolicies } = this.#context.governor.active.policies;
     const restricted = calls.find((call) => toolPolicies.restrictionOf(call) !== undefined);
@@ -217,7 +233,7 @@ export class ToolDecisions {
     return { ...denial, detail: [denial.detail, ...hints].join(' ') };
   }
 
-  #toHeldRequest(named: NamedCall): CallRequest {
+  #toHeldRequest(named: NamedCall, shadow?: Denial): CallRequest {
     const call = this.#toCall(named);
     const { hold, connection } = this.#caller;
     return {
@@ -225,6 +241,7 @@ export class ToolDecisions {
       cost: COST,
       metering: 'complete',
       hold: toToolCallHold(hold),
+      shadow,
       toRepeatable: () => ({ digest: digestOf(call), connection, repeats: undefined }),
     };
   }
@@ -234,7 +251,7 @@ export class ToolDecisions {
     return { call, cost: COST, metering: 'complete', hold: NO_HOLD };
   }
 
-  #toCall({ names, args, isWrapper = false }: NamedCall): Call {
+  #toCall({ names, args, isWrapper = false, mayRepeat }: NamedCall): Call {
     const toolNames = names.map(cleanId);
     const tool = toolNames[0] ?? UNKNOWN;
     return {
@@ -243,6 +260,7 @@ export class ToolDecisions {
       isFromModel: true,
       isSubscription: undefined,
       isWrapper,
+      mayRepeat,
       tool,
       toolNames,
       args,

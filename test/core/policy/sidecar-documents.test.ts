@@ -91,7 +91,7 @@ it.each([
 
 it('a sidecar that is too old for uncountedToolCalls gets the policy without it', () => {
   const sent = send(withSpec({ uncountedToolCalls: 'Allow', limits: [writtenLimit({ name: 'own' })] }));
-  expect(read(sent).policies).toMatchObject([{ allowsUncounted: true }]);
+  expect(read(sent).policies).toMatchObject([{ uncountedToolCalls: 'Allow' }]);
   expect(read(sent.map((text) => text.replace('uncountedToolCalls', 'later'))).policies).toMatchObject([
     { limits: [{ name: 'own' }] },
   ]);

@@ -54,6 +54,8 @@ it.each([
   ['await globalThis["wr" + "ite"]({})', undefined],
   ['await MCP.files[name]({})', undefined],
   [`const o = { write() {} }; await write(${A})`, [['write', FILE]]],
+  ['const [tool] = await catalog.search("write"); [{}, {}].map(tool)', undefined],
+  ['function save(put = write) { put({}) }', [['write', undefined]]],
   ['await this.write({})', undefined],
 ])("in OpenClaw's code mode, unwraps `%s` to %j", (code, calls) => {
   expect(callsOf({ code })).toEqual(calls);
@@ -78,6 +80,7 @@ it.each([
   ['await openclaw.tools.call("write", { path })', [{ names: ['write'], args: undefined }]],
   ['await openclaw.tools.call("wr" + "ite", {})', undefined],
   ['await openclaw.tools.call(hits[0].id, {})', undefined],
+  [`while (1) await openclaw.tools.call("write", ${A})`, [{ ...WRITE[0], mayRepeat: true }]],
   ['const { call } = openclaw.tools', undefined],
 ])('unwraps tool_search_code with `%s` to %j', (code, inner) => {
   expect(unwrap({ names: ['tool_search_code'], args: { code } }).inner).toEqual(inner);
