@@ -73,10 +73,10 @@ const GOOGLE = '@google/genai/dist/node/index.mjs';
 
 /**
  * Matches calls in Google's SDK: `formatMap('{model}:generateContent', …)` after the conversion for one of its two
- * APIs, or `pathToFunc("/{api_version}/agents")`.
+ * APIs, or `encodePath("/{api_version}/agents")`.
  */
 const GOOGLE_CALL =
-  /(?:To(Vertex|Mldev)\w*\([^;]*;\s*(?:[^;]*;\s*)?(?:const |let )?\w+ = )?(?:formatMap\('|pathToFunc\(")([^'"]+)(?=[\s\S]{0,2500}?(?:httpMethod: '|method: ")([A-Z]+))/g;
+  /(?:To(Vertex|Mldev)\w*\([^;]*;\s*(?:[^;]*;\s*)?(?:const |let )?\w+ = )?(?:formatMap\('|encodePath\(")([^'"]+)(?=[\s\S]{0,2500}?(?:httpMethod: '|method: ")([A-Z]+))/g;
 
 /** Placeholders that span several path segments, in replacement order. */
 const GOOGLE_NAMES: readonly (readonly [string | RegExp, string])[] = [

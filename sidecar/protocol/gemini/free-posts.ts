@@ -17,6 +17,7 @@ function below(...paths: readonly string[]): readonly RegExp[] {
 export const FREE_POSTS = [
   ...below(
     '/agents',
+    '/agents/templates',
     '/batches/ID:cancel',
     '/corpora',
     '/corpora/ID/documents',
@@ -38,6 +39,8 @@ export const FREE_POSTS = [
 
 /** The paths at which a PATCH is free. */
 export const FREE_PATCHES = below(
+  '/agents/ID',
+  '/agents/templates/ID',
   '/corpora/ID',
   '/corpora/ID/documents/ID',
   '/corpora/ID/permissions/ID',

@@ -40,8 +40,8 @@ const inUsage = (usage: object): object => ({ usage });
 const inMetadata = (usageMetadata: object): object => ({ usageMetadata });
 const audio = (count: string, tokens: number): object[] => [{ modality: 'AUDIO', [count]: tokens }];
 
-export const LIVE_SECONDS = 'the duration of live input, which an HTTP request does not have';
-const SUM = 'the sum of counts that are read';
+const LIVE_SECONDS = 'the duration of live input, which an HTTP request does not have';
+export const SUM = 'the sum of counts that are read';
 export const TEXT = 'text is what remains of a count after its media';
 export const IN_OUTPUT = 'a part of the output, at the same price';
 export const DEFAULT_TTL = 'what remains of the cache writes after those with the long lifetime';
