@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { call, inTurn, say } from '../../../../examples/provider/script/script.ts';
-import { useVirtualTime } from '../../../time/virtual-time.ts';
+import { settled, useVirtualTime } from '../../../time/virtual-time.ts';
 import { readUsed } from '../../front-ends/http/books.ts';
 import { policyOf } from '../../governed.ts';
 import { ask, PLAIN, start, startScripted } from './forms.ts';
@@ -28,17 +28,20 @@ const OPENCLAW = {
 };
 
 async function run({ tool, toCall }: typeof CODEX, policies: string, code: string) {
+  const reasons: unknown[] = [];
   const governed = await start({
+    parts: { onDecided: ({ denial, shadow }) => reasons.push((denial ?? shadow)?.reason) },
     policies,
     provider: { script: inTurn([toCall(`${code} // §`)], [say('Done.')]) },
   });
   const body = JSON.stringify({ ...PLAIN.responses.body, tools: [tool] });
   const text = await ask(governed, PLAIN.responses, {}, { body, headers: { 'user-agent': 'node' } });
+  await settled();
   return {
     isPassed: text.includes('§'),
     toModel: JSON.stringify(governed.provider.exchanges[1]?.conversation),
     used: await readUsed(governed),
-    isRecorded: (await governed.metrics()).includes('COST_NOT_BOUNDED'),
+    isRecorded: reasons.includes('COST_NOT_BOUNDED'),
   };
 }
 
