@@ -23,21 +23,21 @@ export type DeclaredTypes = {
 
 const PACKAGES = new URL('../node_modules/', import.meta.url);
 
-const MESSAGES = '@anthropic-ai/sdk/resources/messages/messages.d.ts';
-const BETA_MESSAGES = '@anthropic-ai/sdk/resources/beta/messages/messages.d.ts';
-const RESPONSES = 'openai/resources/responses/responses.d.ts';
-const BETA_RESPONSES = 'openai/resources/beta/responses/responses.d.ts';
-const REALTIME = 'openai/resources/realtime/realtime.d.ts';
-const CHAT = 'openai/resources/chat/completions/completions.d.ts';
-const GROQ = 'groq-sdk/resources/chat/completions.d.ts';
-const GOOGLE = '@google/genai/dist/genai.d.ts';
-const BEDROCK = '@aws-sdk/client-bedrock-runtime/dist-types/models/';
+export const MESSAGES = '@anthropic-ai/sdk/resources/messages/messages.d.ts';
+export const BETA_MESSAGES = '@anthropic-ai/sdk/resources/beta/messages/messages.d.ts';
+export const RESPONSES = 'openai/resources/responses/responses.d.ts';
+export const BETA_RESPONSES = 'openai/resources/beta/responses/responses.d.ts';
+export const REALTIME = 'openai/resources/realtime/realtime.d.ts';
+export const CHAT = 'openai/resources/chat/completions/completions.d.ts';
+export const GROQ = 'groq-sdk/resources/chat/completions.d.ts';
+export const GOOGLE = '@google/genai/dist/genai.d.ts';
+export const BEDROCK = '@aws-sdk/client-bedrock-runtime/dist-types/models/';
 
 /** Declarations without their comments. `path` is a file, or a directory that ends with a slash. */
-function read(path: string): string {
+export function readDeclarations(path: string): string {
   if (path.endsWith('/'))
     return readdirSync(new URL(path, PACKAGES))
-      .map((name) => read(path + name))
+      .map((name) => readDeclarations(path + name))
       .join('\n');
   return readFileSync(new URL(path, PACKAGES), 'utf8').replaceAll(/\/\*\*[\s\S]*?\*\/|\r/g, '');
 }
@@ -62,7 +62,7 @@ function membersOf(code: string, name: string): string[] {
 
 /** The values of `type` in a union, as Stainless declares it. */
 function typesOf(path: string, union: string): string[] {
-  const code = read(path);
+  const code = readDeclarations(path);
   return membersOf(code, union).flatMap((member) => {
     const base = new RegExp(`^export interface ${member} extends (\\w+)`, 'm').exec(code)?.[1];
     const body = [member, base ?? []].flat().map((name) => bodyOf(code, 'interface', name));
@@ -78,7 +78,7 @@ function fieldsOf(code: string, name: string): string[] {
 
 /** Returns the fields of a Bedrock union. Each member of a Smithy union declares the fields of all members. */
 function bedrockFieldsOf(union: string): string[] {
-  const code = read(BEDROCK);
+  const code = readDeclarations(BEDROCK);
   return fieldsOf(code, membersOf(code, union)[0] ?? union);
 }
 
@@ -98,6 +98,7 @@ export const SDK_TOOL_TYPES: readonly DeclaredTypes[] = [
     runnerOf: responses.runnerOfTool,
     types: () => [
       ...typesOf(RESPONSES, 'Tool'),
+      ...typesOf(RESPONSES, 'ToolDefinition'),
       ...typesOf(BETA_RESPONSES, 'BetaTool'),
       ...typesOf(REALTIME, 'RealtimeToolsConfigUnion'),
     ],
@@ -124,8 +125,16 @@ export const SDK_TOOL_TYPES: readonly DeclaredTypes[] = [
       ...typesOf(GROQ, 'ChatCompletionMessageToolCall'),
     ],
   },
-  { name: 'Gemini: tools', runnerOf: gemini.runnerOfTool, types: () => fieldsOf(read(GOOGLE), 'Tool') },
-  { name: 'Gemini: parts', runnerOf: gemini.runnerOfPart, types: () => fieldsOf(read(GOOGLE), 'Part') },
+  {
+    name: 'Gemini: tools',
+    runnerOf: gemini.runnerOfTool,
+    types: () => fieldsOf(readDeclarations(GOOGLE), 'Tool'),
+  },
+  {
+    name: 'Gemini: parts',
+    runnerOf: gemini.runnerOfPart,
+    types: () => fieldsOf(readDeclarations(GOOGLE), 'Part'),
+  },
   { name: 'Bedrock converse: tools', runnerOf: converse.runnerOfTool, types: () => bedrockFieldsOf('Tool') },
   {
     name: 'Bedrock converse: content blocks',
@@ -138,21 +147,24 @@ export const SDK_TOOL_TYPES: readonly DeclaredTypes[] = [
     types: () =>
       ['anthropic', 'openai', 'gateway'].flatMap(
         (maker) =>
-          read(`@ai-sdk/${maker}/dist/index.js`).match(new RegExp(`(?<=id: ")${maker}\\.\\w+`, 'g')) ?? [],
+          readDeclarations(`@ai-sdk/${maker}/dist/index.js`).match(
+            new RegExp(`(?<=id: ")${maker}\\.\\w+`, 'g'),
+          ) ?? [],
       ),
   },
   {
     name: 'AI SDK: parts',
     runnerOf: aiSdk.runnerOfPart,
     types: () =>
-      read('@ai-sdk/provider/dist/index.d.ts').match(/(?<=type: ['"])tool-(?!approval-response)[\w-]+/g) ??
-      [],
+      readDeclarations('@ai-sdk/provider/dist/index.d.ts').match(
+        /(?<=type: ['"])tool-(?!approval-response)[\w-]+/g,
+      ) ?? [],
   },
 ];
 
 /** The actions of each of Anthropic's toolsets that the agent runs, by the type of the toolset. */
 export function readToolsets(): ReadonlyMap<string, readonly string[]> {
-  const code = read(BETA_MESSAGES);
+  const code = readDeclarations(BETA_MESSAGES);
   const toolsets = new Map<string, readonly string[]>();
   for (const member of membersOf(code, 'BetaToolUnion')) {
     const body = bodyOf(code, 'interface', member);

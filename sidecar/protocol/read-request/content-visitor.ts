@@ -2,7 +2,7 @@
 
 import { JsonKeyTable, NO_KEY } from '../json/json-keys.ts';
 import type { Item, JsonVisitor } from '../json/json-scan.ts';
-import { MODEL_TOOL_TYPES } from './other-models.ts';
+import { DEFINITION_TYPES } from './other-models.ts';
 import { TextTally } from './text-tally.ts';
 
 /** How a key's value is counted in the token estimate. */
@@ -55,7 +55,7 @@ const KEYS = new JsonKeyTable(TREATMENTS.map(([key]) => key));
 const TREATMENT_OF = TREATMENTS.map(([, treatment]) => treatment);
 
 /** An `item_reference` refers to an item stored at the provider. */
-const NOTED_TYPES = new JsonKeyTable(['item_reference', ...MODEL_TOOL_TYPES]);
+const NOTED_TYPES = new JsonKeyTable(['item_reference', ...DEFINITION_TYPES]);
 const REFERENCE = 0;
 
 const OPEN_OBJECT = 0x7b;
@@ -87,8 +87,8 @@ export class ContentVisitor implements JsonVisitor {
   media = 0;
   /** The number of items that only reference their content. */
   references = 0;
-  /** The number of objects that may define a tool that runs a model. */
-  modelTools = 0;
+  /** The number of objects that may define a provider tool. */
+  definitions = 0;
   private readonly bytes: Buffer;
   private readonly fileDepths: readonly number[];
   private depth = 0;
@@ -181,7 +181,7 @@ export class ContentVisitor implements JsonVisitor {
     tally.nonAsciiBytes += known[3] ?? 0;
     this.media += known[4] ?? 0;
     this.references += known[5] ?? 0;
-    this.modelTools += known[6] ?? 0;
+    this.definitions += known[6] ?? 0;
     if (this.depth === 1 && this.bytes[start] === OPEN_OBJECT) this.items += 1;
     return true;
   }
@@ -199,12 +199,12 @@ export class ContentVisitor implements JsonVisitor {
 
   private counts(): number[] {
     const { proseBytes, codeBytes, digitBytes, nonAsciiBytes } = this.tally;
-    return [proseBytes, codeBytes, digitBytes, nonAsciiBytes, this.media, this.references, this.modelTools];
+    return [proseBytes, codeBytes, digitBytes, nonAsciiBytes, this.media, this.references, this.definitions];
   }
 
   private noteType(index: number): void {
     if (index === REFERENCE) this.references += 1;
-    else if (index !== NO_KEY) this.modelTools += 1;
+    else if (index !== NO_KEY) this.definitions += 1;
   }
 
   private descend(treatment: 'text' | 'source'): void {

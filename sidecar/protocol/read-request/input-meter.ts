@@ -6,6 +6,7 @@ import type { Steps } from '../../../lib/runtime/slices.ts';
 import { consumeType } from '../json/json-fields.ts';
 import { type JsonKeyTable, NO_KEY } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
+import type { Classifier } from '../tool-calls/tool-types.ts';
 import { ContentVisitor } from './content-visitor.ts';
 import { type ModelPath, OtherModelReader, runsModel } from './other-models.ts';
 
@@ -39,8 +40,11 @@ export class InputMeter {
     this.visitor = new ContentVisitor(scan.bytes, fileDepths);
   }
 
-  /** Consumes the value of `messages`, or the `input` of a response: a list of items, or a single string. */
-  *readMessages(): Steps {
+  /**
+   * Consumes the value of `messages`, or the `input` of a response: a list of items, or a single string. `runnerOfTool`
+   * classifies the tools that the items define.
+   */
+  *readMessages(runnerOfTool?: Classifier): Steps {
     const { scan, visitor } = this;
     const first = scan.peek();
     const start = scan.pos;
@@ -48,7 +52,8 @@ export class InputMeter {
       visitor.items = 0;
       yield* scan.walkElements(visitor, this.itemBounds);
       this.messages += visitor.items;
-      if (visitor.modelTools > 0) yield* this.otherModels.readConversation(scan.again(start, scan.pos));
+      if (visitor.definitions > 0)
+        yield* this.otherModels.readConversation(scan.again(start, scan.pos), runnerOfTool);
     } else {
       yield* this.readText();
       this.itemBounds.push(start, scan.pos);

@@ -11,6 +11,7 @@ import { consumeType, readFieldsInSteps, readObjectInSteps } from '../json/json-
 import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import type { CallFacts } from '../protocol.ts';
+import { type Classifier, OPENAI_TOOLS } from '../tool-calls/tool-types.ts';
 import { consumeNull, MAX_NAME_LENGTH, readIsGiven, readText } from './request-fields.ts';
 
 const QUOTE = 0x22;
@@ -56,8 +57,10 @@ const MODEL_TOOLS: ReadonlyMap<string, ModelTool> = new Map<string, ModelTool>([
   ['openrouter:subagent', AT_OPENROUTER],
 ]);
 
-/** Tools that run a model can be defined inside a conversation, but only in objects of these types. */
-export const MODEL_TOOL_TYPES: readonly string[] = ['tool_definition', ...MODEL_TOOLS.keys()];
+/** Provider tools can be defined inside a conversation, but only in objects of these types. */
+export const DEFINITION_TYPES: readonly string[] = [
+  ...new Set(['tool_definition', ...MODEL_TOOLS.keys(), ...OPENAI_TOOLS.split(/\s+/)]),
+];
 
 /** Whether a tool of this type runs a model. */
 export function runsModel(type: string): boolean {
@@ -69,7 +72,15 @@ function toModelTool(type: string): ModelTool | undefined {
 }
 
 /** The keys that lead from a message to a tool that it defines, and the maximum depth of that path. */
-const TO_DEFINITIONS = new JsonKeyTable(['content', 'tool_changes', 'tool', 'definition', 'tools']);
+const TO_DEFINITIONS = new JsonKeyTable([
+  'content',
+  'tool_changes',
+  'tool',
+  'definition',
+  'tools',
+  'add',
+  'replace',
+]);
 const MAX_DEFINITION_DEPTH = 5;
 
 /** The top-level fields that `OtherModelReader.readField` reads. */
@@ -79,8 +90,8 @@ export const OTHER_MODEL_FIELDS = ['models', 'fallbacks', 'preset', 'providerOpt
 export class OtherModelReader {
   /** The model of the `image_generation` tool; undefined without that tool. */
   imageModel: string | undefined;
-  /** Whether any tool runs a model. If so, the output cap does not bound the call's cost. */
-  hasHelper = false;
+  /** Whether a tool runs a model, or a message defines a provider tool. The output cap then does not bound the cost. */
+  isUnbounded = false;
   #models: OtherModel[] | undefined;
 
   /** The collected models, for `CallFacts.otherModels`. */
@@ -117,7 +128,7 @@ export class OtherModelReader {
     const [scan, svgScan] = [outer.again(start, outer.pos), outer.again(start, outer.pos)];
     const named = yield* this.readPath(scan, tool.path, tool.role);
     const model = named ?? this.add(tool.otherwise ?? '', tool.role);
-    this.hasHelper = true;
+    this.isUnbounded = true;
     if (type === 'image_generation') {
       this.imageModel ??= model;
       yield* this.readPath(svgScan, SVG_MODEL, 'unreported-helper');
@@ -128,8 +139,8 @@ export class OtherModelReader {
   }
 
   /** Reads the tools that messages define. `scan` is a second scan of the list of messages. */
-  *readConversation(scan: JsonScan): Steps {
-    yield* this.#findTools(scan, MAX_DEFINITION_DEPTH);
+  *readConversation(scan: JsonScan, runnerOf?: Classifier): Steps {
+    yield* this.#findTools(scan, MAX_DEFINITION_DEPTH, runnerOf);
     if (scan.problem !== undefined) this.add(UNREADABLE_MODEL, 'unreported-helper');
   }
 
@@ -156,15 +167,18 @@ export class OtherModelReader {
     if (model === undefined && !isName) this.add(UNREADABLE_MODEL, 'fallback');
   }
 
-  *#findTools(scan: JsonScan, depth: number): Steps {
-    if (scan.peek() === OPEN_ARRAY) return yield* readItems(scan, () => this.#findTools(scan, depth));
+  *#findTools(scan: JsonScan, depth: number, runnerOf?: Classifier): Steps {
+    if (scan.peek() === OPEN_ARRAY)
+      return yield* readItems(scan, () => this.#findTools(scan, depth, runnerOf));
     const isObject = scan.peek() === OPEN_OBJECT;
     const start = scan.pos;
     const type = (yield* consumeType(scan)) ?? '';
     if (!isObject || scan.problem !== undefined) return;
     if (runsModel(type)) return yield* this.readTool(scan, start, type);
+    this.isUnbounded ||= runnerOf?.(type) === 'provider';
     const inner = scan.again(start, scan.pos);
-    if (depth > 1) yield* readFieldsInSteps(inner, TO_DEFINITIONS, () => this.#findTools(inner, depth - 1));
+    if (depth > 1)
+      yield* readFieldsInSteps(inner, TO_DEFINITIONS, () => this.#findTools(inner, depth - 1, runnerOf));
     if (inner.problem !== undefined) scan.fail(inner.problem);
   }
 }

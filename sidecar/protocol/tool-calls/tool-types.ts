@@ -20,3 +20,7 @@ export function toClassifier(types: Readonly<Partial<Record<Runner, string>>>): 
     for (const type of types[runner]?.split(/\s+/) ?? []) runners.set(type, runner);
   return (type) => runners.get(type);
 }
+
+/** The tools that OpenAI runs itself. The shared request reader also looks for them in conversations. */
+export const OPENAI_TOOLS = `web_search web_search_2025_08_26 web_search_preview web_search_preview_2025_03_11 file_search
+  mcp code_interpreter image_generation programmatic_tool_calling clock`;

@@ -5,6 +5,7 @@ import { CODEX } from '../../../../lib/agent-env/clients.ts';
 import { malformed } from '../../../call/denials.ts';
 import { CLIENT_HEADER } from '../../../identity/header-roles.ts';
 import { changeFacts } from '../../../protocol/changed-endpoint.ts';
+import { offersProviderTool } from '../../../protocol/openai/responses/tools/offers.ts';
 import type { Endpoint, HttpResponse } from '../../../protocol/protocol.ts';
 import { routeOf } from '../../../protocol/route.ts';
 import { READING_EVENT, readPlanEvent } from '../../../protocol/subscriptions/readings.ts';
@@ -90,6 +91,8 @@ export class ResponsesSession implements Session {
       this.#reject('', 'An event must be a single JSON object without duplicate fields.');
     else if (type === 'response.create') this.#enqueue(event);
     else if (type === 'response.steer') this.#socket.reply(Buffer.from(toSteerFailure(event)));
+    else if (type === 'response.inject' && this.#bypassesToolRules(message))
+      this.#reject('', 'Tool rules cannot govern an injected provider tool: add it with response.create.');
     else if (CONTROLS.has(type)) {
       for (const { call } of this.#lanes.values()) call?.forgetOutput();
       this.#socket.toUpstream(message);
@@ -196,6 +199,10 @@ export class ResponsesSession implements Session {
       .map((lane) => conversations.of(lane))
       .find((kept) => kept?.id === previous);
     return new CreateEvent(event, earlier, conversations.maxBytes);
+  }
+
+  #bypassesToolRules({ data }: Message): boolean {
+    return this.#socket.context.governor.active.hasEnforcedToolRules && offersProviderTool(data);
   }
 
   #reject(lane: string, problem: string): void {

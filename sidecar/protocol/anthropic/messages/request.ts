@@ -86,7 +86,7 @@ class MessagesRequest extends GenerationRequest implements RequestReader<Field> 
       case 'metadata':
         return this.readMetadata();
       case 'messages':
-        return input.readMessages();
+        return input.readMessages(runnerOfTool);
       case 'system':
         return input.readInstructions();
       case 'tools':
@@ -129,7 +129,7 @@ class MessagesRequest extends GenerationRequest implements RequestReader<Field> 
       model: this.model,
       maxOutputTokens: this.cap.tokens,
       otherModels: this.input.otherModels.models,
-      isUnbounded: this.isUnbounded || this.input.otherModels.hasHelper,
+      isUnbounded: this.isUnbounded || this.input.otherModels.isUnbounded,
       tier: this.speed,
       user: this.userId.user,
       session: this.userId.session,

@@ -166,7 +166,7 @@ class ChatRequest extends GenerationRequest implements RequestReader<Field> {
       model: this.model,
       maxOutputTokens: tokens === undefined ? undefined : Math.min(tokens * answers, Number.MAX_SAFE_INTEGER),
       otherModels: this.input.otherModels.models,
-      isUnbounded: this.searches || this.input.otherModels.hasHelper,
+      isUnbounded: this.searches || this.input.otherModels.isUnbounded,
       tier: this.tier,
       user: this.caller.user,
       session: this.caller.session,

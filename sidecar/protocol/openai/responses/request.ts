@@ -113,7 +113,7 @@ class ResponsesRequest extends GenerationRequest implements RequestReader<Field>
       case 'prompt':
         return this.readPrompt();
       case 'input':
-        return input.readMessages();
+        return input.readMessages(runnerOfTool);
       case 'instructions':
         return input.readInstructions();
       case 'tools':
@@ -129,7 +129,7 @@ class ResponsesRequest extends GenerationRequest implements RequestReader<Field>
 
   facts(closingBrace: number): RequestFacts {
     const { tokens, answers } = this.cap;
-    const { models, hasHelper, imageModel } = this.input.otherModels;
+    const { models, isUnbounded, imageModel } = this.input.otherModels;
     this.cap.closingBrace = closingBrace;
     const call = toModelCall({
       // If the model is set in a stored prompt, it is not known until the response arrives.
@@ -137,7 +137,7 @@ class ResponsesRequest extends GenerationRequest implements RequestReader<Field>
       // Ollama reads 0 as no cap, and OpenAI rejects it.
       maxOutputTokens: tokens ? Math.min(tokens * answers, Number.MAX_SAFE_INTEGER) : undefined,
       otherModels: models,
-      isUnbounded: this.runsTools || hasHelper,
+      isUnbounded: this.runsTools || isUnbounded,
       imageModel,
       tier: this.tier,
       user: this.caller.user,

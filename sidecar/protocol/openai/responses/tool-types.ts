@@ -1,7 +1,7 @@
 // Tool and output item types in the Responses API. The Realtime API uses a subset.
 
 import { type JsonObject, mapOf, textOf } from '../../json/json.ts';
-import { type Classifier, toClassifier } from '../../tool-calls/tool-types.ts';
+import { type Classifier, OPENAI_TOOLS, toClassifier } from '../../tool-calls/tool-types.ts';
 
 /** Perplexity's own tools, from `@perplexity-ai/perplexity_ai` 0.38.5. */
 const PERPLEXITY_TOOLS = 'fetch_url finance_search people_search sandbox';
@@ -13,8 +13,7 @@ const PERPLEXITY_RESULTS = `sandbox_apply_patch sandbox_edit_file sandbox_glob s
 export const runnerOfTool: Classifier = toClassifier({
   agent: 'function custom namespace computer computer_use_preview local_shell apply_patch',
   either: 'shell tool_search video_read',
-  provider: `web_search web_search_2025_08_26 web_search_preview web_search_preview_2025_03_11 file_search mcp
-    code_interpreter image_generation programmatic_tool_calling clock ${PERPLEXITY_TOOLS}`,
+  provider: `${OPENAI_TOOLS} ${PERPLEXITY_TOOLS}`,
 });
 
 export const runnerOfItem: Classifier = toClassifier({

@@ -38,6 +38,11 @@ it.each<[Form, object, (args: object) => object]>([
   [PLAIN.responses, { tools: [FUNCTION] }, toItems],
   [
     PLAIN.responses,
+    { input: [{ type: 'configuration_update', tools: { add: [{ definition: FUNCTION }] } }] },
+    toItems,
+  ],
+  [
+    PLAIN.responses,
     { input: [{ type: 'additional_tools', tools: [{ type: 'namespace', tools: [FUNCTION] }] }] },
     toItems,
   ],

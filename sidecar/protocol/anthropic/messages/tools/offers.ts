@@ -14,20 +14,26 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
   const isNoChoiceLeft = narrowOffers(request, keeps);
   const left = new Set(mapsOf(request.get('tools')).map(idOf));
   const removed = new Set(offered.map(idOf).filter((id) => !left.has(id)));
+  for (const tool of toolsInMessages(request)) {
+    const offer = offerOf(tool);
+    // Do not edit the history merely to hide a tool of the agent, whose calls can be withheld.
+    if (!keeps({ ...offer, isFixed: !offer.isRunByProvider }, false)) removed.add(idOf(tool));
+  }
   if (removed.size > 0) removeDanglingReferences(request, removed);
-  for (const tool of toolsInMessages(request)) keeps({ ...offerOf(tool), isFixed: true }, false);
   return isNoChoiceLeft;
 }
 
 /**
- * Returns the tools that `tool_addition` blocks define. Only system messages contain such blocks, so other messages are
- * not parsed.
+ * Returns the tools that `tool_addition` blocks define. Only system messages and compaction blocks contain them, so
+ * other messages are parsed only if the request has the latter.
  */
 function toolsInMessages(request: RequestDocument): JsonObject[] {
   if (!request.includes('"tool_definition"')) return [];
+  const isCompacted = request.includes('"tool_changes"');
   return mapsOf(request.get('messages'))
-    .filter(({ role }) => role === 'system')
+    .filter(({ role }) => isCompacted || role === 'system')
     .flatMap(({ content }) => mapsOf(content))
+    .flatMap((block) => [block, ...mapsOf(block.tool_changes)])
     .map(({ tool }) => mapOf(tool).definition)
     .filter(isMap);
 }
@@ -35,6 +41,8 @@ function toolsInMessages(request: RequestDocument): JsonObject[] {
 /** A tool of an unknown type is treated as a provider tool, so that it is removed if a rule denies it. */
 function offerOf(tool: JsonObject): Offer {
   const type = textOf(tool.type ?? 'custom');
+  if (type === 'mcp_toolset')
+    return { names: namesOfRemoteServer(textOf(tool.mcp_server_name)), isRunByProvider: true };
   const name = textOf(tool.name ?? familyOf(type) ?? type);
   const runner = runnerOfTool(type);
   if (runner === 'agent')
@@ -54,9 +62,12 @@ function idOf({ name, tool_name, server_name, mcp_server_name }: JsonObject): st
 }
 
 function removeDanglingReferences(request: RequestDocument, removed: ReadonlySet<string>): void {
-  const isGone = ({ tool, ...block }: JsonObject): boolean =>
-    isMap(tool) ? isGone(tool) : textOf(block.type).endsWith('_reference') && removed.has(idOf(block));
-  if (request.includes('_reference"'))
+  const isGone = ({ tool, definition, ...block }: JsonObject): boolean => {
+    if (isMap(tool)) return isGone(tool);
+    if (isMap(definition)) return removed.has(idOf(definition));
+    return textOf(block.type).endsWith('_reference') && removed.has(idOf(block));
+  };
+  if (request.includes('_reference"') || request.includes('"tool_definition"'))
     for (const field of ['tools', 'messages'])
       removeReferences(request, field, isGone, { type: 'text', text: NO_TOOL });
   // Clear `defer_loading` if every tool is deferred. The API rejects such a list, and no search tool is left to load

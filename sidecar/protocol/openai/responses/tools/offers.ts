@@ -7,10 +7,14 @@ import {
   namesOfRemoteServer,
   namesOfRemoteTool,
 } from '../../../tool-calls/provider-calls.ts';
-import type { RequestDocument } from '../../../tool-calls/request-document.ts';
+import { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { Offer, OfferFilter } from '../../../tool-calls/tool-dialect.ts';
 import { isAgentTool, isHosted, runnerOfTool } from '../tool-types.ts';
 import { namesOf } from './call-items.ts';
+import { ToolUpdates } from './tool-updates.ts';
+
+/** The types of the input items that can define tools, as JSON. */
+const ITEMS_WITH_TOOLS = ['"additional_tools"', '"tool_search_output"', '"configuration_update"'];
 
 export function filterOffers(request: RequestDocument, keeps: OfferFilter): boolean {
   const choice = request.get('tool_choice');
@@ -28,19 +32,32 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
     request.set('tool_choice', allowed ?? 'none');
   } else if (isMap(choice)) keeps(offerOfChoice(choice, request), true);
   const offered = request.get('tools');
-  const isNoneLeft = narrowTools(request, narrow, ['tool_choice']);
+  const updates = new ToolUpdates(narrow);
+  const isNoneLeft = narrowTools(request, updates.narrowDefinition, ['tool_choice']);
   const isSearchLast = request.get('tools') !== offered && fitSearch(request);
   if ((isNoneLeft || isSearchLast) && choice === 'required') return true;
-  narrowInput(request, narrow);
+  narrowInput(request, updates);
   return false;
 }
 
+/** Whether a request or an event offers a tool that the provider runs. */
+export function offersProviderTool(body: Buffer): boolean {
+  let isOffered = false;
+  filterOffers(new RequestDocument(body), ({ isRunByProvider }) => {
+    isOffered ||= isRunByProvider;
+    return true;
+  });
+  return isOffered;
+}
+
 /** Filters the tools that input items add. */
-function narrowInput(request: RequestDocument, narrow: Narrow): void {
+function narrowInput(request: RequestDocument, updates: ToolUpdates): void {
   // Avoid the cost of splitting a long history into items.
-  if (!request.includes('"additional_tools"') && !request.includes('"tool_search_output"')) return;
+  if (!ITEMS_WITH_TOOLS.some((type) => request.includes(type))) return;
+  const narrow = updates.narrowDefinition;
   const narrowItem = (item: unknown): unknown => {
     if (!isMap(item)) return [item];
+    if (item.type === 'configuration_update') return updates.narrowItem(item) ?? [];
     // Keep a tool search result even if it is empty, because its call requires a result.
     if (item.type === 'tool_search_output')
       return narrowGroup(item, 'tools', narrow) ?? { ...item, tools: [] };
