@@ -10,7 +10,7 @@ import { toActionEntry } from '../policy/tool-list.ts';
 import { readsAttribute } from '../policy/when/when.ts';
 
 /** One entry of `requireApproval`. */
-export type ApprovalRule = {
+export type ApprovalRule = Pick<ToolRule, 'uncountedToolCalls'> & {
   readonly policy: PolicyName;
   readonly when: string | undefined;
   readonly isShadow: boolean;
@@ -39,7 +39,7 @@ export function approvalRulesOf(tools: readonly ToolRule[]): ApprovalRule[] {
           actions: matchingActions(globs, call).map(toActionEntry),
           addresses: (readsAddresses && unknownAddressesOf(call, rule.knownDomains)) || [],
         });
-        return { policy: policyOf(rule), when, isShadow: rule.shadow, appliesTo, reasonsFor };
+        return { policy: policyOf(rule), when, isShadow: rule.shadow, uncountedToolCalls: rule.uncountedToolCalls, appliesTo, reasonsFor };
       }),
     );
 }

@@ -40,6 +40,7 @@ export function buildPolicy(filled: FilledPolicy): Policy {
     allowedTools: spec.allowedTools,
     agentTools: spec.governAgentTools,
     hideRestrictedTools: spec.hideRestrictedTools,
+    uncountedToolCalls: spec.uncountedToolCalls,
     longRunning: (spec.longRunning ?? []).map(({ tools, after, resultTTL }) => ({
       tools,
       afterMs: milliseconds(after),

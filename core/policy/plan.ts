@@ -49,6 +49,7 @@ export type LimitRule = TenantScope & {
   /** The policy's `knownDomains`, for `match.when`. */
   readonly knownDomains?: readonly string[] | undefined;
   readonly agentTools: AgentTools;
+  readonly uncountedToolCalls?: Policy['uncountedToolCalls'];
   readonly shape: BucketShape;
   /** Variants of this rule for some keys. The first that matches applies. */
   readonly overrides?: readonly RuleOverride[];
@@ -120,7 +121,7 @@ export function ruleLabel(rule: LimitRule): string {
 /** The tool rules of one policy. */
 export type ToolRule = Pick<
   Policy,
-  'restrictedCalls' | 'restrictedActions' | 'longRunning' | 'requireApproval' | 'knownDomains'
+  'restrictedCalls' | 'restrictedActions' | 'longRunning' | 'requireApproval' | 'knownDomains' | 'uncountedToolCalls'
 > &
   TenantScope & {
     /** The policy's namespace, or undefined for a ClusterRateLimitPolicy. */
@@ -276,6 +277,7 @@ export function toRules(policy: Policy, limit: Limit, revision: number, shared: 
       knownDomains: policy.knownDomains,
       match: limit.match,
       agentTools: policy.agentTools ?? 'Named',
+      uncountedToolCalls: policy.uncountedToolCalls,
       shape,
       quota,
       strict,
@@ -379,6 +381,7 @@ function toToolRules(policy: Policy, revision: number): ToolRule[] {
       allowed: policy.allowedTools,
       agentTools: policy.agentTools ?? 'Named',
       hides: policy.hideRestrictedTools,
+      uncountedToolCalls: policy.uncountedToolCalls,
       longRunning,
       shadow: policy.mode === 'Shadow',
     },

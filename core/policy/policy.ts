@@ -182,6 +182,8 @@ export type Policy = {
    */
   readonly agentTools: AgentTools | undefined;
   readonly hideRestrictedTools: boolean;
+  /** Undefined means `Deny`. */
+  readonly uncountedToolCalls?: 'Deny' | 'Allow' | undefined;
   readonly longRunning: readonly LongRunning[];
   readonly sessions?: Sessions;
   readonly planCeilingPercent?: number;
