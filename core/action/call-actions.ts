@@ -42,9 +42,11 @@ export function conditionalActionsOf({ toolNames, actionParameters = [] }: Known
   return [...new Set([...ofReaders, ...actionParameters.flatMap(possibleActionsOf)])];
 }
 
-/** Whether any call of the tool can perform an action. */
-export function canPerformAction(tool: KnownTool): boolean {
-  return unconditionalActionsOf(tool).length > 0 || conditionalActionsOf(tool).length > 0;
+/** Whether any call of the tool can perform one of these actions. */
+export function canPerform(tool: KnownTool, actions: readonly ToolAction[]): boolean {
+  return [...unconditionalActionsOf(tool), ...conditionalActionsOf(tool)].some((each) =>
+    actions.includes(each),
+  );
 }
 
 /** Returns the actions that each way of reading the arguments finds. These may overlap. */

@@ -39,7 +39,14 @@ export function approvalRulesOf(tools: readonly ToolRule[]): ApprovalRule[] {
           actions: matchingActions(globs, call).map(toActionEntry),
           addresses: (readsAddresses && unknownAddressesOf(call, rule.knownDomains)) || [],
         });
-        return { policy: policyOf(rule), when, isShadow: rule.shadow, uncountedToolCalls: rule.uncountedToolCalls, appliesTo, reasonsFor };
+        return {
+          policy: policyOf(rule),
+          when,
+          isShadow: rule.shadow,
+          uncountedToolCalls: rule.uncountedToolCalls,
+          appliesTo,
+          reasonsFor,
+        };
       }),
     );
 }

@@ -10,8 +10,9 @@ import { ruleFor } from '../key/overrides.ts';
 import { countsAgentTools, coversCall } from '../policy/agent-tools.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import type { Match } from '../policy/policy.ts';
-import { namesActions, type Restriction, restrictionsOf } from '../policy/restriction.ts';
+import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
 import { isInScope } from '../policy/tenant-scope.ts';
+import { namedActionsOf } from '../policy/tool-list.ts';
 import { matchesAgent, matchesAny, matchesValue } from '../policy/value/glob.ts';
 import { type CallCondition, compileWhen } from '../policy/when/when.ts';
 import { type Chain, createChain } from './chain.ts';
@@ -222,7 +223,7 @@ function partsOf({ rules, tools }: PolicySet): readonly ChainPart[] {
   if (rules.some(({ match }) => match.upstreams !== undefined)) parts.add('upstream');
   if ([...rules, ...tools].some(({ appliesToTenant }) => appliesToTenant !== undefined)) parts.add('tenant');
   if (tools.some(({ allowed }) => allowed !== undefined)) parts.add('kind').add('tool').add('pathTool');
-  if (namesActions({ rules, tools })) parts.add('actions');
+  if (namedActionsOf({ rules, tools }).length > 0) parts.add('actions');
   if (tools.length > 0 || rules.some(({ match }) => match.tools !== undefined)) parts.add('toolNames');
   return [...parts];
 }

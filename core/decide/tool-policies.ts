@@ -1,5 +1,6 @@
 // Answers queries about the tool rules in the active policies. Front ends use it before they have a call to decide.
 
+import type { ToolAction } from '../action/actions.ts';
 import { actionsOfName } from '../action/name-actions.ts';
 import type { Call } from '../call/call.ts';
 import type { Denial, PolicyName } from '../denial/denial.ts';
@@ -7,8 +8,8 @@ import { largestOf } from '../key/overrides.ts';
 import { countsAgentTools, isSpecificGlob, matchesTool, targetsTools } from '../policy/agent-tools.ts';
 import { type LimitRule, type PolicySet, policyOf, type ToolRule } from '../policy/plan.ts';
 import type { LongRunning } from '../policy/policy.ts';
-import { namesActions, type Restriction, restrictionsOf } from '../policy/restriction.ts';
-import { actionsIn } from '../policy/tool-list.ts';
+import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
+import { actionsIn, namedActionsOf } from '../policy/tool-list.ts';
 import { readsAttribute, toolsNamedBy } from '../policy/when/when.ts';
 import { denyRestricted } from './deny.ts';
 
@@ -48,8 +49,8 @@ export class ToolPolicies {
   readonly ruleAgainstUnnamed: LimitRule | ToolRule | undefined;
   /** Whether any enforced policy removes denied tools from model requests. */
   readonly hidesTools: boolean;
-  /** Whether any rule, enforced or Shadow, names an action. */
-  readonly namesActions: boolean;
+  /** The actions that any rule, enforced or Shadow, names. */
+  readonly namedActions: readonly ToolAction[];
   /** Whether any expression, enforced or Shadow, reads `call.hasUnknownAddress`. */
   readonly readsAddresses: boolean;
   /** Whether any enforced policy turns long calls into tasks. */
@@ -75,7 +76,7 @@ export class ToolPolicies {
     this.#longRunning = enforced.flatMap(({ longRunning }) => longRunning);
     this.hasLongRunning = this.#longRunning.length > 0;
     this.hidesTools = enforced.some(({ hides }) => hides);
-    this.namesActions = namesActions({ rules, tools });
+    this.namedActions = namedActionsOf({ rules, tools });
     this.readsAddresses = [
       ...rules.map(({ match }) => match),
       ...tools.flatMap(({ restrictedCalls, requireApproval = [] }) => [

@@ -1,9 +1,12 @@
 // Denies tool calls that may run more often than Flyball sees them, such as a call in a program's loop. Otherwise one
 // unit of a limit, or one approval, would cover any number of calls.
 
+import { repeatedActionsOf } from '../action/call-actions.ts';
 import type { Call } from '../call/call.ts';
+import { UNIT_TABLE } from '../call/unit.ts';
 import type { Chain } from '../chain/chain.ts';
 import type { Denial, PolicyName } from '../denial/denial.ts';
+import { matchingActions } from '../policy/agent-tools.ts';
 import { type LimitRule, policyOf } from '../policy/plan.ts';
 import type { Mode } from '../policy/policy.ts';
 import { toViolation } from './deny.ts';
@@ -18,12 +21,22 @@ export function isUncounted(call: Call, rule: Pick<LimitRule, 'uncountedToolCall
 
 /** Denies the call if a limit of its chain in the given mode cannot count it. */
 export function denyUncounted(call: Call, chain: Chain, mode: Mode): Denial | undefined {
-  if (call.isFromModel !== true) return undefined;
+  if (call.toolNames.length === 0) return undefined;
   const { rules } = chain.whole ?? chain;
-  const rule = rules.find((each) => each.shadow === (mode === 'Shadow') && isUncounted(call, each));
+  const rule = rules.find(
+    (each) => each.shadow === (mode === 'Shadow') && (isUncounted(call, each) || repeatsAction(call, each)),
+  );
   if (rule === undefined) return undefined;
-  const detail = `This program may call a limited tool more often than Flyball can count. ${ADVICE}`;
+  const detail = isUncounted(call, rule)
+    ? `This program may call a limited tool more often than Flyball can count. ${ADVICE}`
+    : 'This command may perform a limited action more than once. Use a separate tool call each time, without a loop.';
   return { ...forbid(policyOf(rule), detail), violations: [toViolation(rule, 0, 0)] };
+}
+
+/** Only limits need this check: an approver sees the whole command, including its loop. */
+function repeatsAction(call: Call, { match: { tools = [] }, unit, uncountedToolCalls }: LimitRule): boolean {
+  if (uncountedToolCalls === 'Allow' || UNIT_TABLE[unit].measure !== 'count') return false;
+  return matchingActions(tools, call).some((action) => repeatedActionsOf(call).includes(action));
 }
 
 /** The denial of a call that `isUncounted` under an approval rule of this policy. */

@@ -121,7 +121,12 @@ export function ruleLabel(rule: LimitRule): string {
 /** The tool rules of one policy. */
 export type ToolRule = Pick<
   Policy,
-  'restrictedCalls' | 'restrictedActions' | 'longRunning' | 'requireApproval' | 'knownDomains' | 'uncountedToolCalls'
+  | 'restrictedCalls'
+  | 'restrictedActions'
+  | 'longRunning'
+  | 'requireApproval'
+  | 'knownDomains'
+  | 'uncountedToolCalls'
 > &
   TenantScope & {
     /** The policy's namespace, or undefined for a ClusterRateLimitPolicy. */

@@ -4,7 +4,7 @@ import { ACTION_SETS, type ToolAction } from '../action/actions.ts';
 import { actionsOfCall, unconditionalActionsOf } from '../action/call-actions.ts';
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
 import { coversCall, coversTool, matchesTool, mustBeNamed } from './agent-tools.ts';
-import type { PolicySet, ToolRule } from './plan.ts';
+import type { ToolRule } from './plan.ts';
 import type { RestrictedCall } from './policy.ts';
 import { actionsIn } from './tool-list.ts';
 import { type CallCondition, compileWhen, readsAttribute, readWhen } from './when/when.ts';
@@ -66,21 +66,6 @@ function restrictAction(rule: ToolRule, action: ToolAction): Restriction[] {
       condition: (call) => actionsOfCall(call).includes(action),
     },
   ];
-}
-
-/** Whether any rule, enforced or Shadow, names an action. */
-export function namesActions({ rules, tools }: Pick<PolicySet, 'rules' | 'tools'>): boolean {
-  const lists = [
-    ...rules.map(({ match }) => match.tools),
-    ...tools.flatMap(({ restricted, restrictedCalls, requireApproval = [] }) => [
-      restricted,
-      ...[...restrictedCalls, ...requireApproval].map((rule) => rule.tools),
-    ]),
-  ];
-  return (
-    tools.some((rule) => rule.restrictedActions.length > 0) ||
-    lists.some((list) => actionsIn(list).length > 0)
-  );
 }
 
 function restrictCall(rule: ToolRule, { tools, when }: RestrictedCall, at: number): Restriction {

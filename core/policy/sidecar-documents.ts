@@ -7,7 +7,9 @@
 
 import { parseJsonText } from '../common/json-text.ts';
 import { listOf, mapOf } from '../common/plain-value.ts';
+import { findActionEntries } from './rules/action-rules.ts';
 import { customPartsOf } from './rules/key-rules.ts';
+import { actionsIn } from './tool-list.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -22,9 +24,11 @@ const DENY_ALL = {
   rates: [{ limit: 0, window: '1s' }],
 };
 
+const ACTIONS_OF_0_5: readonly unknown[] = ['DeleteFiles', 'SendMail', 'MakePayments', 'ForcePush'];
+
 /** A cheap prefilter for fields that older sidecars do not support, which avoids parsing most documents. */
 const MAY_BE_NEW =
-  /"scope"|"uncountedToolCalls"|"planCeilingPercent"|"assumeMaxCost"|"tellModelAtPercent"|"overrides"|(label|claim|tag):|keys/;
+  /"action:|"restrictedActions"|"knownDomains"|hasUnknownAddress|"scope"|"uncountedToolCalls"|"planCeilingPercent"|"assumeMaxCost"|"tellModelAtPercent"|"overrides"|(label|claim|tag):|keys/i;
 
 /**
  * Returns the documents to send to sidecars for one published document. A policy that uses no newer fields is sent
@@ -33,6 +37,29 @@ const MAY_BE_NEW =
 export function toSidecarDocuments(text: string): string[] {
   if (!MAY_BE_NEW.test(text)) return [text];
   const document = mapOf(parseJsonText(text));
+  const { knownDomains, ...spec } = mapOf(document.spec);
+  const actions = actionsIn(findActionEntries(spec).map(({ entry }) => entry));
+  const isNew =
+    /call\.hasUnknownAddress/.test(text) ||
+    [...actions, ...listOf(spec.restrictedActions)].some((action) => !ACTIONS_OF_0_5.includes(action));
+  if (!isNew && actions.length === 0 && knownDomains === undefined) return withFallbacks(document, text);
+  // Older sidecars would take an action for the name of a tool. A field that they reject makes them report the policy.
+  const marked = { ...document, spec: { ...spec, knownDomains: knownDomains ?? [] } };
+  const own = withFallbacks(marked).slice(0, 1);
+  if (isNew && (spec.mode !== 'Shadow' || enforcesLimit(spec))) return [...own, toStandIn(document)];
+  // The policy may have been stored under 0.5, and an upgrade of the control plane must not deny all of its calls.
+  const older = { ...document, spec };
+  return [...own, ...withFallbacks(older)];
+}
+
+function enforcesLimit(spec: Fields): boolean {
+  return listOf(spec.limits)
+    .map(mapOf)
+    .some(({ mode = spec.mode }) => mode !== 'Shadow');
+}
+
+/** Returns the document without the fields that only owners need, followed by the fallbacks for its optional fields. */
+function withFallbacks(document: Fields, text = JSON.stringify(document)): string[] {
   const spec = mapOf(document.spec);
   const limits = listOf(spec.limits).map(mapOf);
   const without = (...fields: string[]): string =>
@@ -43,19 +70,17 @@ export function toSidecarDocuments(text: string): string[] {
   const has = (field: string): boolean => limits.some(({ budget }) => mapOf(budget)[field] !== undefined);
   const own = [has('scope') ? without('scope') : text];
   const { uncountedToolCalls, ...older } = spec;
-  if (uncountedToolCalls !== undefined)
-    return [...own, ...toSidecarDocuments(JSON.stringify({ ...document, spec: older }))];
+  if (uncountedToolCalls !== undefined) return [...own, ...withFallbacks({ ...document, spec: older })];
   const { planCeilingPercent, ...rest } = spec;
   if (planCeilingPercent !== undefined) {
     if (spec.mode !== 'Shadow') return [...own, toStandIn(document)];
     // A policy in Shadow mode can have enforced limits.
-    return [...own, ...toSidecarDocuments(JSON.stringify({ ...document, spec: rest }))];
+    return [...own, ...withFallbacks({ ...document, spec: rest })];
   }
   if (has('assumeMaxCost')) own.push(without('scope', 'assumeMaxCost'));
   if (has('tellModelAtPercent')) own.push(without('scope', 'assumeMaxCost', 'tellModelAtPercent'));
   const isNew = limits.some(({ overrides }) => overrides !== undefined) || customPartsOf(spec).length > 0;
-  const enforces = limits.some(({ mode = spec.mode }) => mode !== 'Shadow');
-  return isNew && enforces ? [...own, toStandIn(document)] : own;
+  return isNew && enforcesLimit(spec) ? [...own, toStandIn(document)] : own;
 }
 
 function withoutInBudget(limit: Fields, fields: readonly string[]): Fields {

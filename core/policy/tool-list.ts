@@ -2,6 +2,7 @@
 
 import { ACTIONS, type ToolAction } from '../action/actions.ts';
 import { didYouMean } from './did-you-mean.ts';
+import type { LimitRule, ToolRule } from './plan.ts';
 
 /** Marks an entry as an action. Without it, `SendMail` is the name of a tool. */
 const PREFIX = 'action:';
@@ -21,6 +22,27 @@ export function isActionEntry(entry: string): boolean {
 /** The known actions among these entries. */
 export function actionsIn(entries: readonly string[] = []): ToolAction[] {
   return entries.flatMap((entry) => BY_ENTRY.get(entry.toLowerCase()) ?? []);
+}
+
+type ListingRules = {
+  readonly rules: readonly Pick<LimitRule, 'match'>[];
+  readonly tools: readonly Pick<
+    ToolRule,
+    'restricted' | 'restrictedActions' | 'restrictedCalls' | 'requireApproval'
+  >[];
+};
+
+/** The actions that these rules name, in the order of `ACTIONS`. */
+export function namedActionsOf({ rules, tools }: ListingRules): ToolAction[] {
+  const named = [
+    ...rules.flatMap(({ match }) => actionsIn(match.tools)),
+    ...tools.flatMap(({ restricted, restrictedActions, restrictedCalls, requireApproval = [] }) => [
+      ...restrictedActions,
+      ...actionsIn(restricted),
+      ...[...restrictedCalls, ...requireApproval].flatMap((rule) => actionsIn(rule.tools)),
+    ]),
+  ];
+  return ACTIONS.filter((action) => named.includes(action));
 }
 
 /** Returns an error message if the entry names an unknown action. */

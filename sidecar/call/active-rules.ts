@@ -1,5 +1,6 @@
 // The active rules of this process: an immutable snapshot of the policies, plus the stops.
 
+import type { ToolAction } from '../../core/action/actions.ts';
 import { type ApprovalRule, approvalRulesOf } from '../../core/approvals/approval-rules.ts';
 import type { Call, CustomPart } from '../../core/call/call.ts';
 import { isAboutTools, ToolPolicies } from '../../core/decide/tool-policies.ts';
@@ -8,7 +9,7 @@ import type { PayerPolicies } from '../../core/policy/delegated-rules.ts';
 import type { CeilingRule, PolicySet, Selectable } from '../../core/policy/plan.ts';
 import { NORMAL, type Priorities } from '../../core/policy/priority.ts';
 import type { Stop } from '../../core/policy/stop-rule.ts';
-import { isActionEntry } from '../../core/policy/tool-list.ts';
+import { actionsIn } from '../../core/policy/tool-list.ts';
 import type { AnomalyPlan } from '../../core/runaways/anomaly-plan.ts';
 import { parseKeyGlobs } from '../../core/stops/key-globs.ts';
 import { denyStopped, findStop } from '../../core/stops/stop.ts';
@@ -151,12 +152,12 @@ export class ActiveRules {
     return this.#policies.toolPolicies.hasEnforcedToolRules || this.#judgesTools();
   }
 
-  /** Whether a stop or a rule names an action. Shadow rules are included. */
-  get namesActions(): boolean {
-    return (
-      this.#policies.toolPolicies.namesActions ||
-      this.stops.some(({ target }) => isActionEntry(target.tool ?? ''))
-    );
+  /** The actions that a stop or a rule names. Shadow rules are included. */
+  get namedActions(): readonly ToolAction[] {
+    return [
+      ...this.#policies.toolPolicies.namedActions,
+      ...actionsIn(this.stops.flatMap(({ target }) => target.tool ?? [])),
+    ];
   }
 
   #judgesTools(): boolean {

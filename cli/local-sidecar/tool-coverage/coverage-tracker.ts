@@ -1,6 +1,6 @@
 // Finds which of an agent's tools each action in its policies covers.
 
-import { ACTIONS, type ToolAction } from '../../../core/action/actions.ts';
+import type { ToolAction } from '../../../core/action/actions.ts';
 import {
   conditionalActionsOf,
   type KnownTool,
@@ -8,7 +8,7 @@ import {
 } from '../../../core/action/call-actions.ts';
 import { namesOfTool } from '../../../core/call/tool-name.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
-import { actionsIn } from '../../../core/policy/tool-list.ts';
+import { namedActionsOf } from '../../../core/policy/tool-list.ts';
 import { cleanId } from '../../../sidecar/identity/identity.ts';
 import type { Run } from '../../../sidecar/protocol/json/known-runs.ts';
 import { unseenParts } from '../../../sidecar/protocol/json/text-search.ts';
@@ -55,9 +55,11 @@ export class CoverageTracker {
 
   /** Sets the active policies that select the agent. */
   loaded(policies: readonly Policy[], agent: string): void {
-    const named = policies.flatMap(actionsOfPolicy);
     this.#agent = toPlainName(agent);
-    this.#actions = ACTIONS.filter((action) => named.includes(action));
+    this.#actions = namedActionsOf({
+      rules: policies.flatMap(({ limits }) => limits),
+      tools: policies.map((policy) => ({ ...policy, restricted: policy.restrictedTools })),
+    });
   }
 
   /** Records the tools of a model request. */
@@ -111,14 +113,4 @@ export class CoverageTracker {
 /** Prefers the name that includes the server, because two servers may have tools of the same name. */
 function labelOf(names: readonly string[]): string {
   return toPlainName(names.find((name) => name.startsWith('mcp__')) ?? names[0] ?? '');
-}
-
-function actionsOfPolicy(policy: Policy): ToolAction[] {
-  const { restrictedActions = [], restrictedTools, restrictedCalls, requireApproval = [], limits } = policy;
-  const rules = [...restrictedCalls, ...requireApproval, ...limits.map(({ match }) => match)];
-  return [
-    ...restrictedActions,
-    ...actionsIn(restrictedTools),
-    ...rules.flatMap(({ tools }) => actionsIn(tools)),
-  ];
 }

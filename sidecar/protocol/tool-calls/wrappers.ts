@@ -10,7 +10,11 @@ import { callsOfProgram } from './program-calls.ts';
 import type { ToolCall } from './tool-dialect.ts';
 
 /** A call to decide. */
-export type NamedCall = Pick<ToolCall, 'names' | 'args'> & Pick<Call, 'isWrapper' | 'mayRepeat'>;
+export type NamedCall = Pick<ToolCall, 'names' | 'args'> &
+  Pick<Call, 'isWrapper' | 'mayRepeat'> & {
+    /** Whether the only argument is a program whose calls are all decided separately. */
+    readonly isProgram?: boolean;
+  };
 
 type Wrapper = {
   /** Finds the calls nested in the wrapper's arguments. */
@@ -84,7 +88,12 @@ export function unwrap({ names: written, args }: NamedCall, openClaw?: OpenClawC
   const nested = wrapper.unwrap(args);
   // In other agents, a tool with the same name may not be a wrapper.
   const isWrapper = wrapper.rules === 'named' && (openClaw !== undefined || Boolean(nested.inner?.length));
-  return { outer: wrapper.rules === 'none' ? [] : [{ names, args, isWrapper }], ...nested };
+  const isProgram =
+    nested.hasUnnamed === false && Boolean(nested.inner?.length) && Object.keys(args ?? {}).length === 1;
+  return {
+    outer: wrapper.rules === 'none' ? [] : [{ names, args, isWrapper, ...(isProgram && { isProgram }) }],
+    ...nested,
+  };
 }
 
 /** Qwen Code calls a deferred tool with exactly a `name` and `arguments`. Undefined for any other form. */

@@ -19,8 +19,8 @@ import {
 import type { ApprovalRule } from '../../../core/approvals/approval-rules.ts';
 import { toBudgetQuestion } from '../../../core/approvals/budget-question.ts';
 import type { Call } from '../../../core/call/call.ts';
-import type { Denial, PolicyName } from '../../../core/denial/denial.ts';
 import { denyRepeatedApproval, isUncounted } from '../../../core/decide/uncounted-calls.ts';
+import type { Denial, PolicyName } from '../../../core/denial/denial.ts';
 import type { Mode } from '../../../core/policy/policy.ts';
 import { subjectOf } from '../../../lib/admin/approval-keeper.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';

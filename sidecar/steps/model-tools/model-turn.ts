@@ -245,11 +245,11 @@ export class ModelTurn implements ResponseGuard {
   #filterOffers(): Denial | undefined {
     const { governor, offerCache } = this.#context;
     if (!governor.active.readsToolCallsInResponses) return undefined;
-    const { namesActions } = governor.active;
+    const { namedActions } = governor.active;
     const caller = this.#host.toCaller();
     // Do not store this in `#decisions`, because the final model has not been chosen yet.
     const decisions = new ToolDecisions(this.#context, caller);
-    const scope = JSON.stringify([this.dialect.name, this.#host.agent, caller.call.user, namesActions]);
+    const scope = JSON.stringify([this.dialect.name, this.#host.agent, caller.call.user, namedActions]);
     const cached = offerCache.find(scope, this.#request);
     if (cached?.offers.every((offer) => decisions.denialOf(offer) === undefined)) {
       this.#learn(cached);
@@ -259,7 +259,8 @@ export class ModelTurn implements ResponseGuard {
     const { offers, removed, hasForced, denial } = this.#removeDenied(decisions);
     const read = {
       offers,
-      toolSet: namesActions ? readToolSet(this.#host.agent, offers, hasForced) : undefined,
+      toolSet:
+        namedActions.length > 0 ? readToolSet(this.#host.agent, offers, hasForced, namedActions) : undefined,
     };
     // Cache only if no tool was removed, because a dialect may stop reading tools after a denied one.
     if (this.#removed.size === 0) offerCache.add(scope, this.#request, read);

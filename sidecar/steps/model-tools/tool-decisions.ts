@@ -261,7 +261,7 @@ export class ToolDecisions {
     return { call, cost: COST, metering: 'complete', hold: NO_HOLD };
   }
 
-  #toCall({ names, args, isWrapper = false, mayRepeat }: NamedCall): Call {
+  #toCall({ names, args, isWrapper = false, isProgram = false, mayRepeat }: NamedCall): Call {
     const toolNames = names.map(cleanId);
     const tool = toolNames[0] ?? UNKNOWN;
     return this.#context.governor.toolFacts.addTo({
@@ -275,18 +275,20 @@ export class ToolDecisions {
       toolNames,
       args,
       actionParameters: this.#request?.parametersOf(names),
-      givenAddresses: args && this.#givenAddressesIn(args),
+      givenAddresses: args && this.#givenAddressesIn(args, isProgram),
       method: '',
       path: '',
       maxOutputTokens: 0,
     });
   }
 
-  #givenAddressesIn(args: NonNullable<Call['args']>): Call['givenAddresses'] {
+  #givenAddressesIn(args: NonNullable<Call['args']>, isProgram: boolean): Call['givenAddresses'] {
     if (this.#request === undefined || !this.#context.governor.active.policies.toolPolicies.readsAddresses)
       return undefined;
     const addresses = new Set(addressesInArguments(args));
     if (addresses.size === 0) return undefined;
+    // The addresses are checked in the program's calls. Checking them here too would ask for approval twice.
+    if (isProgram) return addresses;
     const isSubagent = this.#caller.call.subagent !== undefined;
     this.#promptAddresses ??= addressesInMessages(promptTextsOf(this.#request.toDocument(), isSubagent));
     return addresses.intersection(this.#promptAddresses);

@@ -1,7 +1,8 @@
-// Summarizes the tools of one request for tool rules. The summary is independent of policies and contains no schemas or
-// descriptions. It can therefore be reused for every request with the same tools.
+// Summarizes the tools of one request for tool rules. The summary contains no schemas or descriptions, so it can be
+// reused for every request with the same tools, while the rules name the same actions.
 
-import { canPerformAction } from '../../../core/action/call-actions.ts';
+import type { ToolAction } from '../../../core/action/actions.ts';
+import { canPerform } from '../../../core/action/call-actions.ts';
 import { findActionParameters } from '../../../core/action/tool-schema.ts';
 import type { ActionParameter } from '../../../core/call/action-parameter.ts';
 import type { Offer } from '../../protocol/tool-calls/tool-dialect.ts';
@@ -16,16 +17,21 @@ export type ToolSet = {
   readonly parameters: ReadonlyMap<string, readonly ActionParameter[]>;
   /** The names of each tool whose schema is too large to read completely. */
   readonly partial: readonly (readonly string[])[];
-  /** Whether at least one tool is known to perform actions. */
+  /** Whether at least one tool is known to perform an action that a rule names. */
   readonly hasRecognized: boolean;
   /** Whether the request forces a specific tool. */
   readonly isForced: boolean;
 };
 
-export const NO_TOOLS = readToolSet('', [], false);
+export const NO_TOOLS = readToolSet('', [], false, []);
 
 /** Reads the schemas of the tools that an agent offers in one request. */
-export function readToolSet(agent: string, offers: readonly Offer[], isForced: boolean): ToolSet {
+export function readToolSet(
+  agent: string,
+  offers: readonly Offer[],
+  isForced: boolean,
+  actions: readonly ToolAction[],
+): ToolSet {
   const own = offers.filter(({ isRunByProvider }) => !isRunByProvider);
   const parameters = new Map<string, readonly ActionParameter[]>();
   const partial: (readonly string[])[] = [];
@@ -38,9 +44,9 @@ export function readToolSet(agent: string, offers: readonly Offer[], isForced: b
     parameters.set(key, found.parameters);
   }
   const names = own.map((offer) => offer.names);
-  const hasRecognized =
-    [...parameters.values()].some(({ length }) => length > 0) ||
-    names.some((toolNames) => canPerformAction({ toolNames }));
+  const hasRecognized = names.some((toolNames) =>
+    canPerform({ toolNames, actionParameters: parameters.get(keyOf(agent, toolNames)) }, actions),
+  );
   return {
     names,
     keys: names.map((each) => keyOf(agent, each)),

@@ -31,7 +31,7 @@ function track(spec: string) {
     tracker.offered({
       offers,
       removed,
-      toolSet: readToolSet('coder', offers, false),
+      toolSet: readToolSet('coder', offers, false, []),
       body: Buffer.from(JSON.stringify({ prompt })),
     });
   return { tracker, offer };

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { approvalRulesOf } from '../../../core/approvals/approval-rules.ts';
 import { planStops } from '../../../core/policy/plan.ts';
+import { toSidecarDocuments } from '../../../core/policy/sidecar-documents.ts';
 import { findStop } from '../../../core/stops/stop.ts';
 import { allowsUnder, arriving, fromModel, planOf, policyWith } from '../action/tool-calls.ts';
 
@@ -33,6 +34,38 @@ it.each([
 
 it('a limit counts the pushes of all tools together', () => {
   expect(CALLS.map(allowsUnder(limitOf(1)))).toEqual([true, true, true, false, true]);
+});
+
+it.each([
+  'for i in 1 2 3; do git push; done',
+  'until git push; do sleep 1; done',
+  'git push a; git push b',
+  'git remote | xargs -n 1 sh -c "git push $0"',
+  'p() { git push; }; p; p',
+])('a limit denies %j, which it cannot count', (command) => {
+  const allows = [{}, { uncountedToolCalls: 'Allow' }].map((spec) => allowsUnder({ ...limitOf(9), ...spec }));
+  for (const call of [shell(command), arriving('bash', { command })])
+    expect(allows.map((each) => each(call))).toEqual([false, true]);
+});
+
+it.each([
+  'for f in a b; do rm $f; done; git push -f',
+  'git commit -m "fix f() {" && sudo git push',
+])('a limit counts %j once', (command) => {
+  expect([shell(command), shell(command)].map(allowsUnder(limitOf(1)))).toEqual([true, false]);
+});
+
+it.each([
+  [{ requireApproval: [{ tools }] }, 'upgrade-the-sidecar'],
+  [{ restrictedActions: ['Push'] }, 'upgrade-the-sidecar'],
+  [{ restrictedCalls: [{ tools: ['send'], when: 'call.hasUnknownAddress' }] }, 'upgrade-the-sidecar'],
+  [{ restrictedTools: ['send', 'action:DeleteFiles'] }, '"send"'],
+  [{ restrictedTools: tools, mode: 'Shadow' }, 'Shadow'],
+])('a sidecar of 0.5 cannot misread %j, and gets a fallback', (spec, fallback) => {
+  const [own = '', ...older] = toSidecarDocuments(JSON.stringify({ spec }));
+  expect(JSON.parse(own).spec).toEqual({ ...spec, knownDomains: [] });
+  expect(older).toEqual([expect.stringContaining(fallback)]);
+  expect(older.join()).not.toContain('knownDomains');
 });
 
 it('only pushes need approval', () => {

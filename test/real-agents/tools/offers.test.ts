@@ -1,7 +1,8 @@
 // `restrictedActions` against the tools that real agents offer. `make clients TABLE=offers` records them.
 
 import { expect, it } from 'vitest';
-import { canPerformAction } from '../../../core/action/call-actions.ts';
+import { ACTIONS } from '../../../core/action/actions.ts';
+import { canPerform } from '../../../core/action/call-actions.ts';
 import { actionsOfParameters } from '../../../core/action/parameter-actions.ts';
 import { findActionParameters } from '../../../core/action/tool-schema.ts';
 import { expectGolden } from '../../golden-file.ts';
@@ -10,7 +11,7 @@ import { readRecordedTools } from './offers.ts';
 
 const TOOLS = readRecordedTools().map((tool) => ({
   ...tool,
-  isNamed: canPerformAction({ toolNames: tool.names }),
+  isNamed: canPerform({ toolNames: tool.names }, ACTIONS),
   ...findActionParameters({ name: tool.names[0] ?? '', schema: tool.schema }),
 }));
 const RECOGNIZED = TOOLS.filter(({ isNamed, parameters }) => isNamed || parameters.length > 0);

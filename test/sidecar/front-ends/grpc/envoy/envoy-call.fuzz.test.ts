@@ -4,15 +4,15 @@ import { create } from '@bufbuild/protobuf';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { RateLimitRequestSchema } from '../../../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
-import { ToolFacts } from '../../../../../sidecar/call/tool-facts.ts';
-import { VirtualClock } from '../../../../time/virtual-clock.ts';
 import { ActiveRules } from '../../../../../sidecar/call/active-rules.ts';
+import { ToolFacts } from '../../../../../sidecar/call/tool-facts.ts';
 import { readEnvoyCall } from '../../../../../sidecar/front-ends/grpc/envoy/envoy-call.ts';
 import { AgentRoster } from '../../../../../sidecar/identity/agent-roster.ts';
 import { ToolMeter } from '../../../../../sidecar/protocol/meter/tool-meter.ts';
 import { ANY_CHARACTER } from '../../../../any-character.ts';
 import { actionOf } from '../../../../core/stops/actions.ts';
 import { bookOf, startPrices } from '../../../../prices.ts';
+import { VirtualClock } from '../../../../time/virtual-clock.ts';
 import { WORKLOAD } from '../../../defaults.ts';
 
 const active = new ActiveRules({ wallMs: () => 0 });
