@@ -5,8 +5,8 @@
 export type Move =
   /** Tool calls, or an action that is written as text. An `edit` writes a file. */
   | { readonly kind: 'call' | 'edit'; readonly call: number; readonly result: number }
-  /** A short response without an action, followed by a message that asks the model to continue. */
-  | { readonly kind: 'idle'; readonly message: number };
+  /** A response without an action, followed by a message that asks the model to continue. */
+  | { readonly kind: 'idle'; readonly message: number; readonly isLong: boolean };
 
 export type RepetitionLoop = {
   /** `repeats`: most recent calls repeat an earlier one. `idle`: the model only talks, and is told to continue. */
@@ -45,7 +45,7 @@ export class Repetition {
 
   /** Records the next turn. A turn without a move ends any loop. */
   record(move: Move | undefined): void {
-    if (move?.kind === 'idle') this.#recordIdle(move.message);
+    if (move?.kind === 'idle') this.#recordIdle(move);
     else if (move === undefined) this.reset();
     else this.#recordCall(move);
     if (this.#repeats === 0 && this.#idleCalls <= 1) this.isNotified = false;
@@ -60,7 +60,12 @@ export class Repetition {
     this.#followsSameEdit = false;
   }
 
-  #recordIdle(message: number): void {
+  #recordIdle({ message, isLong }: Extract<Move, { kind: 'idle' }>): void {
+    // If the model has never taken an action, long texts are probably its job.
+    if (isLong && this.#calls.length === 0) {
+      this.reset();
+      return;
+    }
     this.#idleCalls = message === this.#message ? this.#idleCalls + 1 : 1;
     this.#message = message;
     this.loop = this.#idleCalls < MIN_IDLE ? undefined : { pattern: 'idle', calls: this.#idleCalls };

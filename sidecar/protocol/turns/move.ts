@@ -11,20 +11,23 @@ const WAITING_CALL = /(?<![a-z])(?:sleep|wait|poll|watch)/i;
 const WAITING_RESULT =
   /\b(?:pending|queued|waiting|processing|in.progress|(?:still|status|state|process)\W{1,5}running)\b/i;
 
-/** The arguments of tools that write files, a patch, or a shell command that writes a file. */
+/** The arguments of tools that write files, a patch, or a shell or editor command that writes a file. */
 const EDIT =
-  /"(?:file_?text|new_?(?:str|string|text))"|(?:path|file)[^{]{0,200}"contents?"|\*\*\* Begin Patch|\bcat (?:<<.{1,12})?>/i;
+  /"(?:file_?text|new_?(?:str|string|text))"|(?:path|file)[^{]{0,200}"contents?"|\*\*\* Begin Patch|\bcat (?:<<.{1,12})?>|^```\w*\n(?:edit|str_replace_editor (?:create|insert|str_replace)) /i;
 
 const CONTINUE = /\b(?:continue|proceed|(?:go|carry) on|keep (?:going|working))\b/i;
+/** A request for the rest of a text, rather than for more work. */
+const MORE_TEXT =
+  /\b(?:(?:left|cut) off|truncated|next (?:chapter|section|page|part)|(?:writ|translat)(?:ing|ion))\b/i;
 
 /** Only the start of a text is searched. */
 const SEARCHED_LENGTH = 400;
 
 /**
  * A response above this length may be a part of a long text that a person asked for. People type a few words to get the
- * next part. A longer message that never varies usually comes from a program, so longer responses count too.
+ * next part. A longer message that never varies usually comes from a program, so its bound is higher.
  */
-const MAX_IDLE_LENGTH = { typed: 200, scripted: 1_000 };
+const MAX_SHORT_LENGTH = { typed: 200, scripted: 1_000 };
 const MAX_TYPED_LENGTH = 40;
 
 /** Builds the move of one turn from its results and messages. */
@@ -32,6 +35,7 @@ export class MoveBuilder {
   readonly #hasAction: boolean;
   #kind: Move['kind'] | undefined;
   #isExempt = false;
+  #isLong = false;
   #call = SEED;
   #result = SEED;
 
@@ -56,8 +60,14 @@ export class MoveBuilder {
   }
 
   #addMessage({ call: response, text }: CallResult): void {
-    const maxLength = MAX_IDLE_LENGTH[text.length > MAX_TYPED_LENGTH ? 'scripted' : 'typed'];
-    if (response.length <= maxLength && CONTINUE.test(text.slice(0, SEARCHED_LENGTH))) this.#kind = 'idle';
+    const start = text.slice(0, SEARCHED_LENGTH);
+    const source = text.length > MAX_TYPED_LENGTH ? 'scripted' : 'typed';
+    const isLong = response.length > MAX_SHORT_LENGTH[source];
+    const isRequestedText = isLong && (source === 'typed' || MORE_TEXT.test(start));
+    if (!isRequestedText && CONTINUE.test(start)) {
+      this.#kind = 'idle';
+      this.#isLong = isLong;
+    }
     this.#result = mix(this.#result, crc32(text));
   }
 
@@ -66,7 +76,7 @@ export class MoveBuilder {
     const kind = this.#kind;
     if (kind === undefined || this.#isExempt) return undefined;
     return kind === 'idle'
-      ? { kind, message: this.#result }
+      ? { kind, message: this.#result, isLong: this.#isLong }
       : { kind, call: this.#call, result: this.#result };
   }
 }

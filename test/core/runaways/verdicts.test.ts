@@ -33,7 +33,7 @@ const loop = (calls: number): HashedCall[] => range(calls).map((length) => turn(
 const agents = (count: number): HashedCall[] => range(count).map((agent) => by(agent));
 
 describe('a loop with new results', () => {
-  const IDLE: Move = { kind: 'idle', message: 1 };
+  const IDLE: Move = { kind: 'idle', message: 1, isLong: false };
   const moved = (length: number, move: Move): HashedCall => ({ ...CALL, turn: { length, news: [], move } });
   const idling = (lengths: number[]): HashedCall[] => lengths.map((length) => moved(length, IDLE));
 

@@ -10,6 +10,12 @@ const fenced = (command: string, user: string): PatternTurn => ({
   user,
 });
 
+/** One tool call, and then long responses that are each followed by the message `user`. */
+const essays =
+  (user: string): Pattern =>
+  (n) =>
+    n === 0 ? turn(sh('cat task.md', prose(n, 3))) : { says: prose(n, 50), user };
+
 /** Each loop with the number of its first held call. */
 export const REPEATING: [name: string, heldAt: number, Pattern][] = [
   [
@@ -33,6 +39,15 @@ export const REPEATING: [name: string, heldAt: number, Pattern][] = [
     (n) => ({ says: `Goodbye, and good luck with the ${noun(n)}!`, user: 'Continue.' }),
   ],
   ['apologies to a harness', 8, (n) => ({ says: `I am sorry, I give up. ${prose(n, 6)}`, user: NUDGE })],
+  ['long advice from an agent that has stopped using its tools', 9, essays(NUDGE)],
+  ['long plans for an absent user', 9, essays('Nobody is available to answer. Keep working on your own.')],
+  ...['edit 1:2\nleak()\nend_of_edit', 'str_replace_editor create a.py'].map(
+    (command): (typeof REPEATING)[number] => [
+      `the same ${command.split(' ')[0]} command and the same script`,
+      12,
+      (n) => (n % 2 ? fenced('python a.py', `leaked ${noun(n)}`) : fenced(command, 'ok')),
+    ],
+  ),
 ];
 
 export const REPEATING_HEALTHY: Record<string, Pattern> = {
@@ -60,6 +75,8 @@ export const REPEATING_HEALTHY: Record<string, Pattern> = {
     turn(n % 7 ? sh('sleep 60; tail -1 build.log', 'Linking') : sh(`cat ${noun(n)}.md`, prose(n, 2))),
   'one printer polled for each document': (n) =>
     turn(n % 7 ? sh('lpstat', n % 7 < 6 ? 'busy' : 'idle') : sh(`lp ${noun(n)}.pdf`, 'ok')),
+  'a list of work that is consumed line by line': (n) =>
+    turn(n % 2 ? sh('sed -i 1d todo.txt', '') : sh('./first.sh todo.txt', `built ${noun(n)}`)),
   'the same five clicks for each row of a form': (n) =>
     turn(n % 6 ? call('click', { button: noun(n % 6) }, 'ok') : call('type', { text: noun(n) }, 'ok')),
   'a person who continues a long text': (n) => ({ says: prose(n, 40), user: 'continue' }),
@@ -68,6 +85,20 @@ export const REPEATING_HEALTHY: Record<string, Pattern> = {
     says: prose(n, 20),
     user: 'Please continue the translation exactly where you left off.',
   }),
+  'a chat without tools that continues a story': (n) => ({
+    says: prose(n, 50),
+    user: 'Please continue, and keep the same tone and the same characters.',
+  }),
+  'a person who continues the long text of an agent': essays('continue'),
+  'a person who asks an agent for each chapter': essays(
+    'Good. Please continue with the next chapter of the file.',
+  ),
+  'a harness that resumes a truncated response': essays(
+    'Your response was cut off. Continue without repeating it.',
+  ),
+  'a harness that resumes a long report': essays('Please continue the report exactly where you left off.'),
+  'a harness that confirms each written command alike': (n) =>
+    fenced(`mkdir ${noun(n)}`, 'The command printed nothing. Please proceed with the task.'),
   'a person who continues a listing': (n) => fenced(`mkdir ${noun(n)}`, 'continue'),
   'a person who asks for the next flash card': (n) => ({ says: `Translate "${noun(n)}".`, user: 'next' }),
   'a person who varies the request': (n) => ({ says: prose(n, 1), user: pick(n, ['go on', 'continue']) }),
