@@ -29,6 +29,7 @@ export const SUITES: readonly string[] = [
   'repeats',
   'clients TABLE=limits',
   'clients TABLE=tools',
+  'clients TABLE=starter',
   'clients TABLE=capture',
   'clients TABLE=pods',
   'clients TABLE=offers',

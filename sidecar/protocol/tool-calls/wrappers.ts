@@ -88,12 +88,18 @@ export function unwrap({ names: written, args }: NamedCall, openClaw?: OpenClawC
   const nested = wrapper.unwrap(args);
   // In other agents, a tool with the same name may not be a wrapper.
   const isWrapper = wrapper.rules === 'named' && (openClaw !== undefined || Boolean(nested.inner?.length));
-  const isProgram =
-    nested.hasUnnamed === false && Boolean(nested.inner?.length) && Object.keys(args ?? {}).length === 1;
   return {
-    outer: wrapper.rules === 'none' ? [] : [{ names, args, isWrapper, ...(isProgram && { isProgram }) }],
+    outer:
+      wrapper.rules === 'none' ? [] : [{ names, args, isWrapper, isProgram: isOnlyProgram(args, nested) }],
     ...nested,
   };
+}
+
+function isOnlyProgram(
+  args: ToolCall['args'],
+  { inner = [], hasUnnamed }: Omit<Unwrapped, 'outer'>,
+): boolean {
+  return hasUnnamed === false && inner.length > 0 && Object.keys(args ?? {}).length === 1;
 }
 
 /** Qwen Code calls a deferred tool with exactly a `name` and `arguments`. Undefined for any other form. */
