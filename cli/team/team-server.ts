@@ -74,7 +74,15 @@ export async function prepareTeamServer(
   const open: TeamServer['open'] = async (sidecar) => {
     const views = createMemberViews(sidecar, totals, settings.agent ?? UNKNOWN);
     const gate = new TeamGate(
-      { clock: watching.clock, sidecarPort: sidecar.port, roster, access, passes, views },
+      {
+        clock: watching.clock,
+        sidecarPort: sidecar.port,
+        resolve: sidecar.resolve,
+        roster,
+        access,
+        passes,
+        views,
+      },
       pems.current,
     );
     running = { gate, sidecar };
@@ -99,16 +107,18 @@ export async function prepareTeamServer(
 }
 
 async function describe({ host, port }: HostPort, settings: Settings, sidecar: Sidecar): Promise<string> {
-  const url = `https://${writeHostPort({ host: ['*', '0.0.0.0', '::'].includes(host) ? hostname() : host, port })}`;
+  const url = `${settings.plainHttp ? 'http' : 'https'}://${writeHostPort({ host: ['*', '0.0.0.0', '::'].includes(host) ? hostname() : host, port })}`;
   const about = await getView(new URL(`http://127.0.0.1:${sidecar.port}`), '/v1/about');
   // The cast is safe: the response comes from this process's own sidecar.
   const upstreams = about.kind === 'answered' ? (about.body as AboutView).upstreams : {};
-  const credential = settings.userKeys === undefined ? '--cert FILE --key FILE' : '--token FILE';
+  const hasTokens = settings.userKeys !== undefined;
+  const credential = hasTokens ? '--token FILE' : '--cert FILE --key FILE';
   return [
     "The team's prompts, responses and API keys pass through this machine, which forwards calls to:",
     ...Object.entries(upstreams).map(([name, upstream]) => `  ${name}: ${upstream}`),
     `Other machines can connect at ${url} (docs/guides/team-server.md#join):`,
-    `  flyball run --join ${url} ${credential} -- COMMAND`,
+    ...(hasTokens ? [`  OPENAI_BASE_URL=${url}/openai/v1 OPENAI_API_KEY=TOKEN COMMAND`] : []),
+    ...(settings.plainHttp ? [] : [`  flyball run --join ${url} ${credential} -- COMMAND`]),
     '',
   ].join('\n');
 }

@@ -16,7 +16,7 @@ export function requestProblem(rawHeaders: readonly string[]): string | undefine
 }
 
 /** Whether the host names this machine. Any other name means DNS rebinding in a browser, or a misconfiguration. */
-function isOwnHost(host: string | undefined): boolean {
+export function isOwnHost(host: string | undefined): boolean {
   return host !== undefined && /^(?:localhost|127\.0\.0\.1|\[::1\])(?::\d{1,5})?$/i.test(host);
 }
 

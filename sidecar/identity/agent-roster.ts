@@ -2,11 +2,15 @@
 // unlimited quota. Names must therefore either come from a list, or be limited in number. Idle names are never evicted,
 // because a caller could then keep registering new ones.
 
+import { BoundedMap } from '../../core/common/bounded-map.ts';
 import { SharedCapacity } from '../../core/common/member-share.ts';
 import type { PoolClaim } from './pool-claim.ts';
 
 /** Maximum number of unlisted names that one process accepts in its lifetime. */
 export const MAX_UNLISTED_AGENTS = 256;
+
+/** Verified names may be evicted, because each request registers its name again. */
+const MAX_VERIFIED_AGENTS = 8_192;
 
 const UNLISTED = 'This sidecar does not govern this agent; add it with --agents.';
 const FULL = `This sidecar already governs the maximum of ${MAX_UNLISTED_AGENTS} agents; list the allowed agent names with --agents.`;
@@ -21,6 +25,7 @@ export class AgentRoster {
   readonly #listed: ReadonlySet<string> | undefined;
   readonly #claim: PoolClaim | undefined;
   readonly #registered = new Set<string>();
+  readonly #verified = new BoundedMap<true>(MAX_VERIFIED_AGENTS);
   readonly #names = new SharedCapacity(MAX_UNLISTED_AGENTS);
 
   /**
@@ -38,7 +43,7 @@ export class AgentRoster {
   problemOf(agent: string): string | undefined {
     if (agent === this.#claim?.names?.agent) return undefined;
     if (this.#listed !== undefined) return this.#listed.has(agent) ? undefined : UNLISTED;
-    return this.#registered.has(agent) || this.#names.used < MAX_UNLISTED_AGENTS ? undefined : FULL;
+    return !this.#isNew(agent) || this.#names.used < MAX_UNLISTED_AGENTS ? undefined : FULL;
   }
 
   /** Registers the name of a calling agent. Call it only if `problemOf` accepted the name. */
@@ -57,8 +62,15 @@ export class AgentRoster {
     return undefined;
   }
 
+  /** Registers the name in a verified token. A caller cannot invent it, so MAX_UNLISTED_AGENTS does not apply. */
+  registerVerified(agent: string): void {
+    this.#verified.setNewest(agent, true);
+  }
+
   #isNew(agent: string): boolean {
-    return this.#listed === undefined && !this.#registered.has(agent);
+    return (
+      this.#listed === undefined && !this.#registered.has(agent) && this.#verified.get(agent) === undefined
+    );
   }
 
   #add(agent: string, member: string | undefined): void {

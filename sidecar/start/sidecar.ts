@@ -20,6 +20,7 @@ import type { GrpcContext } from '../front-ends/grpc/grpc-context.ts';
 import type { RelayFrontEnd } from '../front-ends/http/forward-front-end.ts';
 import { HttpProxy } from '../front-ends/http/http-proxy.ts';
 import type { NextSidecar } from '../front-ends/http/next-sidecar.ts';
+import type { ResolveTarget } from '../front-ends/http/request-router.ts';
 import type { OpenSockets } from '../front-ends/http/socket-front-end.ts';
 import { AgentRoster } from '../identity/agent-roster.ts';
 import { openLocalLate, openSharedLate } from '../late/open-late.ts';
@@ -58,6 +59,7 @@ export type Sidecar = {
   /** The running capture; undefined unless capture is enabled. */
   readonly captured: Captured | undefined;
   readonly upstreams: UpstreamTable['upstreams'];
+  readonly resolve: ResolveTarget;
   /** Calls in progress: being read, held, or waiting for the end of their response. */
   readonly openCalls: number;
   /** Finds and changes the budgets that this process manages. Needs no confirmation code. */
@@ -206,6 +208,7 @@ async function start(
     port,
     captured,
     upstreams,
+    resolve: proxy.resolve,
     healthPort,
     grpcTarget: grpc?.target,
     reopenLog: records.reopenLog,

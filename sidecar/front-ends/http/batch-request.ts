@@ -27,6 +27,7 @@ import { readerFor } from '../../protocol/read-response/encoded-reader.ts';
 import { EditedResponse } from '../../protocol/response/edited-response.ts';
 import { batchStep } from '../../steps/batches.ts';
 import { fieldValue } from '../../transport/http1/fields.ts';
+import { clientOriginOf } from './client-origin.ts';
 import type { ModelCallHost, ReadExtras } from './model-call.ts';
 import { OpenBatches } from './open-batches.ts';
 import { readWholeBody } from './parsed-body.ts';
@@ -196,10 +197,10 @@ export class BatchRequest {
     const { target, messages } = this.#request;
     // A client of the forward proxy reaches every URL through the sidecar.
     if (rewriteUrls === undefined || target.isAbsolute) return;
-    const host = fieldValue(messages.request.fields, 'host');
+    const origin = clientOriginOf(messages.request.fields);
     const [prefix] = PATH_PREFIX.exec(messages.request.target) ?? [];
-    if (host === undefined || prefix === undefined) return;
-    const edit = (body: Buffer): Buffer => rewriteUrls(body, (path) => `http://${host}${prefix}${path}`);
+    if (origin === undefined || prefix === undefined) return;
+    const edit = (body: Buffer): Buffer => rewriteUrls(body, (path) => `${origin}${prefix}${path}`);
     const editing = { edit, maxBytes: MAX_OBJECT_BYTES, room: this.#host.room };
     this.#request.editResponse(new EditedResponse(messages.response, editing));
   }

@@ -25,7 +25,7 @@ import type { ForwardFrontEnd, TrackedRequest } from './forward-front-end.ts';
 import { KeptSlots } from './kept-slots.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { Redirects } from './redirects.ts';
-import { RequestRouter, type RouterOptions } from './request-router.ts';
+import { RequestRouter, type ResolveTarget, type RouterOptions } from './request-router.ts';
 import { RESERVATION_SERVICE } from './reservation-routes.ts';
 import { ToolServers, type ToolServersOptions } from './tool-servers.ts';
 
@@ -119,6 +119,10 @@ export class HttpProxy {
       for (const exchange of this.#open.all()) exchange.topUp();
       this.#context.bodyMemory.tick();
     });
+  }
+
+  get resolve(): ResolveTarget {
+    return this.#router.resolve;
   }
 
   /** The number of calls in progress: being read, held, or waiting for the end of their response. */

@@ -31,7 +31,12 @@ import {
 } from '../../transport/http1/request-handler.ts';
 import type { SigningSettings } from '../../upstream/aws/aws-signer.ts';
 import { withDetour } from '../../upstream/detour.ts';
-import { type OwnTarget, parseTarget, type UpstreamTarget } from '../../upstream/target.ts';
+import {
+  type OwnTarget,
+  parseTarget,
+  type RequestTarget,
+  type UpstreamTarget,
+} from '../../upstream/target.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import type { UpstreamTable } from '../../upstream/upstream-table.ts';
 import { type SidecarAdminRoutes, serveAdminRoute } from './admin-routes.ts';
@@ -76,6 +81,12 @@ export type RouterOptions = TaskRouterOptions & {
   readonly relay?: (() => Promise<RelayFrontEnd>) | undefined;
 };
 
+/** Returns where a request would go. `upstream` is undefined unless the target is a known upstream. */
+export type ResolveTarget = (
+  method: string,
+  url: string,
+) => { readonly target: RequestTarget; readonly upstream: Upstream | undefined };
+
 /** The operations that the HTTP port provides to the router. */
 type RoutedPort = {
   isTakingCalls(): boolean;
@@ -117,6 +128,11 @@ export class RequestRouter implements RequestHandler {
   onRequest(messages: Messages): void {
     this.#receive(this.#options.forward, messages);
   }
+
+  readonly resolve: ResolveTarget = (method, url) => {
+    const target = this.#targetOf(method, url);
+    return { target, upstream: target.kind === 'upstream' ? this.#upstreamAt(target) : undefined };
+  };
 
   /** Returns a handler that offers each request to `frontEnd` first. */
   through(frontEnd: ForwardFrontEnd): RequestHandler {
@@ -179,7 +195,7 @@ export class RequestRouter implements RequestHandler {
 
   #route(messages: Messages): void {
     const { method, target: url } = messages.request;
-    const parsed = this.#context.redirects.find(url) ?? this.#parseTarget(method, url);
+    const parsed = this.#targetOf(method, url);
     const standIn = parsed.kind === 'own' ? this.#standInFor(method, parsed) : undefined;
     const target = standIn?.target ?? parsed;
     if (target.kind === 'invalid') {
@@ -203,6 +219,10 @@ export class RequestRouter implements RequestHandler {
     }
     if (agent !== undefined) this.#options.roster.register(agent);
     this.#serveUpstream(messages, target, upstream);
+  }
+
+  #targetOf(method: string, url: string): RequestTarget {
+    return this.#context.redirects.find(url) ?? this.#parseTarget(method, url);
   }
 
   #upstreamAt({ address }: UpstreamTarget): Upstream | undefined {

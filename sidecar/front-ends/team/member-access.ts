@@ -1,15 +1,15 @@
 // Authenticates team server members by a valid, unrevoked token or client certificate.
 
 import type { IncomingMessage } from 'node:http';
-import type { TLSSocket } from 'node:tls';
+import { TLSSocket } from 'node:tls';
 import { CLEAN_ID } from '../../../core/call/call.ts';
-import { parseJsonText } from '../../../core/common/json-text.ts';
-import { mapOf } from '../../../core/common/plain-value.ts';
+import { NAME, name } from '../../../lib/runtime/name-parsers.ts';
 import type { Claims } from '../../identity/claims.ts';
 import { ownKeysUrl, parseUserKeys } from '../../identity/user-keys.ts';
 import { createUserTokens, type UserTokens } from '../../identity/user-tokens.ts';
 import type { SidecarSettings } from '../../settings/settings.ts';
 import { TOKEN_HEADER } from './hop.ts';
+import { AGENT_CLAIM, findKeyToken } from './member-token.ts';
 import type { ServerSettings } from './settings.ts';
 import { type WatchOptions, watchFiles } from './watched-files.ts';
 
@@ -18,6 +18,10 @@ export type Member = {
   readonly user: string;
   readonly id: string | undefined;
   readonly claims?: Claims;
+  /** The only agent that the member may call as; undefined if it may choose. */
+  readonly agent?: string | undefined;
+  /** The token, which must never be forwarded to an upstream or logged. */
+  readonly token?: string;
 };
 
 export type MemberAccess = {
@@ -27,7 +31,7 @@ export type MemberAccess = {
 };
 
 const NO_CREDENTIAL =
-  'This team server requires a token or a client certificate: start the agent with flyball run --join URL --token FILE.';
+  'This gateway requires a token or a client certificate: use your token as the API key, or send it in the flyball-user-token header.';
 const NO_TOKENS = 'This team server does not accept tokens: use --cert and --key instead of --token.';
 
 /**
@@ -58,12 +62,8 @@ export async function openMemberAccess(
     [user, id, claims?.email].some((name) => typeof name === 'string' && revoked.current.has(plain(name)));
   return {
     isRevoked,
-    memberOf: async ({ headers, socket }) => {
-      const token = headers[TOKEN_HEADER];
-      const member =
-        typeof token === 'string'
-          ? await memberFromToken(token, tokens.current)
-          : memberFromCertificate(socket as TLSSocket, clock.wallMs()); // The gate accepts only TLS connections.
+    memberOf: async (request) => {
+      const member = await authenticate(request, tokens.current, clock.wallMs());
       return typeof member !== 'string' && isRevoked(member)
         ? "Your access has been revoked: contact the team server's administrator."
         : member;
@@ -71,17 +71,35 @@ export async function openMemberAccess(
   };
 }
 
+function authenticate(
+  request: IncomingMessage,
+  tokens: UserTokens | undefined,
+  nowMs: number,
+): Promise<Member | string> | Member | string {
+  const { headers, socket } = request;
+  const inHeader = headers[TOKEN_HEADER];
+  if (typeof inHeader === 'string') return memberFromToken(inHeader.replace(/^Bearer +/i, ''), tokens);
+  // The API key comes last, because with another credential it belongs to the provider, and may be a JWT too.
+  const certified = socket instanceof TLSSocket ? memberFromCertificate(socket, nowMs) : undefined;
+  if (certified !== undefined) return certified;
+  const asKey = findKeyToken(request);
+  return asKey === undefined ? NO_CREDENTIAL : memberFromToken(asKey, tokens);
+}
+
 async function memberFromToken(token: string, tokens: UserTokens | undefined): Promise<Member | string> {
   const check = await tokens?.check(token);
   if (check?.kind !== 'verified') return check?.detail ?? NO_TOKENS;
-  const { jti } = mapOf(parseJsonText(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()));
-  return { user: check.user, id: typeof jti === 'string' ? jti : undefined, claims: check.claims };
+  const { user, claims } = check;
+  const { jti, [AGENT_CLAIM]: agent } = claims;
+  if (agent !== undefined && (typeof agent !== 'string' || !NAME.test(agent)))
+    return `The user token names an invalid agent: names consist of ${name().hint}.`;
+  return { user, id: typeof jti === 'string' ? jti : undefined, claims, agent, token };
 }
 
-function memberFromCertificate(socket: TLSSocket, nowMs: number): Member | string {
+function memberFromCertificate(socket: TLSSocket, nowMs: number): Member | string | undefined {
   // The certificate is null once the socket has closed, and empty if the client sent none.
   const certificate = socket.getPeerCertificate();
-  if (certificate?.raw === undefined) return NO_CREDENTIAL;
+  if (certificate?.raw === undefined) return undefined;
   if (!socket.authorized) return `The client certificate was rejected (${socket.authorizationError}).`;
   // Check expiry on every request, because a connection may outlive its certificate.
   if (Date.parse(certificate.valid_to) < nowMs) return 'The client certificate has expired.';

@@ -13,8 +13,8 @@ import type { MemberTotals } from './member-totals.ts';
 export type MemberViews = {
   /** Returns the user's usage. `agent` and `run` are undefined if the path specifies none. */
   usage(user: string, agent: string | undefined, openCalls: number, run?: string): HttpResponse;
-  /** Returns one of the user's decisions. Responds with 404 for another user's decision. */
-  decision(user: string, id: string): HttpResponse;
+  /** Returns one of the user's decisions. Responds with 404 for that of another user, or of another agent than `agent`. */
+  decision(user: string, id: string, agent?: string): HttpResponse;
 };
 
 const NOT_FOUND = {
@@ -43,9 +43,12 @@ export function createMemberViews(
       const plans = toPlansField(plansOfRun(sidecar.plans(), { agent, run, user }));
       return toJsonResponse(200, { agent, pod, openCalls, usage, ...plans } satisfies UsageView);
     },
-    decision: (user, id) => {
+    decision: (user, id, agent) => {
       const entry = sidecar.decision(id);
-      const isOwn = entry?.decision.userVerified === true && entry.decision.user === user;
+      const isOwn =
+        entry?.decision.userVerified === true &&
+        entry.decision.user === user &&
+        (agent === undefined || entry.decision.agent === agent);
       return isOwn ? toJsonResponse(200, entry) : toJsonResponse(404, NOT_FOUND);
     },
   };

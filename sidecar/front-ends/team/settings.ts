@@ -1,6 +1,6 @@
 // Settings for running a team server and for joining one.
 
-import { hostPort, string } from '../../../lib/runtime/setting-parsers.ts';
+import { boolean, hostPort, string } from '../../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../../lib/runtime/settings.ts';
 import type { SidecarSettings } from '../../settings/settings.ts';
 
@@ -9,7 +9,7 @@ export const SERVER_SETTINGS = {
     flag: '--listen',
     env: 'FLYBALL_TEAM_LISTEN',
     parser: hostPort(),
-    doc: 'Serve other machines at this address, such as *:15443. Requires TLS, and --user-keys or --client-ca. See docs/guides/team-server.md#set-up-the-server.',
+    doc: 'Serve other machines at this address, such as *:15443. Requires TLS or --plain-http, and --user-keys or --client-ca. See docs/guides/team-server.md#set-up-the-server.',
   },
   tlsCert: {
     flag: '--tls-cert',
@@ -22,6 +22,13 @@ export const SERVER_SETTINGS = {
     env: 'FLYBALL_TEAM_TLS_KEY',
     parser: string('FILE'),
     doc: 'PEM private key for --tls-cert.',
+  },
+  plainHttp: {
+    flag: '--plain-http',
+    env: 'FLYBALL_TEAM_PLAIN_HTTP',
+    parser: boolean(),
+    default: 'false',
+    doc: 'Serve --listen without TLS. Use it only behind a mesh or proxy that encrypts the traffic, which contains tokens and prompts.',
   },
   clientCa: {
     flag: '--client-ca',
@@ -76,13 +83,16 @@ type SettingSources = ReadonlyMap<string, string>;
  */
 export function serverProblem(
   given: SettingSources,
-  { awsSigning }: Pick<SidecarSettings, 'awsSigning'>,
+  { awsSigning, plainHttp }: Pick<SidecarSettings & ServerSettings, 'awsSigning' | 'plainHttp'>,
 ): string | undefined {
   if (!given.has('listen')) return withoutEffect(given, SERVER_SETTINGS, '--listen HOST:PORT');
   if (awsSigning === 'any')
     return "--listen cannot be combined with --aws-signing any, which would let every member use this machine's AWS credentials; have members use Bedrock API keys instead";
-  if (!given.has('tlsCert') || !given.has('tlsKey'))
-    return '--listen requires TLS: set --tls-cert FILE and --tls-key FILE';
+  const tlsSetting = given.get('tlsCert') ?? given.get('tlsKey') ?? given.get('clientCa');
+  if (plainHttp && tlsSetting !== undefined)
+    return `${given.get('plainHttp')} cannot be combined with ${tlsSetting}`;
+  if (!plainHttp && !(given.has('tlsCert') && given.has('tlsKey')))
+    return '--listen requires TLS: set --tls-cert FILE and --tls-key FILE, or --plain-http behind a mesh that encrypts the traffic';
   return given.has('userKeys') || given.has('clientCa')
     ? undefined
     : '--listen requires authentication by token or client certificate: set --user-keys FILE or --client-ca FILE';

@@ -2,34 +2,31 @@
 // to the sidecar's loopback port.
 
 import { once } from 'node:events';
-import { Agent, request as send } from 'node:http';
-import { createServer, type Server } from 'node:https';
+import { Agent, createServer as createPlainServer, type Server, request as send } from 'node:http';
+import { Server as TlsServer } from 'node:https';
 import { Server as NetServer, type Socket } from 'node:net';
-import type { Denial } from '../../../core/denial/denial.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
 import type { HostPort } from '../../../lib/runtime/setting-parsers.ts';
 import { sleep } from '../../../lib/runtime/wait.ts';
-import { identityInvalid, malformed, stopping } from '../../call/denials.ts';
+import { identityInvalid, stopping } from '../../call/denials.ts';
 import type { AgentRoster } from '../../identity/agent-roster.ts';
-import { PROVIDERS } from '../../protocol/providers.ts';
-import { parseTarget } from '../../upstream/target.ts';
-import { unknownRoute } from '../http/http-denials.ts';
+import { withoutFields } from '../../transport/http1/fields.ts';
+import type { ResolveTarget } from '../http/request-router.ts';
 import {
   bindToHop,
   denyHop,
   type Hop,
   NO_BODY_HEADER,
-  nextFields,
   passResponse,
   passSocket,
   RESEND_HEADER,
   respond,
   SERVER_OPTIONS,
   serveHops,
-  TOKEN_HEADER,
 } from './hop.ts';
 import type { Member, MemberAccess } from './member-access.ts';
+import { type MemberRoute, memberRouteOf, type PassedRoute } from './member-request.ts';
 import type { MemberViews } from './member-views.ts';
 import type { Pems } from './pem-files.ts';
 import type { UserPasses } from './user-passes.ts';
@@ -47,6 +44,7 @@ const RESEND = [RESEND_HEADER, 'true'];
 export type TeamGateParts = {
   readonly clock: Clock;
   readonly sidecarPort: number;
+  readonly resolve: ResolveTarget;
   readonly roster: AgentRoster;
   readonly access: MemberAccess;
   readonly passes: UserPasses;
@@ -54,21 +52,6 @@ export type TeamGateParts = {
 };
 
 type OpenRequest = { readonly member: Member; readonly agent: string | undefined; readonly socket: Socket };
-
-type MemberRoute =
-  /** Forwarded to the sidecar, which isolates users from each other. */
-  | { readonly kind: 'passed'; readonly agent: string | undefined }
-  /** The gate serves these routes itself, because the sidecar would show the data of other users. */
-  | { readonly kind: 'usage'; readonly agent: string | undefined; readonly run: string | undefined }
-  | { readonly kind: 'decision'; readonly id: string }
-  | { readonly kind: 'denied'; readonly denial: Denial };
-
-const PASSED = /^\/v1\/(?:about$|captured$|limits$|(?:tasks|reservations)(?:\/|$)|mcp\/|redirects\/)/;
-const DECISION = /^\/v1\/decisions\/(.*)/;
-
-const LOCAL = unknownRoute(
-  'From other machines, a team server accepts only calls and requests for their own /v1/limits, /v1/usage, /v1/tasks and /v1/decisions/ID.',
-);
 
 export class TeamGate {
   readonly #parts: TeamGateParts;
@@ -81,10 +64,11 @@ export class TeamGate {
   #ca: string | undefined;
   #isStopping = false;
 
+  /** Serves plain HTTP if `pems` has no certificate. */
   constructor(parts: TeamGateParts, pems: Pems) {
     this.#parts = parts;
     this.#ca = pems.ca;
-    this.#server = createServer({
+    const options = {
       ...SERVER_OPTIONS,
       ...pems,
       handshakeTimeout: HANDSHAKE_MS,
@@ -93,7 +77,8 @@ export class TeamGate {
       // The certificate is checked per request instead of in the handshake, so that a rejection can state its reason.
       requestCert: pems.ca !== undefined,
       rejectUnauthorized: false,
-    });
+    };
+    this.#server = pems.cert === undefined ? createPlainServer(options) : new TlsServer(options);
     this.#server.maxConnections = MAX_CONNECTIONS;
     this.#server.on('connection', (socket: Socket) => {
       this.#sockets.add(socket.once('close', () => this.#sockets.delete(socket)));
@@ -114,7 +99,7 @@ export class TeamGate {
 
   /** Uses these certificates for new connections. Open calls continue. */
   renew(pems: Pems): void {
-    this.#server.setSecureContext(pems);
+    if (this.#server instanceof TlsServer) this.#server.setSecureContext(pems);
     this.#ca = pems.ca;
   }
 
@@ -148,13 +133,15 @@ export class TeamGate {
       response.shouldKeepAlive = false;
       return denyHop(hop, identityInvalid(member));
     }
-    const route = memberRouteOf(request.method ?? '', request.url ?? '');
+    const route = memberRouteOf(hop, member, this.#parts.resolve, this.#server instanceof TlsServer);
     if (route.kind === 'denied') return denyHop(hop, route.denial);
-    return route.kind === 'passed' ? this.#admit(hop, member, route.agent) : this.#show(hop, member, route);
+    return route.kind === 'passed' ? this.#admit(hop, member, route) : this.#show(hop, member, route);
   }
 
-  async #admit(hop: Hop, member: Member, agent: string | undefined): Promise<void> {
+  async #admit(hop: Hop, member: Member, route: PassedRoute): Promise<void> {
+    const { agent } = route;
     const { request, response } = hop;
+    if (member.agent !== undefined) this.#parts.roster.registerVerified(member.agent);
     const nameProblem = agent && this.#parts.roster.registerFor(member.user, agent);
     if (nameProblem) return denyHop(hop, identityInvalid(nameProblem));
     this.#track(hop, { member, agent, socket: request.socket });
@@ -163,7 +150,7 @@ export class TeamGate {
       await once(request, 'readable');
     }
     if (this.#isStopping) this.#requestResend(hop);
-    else if (!request.socket.destroyed) this.#pass(hop, member);
+    else if (!request.socket.destroyed) this.#pass(hop, member, route);
   }
 
   /**
@@ -180,22 +167,26 @@ export class TeamGate {
     response.once('finish', () => (request.complete ? end() : request.once('end', end)));
   }
 
-  #show(hop: Hop, { user }: Member, route: Extract<MemberRoute, { kind: 'usage' | 'decision' }>): void {
+  #show(
+    hop: Hop,
+    { user, agent: bound }: Member,
+    route: Extract<MemberRoute, { kind: 'usage' | 'decision' }>,
+  ): void {
     const { views } = this.#parts;
     if (route.kind === 'decision') {
-      respond(hop, views.decision(user, route.id));
+      respond(hop, views.decision(user, route.id, bound));
       return;
     }
     const own = [...this.#open].filter(({ member, agent }) => member.user === user && agent === route.agent);
     respond(hop, views.usage(user, route.agent, own.length, route.run));
   }
 
-  #pass(hop: Hop, { user, claims }: Member): void {
+  #pass(hop: Hop, { user, claims }: Member, { path, fields }: PassedRoute): void {
     const { request, response } = hop;
     const pass = this.#parts.passes.issue(user, claims);
     response.once('close', pass.forget);
-    const headers = [...toSidecarFields(hop, pass.field[0]), ...pass.field];
-    const { method, url: path } = request;
+    const headers = [...withoutFields(fields, [pass.field[0]]), ...pass.field];
+    const { method } = request;
     const sent = send({
       host: '127.0.0.1',
       port: this.#parts.sidecarPort,
@@ -228,26 +219,4 @@ export class TeamGate {
   #requestResend(hop: Hop): void {
     denyHop(hop, stopping(hop.request.socket.remotePort ?? 0), RESEND);
   }
-}
-
-/** The request's headers as the agent sent them, without any token. */
-function toSidecarFields(hop: Hop, passHeader: string): string[] {
-  const { headers, method } = hop.request;
-  const own = [TOKEN_HEADER, passHeader, NO_BODY_HEADER];
-  if (headers[NO_BODY_HEADER] === undefined) return nextFields(hop, own);
-  const fields = nextFields(hop, [...own, 'transfer-encoding', 'content-length']);
-  return method === 'GET' || method === 'HEAD' ? fields : [...fields, 'content-length', '0'];
-}
-
-/** The allowlist of routes for team members. A new sidecar route stays local-only until it is added here. */
-function memberRouteOf(method: string, url: string): MemberRoute {
-  const target = parseTarget(PROVIDERS, method, url);
-  if (target.kind === 'invalid') return { kind: 'denied', denial: malformed(target.problem) };
-  const { agent, path } = target;
-  if (target.kind === 'upstream' || PASSED.test(path)) return { kind: 'passed', agent };
-  const [, id] = DECISION.exec(path) ?? [];
-  if (method === 'GET' && id !== undefined) return { kind: 'decision', id };
-  return method === 'GET' && path === '/v1/usage'
-    ? { kind: 'usage', agent, run: target.run }
-    : { kind: 'denied', denial: LOCAL };
 }
