@@ -13,7 +13,9 @@ import { ReplicaApprovals } from './approvals/replica-approvals.ts';
 import { pruneBudgetHistory } from './budgets/budget-pruning.ts';
 import { BudgetRegister } from './budgets/budget-register.ts';
 import { startBudgetWorker } from './budgets/budget-worker.ts';
+import { followHubStops } from './clusters/cluster-stops.ts';
 import type { DrawServer } from './clusters/draw-server.ts';
+import { HubStops } from './clusters/hub-stops.ts';
 import { ReplicaHistory } from './history/replica-history.ts';
 import { startCorrectionWorker } from './late/correction-worker.ts';
 import { SharedJobs } from './late/shared-jobs.ts';
@@ -83,6 +85,8 @@ export class ControlReplica implements ClaimUser {
   readonly approvals: ReplicaApprovals;
   readonly notices: ReplicaNotices;
   readonly stops: ReplicaStops;
+  /** Sends stops to clusters; undefined unless this is a hub. */
+  readonly hubStops: HubStops | undefined;
   #membership: Membership | undefined;
   #cluster: Cluster | undefined;
   #sweeper: Timer | undefined;
@@ -110,6 +114,7 @@ export class ControlReplica implements ClaimUser {
     this.#shards = this.#createShards();
     this.notices = new ReplicaNotices(options, this.#shards);
     this.stops = new ReplicaStops(store, clock, options);
+    this.hubStops = options.clusters && new HubStops(options.clusters, this.stops, options);
     this.#tasks = new SharedTasks(store, clock);
     this.jobs = new SharedJobs(store, clock, log);
     this.approvals = new ReplicaApprovals({
@@ -169,6 +174,7 @@ export class ControlReplica implements ClaimUser {
       startBudgetWorker({ ...working, register: this.budgets }),
       startCorrectionWorker(working),
       this.#lastReports.deliver(working.ownedShard),
+      ...(working.hubLink === undefined ? [] : [followHubStops(working.hubLink, this.stops, working)]),
     ];
     this.#sweeper = this.#options.clock.every(SWEEP_MS, () => void this.#sweep());
   }
@@ -242,7 +248,8 @@ export class ControlReplica implements ClaimUser {
       const replica = this.#cluster?.holders.get(shard)?.replica ?? name;
       return replica === name ? undefined : this.#cluster?.members.get(replica)?.address;
     };
-    return clusters && { clusters, ownerOf, shardAt: (shard) => this.#shards.get(shard) };
+    const stops = this.hubStops;
+    return clusters && stops && { clusters, stops, ownerOf, shardAt: (shard) => this.#shards.get(shard) };
   }
 
   /** The limits that this replica owns. */

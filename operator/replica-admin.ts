@@ -8,14 +8,18 @@ import type { ReplicaAdmin } from '../lib/admin/admin.ts';
 import type { ApprovalKeeper } from '../lib/admin/approval-keeper.ts';
 import type { BudgetRegister } from './budgets/budget-register.ts';
 import { refundIncident } from './budgets/incident-refund.ts';
+import { actInCluster } from './clusters/cluster-stops.ts';
+import type { HubStops } from './clusters/hub-stops.ts';
 import type { SharedJobs } from './late/shared-jobs.ts';
 import type { PageData } from './page/page-data.ts';
 import type { ControlReplicaOptions } from './replica-options.ts';
 import { readSavedUsage } from './shards/usage-table.ts';
 import type { ReplicaStops } from './stops/replica-stops.ts';
+import { announceStop } from './stops/stop-announcement.ts';
 
 type Stores = {
   readonly stops: ReplicaStops;
+  readonly hubStops: HubStops | undefined;
   readonly approvals: { readonly keeper: ApprovalKeeper };
   readonly budgets: BudgetRegister;
   readonly jobs: Pick<SharedJobs, 'list'>;
@@ -31,31 +35,27 @@ type Stores = {
 export function createReplicaAdmin(
   replica: Stores,
   history: HistoryReader,
-  {
-    store,
-    clock,
-    log,
-    onAdminEvent,
-  }: Pick<ControlReplicaOptions, 'store' | 'clock' | 'log' | 'onAdminEvent'>,
+  options: Pick<ControlReplicaOptions, 'store' | 'clock' | 'log' | 'onAdminEvent' | 'hubLink'>,
 ): ReplicaAdmin {
-  const { stops, budgets } = replica;
+  const { store, clock, log, hubLink } = options;
+  const { stops, hubStops, budgets } = replica;
   const { keeper } = replica.approvals;
   return {
     stops: () => stops.stops(),
     stopHistory: () => stops.history(),
-    stop: async (action) => {
-      const outcome = await stops.act(action);
-      if (outcome === 'done') {
-        log.warn('stops have changed', {
-          command: action.kind,
-          name: action.by,
-          value: JSON.stringify(action.target),
-        });
-        onAdminEvent?.({ kind: 'stop', action });
-      }
-      const isUnmatched = action.kind === 'stop' && !replica.pageData.matchesRunningAgent(action.target);
+    // A user cannot claim that an action comes from the hub.
+    stop: async ({ origin: _origin, hubRevision: _revision, ...action }) => {
+      const result = (await hubStops?.act(action)) ?? {
+        outcome: await actInCluster(stops, action, hubLink !== undefined),
+      };
+      if (result.outcome === 'done') announceStop(action, log, options);
+      // A hub does not know which agents are running.
+      const isUnmatched =
+        action.kind === 'stop' &&
+        hubStops === undefined &&
+        !replica.pageData.matchesRunningAgent(action.target);
       return {
-        outcome,
+        ...result,
         ...(stops.isUnsaved(action) && { unsaved: true }),
         ...(isUnmatched && { unmatched: true }),
       };

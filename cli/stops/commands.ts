@@ -4,7 +4,7 @@ import { toTimestamp } from '../../core/common/timestamp.ts';
 import { namespaceOfStop } from '../../core/page/causes.ts';
 import type { StopTarget } from '../../core/policy/stop-rule.ts';
 import { findUnknownAction } from '../../core/policy/tool-list.ts';
-import { activeAt, type StopAction, toActionData } from '../../core/stops/stop-action.ts';
+import { activeAt, hasEffect, type StopAction, toActionData } from '../../core/stops/stop-action.ts';
 import type { StopResult } from '../../lib/admin/admin.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { boolean } from '../../lib/runtime/setting-parsers.ts';
@@ -24,7 +24,7 @@ import {
   readTarget,
   TARGET_FLAGS,
 } from './stop-flags.ts';
-import { describeStop, describeTarget, toTargetFlags } from './stop-words.ts';
+import { describeStop, describeTarget, describeUnconfirmed, toTargetFlags } from './stop-words.ts';
 
 const CONTROL = controlFlag(
   'The health address of any control replica. Uses that control plane instead of this machine.',
@@ -59,7 +59,7 @@ export const stop = adminCommand({
       'Within a second, open responses are aborted, and held and new calls are denied with the reason. The stop persists across restarts until\n' +
       'it expires, or until flyball resume. TARGET is --everything, or one or more of --agent, --user, --session, --tool, --key and\n' +
       '--namespace, which must all match. Without --control, it applies to every flyball run, serve and mcp of this user on this machine.\n' +
-      'See docs/guides/stops-and-runaways.md.',
+      'At a hub, it applies in every cluster. See docs/guides/stops-and-runaways.md.',
     examples: [
       ['flyball stop --agent claude --reason "it loops"', 'until it is resumed'],
       ['flyball stop --tool send_email --for 30m', 'agents continue without this tool'],
@@ -97,11 +97,13 @@ export const stop = adminCommand({
       () => machineStops(terminal),
       async (admin) => {
         const action: StopAction = { target, ...end, kind: 'stop', by, atMs: Date.now() };
-        const { unmatched } = await applyStop(admin, action, terminal);
+        const { unmatched, unconfirmed } = await applyStop(admin, action, terminal);
         const reach =
           at.kind === 'machine'
             ? 'flyball run, serve and mcp of this user on this machine'
-            : 'sidecar of the control plane';
+            : unconfirmed === undefined
+              ? 'sidecar of the control plane'
+              : 'cluster of the hub';
         terminal.out(
           `${describeStop(action)}\nThis applies to every ${reach}. To undo it: ${toResume(target, program, at)}\n`,
         );
@@ -151,13 +153,16 @@ export const resume = adminCommand({
           reason: '',
         };
         const isLifted = (await applyStop(admin, action, terminal)).outcome === 'done';
+        const remaining = activeAt(await admin.stops(), atMs);
         if (isLifted) terminal.out(`lifted the stop on ${describeTarget(target)}\n`);
-        else
+        else if (!hasEffect(remaining, { ...action, origin: 'hub' }))
           terminal.err(
             `no stop on ${describeTarget(target)} found ${placeOf(at)}; to lift a stop defined in a policy, edit the policy\n`,
           );
-        for (const other of activeAt(await admin.stops(), atMs))
-          terminal.err(`${describeStop(other)}; to lift that stop: ${toResume(other.target, program, at)}\n`);
+        for (const other of remaining) {
+          const hint = other.origin === 'hub' ? 'resume it at the hub' : toResume(other.target, program, at);
+          terminal.err(`${describeStop(other)}; to lift that stop: ${hint}\n`);
+        }
         return isLifted ? EXIT.ok : EXIT.problems;
       },
       namespaceOfStop({ target, by }),
@@ -224,6 +229,7 @@ export async function applyStop(
     err(
       'warning: etcd is full, so the stop exists only on this replica, which sends it to all sidecars. Until etcd has free space, keep this replica running and send further stops to it\n',
     );
+  if (result.unconfirmed?.length) err(describeUnconfirmed(result.unconfirmed, action));
   return result;
 }
 

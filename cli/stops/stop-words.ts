@@ -24,3 +24,12 @@ export function describeStop({ target, by, untilMs, reason }: StopAction): strin
   const line = `${describeTarget(target)} is stopped by ${by}${until}${reason === '' ? '' : `: ${reason}`}`;
   return toPrintable(line, MAX_LINE);
 }
+
+/** Formats the warning about the clusters that have not confirmed an action at their hub. */
+export function describeUnconfirmed(clusters: readonly string[], { kind }: StopAction): string {
+  const names = toPrintable(clusters.join(', '), MAX_LINE);
+  return (
+    `warning: these clusters have not confirmed the ${kind}: ${names}\n` +
+    'hint: a cluster applies it once it can reach the hub and runs a version later than 0.5; repeat this command to check\n'
+  );
+}

@@ -17,12 +17,14 @@ export function toStopNotices(stops: readonly StopAction[], toCommand: ToCommand
   ];
 }
 
-function toNotice({ target, by, reason, atMs, untilMs }: StopAction, toCommand: ToCommand): Notice {
+function toNotice({ target, by, reason, atMs, untilMs, origin }: StopAction, toCommand: ToCommand): Notice {
   const what = targetInWords(target);
-  const resume = `\`${toCommand(`resume ${targetAsFlags(target)}`)}\``;
+  const words = `resume ${targetAsFlags(target)}`;
+  const resume =
+    origin === 'hub' ? `\`flyball ${words} --control URL\` at the hub` : `\`${toCommand(words)}\``;
   return {
     kind: target.runaway === undefined ? 'FlyballStop' : 'FlyballRunawayStopped',
-    labels: Object.fromEntries(partsOf(target)),
+    labels: { ...Object.fromEntries(partsOf(target)), ...(origin !== undefined && { origin }) },
     // Rounded to seconds, the precision at which stops are stored.
     occasion: `${Math.floor(atMs / 1_000)} ${Math.ceil(untilMs / 1_000)} ${by} ${reason}`,
     cause: `Stopped by ${by}: ${what}.${reason === '' ? '' : ` Reason: ${reason.replace(/\.$/, '')}.`}`,

@@ -106,12 +106,15 @@ function toStopped(
       by: { policy: by.name },
       mayAct: false,
     };
+  const isFromHub = 'origin' in stop;
   return {
     ...line,
-    id,
+    id: isFromHub ? context.toId(`hub/${id}`) : id,
     since: 'atMs' in stop ? toIso(stop.atMs) : null,
     by: target.runaway === undefined ? { person: fromAuthor(by).who } : { detector: by },
-    mayAct: reaches(context.acts, needsClusterRights({ ...stop, by }) ? undefined : namespaceOfStop(stop)),
+    mayAct:
+      !isFromHub &&
+      reaches(context.acts, needsClusterRights({ ...stop, by }) ? undefined : namespaceOfStop(stop)),
   };
 }
 

@@ -1,4 +1,5 @@
-// The actions of `flyball stop` and `flyball resume`, as they are stored and sent. A stop is identified by its target.
+// The actions of `flyball stop` and `flyball resume`, as they are stored and sent. A stop is identified by its target
+// and its origin.
 
 import { isMap } from '../common/plain-value.ts';
 import { parseTimestamp, toTimestamp } from '../common/timestamp.ts';
@@ -16,16 +17,20 @@ export type StopAction = Stop & {
    * action is treated as made with cluster-wide permissions.
    */
   readonly rights?: 'namespace';
+  /** Set on an action that a hub sends to its clusters. It orders the actions on one target. */
+  readonly hubRevision?: number;
+  /** Set on a cluster's copy of an action of its hub. */
+  readonly origin?: 'hub';
   /** When the control plane recovered this action after etcd lost it. Set only in the history. */
   readonly recoveredAtMs?: number;
 };
 
 /**
  * Returns the active stops after applying an action, oldest first. The action replaces or lifts only the stop with the
- * same target.
+ * same target and origin.
  */
 export function applyAction(stops: readonly StopAction[], action: StopAction): StopAction[] {
-  const others = activeAt(stops, action.atMs).filter(({ target }) => !isSameTarget(target, action.target));
+  const others = activeAt(stops, action.atMs).filter((stop) => !isSameStop(stop, action));
   return action.kind === 'stop' ? [...others, action] : others;
 }
 
@@ -36,10 +41,7 @@ export function activeAt<Each extends Stop>(stops: readonly Each[], wallMs: numb
 
 /** Whether the action changes anything. False for a resume without a matching stop. */
 export function hasEffect(stops: readonly StopAction[], action: StopAction): boolean {
-  return (
-    action.kind === 'stop' ||
-    activeAt(stops, action.atMs).some(({ target }) => isSameTarget(target, action.target))
-  );
+  return action.kind === 'stop' || activeAt(stops, action.atMs).some((stop) => isSameStop(stop, action));
 }
 
 /** Whether Flyball itself made this stop, for a runaway. */
@@ -58,12 +60,15 @@ export function needsClusterRights(stop: Pick<StopAction, 'target' | 'by' | 'rig
  */
 export function findProtected(stops: readonly StopAction[], action: StopAction): StopAction | undefined {
   if (action.rights === undefined) return undefined;
-  return activeAt(stops, action.atMs).find(
-    (stop) => isSameTarget(stop.target, action.target) && needsClusterRights(stop),
-  );
+  return activeAt(stops, action.atMs).find((stop) => isSameStop(stop, action) && needsClusterRights(stop));
 }
 
-/** Whether two targets are equal, and so identify the same stop. */
+/** Whether two actions concern the same stop. A cluster's own stop and its hub's are independent. */
+export function isSameStop(a: StopAction, b: StopAction): boolean {
+  return a.origin === b.origin && isSameTarget(a.target, b.target);
+}
+
+/** Whether two targets are equal. */
 export function isSameTarget(a: StopTarget, b: StopTarget): boolean {
   return TARGET_PARTS.every((part) => a[part] === b[part]);
 }
@@ -73,7 +78,7 @@ export function isSameTarget(a: StopTarget, b: StopTarget): boolean {
  * so that no stop ends early.
  */
 export function toActionData(action: StopAction): object {
-  const { kind, atMs, by, target, untilMs, reason, rights, recoveredAtMs } = action;
+  const { kind, atMs, by, target, untilMs, reason, rights, hubRevision, origin, recoveredAtMs } = action;
   return {
     act: kind,
     at: toTimestamp(atMs - (atMs % 1_000)),
@@ -82,6 +87,8 @@ export function toActionData(action: StopAction): object {
     ...(Number.isFinite(untilMs) && { until: toTimestamp(untilMs) }),
     ...(reason !== '' && { reason }),
     ...(rights !== undefined && { rights }),
+    ...(hubRevision !== undefined && { hubRevision }),
+    ...(origin !== undefined && { origin }),
     ...(recoveredAtMs !== undefined && { recoveredAt: toTimestamp(recoveredAtMs) }),
   };
 }
@@ -98,7 +105,7 @@ export function parseAction(data: unknown): StopAction | undefined {
   if (kind !== 'stop' && kind !== 'resume') return undefined;
   if (typeof by !== 'string' || typeof reason !== 'string' || !isTarget(target)) return undefined;
   if (atMs === undefined || untilMs === undefined) return undefined;
-  return { kind, atMs, by, target, untilMs, reason, ...toRights(data.rights) };
+  return { kind, atMs, by, target, untilMs, reason, ...toOptionalFields(data) };
 }
 
 /**
@@ -119,8 +126,16 @@ export function parseActions(list: unknown): StopAction[] {
   return Array.isArray(list) ? list.flatMap((data) => parseAction(data) ?? []) : [];
 }
 
-function toRights(rights: unknown): Pick<StopAction, 'rights'> {
-  return rights === 'namespace' ? { rights } : {};
+function toOptionalFields({
+  rights,
+  hubRevision,
+  origin,
+}: Readonly<Record<string, unknown>>): Pick<StopAction, 'rights' | 'hubRevision' | 'origin'> {
+  return {
+    ...(rights === 'namespace' && { rights }),
+    ...(typeof hubRevision === 'number' && { hubRevision }),
+    ...(origin === 'hub' && { origin }),
+  };
 }
 
 function isTarget(data: unknown): data is StopTarget {

@@ -4,7 +4,7 @@ import {
   activeAt,
   applyAction,
   findProtected,
-  isSameTarget,
+  isSameStop,
   type StopAction,
   toActionData,
 } from './stop-action.ts';
@@ -33,8 +33,8 @@ export function planRecovery(
   const known = new Set(active.map(toText));
   const missing = wanted.filter((stop) => !known.has(toText(stop)));
   const resumes = active
-    .filter(({ target }) => !wanted.some((stop) => isSameTarget(stop.target, target)))
-    .map(({ target }): StopAction => {
+    .filter((stop) => !wanted.some((other) => isSameStop(other, stop)))
+    .map(({ target, origin }): StopAction => {
       // A revision is the time of the list's last action, so the stop was lifted no later than that.
       const atMs = Math.min(lost.revision, wallMs);
       return {
@@ -44,6 +44,7 @@ export function planRecovery(
         atMs,
         untilMs: Number.POSITIVE_INFINITY,
         reason: '',
+        ...(origin !== undefined && { origin }),
       };
     });
   return [...missing, ...resumes];

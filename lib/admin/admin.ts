@@ -111,6 +111,8 @@ export type StopResult = {
   readonly outcome: 'done' | 'unchanged' | 'full';
   readonly unsaved?: true;
   readonly unmatched?: true;
+  /** The clusters that have not confirmed the action yet. Only a hub sets it. */
+  readonly unconfirmed?: readonly string[];
 };
 
 /** The admin interface of a replica. It needs no confirmation code, so its `stop` method also lifts stops. */
@@ -315,9 +317,14 @@ function postStop(path: string): Route<StopAction, StopResult> {
     method: 'POST',
     topic: 'stops',
     parseBody: (body) => {
-      const { outcome, unsaved, unmatched } = mapOf(body);
+      const { outcome, unsaved, unmatched, unconfirmed } = mapOf(body);
       return outcome === 'done' || outcome === 'unchanged' || outcome === 'full'
-        ? { outcome, ...(unsaved === true && { unsaved }), ...(unmatched === true && { unmatched }) }
+        ? {
+            outcome,
+            ...(unsaved === true && { unsaved }),
+            ...(unmatched === true && { unmatched }),
+            ...(Array.isArray(unconfirmed) && { unconfirmed: unconfirmed.map(String) }),
+          }
         : fail('the replica did not recognize the request: use the same version of flyball as the replica');
     },
   };

@@ -3,7 +3,7 @@
 import { namespaceOfStop } from '../../core/page/causes.ts';
 import { fromAuthor } from '../../core/page/sentences.ts';
 import { type NamespaceScope, reaches } from '../../core/page/viewer-context.ts';
-import { activeAt, findProtected, isSameTarget, type StopAction } from '../../core/stops/stop-action.ts';
+import { activeAt, findProtected, isSameStop, type StopAction } from '../../core/stops/stop-action.ts';
 import { Problem } from '../runtime/problem.ts';
 
 /** Maximum stops per namespace for users with namespace-scoped permissions. A control plane stores 256 in total. */
@@ -51,7 +51,7 @@ export function authorizeStop(
 
 /** Checks the caps on the number of stops. Replacing an existing stop is always allowed. */
 function checkRoom(active: readonly StopAction[], stop: StopAction): void {
-  if (active.some(({ target }) => isSameTarget(target, stop.target))) return;
+  if (active.some((other) => isSameStop(other, stop))) return;
   const own = active.filter((each) => namespaceOfStop(each) === namespaceOfStop(stop));
   if (own.length >= MAX_IN_NAMESPACE)
     throw new Problem(

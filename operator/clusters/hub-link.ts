@@ -2,8 +2,10 @@
 
 import { join } from 'node:path';
 import { create } from '@bufbuild/protobuf';
-import { Client, status } from '@grpc/grpc-js';
+import { Client, type MethodDefinition, status } from '@grpc/grpc-js';
+import { parseJsonText } from '../../core/common/json-text.ts';
 import type { Draw, DrawReply } from '../../core/lease/protocol/chunk-messages.ts';
+import { parseActions, type StopAction, toActionData } from '../../core/stops/stop-action.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { toConnectionError } from '../../lib/runtime/grpc-connection-error.ts';
 import type { Log, LogFields } from '../../lib/runtime/log.ts';
@@ -15,13 +17,15 @@ import { toDefinition } from '../../lib/wire/service-definition.ts';
 import {
   ControlService,
   DrawRequestSchema,
-  type DrawResponse,
+  SyncStopsRequestSchema,
 } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { CertificateSources } from '../certificate-metrics.ts';
 import { DrawFailures, type HubOutage } from './draw-failures.ts';
 import type { HubSettings } from './hub-settings.ts';
+import type { StopReport } from './hub-stops.ts';
 
 const DRAW = toDefinition(ControlService.method.draw);
+const SYNC_STOPS = toDefinition(ControlService.method.syncStops);
 const DEADLINE_MS = 2_000;
 
 /** A failed connection is kept for this long, so that the shards do not each open a new one. */
@@ -101,10 +105,13 @@ export class HubLink {
   async draw(draw: Draw): Promise<DrawReply | undefined> {
     let address = this.#owners.get(draw.shard) ?? this.#address;
     try {
-      let response = await this.#call(address, draw);
+      const request = {
+        message: create(DrawRequestSchema, { ...draw, chunks: draw.chunks.map(toChunkMessage) }),
+      };
+      let response = await this.#call(address, DRAW, request);
       if (response.owner !== '') {
         address = response.owner;
-        response = await this.#call(address, draw);
+        response = await this.#call(address, DRAW, request);
       }
       if (response.owner !== '') throw new Problem('UNAVAILABLE', 'the shard is moving to another owner');
       this.#owners.set(draw.shard, address);
@@ -127,15 +134,38 @@ export class HubLink {
     }
   }
 
+  /** Returns the hub's stops and resumes that this cluster lacks. On failure, logs it and returns none. Never rejects. */
+  async syncStops({ copies, isSaved }: StopReport): Promise<StopAction[]> {
+    const address = this.#address;
+    const message = create(SyncStopsRequestSchema, {
+      copies: JSON.stringify(copies.map(toActionData)),
+      isSaved,
+    });
+    try {
+      return parseActions(parseJsonText((await this.#call(address, SYNC_STOPS, { message })).actions));
+    } catch (error) {
+      const { code, message, details = message } = error as Error & { code?: unknown; details?: string };
+      const problem =
+        code === status.UNIMPLEMENTED
+          ? 'the hub runs an earlier version: upgrade it'
+          : toConnectionError(details);
+      this.#warn("failed to read the hub's stops: keeping the known ones", { address, problem }, code);
+      return [];
+    }
+  }
+
   close(): void {
     for (const [address, client] of this.#clients) this.#drop(address, client);
   }
 
-  async #call(address: string, { chunks, ...draw }: Draw): Promise<DrawResponse> {
+  async #call<Request, Response>(
+    address: string,
+    method: MethodDefinition<Request, Response>,
+    request: Request,
+  ): Promise<Response> {
     const opening = this.#clients.get(address) ?? this.#connect(address);
     this.#clients.set(address, opening);
-    const request = { message: create(DrawRequestSchema, { ...draw, chunks: chunks.map(toChunkMessage) }) };
-    const { path, requestSerialize, responseDeserialize } = DRAW;
+    const { path, requestSerialize, responseDeserialize } = method;
     try {
       const client = await opening;
       // biome-ignore lint/plugin: the gRPC library compares a deadline with the real clock.
@@ -151,7 +181,9 @@ export class HubLink {
         );
       });
     } catch (error) {
-      this.#clock.after(REOPEN_MS, () => this.#drop(address, opening)).unref();
+      // An older hub lacks `SyncStops`, but its connection still serves leases.
+      if ((error as { code?: unknown }).code !== status.UNIMPLEMENTED)
+        this.#clock.after(REOPEN_MS, () => this.#drop(address, opening)).unref();
       throw error;
     }
   }

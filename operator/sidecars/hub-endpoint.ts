@@ -2,7 +2,7 @@
 
 import { status } from '@grpc/grpc-js';
 import { MAX_DRAW_BYTES } from '../../lib/wire/draw-message.ts';
-import { type DrawServer, serveDraw } from '../clusters/draw-server.ts';
+import { type DrawServer, serveDraw, serveStops } from '../clusters/draw-server.ts';
 import type { ControlEndpoint } from './control-server.ts';
 import type { SidecarServer } from './sidecar-server.ts';
 
@@ -20,6 +20,7 @@ export function openHubEndpoint(draws: DrawServer, sidecars: Pick<SidecarServer,
     handlers: {
       connect: (call) => call.emit('error', { code: status.PERMISSION_DENIED, details: IS_A_HUB }),
       draw: (call, respond) => void serveDraw(draws, call, respond),
+      syncStops: (call, respond) => void serveStops(draws, call, respond),
     },
     close: () => sidecars.close(),
   };

@@ -30,6 +30,7 @@ export function openSidecarEndpoint(
     handlers: {
       connect: (call) => void connect(call),
       draw: (_call, respond) => respond({ code: status.PERMISSION_DENIED, details: NOT_A_HUB }),
+      syncStops: (_call, respond) => respond({ code: status.PERMISSION_DENIED, details: NOT_A_HUB }),
     },
     close: () => {
       silence.close();

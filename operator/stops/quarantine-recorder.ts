@@ -6,6 +6,7 @@ import { activeAt, isSameTarget } from '../../core/stops/stop-action.ts';
 import type { AdminListener } from '../../lib/admin/admin-event.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
+import { announceStop } from './stop-announcement.ts';
 import { MAX_STOPS, type StopRegister } from './stop-register.ts';
 
 /** Two limits: active quarantines per namespace, and pending writes across all namespaces. */
@@ -54,11 +55,6 @@ export class QuarantineRecorder {
     if (active.length >= MAX_STOPS / 2 || own.length >= MAX_OF_NAMESPACE) return;
     if (own.some(({ target }) => isSameTarget(target, action.target))) return;
     await this.#register.act(action);
-    this.#listener.onAdminEvent?.({ kind: 'stop', action });
-    this.#log.warn('stops have changed', {
-      command: action.kind,
-      name: action.by,
-      value: JSON.stringify(action.target),
-    });
+    announceStop(action, this.#log, this.#listener);
   }
 }

@@ -8,7 +8,7 @@ import {
   activeAt,
   applyAction,
   findProtected,
-  isSameTarget,
+  isSameStop,
   type StopAction,
 } from '../../core/stops/stop-action.ts';
 import { NO_STOPS, parseStopList, type StopList } from '../../core/stops/stop-list.ts';
@@ -105,15 +105,20 @@ export class ReplicaStops {
     return this.#register.history();
   }
 
-  /** Like `StopRegister.stops`, with the unsaved ones. */
+  /** Like `StopRegister.list`, with the unsaved stops. */
+  async list(): Promise<StopList> {
+    const { revision, stops } = await this.#register.list();
+    return { revision, stops: this.#unsaved.reduce(applyAction, stops) };
+  }
+
+  /** Like `list`, without the revision. */
   async stops(): Promise<readonly StopAction[]> {
-    const stored = await this.#register.stops();
-    return this.#unsaved.reduce(applyAction, stored);
+    return (await this.list()).stops;
   }
 
   /** True if the stop of this target is not in etcd yet. */
-  isUnsaved({ target }: Pick<StopAction, 'target'>): boolean {
-    return this.#unsaved.some((stop) => isSameTarget(stop.target, target));
+  isUnsaved(action: StopAction): boolean {
+    return this.#unsaved.some((stop) => isSameStop(stop, action));
   }
 
   /** Like `StopRegister.act`. If etcd is full, the stop is still enforced. */
@@ -175,9 +180,13 @@ function mayHaveLostStops(before: StopList, after: StopList, wallMs: number): bo
 }
 
 /** Whether the list contains this stop. Expiry times are stored in seconds, rounded up. */
-function isStored({ target, untilMs, rights }: StopAction, { stops }: StopList): boolean {
-  const storedMs = Math.ceil(untilMs / 1_000) * 1_000;
+function isStored(action: StopAction, { stops }: StopList): boolean {
+  const storedMs = Math.ceil(action.untilMs / 1_000) * 1_000;
   return stops.some(
-    (stop) => isSameTarget(stop.target, target) && stop.untilMs === storedMs && stop.rights === rights,
+    (stop) =>
+      isSameStop(stop, action) &&
+      stop.untilMs === storedMs &&
+      stop.rights === action.rights &&
+      (stop.hubRevision ?? 0) >= (action.hubRevision ?? 0),
   );
 }

@@ -1,5 +1,6 @@
 // Reads and changes the stops in etcd. stop-layout.ts describes the keys.
 
+import { isSuperseded } from '../../core/stops/hub-stops.ts';
 import {
   activeAt,
   applyAction,
@@ -72,12 +73,17 @@ export class StopRegister {
    *
    * @throws If the store operation fails.
    */
+  async list(): Promise<StopList> {
+    return toList(await this.#store.read(ACTIVE_KEY));
+  }
+
+  /** Like `list`, without the revision. */
   async stops(): Promise<readonly StopAction[]> {
-    return toList(await this.#store.read(ACTIVE_KEY)).stops;
+    return (await this.list()).stops;
   }
 
   /**
-   * Applies the action, timestamped by this replica's clock.
+   * Applies the action, timestamped by this replica's clock. At a hub, its `hubRevision` becomes that of the new list.
    *
    * @throws If `checkProtection` fails, or if the store fails, in which case the action may still have been applied.
    */
@@ -85,18 +91,15 @@ export class StopRegister {
     for (;;) {
       const reading = await this.#store.read(ACTIVE_KEY);
       const before = toList(reading);
-      const action = { ...given, atMs: Math.floor(this.#clock.wallMs()) };
+      const atMs = Math.floor(this.#clock.wallMs());
+      // Derive the revision from the clock, so that sidecars still accept actions after etcd has been restored.
+      const revision = Math.max(before.revision + 1, atMs);
+      const action = stamp(given, atMs, revision);
       checkProtection(before.stops, action);
       const isEffective = hasEffect(before.stops, action);
-      // Record the resume during recovery even if it matches no stop, because a sidecar may still report the stop that
-      // it is meant to lift.
-      if (!isEffective && !isRecovering(await this.#store.read(RECOVERY_PREFIX), action.atMs))
-        return 'unchanged';
-      // Derive the revision from the clock, so that sidecars still accept actions after etcd has been restored.
-      const after = {
-        revision: Math.max(before.revision + 1, action.atMs),
-        stops: applyAction(before.stops, action),
-      };
+      const isRecorded = isEffective || (await this.#mayLiftLostStop(action));
+      if (!isRecorded || isSuperseded(before.stops, action)) return 'unchanged';
+      const after = { revision, stops: applyAction(before.stops, action) };
       if (exceedsBound(action, after.stops)) return 'full';
       if (await this.#replace(reading, after, ACTIONS_PREFIX, toActionData(action)))
         return isEffective ? 'done' : 'unchanged';
@@ -140,6 +143,14 @@ export class StopRegister {
     }
   }
 
+  /**
+   * Whether a resume must be recorded although it matches no stop. During recovery, a sidecar may still report the stop
+   * that it is meant to lift. A hub's clusters may do so at any time.
+   */
+  async #mayLiftLostStop(resume: StopAction): Promise<boolean> {
+    return isAtHub(resume) || isRecovering(await this.#store.read(RECOVERY_PREFIX), resume.atMs);
+  }
+
   /** Writes a new list and its record. Resolves to false if the list has changed since `reading`. */
   async #replace(reading: Reading, list: StopList, prefix: string, record: object): Promise<boolean> {
     const { kind } = await this.#store.write(
@@ -175,12 +186,21 @@ export class StopRegister {
   }
 }
 
+function isAtHub({ hubRevision, origin }: StopAction): boolean {
+  return hubRevision !== undefined && origin === undefined;
+}
+
+function stamp(action: StopAction, atMs: number, revision: number): StopAction {
+  return { ...action, atMs, ...(isAtHub(action) && { hubRevision: revision }) };
+}
+
 /**
  * Whether an action would exceed MAX_STOPS. Resumes and the global stop are exempt, because they must work even if a
- * recovery has left more stops than that.
+ * recovery has left more stops than that. So are the copies of a hub's stops, which the hub bounds.
  */
 function exceedsBound(action: StopAction, after: readonly StopAction[]): boolean {
-  const isCounted = ({ kind, target }: StopAction): boolean => kind === 'stop' && !isSameTarget(target, {});
+  const isCounted = ({ kind, target, origin }: StopAction): boolean =>
+    kind === 'stop' && origin === undefined && !isSameTarget(target, {});
   return isCounted(action) && after.filter(isCounted).length > MAX_STOPS;
 }
 

@@ -20,11 +20,14 @@ export async function stop(acting: ActionContext, wanted: Omit<Stop, 'by'>): Pro
   const active = await activeStops(acting);
   const before = active.find(({ target }) => idOfTarget(target, context) === id);
   if (before !== undefined) throw toConflict(acting, before.by, 'stopped it', before.atMs);
-  const { outcome, unmatched } = await source.stop(authorizeStop(context.acts, action, active));
+  const { outcome, unmatched, unconfirmed } = await source.stop(authorizeStop(context.acts, action, active));
   if (outcome === 'full') throw new Problem('EXHAUSTED', 'Too many stops are active: lift one first.');
   const undo = toUndoToken({ of: 'stop', id, second: toSecond(action.atMs) });
   const note = unmatched ? ' No running agent matches this stop.' : '';
-  return { message: `Stopped ${describeTarget(action.target)}.${note}`, undo };
+  return {
+    message: `Stopped ${describeTarget(action.target)}.${note}${describeUnconfirmed(unconfirmed)}`,
+    undo,
+  };
 }
 
 /** Lifts a stop. If `second` is set, the stop must have been created in that second. */
@@ -38,9 +41,10 @@ export async function resume(acting: ActionContext, id: string, second?: number)
   const { target } = found;
   const action = { target, by, atMs: context.wallMs, untilMs: Number.POSITIVE_INFINITY, reason: '' };
   const lifting = authorizeStop(context.acts, { ...action, kind: 'resume' }, [found]);
-  if ((await source.stop(lifting)).outcome !== 'done') throw await toInactiveProblem(acting, id);
+  const { outcome, unconfirmed } = await source.stop(lifting);
+  if (outcome !== 'done') throw await toInactiveProblem(acting, id);
   const undo = toUndoToken({ of: 'resume', id, second: toSecond(found.atMs) });
-  return { message: `Resumed ${describeTarget(target)}.`, undo };
+  return { message: `Resumed ${describeTarget(target)}.${describeUnconfirmed(unconfirmed)}`, undo };
 }
 
 /** Undoes a stop or a resume. A lifted stop is restored with its original expiry and reason. */
@@ -58,10 +62,11 @@ export async function undoStop(
   return stop(acting, { target, untilMs, reason });
 }
 
-/** Returns the active stops visible to the viewer, excluding stops defined in policies. */
+/** Returns the active stops visible to the viewer, excluding stops defined in policies or made at the hub. */
 async function activeStops({ source, context }: ActionContext): Promise<StopAction[]> {
   return activeAt((await source.state()).stops, context.wallMs).filter(
-    (each): each is StopAction => 'kind' in each && sees(context, namespaceOfStop(each)),
+    (each): each is StopAction =>
+      'kind' in each && !('origin' in each) && sees(context, namespaceOfStop(each)),
   );
 }
 
@@ -80,6 +85,10 @@ async function toInactiveProblem(acting: ActionContext, id: string): Promise<Pro
         'NOT_FOUND',
         'Stop not found. To lift a stop that is defined in a policy, edit the policy.',
       );
+}
+
+function describeUnconfirmed(clusters: readonly string[] = []): string {
+  return clusters.length === 0 ? '' : ` These clusters have not confirmed it: ${clusters.join(', ')}.`;
 }
 
 function toSecond(wallMs: number): number {

@@ -9,6 +9,7 @@ import {
   activeAt,
   applyAction,
   hasEffect,
+  isSameStop,
   isSameTarget,
   type StopAction,
 } from '../../../core/stops/stop-action.ts';
@@ -200,8 +201,8 @@ export class StopSources {
     );
     this.#actions.set(source, now);
     this.#active.setStops(source, now);
-    const find = (stops: readonly StopAction[], { target }: StopAction): StopAction | undefined =>
-      stops.find((other) => isSameTarget(other.target, target));
+    const find = (stops: readonly StopAction[], stop: StopAction): StopAction | undefined =>
+      stops.find((other) => isSameStop(other, stop));
     const isOwn = (stop: StopAction): boolean => find(this.#unconfirmed, stop) !== undefined;
     for (const stop of before)
       if (find(now, stop) === undefined) onEvent({ kind: 'stop-changed', stop, isLifted: true });

@@ -72,6 +72,7 @@ export class ScriptedControl {
     addService(this.#server, ControlService, {
       connect: (stream) => this.#accept(stream),
       draw: (_, respond) => respond({ details: 'this is no hub' }),
+      syncStops: (_, respond) => respond({ details: 'this is no hub' }),
     });
     this.#listener = createServer((socket) => {
       this.#sockets.add(socket);
