@@ -4,11 +4,13 @@ import { hostname } from 'node:os';
 import { UNKNOWN } from '../../core/call/call.ts';
 import { getView } from '../../lib/admin/view-client.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
-import { Problem } from '../../lib/runtime/problem.ts';
 import { type HostPort, writeHostPort } from '../../lib/runtime/setting-parsers.ts';
 import { openMemberAccess } from '../../sidecar/front-ends/team/member-access.ts';
 import { MemberTotals } from '../../sidecar/front-ends/team/member-totals.ts';
 import { createMemberViews } from '../../sidecar/front-ends/team/member-views.ts';
+import { ANY_HOST } from '../../sidecar/front-ends/team/peers/peer-port.ts';
+import { Peers } from '../../sidecar/front-ends/team/peers/peers.ts';
+import { Router } from '../../sidecar/front-ends/team/peers/router.ts';
 import { toPems } from '../../sidecar/front-ends/team/pem-files.ts';
 import { warnAboutPublicIssuer } from '../../sidecar/front-ends/team/public-issuers.ts';
 import type { ServerSettings } from '../../sidecar/front-ends/team/settings.ts';
@@ -23,6 +25,7 @@ import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import type { Sidecar } from '../../sidecar/start/sidecar.ts';
 import type { SidecarParts } from '../../sidecar/start/sidecar-parts.ts';
 import type { Terminal } from '../command/command.ts';
+import { drainReplica, type GatewayReplica, startServing } from './gateway-replica.ts';
 
 type Settings = SidecarSettings & ServerSettings;
 
@@ -49,7 +52,7 @@ export async function prepareTeamServer(
   agents: Workload['agents'],
   terminal: Terminal,
 ): Promise<TeamServer> {
-  let running: { readonly gate: TeamGate; readonly sidecar: Sidecar } | undefined;
+  let running: GatewayReplica | undefined;
   // Never remove this handler: a log rotation during graceful shutdown must not kill the process.
   process.on('SIGHUP', () => running?.sidecar.reopenLog());
   const stopped = new AbortController();
@@ -71,31 +74,14 @@ export async function prepareTeamServer(
   const pems = await watchFiles(files, renew, watching);
   const [passes, totals] = [new UserPasses(), new MemberTotals()];
   const roster = new AgentRoster(agents);
+  const peers = new Peers(watching.clock, say);
   const open: TeamServer['open'] = async (sidecar) => {
     const views = createMemberViews(sidecar, totals, settings.agent ?? UNKNOWN);
-    const gate = new TeamGate(
-      {
-        clock: watching.clock,
-        sidecarPort: sidecar.port,
-        resolve: sidecar.resolve,
-        roster,
-        access,
-        passes,
-        views,
-      },
-      pems.current,
-    );
-    running = { gate, sidecar };
-    const closeSidecar = sidecar.close;
-    const close = (): Promise<void> => gate.close(closeSidecar).finally(() => stopped.abort());
-    const port = await gate.listen(address).catch(async (error: NodeJS.ErrnoException) => {
-      await close();
-      const fix = 'choose an address of this machine and a free port above 1023';
-      throw new Problem(
-        'INVALID',
-        `--listen: failed to listen on ${writeHostPort(address)} (${error.code}): ${fix}`,
-      );
-    });
+    const router = new Router(peers, (id) => sidecar.decision(id) !== undefined);
+    const own = { clock: watching.clock, sidecarPort: sidecar.port, resolve: sidecar.resolve };
+    const gate = new TeamGate({ ...own, roster, access, passes, views, router }, pems.current);
+    running = { gate, sidecar, peers, clock: watching.clock };
+    const { port, close } = await startServing(running, address, settings, stopped);
     const lines = await describe({ ...address, port }, settings, sidecar);
     return { sidecar: Object.assign(sidecar, { close }), lines };
   };
@@ -103,11 +89,12 @@ export async function prepareTeamServer(
     sidecarTokens.current = tokens;
     return passes.extend(tokens);
   };
-  return { parts: { totals, roster, extendTokens }, open };
+  const drain = async () => running && drainReplica(running, settings.grace);
+  return { parts: { totals, roster, extendTokens, readiness: () => peers.readiness, drain }, open };
 }
 
 async function describe({ host, port }: HostPort, settings: Settings, sidecar: Sidecar): Promise<string> {
-  const url = `${settings.plainHttp ? 'http' : 'https'}://${writeHostPort({ host: ['*', '0.0.0.0', '::'].includes(host) ? hostname() : host, port })}`;
+  const url = `${settings.plainHttp ? 'http' : 'https'}://${writeHostPort({ host: ANY_HOST.includes(host) ? hostname() : host, port })}`;
   const about = await getView(new URL(`http://127.0.0.1:${sidecar.port}`), '/v1/about');
   // The cast is safe: the response comes from this process's own sidecar.
   const upstreams = about.kind === 'answered' ? (about.body as AboutView).upstreams : {};

@@ -11,6 +11,8 @@ export type VerifiedIdentity = {
   readonly podUid: string;
   /** The node of the pod; absent if the token does not name it. */
   readonly node?: string;
+  /** The service account of the pod. */
+  readonly serviceAccount?: string;
 };
 
 export interface SidecarAccess {

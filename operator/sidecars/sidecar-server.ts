@@ -17,7 +17,7 @@ import type { AppliedLabels } from '../../lib/wire/pod-labels.ts';
 import type { PodTraffic } from '../../lib/wire/pod-traffic.ts';
 import { toReplyMessage } from '../../lib/wire/reply-message.ts';
 import type { ApprovalReply, ApprovalRequest } from '../../proto/gen/flyball/v1/approval_pb.ts';
-import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
+import type { ConnectResponse, GatewayPeer } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { LateStoreReply, LateStoreRequest } from '../../proto/gen/flyball/v1/late_store_pb.ts';
 import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v1/task_store_pb.ts';
 import { handleApprovalRequest } from '../approvals/approval-requests.ts';
@@ -34,6 +34,7 @@ import { handleTaskRequest } from '../tasks/task-requests.ts';
 import { LabelPush, type LabelSource } from './label-push.ts';
 import { type DelayStatus, OwnerDelay } from './owner-delay.ts';
 import { toOwnersMessage } from './owners-message.ts';
+import { PeerPush } from './peer-push.ts';
 import { PolicyPush } from './policy-push.ts';
 import { REMEMBERED_MS } from './register-layout.ts';
 import { RoundRobinQueue } from './round-robin-queue.ts';
@@ -143,6 +144,7 @@ export class SidecarServer implements SidecarStreamListener {
   readonly #workQueue: RoundRobinQueue;
   readonly #push: PolicyPush;
   readonly #labels: LabelPush;
+  readonly #peers = new PeerPush();
   /** The connected sidecars, by instance id. */
   readonly #connected = new Map<string, ConnectedSidecar>();
   readonly #complaints = new Set<string>();
@@ -321,7 +323,12 @@ export class SidecarServer implements SidecarStreamListener {
     this.#options.register.setLabels(instance, labels);
   }
 
+  peerAnnounced(stream: SidecarStream, scope: string, peer: GatewayPeer): void {
+    this.#peers.set(stream, scope, peer);
+  }
+
   drained(stream: SidecarStream): void {
+    this.#peers.catchUp(stream);
     this.#labels.send(stream);
     this.#stops.catchUp(stream);
     this.#sendPrices(stream);
@@ -331,6 +338,7 @@ export class SidecarServer implements SidecarStreamListener {
   ended(stream: SidecarStream, sidecar: SidecarIdentity | undefined, problem: Problem | undefined): void {
     this.#push.remove(stream);
     this.#labels.remove(stream);
+    this.#peers.remove(stream);
     this.#stops.remove(stream);
     if (sidecar !== undefined) this.#options.page.ended(stream, sidecar);
     if (problem !== undefined) this.#complain(sidecar, problem);
@@ -452,6 +460,7 @@ export class SidecarServer implements SidecarStreamListener {
           lineage,
           storesTasks: true,
           storesOpenJobs: true,
+          listsGatewayPeers: true,
           sidecarSettings: this.sidecarSettings,
           keepsApprovals: true,
           reportEveryMs: this.#options.page.reportEveryMs,

@@ -24,6 +24,7 @@ import {
   type ConnectRequestSchema,
   type ConnectResponse,
   ConnectResponseSchema,
+  type GatewayPeer,
   type Hello,
   type Runaway,
 } from '../../proto/gen/flyball/v1/control_service_pb.ts';
@@ -84,6 +85,8 @@ export interface SidecarStreamListener {
   usageReported(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageOrActivity): void;
   trafficSeen(sidecar: SidecarIdentity, traffic: PodTraffic): void;
   labelsApplied(sidecar: SidecarIdentity, labels: AppliedLabels): void;
+  /** `scope` holds the sidecar's namespace and service account. A Problem that it throws ends the stream. */
+  peerAnnounced(stream: SidecarStream, scope: string, peer: GatewayPeer): void;
   /** Called when the stream's write buffer has drained. */
   drained(stream: SidecarStream): void;
   /** Called once. `problem` is set if the sidecar broke the protocol. */
@@ -256,6 +259,11 @@ export class SidecarStream implements Worker {
       case 'labelsApplied':
         this.#listener.labelsApplied(sidecar, readAppliedLabels(message.value));
         return;
+      case 'gatewayPeer': {
+        const account = this.#verified === 'anybody' ? '' : this.#verified.serviceAccount;
+        this.#listener.peerAnnounced(this, [sidecar.namespace, account].join('\n'), message.value);
+        return;
+      }
       case undefined:
         // A newer sidecar may send messages that this version does not know.
         return;

@@ -30,6 +30,7 @@ import { ControlApprovals } from './control-approvals.ts';
 import { checkNewest, checkOwners, checkReplicas, type OwnerlessLimit } from './control-checks.ts';
 import { ControlLabels } from './control-labels.ts';
 import { ControlLateStore } from './control-late-store.ts';
+import { ControlPeers } from './control-peers.ts';
 import { type AppliedPolicies, ControlPolicies, type PolicyListener } from './control-policies.ts';
 import { ControlPrices } from './control-prices.ts';
 import { ControlStops } from './control-stops.ts';
@@ -81,6 +82,8 @@ export class ControlPlane {
   readonly usage: UsageReporter;
   /** Reports connections that bypass the sidecar. */
   readonly traffic = new TrafficReporter(() => this.#link?.streams ?? []);
+  /** Finds the other replicas of a gateway. */
+  readonly peers: ControlPeers;
   /** Prices and user keys from the control plane. Subscribe before `start`. */
   readonly sent: SentSettings;
   /** New list prices from the control plane. Subscribe before `start`. */
@@ -125,6 +128,7 @@ export class ControlPlane {
       options.clock,
     );
     this.#tasks = new ControlTaskStore(() => this.#link?.taskStreams ?? [], options.clock);
+    this.peers = new ControlPeers(() => this.#link?.streams ?? [], options.log);
     this.usage = new UsageReporter(() => this.#link?.streams ?? [], options.clock);
     this.#owners = new OwnerClient({
       clock: options.clock,
@@ -331,6 +335,7 @@ export class ControlPlane {
         taskReply: (reply) => this.#tasks.handleReply(reply),
         lateReply: (reply) => this.late.receive(reply),
         approvalReply: (reply) => this.approvals.handleReply(reply),
+        gatewayPeers: (stream, peers) => this.peers.receive(stream, peers),
         usageStored: (stored) => this.usage.stored(stored),
         changed: () => {
           this.sent.applyOffered(this.#link?.streams.map(({ sidecarSettings }) => sidecarSettings) ?? []);
@@ -339,6 +344,7 @@ export class ControlPlane {
           this.late.advance();
           this.usage.connect();
           this.traffic.connect();
+          this.peers.connect();
         },
         usedShards: () => this.#owners.shards,
       },

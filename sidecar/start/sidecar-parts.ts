@@ -3,6 +3,7 @@
 import type { Call } from '../../core/call/call.ts';
 import type { PolicySource } from '../../core/policy/policy-source.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
+import type { ReadinessCheck } from '../../lib/runtime/health-server.ts';
 import type { ConcludedCall } from '../call/call-observer.ts';
 import type { HostProgram } from '../call/host-program.ts';
 import type { CaptureOptions } from '../front-ends/capture/captured.ts';
@@ -64,6 +65,9 @@ export type SidecarParts = HostProgram & {
         readonly totals: UsageTotals;
         readonly roster: AgentRoster;
         extendTokens(tokens: UserTokens): UserTokens;
+        readiness(): ReadinessCheck;
+        /** The first step of a graceful shutdown. The sidecar serves calls as usual until it resolves. */
+        drain(): Promise<void>;
       }
     | undefined;
 };

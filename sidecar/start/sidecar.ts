@@ -15,6 +15,7 @@ import { createTelemetry, type Telemetry } from '../../lib/runtime/telemetry.ts'
 import { createCapacityRecorder } from '../call/capacity-denials.ts';
 import { createDecisionIds } from '../call/decision-id.ts';
 import { createMetrics, type Metrics } from '../call/metrics.ts';
+import type { ControlPeers } from '../control/control-peers.ts';
 import type { Captured } from '../front-ends/capture/captured.ts';
 import type { GrpcContext } from '../front-ends/grpc/grpc-context.ts';
 import type { RelayFrontEnd } from '../front-ends/http/forward-front-end.ts';
@@ -65,6 +66,8 @@ export type Sidecar = {
   /** Finds and changes the budgets that this process manages. Needs no confirmation code. */
   readonly budgets: Pick<OwnBudgets, 'find' | 'act'>;
   readonly approvals: OwnApprovals;
+  /** Finds the other replicas of a gateway; undefined without a control plane. */
+  readonly discovery: ControlPeers | undefined;
   /** The usage so far, by agent, upstream and model or tool. */
   usage(): readonly UsageRow[];
   /** The subscription plans that the runs of this process have seen, the most recent last. */
@@ -204,6 +207,8 @@ async function start(
   forward?.checkNextHop(port);
   const { limitStatuses } = own;
   const grpc = await serveGrpc(settings, lifecycle, { ...shared, prices, upstreams, limitStatuses });
+  // Registered last, so that it runs first, and its time counts towards the grace period.
+  if (parts.team) lifecycle.onStop('gateway', parts.team.drain, settings.grace + CLOSE_GRACE_MS);
   return {
     port,
     captured,
@@ -217,6 +222,7 @@ async function start(
     },
     budgets: governorParts.budgets,
     approvals: governorParts.approvals,
+    discovery: control?.peers,
     usage,
     plans,
     limits: own.limits,

@@ -75,14 +75,14 @@ export class PodIdentities {
   }
 }
 
-const ACCOUNT = /^system:serviceaccount:([^:]+):/;
+const ACCOUNT = /^system:serviceaccount:([^:]+):(.*)/;
 
 /** Returns the pod identity, or undefined if the token is not bound to a pod. */
 function toPod({ username, extra }: Readonly<Record<string, unknown>>): VerifiedIdentity | undefined {
-  const [, namespace] = ACCOUNT.exec(String(username)) ?? [];
+  const [, namespace, serviceAccount = ''] = ACCOUNT.exec(String(username)) ?? [];
   const [name] = listOf(mapOf(extra)['authentication.kubernetes.io/pod-name']);
   const [podUid] = listOf(mapOf(extra)['authentication.kubernetes.io/pod-uid']);
   if (namespace === undefined || typeof name !== 'string' || typeof podUid !== 'string') return undefined;
   const [node] = listOf(mapOf(extra)['authentication.kubernetes.io/node-name']);
-  return { namespace, name, podUid, ...(typeof node === 'string' && { node }) };
+  return { namespace, name, podUid, serviceAccount, ...(typeof node === 'string' && { node }) };
 }

@@ -13,6 +13,7 @@ import { readReply } from '../../../lib/wire/reply-message.ts';
 import { toReportMessage } from '../../../lib/wire/report-message.ts';
 import type { ApprovalReply } from '../../../proto/gen/flyball/v1/approval_pb.ts';
 import type {
+  GatewayPeer,
   Labels,
   Owners,
   UsageStored,
@@ -50,6 +51,7 @@ export type ControlListener = {
   labels?(received: Labels): Promise<AppliedLabels>;
   prices?(compressed: Uint8Array): void;
   approvalReply?(reply: ApprovalReply): void;
+  gatewayPeers?(stream: ReplicaStream, peers: readonly GatewayPeer[]): void;
   usageStored?(stored: UsageStored): void;
   /** Called when the owners, or the streams to them, have changed. */
   changed(): void;
@@ -265,6 +267,9 @@ export class ControlLink {
         return;
       case 'usageStored':
         listener.usageStored?.(message.value);
+        return;
+      case 'gatewayPeers':
+        listener.gatewayPeers?.(stream, message.value.peers);
         return;
       case 'lateReply':
         listener.lateReply(message.value);

@@ -58,6 +58,7 @@ export class ReplicaStream {
   /** These fields come from the replica's welcome message. */
   storesTasks = false;
   storesOpenJobs = false;
+  listsGatewayPeers = false;
   sidecarSettings = '';
   resumeAt: Pick<Welcome, 'healthPort' | 'isOnCluster'> | undefined;
   keepsApprovals = false;
@@ -141,6 +142,7 @@ export class ReplicaStream {
         this.storesTasks = message.value.storesTasks;
         this.storesOpenJobs = message.value.storesOpenJobs;
         this.sidecarSettings = message.value.sidecarSettings;
+        this.listsGatewayPeers = message.value.listsGatewayPeers;
         this.resumeAt = message.value;
         this.keepsApprovals = message.value.keepsApprovals;
         this.reportEveryMs = message.value.reportEveryMs;

@@ -9,20 +9,8 @@ import { createClock } from '../../../lib/runtime/clock.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
 import { requestProblem } from '../../../lib/runtime/request-problem.ts';
 import { malformed, randomJitter } from '../../call/denials.ts';
-import {
-  bindToHop,
-  denyHop,
-  type Hop,
-  hasBody,
-  NO_BODY_HEADER,
-  nextFields,
-  passResponse,
-  passSocket,
-  RESEND_HEADER,
-  SERVER_OPTIONS,
-  serveHops,
-  TOKEN_HEADER,
-} from './hop.ts';
+import { denyHop, type Hop, NO_BODY_HEADER, SERVER_OPTIONS, serveHops, TOKEN_HEADER } from './hop.ts';
+import { offer, toOfferFields } from './offer.ts';
 import { describeFailure, type LinkSettings, openServerLink, type ServerLink } from './server-link.ts';
 
 /**
@@ -32,13 +20,6 @@ import { describeFailure, type LinkSettings, openServerLink, type ServerLink } f
 const MAX_WAIT_MS = 180_000;
 const FIRST_PAUSE_MS = 50;
 const MAX_PAUSE_MS = 1_000;
-/**
- * Timeout for the server to accept a request. A connection may have died silently, for example while the laptop was
- * asleep.
- */
-const CONTINUE_MS = 10_000;
-/** Timeout for a WebSocket handshake, which includes the handshake with the provider. */
-const HANDSHAKE_MS = 60_000;
 const MAX_KEPT_BYTES = 128 * 2 ** 20;
 
 export type TeamRelay = { readonly url: URL; close(): void };
@@ -111,53 +92,20 @@ async function relay(hop: Hop, context: RelayContext): Promise<void> {
  * Sends the request once. If it failed and was certainly not executed, resolves to the cause of the failure, and the
  * request can be resent.
  */
-function attempt(hop: Hop, body: BufferedBody, { link, waiting }: RelayContext): Promise<string | undefined> {
-  const { request, response, isSocket } = hop;
-  const sent = link.send(request.method ?? '', request.url ?? '', toServerFields(hop));
-  const timer = setTimeout(() => sent.destroy(new Error()), isSocket ? HANDSHAKE_MS : CONTINUE_MS);
-  bindToHop(hop, sent);
-  let state: 'offered' | 'taken' | 'answered' = 'offered';
-  return new Promise<string | undefined>((resolve) => {
-    const onResponse = (): void => {
-      waiting(undefined);
-      resolve(undefined);
-    };
-    sent.once('continue', () => {
-      state = 'taken';
-      clearTimeout(timer);
-      body.sendTo(sent);
-    });
-    sent.once('upgrade', (upstreamResponse, socket, early) => {
-      passSocket(hop, upstreamResponse, socket, early);
-      onResponse();
-    });
-    sent.once('response', (upstreamResponse) => {
-      state = 'answered';
-      if (upstreamResponse.headers[RESEND_HEADER] === undefined || !body.isKept) {
-        passResponse(hop, upstreamResponse);
-        return onResponse();
-      }
-      request.unpipe(sent);
-      sent.destroy();
-      resolve('the server is shutting down');
-    });
-    sent.on('error', (error) => {
-      // The call may have been executed, so close the connection as if the provider's connection had failed.
-      if (state === 'taken') response.destroy();
-      resolve(state === 'offered' ? describeFailure(error) : undefined);
-    });
-    if (isSocket) sent.end();
-    else sent.flushHeaders();
-  }).finally(() => clearTimeout(timer));
-}
-
-function toServerFields(hop: Hop): string[] {
-  const own = [TOKEN_HEADER, NO_BODY_HEADER];
-  if (hop.isSocket) return nextFields(hop, own);
-  const expect = ['expect', '100-continue'];
-  if (hasBody(hop.request)) return [...nextFields(hop, own), ...expect];
-  const empty = ['transfer-encoding', 'chunked', NO_BODY_HEADER, 'true'];
-  return [...nextFields(hop, [...own, 'content-length']), ...expect, ...empty];
+async function attempt(
+  hop: Hop,
+  body: BufferedBody,
+  { link, waiting }: RelayContext,
+): Promise<string | undefined> {
+  const { method = '', url = '' } = hop.request;
+  const outcome = await offer(
+    hop,
+    link.send(method, url, toOfferFields(hop, [TOKEN_HEADER, NO_BODY_HEADER])),
+    body,
+  );
+  if (outcome instanceof Error) return describeFailure(outcome);
+  if (outcome === 'responded') waiting(undefined);
+  return outcome === 'stopping' ? 'the server is shutting down' : undefined;
 }
 
 /** The remaining memory budget for one relay's buffered bodies. */

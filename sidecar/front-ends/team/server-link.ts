@@ -58,8 +58,7 @@ export async function openServerLink(
         method,
         path,
         headers: [...fields, ...(token.current === undefined ? [] : [TOKEN_HEADER, token.current])],
-        // With Expect, Node writes headers in the socket's encoding, and UTF-8 would change the bytes of their values.
-      }).once('socket', (socket) => socket.setDefaultEncoding('latin1')),
+      }),
     close: () => agent.current.destroy(),
   };
   const problem = await probe(link).catch((error: Error) => `is unavailable: ${describeFailure(error)}`);

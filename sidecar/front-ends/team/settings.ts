@@ -42,6 +42,18 @@ export const SERVER_SETTINGS = {
     parser: string('FILE'),
     doc: 'Revocation list for --listen, one entry per line: a user, the id or email of a token, or a certificate serial number.',
   },
+  peerListen: {
+    flag: '--peer-listen',
+    env: 'FLYBALL_TEAM_PEER_LISTEN',
+    parser: hostPort(),
+    doc: "With --control, the address at which the gateway's other replicas reach this one. By default, a free port on the host of --listen. For the host *, they use this machine's first network address.",
+  },
+  peerGroup: {
+    flag: '--peer-group',
+    env: 'FLYBALL_TEAM_PEER_GROUP',
+    parser: string('NAME'),
+    doc: 'With --control, servers in one namespace with the same name here are replicas of one gateway. By default, those with the same keys, labels and upstreams are.',
+  },
 } as const satisfies SettingsTable;
 
 export const MEMBER_SETTINGS = {
@@ -86,6 +98,9 @@ export function serverProblem(
   { awsSigning, plainHttp }: Pick<SidecarSettings & ServerSettings, 'awsSigning' | 'plainHttp'>,
 ): string | undefined {
   if (!given.has('listen')) return withoutEffect(given, SERVER_SETTINGS, '--listen HOST:PORT');
+  const { peerListen, peerGroup } = SERVER_SETTINGS;
+  const unused = withoutEffect(given, { peerListen, peerGroup }, '--control URL');
+  if (unused !== undefined && !given.has('control')) return unused;
   if (awsSigning === 'any')
     return "--listen cannot be combined with --aws-signing any, which would let every member use this machine's AWS credentials; have members use Bedrock API keys instead";
   const tlsSetting = given.get('tlsCert') ?? given.get('tlsKey') ?? given.get('clientCa');

@@ -28,6 +28,8 @@ import {
 import type { Member, MemberAccess } from './member-access.ts';
 import { type MemberRoute, memberRouteOf, type PassedRoute } from './member-request.ts';
 import type { MemberViews } from './member-views.ts';
+import type { Load } from './peers/drain.ts';
+import { MEMBER_HEADER, type Router } from './peers/router.ts';
 import type { Pems } from './pem-files.ts';
 import type { UserPasses } from './user-passes.ts';
 
@@ -49,9 +51,16 @@ export type TeamGateParts = {
   readonly access: MemberAccess;
   readonly passes: UserPasses;
   readonly views: MemberViews;
+  readonly router: Router;
 };
 
-type OpenRequest = { readonly member: Member; readonly agent: string | undefined; readonly socket: Socket };
+type OpenRequest = {
+  readonly member: Member;
+  /** Set once the request goes to this replica's sidecar. */
+  passed?: PassedRoute;
+  readonly socket: Socket;
+  readonly response: Hop['response'];
+};
 
 export class TeamGate {
   readonly #parts: TeamGateParts;
@@ -62,6 +71,8 @@ export class TeamGate {
   /** For each connection, the client CAs that were used to verify it. */
   readonly #caOf = new WeakMap<Socket, string | undefined>();
   #ca: string | undefined;
+  #accepted = 0;
+  #isDraining = false;
   #isStopping = false;
 
   /** Serves plain HTTP if `pems` has no certificate. */
@@ -81,6 +92,7 @@ export class TeamGate {
     this.#server = pems.cert === undefined ? createPlainServer(options) : new TlsServer(options);
     this.#server.maxConnections = MAX_CONNECTIONS;
     this.#server.on('connection', (socket: Socket) => {
+      this.#accepted += 1;
       this.#sockets.add(socket.once('close', () => this.#sockets.delete(socket)));
     });
     this.#server.prependListener('secureConnection', (socket) => this.#caOf.set(socket, this.#ca));
@@ -108,13 +120,30 @@ export class TeamGate {
     for (const { member, socket } of this.#open) if (this.#parts.access.isRevoked(member)) socket.destroy();
   }
 
-  /** Stops accepting calls, lets `closeSidecar` drain the open ones, and closes all connections. */
-  async close(closeSidecar: () => Promise<void>): Promise<void> {
+  get load(): Load {
+    return { calls: this.#open.size, connections: this.#sockets.size, accepted: this.#accepted };
+  }
+
+  /** Serves a request that a peer has authenticated and forwarded. */
+  async serveForwarded(hop: Hop, member: Member): Promise<void> {
+    // If only this replica knows of a revocation yet, the peer decides.
+    if (this.#isStopping || this.#parts.access.isRevoked(member)) return this.#requestResend(hop);
+    this.#serveHere(hop, await this.#accept(hop, member));
+  }
+
+  /** Ends each client connection after its next response. Once `drained` resolves, stops accepting calls. */
+  async drain(drained: Promise<void>): Promise<void> {
+    this.#isDraining = true;
+    for (const { response } of this.#open) response.shouldKeepAlive = false;
+    await drained;
     this.#isStopping = true;
     // Use the `close` of node:net, because the one of node:http also destroys connections that still have bytes to
     // write.
     NetServer.prototype.close.call(this.#server);
-    await closeSidecar();
+  }
+
+  /** Closes all connections. Call it after `drain`, once the sidecar has stopped. */
+  async close(): Promise<void> {
     for (let ms = 0; this.#open.size > 0 && ms < LAST_BYTES_MS; ms += POLL_MS)
       await sleep(this.#parts.clock, POLL_MS);
     for (const socket of this.#sockets) socket.destroy();
@@ -125,6 +154,7 @@ export class TeamGate {
     const { request, response } = hop;
     const member = await this.#parts.access.memberOf(request);
     if (request.socket.destroyed) return;
+    if (this.#isDraining) response.shouldKeepAlive = false;
     if (this.#isStopping || this.#caOf.get(request.socket) !== this.#ca) {
       response.shouldKeepAlive = false;
       return this.#requestResend(hop);
@@ -133,24 +163,37 @@ export class TeamGate {
       response.shouldKeepAlive = false;
       return denyHop(hop, identityInvalid(member));
     }
-    const route = memberRouteOf(hop, member, this.#parts.resolve, this.#server instanceof TlsServer);
-    if (route.kind === 'denied') return denyHop(hop, route.denial);
-    return route.kind === 'passed' ? this.#admit(hop, member, route) : this.#show(hop, member, route);
+    const open = await this.#accept(hop, member);
+    if (!(await this.#parts.router.forward(hop, member))) this.#serveHere(hop, open);
   }
 
-  async #admit(hop: Hop, member: Member, route: PassedRoute): Promise<void> {
-    const { agent } = route;
+  /** Tracks a request. If it is an offer, accepts it and waits for its body to begin. */
+  async #accept(hop: Hop, member: Member): Promise<OpenRequest> {
     const { request, response } = hop;
-    if (member.agent !== undefined) this.#parts.roster.registerVerified(member.agent);
-    const nameProblem = agent && this.#parts.roster.registerFor(member.user, agent);
-    if (nameProblem) return denyHop(hop, identityInvalid(nameProblem));
-    this.#track(hop, { member, agent, socket: request.socket });
+    const open = { member, socket: request.socket, response };
+    this.#track(hop, open);
     if (request.headers.expect !== undefined && !hop.isSocket) {
       response.writeContinue();
       await once(request, 'readable');
     }
-    if (this.#isStopping) this.#requestResend(hop);
-    else if (!request.socket.destroyed) this.#pass(hop, member, route);
+    return open;
+  }
+
+  #serveHere(hop: Hop, open: OpenRequest): void {
+    const route = memberRouteOf(hop, open.member, this.#parts.resolve, this.#server instanceof TlsServer);
+    if (route.kind === 'denied') denyHop(hop, route.denial);
+    else if (route.kind === 'passed') this.#admit(hop, open, route);
+    else this.#show(hop, open.member, route);
+  }
+
+  #admit(hop: Hop, open: OpenRequest, route: PassedRoute): void {
+    const { member, socket } = open;
+    open.passed = route;
+    if (member.agent !== undefined) this.#parts.roster.registerVerified(member.agent);
+    const nameProblem = route.agent && this.#parts.roster.registerFor(member.user, route.agent);
+    if (nameProblem) denyHop(hop, identityInvalid(nameProblem));
+    else if (this.#isStopping) this.#requestResend(hop);
+    else if (!socket.destroyed) this.#pass(hop, member, route);
   }
 
   /**
@@ -177,7 +220,9 @@ export class TeamGate {
       respond(hop, views.decision(user, route.id, bound));
       return;
     }
-    const own = [...this.#open].filter(({ member, agent }) => member.user === user && agent === route.agent);
+    const own = [...this.#open].filter(
+      ({ member, passed }) => member.user === user && passed !== undefined && passed.agent === route.agent,
+    );
     respond(hop, views.usage(user, route.agent, own.length, route.run));
   }
 
@@ -185,7 +230,7 @@ export class TeamGate {
     const { request, response } = hop;
     const pass = this.#parts.passes.issue(user, claims);
     response.once('close', pass.forget);
-    const headers = [...withoutFields(fields, [pass.field[0]]), ...pass.field];
+    const headers = [...withoutFields(fields, [pass.field[0], MEMBER_HEADER]), ...pass.field];
     const { method } = request;
     const sent = send({
       host: '127.0.0.1',
@@ -200,6 +245,7 @@ export class TeamGate {
       passSocket(hop, upstreamResponse, socket, early),
     );
     sent.once('response', (upstreamResponse) => {
+      this.#parts.router.recordIds(upstreamResponse);
       // Trust this header only during a shutdown. An upstream cannot send it, but outside a shutdown it may come from a
       // task's stored result.
       const isUnsent = this.#isStopping && upstreamResponse.headers['flyball-reason'] === 'SHUTTING_DOWN';

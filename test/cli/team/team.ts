@@ -28,8 +28,8 @@ export function chat(
   return sendCall(`${base}/openai/v1/chat/completions`, body, headers);
 }
 
-export async function startTeam(
-  policy: string,
+/** Creates the files and the provider that any number of servers share. */
+export async function prepareTeam(
   words: readonly string[] = [],
   options: ProviderOptions = {},
   moreEnv: NodeJS.ProcessEnv = {},
@@ -39,7 +39,7 @@ export async function startTeam(
   const tls = await authority.issue('server');
   const { publicKey, privateKey } = generateKeyPairSync('ed25519');
   const keys = publicKey.export({ type: 'spki', format: 'pem' });
-  const folder = createFolder({ 'policy.yaml': policy, 'keys.pem': keys, revoked: '' });
+  const folder = createFolder({ 'keys.pem': keys, revoked: '' });
   const env = {
     ...moreEnv,
     OPENAI_BASE_URL: provider.openaiBaseUrl,
@@ -47,31 +47,22 @@ export async function startTeam(
     GOOGLE_GEMINI_BASE_URL: provider.geminiBaseUrl,
   };
   const flags = [
-    ...[
-      '--policies',
-      folder.pathOf('policy.yaml'),
-      ...(words.includes('--user-keys') ? [] : ['--user-keys', folder.pathOf('keys.pem')]),
-      '--page-port',
-      'off',
-    ],
+    ...(words.includes('--user-keys') ? [] : ['--user-keys', folder.pathOf('keys.pem')]),
     ...['--tls-cert', tls.certFile, '--tls-key', tls.keyFile, '--client-ca', authority.certFile],
     ...['--revoked', folder.pathOf('revoked'), '--upstream', `tools=${provider.url}/tools`, ...words],
   ];
-  const start = async (port: string) => {
-    const server = await startServe([...flags, '--listen', `127.0.0.1:${port}`], env);
+  const start = async (port: string, more: readonly string[]) => {
+    const server = await startServe([...more, ...flags, '--listen', `127.0.0.1:${port}`], env);
     const said = await server.said('-- COMMAND\n').then(() => server.said('can connect at'));
     return { server, url: new URL(/can connect at (\S+)/.exec(said)?.[1] ?? '') };
   };
-  // During a restart, an OS-assigned port could be taken by another test.
-  const { server, url } = await start(String(await findFreePort()));
-  const team = {
+  return {
     provider,
     authority,
     tls,
     folder,
     env,
-    server,
-    url,
+    start,
     /** Writes the file USER.token, and returns its path. */
     tokenFile: async (
       user: string,
@@ -83,24 +74,46 @@ export async function startTeam(
       folder.write(`${user}.token`, await token.setExpirationTime(expires).sign(key));
       return folder.pathOf(`${user}.token`);
     },
+    remove: async () => {
+      await provider.close();
+      for (const each of [folder, authority]) each.remove();
+    },
+  };
+}
+
+export async function startTeam(
+  policy: string,
+  words: readonly string[] = [],
+  options: ProviderOptions = {},
+  moreEnv: NodeJS.ProcessEnv = {},
+) {
+  const { start, remove, ...prepared } = await prepareTeam(words, options, moreEnv);
+  const { folder, authority } = prepared;
+  folder.write('policy.yaml', policy);
+  const flags = ['--policies', folder.pathOf('policy.yaml'), '--page-port', 'off'];
+  // During a restart, an OS-assigned port could be taken by another test.
+  const { server, url } = await start(String(await findFreePort()), flags);
+  const team = {
+    ...prepared,
+    server,
+    url,
     relay: (given: LinkSettings, maxWaitMs?: number) => openRelay(url, authority, given, maxWaitMs),
     /** Starts the next server on the same port, once this one has ended. */
     startAgain: async () => {
       await team.server.finished;
-      team.server = (await start(url.port)).server;
+      team.server = (await start(url.port, flags)).server;
     },
     close: async () => {
       team.server.process.kill('SIGKILL');
       await team.server.finished;
-      await provider.close();
-      for (const each of [folder, authority]) each.remove();
+      await remove();
     },
   };
   return team;
 }
 
 /** `base` is the base URL for the agent `coder`. */
-async function openRelay(url: URL, authority: Authority, given: LinkSettings, maxWaitMs?: number) {
+export async function openRelay(url: URL, authority: Authority, given: LinkSettings, maxWaitMs?: number) {
   const said: string[] = [];
   const relay = await startRelay(
     url,

@@ -21,7 +21,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file flyball/v1/control_service.proto.
  */
 export const file_flyball_v1_control_service: GenFile = /*@__PURE__*/
-  fileDesc("CiBmbHliYWxsL3YxL2NvbnRyb2xfc2VydmljZS5wcm90bxIKZmx5YmFsbC52MSKLBQoOQ29ubmVjdFJlcXVlc3QSIgoFaGVsbG8YASABKAsyES5mbHliYWxsLnYxLkhlbGxvSAASNwoQcG9saWNpZXNfYXBwbGllZBgCIAEoCzIbLmZseWJhbGwudjEuUG9saWNpZXNBcHBsaWVkSAASKQoGcmVwb3J0GAMgASgLMhcuZmx5YmFsbC52MS5TaGFyZFJlcG9ydEgAEi8KDG93bmVyc190YWtlbhgEIAEoCzIXLmZseWJhbGwudjEuT3duZXJzVGFrZW5IABI0Cgx0YXNrX3JlcXVlc3QYBSABKAsyHC5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcXVlc3RIABIsCgpxdWFyYW50aW5lGDwgASgLMhYuZmx5YmFsbC52MS5RdWFyYW50aW5lSAASJwoHcnVuYXdheRiMASABKAsyEy5mbHliYWxsLnYxLlJ1bmF3YXlIABI3ChBhcHByb3ZhbF9yZXF1ZXN0GFAgASgLMhsuZmx5YmFsbC52MS5BcHByb3ZhbFJlcXVlc3RIABIoCgV1c2FnZRh4IAEoCzIXLmZseWJhbGwudjEuVXNhZ2VSZXBvcnRIABIoCghhY3Rpdml0eRh5IAEoCzIULmZseWJhbGwudjEuQWN0aXZpdHlIABIuCgtwb2RfdHJhZmZpYxi0ASABKAsyFi5mbHliYWxsLnYxLlBvZFRyYWZmaWNIABI0Cg5sYWJlbHNfYXBwbGllZBjwASABKAsyGS5mbHliYWxsLnYxLkxhYmVsc0FwcGxpZWRIABI1CgxsYXRlX3JlcXVlc3QYrAIgASgLMhwuZmx5YmFsbC52MS5MYXRlU3RvcmVSZXF1ZXN0SABCCQoHbWVzc2FnZSKLAQoKUG9kVHJhZmZpYxIVCg1jaGFuZ2VkX2F0X21zGAEgASgDEiIKBHBhc3QYAiABKAsyFC5mbHliYWxsLnYxLlNpZ2h0aW5nEikKC21heV9nb19wYXN0GAMgASgLMhQuZmx5YmFsbC52MS5TaWdodGluZxIXCg91bnVzZWRfc2luY2VfbXMYBCABKAMiLQoIU2lnaHRpbmcSEAoIdXBzdHJlYW0YASABKAkSDwoHYWRkcmVzcxgCIAEoCSI5CgdSdW5hd2F5EgwKBHJ1bGUYASABKAkSDQoFYWdlbnQYAiABKAkSEQoJc2VudGVuY2VzGAMgASgJIigKC1VzYWdlUmVwb3J0EgsKA3NlcRgBIAEoAxIMCgRzdW1zGAIgASgJIjMKC1VzYWdlU3RvcmVkEgsKA3NlcRgBIAEoAxIXCg9yZXBvcnRfZXZlcnlfbXMYAiABKA0iGgoIQWN0aXZpdHkSDgoGYWdlbnRzGAEgASgJIj0KClF1YXJhbnRpbmUSDwoHcnVuYXdheRgBIAEoCRIOCgZwb2xpY3kYAiABKAkSDgoGcmVhc29uGAMgASgJIv4DCg9Db25uZWN0UmVzcG9uc2USJgoHd2VsY29tZRgBIAEoCzITLmZseWJhbGwudjEuV2VsY29tZUgAEigKCHBvbGljaWVzGAIgASgLMhQuZmx5YmFsbC52MS5Qb2xpY2llc0gAEiQKBm93bmVycxgDIAEoCzISLmZseWJhbGwudjEuT3duZXJzSAASJwoFcmVwbHkYBCABKAsyFi5mbHliYWxsLnYxLlNoYXJkUmVwbHlIABIwCgp0YXNrX3JlcGx5GAUgASgLMhouZmx5YmFsbC52MS5UYXNrU3RvcmVSZXBseUgAEiIKBXN0b3BzGAYgASgLMhEuZmx5YmFsbC52MS5TdG9wc0gAEjMKDmFwcHJvdmFsX3JlcGx5GFAgASgLMhkuZmx5YmFsbC52MS5BcHByb3ZhbFJlcGx5SAASLwoMdXNhZ2Vfc3RvcmVkGHggASgLMhcuZmx5YmFsbC52MS5Vc2FnZVN0b3JlZEgAEikKBnByaWNlcxi0ASABKAsyFi5mbHliYWxsLnYxLkxpc3RQcmljZXNIABIlCgZsYWJlbHMY8AEgASgLMhIuZmx5YmFsbC52MS5MYWJlbHNIABIxCgpsYXRlX3JlcGx5GKwCIAEoCzIaLmZseWJhbGwudjEuTGF0ZVN0b3JlUmVwbHlIAEIJCgdtZXNzYWdlIosBCgZMYWJlbHMSKAoDcG9kGAEgASgLMhsuZmx5YmFsbC52MS5WZXJzaW9uZWRMYWJlbHMSLgoJbmFtZXNwYWNlGAIgASgLMhsuZmx5YmFsbC52MS5WZXJzaW9uZWRMYWJlbHMSJwoHY2xhaW1lZBgDIAEoCzIWLmZseWJhbGwudjEuQWdlbnROYW1lcyIqCgpBZ2VudE5hbWVzEg0KBWFnZW50GAEgASgJEg0KBWFsaWFzGAIgASgJIooBCg9WZXJzaW9uZWRMYWJlbHMSNwoGbGFiZWxzGAEgAygLMicuZmx5YmFsbC52MS5WZXJzaW9uZWRMYWJlbHMuTGFiZWxzRW50cnkSDwoHdmVyc2lvbhgCIAEoBBotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIl8KDUxhYmVsc0FwcGxpZWQSDgoGZGlnZXN0GAEgASgJEhUKDWNoYW5nZWRfYXRfbXMYAiABKAMSJwoHY2xhaW1lZBgDIAEoCzIWLmZseWJhbGwudjEuQWdlbnROYW1lcyIgCgpMaXN0UHJpY2VzEhIKCmNvbXByZXNzZWQYASABKAwizQEKBUhlbGxvEhAKCGluc3RhbmNlGAEgASgJEgwKBG5hbWUYAiABKAkSEQoJbmFtZXNwYWNlGAMgASgJEg0KBWFnZW50GAQgASgJEg8KB3ZlcnNpb24YBSABKAkSDwoHbGluZWFnZRgGIAEoCRIQCghyZXZpc2lvbhgHIAEoAxINCgVwbGFjZRgIIAEoCRIWCg1wcmljZXNfZGlnZXN0GLQBIAEoCRIXCg5mb2xsb3dzX2xhYmVscxjwASABKAgSDgoFc3RvcHMYrAIgASgJItUBCgdXZWxjb21lEg8KB3JlcGxpY2EYASABKAkSDwoHbGluZWFnZRgCIAEoCRIUCgxzdG9yZXNfdGFza3MYAyABKAgSGQoQc2lkZWNhcl9zZXR0aW5ncxiqASABKAkSFwoPa2VlcHNfYXBwcm92YWxzGFAgASgIEhMKC2hlYWx0aF9wb3J0GG4gASgNEhUKDWlzX29uX2NsdXN0ZXIYbyABKAgSFwoPcmVwb3J0X2V2ZXJ5X21zGHggASgNEhkKEHN0b3Jlc19vcGVuX2pvYnMYrAIgASgIIj8KCFBvbGljaWVzEhAKCHJldmlzaW9uGAEgASgDEg4KBmRpZ2VzdBgCIAEoCRIRCglkb2N1bWVudHMYAyADKAkiFQoFU3RvcHMSDAoEbGlzdBgBIAEoCSI0Cg9Qb2xpY2llc0FwcGxpZWQSEAoIcmV2aXNpb24YASABKAMSDwoHcHJvYmxlbRgCIAEoCSJ6CgZPd25lcnMSEAoIcmV2aXNpb24YASABKAMSJQoIcmVwbGljYXMYAiADKAsyEy5mbHliYWxsLnYxLlJlcGxpY2ESJQoGc2hhcmRzGAMgAygLMhUuZmx5YmFsbC52MS5Pd25lcnNoaXASEAoIc2lkZWNhcnMYBCABKA0iLgoLT3duZXJzVGFrZW4SEAoIcmV2aXNpb24YASABKAMSDQoFYXNrZWQYAiADKA0iKAoHUmVwbGljYRIMCgRuYW1lGAEgASgJEg8KB2FkZHJlc3MYAiABKAkiOgoJT3duZXJzaGlwEg0KBXNoYXJkGAEgASgNEg8KB3JlcGxpY2EYAiABKAkSDQoFZXBvY2gYAyABKAMigAQKC1NoYXJkUmVwb3J0Eg0KBXNoYXJkGAEgASgNEg0KBWVwb2NoGAIgASgDEg8KB3Nlc3Npb24YAyABKA0SCwoDc2VxGAQgASgDEg8KB2RlY2lkZWQYBSADKAMSEwoLZW5kZWRfYmVsb3cYBiABKAMSHQoEYXNrcxgHIAMoCzIPLmZseWJhbGwudjEuQXNrEiAKBGVuZHMYCCADKAsyEi5mbHliYWxsLnYxLkFza0VuZBIlCgd0b3BfdXBzGAkgAygLMhQuZmx5YmFsbC52MS5Bc2tUb3BVcBInCgZsZWFzZXMYCiADKAsyFy5mbHliYWxsLnYxLkxlYXNlUmVwb3J0Eg8KB2xlYXZpbmcYCyABKAgSEAoIcmV2aXNpb24YDCABKAMSFAoMdG9sZF9ydW5uaW5nGA0gASgIEicKBnNoYXJlcxgOIAMoCzIXLmZseWJhbGwudjEuU2hhcmVSZXBvcnQSMAoLZXF1YWxfcGFydHMYDyADKAsyGy5mbHliYWxsLnYxLkVxdWFsUGFydFJlcG9ydBIQCghwcmlvcml0eRgoIAEoCRIYChBjbHVzdGVyX3ByaW9yaXR5GCkgASgJEiwKC3Nsb3Rfc2hhcmVzGCogAygLMhcuZmx5YmFsbC52MS5TaGFyZVJlcG9ydBIQCghkZWxheV9tcxgrIAEoDSKEAQoPRXF1YWxQYXJ0UmVwb3J0EgwKBHJ1bGUYASABKAkSDwoHc2Vzc2lvbhgCIAEoAxINCgVhY2tlZBgDIAEoAxIMCgRwYXJ0GAQgASgBEgwKBGlkbGUYBSABKAgSEQoJc2lsZW50X21zGAYgASgDEhQKDHNwZW50X2JlZm9yZRgHIAEoAyLjAwoLU2hhcmVSZXBvcnQSDgoGYnVja2V0GAEgASgDEh0KBGNhbGwYAiABKAsyDy5mbHliYWxsLnYxLkFzaxIPCgdzZXNzaW9uGAMgASgDEg0KBWFja2VkGAQgASgDEhQKDGxlYXNlZF90b3RhbBgFIAEoAxIQCghyZXR1cm5lZBgGIAEoAxINCgVsZXZlbBgHIAEoAxIQCghyZWZ1bmRlZBgIIAEoAxIVCg1yZWZ1bmRfYWdlX21zGAkgASgDEgwKBHBhcnQYCiABKAESDwoHdHlwaWNhbBgLIAEoARIMCgRpZGxlGAwgASgIEgwKBG92ZXIYDSABKAgSDwoHbGFyZ2VzdBgOIAEoARIVCg1wZXJpb2RfZW5kX21zGA8gASgDEgsKA3NlcRgRIAEoAxIQCghyZWZpbGxlZBgSIAEoAxIWCg5yZWZpbGxlZF9rbm93bhgTIAEoAxIVCg1zcGVudF91bmtub3duGBQgASgDEhAKCHBlcnNpc3RzGBUgASgIEhQKB3NldHRsZWQYFiABKANIAIgBARIMCgRvcGVuGBcgASgDEhUKCHJlbGVhc2VkGBggASgDSAGIAQFCCgoIX3NldHRsZWRCCwoJX3JlbGVhc2VkSgQIEBARUghhbG9uZV9tcyKCBAoDQXNrEgoKAmlkGAEgASgDEg0KBXJ1bGVzGAIgAygJEg4KBnRlbmFudBgDIAEoCRINCgVhZ2VudBgEIAEoCRIUCgxhZ2VudF9saXN0ZWQYBSABKAgSDAoEdXNlchgGIAEoCRIVCg11c2VyX3ZlcmlmaWVkGAcgASgIEg8KB3Nlc3Npb24YCCABKAkSDAoEdG9vbBgJIAEoCRINCgVtb2RlbBgKIAEoCRIQCgh1cHN0cmVhbRgLIAEoCRILCgNwb2QYDCABKAkSFAoLcG9kX3Nlc3Npb24Y3AEgASgIEg8KB2Nvc3RfYXQYDSADKA0SFAoMY29zdF9hbW91bnRzGA4gAygBEhAKCG1ldGVyaW5nGA8gASgJEhMKC21heF9ob2xkX21zGBAgASgNEhMKC2NhbGxlcl9oYXNoGBEgASgHEg8KB3J1bm5pbmcYEiABKAgSDwoHcGF0aWVudBgTIAEoCBIlCgZvdXRwdXQYFCABKAsyFS5mbHliYWxsLnYxLk91dHB1dENhcBISCgpoZWxkX2ZpcnN0GBUgASgIEgwKBHN1bXMYWiADKAESKAoEa2V5cxj6ASADKAsyGS5mbHliYWxsLnYxLkFzay5LZXlzRW50cnkaKwoJS2V5c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEihAEKCU91dHB1dENhcBIOCgZ0b2tlbnMYASABKAESDQoFbGVhc3QYAiABKAESFAoMbGVhc3RfYmVzaWRlGAMgASgBEgwKBGtlcHQYBCABKAgSFAoMaW5wdXRfbWljcm9zGAUgASgBEh4KFm91dHB1dF9taWNyb3NfcGVyX210b2sYBiABKAEiIgoGQXNrRW5kEgoKAmlkGAEgASgDEgwKBHVzZWQYAiADKAEiOQoIQXNrVG9wVXASCgoCaWQYASABKAMSEwoLdXNlZF9zb19mYXIYAiADKAESDAoEaGVsZBgDIAMoASIwCgpCdWNrZXRQYXJ0EhMKC21pbGxpX3Blcl9zGAEgASgDEg0KBWJ1cnN0GAIgASgDIncKCUhlbGRMZWFzZRIdCgRjYWxsGAEgASgLMg8uZmx5YmFsbC52MS5Bc2sSJAoEcGFydBgCIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydBIlCgVmbG9vchgDIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydCLBAQoLTGVhc2VSZXBvcnQSDgoGYnVja2V0GAEgASgDEiUKBmJlZm9yZRgCIAEoCzIVLmZseWJhbGwudjEuSGVsZExlYXNlEhEKCWxlYXNlX3NlcRgDIAEoAxIQCghyZXR1cm5lZBgEIAEoAxIaChJkZW1hbmRfbWlsbGlfcGVyX3MYBSABKAMSGAoQc3VyZV9taWxsaV9wZXJfcxgGIAEoAxIRCgljYWxsX3NpemUYByABKAMSDQoFbGV2ZWwYCCABKAMi6wIKClNoYXJkUmVwbHkSDQoFc2hhcmQYASABKA0SDQoFZXBvY2gYAiABKAMSDwoHc2Vzc2lvbhgDIAEoDRITCgtpbl9yZXBseV90bxgEIAEoAxImCgdhbnN3ZXJzGAUgAygLMhUuZmx5YmFsbC52MS5Bc2tBbnN3ZXISDQoFZW5kZWQYBiADKAMSIQoGbGVhc2VzGAcgAygLMhEuZmx5YmFsbC52MS5MZWFzZRIhCgZzaGFyZXMYCCADKAsyES5mbHliYWxsLnYxLlNoYXJlEg8KB3NwcmVhZHMYCSABKAgSKgoLZXF1YWxfcGFydHMYCiADKAsyFS5mbHliYWxsLnYxLkVxdWFsUGFydBIOCgZjbG9zZWQYCyADKAMSEQoIaG9sZHNfbXMYmwEgASgNEhQKDGxlYXNlc19zbG90cxgMIAEoCBImCgtzbG90X3NoYXJlcxgNIAMoCzIRLmZseWJhbGwudjEuU2hhcmUiegoJRXF1YWxQYXJ0EgwKBHJ1bGUYASABKAkSDwoHc2Vzc2lvbhgCIAEoAxIOCgZudW1iZXIYAyABKAMSDAoEcGFydBgEIAEoARIPCgdnb29kX21zGAUgASgDEgwKBGNhbG0YBiABKAgSEQoJc2lsZW50X21zGAcgASgDIvsBCgVTaGFyZRIOCgZidWNrZXQYASABKAMSDwoHc2Vzc2lvbhgCIAEoAxIOCgZudW1iZXIYAyABKAMSFAoMbGVhc2VkX3RvdGFsGAQgASgDEgwKBHBhcnQYBSABKAESDQoFc2hhcmUYBiABKAMSDAoEY2FsbRgHIAEoCBIPCgdnb29kX21zGAggASgDEhEKCWVsc2V3aGVyZRgJIAEoAxIUCgxkZW5pZWRfdW5pdHMYCiABKAMSDwoHZGVueV9tcxgLIAEoAxIVCg1wZXJpb2RfZW5kX21zGAwgASgDEg0KBWFzX29mGA0gASgDEg8KB3R1cm5fbXMYDiABKAMi+gEKCUFza0Fuc3dlchIKCgJpZBgBIAEoAxIVCg1yZWZ1c2VkX2NsYXNzGAIgASgJEg4KBnJlYXNvbhgDIAEoCRIPCgd3YWl0X21zGAQgASgDEiUKBmxpbWl0cxgFIAMoCzIVLmZseWJhbGwudjEuTGltaXRMZWZ0Eg8KB2hlbGRfbXMYBiABKAMSDQoFYXNfb2YYByABKAMSFwoKb3V0cHV0X2NhcBgIIAEoAUgAiAEBEhAKCG92ZXJmbG93GAkgASgIEigKBnNoYWRvdxgKIAEoCzIYLmZseWJhbGwudjEuU2hhZG93RGVuaWFsQg0KC19vdXRwdXRfY2FwIn8KDFNoYWRvd0RlbmlhbBIVCg1yZWZ1c2VkX2NsYXNzGAEgASgJEg4KBnJlYXNvbhgCIAEoCRIPCgd3YWl0X21zGAMgASgDEiUKBmxpbWl0cxgEIAMoCzIVLmZseWJhbGwudjEuTGltaXRMZWZ0EhAKCG92ZXJmbG93GAUgASgIIqcBCglMaW1pdExlZnQSDAoEcnVsZRgBIAEoCRIRCglyZW1haW5pbmcYAiABKAESEQoJcmVxdWVzdGVkGAMgASgBEg0KBWFoZWFkGAQgASgBEgwKBGRlYnQYBSABKAESEAoIcmVzZXJ2ZWQYBiABKAESFAoHY2hhcmdlZBgHIAEoAUgAiAEBEhUKDXBlcmlvZF9lbmRfbXMYCCABKAFCCgoIX2NoYXJnZWQiowEKBUxlYXNlEg4KBmJ1Y2tldBgBIAEoAxIRCglsZWFzZV9zZXEYAiABKAMSJAoEcGFydBgDIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydBIlCgVmbG9vchgEIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydBIXCg9hc2tfbWlsbGlfcGVyX3MYBSABKAMSEQoJZWxzZXdoZXJlGAYgASgDImsKC0RyYXdSZXF1ZXN0Eg0KBXNoYXJkGAEgASgNEg8KB3Nlc3Npb24YAiABKAkSEwoLaXNfY29tcGxldGUYAyABKAgSJwoGY2h1bmtzGAQgAygLMhcuZmx5YmFsbC52MS5DaHVua1JlcG9ydCJXCgxEcmF3UmVzcG9uc2USDwoHc2Vzc2lvbhgBIAEoCRInCgZjaHVua3MYAiADKAsyFy5mbHliYWxsLnYxLkNodW5rQW5zd2VyEg0KBW93bmVyGAMgASgJIkYKCUNodW5rTmFtZRIPCgdydWxlX2lkGAEgASgJEgwKBGtpbmQYAiABKAkSCwoDa2V5GAMgAygJEg0KBXBheWVyGAQgASgJIs0BCgtDaHVua1JlcG9ydBIjCgRuYW1lGAEgASgLMhUuZmx5YmFsbC52MS5DaHVua05hbWUSDgoGaG9sZGVyGAIgASgJEhUKDXBlcmlvZF9lbmRfbXMYAyABKAESFAoMbGVhc2VkX3RvdGFsGAQgASgBEhAKCHJldHVybmVkGAUgASgBEgwKBG1vc3QYBiABKAESDQoFbGV2ZWwYByABKAESDAoEZGVidBgIIAEoARIOCgZ3YW50ZWQYCSABKAESDwoHbGFja2luZxgKIAEoASL9AQoLQ2h1bmtBbnN3ZXISIwoEbmFtZRgBIAEoCzIVLmZseWJhbGwudjEuQ2h1bmtOYW1lEg4KBmhvbGRlchgCIAEoCRIVCg1wZXJpb2RfZW5kX21zGAMgASgBEhQKDGxlYXNlZF90b3RhbBgEIAEoARIQCghyZXR1cm5lZBgFIAEoARIMCgRtb3N0GAYgASgBEhUKDWxlYXNlZF9iZWZvcmUYByABKAESDQoFc2hhcmUYCCABKAESEQoJZWxzZXdoZXJlGAkgASgBEhUKCHVudGlsX21zGAogASgBSACIAQESDwoHcmVmdXNhbBgLIAEoCUILCglfdW50aWxfbXMiNAoQU3luY1N0b3BzUmVxdWVzdBIOCgZjb3BpZXMYASABKAkSEAoIaXNfc2F2ZWQYAiABKAgiJAoRU3luY1N0b3BzUmVzcG9uc2USDwoHYWN0aW9ucxgBIAEoCTLdAQoOQ29udHJvbFNlcnZpY2USRgoHQ29ubmVjdBIaLmZseWJhbGwudjEuQ29ubmVjdFJlcXVlc3QaGy5mbHliYWxsLnYxLkNvbm5lY3RSZXNwb25zZSgBMAESOQoERHJhdxIXLmZseWJhbGwudjEuRHJhd1JlcXVlc3QaGC5mbHliYWxsLnYxLkRyYXdSZXNwb25zZRJICglTeW5jU3RvcHMSHC5mbHliYWxsLnYxLlN5bmNTdG9wc1JlcXVlc3QaHS5mbHliYWxsLnYxLlN5bmNTdG9wc1Jlc3BvbnNlYgZwcm90bzM", [file_flyball_v1_approval, file_flyball_v1_late_store, file_flyball_v1_task_store]);
+  fileDesc("CiBmbHliYWxsL3YxL2NvbnRyb2xfc2VydmljZS5wcm90bxIKZmx5YmFsbC52MSK9BQoOQ29ubmVjdFJlcXVlc3QSIgoFaGVsbG8YASABKAsyES5mbHliYWxsLnYxLkhlbGxvSAASNwoQcG9saWNpZXNfYXBwbGllZBgCIAEoCzIbLmZseWJhbGwudjEuUG9saWNpZXNBcHBsaWVkSAASKQoGcmVwb3J0GAMgASgLMhcuZmx5YmFsbC52MS5TaGFyZFJlcG9ydEgAEi8KDG93bmVyc190YWtlbhgEIAEoCzIXLmZseWJhbGwudjEuT3duZXJzVGFrZW5IABI0Cgx0YXNrX3JlcXVlc3QYBSABKAsyHC5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcXVlc3RIABIsCgpxdWFyYW50aW5lGDwgASgLMhYuZmx5YmFsbC52MS5RdWFyYW50aW5lSAASJwoHcnVuYXdheRiMASABKAsyEy5mbHliYWxsLnYxLlJ1bmF3YXlIABI3ChBhcHByb3ZhbF9yZXF1ZXN0GFAgASgLMhsuZmx5YmFsbC52MS5BcHByb3ZhbFJlcXVlc3RIABIoCgV1c2FnZRh4IAEoCzIXLmZseWJhbGwudjEuVXNhZ2VSZXBvcnRIABIoCghhY3Rpdml0eRh5IAEoCzIULmZseWJhbGwudjEuQWN0aXZpdHlIABIuCgtwb2RfdHJhZmZpYxi0ASABKAsyFi5mbHliYWxsLnYxLlBvZFRyYWZmaWNIABI0Cg5sYWJlbHNfYXBwbGllZBjwASABKAsyGS5mbHliYWxsLnYxLkxhYmVsc0FwcGxpZWRIABI1CgxsYXRlX3JlcXVlc3QYrAIgASgLMhwuZmx5YmFsbC52MS5MYXRlU3RvcmVSZXF1ZXN0SAASMAoMZ2F0ZXdheV9wZWVyGOgCIAEoCzIXLmZseWJhbGwudjEuR2F0ZXdheVBlZXJIAEIJCgdtZXNzYWdlIjoKC0dhdGV3YXlQZWVyEg0KBWdyb3VwGAEgASgJEg8KB2FkZHJlc3MYAiABKAkSCwoDa2V5GAMgASgJIjYKDEdhdGV3YXlQZWVycxImCgVwZWVycxgBIAMoCzIXLmZseWJhbGwudjEuR2F0ZXdheVBlZXIiiwEKClBvZFRyYWZmaWMSFQoNY2hhbmdlZF9hdF9tcxgBIAEoAxIiCgRwYXN0GAIgASgLMhQuZmx5YmFsbC52MS5TaWdodGluZxIpCgttYXlfZ29fcGFzdBgDIAEoCzIULmZseWJhbGwudjEuU2lnaHRpbmcSFwoPdW51c2VkX3NpbmNlX21zGAQgASgDIi0KCFNpZ2h0aW5nEhAKCHVwc3RyZWFtGAEgASgJEg8KB2FkZHJlc3MYAiABKAkiOQoHUnVuYXdheRIMCgRydWxlGAEgASgJEg0KBWFnZW50GAIgASgJEhEKCXNlbnRlbmNlcxgDIAEoCSIoCgtVc2FnZVJlcG9ydBILCgNzZXEYASABKAMSDAoEc3VtcxgCIAEoCSIzCgtVc2FnZVN0b3JlZBILCgNzZXEYASABKAMSFwoPcmVwb3J0X2V2ZXJ5X21zGAIgASgNIhoKCEFjdGl2aXR5Eg4KBmFnZW50cxgBIAEoCSI9CgpRdWFyYW50aW5lEg8KB3J1bmF3YXkYASABKAkSDgoGcG9saWN5GAIgASgJEg4KBnJlYXNvbhgDIAEoCSKyBAoPQ29ubmVjdFJlc3BvbnNlEiYKB3dlbGNvbWUYASABKAsyEy5mbHliYWxsLnYxLldlbGNvbWVIABIoCghwb2xpY2llcxgCIAEoCzIULmZseWJhbGwudjEuUG9saWNpZXNIABIkCgZvd25lcnMYAyABKAsyEi5mbHliYWxsLnYxLk93bmVyc0gAEicKBXJlcGx5GAQgASgLMhYuZmx5YmFsbC52MS5TaGFyZFJlcGx5SAASMAoKdGFza19yZXBseRgFIAEoCzIaLmZseWJhbGwudjEuVGFza1N0b3JlUmVwbHlIABIiCgVzdG9wcxgGIAEoCzIRLmZseWJhbGwudjEuU3RvcHNIABIzCg5hcHByb3ZhbF9yZXBseRhQIAEoCzIZLmZseWJhbGwudjEuQXBwcm92YWxSZXBseUgAEi8KDHVzYWdlX3N0b3JlZBh4IAEoCzIXLmZseWJhbGwudjEuVXNhZ2VTdG9yZWRIABIpCgZwcmljZXMYtAEgASgLMhYuZmx5YmFsbC52MS5MaXN0UHJpY2VzSAASJQoGbGFiZWxzGPABIAEoCzISLmZseWJhbGwudjEuTGFiZWxzSAASMQoKbGF0ZV9yZXBseRisAiABKAsyGi5mbHliYWxsLnYxLkxhdGVTdG9yZVJlcGx5SAASMgoNZ2F0ZXdheV9wZWVycxjoAiABKAsyGC5mbHliYWxsLnYxLkdhdGV3YXlQZWVyc0gAQgkKB21lc3NhZ2UiiwEKBkxhYmVscxIoCgNwb2QYASABKAsyGy5mbHliYWxsLnYxLlZlcnNpb25lZExhYmVscxIuCgluYW1lc3BhY2UYAiABKAsyGy5mbHliYWxsLnYxLlZlcnNpb25lZExhYmVscxInCgdjbGFpbWVkGAMgASgLMhYuZmx5YmFsbC52MS5BZ2VudE5hbWVzIioKCkFnZW50TmFtZXMSDQoFYWdlbnQYASABKAkSDQoFYWxpYXMYAiABKAkiigEKD1ZlcnNpb25lZExhYmVscxI3CgZsYWJlbHMYASADKAsyJy5mbHliYWxsLnYxLlZlcnNpb25lZExhYmVscy5MYWJlbHNFbnRyeRIPCgd2ZXJzaW9uGAIgASgEGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiXwoNTGFiZWxzQXBwbGllZBIOCgZkaWdlc3QYASABKAkSFQoNY2hhbmdlZF9hdF9tcxgCIAEoAxInCgdjbGFpbWVkGAMgASgLMhYuZmx5YmFsbC52MS5BZ2VudE5hbWVzIiAKCkxpc3RQcmljZXMSEgoKY29tcHJlc3NlZBgBIAEoDCLNAQoFSGVsbG8SEAoIaW5zdGFuY2UYASABKAkSDAoEbmFtZRgCIAEoCRIRCgluYW1lc3BhY2UYAyABKAkSDQoFYWdlbnQYBCABKAkSDwoHdmVyc2lvbhgFIAEoCRIPCgdsaW5lYWdlGAYgASgJEhAKCHJldmlzaW9uGAcgASgDEg0KBXBsYWNlGAggASgJEhYKDXByaWNlc19kaWdlc3QYtAEgASgJEhcKDmZvbGxvd3NfbGFiZWxzGPABIAEoCBIOCgVzdG9wcxisAiABKAki8wEKB1dlbGNvbWUSDwoHcmVwbGljYRgBIAEoCRIPCgdsaW5lYWdlGAIgASgJEhQKDHN0b3Jlc190YXNrcxgDIAEoCBIZChBzaWRlY2FyX3NldHRpbmdzGKoBIAEoCRIXCg9rZWVwc19hcHByb3ZhbHMYUCABKAgSEwoLaGVhbHRoX3BvcnQYbiABKA0SFQoNaXNfb25fY2x1c3RlchhvIAEoCBIXCg9yZXBvcnRfZXZlcnlfbXMYeCABKA0SGQoQc3RvcmVzX29wZW5fam9icxisAiABKAgSHAoTbGlzdHNfZ2F0ZXdheV9wZWVycxjoAiABKAgiPwoIUG9saWNpZXMSEAoIcmV2aXNpb24YASABKAMSDgoGZGlnZXN0GAIgASgJEhEKCWRvY3VtZW50cxgDIAMoCSIVCgVTdG9wcxIMCgRsaXN0GAEgASgJIjQKD1BvbGljaWVzQXBwbGllZBIQCghyZXZpc2lvbhgBIAEoAxIPCgdwcm9ibGVtGAIgASgJInoKBk93bmVycxIQCghyZXZpc2lvbhgBIAEoAxIlCghyZXBsaWNhcxgCIAMoCzITLmZseWJhbGwudjEuUmVwbGljYRIlCgZzaGFyZHMYAyADKAsyFS5mbHliYWxsLnYxLk93bmVyc2hpcBIQCghzaWRlY2FycxgEIAEoDSIuCgtPd25lcnNUYWtlbhIQCghyZXZpc2lvbhgBIAEoAxINCgVhc2tlZBgCIAMoDSIoCgdSZXBsaWNhEgwKBG5hbWUYASABKAkSDwoHYWRkcmVzcxgCIAEoCSI6CglPd25lcnNoaXASDQoFc2hhcmQYASABKA0SDwoHcmVwbGljYRgCIAEoCRINCgVlcG9jaBgDIAEoAyKABAoLU2hhcmRSZXBvcnQSDQoFc2hhcmQYASABKA0SDQoFZXBvY2gYAiABKAMSDwoHc2Vzc2lvbhgDIAEoDRILCgNzZXEYBCABKAMSDwoHZGVjaWRlZBgFIAMoAxITCgtlbmRlZF9iZWxvdxgGIAEoAxIdCgRhc2tzGAcgAygLMg8uZmx5YmFsbC52MS5Bc2sSIAoEZW5kcxgIIAMoCzISLmZseWJhbGwudjEuQXNrRW5kEiUKB3RvcF91cHMYCSADKAsyFC5mbHliYWxsLnYxLkFza1RvcFVwEicKBmxlYXNlcxgKIAMoCzIXLmZseWJhbGwudjEuTGVhc2VSZXBvcnQSDwoHbGVhdmluZxgLIAEoCBIQCghyZXZpc2lvbhgMIAEoAxIUCgx0b2xkX3J1bm5pbmcYDSABKAgSJwoGc2hhcmVzGA4gAygLMhcuZmx5YmFsbC52MS5TaGFyZVJlcG9ydBIwCgtlcXVhbF9wYXJ0cxgPIAMoCzIbLmZseWJhbGwudjEuRXF1YWxQYXJ0UmVwb3J0EhAKCHByaW9yaXR5GCggASgJEhgKEGNsdXN0ZXJfcHJpb3JpdHkYKSABKAkSLAoLc2xvdF9zaGFyZXMYKiADKAsyFy5mbHliYWxsLnYxLlNoYXJlUmVwb3J0EhAKCGRlbGF5X21zGCsgASgNIoQBCg9FcXVhbFBhcnRSZXBvcnQSDAoEcnVsZRgBIAEoCRIPCgdzZXNzaW9uGAIgASgDEg0KBWFja2VkGAMgASgDEgwKBHBhcnQYBCABKAESDAoEaWRsZRgFIAEoCBIRCglzaWxlbnRfbXMYBiABKAMSFAoMc3BlbnRfYmVmb3JlGAcgASgDIuMDCgtTaGFyZVJlcG9ydBIOCgZidWNrZXQYASABKAMSHQoEY2FsbBgCIAEoCzIPLmZseWJhbGwudjEuQXNrEg8KB3Nlc3Npb24YAyABKAMSDQoFYWNrZWQYBCABKAMSFAoMbGVhc2VkX3RvdGFsGAUgASgDEhAKCHJldHVybmVkGAYgASgDEg0KBWxldmVsGAcgASgDEhAKCHJlZnVuZGVkGAggASgDEhUKDXJlZnVuZF9hZ2VfbXMYCSABKAMSDAoEcGFydBgKIAEoARIPCgd0eXBpY2FsGAsgASgBEgwKBGlkbGUYDCABKAgSDAoEb3ZlchgNIAEoCBIPCgdsYXJnZXN0GA4gASgBEhUKDXBlcmlvZF9lbmRfbXMYDyABKAMSCwoDc2VxGBEgASgDEhAKCHJlZmlsbGVkGBIgASgDEhYKDnJlZmlsbGVkX2tub3duGBMgASgDEhUKDXNwZW50X3Vua25vd24YFCABKAMSEAoIcGVyc2lzdHMYFSABKAgSFAoHc2V0dGxlZBgWIAEoA0gAiAEBEgwKBG9wZW4YFyABKAMSFQoIcmVsZWFzZWQYGCABKANIAYgBAUIKCghfc2V0dGxlZEILCglfcmVsZWFzZWRKBAgQEBFSCGFsb25lX21zIoIECgNBc2sSCgoCaWQYASABKAMSDQoFcnVsZXMYAiADKAkSDgoGdGVuYW50GAMgASgJEg0KBWFnZW50GAQgASgJEhQKDGFnZW50X2xpc3RlZBgFIAEoCBIMCgR1c2VyGAYgASgJEhUKDXVzZXJfdmVyaWZpZWQYByABKAgSDwoHc2Vzc2lvbhgIIAEoCRIMCgR0b29sGAkgASgJEg0KBW1vZGVsGAogASgJEhAKCHVwc3RyZWFtGAsgASgJEgsKA3BvZBgMIAEoCRIUCgtwb2Rfc2Vzc2lvbhjcASABKAgSDwoHY29zdF9hdBgNIAMoDRIUCgxjb3N0X2Ftb3VudHMYDiADKAESEAoIbWV0ZXJpbmcYDyABKAkSEwoLbWF4X2hvbGRfbXMYECABKA0SEwoLY2FsbGVyX2hhc2gYESABKAcSDwoHcnVubmluZxgSIAEoCBIPCgdwYXRpZW50GBMgASgIEiUKBm91dHB1dBgUIAEoCzIVLmZseWJhbGwudjEuT3V0cHV0Q2FwEhIKCmhlbGRfZmlyc3QYFSABKAgSDAoEc3VtcxhaIAMoARIoCgRrZXlzGPoBIAMoCzIZLmZseWJhbGwudjEuQXNrLktleXNFbnRyeRorCglLZXlzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASKEAQoJT3V0cHV0Q2FwEg4KBnRva2VucxgBIAEoARINCgVsZWFzdBgCIAEoARIUCgxsZWFzdF9iZXNpZGUYAyABKAESDAoEa2VwdBgEIAEoCBIUCgxpbnB1dF9taWNyb3MYBSABKAESHgoWb3V0cHV0X21pY3Jvc19wZXJfbXRvaxgGIAEoASIiCgZBc2tFbmQSCgoCaWQYASABKAMSDAoEdXNlZBgCIAMoASI5CghBc2tUb3BVcBIKCgJpZBgBIAEoAxITCgt1c2VkX3NvX2ZhchgCIAMoARIMCgRoZWxkGAMgAygBIjAKCkJ1Y2tldFBhcnQSEwoLbWlsbGlfcGVyX3MYASABKAMSDQoFYnVyc3QYAiABKAMidwoJSGVsZExlYXNlEh0KBGNhbGwYASABKAsyDy5mbHliYWxsLnYxLkFzaxIkCgRwYXJ0GAIgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EiUKBWZsb29yGAMgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0IsEBCgtMZWFzZVJlcG9ydBIOCgZidWNrZXQYASABKAMSJQoGYmVmb3JlGAIgASgLMhUuZmx5YmFsbC52MS5IZWxkTGVhc2USEQoJbGVhc2Vfc2VxGAMgASgDEhAKCHJldHVybmVkGAQgASgDEhoKEmRlbWFuZF9taWxsaV9wZXJfcxgFIAEoAxIYChBzdXJlX21pbGxpX3Blcl9zGAYgASgDEhEKCWNhbGxfc2l6ZRgHIAEoAxINCgVsZXZlbBgIIAEoAyLrAgoKU2hhcmRSZXBseRINCgVzaGFyZBgBIAEoDRINCgVlcG9jaBgCIAEoAxIPCgdzZXNzaW9uGAMgASgNEhMKC2luX3JlcGx5X3RvGAQgASgDEiYKB2Fuc3dlcnMYBSADKAsyFS5mbHliYWxsLnYxLkFza0Fuc3dlchINCgVlbmRlZBgGIAMoAxIhCgZsZWFzZXMYByADKAsyES5mbHliYWxsLnYxLkxlYXNlEiEKBnNoYXJlcxgIIAMoCzIRLmZseWJhbGwudjEuU2hhcmUSDwoHc3ByZWFkcxgJIAEoCBIqCgtlcXVhbF9wYXJ0cxgKIAMoCzIVLmZseWJhbGwudjEuRXF1YWxQYXJ0Eg4KBmNsb3NlZBgLIAMoAxIRCghob2xkc19tcxibASABKA0SFAoMbGVhc2VzX3Nsb3RzGAwgASgIEiYKC3Nsb3Rfc2hhcmVzGA0gAygLMhEuZmx5YmFsbC52MS5TaGFyZSJ6CglFcXVhbFBhcnQSDAoEcnVsZRgBIAEoCRIPCgdzZXNzaW9uGAIgASgDEg4KBm51bWJlchgDIAEoAxIMCgRwYXJ0GAQgASgBEg8KB2dvb2RfbXMYBSABKAMSDAoEY2FsbRgGIAEoCBIRCglzaWxlbnRfbXMYByABKAMi+wEKBVNoYXJlEg4KBmJ1Y2tldBgBIAEoAxIPCgdzZXNzaW9uGAIgASgDEg4KBm51bWJlchgDIAEoAxIUCgxsZWFzZWRfdG90YWwYBCABKAMSDAoEcGFydBgFIAEoARINCgVzaGFyZRgGIAEoAxIMCgRjYWxtGAcgASgIEg8KB2dvb2RfbXMYCCABKAMSEQoJZWxzZXdoZXJlGAkgASgDEhQKDGRlbmllZF91bml0cxgKIAEoAxIPCgdkZW55X21zGAsgASgDEhUKDXBlcmlvZF9lbmRfbXMYDCABKAMSDQoFYXNfb2YYDSABKAMSDwoHdHVybl9tcxgOIAEoAyL6AQoJQXNrQW5zd2VyEgoKAmlkGAEgASgDEhUKDXJlZnVzZWRfY2xhc3MYAiABKAkSDgoGcmVhc29uGAMgASgJEg8KB3dhaXRfbXMYBCABKAMSJQoGbGltaXRzGAUgAygLMhUuZmx5YmFsbC52MS5MaW1pdExlZnQSDwoHaGVsZF9tcxgGIAEoAxINCgVhc19vZhgHIAEoAxIXCgpvdXRwdXRfY2FwGAggASgBSACIAQESEAoIb3ZlcmZsb3cYCSABKAgSKAoGc2hhZG93GAogASgLMhguZmx5YmFsbC52MS5TaGFkb3dEZW5pYWxCDQoLX291dHB1dF9jYXAifwoMU2hhZG93RGVuaWFsEhUKDXJlZnVzZWRfY2xhc3MYASABKAkSDgoGcmVhc29uGAIgASgJEg8KB3dhaXRfbXMYAyABKAMSJQoGbGltaXRzGAQgAygLMhUuZmx5YmFsbC52MS5MaW1pdExlZnQSEAoIb3ZlcmZsb3cYBSABKAgipwEKCUxpbWl0TGVmdBIMCgRydWxlGAEgASgJEhEKCXJlbWFpbmluZxgCIAEoARIRCglyZXF1ZXN0ZWQYAyABKAESDQoFYWhlYWQYBCABKAESDAoEZGVidBgFIAEoARIQCghyZXNlcnZlZBgGIAEoARIUCgdjaGFyZ2VkGAcgASgBSACIAQESFQoNcGVyaW9kX2VuZF9tcxgIIAEoAUIKCghfY2hhcmdlZCKjAQoFTGVhc2USDgoGYnVja2V0GAEgASgDEhEKCWxlYXNlX3NlcRgCIAEoAxIkCgRwYXJ0GAMgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EiUKBWZsb29yGAQgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EhcKD2Fza19taWxsaV9wZXJfcxgFIAEoAxIRCgllbHNld2hlcmUYBiABKAMiawoLRHJhd1JlcXVlc3QSDQoFc2hhcmQYASABKA0SDwoHc2Vzc2lvbhgCIAEoCRITCgtpc19jb21wbGV0ZRgDIAEoCBInCgZjaHVua3MYBCADKAsyFy5mbHliYWxsLnYxLkNodW5rUmVwb3J0IlcKDERyYXdSZXNwb25zZRIPCgdzZXNzaW9uGAEgASgJEicKBmNodW5rcxgCIAMoCzIXLmZseWJhbGwudjEuQ2h1bmtBbnN3ZXISDQoFb3duZXIYAyABKAkiRgoJQ2h1bmtOYW1lEg8KB3J1bGVfaWQYASABKAkSDAoEa2luZBgCIAEoCRILCgNrZXkYAyADKAkSDQoFcGF5ZXIYBCABKAkizQEKC0NodW5rUmVwb3J0EiMKBG5hbWUYASABKAsyFS5mbHliYWxsLnYxLkNodW5rTmFtZRIOCgZob2xkZXIYAiABKAkSFQoNcGVyaW9kX2VuZF9tcxgDIAEoARIUCgxsZWFzZWRfdG90YWwYBCABKAESEAoIcmV0dXJuZWQYBSABKAESDAoEbW9zdBgGIAEoARINCgVsZXZlbBgHIAEoARIMCgRkZWJ0GAggASgBEg4KBndhbnRlZBgJIAEoARIPCgdsYWNraW5nGAogASgBIv0BCgtDaHVua0Fuc3dlchIjCgRuYW1lGAEgASgLMhUuZmx5YmFsbC52MS5DaHVua05hbWUSDgoGaG9sZGVyGAIgASgJEhUKDXBlcmlvZF9lbmRfbXMYAyABKAESFAoMbGVhc2VkX3RvdGFsGAQgASgBEhAKCHJldHVybmVkGAUgASgBEgwKBG1vc3QYBiABKAESFQoNbGVhc2VkX2JlZm9yZRgHIAEoARINCgVzaGFyZRgIIAEoARIRCgllbHNld2hlcmUYCSABKAESFQoIdW50aWxfbXMYCiABKAFIAIgBARIPCgdyZWZ1c2FsGAsgASgJQgsKCV91bnRpbF9tcyI0ChBTeW5jU3RvcHNSZXF1ZXN0Eg4KBmNvcGllcxgBIAEoCRIQCghpc19zYXZlZBgCIAEoCCIkChFTeW5jU3RvcHNSZXNwb25zZRIPCgdhY3Rpb25zGAEgASgJMt0BCg5Db250cm9sU2VydmljZRJGCgdDb25uZWN0EhouZmx5YmFsbC52MS5Db25uZWN0UmVxdWVzdBobLmZseWJhbGwudjEuQ29ubmVjdFJlc3BvbnNlKAEwARI5CgREcmF3EhcuZmx5YmFsbC52MS5EcmF3UmVxdWVzdBoYLmZseWJhbGwudjEuRHJhd1Jlc3BvbnNlEkgKCVN5bmNTdG9wcxIcLmZseWJhbGwudjEuU3luY1N0b3BzUmVxdWVzdBodLmZseWJhbGwudjEuU3luY1N0b3BzUmVzcG9uc2ViBnByb3RvMw", [file_flyball_v1_approval, file_flyball_v1_late_store, file_flyball_v1_task_store]);
 
 /**
  * A message from a sidecar to a replica.
@@ -138,6 +138,14 @@ export type ConnectRequest = Message<"flyball.v1.ConnectRequest"> & {
      */
     value: LateStoreRequest;
     case: "lateRequest";
+  } | {
+    /**
+     * Sent by a gateway to every replica that lists gateway peers: after `welcome`, and after each change.
+     *
+     * @generated from field: flyball.v1.GatewayPeer gateway_peer = 360;
+     */
+    value: GatewayPeer;
+    case: "gatewayPeer";
   } | { case: undefined; value?: undefined };
 };
 
@@ -147,6 +155,63 @@ export type ConnectRequest = Message<"flyball.v1.ConnectRequest"> & {
  */
 export const ConnectRequestSchema: GenMessage<ConnectRequest> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 0);
+
+/**
+ * One replica of a gateway. Its peers have the same namespace and group and, in a cluster, the same verified service
+ * account. Each field has 1 to 256 characters.
+ *
+ * @generated from message flyball.v1.GatewayPeer
+ */
+export type GatewayPeer = Message<"flyball.v1.GatewayPeer"> & {
+  /**
+   * Distinguishes the gateways of a namespace.
+   *
+   * @generated from field: string group = 1;
+   */
+  group: string;
+
+  /**
+   * HOST:PORT of the port for peers.
+   *
+   * @generated from field: string address = 2;
+   */
+  address: string;
+
+  /**
+   * The TLS pre-shared key of that port. It changes with each start, and is never stored or logged.
+   *
+   * @generated from field: string key = 3;
+   */
+  key: string;
+};
+
+/**
+ * Describes the message flyball.v1.GatewayPeer.
+ * Use `create(GatewayPeerSchema)` to create a new message.
+ */
+export const GatewayPeerSchema: GenMessage<GatewayPeer> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 1);
+
+/**
+ * A full snapshot of the replicas of one gateway that are connected to this control replica.
+ *
+ * @generated from message flyball.v1.GatewayPeers
+ */
+export type GatewayPeers = Message<"flyball.v1.GatewayPeers"> & {
+  /**
+   * Includes the receiver. A replica that has just reconnected may appear twice.
+   *
+   * @generated from field: repeated flyball.v1.GatewayPeer peers = 1;
+   */
+  peers: GatewayPeer[];
+};
+
+/**
+ * Describes the message flyball.v1.GatewayPeers.
+ * Use `create(GatewayPeersSchema)` to create a new message.
+ */
+export const GatewayPeersSchema: GenMessage<GatewayPeers> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 2);
 
 /**
  * A full snapshot of the pod traffic that a sidecar has observed. No reply is sent. Times are in milliseconds since
@@ -189,7 +254,7 @@ export type PodTraffic = Message<"flyball.v1.PodTraffic"> & {
  * Use `create(PodTrafficSchema)` to create a new message.
  */
 export const PodTrafficSchema: GenMessage<PodTraffic> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 1);
+  messageDesc(file_flyball_v1_control_service, 3);
 
 /**
  * A connection from a pod to an upstream that bypasses the sidecar.
@@ -217,7 +282,7 @@ export type Sighting = Message<"flyball.v1.Sighting"> & {
  * Use `create(SightingSchema)` to create a new message.
  */
 export const SightingSchema: GenMessage<Sighting> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 2);
+  messageDesc(file_flyball_v1_control_service, 4);
 
 /**
  * Reports a runaway in the sidecar's namespace, so that the control plane can send a notice. No reply is sent.
@@ -253,7 +318,7 @@ export type Runaway = Message<"flyball.v1.Runaway"> & {
  * Use `create(RunawaySchema)` to create a new message.
  */
 export const RunawaySchema: GenMessage<Runaway> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 3);
+  messageDesc(file_flyball_v1_control_service, 5);
 
 /**
  * The usage of calls since the previous report. It is attributed to the namespace of the sidecar.
@@ -287,7 +352,7 @@ export type UsageReport = Message<"flyball.v1.UsageReport"> & {
  * Use `create(UsageReportSchema)` to create a new message.
  */
 export const UsageReportSchema: GenMessage<UsageReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 4);
+  messageDesc(file_flyball_v1_control_service, 6);
 
 /**
  * Acknowledges that a usage report is stored in etcd.
@@ -315,7 +380,7 @@ export type UsageStored = Message<"flyball.v1.UsageStored"> & {
  * Use `create(UsageStoredSchema)` to create a new message.
  */
 export const UsageStoredSchema: GenMessage<UsageStored> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 5);
+  messageDesc(file_flyball_v1_control_service, 7);
 
 /**
  * A full snapshot of what the agents of a sidecar are doing.
@@ -337,7 +402,7 @@ export type Activity = Message<"flyball.v1.Activity"> & {
  * Use `create(ActivitySchema)` to create a new message.
  */
 export const ActivitySchema: GenMessage<Activity> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 6);
+  messageDesc(file_flyball_v1_control_service, 8);
 
 /**
  * Requests a ten-minute stop in the sidecar's namespace. The only reply is an updated `stops`.
@@ -372,7 +437,7 @@ export type Quarantine = Message<"flyball.v1.Quarantine"> & {
  * Use `create(QuarantineSchema)` to create a new message.
  */
 export const QuarantineSchema: GenMessage<Quarantine> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 7);
+  messageDesc(file_flyball_v1_control_service, 9);
 
 /**
  * A message from a replica to a sidecar.
@@ -475,6 +540,14 @@ export type ConnectResponse = Message<"flyball.v1.ConnectResponse"> & {
      */
     value: LateStoreReply;
     case: "lateReply";
+  } | {
+    /**
+     * Sent after `gateway_peer`, and whenever the replicas of that gateway have changed.
+     *
+     * @generated from field: flyball.v1.GatewayPeers gateway_peers = 360;
+     */
+    value: GatewayPeers;
+    case: "gatewayPeers";
   } | { case: undefined; value?: undefined };
 };
 
@@ -483,7 +556,7 @@ export type ConnectResponse = Message<"flyball.v1.ConnectResponse"> & {
  * Use `create(ConnectResponseSchema)` to create a new message.
  */
 export const ConnectResponseSchema: GenMessage<ConnectResponse> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 8);
+  messageDesc(file_flyball_v1_control_service, 10);
 
 /**
  * The labels that policy selectors match, as read from the API server. They replace the sidecar's own.
@@ -518,7 +591,7 @@ export type Labels = Message<"flyball.v1.Labels"> & {
  * Use `create(LabelsSchema)` to create a new message.
  */
 export const LabelsSchema: GenMessage<Labels> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 9);
+  messageDesc(file_flyball_v1_control_service, 11);
 
 /**
  * The names by which stops and policies match the agent of a pod.
@@ -546,7 +619,7 @@ export type AgentNames = Message<"flyball.v1.AgentNames"> & {
  * Use `create(AgentNamesSchema)` to create a new message.
  */
 export const AgentNamesSchema: GenMessage<AgentNames> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 10);
+  messageDesc(file_flyball_v1_control_service, 12);
 
 /**
  * All labels of one resource.
@@ -574,7 +647,7 @@ export type VersionedLabels = Message<"flyball.v1.VersionedLabels"> & {
  * Use `create(VersionedLabelsSchema)` to create a new message.
  */
 export const VersionedLabelsSchema: GenMessage<VersionedLabels> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 11);
+  messageDesc(file_flyball_v1_control_service, 13);
 
 /**
  * Reports the labels by which the sidecar selects policies. It affects only what the control plane displays.
@@ -610,7 +683,7 @@ export type LabelsApplied = Message<"flyball.v1.LabelsApplied"> & {
  * Use `create(LabelsAppliedSchema)` to create a new message.
  */
 export const LabelsAppliedSchema: GenMessage<LabelsApplied> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 12);
+  messageDesc(file_flyball_v1_control_service, 14);
 
 /**
  * Published prices that the control plane has fetched and checked. They replace the sidecar's built-in ones, unless
@@ -632,7 +705,7 @@ export type ListPrices = Message<"flyball.v1.ListPrices"> & {
  * Use `create(ListPricesSchema)` to create a new message.
  */
 export const ListPricesSchema: GenMessage<ListPrices> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 13);
+  messageDesc(file_flyball_v1_control_service, 15);
 
 /**
  * Identifies the sidecar. If its certificate names a sidecar, namespace and name must match the certificate's URI,
@@ -726,7 +799,7 @@ export type Hello = Message<"flyball.v1.Hello"> & {
  * Use `create(HelloSchema)` to create a new message.
  */
 export const HelloSchema: GenMessage<Hello> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 14);
+  messageDesc(file_flyball_v1_control_service, 16);
 
 /**
  * Confirms that the replica has accepted the sidecar.
@@ -799,6 +872,13 @@ export type Welcome = Message<"flyball.v1.Welcome"> & {
    * @generated from field: bool stores_open_jobs = 300;
    */
   storesOpenJobs: boolean;
+
+  /**
+   * Whether the replica serves `gateway_peer`. Earlier versions do not.
+   *
+   * @generated from field: bool lists_gateway_peers = 360;
+   */
+  listsGatewayPeers: boolean;
 };
 
 /**
@@ -806,7 +886,7 @@ export type Welcome = Message<"flyball.v1.Welcome"> & {
  * Use `create(WelcomeSchema)` to create a new message.
  */
 export const WelcomeSchema: GenMessage<Welcome> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 15);
+  messageDesc(file_flyball_v1_control_service, 17);
 
 /**
  * All active policies.
@@ -841,7 +921,7 @@ export type Policies = Message<"flyball.v1.Policies"> & {
  * Use `create(PoliciesSchema)` to create a new message.
  */
 export const PoliciesSchema: GenMessage<Policies> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 16);
+  messageDesc(file_flyball_v1_control_service, 18);
 
 /**
  * A full snapshot of the stops made by `flyball stop`.
@@ -863,7 +943,7 @@ export type Stops = Message<"flyball.v1.Stops"> & {
  * Use `create(StopsSchema)` to create a new message.
  */
 export const StopsSchema: GenMessage<Stops> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 17);
+  messageDesc(file_flyball_v1_control_service, 19);
 
 /**
  * Reports whether the sidecar has loaded a revision of the policies.
@@ -891,7 +971,7 @@ export type PoliciesApplied = Message<"flyball.v1.PoliciesApplied"> & {
  * Use `create(PoliciesAppliedSchema)` to create a new message.
  */
 export const PoliciesAppliedSchema: GenMessage<PoliciesApplied> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 18);
+  messageDesc(file_flyball_v1_control_service, 20);
 
 /**
  * A full snapshot of the replicas and the owners of shards.
@@ -934,7 +1014,7 @@ export type Owners = Message<"flyball.v1.Owners"> & {
  * Use `create(OwnersSchema)` to create a new message.
  */
 export const OwnersSchema: GenMessage<Owners> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 19);
+  messageDesc(file_flyball_v1_control_service, 21);
 
 /**
  * Acknowledges Owners. A new owner uses it to determine which sidecars have no leases from an earlier owner.
@@ -962,7 +1042,7 @@ export type OwnersTaken = Message<"flyball.v1.OwnersTaken"> & {
  * Use `create(OwnersTakenSchema)` to create a new message.
  */
 export const OwnersTakenSchema: GenMessage<OwnersTaken> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 20);
+  messageDesc(file_flyball_v1_control_service, 22);
 
 /**
  * One control plane replica.
@@ -990,7 +1070,7 @@ export type Replica = Message<"flyball.v1.Replica"> & {
  * Use `create(ReplicaSchema)` to create a new message.
  */
 export const ReplicaSchema: GenMessage<Replica> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 21);
+  messageDesc(file_flyball_v1_control_service, 23);
 
 /**
  * A shard and its owner.
@@ -1025,7 +1105,7 @@ export type Ownership = Message<"flyball.v1.Ownership"> & {
  * Use `create(OwnershipSchema)` to create a new message.
  */
 export const OwnershipSchema: GenMessage<Ownership> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 22);
+  messageDesc(file_flyball_v1_control_service, 24);
 
 /**
  * From a sidecar to the owner of a shard. Sent when there is something to report, and at least once a second while
@@ -1180,7 +1260,7 @@ export type ShardReport = Message<"flyball.v1.ShardReport"> & {
  * Use `create(ShardReportSchema)` to create a new message.
  */
 export const ShardReportSchema: GenMessage<ShardReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 23);
+  messageDesc(file_flyball_v1_control_service, 25);
 
 /**
  * A sidecar's equal allowance under one rate. It applies to every bucket of the rate, even to those that the sidecar
@@ -1245,7 +1325,7 @@ export type EqualPartReport = Message<"flyball.v1.EqualPartReport"> & {
  * Use `create(EqualPartReportSchema)` to create a new message.
  */
 export const EqualPartReportSchema: GenMessage<EqualPartReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 24);
+  messageDesc(file_flyball_v1_control_service, 26);
 
 /**
  * A sidecar's share of one token bucket. Units are whole numbers, and amounts are totals since the share began.
@@ -1423,7 +1503,7 @@ export type ShareReport = Message<"flyball.v1.ShareReport"> & {
  * Use `create(ShareReportSchema)` to create a new message.
  */
 export const ShareReportSchema: GenMessage<ShareReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 25);
+  messageDesc(file_flyball_v1_control_service, 27);
 
 /**
  * A reserve request: one call reserves from limits of one shard, either from all of them or from none.
@@ -1611,7 +1691,7 @@ export type Ask = Message<"flyball.v1.Ask"> & {
  * Use `create(AskSchema)` to create a new message.
  */
 export const AskSchema: GenMessage<Ask> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 26);
+  messageDesc(file_flyball_v1_control_service, 28);
 
 /**
  * The cap on the length of a call's response. Lengths are output tokens, summed over all of its responses.
@@ -1667,7 +1747,7 @@ export type OutputCap = Message<"flyball.v1.OutputCap"> & {
  * Use `create(OutputCapSchema)` to create a new message.
  */
 export const OutputCapSchema: GenMessage<OutputCap> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 27);
+  messageDesc(file_flyball_v1_control_service, 29);
 
 /**
  * Reports that a call has ended. Resent until acknowledged.
@@ -1695,7 +1775,7 @@ export type AskEnd = Message<"flyball.v1.AskEnd"> & {
  * Use `create(AskEndSchema)` to create a new message.
  */
 export const AskEndSchema: GenMessage<AskEnd> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 28);
+  messageDesc(file_flyball_v1_control_service, 30);
 
 /**
  * Reports the usage of a call that is still running.
@@ -1730,7 +1810,7 @@ export type AskTopUp = Message<"flyball.v1.AskTopUp"> & {
  * Use `create(AskTopUpSchema)` to create a new message.
  */
 export const AskTopUpSchema: GenMessage<AskTopUp> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 29);
+  messageDesc(file_flyball_v1_control_service, 31);
 
 /**
  * A portion of a token bucket.
@@ -1758,7 +1838,7 @@ export type BucketPart = Message<"flyball.v1.BucketPart"> & {
  * Use `create(BucketPartSchema)` to create a new message.
  */
 export const BucketPartSchema: GenMessage<BucketPart> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 30);
+  messageDesc(file_flyball_v1_control_service, 32);
 
 /**
  * The sidecar's lease on a bucket, as granted by an earlier owner.
@@ -1793,7 +1873,7 @@ export type HeldLease = Message<"flyball.v1.HeldLease"> & {
  * Use `create(HeldLeaseSchema)` to create a new message.
  */
 export const HeldLeaseSchema: GenMessage<HeldLease> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 31);
+  messageDesc(file_flyball_v1_control_service, 33);
 
 /**
  * The status of a bucket at a sidecar that has a lease on it, or has enough calls to need one. Only sidecars of earlier
@@ -1864,7 +1944,7 @@ export type LeaseReport = Message<"flyball.v1.LeaseReport"> & {
  * Use `create(LeaseReportSchema)` to create a new message.
  */
 export const LeaseReportSchema: GenMessage<LeaseReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 32);
+  messageDesc(file_flyball_v1_control_service, 34);
 
 /**
  * From the owner of a shard to a sidecar.
@@ -1982,7 +2062,7 @@ export type ShardReply = Message<"flyball.v1.ShardReply"> & {
  * Use `create(ShardReplySchema)` to create a new message.
  */
 export const ShardReplySchema: GenMessage<ShardReply> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 33);
+  messageDesc(file_flyball_v1_control_service, 35);
 
 /**
  * The equal allowance that the owner assigns to a sidecar, for every bucket of a rate. The equal allowances of all
@@ -2046,7 +2126,7 @@ export type EqualPart = Message<"flyball.v1.EqualPart"> & {
  * Use `create(EqualPartSchema)` to create a new message.
  */
 export const EqualPartSchema: GenMessage<EqualPart> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 34);
+  messageDesc(file_flyball_v1_control_service, 36);
 
 /**
  * The owner's reply about a sidecar's share of one token bucket.
@@ -2162,7 +2242,7 @@ export type Share = Message<"flyball.v1.Share"> & {
  * Use `create(ShareSchema)` to create a new message.
  */
 export const ShareSchema: GenMessage<Share> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 35);
+  messageDesc(file_flyball_v1_control_service, 37);
 
 /**
  * The reply to a reserve request.
@@ -2249,7 +2329,7 @@ export type AskAnswer = Message<"flyball.v1.AskAnswer"> & {
  * Use `create(AskAnswerSchema)` to create a new message.
  */
 export const AskAnswerSchema: GenMessage<AskAnswer> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 36);
+  messageDesc(file_flyball_v1_control_service, 38);
 
 /**
  * A denial that is recorded and not enforced.
@@ -2298,7 +2378,7 @@ export type ShadowDenial = Message<"flyball.v1.ShadowDenial"> & {
  * Use `create(ShadowDenialSchema)` to create a new message.
  */
 export const ShadowDenialSchema: GenMessage<ShadowDenial> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 37);
+  messageDesc(file_flyball_v1_control_service, 39);
 
 /**
  * The level of one limit at its owner.
@@ -2368,7 +2448,7 @@ export type LimitLeft = Message<"flyball.v1.LimitLeft"> & {
  * Use `create(LimitLeftSchema)` to create a new message.
  */
 export const LimitLeftSchema: GenMessage<LimitLeft> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 38);
+  messageDesc(file_flyball_v1_control_service, 40);
 
 /**
  * A portion of a bucket, leased for a fixed time after the corresponding report was sent. Only replicas of earlier
@@ -2425,7 +2505,7 @@ export type Lease = Message<"flyball.v1.Lease"> & {
  * Use `create(LeaseSchema)` to create a new message.
  */
 export const LeaseSchema: GenMessage<Lease> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 39);
+  messageDesc(file_flyball_v1_control_service, 41);
 
 /**
  * Reports the budget chunks that a cluster has leased in one shard.
@@ -2467,7 +2547,7 @@ export type DrawRequest = Message<"flyball.v1.DrawRequest"> & {
  * Use `create(DrawRequestSchema)` to create a new message.
  */
 export const DrawRequestSchema: GenMessage<DrawRequest> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 40);
+  messageDesc(file_flyball_v1_control_service, 42);
 
 /**
  * The hub's response. Every lease in it has been persisted.
@@ -2502,7 +2582,7 @@ export type DrawResponse = Message<"flyball.v1.DrawResponse"> & {
  * Use `create(DrawResponseSchema)` to create a new message.
  */
 export const DrawResponseSchema: GenMessage<DrawResponse> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 41);
+  messageDesc(file_flyball_v1_control_service, 43);
 
 /**
  * One key of a budget.
@@ -2544,7 +2624,7 @@ export type ChunkName = Message<"flyball.v1.ChunkName"> & {
  * Use `create(ChunkNameSchema)` to create a new message.
  */
 export const ChunkNameSchema: GenMessage<ChunkName> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 42);
+  messageDesc(file_flyball_v1_control_service, 44);
 
 /**
  * A cluster's totals for one key and period. All numbers are integers below 2^53.
@@ -2628,7 +2708,7 @@ export type ChunkReport = Message<"flyball.v1.ChunkReport"> & {
  * Use `create(ChunkReportSchema)` to create a new message.
  */
 export const ChunkReportSchema: GenMessage<ChunkReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 43);
+  messageDesc(file_flyball_v1_control_service, 45);
 
 /**
  * The hub's totals for one cluster, key and period. All numbers are integers below 2^53.
@@ -2719,7 +2799,7 @@ export type ChunkAnswer = Message<"flyball.v1.ChunkAnswer"> & {
  * Use `create(ChunkAnswerSchema)` to create a new message.
  */
 export const ChunkAnswerSchema: GenMessage<ChunkAnswer> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 44);
+  messageDesc(file_flyball_v1_control_service, 46);
 
 /**
  * The stops that a cluster has received from its hub. The cluster's own stops are never sent.
@@ -2747,7 +2827,7 @@ export type SyncStopsRequest = Message<"flyball.v1.SyncStopsRequest"> & {
  * Use `create(SyncStopsRequestSchema)` to create a new message.
  */
 export const SyncStopsRequestSchema: GenMessage<SyncStopsRequest> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 45);
+  messageDesc(file_flyball_v1_control_service, 47);
 
 /**
  * The changes that bring a cluster up to date. A stop that is not mentioned stays.
@@ -2768,7 +2848,7 @@ export type SyncStopsResponse = Message<"flyball.v1.SyncStopsResponse"> & {
  * Use `create(SyncStopsResponseSchema)` to create a new message.
  */
 export const SyncStopsResponseSchema: GenMessage<SyncStopsResponse> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 46);
+  messageDesc(file_flyball_v1_control_service, 48);
 
 /**
  * The service that each control plane replica provides to sidecars.

@@ -1,0 +1,195 @@
+// The replicas of this gateway. The control plane only introduces them. They exchange their states directly, in
+// heartbeats, so routing and draining keep working while it is unavailable.
+
+import { hash } from 'node:crypto';
+import { parseJsonText } from '../../../../core/common/json-text.ts';
+import { mapOf } from '../../../../core/common/plain-value.ts';
+import type { Clock, Timer } from '../../../../lib/runtime/clock.ts';
+import type { ReadinessCheck } from '../../../../lib/runtime/health-server.ts';
+import { within } from '../../../../lib/runtime/wait.ts';
+import type { ControlPeers, PeerAnnouncement } from '../../../control/control-peers.ts';
+import type { Hop } from '../hop.ts';
+import { PEER_STATES, PEER_TIMEOUT_MS, Peer, type PeerState, readMessage, toPeerId } from './peer.ts';
+import type { PeerPort } from './peer-port.ts';
+
+const HEARTBEAT_MS = 1_000;
+/** A peer that the control plane no longer lists is forgotten after this many failed heartbeats. */
+const MAX_FAILURES = 10;
+
+type Heartbeat = PeerAnnouncement & { readonly state: PeerState };
+type Handler = (body: Buffer) => Buffer | string | Promise<Buffer | string>;
+type Hook = () => Promise<unknown>;
+type Membership = {
+  readonly port: PeerPort;
+  readonly discovery: Pick<ControlPeers, 'announce' | 'onList'>;
+  /** Returns the current group. Peers in another group count as unreachable. */
+  group(): string;
+};
+
+/** Tracks the other replicas. There are none until `discover` is called. */
+export class Peers {
+  readonly #clock: Clock;
+  readonly #say: (sentence: string) => void;
+  /** The peers, by key. */
+  readonly #peers = new Map<string, Peer>();
+  readonly #handlers = new Map<string, Handler>();
+  readonly #hooks = { join: [] as Hook[], drain: [] as Hook[] };
+  #listed = new Set<string>();
+  #own: Heartbeat = { group: '', address: '', key: '', state: 'starting' };
+  #id = '';
+  #membership: Membership | undefined;
+  #timer: Timer | undefined;
+
+  constructor(clock: Clock, say: (sentence: string) => void) {
+    this.#clock = clock;
+    this.#say = say;
+    this.handle('heartbeat', (body) => {
+      const peer = this.#hear(body);
+      // Assume that a new peer is reachable, so that all replicas agree by the time it is ready.
+      if (peer !== undefined) peer.failures ??= 0;
+      return JSON.stringify(this.#own);
+    });
+  }
+
+  /** The state of this replica. */
+  get state(): PeerState {
+    return this.#own.state;
+  }
+
+  /** The check for `/readyz`. */
+  get readiness(): ReadinessCheck {
+    const detail = `This replica is ${this.state}. Other ready replicas: ${this.ready.length}.`;
+    return { name: 'gateway', ok: this.state === 'ready', detail };
+  }
+
+  /** The peers that replied to their last heartbeat, in any state. */
+  get reachable(): readonly Peer[] {
+    return [...this.#peers.values()].filter(
+      ({ failures, group }) => failures === 0 && group === this.#own.group,
+    );
+  }
+
+  /** The peers that can take new callers. */
+  get ready(): readonly Peer[] {
+    return this.reachable.filter(({ state }) => state === 'ready');
+  }
+
+  /** The ready replicas in the order in which they serve this user, by rendezvous hashing. */
+  rank(user: string): readonly (Peer | 'self')[] {
+    const replicas = this.state === 'ready' ? [...this.ready, 'self' as const] : this.ready;
+    if (replicas.length < 2) return replicas;
+    return replicas
+      .map((replica) => ({
+        replica,
+        score: hash('sha256', (replica === 'self' ? this.#id : replica.id) + user),
+      }))
+      .sort((a, b) => (a.score < b.score ? 1 : -1))
+      .map(({ replica }) => replica);
+  }
+
+  /** Serves `Peer.request` for this name. If the handler throws, the request fails. */
+  handle(name: string, handler: Handler): void {
+    this.#handlers.set(`/${name}`, handler);
+  }
+
+  /** Runs `hook` once the replicas know each other, before this one takes callers. */
+  onJoin(hook: Hook): void {
+    this.#hooks.join.push(hook);
+  }
+
+  /** Runs `hook` after this replica's last call has ended, for up to PEER_TIMEOUT_MS. */
+  onDrain(hook: Hook): void {
+    this.#hooks.drain.push(hook);
+  }
+
+  /** Passes a peer's request to its handler. Rejects if there is none. */
+  async serve({ request, response }: Hop): Promise<void> {
+    const handler = this.#handlers.get(request.url ?? '');
+    if (handler === undefined) throw new Error('unknown request from a replica');
+    response.end(await handler(await readMessage(request)));
+  }
+
+  /** Announces this replica, greets its peers, and runs the `onJoin` hooks. Takes ownership of the port. */
+  async discover(membership: Membership): Promise<void> {
+    const { address, key } = membership.port;
+    this.#membership = membership;
+    this.#own = { ...this.#own, address, key };
+    this.#id = toPeerId(key);
+    membership.discovery.onList = (peers) => {
+      this.#listed = new Set(peers.map((peer) => peer.key));
+      for (const peer of peers) this.#add(peer);
+    };
+    await within(this.#clock, PEER_TIMEOUT_MS, this.#announce(membership));
+    this.#timer = this.#clock.every(HEARTBEAT_MS, () => {
+      void this.#announce(membership);
+      void this.#beatAll();
+    });
+    await this.#beatAll();
+    await Promise.allSettled(this.#hooks.join.map((hook) => hook()));
+  }
+
+  /** Changes this replica's state. Resolves once the reachable peers know it. */
+  async enter(state: PeerState): Promise<void> {
+    this.#own = { ...this.#own, state };
+    await Promise.all(this.reachable.map((peer) => this.#beat(peer)));
+  }
+
+  /** Runs the `onDrain` hooks, and closes all connections. */
+  async close(): Promise<void> {
+    await within(this.#clock, PEER_TIMEOUT_MS, Promise.allSettled(this.#hooks.drain.map((hook) => hook())));
+    this.#timer?.cancel();
+    this.#membership?.port.close();
+    this.#membership = undefined;
+    for (const peer of this.#peers.values()) peer.close();
+  }
+
+  async #announce(membership: Membership): Promise<void> {
+    const group = membership.group();
+    if (group === this.#own.group) return;
+    this.#own = { ...this.#own, group };
+    await membership.discovery.announce(this.#own);
+  }
+
+  #add(announced: PeerAnnouncement): Peer | undefined {
+    if (announced.key === this.#own.key) return undefined;
+    return this.#peers.getOrInsertComputed(announced.key, () => new Peer(announced));
+  }
+
+  /** Records a heartbeat or its reply. Returns its sender, unless the message is invalid. */
+  #hear(body: Buffer): Peer | undefined {
+    const { group, address, key, state } = mapOf(parseJsonText(body.toString()));
+    if (typeof group !== 'string' || typeof address !== 'string' || typeof key !== 'string') return undefined;
+    const peer = this.#add({ group, address, key });
+    if (peer === undefined) return undefined;
+    peer.group = group;
+    // Heartbeats may overtake each other, so keep the later state.
+    peer.state = PEER_STATES.findLast((each) => each === state || each === peer.state) ?? peer.state;
+    return peer;
+  }
+
+  async #beatAll(): Promise<void> {
+    for (const [key, peer] of this.#peers) {
+      if ((peer.failures ?? 0) < MAX_FAILURES || this.#listed.has(key)) continue;
+      this.#peers.delete(key);
+      peer.close();
+    }
+    await Promise.all([...this.#peers.values()].map((peer) => this.#beat(peer)));
+  }
+
+  async #beat(peer: Peer): Promise<void> {
+    const reply = await peer.request('heartbeat', JSON.stringify(this.#own));
+    if (this.#membership === undefined) return;
+    if (reply !== undefined) {
+      this.#hear(reply);
+      if (peer.failures) this.#say(`the gateway replica at ${peer.address} is reachable again`);
+      peer.failures = 0;
+      return;
+    }
+    if (!peer.failures && peer.state !== 'draining')
+      this.#say(
+        `warning: the gateway replica at ${peer.address} is unreachable, and is skipped; if it is running, check its --peer-listen and the firewall`,
+      );
+    peer.failures = (peer.failures ?? 0) + 1;
+    for (const offer of peer.offers) offer.destroy();
+  }
+}
