@@ -1,7 +1,8 @@
 // Writes the schema of the chart's values and its README with their table: node scripts/generate-chart-values.ts
 //
 // helm/flyball/values.yaml is the single source: each value has a comment, which ends with the type in brackets where
-// the value itself does not show it, such as [1..15], [Ignore|Fail] or [quantity].
+// the value itself does not show it, such as [1..15], [Ignore|Fail] or [quantity]. gateway-values.yaml describes each entry of
+// `gateways` in the same way.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { isMap, isScalar, type Node, type Pair, parseDocument, type YAMLMap } from 'yaml';
@@ -48,6 +49,14 @@ const TYPES: Readonly<Record<string, { readonly words: string; readonly schema: 
   },
   texts: { words: 'list of strings', schema: list(TEXT) },
   strings: { words: 'map of strings', schema: mapOf(TEXT) },
+  entries: {
+    words: 'map of SECRET/ENTRY',
+    schema: mapOf({ ...TEXT, pattern: '^[a-z0-9][a-z0-9.-]*/[A-Za-z0-9_.-]+$' }),
+  },
+  gateways: {
+    words: 'map of gateways',
+    schema: { ...ANY_OBJECT, propertyNames: { pattern: '^[a-z0-9]([a-z0-9-]*[a-z0-9])?$' } },
+  },
   ports: { words: 'list of ports', schema: list({ ...INTEGER, minimum: 1, maximum: 65_535 }) },
   references: { words: 'list of names', schema: list(fields({ name: TEXT }, ['name'])) },
   resources: {
@@ -134,22 +143,33 @@ function describe(map: YAMLMap, path: string, rows: Row[]): Record<string, Schem
       continue;
     }
     if (description === '') throw new Error(`values.yaml: ${place} has no comment`);
-    const value = (pair.value as Node).toJS(values);
+    const value = (pair.value as Node).toJSON();
     const { words, schema } = typeOf(marker, value);
     rows.push({ path: place, type: words, written: JSON.stringify(value), doc: description });
-    properties[name] = { description, ...schema };
+    properties[name] = { description, ...schema, ...describeEntries(place, rows) };
   }
   return properties;
 }
 
+/** Describes the entries of `gateways`. An entry may be null, which is how `--set` removes one. */
+function describeEntries(place: string, rows: Row[]): Schema {
+  if (place !== 'gateways') return {};
+  const entry = fields(describe(readValues('gateway-values.yaml'), `${place}.NAMESPACE.`, rows));
+  return { additionalProperties: { ...entry, type: ['object', 'null'] } };
+}
+
+function readValues(file: string): YAMLMap {
+  const { contents } = parseDocument(readFileSync(new URL(`helm/flyball/${file}`, root), 'utf8'));
+  if (!isMap(contents)) throw new Error(`${file}: holds no values`);
+  return contents;
+}
+
 const root = new URL('../', import.meta.url);
-const values = parseDocument(readFileSync(new URL('helm/flyball/values.yaml', root), 'utf8'));
-if (!isMap(values.contents)) throw new Error('values.yaml: holds no values');
 const rows: Row[] = [];
 const schema = {
   $schema: 'http://json-schema.org/draft-07/schema#',
   ...fields({
-    ...describe(values.contents, '', rows),
+    ...describe(readValues('values.yaml'), '', rows),
     // Values that a parent chart passes to its subcharts.
     global: ANY_OBJECT,
     enabled: { type: 'boolean' },

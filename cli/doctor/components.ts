@@ -1,6 +1,6 @@
 // Finds Flyball's components and the governed pods in a cluster, and builds commands that change them.
 
-import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
+import { enforcerOf, enforcerStatusOf, isGateway } from '../../operator/kube/pods/gateway-pod.ts';
 import { workloadOf } from '../../operator/kube/pods/pod-workload.ts';
 import type { ClusterSnapshot } from './check.ts';
 import type {
@@ -94,19 +94,30 @@ export function operatorPods(
   );
 }
 
-/** A pod with a sidecar. */
+/** A pod with a sidecar, or a replica of a gateway. */
 export type GovernedPod = {
   readonly pod: PodResource;
   readonly image: string;
   readonly status: ContainerStatus | undefined;
 };
 
+/** The live pods with an injected sidecar. */
 export function governedPods(cluster: Pick<ClusterSnapshot, 'pods'>): readonly GovernedPod[] {
+  return enforcingPods(cluster).filter(({ pod }) => !isGateway(pod));
+}
+
+/** The live replicas of gateways. Helm upgrades and removes them. */
+export function gatewayPods(cluster: Pick<ClusterSnapshot, 'pods'>): readonly GovernedPod[] {
+  return enforcingPods(cluster).filter(({ pod }) => isGateway(pod));
+}
+
+/** The live pods that enforce policies: `governedPods` and `gatewayPods`. */
+export function enforcingPods(cluster: Pick<ClusterSnapshot, 'pods'>): readonly GovernedPod[] {
   return livePods(cluster).flatMap((pod) => {
-    const sidecar = pod.spec.initContainers?.find(({ name }) => name === SIDECAR);
+    const sidecar = enforcerOf(pod);
     if (sidecar === undefined) return [];
     const { image = '' } = sidecar as { readonly image?: string };
-    return [{ pod, image, status: pod.status?.initContainerStatuses?.find(({ name }) => name === SIDECAR) }];
+    return [{ pod, image, status: enforcerStatusOf(pod) }];
   });
 }
 

@@ -14,7 +14,7 @@ import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
 import {
   byWorkload,
   countPods,
-  governedPods,
+  enforcingPods,
   livePods,
   operatorsOf,
   orNetworkPolicy,
@@ -195,14 +195,17 @@ function misspeltLabel(labels: LabelSet): string | undefined {
 }
 
 /**
- * Returns the live pods that have no sidecar. Flyball's own pods and databases are excluded, because they do not need
- * one.
+ * Returns the live pods that have no sidecar. Flyball's own pods, databases and callers of gateways are excluded,
+ * because they do not need one.
  */
 function ungoverned(cluster: ClusterSnapshot): readonly PodResource[] {
-  const governed = new Set(governedPods(cluster).map(({ pod }) => pod));
+  const governed = new Set(enforcingPods(cluster).map(({ pod }) => pod));
   const own = new Set(operatorsOf(cluster).map(({ metadata }) => metadata.namespace));
   return livePods(cluster).filter(
-    (pod) => !governed.has(pod) && !own.has(pod.metadata.namespace) && readPodRole(pod) !== 'database',
+    (pod) =>
+      !governed.has(pod) &&
+      !own.has(pod.metadata.namespace) &&
+      !['database', 'gateway-caller'].includes(readPodRole(pod)),
   );
 }
 

@@ -14,6 +14,7 @@ import {
   byWorkload,
   clusterTimeOf,
   countPods,
+  enforcingPods,
   type GovernedPod,
   governedPods,
   helmUpgrade,
@@ -185,7 +186,7 @@ type Fix = Pick<CheckFinding, 'fix' | 'note'>;
 /** The governed pods that are neither starting nor finishing. */
 function steadyPods(cluster: ClusterSnapshot): readonly GovernedPod[] {
   const wallMs = clusterTimeOf(cluster);
-  return governedPods(cluster).filter(
+  return enforcingPods(cluster).filter(
     ({ pod }) => !isStarting(readStartupPeriod(pod), wallMs) && !isFinishing(pod),
   );
 }

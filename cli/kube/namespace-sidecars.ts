@@ -4,7 +4,7 @@
 import { mergePlanRows, toPlansField } from '../../core/subscriptions/plan-rows.ts';
 import { CALL_PORT } from '../../lib/agent-env/ports.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
-import { byWorkload, governedPods } from '../doctor/components.ts';
+import { byWorkload, enforcingPods } from '../doctor/components.ts';
 import type { PodResource } from '../doctor/resources.ts';
 import { fetchViews } from '../machine/live-view.ts';
 import { machineAt } from '../machine/machine.ts';
@@ -88,7 +88,7 @@ export class NamespaceSidecars {
  * comes first, then the second pod of each, and so on.
  */
 function toRunning(pods: readonly PodResource[]): readonly string[] {
-  const running = governedPods({ pods }).filter(({ status }) => status?.state?.running !== undefined);
+  const running = enforcingPods({ pods }).filter(({ status }) => status?.state?.running !== undefined);
   return byWorkload(running.map(({ pod }) => pod))
     .flatMap((group) => group.pods.map(({ metadata: { name } }, at) => ({ name, at })))
     .sort((a, b) => a.at - b.at)

@@ -7,6 +7,7 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import { string } from '../../lib/runtime/setting-parsers.ts';
 import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
 import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
+import { enforcerOf } from '../../operator/kube/pods/gateway-pod.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import type { Terminal } from '../command/command.ts';
 import type { PodResource } from '../doctor/resources.ts';
@@ -75,10 +76,10 @@ async function findLoggingPods(
   const printed = await kubectl.run('get', 'pods', `--namespace=${namespace}`, '-o', 'json', ...chosen);
   // The cast is safe: the API server returns this type.
   const { items } = JSON.parse(printed) as { readonly items: readonly PodResource[] };
-  const sidecars = items.flatMap(({ metadata, spec }) => {
-    const sidecar = spec.initContainers?.find(({ name }) => name === SIDECAR);
+  const sidecars = items.flatMap((item) => {
+    const sidecar = enforcerOf(item);
     const logs = sidecar?.env?.some(({ name }) => name === SIDECAR_SETTINGS.decisionLog.env) === true;
-    return sidecar === undefined ? [] : [{ pod: metadata.name, logs }];
+    return sidecar === undefined ? [] : [{ pod: item.metadata.name, logs }];
   });
   const pods = sidecars.filter(({ logs }) => logs).map(({ pod }) => pod);
   const fix = `add the annotation ${POD_KEYS.decisionLog.key}: "true" to their pod template`;

@@ -12,7 +12,8 @@ image:
   # Image pull policy. [IfNotPresent|Always|Never]
   pullPolicy: IfNotPresent
 
-# Image pull secrets for the control plane and etcd, such as [{name: registry}]. Agent pods need their own.
+# Image pull secrets for the control plane, etcd and gateways, each in its own namespace, such as [{name: registry}].
+# Agent pods need their own.
 # [references]
 imagePullSecrets: []
 
@@ -21,13 +22,13 @@ resources:
   requests: {cpu: 100m, memory: 288Mi}
   limits: {memory: 2Gi}
 
-# Node selector for the control plane and etcd pods. [strings]
+# Node selector for the control plane, etcd and gateway pods. [strings]
 nodeSelector: {}
 
-# Tolerations for the control plane and etcd pods. [tolerations]
+# Tolerations for the control plane, etcd and gateway pods. [tolerations]
 tolerations: []
 
-# Affinity for the control plane and etcd pods. [affinity]
+# Affinity for the control plane, etcd and gateway pods. [affinity]
 affinity: {}
 
 # How replicas and etcd members are spread. A constraint without a labelSelector selects the pods of its own component.
@@ -35,13 +36,13 @@ affinity: {}
 topologySpreadConstraints:
 - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway}
 
-# Annotations for the control plane and etcd pods. [strings]
+# Annotations for the control plane, etcd and gateway pods. [strings]
 podAnnotations: {}
 
-# Extra labels for the control plane and etcd pods. [strings]
+# Extra labels for the control plane, etcd and gateway pods. [strings]
 podLabels: {}
 
-# PriorityClass for the control plane and etcd pods, such as system-cluster-critical.
+# PriorityClass for the control plane, etcd and gateway pods, such as system-cluster-critical.
 priorityClassName: ''
 
 # Run the control plane's replicas on the host network, for an API server that cannot reach pod addresses: see
@@ -134,6 +135,10 @@ sidecar:
   userClaim: ''
   # Header that carries the token; by default flyball-user-token.
   userTokenHeader: ''
+
+# Gateways for agents that cannot have a sidecar, keyed by an existing namespace, such as {agents: {tlsSecret: gateway-tls}}.
+# Each is the Service flyball-gateway there. gateway-values.yaml has the defaults. [gateways]
+gateways: {}
 
 # Export sidecar traces and metrics, and operator metrics, to an OpenTelemetry collector: see
 # docs/guides/usage-and-web-ui.md#opentelemetry.
@@ -244,14 +249,14 @@ backup:
   keep: 48
 
 networkPolicy:
-  # Create NetworkPolicies that allow only the traffic that the control plane and etcd need.
+  # Create NetworkPolicies that allow only the traffic that the control plane, etcd and gateways need.
   enabled: false
   # Ports of the API server: both its Service port and the target port. [ports]
   apiServerPorts: [443, 6443]
 
 # Objects for the Prometheus operator and Grafana, if you run them.
 monitoring:
-  # Create PodMonitors for the control plane, etcd and every sidecar.
+  # Create PodMonitors for the control plane, etcd, and every sidecar and gateway.
   podMonitors: false
   # Create a PrometheusRule with alerts.
   alerts: false

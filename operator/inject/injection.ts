@@ -97,13 +97,15 @@ type ValidPodKeys = Extract<ReadPodKeys, { kind: 'valid' }>;
  * decides.
  */
 function isRequested(
-  { injectLabel, inject }: ValidPodKeys['values'],
+  { injectLabel, inject, gatewayCaller }: ValidPodKeys['values'],
   { namespace, namespaceLabels, injectsByDefault }: InjectionPlace,
 ):
   | { readonly kind: 'valid'; readonly value: boolean }
   | { readonly kind: 'invalid'; readonly problem: string } {
   if (injectLabel !== undefined || inject !== undefined)
     return { kind: 'valid', value: injectLabel !== false && inject !== false };
+  // A sidecar in front of a gateway would count each call twice.
+  if (gatewayCaller === 'true') return { kind: 'valid', value: false };
   if (injectsByDefault) return { kind: 'valid', value: true };
   const label = readPodKey(POD_KEYS.injectLabel, namespaceLabels);
   if (label?.kind === 'invalid')

@@ -64,6 +64,13 @@ export const POD_KEYS = {
     otherwise: 'the value of the label',
     doc: "Whether this pod gets a sidecar. If either the pod's label or its annotation opts out, the pod gets no sidecar.",
   },
+  gatewayCaller: {
+    key: `${PREFIX}gateway-caller`,
+    kind: 'label',
+    parser: oneOf(['true', 'false']),
+    otherwise: 'false',
+    doc: 'The pod sends its calls to the gateway of its namespace. It gets no sidecar unless it requests one itself.',
+  },
   agent: {
     key: `${PREFIX}agent`,
     kind: 'annotation',

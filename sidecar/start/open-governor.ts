@@ -15,6 +15,7 @@ import type { Egress } from '../../lib/runtime/outbound/egress.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import type { Steps } from '../../lib/runtime/slices.ts';
 import { StepQueue } from '../../lib/runtime/step-queue.ts';
+import type { ActiveRules } from '../call/active-rules.ts';
 import { Governor } from '../call/governor.ts';
 import { observeGovernor } from '../call/governor-metrics.ts';
 import type { Metrics } from '../call/metrics.ts';
@@ -139,7 +140,7 @@ async function openControl(
 /** Activates the first policies, and then every later valid version of them. */
 export async function watchPolicies(
   settings: SidecarSettings,
-  { source, onEvent, log }: SidecarParts,
+  { source, onEvent, log, team }: SidecarParts,
   targets: {
     readonly governor: Governor;
     readonly metrics: Metrics;
@@ -151,6 +152,7 @@ export async function watchPolicies(
 ): Promise<void> {
   const { governor, metrics, lifecycle, control, saved } = targets;
   const reach = control === undefined ? 'process' : 'cluster';
+  if (team !== undefined) warnWhenUnselected(log, governor.active);
   /**
    * Calls are decided under the old policies until the last step. A file change increments the revision. A label change
    * reapplies the active revision.
@@ -194,6 +196,17 @@ export async function watchPolicies(
   source.watch((load) => void changes.run(applyLoad(load)));
   lifecycle.onStop('policy changes', () => changes.close(), 0);
   lifecycle.onStop('policy source', () => source.close(), 0);
+}
+
+/** Warns when a gateway starts without a policy, and whenever it loses its last one. */
+function warnWhenUnselected(log: Log, active: ActiveRules): void {
+  let hasWarned = false;
+  active.onChange(() => {
+    const { isUnselected = false } = active.policies;
+    if (isUnselected && !hasWarned)
+      log.warn('no policy selects this gateway, so no limit applies to its callers: add a policy that selects its namespace and labels');
+    hasWarned = isUnselected;
+  });
 }
 
 function logSelection(log: Log, selected: readonly Policy[]): void {

@@ -111,7 +111,7 @@ from the namespace's range, and rejects any others. */}}
 {{- /* Labels and annotations for a component's pods. The version label is omitted so that etcd does not restart on upgrades. */}}
 {{- define "flyball.podMetadata" -}}
 {{- $own := dict "app.kubernetes.io/component" .component "flyball.dev/inject" "disabled" -}}
-labels: {{- merge $own (include "flyball.selector" .root | fromYaml) .root.Values.podLabels | toYaml | nindent 2 }}
+labels: {{- merge $own (include "flyball.selector" .root | fromYaml) (.labels | default dict) .root.Values.podLabels | toYaml | nindent 2 }}
 {{- $platform := dict }}
 {{- /* If the service account has a more permissive SCC, such as anyuid, that SCC would not assign user and group ids. */}}
 {{- if include "flyball.isOpenShift" .root }}{{ $platform = dict "openshift.io/required-scc" "restricted-v2" }}{{ end }}

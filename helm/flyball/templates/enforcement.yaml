@@ -15,6 +15,13 @@ spec:
       - {key: kubernetes.io/metadata.name, operator: NotIn, values: [kube-system, {{ .Release.Namespace }}]}
     resourceRules:
     - {apiGroups: [''], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [pods, pods/ephemeralcontainers]}
+  {{- if include "flyball.gateways" . | fromYaml }}
+  # gateway-enforcement.yaml validates the pods that are excluded here.
+  matchConditions:
+  - name: needs-sidecar
+    expression: >-
+      !{{ include "flyball.isGatewayPod" (dict "root" . "pod" "object") | indent 6 | trim }}
+  {{- end }}
   variables:
   - name: inits
     expression: object.spec.?initContainers.orValue([])

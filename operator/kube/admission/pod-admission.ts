@@ -46,9 +46,10 @@ export class PodAdmission {
     const uidRange = this.#options.uidRangeOf?.(namespace);
     const injection = injectSidecar(object as unknown as Pod, { ...place, bounds, uidRange }, settings);
     if (dryRun !== true) {
+      const { isInjected, isGateway } = readAgentPod(object);
       // Do not wait for the CA bundle. The sidecar can wait for it, whereas a webhook timeout would create the pod
       // without a sidecar.
-      if (injection.kind === 'injected')
+      if (injection.kind === 'injected' || isGateway)
         void bundles.ensure(namespace, clock.nowMs()).catch((error: unknown) =>
           log.warn('failed to provide the CA bundle for the sidecars in a namespace', {
             name: namespace,
@@ -57,7 +58,7 @@ export class PodAdmission {
         );
       this.#report(injection, namespace, object);
       // Count each pod once. The API server calls the webhook again if another webhook changed the pod after injection.
-      if (!readAgentPod(object).isInjected) metrics.injections.at({ outcome: injection.kind }).add(1);
+      if (!isInjected) metrics.injections.at({ outcome: injection.kind }).add(1);
     }
     return toAdmission(injection);
   }

@@ -8,8 +8,8 @@ import { UNGOVERNED } from '../../inject/injection.ts';
 import { namedVariables } from '../../inject/own-variables.ts';
 import type { Container, Json, Pod } from '../../inject/pod.ts';
 import { POD_KEYS } from '../../inject/pod-keys.ts';
-import { SIDECAR } from '../../inject/sidecar-container.ts';
 import type { Resource } from '../api/resource.ts';
+import { calledGatewayOf, enforcerOf, enforcerStatusOf, isGateway } from './gateway-pod.ts';
 import { type PodClaim, readPodClaim } from './pod-claim.ts';
 import { type PodRole, readPodRole } from './pod-role.ts';
 import { type PodWorkload, readWorkload } from './pod-workload.ts';
@@ -20,8 +20,12 @@ export type AgentPod = {
   readonly name: string;
   readonly uid: string;
   readonly labels: LabelSet;
-  /** True if the pod has a sidecar. */
+  /** True if the pod has a sidecar. A gateway's container counts as one. */
   readonly isInjected: boolean;
+  /** Set only for a replica of a gateway. */
+  readonly isGateway?: true;
+  /** The namespace of the gateway that the pod calls. Set only for the role `gateway-caller`. */
+  readonly calledGateway?: string | undefined;
   /** The labels with which its sidecar starts. Set only for a pod with a sidecar. */
   readonly injectedLabels?: Selectable;
   /** Set only for a pod with a sidecar. */
@@ -50,10 +54,10 @@ export function readAgentPod(resource: Resource): AgentPod {
   // The cast is safe: the API server validates pods.
   const pod = resource as Partial<Pod> & Json<Pick<V1Pod, 'status'>>;
   const { namespace, name, uid, labels, annotations, deletionTimestamp } = pod.metadata ?? {};
-  const { phase, initContainerStatuses } = pod.status ?? {};
-  const container = pod.spec?.initContainers?.find((each) => each.name === SIDECAR);
+  const { phase } = pod.status ?? {};
+  const container = enforcerOf(pod);
   const isInjected = container !== undefined;
-  const sidecar = initContainerStatuses?.find((each) => each.name === SIDECAR);
+  const sidecar = enforcerStatusOf(pod);
   const hasEnded = phase === 'Succeeded' || phase === 'Failed';
   const hasStarted = isInjected ? sidecar?.state?.running !== undefined && !hasEnded : phase === 'Running';
   const workload = readWorkload(pod);
@@ -63,12 +67,18 @@ export function readAgentPod(resource: Resource): AgentPod {
     uid: String(uid),
     labels: labels ?? {},
     isInjected,
-    ...(isInjected ? readInjected(pod, container, workload?.agent) : { role: readPodRole(pod) }),
+    ...(isInjected ? readInjected(pod, container, workload?.agent) : readUninjected(pod)),
+    ...(isGateway(pod) && { isGateway: true }),
     isRunning: hasStarted && (!isInjected || (deletionTimestamp === undefined && !isFinishing(pod))),
     hasEnded,
     workload,
     ungoverned: annotations?.[UNGOVERNED],
   };
+}
+
+function readUninjected(pod: Partial<Pod>): Pick<AgentPod, 'role' | 'calledGateway'> {
+  const role = readPodRole(pod);
+  return role === 'gateway-caller' ? { role, calledGateway: calledGatewayOf(pod) } : { role };
 }
 
 /** Reads the fields that only a pod with a sidecar has. */

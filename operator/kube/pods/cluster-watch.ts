@@ -78,9 +78,11 @@ export class ClusterWatch implements LabelSource {
     return this.#pods.items;
   }
 
-  /** The namespace of each running sidecar, with duplicates. */
+  /** The namespace of each running sidecar, and of each gateway, which cannot start without the CA bundle. Has duplicates. */
   governedNamespaces(): readonly string[] {
-    const governed = [...this.pods.values()].filter(({ isInjected, isRunning }) => isInjected && isRunning);
+    const governed = [...this.pods.values()].filter(
+      (pod) => pod.isGateway || (pod.isInjected && pod.isRunning),
+    );
     return governed.map(({ namespace }) => namespace);
   }
 

@@ -5,11 +5,13 @@ import { isProviderVariable } from '../../../core/providers/names.ts';
 import { DATABASE_PORTS } from '../../../lib/agent-env/database-ports.ts';
 import { type Container, imageNameOf, type Pod } from '../../inject/pod.ts';
 import { POD_KEYS, readPodKey } from '../../inject/pod-keys.ts';
+import { calledGatewayOf } from './gateway-pod.ts';
 
 /**
  * - `system`: the pod can never get a sidecar, or is part of Flyball.
  * - `opted-in`, `opted-out`: by the pod's own label or annotation.
  * - `agent`, `opted-out-agent`: the pod has a model provider's environment variable.
+ * - `gateway-caller`: a gateway governs the pod's calls.
  * - `database`: judged by its first container.
  * - `unknown`: the pod cannot be classified.
  */
@@ -19,6 +21,7 @@ export type PodRole =
   | 'system'
   | 'agent'
   | 'opted-out-agent'
+  | 'gateway-caller'
   | 'database'
   | 'unknown';
 
@@ -30,18 +33,23 @@ const DATABASE_IMAGES: ReadonlySet<string> = new Set([
 ]);
 
 /** Classifies a pod object from the API server. */
-export function readPodRole({ metadata, spec }: Partial<Pod>): PodRole {
+export function readPodRole(pod: Partial<Pod>): PodRole {
+  const { metadata, spec } = pod;
   const labels = metadata?.labels ?? {};
   const annotations = metadata?.annotations ?? {};
   if (metadata?.namespace === 'kube-system' || 'kubernetes.io/config.mirror' in annotations) return 'system';
   const preference = readPreference(labels, annotations);
   if (preference === 'opted-in') return preference;
-  const containers = spec?.containers ?? [];
-  if (containers.some(({ env }) => env?.some(({ name }) => isProviderVariable(name))))
-    return preference === undefined ? 'agent' : 'opted-out-agent';
-  if (isDatabase(containers[0])) return 'database';
-  if (preference === undefined) return 'unknown';
+  if (calledGatewayOf(pod) !== undefined) return 'gateway-caller';
+  const role = readContainerRole(spec?.containers ?? []);
+  if (preference === undefined || role === 'database') return role;
+  if (role === 'agent') return 'opted-out-agent';
   return labels['app.kubernetes.io/name'] === 'flyball' ? 'system' : preference;
+}
+
+function readContainerRole(containers: readonly Container[]): 'agent' | 'database' | 'unknown' {
+  if (containers.some(({ env }) => env?.some(({ name }) => isProviderVariable(name)))) return 'agent';
+  return isDatabase(containers[0]) ? 'database' : 'unknown';
 }
 
 /** Reads the pod's opt-in or opt-out. An invalid value does not opt the pod out. */

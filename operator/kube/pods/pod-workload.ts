@@ -4,7 +4,7 @@ import { agentNamesOf, claimOf } from '../../inject/agent-name.ts';
 import { namedVariables } from '../../inject/own-variables.ts';
 import type { Pod } from '../../inject/pod.ts';
 import { POD_KEYS } from '../../inject/pod-keys.ts';
-import { SIDECAR } from '../../inject/sidecar-container.ts';
+import { enforcerOf } from './gateway-pod.ts';
 import { readPodRole } from './pod-role.ts';
 
 /** The agent and workload of a pod. `owner` is TYPE/NAME. For `alias`, see `AgentNames`. */
@@ -15,7 +15,7 @@ export type PodWorkload = { readonly agent: string; readonly owner: string; read
  * environment variable.
  */
 export function readWorkload(pod: Partial<Pod>): PodWorkload | undefined {
-  const sidecar = pod.spec?.initContainers?.find(({ name }) => name === SIDECAR);
+  const sidecar = enforcerOf(pod);
   if (sidecar === undefined && !['agent', 'opted-out-agent', 'opted-in'].includes(readPodRole(pod)))
     return undefined;
   // Use the agent name from the injected sidecar, because it may have been injected under a different naming scheme.

@@ -3,7 +3,7 @@
 
 import type { V1Pod } from '@kubernetes/client-node';
 import type { Json, Pod } from '../../inject/pod.ts';
-import { SIDECAR } from '../../inject/sidecar-container.ts';
+import { enforcerStatusOf } from './gateway-pod.ts';
 
 type PodWithStatus = Partial<Pod> & Json<Pick<V1Pod, 'status'>>;
 
@@ -17,13 +17,15 @@ const PREPARE_MS = 300_000;
 export type StartupPeriod = { readonly startMs: number; readonly durationMs: number };
 
 /** The period in which the pod's sidecar may still be starting. Returns undefined if it has failed or was restarted. */
-export function readStartupPeriod({ status }: PodWithStatus): StartupPeriod | undefined {
-  const sidecar = status?.initContainerStatuses?.find(({ name }) => name === SIDECAR);
+export function readStartupPeriod(pod: PodWithStatus): StartupPeriod | undefined {
+  const { status } = pod;
+  const sidecar = enforcerStatusOf(pod);
   if (sidecar === undefined || sidecar.restartCount > 0) return undefined;
   const { running, waiting } = sidecar.state ?? {};
   if (running?.startedAt !== undefined)
     return { startMs: Date.parse(running.startedAt), durationMs: CONNECT_MS };
-  if (waiting?.reason !== 'PodInitializing' || status?.startTime === undefined) return undefined;
+  const isPreparing = waiting?.reason === 'PodInitializing' || waiting?.reason === 'ContainerCreating';
+  if (!isPreparing || status?.startTime === undefined) return undefined;
   return { startMs: Date.parse(status.startTime), durationMs: PREPARE_MS };
 }
 

@@ -19,6 +19,8 @@ export type PodSelection<Pod extends AgentPod> = {
   readonly leftOut: readonly Pod[];
   /** The pods in `leftOut` that opted out, directly or through their namespace. Databases are omitted. */
   readonly optedOut: readonly Pod[];
+  /** The pods in `leftOut` that call a gateway that the policy does not select. */
+  readonly strayCallers: readonly Pod[];
   /** Namespaces that have no sidecars at all, but have a matching pod that may be an agent. */
   readonly bareNamespaces: readonly string[];
 };
@@ -51,9 +53,15 @@ export function selectPods<Pod extends AgentPod>(
     const optedOut = leftOut.filter((pod) => hasOptedOut(pod, preference));
     return [{ name, isListed, pods: matching.filter(counts), leftOut, optedOut }];
   });
+  const pods = parts.flatMap((part) => part.pods);
+  const leftOut = parts.flatMap((part) => part.leftOut);
+  const gateways = new Set(pods.filter(({ isGateway }) => isGateway).map((pod) => pod.namespace));
   return {
-    pods: parts.flatMap(({ pods }) => pods),
-    leftOut: parts.flatMap(({ leftOut }) => leftOut),
+    pods,
+    leftOut,
+    strayCallers: leftOut.filter(
+      ({ calledGateway }) => calledGateway !== undefined && !gateways.has(calledGateway),
+    ),
     optedOut: parts.flatMap(({ optedOut }) => optedOut),
     bareNamespaces: parts.filter(({ isListed }) => isListed).map(({ name }) => name),
   };
@@ -70,7 +78,12 @@ export function isAgent({ role }: AgentPod): boolean {
 
 /** Whether a pod is exempt from needing a sidecar. `preference` is the inject label of the pod's namespace. */
 function isExempt(pod: AgentPod, preference: boolean | undefined): boolean {
-  return pod.role === 'system' || pod.role === 'database' || hasOptedOut(pod, preference);
+  return (
+    pod.role === 'system' ||
+    pod.role === 'database' ||
+    pod.role === 'gateway-caller' ||
+    hasOptedOut(pod, preference)
+  );
 }
 
 function hasOptedOut({ role }: AgentPod, preference: boolean | undefined): boolean {

@@ -69,7 +69,13 @@ const MAX_MESSAGE = 8_192;
 /** The maximum number of names listed in a message. */
 const MAX_NAMED = 3;
 
-const NO_PODS: PodSelection<RunningPod> = { pods: [], leftOut: [], optedOut: [], bareNamespaces: [] };
+const NO_PODS: PodSelection<RunningPod> = {
+  pods: [],
+  leftOut: [],
+  optedOut: [],
+  strayCallers: [],
+  bareNamespaces: [],
+};
 
 /** Computes the desired status of a policy. */
 export function toPolicyStatus(resource: PolicyResource, view: ClusterView, wallMs: number): PolicyStatus {
@@ -228,8 +234,8 @@ function toOutdatedVerdict(
 }
 
 /** Counts the pods in which the policy must be enforced. */
-function countPods({ pods, optedOut }: PodSelection<AgentPod>): number {
-  return pods.length + optedOut.filter(isAgent).length;
+function countPods({ pods, optedOut, strayCallers }: PodSelection<AgentPod>): number {
+  return pods.length + optedOut.filter(isAgent).length + strayCallers.length;
 }
 
 /**
@@ -242,15 +248,32 @@ function toSidecarVerdict(selection: PodSelection<AgentPod>, view: ClusterView):
   const isRequested = ({ role, namespace }: AgentPod): boolean =>
     role === 'opted-in' || readInjectLabel(view.namespaceLabels.get(namespace)) === true;
   const causes = [
-    { pods: bare, what: 'have no sidecar', fix: bare.every(isRequested) ? RESTART : INJECT },
-    { pods: agents, what: 'opted out but set a provider environment variable', fix: OPT_IN },
+    {
+      reason: 'PodsNotInjected',
+      pods: bare,
+      what: 'have no sidecar',
+      fix: bare.every(isRequested) ? RESTART : INJECT,
+    },
+    {
+      reason: 'PodsOptedOut',
+      pods: agents,
+      what: 'opted out but set a provider environment variable',
+      fix: OPT_IN,
+    },
+    {
+      reason: 'GatewayNotSelected',
+      pods: selection.strayCallers,
+      what: 'call a gateway that is not running or that this policy does not select',
+      fix: SELECT_GATEWAY,
+    },
   ].filter(({ pods }) => pods.length > 0);
-  if (causes.length === 0) return undefined;
+  const [first] = causes;
+  if (first === undefined) return undefined;
   const total = countPods(selection);
   const named = causes.map(({ pods, what }) => `${pods.length} of ${total} pods ${what}: ${namesOf(pods)}`);
   return {
     status: 'False',
-    reason: bare.length > 0 ? 'PodsNotInjected' : 'PodsOptedOut',
+    reason: first.reason,
     message: [named.join('; ') + toRemarks(selection), ...causes.map(({ fix }) => fix)].join('. '),
   };
 }
@@ -260,6 +283,9 @@ const INJECT =
 
 const RESTART =
   'Restart the pods that request a sidecar: they may have started before the label was set, or while no operator was running or responding in time. If they still get no sidecar, run kubectl flyball doctor';
+
+const SELECT_GATEWAY =
+  "A gateway applies the policies that select its own pods: add this policy's labels to the chart value gateways.NAMESPACE.labels";
 
 const OPT_IN =
   "Label the agents that opted out flyball.dev/inject=enabled, remove the annotation of the same name if present, and restart them. To exempt them, exclude them in this policy's selector";

@@ -5,6 +5,7 @@ import { BYPASS_CHECKS } from '../../../cli/doctor/bypass-checks.ts';
 import type { ClusterSnapshot } from '../../../cli/doctor/check.ts';
 import { CHECKS, diagnose } from '../../../cli/doctor/checks.ts';
 import { INSTALL } from '../../../cli/doctor/components.ts';
+import { GATEWAY_CHECKS } from '../../../cli/doctor/gateway-checks.ts';
 import type { PodResource } from '../../../cli/doctor/resources.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
 import { SANDBOX, SANDBOX_DNS, SANDBOX_LABELS } from '../../operator/kube/pods/platform-networks.ts';
@@ -631,7 +632,7 @@ describe('the doctor', () => {
       // This check is covered in overload-check.test.ts.
       'operator-overloaded',
       // These checks are covered in bypass-checks.test.ts.
-      ...BYPASS_CHECKS.map(({ name }) => name),
+      ...[...BYPASS_CHECKS, ...GATEWAY_CHECKS].map(({ name }) => name),
     ]);
     expect(CHECKS.map(({ name }) => name).filter((name) => !covered.has(name))).toEqual([]);
   });

@@ -30,6 +30,8 @@ const NO_COMMAND = [
   'traffic-restricted',
   'calls-may-go-past',
   'sidecar-never-called',
+  'gateway-without-policy',
+  'gateway-not-selected',
 ];
 
 const NAMES = [...CHECKS, ...BEFORE_INSTALL_CHECKS].map(({ name }) => name);

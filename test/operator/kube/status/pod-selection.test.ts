@@ -174,3 +174,51 @@ it('a terminating pod without a sidecar counts as running, because it can make c
   expect(readAgentPod({ ...ending, status: { phase: 'Running' } }).isRunning).toBe(true);
   expect(readAgentPod({ ...ending, status: { phase: 'Failed' } }).isRunning).toBe(false);
 });
+
+describe('with a gateway', () => {
+  const gateway = (labels: LabelSet = {}): Resource =>
+    pod(
+      'agents/gateway',
+      { name: 'flyball' },
+      { labels: { [INJECT]: 'disabled', 'app.kubernetes.io/component': 'gateway', ...labels } },
+    );
+  const caller = (variables: Record<string, string>): Resource =>
+    pod('agents/function', { env: Object.entries(variables).map(([name, value]) => ({ name, value })) });
+  const OPENAI = { OPENAI_BASE_URL: 'https://flyball-gateway.agents.svc/openai/v1', OPENAI_API_KEY: 'token' };
+
+  it.each([
+    ['its base URL', caller(OPENAI)],
+    [
+      'a short host name',
+      caller({ GOOGLE_GEMINI_BASE_URL: 'http://flyball-gateway/gemini', GEMINI_API_KEY: 'token' }),
+    ],
+    [
+      'its label',
+      pod('agents/function', KEY, { labels: { team: 'a', 'flyball.dev/gateway-caller': 'true' } }),
+    ],
+  ])('a caller that is recognized by %s is governed if the policy selects the gateway', (_, calling) => {
+    expect(enforcedOf(TEAM, [gateway({ team: 'a' }), calling])).toBe('True 1/1 sidecars at revision 7');
+    expect(conditionOf(statusOf(TEAM, [gateway(), calling]), 'Enforced')).toMatchObject({
+      status: 'False',
+      reason: 'GatewayNotSelected',
+    });
+  });
+
+  it.each([
+    ['calls another provider directly', { ANTHROPIC_API_KEY: 'key' }, 'have no sidecar'],
+    [
+      'calls a host with a similar name',
+      { OPENAI_BASE_URL: 'https://flyball-gateway.example.com/v1' },
+      'have no sidecar',
+    ],
+    [
+      "calls another namespace's gateway",
+      { OPENAI_BASE_URL: 'https://flyball-gateway.shop:443/openai/v1' },
+      'call a gateway',
+    ],
+  ])('a policy is not enforced for a pod that %s', (_, variables, problem) => {
+    expect(enforcedOf(ANY, [gateway(), caller({ ...OPENAI, ...variables })])).toContain(
+      `False 1 of 2 pods ${problem}`,
+    );
+  });
+});

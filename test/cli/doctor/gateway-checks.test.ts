@@ -1,0 +1,41 @@
+// What the doctor reports about a gateway and its callers.
+
+import { expect, it } from 'vitest';
+import { diagnose } from '../../../cli/doctor/checks.ts';
+import { governedPods } from '../../../cli/doctor/components.ts';
+import { decide } from '../../../cli/doctor/injection-checks.ts';
+import type { PodResource } from '../../../cli/doctor/resources.ts';
+import { agentPod, barePod, HEALTHY, ownPod } from './healthy-cluster.ts';
+
+/** The policy selects `app=review`. The pod has the name of the one sidecar that is connected. */
+function gateway(app: string, ready = true): PodResource {
+  const labels = { app, 'app.kubernetes.io/component': 'gateway', 'flyball.dev/inject': 'disabled' };
+  const { metadata, spec, status } = agentPod({ labels, sidecar: { ready } });
+  return {
+    metadata,
+    spec: { containers: spec.initContainers ?? [] },
+    status: { phase: 'Running', containerStatuses: status?.initContainerStatuses ?? [] },
+  };
+}
+
+const CALLER = barePod({ labels: { 'flyball.dev/gateway-caller': 'true' } });
+
+const checksOf = (...pods: readonly PodResource[]): readonly string[] =>
+  diagnose({ ...HEALTHY, pods: [ownPod('operator'), ownPod('etcd'), ...pods] }).map(({ check }) => check);
+
+it('reports a gateway that no policy selects, until it has the labels of the policy', () => {
+  expect(checksOf(gateway('other'), CALLER)).toEqual(['gateway-without-policy', 'gateway-not-selected']);
+  expect(checksOf(gateway('review'), CALLER)).toEqual([]);
+});
+
+it('reports a replica that is not ready', () => {
+  expect(checksOf(gateway('review', false))).toEqual(['sidecar-not-ready']);
+});
+
+it('a labelled caller gets no sidecar from its namespace', () => {
+  expect(decide(HEALTHY, CALLER).kind).toBe('skipped');
+});
+
+it('leaves upgrading and removing a gateway to Helm', () => {
+  expect(governedPods({ pods: [gateway('review')] })).toEqual([]);
+});
