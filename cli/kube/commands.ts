@@ -13,6 +13,7 @@ import { clusterForget } from './forget.ts';
 import { clusterInject } from './inject.ts';
 import { clusterPage } from './page.ts';
 import { clusterSuggest } from './suggest.ts';
+import { clusterToken } from './token.ts';
 import { clusterTop } from './top.ts';
 import { clusterUninstall } from './uninstall.ts';
 import { clusterUpgrade } from './upgrade.ts';
@@ -25,7 +26,7 @@ export const KUBECTL_FLYBALL: Program = {
   commands: [
     ...[clusterDoctor, clusterAgents, clusterTop, clusterExplain, clusterForget],
     ...[...ADMIN_COMMANDS, budget].map(inCluster),
-    ...[clusterUsage, clusterSuggest, clusterPage],
+    ...[clusterUsage, clusterSuggest, clusterPage, clusterToken],
     clusterBackup,
     ...[clusterInject, clusterUpgrade, clusterUninstall, clusterAudit],
   ] as unknown as readonly Command[],

@@ -2,7 +2,7 @@
 
 import { CALL_PORT } from '../../lib/agent-env/ports.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
-import { GATEWAY } from '../../operator/kube/pods/gateway-pod.ts';
+import { GATEWAY } from '../../operator/inject/gateway-caller.ts';
 import { EXIT } from '../command/command.ts';
 import { gatewayPods } from '../doctor/components.ts';
 import type { PodResource } from '../doctor/resources.ts';

@@ -13,6 +13,7 @@ import { isInWarmPool } from '../../lib/agent-env/warm-pool.ts';
 import { agentNamesOf } from './agent-name.ts';
 import { captureAdditions, planCapture } from './capture.ts';
 import { ContainerVariables, type PodChoices, patchContainers, placesOf } from './container-patches.ts';
+import { warnOfGateway } from './gateway-caller.ts';
 import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
 import { mountKeys } from './key-custody.ts';
@@ -238,14 +239,13 @@ function inject(
         { ...sidecar, volumeMounts, resources: resources.sidecar },
       ]),
     ],
-    warnings: [
-      ...podKeys.warnings,
-      ...ungoverned,
-      ...led.warnings,
-      ...additions.warnings,
-      ...(spec.shareProcessNamespace === true || spec.hostPID === true ? [SHARED_PROCESSES] : []),
-    ],
+    warnings: [...podKeys.warnings, ...ungoverned, ...led.warnings, ...additions.warnings, ...warnOfPod(pod)],
   };
+}
+
+function warnOfPod(pod: Pod): readonly string[] {
+  const sharesProcesses = pod.spec.shareProcessNamespace === true || pod.spec.hostPID === true;
+  return [...warnOfGateway(pod), ...(sharesProcesses ? [SHARED_PROCESSES] : [])];
 }
 
 /** A catalog provider has no base URL variable, so only a captured call can get the key that the sidecar holds. */

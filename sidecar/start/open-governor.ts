@@ -204,7 +204,9 @@ function warnWhenUnselected(log: Log, active: ActiveRules): void {
   active.onChange(() => {
     const { isUnselected = false } = active.policies;
     if (isUnselected && !hasWarned)
-      log.warn('no policy selects this gateway, so no limit applies to its callers: add a policy that selects its namespace and labels');
+      log.warn(
+        'no policy selects this gateway, so no limit applies to its callers: add a policy that selects its namespace and labels',
+      );
     hasWarned = isUnselected;
   });
 }

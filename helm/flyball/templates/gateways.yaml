@@ -1,4 +1,4 @@
-{{- /* operator/kube/pods/gateway-pod.ts and cli/kube/signing-key.ts rely on the names in this file. */}}
+{{- /* The operator and the kubectl plugin rely on the names in this file. */}}
 {{- $selector := include "flyball.gatewaySelector" . }}
 {{- range $namespace, $gateway := include "flyball.gateways" . | fromYaml }}
 {{- $metadata := include "flyball.gatewayMetadata" (dict "root" $ "namespace" $namespace) }}

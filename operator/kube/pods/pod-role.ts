@@ -3,9 +3,9 @@
 import type { LabelSet } from '../../../core/policy/value/selector.ts';
 import { isProviderVariable } from '../../../core/providers/names.ts';
 import { DATABASE_PORTS } from '../../../lib/agent-env/database-ports.ts';
+import { calledGatewayOf } from '../../inject/gateway-caller.ts';
 import { type Container, imageNameOf, type Pod } from '../../inject/pod.ts';
 import { POD_KEYS, readPodKey } from '../../inject/pod-keys.ts';
-import { calledGatewayOf } from './gateway-pod.ts';
 
 /**
  * - `system`: the pod can never get a sidecar, or is part of Flyball.

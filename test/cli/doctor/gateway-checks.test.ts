@@ -36,6 +36,13 @@ it('a labelled caller gets no sidecar from its namespace', () => {
   expect(decide(HEALTHY, CALLER).kind).toBe('skipped');
 });
 
+it('a caller that gets a sidecar is warned that its calls count twice', () => {
+  const env = [{ name: 'OPENAI_BASE_URL', value: 'https://flyball-gateway/openai/v1' }];
+  expect(decide(HEALTHY, { ...barePod(), spec: { containers: [{ name: 'agent', env }] } })).toMatchObject({
+    warnings: [expect.stringContaining('counts each call twice')],
+  });
+});
+
 it('leaves upgrading and removing a gateway to Helm', () => {
   expect(governedPods({ pods: [gateway('review')] })).toEqual([]);
 });

@@ -57,3 +57,12 @@ describe("a new pod's namespace labels", () => {
     expect(await watch.labelsOf('agents')).toEqual(LABELLED);
   });
 });
+
+it('the namespace of a gateway gets the CA bundle before the gateway has started', async () => {
+  const api = new FakeApi();
+  api.put(`${AGENTS}/pods/gateway`, {
+    metadata: { labels: { 'app.kubernetes.io/component': 'gateway' } },
+    spec: { containers: [{ name: 'flyball' }] },
+  });
+  expect((await lagBehind(api, {})).governedNamespaces()).toEqual(['agents']);
+});
