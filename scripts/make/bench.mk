@@ -37,6 +37,10 @@ bench-churn: build etcd ## check the books, etcd and memory while sidecars come 
 bench-pod-bytes: build etcd ## compare the bytes that a pod's life writes to etcd in two fleets; SIDECARS='1000 10000'
 	$(NODE) bench/pod-bytes.ts $(SIDECARS)
 
+.PHONY: bench-gateway-crowd
+bench-gateway-crowd: build etcd ## start many callers at once through two gateway replicas, and kill one; CALLERS=1000
+	$(NODE) bench/gateway-crowd.ts $(CALLERS)
+
 .PHONY: bench-runaways
 bench-runaways: build-bench ## measure the calls and dollars that each kind of runaway wastes, and the overhead of detection
 	$(NODE) bench/main.ts runaways
