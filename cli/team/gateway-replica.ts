@@ -54,7 +54,8 @@ export function drainReplica(
 ): Promise<void> {
   // Count the sidecar's calls too, because a task outlasts its request.
   const load = () => ({ ...gate.load, calls: gate.load.calls + sidecar.openCalls });
-  return gate.drain(drain(peers, load, clock, graceMs));
+  // A call that arrives on an idle connection must still have time to finish.
+  return gate.drain(drain(peers, load, clock, graceMs), graceMs / 2);
 }
 
 /** Finds the other replicas, if there is a control plane, and then serves clients. Resolves to their port. */

@@ -67,6 +67,8 @@ export class TeamGate {
   readonly #server: Server;
   readonly #agent = new Agent({ keepAlive: true });
   readonly #sockets = new Set<Socket>();
+  /** The sockets that carry HTTP. With TLS, they wrap the accepted ones. */
+  readonly #clients = new Set<Socket>();
   readonly #open = new Set<OpenRequest>();
   /** For each connection, the client CAs that were used to verify it. */
   readonly #caOf = new WeakMap<Socket, string | undefined>();
@@ -96,6 +98,9 @@ export class TeamGate {
       this.#sockets.add(socket.once('close', () => this.#sockets.delete(socket)));
     });
     this.#server.prependListener('secureConnection', (socket) => this.#caOf.set(socket, this.#ca));
+    this.#server.on(pems.cert === undefined ? 'connection' : 'secureConnection', (socket: Socket) => {
+      this.#clients.add(socket.once('close', () => this.#clients.delete(socket)));
+    });
     // By default, Node would send 100 Continue before the member is authenticated.
     this.#server.on('checkContinue', (request, response) => this.#server.emit('request', request, response));
     serveHops(this.#server, (hop) => void this.#serve(hop).catch(() => hop.response.destroy()));
@@ -120,6 +125,7 @@ export class TeamGate {
     for (const { member, socket } of this.#open) if (this.#parts.access.isRevoked(member)) socket.destroy();
   }
 
+  /** What a drain waits for. */
   get load(): Load {
     return { calls: this.#open.size, connections: this.#sockets.size, accepted: this.#accepted };
   }
@@ -131,8 +137,14 @@ export class TeamGate {
     this.#serveHere(hop, await this.#accept(hop, member));
   }
 
-  /** Ends each client connection after its next response. Once `drained` resolves, stops accepting calls. */
-  async drain(drained: Promise<void>): Promise<void> {
+  /**
+   * Ends each client connection after its next response, or once it has been idle for `idleMs` more. When `drained`
+   * resolves, stops accepting calls.
+   */
+  async drain(drained: Promise<void>, idleMs: number): Promise<void> {
+    this.#server.keepAliveTimeout = Math.min(this.#server.keepAliveTimeout, idleMs);
+    // A connection has a timeout only while it waits for its next request.
+    for (const socket of this.#clients) if ((socket.timeout ?? 0) > idleMs) socket.setTimeout(idleMs);
     this.#isDraining = true;
     for (const { response } of this.#open) response.shouldKeepAlive = false;
     await drained;

@@ -52,7 +52,7 @@ it('open, held and new calls complete exactly once during scaling and a rollout,
   expect(statuses.filter((status) => status !== 200)).toEqual([]);
   const { calls, outputTokens } = provider.meter.total();
   expect(calls).toBe(statuses.length);
-  await until(control.shares, ({ limits }) => Number(limits.find(({ limit }) => limit === 'spend')?.used) === outputTokens);
+  await until(control.shares, ({ limits }) => Number(limits.find(({ limit }) => limit === 'spend')?.remaining) === 1e6 - outputTokens);
 });
 
 it('without the control plane, a draining replica still forwards the next call of an idle connection, and closes it', async () => {
@@ -68,7 +68,7 @@ it('without the control plane, a draining replica still forwards the next call o
 });
 
 it('idle connections are closed while the replica still serves, and an endless call ends with the grace period', async () => {
-  const { open, send, stop, agent, first, userAt, arrived } = await start(LOCAL, '6s');
+  const { open, send, stop, agent, first, userAt, arrived } = await start(LOCAL, '10s');
   const user = await userAt(first);
   const endless = send(first, user, PATH, { body: CHAT, headers: ENDLESS }).catch(String);
   await arrived(1);

@@ -132,7 +132,7 @@ it('a batch that is created at one replica is settled at the other', async () =>
   }
   await until(
     async () => (await gateway.control.shares()).limits.find(({ limit }) => limit === 'spend'),
-    (spend) => Math.abs(Number(spend?.used) * 1e6 - batches.totalMicros) < 3,
+    (spend) => Math.abs((10 - Number(spend?.remaining)) * 1e6 - batches.totalMicros) < 3,
   );
 });
 

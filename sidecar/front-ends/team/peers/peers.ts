@@ -141,6 +141,7 @@ export class Peers {
     this.#membership?.port.close();
     this.#membership = undefined;
     for (const peer of this.#peers.values()) peer.close();
+    this.#peers.clear();
   }
 
   async #announce(membership: Membership): Promise<void> {
