@@ -5,6 +5,7 @@ import { UNKNOWN } from '../../core/call/call.ts';
 import { getView } from '../../lib/admin/view-client.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
 import { type HostPort, writeHostPort } from '../../lib/runtime/setting-parsers.ts';
+import { GateBounds } from '../../sidecar/front-ends/team/gate-bounds.ts';
 import { openMemberAccess } from '../../sidecar/front-ends/team/member-access.ts';
 import { MemberTotals } from '../../sidecar/front-ends/team/member-totals.ts';
 import { createMemberViews } from '../../sidecar/front-ends/team/member-views.ts';
@@ -79,7 +80,9 @@ export async function prepareTeamServer(
     const views = createMemberViews(sidecar, totals, settings.agent ?? UNKNOWN);
     const router = new Router(peers, (id) => sidecar.decision(id) !== undefined);
     const own = { clock: watching.clock, sidecarPort: sidecar.port, resolve: sidecar.resolve };
-    const gate = new TeamGate({ ...own, roster, access, passes, views, router }, pems.current);
+    const bounds = new GateBounds(sidecar.recordCapacityDenial);
+    const gate = new TeamGate({ ...own, bounds, roster, access, passes, views, router }, pems.current);
+    access.followStops(sidecar.active, () => gate.endRevoked());
     running = { gate, sidecar, peers, clock: watching.clock };
     const { port, close } = await startServing(running, address, settings, stopped);
     const lines = await describe({ ...address, port }, settings, sidecar);
@@ -98,7 +101,7 @@ async function describe({ host, port }: HostPort, settings: Settings, sidecar: S
   const about = await getView(new URL(`http://127.0.0.1:${sidecar.port}`), '/v1/about');
   // The cast is safe: the response comes from this process's own sidecar.
   const upstreams = about.kind === 'answered' ? (about.body as AboutView).upstreams : {};
-  const hasTokens = settings.userKeys !== undefined;
+  const hasTokens = (settings.tokenKeys ?? settings.userKeys ?? settings.serviceAccounts) !== undefined;
   const credential = hasTokens ? '--token FILE' : '--cert FILE --key FILE';
   return [
     "The team's prompts, responses and API keys pass through this machine, which forwards calls to:",

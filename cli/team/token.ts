@@ -11,7 +11,7 @@ const TABLE = {
   key: {
     flag: '--key',
     parser: string('FILE'),
-    doc: "The private key in PEM format: Ed25519, ECDSA or RSA. Pass its public key to the server's --user-keys.",
+    doc: "The private key in PEM format: Ed25519, ECDSA or RSA. Pass its public key to the gateway's --token-keys.",
   },
   ...TOKEN_FLAGS,
 } as const;

@@ -327,7 +327,7 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
   TOO_MANY_CALLS: {
     classes: BY_WAIT,
     byNumbers: false,
-    meaning: 'Too many calls to this MCP server are already running or waiting.',
+    meaning: 'Too many calls to this MCP server or gateway are already running or waiting.',
   },
   TOO_MANY_RESERVATIONS: {
     classes: BY_WAIT,

@@ -3,7 +3,7 @@
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { ReadinessCheck } from '../../lib/runtime/health-server.ts';
 import type { Log } from '../../lib/runtime/log.ts';
-import { collect, sendRequest } from '../../lib/runtime/outbound/client.ts';
+import { collect, type OutboundRequest, sendRequest } from '../../lib/runtime/outbound/client.ts';
 import type { Egress } from '../../lib/runtime/outbound/egress.ts';
 import { isUntrustedCertificate } from '../../lib/runtime/outbound/untrusted.ts';
 import { decodeText } from '../../lib/runtime/text-file.ts';
@@ -34,6 +34,8 @@ const UNTRUSTED =
 
 export type ProviderContext = {
   readonly egress: Egress;
+  /** Set if the provider serves its keys only to authenticated clients. */
+  readonly credentials?: { readonly current: Pick<OutboundRequest, 'headers' | 'tls'> };
   readonly clock: Clock;
   /** Stops fetching keys when aborted. */
   readonly signal: AbortSignal;
@@ -114,11 +116,11 @@ export class ProviderTokens implements UserTokens {
   }
 
   async #fetch(): Promise<void> {
-    const { egress, clock, signal } = this.#context;
+    const { clock, credentials } = this.#context;
     // Omit the query string, which may contain a secret.
     const source = this.#url.origin + this.#url.pathname;
-    const text = await read(egress, this.#url, signal).catch((error: NodeJS.ErrnoException) => {
-      const cause = isUntrustedCertificate(error) ? UNTRUSTED : error.message;
+    const text = await read(this.#url, this.#context).catch((error: NodeJS.ErrnoException) => {
+      const cause = isUntrustedCertificate(error) && credentials === undefined ? UNTRUSTED : error.message;
       throw new Error(`failed to fetch user keys from ${source}: ${cause}`);
     });
     if (text !== this.#current?.text)
@@ -130,10 +132,10 @@ export class ProviderTokens implements UserTokens {
   }
 }
 
-async function read(egress: Egress, url: URL, closed: AbortSignal): Promise<string> {
+async function read(url: URL, { egress, credentials, signal: closed }: ProviderContext): Promise<string> {
   // biome-ignore lint/plugin: this is the timeout of a socket.
   const signal = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), closed]);
-  const response = await sendRequest(egress, url, { signal });
+  const response = await sendRequest(egress, url, { ...credentials?.current, signal });
   if (response.statusCode === 200) return decodeText(await collect(response, MAX_BYTES));
   response.destroy();
   throw new Error(`unexpected HTTP status ${response.statusCode}`);

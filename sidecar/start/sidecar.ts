@@ -12,7 +12,8 @@ import {
   type ProcessContext,
 } from '../../lib/runtime/lifecycle.ts';
 import { createTelemetry, type Telemetry } from '../../lib/runtime/telemetry.ts';
-import { createCapacityRecorder } from '../call/capacity-denials.ts';
+import type { ActiveRules } from '../call/active-rules.ts';
+import { createCapacityRecorder, type RecordCapacityDenial } from '../call/capacity-denials.ts';
 import { createDecisionIds } from '../call/decision-id.ts';
 import { createMetrics, type Metrics } from '../call/metrics.ts';
 import type { ControlPeers } from '../control/control-peers.ts';
@@ -61,6 +62,8 @@ export type Sidecar = {
   readonly captured: Captured | undefined;
   readonly upstreams: UpstreamTable['upstreams'];
   readonly resolve: ResolveTarget;
+  readonly recordCapacityDenial: RecordCapacityDenial;
+  readonly active: Pick<ActiveRules, 'stops' | 'onChange'>;
   /** Calls in progress: being read, held, or waiting for the end of their response. */
   readonly openCalls: number;
   /** Finds and changes the budgets that this process manages. Needs no confirmation code. */
@@ -180,6 +183,7 @@ async function start(
     measuresCacheLoss: parts.measuresCacheLoss,
     onToolsOffered: parts.onToolsOffered,
     memoryLimitBytes: parts.memoryLimitBytes ?? process.constrainedMemory(),
+    isTeam: !!parts.team,
     signing: settings,
     clientSeen: bypass?.clientSeen,
     person: toAdminRoutes({ ...governorParts, openJobs }, records.history, parts.confirmation),
@@ -214,6 +218,8 @@ async function start(
     captured,
     upstreams,
     resolve: proxy.resolve,
+    recordCapacityDenial: shared.recordCapacityDenial,
+    active: governor.active,
     healthPort,
     grpcTarget: grpc?.target,
     reopenLog: records.reopenLog,

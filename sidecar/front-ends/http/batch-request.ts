@@ -27,7 +27,7 @@ import { readerFor } from '../../protocol/read-response/encoded-reader.ts';
 import { EditedResponse } from '../../protocol/response/edited-response.ts';
 import { batchStep } from '../../steps/batches.ts';
 import { fieldValue } from '../../transport/http1/fields.ts';
-import { clientOriginOf } from './client-origin.ts';
+import { clientOriginOf, ORIGIN_HEADER } from './client-origin.ts';
 import type { ModelCallHost, ReadExtras } from './model-call.ts';
 import { OpenBatches } from './open-batches.ts';
 import { readWholeBody } from './parsed-body.ts';
@@ -176,7 +176,7 @@ export class BatchRequest {
     const batch = await this.#batches.find(id);
     // Rewrite URLs for settled batches too. An agent may read the results again, and the sidecar may be its only route
     // to the provider.
-    if (batch !== undefined || this.#isNeeded) this.#rewriteUrls();
+    if (batch !== undefined || this.#needsOwnUrls) this.#rewriteUrls();
     const update = (object: JsonObject): void =>
       batch && this.#batches.update(batch, this.#api.toStatus(object));
     this.#pass(batch && (() => new ObjectReader(update)));
@@ -185,8 +185,13 @@ export class BatchRequest {
   #list(): void {
     const update = ({ data }: JsonObject): void =>
       this.#batches.updateAll(mapsOf(data).map(this.#api.toStatus));
-    if (this.#isNeeded) this.#rewriteUrls();
+    if (this.#needsOwnUrls) this.#rewriteUrls();
     this.#pass(this.#isNeeded ? () => new ObjectReader(update) : undefined);
+  }
+
+  /** Always true for a gateway's caller, whose SDK would otherwise send its token to the provider. */
+  get #needsOwnUrls(): boolean {
+    return this.#isNeeded || fieldValue(this.#request.messages.request.fields, ORIGIN_HEADER) !== undefined;
   }
 
   /**

@@ -32,6 +32,9 @@ export function budgetBytesOf(limitBytes: number, maxBodyBytes: number): number 
  */
 const LARGEST_SHARE = 3 / 4;
 
+/** At a gateway, a party's further requests wait once its busy claims would exceed this fraction of the budget. */
+const PARTY_SHARE = 1 / 2;
+
 /** Waiting claims may together buffer this fraction of the budget, on top of the budget itself. */
 const WAITING_SHARE = 1 / 8;
 
@@ -69,6 +72,8 @@ export type Claim = {
   granted?: (() => void) | undefined;
 };
 
+type MemoryOptions = { readonly pool?: BufferPool; readonly isTeam?: boolean | undefined };
+
 export class BodyMemory {
   readonly #maxBytes: number;
   /** Both sets are ordered oldest first. */
@@ -78,11 +83,13 @@ export class BodyMemory {
   readonly #responses = new Set<Claim>();
   readonly #paused = new Map<Claim, () => void>();
   readonly #pool: BufferPool;
+  readonly #partyBytes: number;
   #bytes = 0;
   #isDue = false;
   #isDraining = false;
 
-  constructor(maxBytes: number, pool = new BufferPool()) {
+  constructor(maxBytes: number, { pool = new BufferPool(), isTeam }: MemoryOptions = {}) {
+    this.#partyBytes = isTeam ? PARTY_SHARE * maxBytes : Number.POSITIVE_INFINITY;
     this.#maxBytes = maxBytes;
     this.#pool = pool;
   }
@@ -111,7 +118,8 @@ export class BodyMemory {
    */
   reserve(claimant: Claimant, bytes: number, instead?: Claim): Claim | undefined {
     const moreBytes = this.#capped(bytes) - (instead?.bytes ?? 0);
-    if (instead === undefined && this.#waiting.size > 0) return undefined;
+    if (instead === undefined && this.#mustWait({ claimant, state: 'waiting', bytes, bufferedBytes: 0 }))
+      return undefined;
     if (moreBytes > 0 && !this.#evictSpare(moreBytes, instead)) return undefined;
     this.release(instead);
     this.#collectBefore(moreBytes);
@@ -228,13 +236,30 @@ export class BodyMemory {
 
   #balance(): void {
     this.#makeRoom(undefined);
-    for (;;) {
-      const next = this.#choose([...this.#waiting], 'least');
-      if (next === undefined) return;
-      if (this.#makeRoom(next)) this.#grant(next);
+    while (this.#waiting.size > 0) {
+      const next = this.#choose(this.#withinShare([...this.#waiting]), 'least');
+      if (next !== undefined && this.#makeRoom(next)) this.#grant(next);
       else if (!this.#isDraining && !this.#isQueueFull()) return;
       else this.#evict(this.#choose([...this.#waiting], 'most'));
     }
+  }
+
+  /** A new claim waits if it exceeds its party's share, or if it would overtake a claim that does not. */
+  #mustWait(claim: Claim): boolean {
+    if (this.#waiting.size === 0 && this.#bytes + claim.bytes <= this.#partyBytes) return false;
+    return this.#withinShare([...this.#waiting, claim])[0] !== claim;
+  }
+
+  /** Busy claims cannot be evicted, so one party's slow calls could otherwise keep all others waiting. */
+  #withinShare(candidates: readonly Claim[]): readonly Claim[] {
+    if (this.#partyBytes >= this.#maxBytes) return candidates;
+    const partyOf = (claim: Claim) => subjectOfClaim(claim)?.party;
+    const busy = Map.groupBy(this.#claimsInState('busy'), partyOf);
+    const sums = new Map(Array.from(busy, ([party, claims]) => [party, sumOf(claims)]));
+    return candidates.filter((claim) => {
+      const usedBytes = sums.get(partyOf(claim)) ?? 0;
+      return usedBytes === 0 || usedBytes + claim.bytes <= this.#partyBytes;
+    });
   }
 
   #isQueueFull(): boolean {

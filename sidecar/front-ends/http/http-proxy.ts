@@ -47,6 +47,8 @@ export type HttpProxyOptions = Omit<
   readonly steps: readonly AdmissionStep[];
   /** The memory limit reported by `process.constrainedMemory`. */
   readonly memoryLimitBytes: number;
+  /** Whether the callers are those of a gateway, which do not trust each other. */
+  readonly isTeam?: boolean;
   /** The timeouts for receiving a request's headers, and for receiving the entire request. */
   readonly headersTimeoutMs: number;
   readonly requestTimeoutMs: number;
@@ -90,7 +92,9 @@ export class HttpProxy {
       jobs: new BackgroundJobs(options),
       abandoned: new AbandonedCalls(options.log, options.clock),
       keptSlots: new KeptSlots(options.clock),
-      bodyMemory: new BodyMemory(budgetBytesOf(options.memoryLimitBytes, options.maxBodyBytes)),
+      bodyMemory: new BodyMemory(budgetBytesOf(options.memoryLimitBytes, options.maxBodyBytes), {
+        isTeam: options.isTeam,
+      }),
       redirects: new Redirects(options.log),
       toolCatalog: new ToolCatalog(options.log),
       offerCache: new OfferCache(),

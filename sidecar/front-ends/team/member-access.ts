@@ -3,14 +3,16 @@
 import type { IncomingMessage } from 'node:http';
 import { TLSSocket } from 'node:tls';
 import { CLEAN_ID } from '../../../core/call/call.ts';
+import { toRevocations } from '../../../core/stops/revocations.ts';
 import { NAME, name } from '../../../lib/runtime/name-parsers.ts';
+import type { ActiveRules } from '../../call/active-rules.ts';
 import type { Claims } from '../../identity/claims.ts';
-import { ownKeysUrl, parseUserKeys } from '../../identity/user-keys.ts';
-import { createUserTokens, type UserTokens } from '../../identity/user-tokens.ts';
+import type { UserTokens } from '../../identity/user-tokens.ts';
 import type { SidecarSettings } from '../../settings/settings.ts';
 import { TOKEN_HEADER } from './hop.ts';
-import { AGENT_CLAIM, findKeyToken } from './member-token.ts';
+import { findKeyToken } from './member-token.ts';
 import type { ServerSettings } from './settings.ts';
+import { openTokenIssuers, type VerifyToken } from './token-issuers.ts';
 import { type WatchOptions, watchFiles } from './watched-files.ts';
 
 /** `id` is the token's `jti`, or the certificate's serial number. A certificate has no claims. */
@@ -28,15 +30,15 @@ export type MemberAccess = {
   /** Resolves to the authenticated member, or to an error message. Never rejects. */
   memberOf(request: IncomingMessage): Promise<Member | string>;
   isRevoked(member: Member): boolean;
+  /** Applies the stops that revoke tokens from now on, and calls `changed` after each update. */
+  followStops(active: Pick<ActiveRules, 'stops' | 'onChange'>, changed: () => void): void;
 };
 
 const NO_CREDENTIAL =
   'This gateway requires a token or a client certificate: use your token as the API key, or send it in the flyball-user-token header.';
-const NO_TOKENS = 'This team server does not accept tokens: use --cert and --key instead of --token.';
 
 /**
- * Watches the user keys and the --revoked file. If the keys are at a URL, only `sidecarTokens` fetches them. The
- * sidecar's log and `/readyz` therefore describe the same keys that verify members.
+ * Watches the keys and the --revoked file. See `openTokenIssuers` for `sidecarTokens`.
  * @throws Problem (INVALID) if the keys or the file cannot be used.
  */
 export async function openMemberAccess(
@@ -45,27 +47,28 @@ export async function openMemberAccess(
   sidecarTokens: { readonly current: UserTokens | undefined },
 ): Promise<MemberAccess> {
   const { clock } = watching;
-  const { userKeys = '' } = settings;
-  const fetched = ownKeysUrl(settings) && sidecarTokens;
-  const tokens =
-    fetched ??
-    (await watchFiles(
-      [settings.userKeys],
-      ([text]) =>
-        text === undefined ? undefined : createUserTokens(settings, parseUserKeys(text, userKeys), clock),
-      watching,
-    ));
+  const verify = await openTokenIssuers(settings, watching, sidecarTokens);
+  let isStopped = toRevocations([], settings.namespace);
   const revoked = await watchFiles([settings.revoked], ([text = '']) => parseRevoked(text), watching);
   // Match the email address too, because many identity providers use opaque user ids that an administrator does not
   // know.
   const isRevoked = ({ user, id, claims }: Member): boolean =>
+    (id !== undefined && isStopped(id, clock.wallMs())) ||
     [user, id, claims?.email].some((name) => typeof name === 'string' && revoked.current.has(plain(name)));
   return {
     isRevoked,
+    followStops: (active, changed) => {
+      const update = (): void => {
+        isStopped = toRevocations(active.stops, settings.namespace);
+        changed();
+      };
+      active.onChange(update);
+      update();
+    },
     memberOf: async (request) => {
-      const member = await authenticate(request, tokens.current, clock.wallMs());
+      const member = await authenticate(request, verify, clock.wallMs());
       return typeof member !== 'string' && isRevoked(member)
-        ? "Your access has been revoked: contact the team server's administrator."
+        ? "Your access has been revoked: contact the gateway's administrator."
         : member;
     },
   };
@@ -73,24 +76,24 @@ export async function openMemberAccess(
 
 function authenticate(
   request: IncomingMessage,
-  tokens: UserTokens | undefined,
+  verify: VerifyToken,
   nowMs: number,
 ): Promise<Member | string> | Member | string {
   const { headers, socket } = request;
   const inHeader = headers[TOKEN_HEADER];
-  if (typeof inHeader === 'string') return memberFromToken(inHeader.replace(/^Bearer +/i, ''), tokens);
+  if (typeof inHeader === 'string') return memberFromToken(inHeader.replace(/^Bearer +/i, ''), verify);
   // The API key comes last, because with another credential it belongs to the provider, and may be a JWT too.
   const certified = socket instanceof TLSSocket ? memberFromCertificate(socket, nowMs) : undefined;
   if (certified !== undefined) return certified;
   const asKey = findKeyToken(request);
-  return asKey === undefined ? NO_CREDENTIAL : memberFromToken(asKey, tokens);
+  return asKey === undefined ? NO_CREDENTIAL : memberFromToken(asKey, verify);
 }
 
-async function memberFromToken(token: string, tokens: UserTokens | undefined): Promise<Member | string> {
-  const check = await tokens?.check(token);
-  if (check?.kind !== 'verified') return check?.detail ?? NO_TOKENS;
-  const { user, claims } = check;
-  const { jti, [AGENT_CLAIM]: agent } = claims;
+async function memberFromToken(token: string, verify: VerifyToken): Promise<Member | string> {
+  const check = await verify(token);
+  if (check.kind !== 'verified') return check.detail;
+  const { user, claims, agent } = check;
+  const { jti } = claims;
   if (agent !== undefined && (typeof agent !== 'string' || !NAME.test(agent)))
     return `The user token names an invalid agent: names consist of ${name().hint}.`;
   return { user, id: typeof jti === 'string' ? jti : undefined, claims, agent, token };

@@ -4,12 +4,15 @@ import { boolean, hostPort, string } from '../../../lib/runtime/setting-parsers.
 import type { SettingsOf, SettingsTable } from '../../../lib/runtime/settings.ts';
 import type { SidecarSettings } from '../../settings/settings.ts';
 
+/** Tokens for other audiences, such as the API server, are rejected, so that their receivers cannot replay them. */
+export const SERVICE_ACCOUNT_AUDIENCE = 'flyball-gateway';
+
 export const SERVER_SETTINGS = {
   listen: {
     flag: '--listen',
     env: 'FLYBALL_TEAM_LISTEN',
     parser: hostPort(),
-    doc: 'Serve other machines at this address, such as *:15443. Requires TLS or --plain-http, and --user-keys or --client-ca. See docs/guides/team-server.md#set-up-the-server.',
+    doc: 'Serve other machines at this address, such as *:15443. Requires TLS or --plain-http, and one of --token-keys, --user-keys, --service-accounts and --client-ca. See docs/guides/team-server.md#set-up-the-server.',
   },
   tlsCert: {
     flag: '--tls-cert',
@@ -29,6 +32,18 @@ export const SERVER_SETTINGS = {
     parser: boolean(),
     default: 'false',
     doc: 'Serve --listen without TLS. Use it only behind a mesh or proxy that encrypts the traffic, which contains tokens and prompts.',
+  },
+  tokenKeys: {
+    flag: '--token-keys',
+    env: 'FLYBALL_TEAM_TOKEN_KEYS',
+    parser: string('FILE'),
+    doc: 'The public key with which --listen verifies tokens from flyball token, so that --user-keys can name an identity provider. The file may be created later.',
+  },
+  serviceAccounts: {
+    flag: '--service-accounts',
+    env: 'FLYBALL_TEAM_SERVICE_ACCOUNTS',
+    parser: string('DIR'),
+    doc: `Accept the Kubernetes service account tokens of --namespace that have the audience ${SERVICE_ACCOUNT_AUDIENCE}. DIR has this pod's token and ca.crt for the API server.`,
   },
   clientCa: {
     flag: '--client-ca',
@@ -108,9 +123,9 @@ export function serverProblem(
     return `${given.get('plainHttp')} cannot be combined with ${tlsSetting}`;
   if (!plainHttp && !(given.has('tlsCert') && given.has('tlsKey')))
     return '--listen requires TLS: set --tls-cert FILE and --tls-key FILE, or --plain-http behind a mesh that encrypts the traffic';
-  return given.has('userKeys') || given.has('clientCa')
+  return ['tokenKeys', 'userKeys', 'serviceAccounts', 'clientCa'].some((name) => given.has(name))
     ? undefined
-    : '--listen requires authentication by token or client certificate: set --user-keys FILE or --client-ca FILE';
+    : '--listen requires authentication by token or client certificate: set --token-keys, --user-keys, --service-accounts or --client-ca';
 }
 
 /**

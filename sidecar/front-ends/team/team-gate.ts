@@ -13,6 +13,7 @@ import { identityInvalid, stopping } from '../../call/denials.ts';
 import type { AgentRoster } from '../../identity/agent-roster.ts';
 import { withoutFields } from '../../transport/http1/fields.ts';
 import type { ResolveTarget } from '../http/request-router.ts';
+import type { GateBounds } from './gate-bounds.ts';
 import {
   bindToHop,
   denyHop,
@@ -33,7 +34,6 @@ import { MEMBER_HEADER, type Router } from './peers/router.ts';
 import type { Pems } from './pem-files.ts';
 import type { UserPasses } from './user-passes.ts';
 
-const MAX_CONNECTIONS = 4_096;
 const HANDSHAKE_MS = 10_000;
 /** The idle time before keep-alive probes start, so that a sleeping laptop does not keep its calls open. */
 const PROBE_AFTER_MS = 30_000;
@@ -47,6 +47,7 @@ export type TeamGateParts = {
   readonly clock: Clock;
   readonly sidecarPort: number;
   readonly resolve: ResolveTarget;
+  readonly bounds: GateBounds;
   readonly roster: AgentRoster;
   readonly access: MemberAccess;
   readonly passes: UserPasses;
@@ -92,8 +93,8 @@ export class TeamGate {
       rejectUnauthorized: false,
     };
     this.#server = pems.cert === undefined ? createPlainServer(options) : new TlsServer(options);
-    this.#server.maxConnections = MAX_CONNECTIONS;
     this.#server.on('connection', (socket: Socket) => {
+      parts.bounds.accept(socket);
       this.#accepted += 1;
       this.#sockets.add(socket.once('close', () => this.#sockets.delete(socket)));
     });
@@ -134,6 +135,8 @@ export class TeamGate {
   async serveForwarded(hop: Hop, member: Member): Promise<void> {
     // If only this replica knows of a revocation yet, the peer decides.
     if (this.#isStopping || this.#parts.access.isRevoked(member)) return this.#requestResend(hop);
+    const overload = this.#parts.bounds.admit(hop, member);
+    if (overload !== undefined) return denyHop(hop, overload);
     this.#serveHere(hop, await this.#accept(hop, member));
   }
 
@@ -164,6 +167,7 @@ export class TeamGate {
 
   async #serve(hop: Hop): Promise<void> {
     const { request, response } = hop;
+    if (!this.#parts.bounds.receive(hop)) return;
     const member = await this.#parts.access.memberOf(request);
     if (request.socket.destroyed) return;
     if (this.#isDraining) response.shouldKeepAlive = false;
@@ -175,6 +179,8 @@ export class TeamGate {
       response.shouldKeepAlive = false;
       return denyHop(hop, identityInvalid(member));
     }
+    const overload = this.#parts.bounds.admit(hop, member);
+    if (overload !== undefined) return denyHop(hop, overload);
     const open = await this.#accept(hop, member);
     if (!(await this.#parts.router.forward(hop, member))) this.#serveHere(hop, open);
   }

@@ -12,6 +12,8 @@ export type Watched<Value> = { readonly current: Value };
 export type WatchOptions = {
   readonly clock: Clock;
   readonly signal: AbortSignal;
+  /** Whether a missing or empty file yields undefined instead of an error. */
+  readonly isOptional?: boolean;
   /** Receives a human-readable line for each change. */
   say(sentence: string): void;
 };
@@ -24,9 +26,10 @@ export type WatchOptions = {
 export async function watchFiles<Value>(
   files: readonly (string | undefined)[],
   make: (texts: readonly (string | undefined)[]) => Value,
-  { clock, signal, say }: WatchOptions,
+  { clock, signal, say, isOptional = false }: WatchOptions,
 ): Promise<Watched<Value>> {
-  const readAll = () => Promise.all(files.map((file) => (file === undefined ? undefined : read(file))));
+  const readAll = () =>
+    Promise.all(files.map((file) => (file === undefined ? undefined : read(file, isOptional))));
   let texts = await readAll();
   const watched = { current: make(texts) };
   let failure: string | undefined;
@@ -52,9 +55,11 @@ export async function watchFiles<Value>(
   return watched;
 }
 
-function read(file: string): Promise<string> {
-  return readTextFile(file).catch((error: NodeJS.ErrnoException) => {
+async function read(file: string, isOptional: boolean): Promise<string | undefined> {
+  const text = await readTextFile(file).catch((error: NodeJS.ErrnoException) => {
+    if (isOptional && error.code === 'ENOENT') return '';
     const fix = error.code === 'EACCES' ? 'make it readable by this user' : 'check the path';
     throw new Problem('INVALID', `failed to read ${file} (${error.code}): ${fix}`, error);
   });
+  return isOptional && text.trim() === '' ? undefined : text;
 }

@@ -7,8 +7,8 @@ const MIB = 2 ** 20;
  * Creates a 16-byte memory budget. A claim is written as `held aus8`: its purpose, then one letter each for party, user
  * and session, then its bytes.
  */
-function createMemory() {
-  const memory = new BodyMemory(16);
+function createMemory(isTeam = false) {
+  const memory = new BodyMemory(16, { isTeam });
   const claims: Claim[] = [];
   const events: string[] = [];
   const claimantOf = (party: string, user: string, session: string, at = claims.length) => ({
@@ -167,4 +167,16 @@ it.each([
   [2 ** 64, 128, 1_024],
 ])('with a memory limit of %d bytes and --max-body of %d MiB, the body memory budget is %d MiB', (limit, maxBody, budget) => {
   expect(budgetBytesOf(limit, maxBody * MIB)).toBe(budget * MIB);
+});
+
+it("at a gateway, one party's busy requests leave half of the budget to the others", async () => {
+  const { memory, claims, add, settled, claimantOf } = createMemory(true);
+  add('busy aus6');
+  expect(memory.reserve(claimantOf('a', 'u', 's'), 4)).toBeUndefined();
+  add('wait aus4');
+  add('wait bus9');
+  expect(await settled()).toEqual(['granted 2']);
+  expect(memory.reserve(claimantOf('c', 'u', 's'), 1)).toBeDefined();
+  memory.release(claims[0]);
+  expect(await settled()).toEqual(['granted 1']);
 });

@@ -51,7 +51,7 @@ it('retains only one buffer for a growing conversation', () => {
 
 it('frees the buffers that stay idle', () => {
   const pool = new BufferPool();
-  const memory = new BodyMemory(16 * MIB, pool);
+  const memory = new BodyMemory(16 * MIB, { pool });
   for (const buffer of [memory.allocate(MIB), memory.allocate(MIB)]) memory.recycle(buffer);
   for (let second = 0; second < MAX_IDLE_SECONDS; second++) {
     memory.tick();
@@ -64,7 +64,7 @@ it('frees the buffers that stay idle', () => {
 
 it('uses only the part of the memory budget that requests do not need', () => {
   const pool = new BufferPool();
-  const memory = new BodyMemory(4 * MIB, pool);
+  const memory = new BodyMemory(4 * MIB, { pool });
   const claimant = {
     subject: () => ({ party: '', user: '', session: '' }),
     evicted: () => expect.unreachable(),
