@@ -11,6 +11,7 @@ import { MemberTotals } from '../../sidecar/front-ends/team/member-totals.ts';
 import { createMemberViews } from '../../sidecar/front-ends/team/member-views.ts';
 import { ANY_HOST } from '../../sidecar/front-ends/team/peers/peer-port.ts';
 import { Peers } from '../../sidecar/front-ends/team/peers/peers.ts';
+import { RecordCopier } from '../../sidecar/front-ends/team/peers/record-copier.ts';
 import { Router } from '../../sidecar/front-ends/team/peers/router.ts';
 import { toPems } from '../../sidecar/front-ends/team/pem-files.ts';
 import { warnAboutPublicIssuer } from '../../sidecar/front-ends/team/public-issuers.ts';
@@ -93,7 +94,20 @@ export async function prepareTeamServer(
     return passes.extend(tokens);
   };
   const drain = async () => running && drainReplica(running, settings.grace);
-  return { parts: { totals, roster, extendTokens, readiness: () => peers.readiness, drain }, open };
+  return {
+    parts: {
+      totals,
+      roster,
+      extendTokens,
+      readiness: () => peers.readiness,
+      shareRecords: (name, store, merge) => {
+        if (settings.control !== undefined)
+          new RecordCopier(name, store, { ...watching, peers }).start(merge);
+      },
+      drain,
+    },
+    open,
+  };
 }
 
 async function describe({ host, port }: HostPort, settings: Settings, sidecar: Sidecar): Promise<string> {

@@ -15,6 +15,7 @@ import type { UsageTotals } from '../observe/records/usage-totals.ts';
 import type { MachineSharing } from '../state/machine-sharing.ts';
 import type { BudgetFolder } from '../state/persistent-usage.ts';
 import type { OnToolsOffered } from '../steps/model-tools/offered-tools.ts';
+import type { MergeRecords, RecordStore } from '../steps/record-store.ts';
 import type { StoredKey } from '../upstream/stored-keys.ts';
 
 /** Everything that a sidecar needs besides its settings. */
@@ -65,6 +66,8 @@ export type SidecarParts = HostProgram & {
         readonly totals: UsageTotals;
         readonly roster: AgentRoster;
         extendTokens(tokens: UserTokens): UserTokens;
+        /** Copies a store to the gateway's other replicas, which know it by `name`. */
+        shareRecords(name: string, store: RecordStore, merge?: MergeRecords): void;
         readiness(): ReadinessCheck;
         /** The first step of a graceful shutdown. The sidecar serves calls as usual until it resolves. */
         drain(): Promise<void>;

@@ -43,6 +43,7 @@ import type { SidecarSettings } from '../settings/settings.ts';
 import type { OwnBudgets } from '../state/own-budgets.ts';
 import { openPersistentUsage } from '../state/persistent-usage.ts';
 import type { OwnApprovals } from '../steps/approvals/open-approvals.ts';
+import { mergeNotes } from '../steps/notes/note-record.ts';
 import { RecordStore } from '../steps/record-store.ts';
 import { openUpstreams, toEgress, type UpstreamTable, withStoredKeys } from '../upstream/upstream-table.ts';
 import { createGate } from './create-gate.ts';
@@ -121,9 +122,7 @@ async function start(
   const context = { clock, lifecycle, metrics, log: parts.log, egress: toEgress(settings, parts.log) };
   const bypass = openBypassWatch(settings, parts, context);
   const saved = openPersistentUsage(usageFolder(settings, parts), { ...parts, ...context });
-  // Nested sidecars use separate folders, or each would also add the other's notes to a call.
-  const notesFolder = recordsFolder(settings, parts, parts.outerPids?.length ? 'notes/nested' : 'notes');
-  const notes = new RecordStore(notesFolder, clock, parts.log, 'notes for models');
+  const { notes, withheld } = openRecordStores(settings, parts, clock);
   const governorParts = await openGovernor(settings, parts, { ...context, saved, notes });
   const { governor, control } = governorParts;
   const { prices, userTokens } = await openSettings(settings, parts, control, {
@@ -187,7 +186,7 @@ async function start(
     signing: settings,
     clientSeen: bypass?.clientSeen,
     person: toAdminRoutes({ ...governorParts, openJobs }, records.history, parts.confirmation),
-    withheld: new RecordStore(recordsFolder(settings, parts, 'withheld'), clock, parts.log),
+    withheld,
     ...openTools(settings, control?.tasks, {
       ...shared,
       ...context,
@@ -342,6 +341,21 @@ function openRecords(
   const { history } = records;
   if (history !== undefined) watchGrowth({ clock, lifecycle, log, metrics, runaways, history, folder });
   return records;
+}
+
+/** Opens the stores of what Flyball has changed in conversations. */
+function openRecordStores(
+  settings: SidecarSettings,
+  parts: SidecarParts,
+  clock: Clock,
+): Record<'notes' | 'withheld', RecordStore> {
+  // Nested sidecars use separate folders, or each would also add the other's notes to a call.
+  const notesFolder = recordsFolder(settings, parts, parts.outerPids?.length ? 'notes/nested' : 'notes');
+  const notes = new RecordStore(notesFolder, clock, parts.log, 'notes for models');
+  const withheld = new RecordStore(recordsFolder(settings, parts, 'withheld'), clock, parts.log);
+  parts.team?.shareRecords('notes', notes, mergeNotes);
+  parts.team?.shareRecords('withheld', withheld);
+  return { notes, withheld };
 }
 
 /**

@@ -12,7 +12,7 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { attempt } from '../../core/common/attempt.ts';
 import { BoundedMap } from '../../core/common/bounded-map.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
@@ -27,32 +27,42 @@ const MAX_BYTES = 16 * 1_024 * 1_024;
 const MAX_RECORD_BYTES = 1_024 * 1_024;
 /** The disk space that a small file takes. */
 const BLOCK_BYTES = 4_096;
+/** The most records that fit into memory. */
+export const MAX_RECORDS = MAX_BYTES / BLOCK_BYTES;
 const MAX_UNUSED_MS = 30 * 24 * 3_600_000;
-/** How often a file is marked as used. */
+/** How often a record is marked as used, on disk and at other replicas. */
 const TOUCH_MS = 60_000;
 /** How often an empty store looks for the records of other processes. */
 const SCAN_INTERVAL_MS = 1_000;
 
-type Entry = { readonly text: string; touchedWallMs: number; isSaved: boolean };
+/** A record as it is sent to another replica. `id` is the digest of its key, and a later write has a higher `version`. */
+export type RecordCopy = { readonly id: string; readonly text: string; readonly version: number };
+
+/** Combines this replica's record with another replica's. */
+export type MergeRecords = (own: unknown, received: unknown) => unknown;
+
+type Entry = Omit<RecordCopy, 'id'> & { touchedWallMs: number; isSaved: boolean };
 
 export class RecordStore {
+  /** Describes the records in warning messages. */
+  readonly content: string;
   readonly #folder: string | undefined;
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #log: Pick<Log, 'warn'>;
-  readonly #content: string;
   readonly #entries = new BoundedMap<Entry>(MAX_BYTES, ({ text }) => sizeOf(text));
   #diskBytes = 0;
   #hasWarned = false;
   #scannedWallMs = 0;
+  #onUse: ((id: string) => void) | undefined;
 
-  /** The folder is created when the first record is written. `content` describes the records in warning messages. */
+  /** The folder is created when the first record is written. */
   constructor(
     folder: string | undefined,
     clock: Pick<Clock, 'wallMs'>,
     log: Pick<Log, 'warn'>,
     content = 'withheld tool calls',
   ) {
-    this.#content = content;
+    this.content = content;
     this.#folder = folder;
     this.#clock = clock;
     this.#log = log;
@@ -74,18 +84,20 @@ export class RecordStore {
 
   /** Returns the record, or undefined. */
   get(key: string): unknown {
-    const entry = this.#entries.get(key) ?? this.#read(key);
+    const id = idOf(key);
+    const entry = this.#entries.get(id) ?? this.#read(id);
     if (entry === undefined) return undefined;
-    this.#entries.setNewest(key, entry);
-    this.#touch(key, entry);
+    this.#entries.setNewest(id, entry);
+    this.#touch(id, entry);
     return parseRecord(entry.text);
   }
 
   /** Reloads the record from disk if it exists there, unless this process failed to save its own version. */
   reload(key: string): void {
-    const known = this.#entries.get(key);
-    const entry = known?.isSaved ? this.#read(key) : undefined;
-    if (entry !== undefined && entry.text !== known?.text) this.#entries.setNewest(key, entry);
+    const id = idOf(key);
+    const known = this.#entries.get(id);
+    const entry = known?.isSaved ? this.#read(id) : undefined;
+    if (entry !== undefined && entry.text !== known?.text) this.#entries.setNewest(id, entry);
   }
 
   /**
@@ -93,23 +105,70 @@ export class RecordStore {
    * in memory.
    */
   set(key: string, record: unknown, stored = record): void {
-    const whole = JSON.stringify({ format: FORMAT, record });
-    const text = JSON.stringify({ format: FORMAT, record: stored });
+    const whole = formatRecord(record);
+    const text = formatRecord(stored);
     if (sizeOf(text) > MAX_RECORD_BYTES) return;
+    const id = idOf(key);
     const entry = {
       text: sizeOf(whole) > MAX_RECORD_BYTES ? text : whole,
+      version: Math.max(this.#clock.wallMs(), (this.#entries.get(id)?.version ?? 0) + 1),
       touchedWallMs: this.#clock.wallMs(),
       isSaved: false,
     };
-    this.#entries.setNewest(key, entry);
+    this.#entries.setNewest(id, entry);
+    this.#onUse?.(id);
     const folder = this.#folder;
     if (folder === undefined) return;
     this.#try(() => {
       makeFolderSync(folder);
-      writeAtomically(fileOf(folder, key), text);
+      writeAtomically(fileOf(folder, id), text);
       entry.isSaved = true;
       this.#diskBytes += sizeOf(text);
       if (this.#diskBytes > MAX_BYTES) this.#prune(folder);
+    });
+  }
+
+  /** The ids of the records in memory, least recently used first. */
+  get ids(): Iterable<string> {
+    return this.#entries.keys();
+  }
+
+  /**
+   * Loads the saved records into memory, so that they can be copied. From now on, `onUse` gets the id of each record
+   * that is written, and once a minute of each that is read, so that other replicas do not evict it.
+   */
+  share(onUse: (id: string) => void): void {
+    this.#onUse = onUse;
+    for (const name of this.#folder === undefined ? [] : listFiles(this.#folder)) {
+      const id = basename(name, '.json');
+      const entry = this.#entries.get(id) ?? this.#read(id);
+      if (entry !== undefined) this.#entries.set(id, entry);
+    }
+  }
+
+  /** Returns a record for another replica, or undefined if it has been evicted. */
+  copyOf(id: string): RecordCopy | undefined {
+    const entry = this.#entries.get(id);
+    return entry && { id, text: entry.text, version: entry.version };
+  }
+
+  /**
+   * Stores another replica's record. It stays in memory, because it may have tool arguments that files omit. Without
+   * `merge`, the higher version wins.
+   */
+  acceptCopy(copy: RecordCopy, merge?: MergeRecords): void {
+    const own = this.#entries.get(copy.id) ?? { ...copy, touchedWallMs: 0 };
+    const newer = copy.version > own.version ? copy : own;
+    const text =
+      merge === undefined || own.text === copy.text
+        ? newer.text
+        : formatRecord(merge(parseRecord(own.text), parseRecord(copy.text)));
+    if (text === '' || sizeOf(text) > MAX_RECORD_BYTES) return;
+    this.#entries.setNewest(copy.id, {
+      text,
+      version: newer.version,
+      touchedWallMs: own.touchedWallMs,
+      isSaved: false,
     });
   }
 
@@ -118,23 +177,26 @@ export class RecordStore {
     if (folder !== undefined && existsSync(folder)) this.#try(() => this.#prune(folder));
   }
 
-  #read(key: string): Entry | undefined {
-    return this.#withFile(key, (file) => ({
+  #read(id: string): Entry | undefined {
+    return this.#withFile(id, (file) => ({
       text: readFileSync(file, 'utf8'),
+      // A file may lack tool arguments, so it ranks below every record that is still in a replica's memory.
+      version: statSync(file).mtimeMs - Number.MAX_SAFE_INTEGER,
       touchedWallMs: 0,
       isSaved: true,
     }));
   }
 
-  #touch(key: string, entry: Entry): void {
+  #touch(id: string, entry: Entry): void {
     const wallMs = this.#clock.wallMs();
     if (wallMs - entry.touchedWallMs < TOUCH_MS) return;
     entry.touchedWallMs = wallMs;
-    this.#withFile(key, (file) => utimesSync(file, wallMs / 1_000, wallMs / 1_000));
+    this.#onUse?.(id);
+    this.#withFile(id, (file) => utimesSync(file, wallMs / 1_000, wallMs / 1_000));
   }
 
-  #withFile<Result>(key: string, use: (file: string) => Result): Result | undefined {
-    const file = this.#folder && fileOf(this.#folder, key);
+  #withFile<Result>(id: string, use: (file: string) => Result): Result | undefined {
+    const file = this.#folder && fileOf(this.#folder, id);
     return file && existsSync(file) ? this.#try(() => use(file)) : undefined;
   }
 
@@ -158,7 +220,7 @@ export class RecordStore {
       return step();
     } catch (error) {
       if (!this.#hasWarned)
-        this.#log.warn(`failed to persist ${this.#content}: they will be lost on restart`, { error });
+        this.#log.warn(`failed to persist ${this.content}: they will be lost on restart`, { error });
       this.#hasWarned = true;
       return undefined;
     }
@@ -167,10 +229,17 @@ export class RecordStore {
 
 /** Returns the readable records in a folder. It changes no file. */
 export function readRecords(folder: string): unknown[] {
-  return (attempt(() => readdirSync(folder)) ?? [])
-    .filter((name) => name.endsWith('.json'))
+  return listFiles(folder)
     .map((name) => attempt(() => parseRecord(readFileSync(join(folder, name), 'utf8'))))
     .filter((record) => record !== undefined);
+}
+
+function listFiles(folder: string): string[] {
+  return (attempt(() => readdirSync(folder)) ?? []).filter((name) => name.endsWith('.json'));
+}
+
+function formatRecord(record: unknown): string {
+  return JSON.stringify({ format: FORMAT, record });
 }
 
 function parseRecord(text: string): unknown {
@@ -190,8 +259,12 @@ function writeAtomically(file: string, text: string): void {
   }
 }
 
-function fileOf(folder: string, key: string): string {
-  return join(folder, `${hash('sha256', key)}.json`);
+function idOf(key: string): string {
+  return hash('sha256', key);
+}
+
+function fileOf(folder: string, id: string): string {
+  return join(folder, `${id}.json`);
 }
 
 function sizeOf(text: string): number {

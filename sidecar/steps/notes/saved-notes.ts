@@ -6,6 +6,7 @@ import { isMap, listOf } from '../../protocol/json/json.ts';
 import { endsTurn, type NotePlace, placesAt } from '../../protocol/turns/note-places.ts';
 import type { NoteWriter, PlacedNote } from '../../protocol/turns/note-writer.ts';
 import type { RecordStore } from '../record-store.ts';
+import { withEntries } from './note-record.ts';
 
 export type SavedNote = NotePlace &
   PlacedNote & {
@@ -23,17 +24,13 @@ export type SavedNote = NotePlace &
   };
 
 /**
- * Maximum number of notes per key. An agent's conversations share a key if they start with the same message. The newest
- * notes are kept.
- */
-const MAX_NOTES = 256;
-
-/**
  * Returns the notes under this key that apply to this history, in history order. `user` is a digest of the calling
  * user's identity.
  */
 export function findNotes(store: RecordStore, key: string, history: NoteWriter, user: string): SavedNote[] {
-  const all = readNotes(store, key).filter((note) => (note.user ?? user) === user);
+  const all = listOf(readRecord(store, key))
+    .filter(isSavedNote)
+    .filter((note) => (note.user ?? user) === user);
   const places = placesAt(
     history,
     all.map(({ at }) => at),
@@ -46,19 +43,19 @@ export function findNotes(store: RecordStore, key: string, history: NoteWriter, 
     .sort((a, b) => a.at - b.at);
 }
 
-/** The notes of all conversations with this key, oldest first. */
-function readNotes(store: RecordStore, key: string): SavedNote[] {
+/** The record with the notes of all conversations with this key. */
+function readRecord(store: RecordStore, key: string): unknown {
   // Another process may have added a note under the same key.
   store.reload(key);
-  return listOf(store.get(key)).filter(isSavedNote);
+  return store.get(key);
 }
 
 /** Removes `old` and adds `note`. Either may be undefined. */
 export function replaceNote(store: RecordStore, key: string, old?: SavedNote, note?: SavedNote): void {
-  const others = readNotes(store, key).filter(
-    ({ digest, user }) => ![old, note].some((gone) => gone?.digest === digest && gone.user === user),
+  const entries = [old && { digest: old.digest, user: old.user }, note].filter(
+    (entry) => entry !== undefined,
   );
-  store.set(key, others.concat(note ?? []).slice(-MAX_NOTES));
+  store.set(key, withEntries(readRecord(store, key), entries));
 }
 
 function isSavedNote(value: unknown): value is SavedNote {

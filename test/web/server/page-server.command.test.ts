@@ -266,6 +266,13 @@ describe('a viewer of one namespace', () => {
     });
   });
 
+  it('cannot lift a stop from the hub, even with cluster-wide permissions', async () => {
+    const stored = { ...stopOf({ namespace: 'a', agent: 'coder' }), origin: 'hub' } as const;
+    const { root } = await startPage({ stops: [stored] });
+    const [line] = (await root.overview()).blocked;
+    expect([line?.mayAct, (await root.resume(line?.id ?? '')).status]).toEqual([false, 404]);
+  });
+
   it("cannot act elsewhere with another user's ids, and cannot act at all if read-only", async () => {
     const { root, as, world, acts } = await start();
     const [{ blocked }, { limits }] = [await root.overview(), await root.send<LimitsReply>('limits')];
