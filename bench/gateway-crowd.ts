@@ -9,6 +9,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { createSecureContext } from 'node:tls';
 import { SignJWT } from 'jose';
 import { FLYBALL, type Member, startMember } from '../examples/processes/member.ts';
@@ -17,7 +18,7 @@ import { startControl } from './peers/control.ts';
 import { familyBytes, LOAD_CORE } from './pinned-process.ts';
 
 const CALLERS = Number(process.argv[2] ?? 1_000);
-const PER_SECOND = 25;
+const PER_SECOND = Math.ceil(CALLERS / 25);
 const MAX_MIB = 512;
 const OUTPUT_TOKENS = 8;
 /** Enough for half of the callers. */
@@ -28,7 +29,7 @@ kind: RateLimitPolicy
 metadata: {name: bench}
 spec:
   limits:
-  - {name: rate, unit: Requests, rates: [{limit: ${PER_SECOND}, window: 1s, burst: ${PER_SECOND}}], onLimit: {maxWait: 4m}}
+  - {name: rate, unit: Requests, rates: [{limit: ${PER_SECOND}, window: 1s, burst: ${PER_SECOND}}], onLimit: {maxWait: 60s}}
   - {name: budget, match: {agents: [spender]}, unit: OutputTokens, budget: {limit: ${BUDGET}, period: Total}}
 `;
 const BODY = JSON.stringify({
@@ -39,14 +40,18 @@ const BODY = JSON.stringify({
 
 const folder = mkdtempSync(join(tmpdir(), 'flyball-bench-'));
 process.once('exit', () => rmSync(folder, { recursive: true }));
-const certify = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench -addext subjectAltName=IP:127.0.0.1 -keyout tls.key -out tls.crt';
+const certify =
+  'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench -addext subjectAltName=IP:127.0.0.1 -keyout tls.key -out tls.crt';
 execFileSync('openssl', certify.split(' '), { cwd: folder, stdio: 'ignore' });
 const secureContext = createSecureContext({ ca: readFileSync(join(folder, 'tls.crt')) });
 const { publicKey, privateKey } = generateKeyPairSync('ed25519');
 writeFileSync(join(folder, 'users.pem'), publicKey.export({ type: 'spki', format: 'pem' }));
 const tokens = await Promise.all(
   Array.from({ length: CALLERS }, (_, at) =>
-    new SignJWT({ sub: `user-${at}` }).setProtectedHeader({ alg: 'EdDSA' }).setExpirationTime('1h').sign(privateKey),
+    new SignJWT({ sub: `user-${at}` })
+      .setProtectedHeader({ alg: 'EdDSA' })
+      .setExpirationTime('1h')
+      .sign(privateKey),
   ),
 );
 
@@ -63,7 +68,10 @@ const replicas = [await startReplica('a'), await startReplica('b')] as const;
 
 const startMs = performance.now();
 const crowd = await callTogether('crowd', replicas);
-check(crowd.every((outcome) => outcome === '200'), `${tally(crowd)} in ${((performance.now() - startMs) / 1_000).toFixed(1)} s`);
+check(
+  crowd.every((outcome) => outcome === '200'),
+  `${tally(crowd)} in ${((performance.now() - startMs) / 1_000).toFixed(1)} s`,
+);
 const peaks = replicas.map(({ pid }) => Math.ceil(familyBytes(pid, 'VmHWM') / 2 ** 20));
 check(Math.max(...peaks) < MAX_MIB, `peak memory of the replicas: ${peaks.join(' and ')} MiB`);
 
@@ -73,12 +81,20 @@ await Promise.race([killing.promise, spending]);
 await replicas[1].kill();
 const outcomes = [...(await spending), ...(await callTogether('spender', [replicas[0]]))];
 const spent = provider.meter.total().outputTokens - before;
-check(spent > 0 && spent <= BUDGET, `with a killed replica, ${spent} of ${BUDGET} tokens were spent: ${tally(outcomes)}`);
+check(
+  spent > 0 && spent <= BUDGET,
+  `with a killed replica, ${spent} of ${BUDGET} tokens were spent: ${tally(outcomes)}`,
+);
 
-const busiest = Math.max(...arrivalsMs.map((fromMs) => arrivalsMs.filter((ms) => ms >= fromMs && ms < fromMs + 10_000).length));
+const busiest = Math.max(
+  ...arrivalsMs.map((fromMs) => arrivalsMs.filter((ms) => ms >= fromMs && ms < fromMs + 10_000).length),
+);
 // Ten seconds of the rate, and its burst.
 const allowed = 11 * PER_SECOND;
-check(busiest <= allowed, `at most ${busiest} calls reached the provider in any 10 s; the rate allows ${allowed}`);
+check(
+  busiest <= allowed,
+  `at most ${busiest} calls reached the provider in any 10 s; the rate allows ${allowed}`,
+);
 
 await replicas[0].stop();
 await Promise.all([control.stop(), provider.close()]);
@@ -101,19 +117,31 @@ function startReplica(name: string): Promise<Member> {
 }
 
 /** Sends one call for each caller, to the replicas in turn. Resolves to each status and reason, or connection error. */
-function callTogether(agent: string, to: readonly Member[]): Promise<string[]> {
+async function callTogether(agent: string, to: readonly Member[]): Promise<string[]> {
   const call = (token: string, at: number) =>
     new Promise<string>((resolve) => {
       const url = `${to[at % to.length]?.said[1]}/@${agent}/openai/v1/chat/completions`;
-      const headers = { 'flyball-user-token': token, 'content-type': 'application/json', 'x-stainless-timeout': '600' };
+      const headers = {
+        'flyball-user-token': token,
+        'content-type': 'application/json',
+        'x-stainless-timeout': '600',
+      };
       const options = { method: 'POST', headers, secureContext, agent: false };
       const fail = ({ code }: NodeJS.ErrnoException): void => resolve(String(code));
       request(url, options, (response) => {
         const outcome = [response.statusCode, response.headers['flyball-reason']].join(' ').trim();
         response.toArray().then(() => resolve(outcome), fail);
-      }).on('error', fail).end(BODY);
+      })
+        .on('error', fail)
+        .end(BODY);
     });
-  return Promise.all(tokens.map(call));
+  const calls: Promise<string>[] = [];
+  for (const [at, token] of tokens.entries()) {
+    calls.push(call(token, at));
+    // Let the earlier handshakes continue, as they would in callers of their own.
+    await setImmediate();
+  }
+  return Promise.all(calls);
 }
 
 function tally(all: readonly string[]): string {

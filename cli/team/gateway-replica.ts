@@ -76,7 +76,7 @@ async function listen(
     await peers.discover({ port, discovery, group: createPeerGroup(settings, upstreams) });
   }
   const port = await gate.listen(address).catch(failToListen('--listen', address));
-  await peers.enter('ready');
+  await peers.join(sidecar.hasPolicies);
   return port;
 }
 

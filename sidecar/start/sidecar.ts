@@ -72,6 +72,8 @@ export type Sidecar = {
   readonly approvals: OwnApprovals;
   /** Finds the other replicas of a gateway; undefined without a control plane. */
   readonly discovery: ControlPeers | undefined;
+  /** False until the first policies are active. */
+  hasPolicies(): boolean;
   /** The usage so far, by agent, upstream and model or tool. */
   usage(): readonly UsageRow[];
   /** The subscription plans that the runs of this process have seen, the most recent last. */
@@ -228,6 +230,7 @@ async function start(
     budgets: governorParts.budgets,
     approvals: governorParts.approvals,
     discovery: control?.peers,
+    hasPolicies: () => governor.active.policies.revision > 0,
     usage,
     plans,
     limits: own.limits,

@@ -38,11 +38,11 @@ const IN_ORDER_MS = 250;
 const MAX_PENDING_IDS = 10_000;
 
 /** The streams to and from the MCP client or the MCP server. */
-export type Peer = { readonly from: Readable; readonly to: Writable };
+export type StdioPeer = { readonly from: Readable; readonly to: Writable };
 
 export type RelayParts = {
-  readonly client: Peer;
-  readonly server: Peer;
+  readonly client: StdioPeer;
+  readonly server: StdioPeer;
   /** The sidecars that decide each call, in order. If one of them does not allow a call, the rest are skipped. */
   readonly sidecars: readonly SidecarClient[];
   warn(problem: string): void;
@@ -302,7 +302,7 @@ function isRequest({ method }: IdentifiedMessage): boolean {
 }
 
 /** Resolves when the bytes are flushed, or the peer has closed. */
-function send({ to }: Peer, bytes: Buffer | string): Promise<void> {
+function send({ to }: StdioPeer, bytes: Buffer | string): Promise<void> {
   return new Promise((resolve) => to.write(bytes, () => resolve()));
 }
 

@@ -27,7 +27,11 @@ async function start(policy: string, grace = '2m') {
   const userAt = async (replica: Replica): Promise<string> => {
     for (let at = 0; ; at++) if ((await podOf(`user-${at}`, replica)) === replica.name) return `user-${at}`;
   };
-  const arrived = (count: number) => until(() => gateway.provider.meter.total().calls, (calls) => calls >= count);
+  const arrived = (count: number) =>
+    until(
+      () => gateway.provider.meter.total().calls,
+      (calls) => calls >= count,
+    );
   return { ...gateway, gateway, agent, podOf, userAt, arrived };
 }
 
@@ -39,7 +43,11 @@ it('open, held and new calls complete exactly once during scaling and a rollout,
   const bodies = [CHAT, { ...CHAT, stream: true }, { ...CHAT, padding: 'x'.repeat(300_000) }];
   const callers = [...bodies, ...bodies, ...bodies].map(async (body, at) => {
     while (!isOver)
-      statuses.push(await gateway.send(gateway, `user-${at}`, PATH, { body, headers, agent }).then(({ status }) => status, String));
+      statuses.push(
+        await gateway
+          .send(gateway, `user-${at}`, PATH, { body, headers, agent })
+          .then(({ status }) => status, String),
+      );
   });
   await arrived(20);
   await Promise.all([gateway.add(), gateway.add()]);
@@ -52,7 +60,10 @@ it('open, held and new calls complete exactly once during scaling and a rollout,
   expect(statuses.filter((status) => status !== 200)).toEqual([]);
   const { calls, outputTokens } = provider.meter.total();
   expect(calls).toBe(statuses.length);
-  await until(control.shares, ({ limits }) => Number(limits.find(({ limit }) => limit === 'spend')?.remaining) === 1e6 - outputTokens);
+  await until(
+    control.shares,
+    ({ limits }) => Number(limits.find(({ limit }) => limit === 'spend')?.remaining) === 1e6 - outputTokens,
+  );
 });
 
 it('without the control plane, a draining replica still forwards the next call of an idle connection, and closes it', async () => {
@@ -62,8 +73,14 @@ it('without the control plane, a draining replica still forwards the next call o
   await world.close();
   expect(await podOf(user, second)).toBe(first.name);
   const stopped = stop(first);
-  await until(() => podOf(user, first), (pod) => pod === second.name);
-  expect(await send(first, user, PATH, { body: CHAT, agent })).toMatchObject({ status: 200, headers: { connection: 'close' } });
+  await until(
+    () => podOf(user, first),
+    (pod) => pod === second.name,
+  );
+  expect(await send(first, user, PATH, { body: CHAT, agent })).toMatchObject({
+    status: 200,
+    headers: { connection: 'close' },
+  });
   expect((await stopped).code).toBe(0);
 });
 
@@ -86,11 +103,17 @@ it('a hung or killed peer is skipped, and a call that it has accepted is not sen
   const { send, stop, first, second, podOf, userAt, arrived, provider } = await start(LOCAL);
   const user = await userAt(second);
   suspend(second.server.process.pid);
-  const skipped = await Promise.all([send(first, user, PATH, { body: CHAT }), send(first, user, '/openai/v1/models')]);
+  const skipped = await Promise.all([
+    send(first, user, PATH, { body: CHAT }),
+    send(first, user, '/openai/v1/models'),
+  ]);
   expect(skipped.map(({ status }) => status)).toEqual([200, 200]);
   await first.server.said('is unreachable, and is skipped');
   second.server.process.kill('SIGCONT');
-  await until(() => podOf(user, first), (pod) => pod === second.name);
+  await until(
+    () => podOf(user, first),
+    (pod) => pod === second.name,
+  );
   const interrupted = send(first, user, PATH, { body: CHAT, headers: ENDLESS }).catch(() => 'broken');
   await arrived(3);
   await stop(second, 'SIGKILL');

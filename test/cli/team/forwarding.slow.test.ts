@@ -77,13 +77,19 @@ it('a client certificate identifies its user, and a header cannot name another',
   for (const replica of gateway.replicas) {
     const { base } = await gateway.relay({ cert, key }, replica);
     const { headers } = await chat(base, { 'flyball-member': btoa('{"user":"ann"}') });
-    expect(await (await fetch(`${base}/v1/decisions/${headers.get('flyball-decision')}`)).json()).toMatchObject({
+    expect(
+      await (await fetch(`${base}/v1/decisions/${headers.get('flyball-decision')}`)).json(),
+    ).toMatchObject({
       decision: { user: 'cleo', userVerified: true },
     });
   }
 });
 
-it.each(['GET', 'POST', 'DELETE'])('a forward does not change the headers of a %s without a body', async (method) => {
+it.each([
+  'GET',
+  'POST',
+  'DELETE',
+])('a forward does not change the headers of a %s without a body', async (method) => {
   const seenVia = async (base: string) =>
     (await fetch(`${base}/upstream/own/headers`, { method, headers: { 'x-name': 'Zoë' } })).json();
   const [first, second] = await Promise.all((await relaysOf('dora')).map(seenVia));
@@ -97,7 +103,9 @@ it('WebSockets at both replicas count in one usage', async () => {
     const socket = new WebSocket(`${base}/openai/v1/responses`, { headers: { authorization: 'Bearer k' } });
     await once(socket, 'open');
     socket.send(JSON.stringify({ type: 'response.create', model: CHAT.model, input: 'hello' }));
-    await new Promise((resolve) => socket.on('message', (event) => `${event}`.includes('response.completed') && resolve(0)));
+    await new Promise((resolve) =>
+      socket.on('message', (event) => `${event}`.includes('response.completed') && resolve(0)),
+    );
     socket.close();
     await once(socket, 'close');
   }
@@ -114,8 +122,11 @@ it('an MCP session may alternate between replicas', async () => {
   const urls = (await relaysOf('emil')).map((base) => `${base}/upstream/own/mcp`);
   const next = (): URL => new URL(urls.reverse()[0] ?? '');
   const client = new Client({ name: 'agent', version: '1' });
-  await client.connect(new StreamableHTTPClientTransport(next(), { fetch: (_, init) => fetch(next(), init) }));
-  for (const name of ['read_file', 'read_file', 'delete_file', 'delete_file']) await client.callTool({ name });
+  await client.connect(
+    new StreamableHTTPClientTransport(next(), { fetch: (_, init) => fetch(next(), init) }),
+  );
+  for (const name of ['read_file', 'read_file', 'delete_file', 'delete_file'])
+    await client.callTool({ name });
   await client.close();
   expect(ran).toEqual(['read_file', 'read_file']);
 });
@@ -124,10 +135,14 @@ it('a batch that is created at one replica is settled at the other', async () =>
   const bases = await relaysOf('finn');
   const params = { model: 'claude-opus-5', max_tokens: 10_000, messages: CHAT.messages };
   for (const [from, to] of [bases, bases.toReversed()]) {
-    const created = await sendCall(`${from}/anthropic/v1/messages/batches`, { requests: [{ custom_id: 'a', params }] });
+    const created = await sendCall(`${from}/anthropic/v1/messages/batches`, {
+      requests: [{ custom_id: 'a', params }],
+    });
     const { id } = (await created.json()) as { id: string };
     batches.finish(id);
-    const status = (await (await fetch(`${to}/anthropic/v1/messages/batches/${id}`)).json()) as { results_url: string };
+    const status = (await (await fetch(`${to}/anthropic/v1/messages/batches/${id}`)).json()) as {
+      results_url: string;
+    };
     expect(await readStatus(fetch(status.results_url))).toBe(200);
   }
   await until(
@@ -140,7 +155,10 @@ it('tasks, reservations, redirects and decisions are found after their user has 
   const { send, open, first } = gateway;
   const begin = async (user: string) => ({
     user,
-    task: await send(first, user, '/@a/upstream/own/report', { body: {}, headers: { prefer: 'respond-async, wait=0' } }),
+    task: await send(first, user, '/@a/upstream/own/report', {
+      body: {},
+      headers: { prefer: 'respond-async, wait=0' },
+    }),
     moved: await send(first, user, '/@a/upstream/own/moved'),
     reserved: (await open(first, user, '/@a/v1/reservations?tool=search', { body: {} })).resume(),
   });
@@ -163,10 +181,18 @@ it('tasks, reservations, redirects and decisions are found after their user has 
 });
 
 it('servers with other labels or upstreams are peers only if they name the same --peer-group', async () => {
-  const [label, upstream] = [['--label', 'team=b'], ['--upstream', `more=${batches.url}`]];
+  const [label, upstream] = [
+    ['--label', 'team=b'],
+    ['--upstream', `more=${batches.url}`],
+  ];
   const group = ['--peer-group', 'b'];
-  const servers = await Promise.all([label, upstream, [...label, ...group], [...upstream, ...group]].map(addForTest));
-  await until(() => Promise.all(servers.map(countPeers)), (counts) => counts.join() === '0,0,1,1');
+  const servers = await Promise.all(
+    [label, upstream, [...label, ...group], [...upstream, ...group]].map(addForTest),
+  );
+  await until(
+    () => Promise.all(servers.map(countPeers)),
+    (counts) => counts.join() === '0,0,1,1',
+  );
 });
 
 it('a server is a peer only while it has the same keys', async () => {
@@ -175,9 +201,15 @@ it('a server is a peer only while it has the same keys', async () => {
   folder.write('other.pem', other);
   const server = await addForTest(['--user-keys', folder.pathOf('other.pem')]);
   expect(await countPeers(server)).toBe(0);
-  for (const [keys, peers] of [[readFileSync(folder.pathOf('keys.pem')), 2], [other, 0]] as const) {
+  for (const [keys, peers] of [
+    [readFileSync(folder.pathOf('keys.pem')), 2],
+    [other, 0],
+  ] as const) {
     folder.write('other.pem', keys);
-    await until(() => countPeers(server), (count) => count === peers);
+    await until(
+      () => countPeers(server),
+      (count) => count === peers,
+    );
   }
 });
 

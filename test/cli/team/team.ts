@@ -47,11 +47,13 @@ export async function prepareTeam(
     GOOGLE_GEMINI_BASE_URL: provider.geminiBaseUrl,
   };
   const flags = [
-        ...['--tls-cert', tls.certFile, '--tls-key', tls.keyFile, '--client-ca', authority.certFile],
+    ...['--tls-cert', tls.certFile, '--tls-key', tls.keyFile, '--client-ca', authority.certFile],
     ...['--revoked', folder.pathOf('revoked'), '--upstream', `tools=${provider.url}/tools`, ...words],
   ];
   const start = async (port: string, more: readonly string[]) => {
-const keys = [...words, ...more].includes('--user-keys') ? [] : ['--user-keys', folder.pathOf('keys.pem')];
+    const keys = [...words, ...more].includes('--user-keys')
+      ? []
+      : ['--user-keys', folder.pathOf('keys.pem')];
     const server = await startServe([...more, ...keys, ...flags, '--listen', `127.0.0.1:${port}`], env);
     const said = await server.said('-- COMMAND\n').then(() => server.said('can connect at'));
     return { server, url: new URL(/can connect at (\S+)/.exec(said)?.[1] ?? '') };

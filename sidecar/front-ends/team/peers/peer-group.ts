@@ -13,6 +13,7 @@ const COMPARED = [
   'namespaceLabels',
   'agent',
   'agents',
+  'serviceAccounts',
   'userClaim',
   'userIssuer',
   'userAudience',
@@ -27,13 +28,13 @@ export function createPeerGroup(
   settings: SidecarSettings & ServerSettings,
   upstreams: UpstreamTable['upstreams'],
 ): () => string {
-  const { peerGroup, userKeys, clientCa, providerKeys } = settings;
+  const { peerGroup, userKeys, tokenKeys, clientCa, providerKeys } = settings;
   if (peerGroup !== undefined) return () => digestOf([peerGroup]);
   const urls = new Map([...upstreams].map(([name, { origin, path }]) => [name, origin + path]));
   const fixed = digestOf([urls, ...COMPARED.map((name) => settings[name])].map(toCanonical));
   return () => {
     const keys = new Map([...(providerKeys ?? [])].map(([name, file]) => [name, contentOf(file)]));
-    return digestOf([fixed, contentOf(userKeys), contentOf(clientCa), keys].map(toCanonical));
+    return digestOf([fixed, ...[userKeys, tokenKeys, clientCa].map(contentOf), keys].map(toCanonical));
   };
 }
 

@@ -6,13 +6,14 @@ import { parseJsonText } from '../../../../core/common/json-text.ts';
 import { mapOf } from '../../../../core/common/plain-value.ts';
 import type { Clock, Timer } from '../../../../lib/runtime/clock.ts';
 import type { ReadinessCheck } from '../../../../lib/runtime/health-server.ts';
-import { within } from '../../../../lib/runtime/wait.ts';
+import { sleep, within } from '../../../../lib/runtime/wait.ts';
 import type { ControlPeers, PeerAnnouncement } from '../../../control/control-peers.ts';
 import type { Hop } from '../hop.ts';
 import { PEER_STATES, PEER_TIMEOUT_MS, Peer, type PeerState, readMessage, toPeerId } from './peer.ts';
 import type { PeerPort } from './peer-port.ts';
 
 const HEARTBEAT_MS = 1_000;
+const POLL_MS = 100;
 /** A peer that the control plane no longer lists is forgotten after this many failed heartbeats. */
 const MAX_FAILURES = 10;
 
@@ -109,7 +110,7 @@ export class Peers {
     response.end(await handler(await readMessage(request)));
   }
 
-  /** Announces this replica, greets its peers, and runs the `onJoin` hooks. Takes ownership of the port. */
+  /** Announces this replica and greets its peers. Takes ownership of the port. */
   async discover(membership: Membership): Promise<void> {
     const { address, key } = membership.port;
     this.#membership = membership;
@@ -125,7 +126,19 @@ export class Peers {
       void this.#beatAll();
     });
     await this.#beatAll();
+  }
+
+  /**
+   * Runs the `onJoin` hooks, and starts taking callers. A replica without policies would deny their calls, so it joins
+   * in the background once it has some.
+   */
+  async join(hasPolicies: () => boolean): Promise<void> {
+    if (!hasPolicies()) {
+      void this.#joinLater(hasPolicies);
+      return;
+    }
     await Promise.allSettled(this.#hooks.join.map((hook) => hook()));
+    if (this.state === 'starting') await this.enter('ready');
   }
 
   /** Changes this replica's state. Resolves once the reachable peers know it. */
@@ -142,6 +155,16 @@ export class Peers {
     this.#membership = undefined;
     for (const peer of this.#peers.values()) peer.close();
     this.#peers.clear();
+  }
+
+  async #joinLater(hasPolicies: () => boolean): Promise<void> {
+    while (!hasPolicies()) {
+      await sleep(this.#clock, POLL_MS, { ref: false });
+      if (this.#membership === undefined) return;
+    }
+    await this.#membership?.discovery.announce(this.#own);
+    await this.#beatAll();
+    await this.join(hasPolicies);
   }
 
   async #announce(membership: Membership): Promise<void> {

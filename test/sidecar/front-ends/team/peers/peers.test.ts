@@ -6,11 +6,12 @@ import type { ControlPeers, PeerAnnouncement } from '../../../../../sidecar/cont
 import { Peer, toPeerId } from '../../../../../sidecar/front-ends/team/peers/peer.ts';
 import { openPeerPort } from '../../../../../sidecar/front-ends/team/peers/peer-port.ts';
 import { Peers } from '../../../../../sidecar/front-ends/team/peers/peers.ts';
+import { until } from '../../../until.ts';
 
 const USERS = Array.from({ length: 300 }, (_, at) => `user-${at}`);
 
 /** Starts a replica. Only it is told of the others in `listed`. */
-async function start(listed: PeerAnnouncement[], group = 'one') {
+async function start(listed: PeerAnnouncement[], group = 'one', hasPolicies = () => true) {
   const peers = new Peers(createClock(), () => undefined);
   const port = await openPeerPort({ host: '127.0.0.1', port: 0 }, (hop) => peers.serve(hop));
   onTestFinished(() => peers.close());
@@ -23,9 +24,10 @@ async function start(listed: PeerAnnouncement[], group = 'one') {
   };
   await peers.discover({ port, discovery, group: () => group });
   expect(peers.readiness.ok).toBe(false);
-  await peers.enter('ready');
+  await peers.join(hasPolicies);
   const id = toPeerId(port.key);
-  const homes = () => USERS.map((user) => peers.rank(user)[0]).map((home) => (home === 'self' ? id : home?.id));
+  const homes = () =>
+    USERS.map((user) => peers.rank(user)[0]).map((home) => (home === 'self' ? id : home?.id));
   return { peers, port, discovery, id, homes };
 }
 
@@ -39,6 +41,15 @@ it('replicas agree on each user, and only the users of a new or draining replica
   await c.peers.enter('draining');
   expect([a.homes(), b.homes(), c.homes()]).toEqual([before, before, before]);
   expect([a.peers.readiness.ok, c.peers.readiness.ok]).toEqual([true, false]);
+});
+
+it('a replica gets no users until it has policies', async () => {
+  const listed: PeerAnnouncement[] = [];
+  let hasPolicies = false;
+  const [a, b] = [await start(listed), await start(listed, 'one', () => hasPolicies)];
+  expect(new Set([...a.homes(), ...b.homes()])).toEqual(new Set([a.id]));
+  hasPolicies = true;
+  await until(a.homes, (homes) => homes.includes(b.id));
 });
 
 it('keeps a peer that a restarted control plane does not list yet, and ignores one in another group', async () => {
