@@ -69,6 +69,8 @@ export function serveHops(server: Server, serve: (hop: Hop) => void): void {
   server.maxHeadersCount = 0;
   const latest = new WeakMap<Duplex, ServerResponse>();
   server.on('request', ({ socket }, response) => latest.set(socket, response));
+  // No response can be written before the handshake ends, so waiting to send one would keep the connection open.
+  server.prependListener('tlsClientError', (_error: Error, socket: Duplex) => socket.destroy());
   server.on('clientError', (error, socket) => rejectMalformed(error, socket, latest.get(socket)));
   server.on('request', (request, response) => serve({ request, response, isSocket: false }));
   server.on('upgrade', (request, _stream, early) => {
