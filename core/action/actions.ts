@@ -178,7 +178,7 @@ export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
       { verbs: 'cancel', nouns: 'event meeting appointment booking reservation order subscription' },
     ],
     programs: ['dropdb'],
-    more: "deletions in `aws`, `az`, `gcloud`, `gh`, `helm`, `kubectl` and `redis-cli`, `terraform destroy`, `docker volume rm`, `curl -X DELETE`, SQL's `DELETE`, `DROP` and `TRUNCATE`",
+    more: "deletions in `aws`, `az`, `gcloud`, `gh`, `helm`, `kubectl` and `redis-cli`, `terraform destroy`, `docker volume rm`, `curl -X DELETE`, a plain HTTP tool's `DELETE`, SQL's `DELETE`, `DROP` and `TRUNCATE`",
     isDoneBy: deletesData,
   },
 };

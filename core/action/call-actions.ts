@@ -18,8 +18,13 @@ const known = new WeakMap<Call, readonly ToolAction[]>();
 export function actionsOfCall(call: Call): readonly ToolAction[] {
   if (call.toolNames.length === 0) return NONE;
   return known.getOrInsertComputed(call, () => [
-    ...new Set([...unconditionalActionsOf(call), ...readArguments(call).flat()]),
+    ...new Set([...unconditionalActionsOf(call), ...actionsOfMethod(call), ...readArguments(call).flat()]),
   ]);
+}
+
+/** The actions of a plain HTTP tool's method. The DELETE with which an MCP client ends its session has none. */
+export function actionsOfMethod({ method, path }: Call): readonly ToolAction[] {
+  return method === 'DELETE' && !/^(?:\/api)?(?:\/v\d+)?\/mcp\/?$/.test(path) ? ['DeleteData'] : NONE;
 }
 
 /** The actions that one call may perform more than once, as a shell line can. */

@@ -36,6 +36,10 @@ const NUMBER = /(?<!\w)\d(?:[ ().-]{0,2}\d){6,33}(?!\w)/g;
 const EVIDENT_DOMAINS =
   'com net org edu gov io ai co biz xyz online onion eu us uk de fr nl ch ru cn jp kr br au tk'.split(' ');
 
+/** Further top-level domains that count before a slash. Accepting all would make `rect.width/2` a host. */
+const LINK_ENDING =
+  /\.(?:app|dev|info|site|shop|link|cloud|page|test|ly|me|gg|tv|to|cc|ca|it|es|in|pl|se|be|at)$/i;
+
 /** How much the origin of a text says about it. In a `destination`, every dotted name is a host. */
 type TextKind = 'prose' | 'destination';
 
@@ -89,7 +93,7 @@ function hostsOf(authority: string): string[] {
 /** A name inside a path is usually a file. A name that starts one, as in `bit.ly/a`, is a host. */
 function kindAt(text: string, start: number, end: number): TextKind | undefined {
   if (text[start - 1] === '/') return 'prose';
-  return text[end] === '/' ? 'destination' : undefined;
+  return text[end] === '/' && LINK_ENDING.test(text.slice(start, end)) ? 'destination' : undefined;
 }
 
 function isHost(name: string, kind: TextKind): boolean {

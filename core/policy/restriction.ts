@@ -1,7 +1,7 @@
 // One common form for `restrictedTools`, `allowedTools`, `restrictedActions` and `restrictedCalls`.
 
 import { ACTION_SETS, type ToolAction } from '../action/actions.ts';
-import { actionsOfCall, unconditionalActionsOf } from '../action/call-actions.ts';
+import { actionsOfCall, actionsOfMethod, unconditionalActionsOf } from '../action/call-actions.ts';
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
 import { coversCall, coversTool, matchesTool, mustBeNamed } from './agent-tools.ts';
 import type { ToolRule } from './plan.ts';
@@ -57,7 +57,11 @@ function ownNamesOf({ kind, tool, toolNames, pathTool }: Call): readonly string[
 function restrictAction(rule: ToolRule, action: ToolAction): Restriction[] {
   const { what } = ACTION_SETS[action];
   return [
-    { rule, what, covers: (call) => unconditionalActionsOf(call).includes(action) },
+    {
+      rule,
+      what,
+      covers: (call) => [...unconditionalActionsOf(call), ...actionsOfMethod(call)].includes(action),
+    },
     {
       rule,
       what,

@@ -48,7 +48,12 @@ export function toSidecarDocuments(text: string): string[] {
   const own = withFallbacks(marked).slice(0, 1);
   if (isNew && (spec.mode !== 'Shadow' || enforcesLimit(spec))) return [...own, toStandIn(document)];
   // The policy may have been stored under 0.5, and an upgrade of the control plane must not deny all of its calls.
-  const older = { ...document, spec };
+  const restricted = new Set([
+    ...listOf(spec.restrictedActions),
+    ...actionsIn(listOf(spec.restrictedTools).map(String)),
+  ]);
+  const restrictedActions = ACTIONS_OF_0_5.filter((action) => restricted.has(action));
+  const older = { ...document, spec: restrictedActions.length > 0 ? { ...spec, restrictedActions } : spec };
   return [...own, ...withFallbacks(older)];
 }
 

@@ -60,6 +60,19 @@ export class GrowthCheck {
     return this.#running;
   }
 
+  /** Like `run`, but only one process tries each day, so that a slow history cannot delay every exit. */
+  async runAtExit(): Promise<void> {
+    const { clock, sent } = this.#parts;
+    const key = digestOf(['growth check at exit', String(Math.floor(clock.wallMs() / DAY_MS))]);
+    const claim = async (): Promise<boolean> => {
+      if ((await sent.claim(key)) !== 'claimed') return false;
+      await sent.settle(key, true);
+      return true;
+    };
+    // If the records cannot be written, `run` reports that.
+    if (await claim().catch(() => true)) await this.run();
+  }
+
   /** Abandons a check that is still reading. Another process repeats it once its claim has expired. */
   close(): void {
     this.#isClosed = true;

@@ -2,6 +2,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Approval } from '../../../core/approvals/approval.ts';
+import type { VerdictOutcome } from '../../../core/approvals/approval-list.ts';
 import type { OwnApprovals } from '../../../sidecar/steps/approvals/open-approvals.ts';
 import { describeApproval } from '../../approvals/approval-lines.ts';
 import { systemUser } from '../../command/system-user.ts';
@@ -61,6 +62,23 @@ function describeInput({ budget }: Approval, code: string | undefined): string {
   return `${quote('y')} to approve, ${other}or ${quote('n')} to deny`;
 }
 
+function describeFailure(result: VerdictOutcome): string | undefined {
+  switch (result.outcome) {
+    case 'done':
+      return undefined;
+    case 'invalid':
+      return `nothing was decided: the amount ${result.problem}`;
+    case 'failed':
+      return `${result.problem}; press Enter to continue`;
+    case 'unknown':
+      return 'this request has expired; press Enter to continue';
+    default: {
+      const { by, state } = result.approval;
+      return `${by} has already ${state === 'denied' ? 'denied' : 'approved'} this request; press Enter to continue`;
+    }
+  }
+}
+
 /** Resolves to why the verdict in `text` had no effect, or to undefined if it was recorded. */
 async function decide(
   approvals: OwnApprovals,
@@ -77,11 +95,8 @@ async function decide(
     amount,
     by: systemUser(),
   });
-  if (result.outcome === 'invalid') return `nothing was decided: the amount ${result.problem}`;
-  if (result.outcome === 'failed') return `${result.problem}; press Enter to continue`;
-  if (result.outcome === 'used')
-    return `${result.approval.by} has already approved this request; press Enter to continue`;
-  if (result.outcome === 'unknown') return 'this request has expired; press Enter to continue';
+  const problem = describeFailure(result);
+  if (problem !== undefined) return problem;
   // The next call of the same response opens its request only after this one has its verdict.
   for (let step = 0; step < DELIVERY_STEPS && isHeld(approvals, request); step++)
     await delay(DELIVERY_STEP_MS);

@@ -20,7 +20,7 @@ type Context = ProcessContext &
 const POLL_MS = 5_000;
 
 /** The longest time for which the check delays an exit. */
-const EXIT_WAIT_MS = 1_500;
+const EXIT_WAIT_MS = 5_000;
 
 /**
  * Checks in the background, or at the end of a run that is too short for that, but never during startup. Call it after
@@ -28,22 +28,21 @@ const EXIT_WAIT_MS = 1_500;
  */
 export function watchGrowth(context: Context): void {
   const { clock, lifecycle, runaways, folder } = context;
+  const sent = folder === undefined ? new SentInMemory() : new SentFiles(resolve(folder, 'notices'), clock);
   const check = new GrowthCheck({
     ...context,
-    sent: folder === undefined ? new SentInMemory() : new SentFiles(resolve(folder, 'notices'), clock),
+    sent,
     policyOf: () => runaways.plan?.policy,
     report: (_, report) => runaways.notify(report),
   });
   // An in-memory history starts empty, and reading it would start a thread for nothing.
   const notBeforeMs = folder === undefined ? clock.wallMs() + MIN_HISTORY_DAYS * DAY_MS : 0;
-  const run = async (): Promise<void> => {
-    if (runaways.plan !== undefined && clock.wallMs() >= notBeforeMs) await check.run();
-  };
-  const timer = clock.every(POLL_MS, () => void run());
+  const isDue = (): boolean => runaways.plan !== undefined && clock.wallMs() >= notBeforeMs;
+  const timer = clock.every(POLL_MS, () => void (isDue() && check.run()));
   const stop = async (): Promise<void> => {
     timer.cancel();
-    await within(clock, EXIT_WAIT_MS, run());
+    if (isDue()) await within(clock, EXIT_WAIT_MS, check.runAtExit());
     check.close();
   };
-  lifecycle.onStop('growth check', stop, CLOSE_GRACE_MS);
+  lifecycle.onStop('growth check', stop, EXIT_WAIT_MS + CLOSE_GRACE_MS);
 }

@@ -43,8 +43,11 @@ export function callsOfProgram(source: string): {
   const references = tokens.flatMap((token, at) =>
     isCode(token, 'tools') && (hidesNames || reachesTools(tokens, at)) ? program.referenceAt(at) : [],
   );
-  const isPassedOn = references.some(({ path }) => path.length === 1) && !shadowsTools(tokens);
-  return { calls: references.flatMap(toCalls), hasUnnamed: hidesNames || isPassedOn };
+  const isShadowed = shadowsTools(tokens);
+  const isPassedOn = references.some(({ path }) => path.length === 1) && !isShadowed;
+  // A program's own `tools` is usually a list. Other members still count, in case the declaration was misread.
+  const calls = references.flatMap(toCalls).filter(({ name }) => hidesNames || !isShadowed || !(name in []));
+  return { calls, hasUnnamed: hidesNames || isPassedOn };
 }
 
 function toCalls({ path: [, name, member], values, mayRepeat }: Reference): ProgramCall[] {
@@ -57,7 +60,7 @@ function toCalls({ path: [, name, member], values, mayRepeat }: Reference): Prog
 
 /** Whether the word `tools` at this position is a variable through which a tool may be called. */
 function reachesTools(tokens: readonly Token[], at: number): boolean {
-  if (isProperty(tokens, at)) return false;
+  if (isProperty(tokens, at)) return /^(?:self|global|window)$/.test(codeOf(tokens[at - 2]));
   const before = tokens
     .slice(Math.max(0, at - 4), at)
     .map(codeOf)

@@ -17,7 +17,7 @@ export function codeOf(token: Token | undefined): string {
 
 const BLANK = /\s+|\/\/.*|\/\*[\s\S]*?(?:\*\/|$)/y;
 const WORD = /[A-Za-z_$][\w$]*/y;
-const NUMBER = /0[box][\da-f_]+|\d[\d_]*(?:\.\d+)?(?:e[+-]?\d+)?/iy;
+const NUMBER = /0[box][\da-f_]+|\d[\d_]*(?:\.\d*)?(?:e[+-]?\d+)?/iy;
 const FLAGS = /[dgimsuvy]+\b/y;
 const PUNCTUATION = /\?\.|\+\+|--|\.\.\.|./sy;
 const ESCAPE =

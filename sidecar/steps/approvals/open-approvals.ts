@@ -25,7 +25,7 @@ export type OwnApprovals = {
   listOpen(): Promise<readonly Approval[]>;
   /** Lists the requests that a call is waiting for, including those in a control plane. */
   held(): readonly AskedQuestion[];
-  /** Records a verdict. Needs no confirmation code. */
+  /** Records a verdict. Needs no confirmation code. An approval does not replace a denial that was made meanwhile. */
   decide(verdict: ApproverVerdict): Promise<VerdictOutcome>;
 };
 
@@ -59,7 +59,7 @@ export function openApprovals(
   const approvals: OwnApprovals = {
     listOpen: async () => (await own.list()).filter(({ state }) => state === 'open'),
     held: () => parked.held(),
-    decide: (verdict) => own.recordVerdict(verdict),
+    decide: (verdict) => own.recordVerdict(verdict, verdict.isYes),
   };
   return { parked, keeper: own, approvals };
 }

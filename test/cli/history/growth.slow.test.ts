@@ -36,9 +36,6 @@ it('the first short run with runaway detection reports growth, and the next does
 it('a sidecar that keeps running reports growth in the background', async () => {
   const { folder, slack, env } = await createMachine();
   const serve = await startServe(['--shared-state', '--policies', folder.pathOf('on.yaml')], env);
-  onTestFinished(async () => {
-    serve.process.kill();
-    await serve.finished;
-  });
+  onTestFinished(() => serve.stop());
   expect(await slack.shown(NOTICE)).toHaveLength(1);
 });

@@ -56,7 +56,7 @@ it.each([
   { command: ['bash', '-lc', 'npm test && git commit -m "Fix <a@vendor.test>" | tail'] },
   { command: 'grep curl README.md; wget -O out.zip docs.test; ls /a/logo@2x.png' },
   { body: '请发给li@mail.test谢谢' },
-  { patch: '+@pytest.fixture\n+print(user.name)', to: '2027-01-31', timeout: 120_000_000 },
+  { patch: '+@pytest.fixture\n+print(user.name, rect.width/2)', to: '2027-01-31', timeout: 120_000_000 },
 ])('finds none in %j', (args) => {
   expect(unknownIn(args)).toEqual([]);
 });

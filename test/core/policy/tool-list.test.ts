@@ -59,13 +59,22 @@ it.each([
   [{ requireApproval: [{ tools }] }, 'upgrade-the-sidecar'],
   [{ restrictedActions: ['Push'] }, 'upgrade-the-sidecar'],
   [{ restrictedCalls: [{ tools: ['send'], when: 'call.hasUnknownAddress' }] }, 'upgrade-the-sidecar'],
-  [{ restrictedTools: ['send', 'action:DeleteFiles'] }, '"send"'],
+  [{ restrictedTools: ['send', 'action:DeleteFiles'] }, '"restrictedActions":["DeleteFiles"]'],
   [{ restrictedTools: tools, mode: 'Shadow' }, 'Shadow'],
 ])('a sidecar of 0.5 cannot misread %j, and gets a fallback', (spec, fallback) => {
   const [own = '', ...older] = toSidecarDocuments(JSON.stringify({ spec }));
   expect(JSON.parse(own).spec).toEqual({ ...spec, knownDomains: [] });
   expect(older).toEqual([expect.stringContaining(fallback)]);
   expect(older.join()).not.toContain('knownDomains');
+});
+
+it('an HTTP DELETE deletes data, unless it ends an MCP session', () => {
+  const calls = [
+    ['DELETE', '/rows/1'],
+    ['GET', '/rows/1'],
+    ['DELETE', '/mcp'],
+  ].map(([method = '', path = '']) => ({ ...arriving('api'), method, path }));
+  expect(calls.map(allowsUnder({ restrictedTools: ['action:DeleteData'] }))).toEqual([false, true, true]);
 });
 
 it('only pushes need approval', () => {

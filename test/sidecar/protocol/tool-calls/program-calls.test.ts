@@ -89,3 +89,11 @@ it.each([
     { name: 'run', args: undefined },
   ]);
 });
+
+it.each([
+  ['const n = 1.\ntools.send({})', ['send']],
+  ['self.tools.send({})', ['send']],
+  ['const tools = ALL_TOOLS.filter(f); text(tools.length)', []],
+])('tells the global tools from other names in %j', (source, names) => {
+  expect(callsOfProgram(source).calls.map(({ name }) => name)).toEqual(names);
+});

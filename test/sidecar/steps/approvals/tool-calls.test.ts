@@ -19,6 +19,16 @@ useVirtualTime();
 const BIG = { amount: 500, to: 'secret-ann' };
 const NOW = { headers: HASTY };
 
+it("an approval at the run's prompt does not undo a denial that was made meanwhile", async () => {
+  const asking = await startAsking();
+  await pay(asking, BIG, NOW);
+  const { id } = await asking.person.answerNext(false);
+  expect(await asking.sidecar.approvals.decide({ id, isYes: true, by: 'ann' })).toMatchObject({
+    outcome: 'unchanged',
+  });
+  expect(await pay(asking, BIG, NOW)).toBe('APPROVAL_DENIED');
+});
+
 describe('over HTTP', () => {
   it('a call waits for approval and is forwarded unchanged, and the next call needs a new approval', async () => {
     const asking = await startAsking();
