@@ -3,7 +3,7 @@
 
 const LETTER = String.raw`\p{L}\p{N}\p{M}`;
 const LABEL = `[${LETTER}_%-]+`;
-const DOTTED = `${LABEL}(?:[.。]${LABEL}){1,127}`;
+const DOTTED = `${LABEL}(?:[.\u3002]${LABEL}){1,127}`;
 const LOCAL_PART = `[${LETTER}._%+'-]`;
 
 const UNSPACED = String.raw`[\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Hangul}\p{sc=Thai}]`;
@@ -12,13 +12,13 @@ const MAIL = new RegExp(`(?<!${LOCAL_PART})(${LOCAL_PART}+)@(${DOTTED})`, 'gu');
 const DOTTED_NAME = new RegExp(`(?<![${LETTER}_%-])${DOTTED}`, 'gu');
 /** Captures the authority. A backslash does not end it, because curl reads `a.com\@b.com` as the host `b.com`. */
 const URL_AUTHORITY = /(?<=[a-z\d])(?<!file):\/\/+([^\s/?#"<>`]*[^\s/?#"<>`:])/gi;
-const HOST = new RegExp(String.raw`^(?:\[[\da-f:.]+\]|[${LETTER}_%.。$\{-]+)`, 'iu');
+const HOST = new RegExp(String.raw`^(?:\[[\da-f:.]+\]|[${LETTER}_%.\u3002$\{-]+)`, 'iu');
 /**
  * Matches what ends a word like a space: an escape such as `\n` in JSON or code, Markdown's closing underscore, and the
  * edge of a script that puts no space around an address.
  */
 const WORD_BREAK = new RegExp(
-  String.raw`\\[nrt]|_(?![\w.@-])|(?<=${UNSPACED})(?=\w)|(?<=\w)(?=。?${UNSPACED}[^@.]|。?${UNSPACED}$)`,
+  String.raw`\\[nrt]|_(?![\w.@-])|(?<=${UNSPACED})(?=\w)|(?<=\w)(?=\u3002?${UNSPACED}[^@.]|\u3002?${UNSPACED}$)`,
   'gu',
 );
 const IPV4 = /^\d{1,3}(?:\.\d{1,3}){3}$/;
@@ -107,11 +107,11 @@ function hasTopLevelDomain(name: string): boolean {
 }
 
 function lastLabelOf(name: string): string {
-  return name.split(/[.。]/).at(-1) ?? '';
+  return name.split(/[.\u3002]/).at(-1) ?? '';
 }
 
 function toHost(name: string): string {
-  return name.toLowerCase().replace(/^www\.(?=[^.]+\.[^.])|(?<![.。])[.。]+$/g, '');
+  return name.toLowerCase().replace(/^www\.(?=[^.]+\.[^.])|(?<![.\u3002])[.\u3002]+$/g, '');
 }
 
 function toAccount(text: string): string {
