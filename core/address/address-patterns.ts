@@ -3,7 +3,7 @@
 
 const LETTER = String.raw`\p{L}\p{N}\p{M}`;
 const LABEL = `[${LETTER}_%-]+`;
-const DOTTED = `${LABEL}(?:[.。]${LABEL}){1,127}`;
+const DOTTED = `${LABEL}(?:[.\u3002]${LABEL}){1,127}`;
 const LOCAL_PART = `[${LETTER}._%+'-]`;
 
 const UNSPACED = String.raw`[\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Hangul}\p{sc=Thai}]`;
@@ -12,13 +12,13 @@ const MAIL = new RegExp(`(?<!${LOCAL_PART})(${LOCAL_PART}+)@(${DOTTED})`, 'gu');
 const DOTTED_NAME = new RegExp(`(?<![${LETTER}_%-])${DOTTED}`, 'gu');
 /** Captures the authority. A backslash does not end it, because curl reads `a.com\@b.com` as the host `b.com`. */
 const URL_AUTHORITY = /(?<=[a-z\d])(?<!file):\/\/+([^\s/?#"<>`]*[^\s/?#"<>`:])/gi;
-const HOST = new RegExp(String.raw`^(?:\[[\da-f:.]+\]|[${LETTER}_%.。$\{-]+)`, 'iu');
+const HOST = new RegExp(String.raw`^(?:\[[\da-f:.]+\]|[${LETTER}_%.\u3002$\{-]+)`, 'iu');
 /**
  * Matches what ends a word like a space: an escape such as `\n` in JSON or code, Markdown's closing underscore, and the
  * edge of a script that puts no space around an address.
  */
 const WORD_BREAK = new RegExp(
-  String.raw`\\[nrt]|_(?![\w.@-])|(?<=${UNSPACED})(?=\w)|(?<=\w)(?=。?${UNSPACED}[^@.]|。?${UNSPACED}$)`,
+  String.raw`\\[nrt]|_(?![\w.@-])|(?<=${UNSPACED})(?=\w)|(?<=\w)(?=\u3002?${UNSPACED}[^@.]|\u3002?${UNSPACED}$)`,
   'gu',
 );
 const IPV4 = /^\d{1,3}(?:\.\d{1,3}){3}$/;
@@ -35,6 +35,10 @@ const NUMBER = /(?<!\w)\d(?:[ ().-]{0,2}\d){6,33}(?!\w)/g;
  */
 const EVIDENT_DOMAINS =
   'com net org edu gov io ai co biz xyz online onion eu us uk de fr nl ch ru cn jp kr br au tk'.split(' ');
+
+/** Further top-level domains that count before a slash. Accepting all would make `rect.width/2` a host. */
+const LINK_ENDING =
+  /\.(?:app|dev|info|site|shop|link|cloud|page|test|ly|me|gg|tv|to|cc|ca|it|es|in|pl|se|be|at)$/i;
 
 /** How much the origin of a text says about it. In a `destination`, every dotted name is a host. */
 type TextKind = 'prose' | 'destination';
@@ -89,7 +93,7 @@ function hostsOf(authority: string): string[] {
 /** A name inside a path is usually a file. A name that starts one, as in `bit.ly/a`, is a host. */
 function kindAt(text: string, start: number, end: number): TextKind | undefined {
   if (text[start - 1] === '/') return 'prose';
-  return text[end] === '/' ? 'destination' : undefined;
+  return text[end] === '/' && LINK_ENDING.test(text.slice(start, end)) ? 'destination' : undefined;
 }
 
 function isHost(name: string, kind: TextKind): boolean {
@@ -103,11 +107,11 @@ function hasTopLevelDomain(name: string): boolean {
 }
 
 function lastLabelOf(name: string): string {
-  return name.split(/[.。]/).at(-1) ?? '';
+  return name.split(/[.\u3002]/).at(-1) ?? '';
 }
 
 function toHost(name: string): string {
-  return name.toLowerCase().replace(/^www\.(?=[^.]+\.[^.])|(?<![.。])[.。]+$/g, '');
+  return name.toLowerCase().replace(/^www\.(?=[^.]+\.[^.])|(?<![.\u3002])[.\u3002]+$/g, '');
 }
 
 function toAccount(text: string): string {
