@@ -3,18 +3,16 @@
 //
 // Run: make bench-gateway-crowd [CALLERS=1000]
 
-import { execFileSync } from 'node:child_process';
-import { generateKeyPairSync } from 'node:crypto';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { request } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { createSecureContext } from 'node:tls';
-import { SignJWT } from 'jose';
 import { FLYBALL, type Member, startMember } from '../examples/processes/member.ts';
 import { createProvider } from '../examples/provider/provider.ts';
 import { startControl } from './peers/control.ts';
+import { createCredentials } from './peers/gateway-credentials.ts';
 import { familyBytes, LOAD_CORE } from './pinned-process.ts';
 
 const CALLERS = Number(process.argv[2] ?? 1_000);
@@ -40,20 +38,9 @@ const BODY = JSON.stringify({
 
 const folder = mkdtempSync(join(tmpdir(), 'flyball-bench-'));
 process.once('exit', () => rmSync(folder, { recursive: true }));
-const certify =
-  'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench -addext subjectAltName=IP:127.0.0.1 -keyout tls.key -out tls.crt';
-execFileSync('openssl', certify.split(' '), { cwd: folder, stdio: 'ignore' });
-const secureContext = createSecureContext({ ca: readFileSync(join(folder, 'tls.crt')) });
-const { publicKey, privateKey } = generateKeyPairSync('ed25519');
-writeFileSync(join(folder, 'users.pem'), publicKey.export({ type: 'spki', format: 'pem' }));
-const tokens = await Promise.all(
-  Array.from({ length: CALLERS }, (_, at) =>
-    new SignJWT({ sub: `user-${at}` })
-      .setProtectedHeader({ alg: 'EdDSA' })
-      .setExpirationTime('1h')
-      .sign(privateKey),
-  ),
-);
+const credentials = createCredentials(folder);
+const secureContext = createSecureContext({ ca: credentials.ca });
+const tokens = await Promise.all(Array.from({ length: CALLERS }, (_, at) => credentials.sign(`user-${at}`)));
 
 const arrivalsMs: number[] = [];
 const killing = Promise.withResolvers<void>();
@@ -107,13 +94,10 @@ function startReplica(name: string): Promise<Member> {
     port: '0',
     'health-port': '0',
     listen: '127.0.0.1:0',
-    'tls-cert': join(folder, 'tls.crt'),
-    'tls-key': join(folder, 'tls.key'),
-    'user-keys': join(folder, 'users.pem'),
     upstream: `openai=${provider.openaiBaseUrl}`,
   };
   const words = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, value]);
-  return startMember(FLYBALL, ['serve', ...words], /can connect at (\S+) /);
+  return startMember(FLYBALL, ['serve', ...words, ...credentials.flags], /can connect at (\S+) /);
 }
 
 /** Sends one call for each caller, to the replicas in turn. Resolves to each status and reason, or connection error. */

@@ -15,6 +15,7 @@ import { Conversation } from './turn/conversation.ts';
 import { GATEWAY_NAMES, installedGateways } from './turn/gateways.ts';
 import { MESSAGES } from './turn/messages.ts';
 import { SIDECARS, withProxies } from './turn/proxies.ts';
+import { FORWARD, GATEWAY } from './turn/replicas.ts';
 import type { TurnProxy } from './turn/turn-proxy.ts';
 import { OUTPUT_TOKENS, type TurnApi } from './turn/workload.ts';
 
@@ -70,7 +71,7 @@ async function talk(
 }
 
 async function callOnce(api: TurnApi, proxy: TurnProxy): Promise<void> {
-  const conversation = new Conversation(api, proxy.baseOf(api));
+  const conversation = new Conversation(api, proxy);
   await talk(api, proxy, [conversation], 1).finally(() => conversation.close());
 }
 
@@ -92,7 +93,7 @@ async function callWhenReady(api: TurnApi, proxy: TurnProxy): Promise<void> {
 function open(api: TurnApi, { name, proxy, load }: Side) {
   const conversations = Array.from(
     { length: load.conversations },
-    () => new Conversation(api, proxy.baseOf(api), load.startBytes),
+    () => new Conversation(api, proxy, load.startBytes),
   );
   const measured = async (turns: number): Promise<number> => {
     const beforeMicros = proxy.process.cpuMicros();
@@ -122,8 +123,8 @@ async function play(api: TurnApi, sides: readonly Side[]): Promise<ReadonlyMap<s
  * call at a time.
  */
 async function measureDelays(api: TurnApi, proxies: readonly TurnProxy[], providerUrl: string) {
-  const direct = new Conversation(api, providerUrl);
-  const sides = proxies.map((proxy) => ({ proxy, conversation: new Conversation(api, proxy.baseOf(api)) }));
+  const direct = new Conversation(api, { baseOf: () => providerUrl });
+  const sides = proxies.map((proxy) => ({ proxy, conversation: new Conversation(api, proxy) }));
   for (let turn = 0; turn < ROUNDS * GROWING.turnsPerRound; turn++) {
     await direct.talk(1);
     for (const { proxy, conversation } of sides) await talk(api, proxy, [conversation], 1);
@@ -173,7 +174,7 @@ async function measure(proxies: readonly TurnProxy[], providerUrl: string) {
   await pause(REST_MS);
   const restMib = readMib(proxies, 'VmRSS');
   for (const api of apis.slice(1)) for (const proxy of proxies) await callOnce(api, proxy);
-  const compiling = proxies.filter(({ name }) => name === 'undici' || name in SIDECARS);
+  const compiling = proxies.filter(({ name }) => name === 'undici' || name.startsWith('flyball'));
   // The warm-up is equally long however many APIs are selected.
   for (const api of TURN_APIS.flatMap((_, at) => apis[at % apis.length] ?? []))
     await Promise.all(compiling.map((proxy) => play(api, [{ name: proxy.name, proxy, load: WARM_UP }])));
@@ -205,7 +206,14 @@ function byApi(read: (start: Start, api: TurnApi, name: string) => number) {
 }
 
 const skipped: readonly string[] = process.env.SKIP?.match(/\S+/g) ?? [];
-const skippable = ['undici', ...GATEWAY_NAMES, 'flyball', STARTER, ...TURN_APIS.map(({ name }) => name)];
+const skippable = [
+  'undici',
+  ...GATEWAY_NAMES,
+  'flyball',
+  STARTER,
+  GATEWAY,
+  ...TURN_APIS.map(({ name }) => name),
+];
 if (skipped.some((name) => !skippable.includes(name))) {
   console.error(`SKIP="${process.env.SKIP}" may name only: ${skippable.join(' ')}`);
   process.exit(2);
@@ -216,8 +224,16 @@ const [firstApi = MESSAGES] = apis;
 const peers = installedPeers((['envoy', 'undici'] as const).filter(isWanted));
 const gateways = installedGateways(GATEWAY_NAMES.filter(isWanted));
 const sidecars = Object.entries(SIDECARS).filter(([name]) => isWanted(name));
-const names = [...peers, ...gateways, ...sidecars.map(([name]) => name)];
-const starts = await FreshStarts.measure(5, () => withProxies({ peers, gateways, sidecars }, measure));
+const hasReplicas = isWanted(GATEWAY);
+const names = [
+  ...peers,
+  ...gateways,
+  ...sidecars.map(([name]) => name),
+  ...(hasReplicas ? [GATEWAY, FORWARD] : []),
+];
+const starts = await FreshStarts.measure(5, () =>
+  withProxies({ peers, gateways, sidecars, hasReplicas }, measure),
+);
 
 for (const [api, path] of liteLlmPaths) console.log(`litellm serves ${api.name} on its ${path} path`);
 starts.printTable(
@@ -256,6 +272,16 @@ for (const api of apis) {
     starts.printRatio(
       `turn_${api.name}_cpu_vs_fastest_counting`,
       ({ ms }) => ms(api, ALL_RULES) / Math.min(...counting.map((name) => ms(api, name))),
+    );
+  if (hasReplicas && counting.length > 0)
+    starts.printRatio(
+      `turn_${api.name}_gateway_cpu_vs_fastest_counting`,
+      ({ ms }) => ms(api, GATEWAY) / Math.min(...counting.map((name) => ms(api, name))),
+    );
+  if (hasReplicas)
+    starts.printRatio(
+      `turn_${api.name}_forward_cpu_vs_gateway`,
+      ({ ms }) => ms(api, FORWARD) / ms(api, GATEWAY),
     );
   starts.printRatio(`turn_${api.name}_6mb_vs_600kb`, ({ ms }) => ms(api, '6 MB') / ms(api, '600 KB'));
 }

@@ -3,7 +3,9 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { Agent, type IncomingMessage, request } from 'node:http';
+import { Agent as TlsAgent } from 'node:https';
 import { finished } from 'node:stream/promises';
+import type { TurnProxy } from './turn-proxy.ts';
 import { argumentsOf, HISTORY, sourceCode, TEXT, type TurnApi } from './workload.ts';
 
 /** The size of a tool result. Together with the response, each turn adds 9 KB. */
@@ -18,17 +20,20 @@ export class Conversation {
   readonly #url: URL;
   readonly #words: Buffer;
   readonly #session = randomUUID();
-  readonly #agent = new Agent({ keepAlive: true });
+  readonly #agent: Agent;
+  readonly #token: string | undefined;
   /** A request consists of `#settled`, `#latest` and `#end`. The next request repeats only `#settled` byte for byte. */
   readonly #settled: Buffer[];
   #latest: { readonly callId: string; readonly result: string } | undefined;
   readonly #end: Buffer;
 
-  /** `base` is the provider's URL at a proxy. The first request has at least `startBytes`. */
-  constructor(api: TurnApi, base: string, startBytes = 0) {
+  /** The first request has at least `startBytes`. */
+  constructor(api: TurnApi, { baseOf, caller }: Pick<TurnProxy, 'baseOf' | 'caller'>, startBytes = 0) {
+    this.#agent = caller ? new TlsAgent({ keepAlive: true, ca: caller.ca }) : new Agent({ keepAlive: true });
+    this.#token = caller?.token;
     this.#api = api;
     this.#words = Buffer.from(api.wordEvents.join(''));
-    this.#url = new URL(base + api.path);
+    this.#url = new URL(baseOf(api) + api.path);
     const [start = '', end = ''] = JSON.stringify(api.request(this.#session)).split(`,"${HISTORY}"`);
     this.#settled = [Buffer.from(start)];
     this.#end = Buffer.from(end);
@@ -70,6 +75,7 @@ export class Conversation {
       'content-type': 'application/json',
       'content-length': sizeOf(body),
       ...this.#api.headers(this.#session),
+      ...(this.#token && { 'flyball-user-token': this.#token }),
     };
     const fromMs = performance.now();
     const sent = request(this.#url, { method: 'POST', agent: this.#agent, headers });

@@ -1,15 +1,13 @@
 // The proxies of the benchmark `turn`, in front of its provider.
 
 import { readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { findFreePort } from '../../examples/processes/free-port.ts';
-import { type ConfiguredProxy, startConfigured } from '../peers/configured-proxy.ts';
-import { FLYBALL } from '../peers/flyball.ts';
-import { type PeerName, startPeer, withoutProxies } from '../peers/peer.ts';
+import { type PeerName, startPeer } from '../peers/peer.ts';
 import { LOAD_CORE, pinLoad, startPinned } from '../pinned-process.ts';
 import { type GatewayName, startGateway } from './gateways.ts';
-import { readSum, type TurnProxy } from './turn-proxy.ts';
+import { startReplicas } from './replicas.ts';
+import { startServe } from './serve.ts';
+import type { TurnProxy } from './turn-proxy.ts';
 
 const LIMITS = `apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
@@ -34,11 +32,12 @@ type Subjects = {
   readonly peers: readonly PeerName[];
   readonly gateways: readonly GatewayName[];
   readonly sidecars: readonly (readonly [name: string, policy: string])[];
+  readonly hasReplicas?: boolean;
 };
 
 /** Starts the provider and these proxies, runs `work`, and then stops them all. */
 export async function withProxies<Result>(
-  { peers, gateways, sidecars }: Subjects,
+  { peers, gateways, sidecars, hasReplicas }: Subjects,
   work: (proxies: readonly TurnProxy[], providerUrl: string) => Promise<Result>,
 ): Promise<Result> {
   pinLoad();
@@ -46,6 +45,7 @@ export async function withProxies<Result>(
   const provider = await startPinned(LOAD_CORE, [process.execPath, program]);
   const origin = provider.firstLine;
   const proxies: TurnProxy[] = [];
+  let closeReplicas: (() => Promise<void>) | undefined;
   try {
     for (const name of peers) {
       const { url, process } = await startPeer(name, origin);
@@ -53,36 +53,19 @@ export async function withProxies<Result>(
     }
     for (const name of gateways) proxies.push(await startGateway(name, origin));
     for (const [name, policy] of sidecars) proxies.push(await startSidecar(name, policy, origin));
+    if (hasReplicas) {
+      const replicas = await startReplicas(SIDECARS['flyball+rules'], origin);
+      proxies.push(...replicas.proxies);
+      closeReplicas = replicas.close;
+    }
     return await work(proxies, origin);
   } finally {
     await Promise.all([provider.stop(), ...proxies.map((proxy) => proxy.process.stop())]);
+    await closeReplicas?.();
   }
 }
 
-/** Starts `flyball serve`, which persists budget usage before it is spent, as the sidecar of a pod does. */
 async function startSidecar(name: string, policy: string, origin: string): Promise<TurnProxy> {
-  const healthPort = await findFreePort();
-  const serve: ConfiguredProxy = {
-    programs: [FLYBALL],
-    versionFlag: '--version',
-    fix: '`make build` builds it',
-    fileName: 'policy.yaml',
-    words: (file, port) => [
-      ...['serve', '--policies', file, '--port', `${port}`, '--health-port', `${healthPort}`],
-      ...['--page-port', 'off', '--state', join(dirname(file), 'state')],
-    ],
-    configuration: () => policy,
-  };
-  const env = { ...withoutProxies(process.env), ANTHROPIC_BASE_URL: origin, OPENAI_BASE_URL: `${origin}/v1` };
-  const sidecar = await startConfigured(serve, origin, env);
-  return {
-    name,
-    process: sidecar,
-    baseOf: (api) => `${sidecar.firstLine}/${api.provider}`,
-    countedTokens: () =>
-      readSum(
-        `http://127.0.0.1:${healthPort}/metrics`,
-        /^flyball_tokens_total\{.*direction="output".* (\d+)$/gm,
-      ),
-  };
+  const server = await startServe(origin, { policy });
+  return { ...server, name, baseOf: (api) => `${server.process.firstLine}/${api.provider}` };
 }

@@ -6,6 +6,8 @@ import { API_KEY, type TurnApi } from './workload.ts';
 export type TurnProxy = {
   readonly name: string;
   readonly process: PinnedProcess;
+  /** For a proxy with TLS, the CA to trust and the token to send. */
+  readonly caller?: { readonly ca: Buffer; readonly token: string };
   /** Returns the base URL to use in place of the provider's URL. */
   baseOf(api: TurnApi): string;
   /** Returns the output token count from the proxy's metrics. Absent if the proxy has no metrics. */

@@ -8,7 +8,7 @@ export const MODES = {
   'always-on': '[always on](../guides/recipes.md#always-on)',
   serve: '[`serve`](../guides/team-server.md#several-agents-on-one-machine)',
   join: '[`run --join`](../guides/team-server.md#add-your-own-limits)',
-  team: '[team server](../guides/team-server.md#one-server-for-a-team)',
+  gateway: '[gateway](../guides/team-server.md)',
   control: '[`run --control`](../guides/team-server.md#a-control-plane-without-kubernetes)',
   pod: '[pod](../kubernetes/install.md)',
 } as const;
@@ -60,8 +60,8 @@ export const REFUSALS: readonly Refusal[] = [
     fix: 'pass it to flyball run --join',
   },
   {
-    applies: ({ mode, forwardProxy = false }) => mode === 'team' && forwardProxy,
-    what: 'a team server with `--forward-proxy`',
+    applies: ({ mode, forwardProxy = false }) => mode === 'gateway' && forwardProxy,
+    what: 'a gateway with `--forward-proxy`',
     cause: "agents could reach every host in the server's network",
     fix: 'name each host with --upstream on the server',
   },

@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import { parseEnv } from 'node:util';
 import type { Cell } from '../../scripts/reference/modes.ts';
 import { flyball, type Running, startFlyball, startServe } from '../cli/flyball.ts';
+import { startBalancer } from '../cli/team/balancer.ts';
 import type { Installation, NamedCell, Outcome } from './cells.ts';
 import { agentArguments, type Machine, startControlPlane } from './machine.ts';
 import { KEYS, LIMIT_FLAGS, POLICY, PROVIDERS } from './scenario.ts';
@@ -69,21 +70,35 @@ export async function installJoin(machine: Machine): Promise<Installation> {
   };
 }
 
-export async function installTeam(machine: Machine): Promise<Installation> {
+/** Two replicas behind a balancer, so that about half of the calls are forwarded. */
+export async function installGateway(machine: Machine): Promise<Installation> {
   const { authority, home, env } = machine;
   const [tls, member] = [await authority.issue('server'), await authority.issue('member')];
-  const server = await serve({ ...machine, env: { ...env, XDG_STATE_HOME: home.pathOf('server') } }, [
-    ...['--listen', '127.0.0.1:15443', '--client-ca', authority.certFile],
-    ...['--tls-cert', tls.certFile, '--tls-key', tls.keyFile],
-  ]);
+  const control = await startControlPlane();
+  const ports = [15443, 15444];
+  const replicas = await Promise.all(
+    ports.map(async (port) => {
+      const replica = await startServe(
+        [
+          ...['--control', `http://${control.address}`, '--pod', `gateway-${port}`],
+          ...['--listen', `127.0.0.1:${port}`, '--client-ca', authority.certFile],
+          ...['--tls-cert', tls.certFile, '--tls-key', tls.keyFile],
+        ],
+        { ...env, XDG_STATE_HOME: home.pathOf(`gateway-${port}`) },
+      );
+      await replica.said('can connect at');
+      return replica;
+    }),
+  );
+  const balancer = await startBalancer(() => ports);
   const flags = [
-    ...['--join', 'https://127.0.0.1:15443', '--ca', authority.certFile],
+    ...['--join', balancer.url.origin, '--ca', authority.certFile],
     ...['--cert', member.certFile, '--key', member.keyFile],
   ];
   return {
     startAgent: (cell) => runAgent(cell, flags, env),
-    historyFlags: ['--url', server.url],
-    close: () => stop(server),
+    historyFlags: control.historyFlags,
+    close: () => Promise.all(replicas.map(stop)).then(balancer.close).then(control.close),
   };
 }
 

@@ -7,10 +7,10 @@ import { cellsOf, type HistoryRow, type Installation, type Outcome } from './cel
 import {
   installAlwaysOn,
   installControl,
+  installGateway,
   installJoin,
   installRun,
   installServe,
-  installTeam,
 } from './commands.ts';
 import type { Arrival } from './hosts.ts';
 import { type Machine, startMachine } from './machine.ts';
@@ -27,7 +27,7 @@ const INSTALLERS: Record<Mode, (machine: Machine) => Installation | Promise<Inst
   'always-on': installAlwaysOn,
   serve: installServe,
   join: installJoin,
-  team: installTeam,
+  gateway: installGateway,
   control: installControl,
   pod: async (machine) => (await import('./pod.ts')).installPod(machine),
 };

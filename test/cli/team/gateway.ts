@@ -4,13 +4,12 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { type Agent, request } from 'node:https';
-import { connect, createServer } from 'node:net';
 import { SHARDS } from '../../../core/lease/protocol/shard.ts';
 import type { ProviderOptions } from '../../../examples/provider/provider.ts';
-import { listen } from '../../../lib/runtime/listen.ts';
 import type { LinkSettings } from '../../../sidecar/front-ends/team/server-link.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { until } from '../../sidecar/until.ts';
+import { startBalancer } from './balancer.ts';
 import { openRelay, prepareTeam, type Team } from './team.ts';
 
 export type Gateway = Awaited<ReturnType<typeof startGateway>>;
@@ -35,7 +34,7 @@ export async function startGateway(
   const started: Replica[] = [];
   /** The replicas that the balancer uses. */
   const replicas: Replica[] = [];
-  let [count, turn] = [0, 0];
+  let count = 0;
   const add = async (more: readonly string[] = []): Promise<Replica> => {
     const name = `gateway-${++count}`;
     const flags = ['--control', `http://${control.address}`, '--pod', name, ...more];
@@ -48,16 +47,9 @@ export async function startGateway(
     replica.server.process.kill(signal);
     return replica.server.finished;
   };
-  const balancer = createServer({ noDelay: true }, (client) => {
-    const port = Number(replicas[turn++ % replicas.length]?.url.port);
-    if (Number.isNaN(port)) return void client.destroy();
-    const server = connect({ host: '127.0.0.1', port, noDelay: true }).on('error', () => client.destroy());
-    client
-      .on('error', () => server.destroy())
-      .pipe(server)
-      .pipe(client);
-  });
-  const url = new URL(`https://127.0.0.1:${await listen(balancer, '127.0.0.1', 0)}`);
+  const { url, close: closeBalancer } = await startBalancer(() =>
+    replicas.map((each) => Number(each.url.port)),
+  );
   const [first, second] = await Promise.all([add(), add()]);
   const ca = readFileSync(team.authority.certFile);
   const tokens = new Map<string, Promise<string>>();
@@ -100,7 +92,7 @@ export async function startGateway(
     relay: (given: LinkSettings, to: { readonly url: URL } = { url }) =>
       openRelay(to.url, team.authority, given),
     close: async () => {
-      balancer.close();
+      closeBalancer();
       await Promise.all(started.map((replica) => stop(replica, 'SIGKILL')));
       await world.close();
       await remove();

@@ -1,0 +1,53 @@
+// Two replicas of Flyball's gateway, with TLS and a control plane. One serves the caller, and the other forwards to it.
+
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { findFreePort } from '../../examples/processes/free-port.ts';
+import { startControl } from '../peers/control.ts';
+import { createCredentials } from '../peers/gateway-credentials.ts';
+import { LOAD_CORE } from '../pinned-process.ts';
+import { Conversation } from './conversation.ts';
+import { MESSAGES } from './messages.ts';
+import { startServe } from './serve.ts';
+import type { TurnProxy } from './turn-proxy.ts';
+
+export const GATEWAY = 'flyball+gateway';
+/** Only the CPU of the forwarding replica, which a forwarded turn takes in addition to that of `GATEWAY`. */
+export const FORWARD = 'flyball-forward';
+
+const POLL_MS = 100;
+
+/** Returns both replicas as proxies. Call `close` after they have stopped. */
+export async function startReplicas(
+  policy: string,
+  origin: string,
+): Promise<{ readonly proxies: readonly TurnProxy[]; close(): Promise<void> }> {
+  const folder = mkdtempSync(join(tmpdir(), 'flyball-bench-'));
+  const { flags, ca, sign } = createCredentials(folder);
+  const caller = { ca, token: await sign('ann') };
+  const control = await startControl(LOAD_CORE, policy);
+  const start = async (pod: string) => {
+    const address = `127.0.0.1:${await findFreePort()}`;
+    const words = ['--control', `http://${control.address}`, '--pod', pod, '--listen', address, ...flags];
+    const server = await startServe(origin, { words: [...words, '--agents', 'probe,direct,forwarded'] });
+    while (!(await server.isReady())) await pause(POLL_MS);
+    return { ...server, url: `https://${address}` };
+  };
+  const [a, b] = [await start('a'), await start('b')];
+  const probe = new Conversation(MESSAGES, { baseOf: () => `${b.url}/@probe/anthropic`, caller });
+  await probe.talk(2).finally(() => probe.close());
+  const [serving, forwarding] = (await a.countedTokens('probe')) > 0 ? [a, b] : [b, a];
+  const toProxy = (name: string, { process, url }: typeof a, agent: string): TurnProxy => ({
+    name,
+    process,
+    caller,
+    baseOf: (api) => `${url}/@${agent}/${api.provider}`,
+    countedTokens: () => serving.countedTokens(agent),
+  });
+  return {
+    proxies: [toProxy(GATEWAY, serving, 'direct'), toProxy(FORWARD, forwarding, 'forwarded')],
+    close: () => control.stop().finally(() => rmSync(folder, { recursive: true })),
+  };
+}

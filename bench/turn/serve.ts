@@ -1,0 +1,47 @@
+// Starts `flyball serve`, which persists budget usage before it is spent, as the sidecar of a pod does.
+
+import { dirname, join } from 'node:path';
+import { findFreePort } from '../../examples/processes/free-port.ts';
+import { type ConfiguredProxy, startConfigured } from '../peers/configured-proxy.ts';
+import { FLYBALL } from '../peers/flyball.ts';
+import { withoutProxies } from '../peers/peer.ts';
+import type { PinnedProcess } from '../pinned-process.ts';
+import { readSum } from './turn-proxy.ts';
+
+type Server = {
+  readonly process: PinnedProcess;
+  isReady(): Promise<boolean>;
+  /** Returns the output tokens of one agent, or of all. */
+  countedTokens(agent?: string): Promise<number>;
+};
+
+/** Without a `policy`, `words` must name a control plane. */
+export async function startServe(
+  origin: string,
+  { policy, words = [] }: { readonly policy?: string; readonly words?: readonly string[] },
+): Promise<Server> {
+  const healthPort = await findFreePort();
+  const health = `http://127.0.0.1:${healthPort}`;
+  const serve: ConfiguredProxy = {
+    programs: [FLYBALL],
+    versionFlag: '--version',
+    fix: '`make build` builds it',
+    fileName: 'policy.yaml',
+    words: (file, port) => [
+      ...['serve', '--port', `${port}`, '--health-port', `${healthPort}`, ...words],
+      ...(policy === undefined ? [] : ['--policies', file, '--page-port', 'off']),
+      ...['--state', join(dirname(file), 'state')],
+    ],
+    configuration: () => policy ?? '',
+  };
+  const env = { ...withoutProxies(process.env), ANTHROPIC_BASE_URL: origin, OPENAI_BASE_URL: `${origin}/v1` };
+  return {
+    process: await startConfigured(serve, origin, env),
+    isReady: async () => (await fetch(`${health}/readyz`)).ok,
+    countedTokens: (agent = '') =>
+      readSum(
+        `${health}/metrics`,
+        new RegExp(`^flyball_tokens_total(?=.*agent="${agent}).*direction="output".* (\\d+)$`, 'gm'),
+      ),
+  };
+}
