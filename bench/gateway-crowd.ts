@@ -6,10 +6,9 @@
 import { execFileSync } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { request } from 'node:https';
+import { Agent, request } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setImmediate } from 'node:timers/promises';
 import { createSecureContext } from 'node:tls';
 import { SignJWT } from 'jose';
 import { FLYBALL, type Member, startMember } from '../examples/processes/member.ts';
@@ -66,6 +65,11 @@ const provider = await createProvider({
 const control = await startControl(LOAD_CORE, POLICIES);
 const replicas = [await startReplica('a'), await startReplica('b')] as const;
 
+// Connect first, because this one process cannot do all handshakes at once.
+const pools = tokens.map(() => new Agent({ keepAlive: true, secureContext }));
+for (let first = 0; first < CALLERS; first += 50)
+  await Promise.all(tokens.slice(first, first + 50).map((_, at) => send(first + at, replicas, '/v1/about')));
+
 const startMs = performance.now();
 const crowd = await callTogether('crowd', replicas);
 check(
@@ -116,32 +120,28 @@ function startReplica(name: string): Promise<Member> {
   return startMember(FLYBALL, ['serve', ...words], /can connect at (\S+) /);
 }
 
-/** Sends one call for each caller, to the replicas in turn. Resolves to each status and reason, or connection error. */
-async function callTogether(agent: string, to: readonly Member[]): Promise<string[]> {
-  const call = (token: string, at: number) =>
-    new Promise<string>((resolve) => {
-      const url = `${to[at % to.length]?.said[1]}/@${agent}/openai/v1/chat/completions`;
-      const headers = {
-        'flyball-user-token': token,
-        'content-type': 'application/json',
-        'x-stainless-timeout': '600',
-      };
-      const options = { method: 'POST', headers, secureContext, agent: false };
-      const fail = ({ code }: NodeJS.ErrnoException): void => resolve(String(code));
-      request(url, options, (response) => {
-        const outcome = [response.statusCode, response.headers['flyball-reason']].join(' ').trim();
-        response.toArray().then(() => resolve(outcome), fail);
-      })
-        .on('error', fail)
-        .end(BODY);
-    });
-  const calls: Promise<string>[] = [];
-  for (const [at, token] of tokens.entries()) {
-    calls.push(call(token, at));
-    // Let the earlier handshakes continue, as they would in callers of their own.
-    await setImmediate();
-  }
-  return Promise.all(calls);
+/** Sends one call for each caller, all at once. */
+function callTogether(agent: string, to: readonly Member[]): Promise<string[]> {
+  return Promise.all(tokens.map((_, at) => send(at, to, `/@${agent}/openai/v1/chat/completions`, BODY)));
+}
+
+/** Sends a caller's request to its replica. Resolves to the status and reason, or to a connection error. */
+function send(caller: number, to: readonly Member[], path: string, body?: string): Promise<string> {
+  const headers = {
+    'flyball-user-token': tokens[caller],
+    'content-type': 'application/json',
+    'x-stainless-timeout': '600',
+  };
+  const options = { method: body === undefined ? 'GET' : 'POST', headers, agent: pools[caller] };
+  return new Promise((resolve) => {
+    const fail = ({ code }: NodeJS.ErrnoException): void => resolve(String(code));
+    request(`${to[caller % to.length]?.said[1]}${path}`, options, (response) => {
+      const outcome = [response.statusCode, response.headers['flyball-reason']].join(' ').trim();
+      response.toArray().then(() => resolve(outcome), fail);
+    })
+      .on('error', fail)
+      .end(body);
+  });
 }
 
 function tally(all: readonly string[]): string {
