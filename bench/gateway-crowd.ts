@@ -55,10 +55,11 @@ const tokens = await Promise.all(
 );
 
 const arrivalsMs: number[] = [];
+let killAtCall = Number.POSITIVE_INFINITY;
 const killing = Promise.withResolvers<void>();
 const provider = await createProvider({
   behaviour: () => {
-    if (arrivalsMs.push(performance.now()) >= CALLERS * 1.25) killing.resolve();
+    if (arrivalsMs.push(performance.now()) >= killAtCall) killing.resolve();
     return { thinkMs: 200 };
   },
 });
@@ -80,6 +81,7 @@ const peaks = replicas.map(({ pid }) => Math.ceil(familyBytes(pid, 'VmHWM') / 2 
 check(Math.max(...peaks) < MAX_MIB, `peak memory of the replicas: ${peaks.join(' and ')} MiB`);
 
 const before = provider.meter.total().outputTokens;
+killAtCall = arrivalsMs.length + CALLERS / 4;
 const spending = callTogether('spender', replicas);
 await Promise.race([killing.promise, spending]);
 await replicas[1].kill();
