@@ -4,10 +4,9 @@
 // Run: make bench-gateway-crowd [CALLERS=1000]
 
 import { mkdtempSync, rmSync } from 'node:fs';
-import { request } from 'node:https';
+import { Agent, request } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setImmediate } from 'node:timers/promises';
 import { createSecureContext } from 'node:tls';
 import { FLYBALL, type Member, startMember } from '../examples/processes/member.ts';
 import { createProvider } from '../examples/provider/provider.ts';
@@ -43,15 +42,21 @@ const secureContext = createSecureContext({ ca: credentials.ca });
 const tokens = await Promise.all(Array.from({ length: CALLERS }, (_, at) => credentials.sign(`user-${at}`)));
 
 const arrivalsMs: number[] = [];
+let killAtCall = Number.POSITIVE_INFINITY;
 const killing = Promise.withResolvers<void>();
 const provider = await createProvider({
   behaviour: () => {
-    if (arrivalsMs.push(performance.now()) >= CALLERS * 1.25) killing.resolve();
+    if (arrivalsMs.push(performance.now()) >= killAtCall) killing.resolve();
     return { thinkMs: 200 };
   },
 });
 const control = await startControl(LOAD_CORE, POLICIES);
 const replicas = [await startReplica('a'), await startReplica('b')] as const;
+
+// Connect first, because this one process cannot do all handshakes at once.
+const pools = tokens.map(() => new Agent({ keepAlive: true, secureContext }));
+for (let first = 0; first < CALLERS; first += 50)
+  await Promise.all(tokens.slice(first, first + 50).map((_, at) => send(first + at, replicas, '/v1/about')));
 
 const startMs = performance.now();
 const crowd = await callTogether('crowd', replicas);
@@ -63,6 +68,7 @@ const peaks = replicas.map(({ pid }) => Math.ceil(familyBytes(pid, 'VmHWM') / 2 
 check(Math.max(...peaks) < MAX_MIB, `peak memory of the replicas: ${peaks.join(' and ')} MiB`);
 
 const before = provider.meter.total().outputTokens;
+killAtCall = arrivalsMs.length + CALLERS / 4;
 const spending = callTogether('spender', replicas);
 await Promise.race([killing.promise, spending]);
 await replicas[1].kill();
@@ -100,32 +106,28 @@ function startReplica(name: string): Promise<Member> {
   return startMember(FLYBALL, ['serve', ...words, ...credentials.flags], /can connect at (\S+) /);
 }
 
-/** Sends one call for each caller, to the replicas in turn. Resolves to each status and reason, or connection error. */
-async function callTogether(agent: string, to: readonly Member[]): Promise<string[]> {
-  const call = (token: string, at: number) =>
-    new Promise<string>((resolve) => {
-      const url = `${to[at % to.length]?.said[1]}/@${agent}/openai/v1/chat/completions`;
-      const headers = {
-        'flyball-user-token': token,
-        'content-type': 'application/json',
-        'x-stainless-timeout': '600',
-      };
-      const options = { method: 'POST', headers, secureContext, agent: false };
-      const fail = ({ code }: NodeJS.ErrnoException): void => resolve(String(code));
-      request(url, options, (response) => {
-        const outcome = [response.statusCode, response.headers['flyball-reason']].join(' ').trim();
-        response.toArray().then(() => resolve(outcome), fail);
-      })
-        .on('error', fail)
-        .end(BODY);
-    });
-  const calls: Promise<string>[] = [];
-  for (const [at, token] of tokens.entries()) {
-    calls.push(call(token, at));
-    // Let the earlier handshakes continue, as they would in callers of their own.
-    await setImmediate();
-  }
-  return Promise.all(calls);
+/** Sends one call for each caller, all at once. */
+function callTogether(agent: string, to: readonly Member[]): Promise<string[]> {
+  return Promise.all(tokens.map((_, at) => send(at, to, `/@${agent}/openai/v1/chat/completions`, BODY)));
+}
+
+/** Sends a caller's request to its replica. Resolves to the status and reason, or to a connection error. */
+function send(caller: number, to: readonly Member[], path: string, body?: string): Promise<string> {
+  const headers = {
+    'flyball-user-token': tokens[caller],
+    'content-type': 'application/json',
+    'x-stainless-timeout': '600',
+  };
+  const options = { method: body === undefined ? 'GET' : 'POST', headers, agent: pools[caller] };
+  return new Promise((resolve) => {
+    const fail = ({ code }: NodeJS.ErrnoException): void => resolve(String(code));
+    request(`${to[caller % to.length]?.said[1]}${path}`, options, (response) => {
+      const outcome = [response.statusCode, response.headers['flyball-reason']].join(' ').trim();
+      response.toArray().then(() => resolve(outcome), fail);
+    })
+      .on('error', fail)
+      .end(body);
+  });
 }
 
 function tally(all: readonly string[]): string {

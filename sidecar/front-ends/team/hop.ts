@@ -77,7 +77,13 @@ export function serveHops(server: Server, serve: (hop: Hop) => void): void {
     const { socket } = request;
     const response = new ServerResponse(request);
     response.shouldKeepAlive = false;
-    response.assignSocket(socket);
+    try {
+      response.assignSocket(socket);
+    } catch {
+      // The handshake was pipelined behind a request whose response still has the socket.
+      socket.destroy();
+      return;
+    }
     response.once('finish', () => socket.destroySoon());
     socket.on('error', () => undefined).on('drain', () => response.emit('drain'));
     socket.unshift(early);

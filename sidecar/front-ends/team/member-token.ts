@@ -6,6 +6,7 @@ import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Claims } from '../../identity/claims.ts';
 import { PROVIDERS } from '../../protocol/providers.ts';
 import type { Fields } from '../../transport/http1/fields.ts';
+import { SERVICE_ACCOUNT_AUDIENCE } from './settings.ts';
 
 /** The `iss` claim of the tokens that `flyball token` signs. */
 export const OWN_ISSUER = 'flyball';
@@ -39,7 +40,7 @@ export type StrippedRequest = {
 
 /**
  * Removes every header and query parameter that contains `token`, because a proxy may have copied it. An API key that
- * `flyball token` signed is removed even if the member authenticated in another way. Returns undefined if the path
+ * was issued for a gateway is removed even if the member authenticated in another way. Returns undefined if the path
  * contains the token.
  */
 export function stripToken(
@@ -52,7 +53,7 @@ export function stripToken(
   const keyPlaces: string[] = [];
   const isKept = (text: string, key: string | undefined, place: string): boolean => {
     if (key === undefined) return token === undefined || !text.includes(token);
-    if (key !== token && peekClaims(key).iss !== OWN_ISSUER) return true;
+    if (key !== token && !isForGateway(peekClaims(key))) return true;
     keyPlaces.push(place);
     return false;
   };
@@ -65,6 +66,10 @@ export function stripToken(
   }
   const pairs = pairsOf(url).filter((pair) => isKept(pair, tokenInPair(pair), '?'));
   return { url: pairs.length === 0 ? path : `${path}?${pairs.join('&')}`, fields, keyPlaces };
+}
+
+function isForGateway({ iss, aud }: Claims): boolean {
+  return iss === OWN_ISSUER || [aud].flat().includes(SERVICE_ACCOUNT_AUDIENCE);
 }
 
 function tokenIn(value: string): string | undefined {

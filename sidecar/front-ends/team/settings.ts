@@ -67,7 +67,7 @@ export const SERVER_SETTINGS = {
     flag: '--peer-group',
     env: 'FLYBALL_TEAM_PEER_GROUP',
     parser: string('NAME'),
-    doc: 'With --control, servers in one namespace with the same name here are replicas of one gateway. By default, those with the same keys, labels and upstreams are.',
+    doc: 'With --control, servers in one namespace with the same name here are replicas of one gateway. Outside Kubernetes, keep it secret. By default, those with the same TLS key, other keys, labels and upstreams are.',
   },
 } as const satisfies SettingsTable;
 

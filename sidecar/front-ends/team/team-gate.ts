@@ -59,6 +59,8 @@ type OpenRequest = {
   readonly member: Member;
   /** Set once the request goes to this replica's sidecar. */
   passed?: PassedRoute;
+  /** True while the request is offered to a peer, or served by one. */
+  isForwarded?: boolean;
   readonly socket: Socket;
   readonly response: Hop['response'];
 };
@@ -128,7 +130,8 @@ export class TeamGate {
 
   /** What a drain waits for. */
   get load(): Load {
-    return { calls: this.#open.size, connections: this.#sockets.size, accepted: this.#accepted };
+    const hasForwards = [...this.#open].some(({ isForwarded }) => isForwarded);
+    return { calls: this.#open.size, hasForwards, connections: this.#sockets.size, accepted: this.#accepted };
   }
 
   /** Serves a request that a peer has authenticated and forwarded. */
@@ -182,7 +185,9 @@ export class TeamGate {
     const overload = this.#parts.bounds.admit(hop, member);
     if (overload !== undefined) return denyHop(hop, overload);
     const open = await this.#accept(hop, member);
-    if (!(await this.#parts.router.forward(hop, member))) this.#serveHere(hop, open);
+    open.isForwarded = true;
+    open.isForwarded = await this.#parts.router.forward(hop, member);
+    if (!open.isForwarded) this.#serveHere(hop, open);
   }
 
   /** Tracks a request. If it is an offer, accepts it and waits for its body to begin. */

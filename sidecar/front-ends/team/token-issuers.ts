@@ -32,6 +32,13 @@ const PLAIN_TOKENS: TokenSettings = {
   userRequiredClaims: undefined,
 };
 
+const ACCOUNT_PREFIX = 'system:serviceaccount:';
+
+const RESERVED_USER: TokenCheck = {
+  kind: 'refused',
+  detail: `Only a service account token may name a user that starts with "${ACCOUNT_PREFIX}".`,
+};
+
 const NO_KEYS: TokenCheck = {
   kind: 'refused',
   detail:
@@ -63,6 +70,8 @@ export async function openTokenIssuers(
       return { ...(await accounts.check(token)), agent: account };
     const [first, second] = claims.iss === OWN_ISSUER ? [own, users] : [users, own];
     const check = await (first.current ?? second.current)?.check(token);
+    if (accounts !== undefined && check?.kind === 'verified' && check.user.startsWith(ACCOUNT_PREFIX))
+      return RESERVED_USER;
     return { ...(check ?? NO_KEYS), agent: claims[AGENT_CLAIM] };
   };
 }

@@ -85,7 +85,7 @@ it('without the control plane, a draining replica still forwards the next call o
 });
 
 it('idle connections are closed while the replica still serves, and an endless call ends with the grace period', async () => {
-  const { open, send, stop, agent, first, userAt, arrived } = await start(LOCAL, '10s');
+  const { open, send, stop, agent, first, userAt, arrived } = await start(LOCAL, '20s');
   const user = await userAt(first);
   const endless = send(first, user, PATH, { body: CHAT, headers: ENDLESS }).catch(String);
   await arrived(1);
@@ -97,6 +97,21 @@ it('idle connections are closed while the replica still serves, and an endless c
   expect((await send(first, user, PATH, { body: CHAT })).status).toBe(200);
   await endless;
   expect((await stopped).err).not.toContain('failed to stop');
+});
+
+it('the last ready replica waits for the calls that it has forwarded to a draining one', async () => {
+  const { send, stop, first, second, podOf, userAt, arrived } = await start(LOCAL);
+  const user = await userAt(second);
+  // This is longer than a stopped gate waits for slow clients.
+  const forwarded = send(first, user, PATH, { body: CHAT, headers: { 'x-provider-think-ms': '8000' } });
+  await arrived(1);
+  const stopped = stop(second);
+  await until(
+    () => podOf(user, first),
+    (pod) => pod === first.name,
+  );
+  const [{ status }] = await Promise.all([forwarded, stop(first), stopped]);
+  expect(status).toBe(200);
 });
 
 it('a hung or killed peer is skipped, and a call that it has accepted is not sent again', async () => {

@@ -9,16 +9,21 @@ const QUIET_MS = 1_000;
 const POLL_MS = 20;
 
 /** What still uses a replica. `accepted` counts all client connections so far. */
-export type Load = { readonly calls: number; readonly connections: number; readonly accepted: number };
+export type Load = {
+  readonly calls: number;
+  readonly hasForwards: boolean;
+  readonly connections: number;
+  readonly accepted: number;
+};
 
 /**
  * Hands this replica's callers to its peers, and resolves once it is unused or `graceMs` have passed. Without a ready
- * peer it does not wait, so that a lone server restarts quickly and relays resend their held calls.
+ * peer or a forwarded call it does not wait, so that a lone server restarts quickly and relays resend their held calls.
  */
 export async function drain(peers: Peers, load: () => Load, clock: Clock, graceMs: number): Promise<void> {
   const endMs = clock.nowMs() + graceMs;
   await peers.enter('draining');
-  if (peers.ready.length === 0) return;
+  if (peers.ready.length === 0 && !load().hasForwards) return;
   let used = { atMs: clock.nowMs(), accepted: load().accepted };
   while (clock.nowMs() < Math.min(endMs, used.atMs + QUIET_MS)) {
     await sleep(clock, POLL_MS);

@@ -23,18 +23,24 @@ const COMPARED = [
 /**
  * Returns a function that computes this server's group: a digest of --peer-group or, without it, of its keys, labels
  * and upstreams. It rereads the key files, so that replicas that started before and after a rotation agree.
+ *
+ * Any sidecar that knows a group can join it, unless the control plane verifies service accounts. The default group
+ * therefore includes a secret: the TLS key or a provider's key. A server with neither has no peers.
  */
 export function createPeerGroup(
   settings: SidecarSettings & ServerSettings,
   upstreams: UpstreamTable['upstreams'],
 ): () => string {
-  const { peerGroup, userKeys, tokenKeys, clientCa, providerKeys } = settings;
-  if (peerGroup !== undefined) return () => digestOf([peerGroup]);
+  const { peerGroup, userKeys, tokenKeys, clientCa, tlsKey, providerKeys } = settings;
+  const name = peerGroup ?? (tlsKey === undefined && !providerKeys?.size ? crypto.randomUUID() : undefined);
+  if (name !== undefined) return () => digestOf([name]);
   const urls = new Map([...upstreams].map(([name, { origin, path }]) => [name, origin + path]));
   const fixed = digestOf([urls, ...COMPARED.map((name) => settings[name])].map(toCanonical));
   return () => {
     const keys = new Map([...(providerKeys ?? [])].map(([name, file]) => [name, contentOf(file)]));
-    return digestOf([fixed, ...[userKeys, tokenKeys, clientCa].map(contentOf), keys].map(toCanonical));
+    return digestOf(
+      [fixed, ...[userKeys, tokenKeys, clientCa, tlsKey].map(contentOf), keys].map(toCanonical),
+    );
   };
 }
 
