@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { AgentsUnderLimit } from './agents-under-limit.ts';
 import { Doctor } from './doctor.ts';
+import { describeGatewayCallers } from './gateway/callers.ts';
 import { Installation } from './installation.ts';
 
 let flyball: Installation;
@@ -98,3 +99,5 @@ describe('agents under the documented NetworkPolicy', () => {
     expect(await openToOtherPod('app=code-review', [15582])).toEqual([15582]);
   }, 90_000);
 });
+
+describe('a gateway', () => describeGatewayCallers(() => flyball));
