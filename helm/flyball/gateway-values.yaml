@@ -1,3 +1,5 @@
+# Set it to false to remove the gateway: with --reuse-values, Helm keeps an entry that is set to null.
+enabled: true
 # Name of a Secret with the gateway's tls.crt and tls.key, in its namespace. Changes are picked up without a restart.
 tlsSecret: ''
 # Serve plain HTTP instead of TLS, for use behind a mesh that encrypts the traffic.

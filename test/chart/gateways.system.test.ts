@@ -21,6 +21,7 @@ const EVERYTHING = `networkPolicy.enabled=true,otlp.endpoint=http://otel.example
 it.each([
   ['by default', 'replicas=2'],
   ['with the values of 0.5', 'gateways=null'],
+  ['once it is disabled', 'gateways.agents.enabled=false'],
   ['once its entry is removed', 'gateways.agents=null'],
 ])('installs no gateway %s', (_, value) => {
   expect(render(value).filter(({ metadata }) => metadata.name.includes('gateway'))).toEqual([]);

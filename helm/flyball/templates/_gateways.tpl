@@ -3,7 +3,7 @@ the entries of a map, and because --reuse-values ignores those that are new in v
 {{- define "flyball.gateways" -}}
 {{- $all := dict }}
 {{- range $namespace, $given := .Values.gateways }}
-{{- if kindIs "map" $given }}
+{{- if and (kindIs "map" $given) (dig "enabled" true $given) }}
 {{- $gateway := mergeOverwrite ($.Files.Get "gateway-values.yaml" | fromYaml) $given }}
 {{- $path := print "gateways." $namespace }}
 {{- if ($.Values.hub).clusters }}{{ fail (print $path ": a hub cannot have gateways: set this value in the release of the cluster's control plane") }}{{ end }}
