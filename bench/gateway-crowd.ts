@@ -29,7 +29,7 @@ metadata: {name: bench}
 spec:
   limits:
   - {name: rate, unit: Requests, rates: [{limit: ${PER_SECOND}, window: 1s, burst: ${PER_SECOND}}], onLimit: {maxWait: 60s}}
-  - {name: budget, match: {agents: [spender]}, unit: OutputTokens, budget: {limit: ${BUDGET}, period: Total}}
+  - {name: budget, match: {agents: [spender]}, unit: OutputTokens, budget: {limit: ${BUDGET}, period: Total}, onLimit: {maxWait: 15s}}
 `;
 const BODY = JSON.stringify({
   model: 'gpt-5-mini',
