@@ -67,8 +67,10 @@ export async function join(
   const asAgent = new URL(`/@${agent}`, base);
   const fetched = await getView(asAgent, '/v1/about');
   if (fetched.kind === 'rejected' && fetched.status === 401) {
+    const ofToken =
+      server === base ? '' : 'if your token names an agent, pass that name as --agent; otherwise ';
     return rejected(
-      `the sidecar at ${server.origin} does not serve the agent ${agent}: add the agent to the sidecar's --agents`,
+      `the sidecar at ${server.origin} does not serve the agent ${agent}: ${ofToken}add the agent to the sidecar's --agents`,
     );
   }
   const about = fetched.kind === 'answered' ? toAbout(fetched.body) : undefined;

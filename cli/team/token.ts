@@ -43,7 +43,7 @@ export const token: Command<typeof TABLE> = {
       terminal.out(`${signed.token}\n`);
       terminal.err(
         `flyball token: the token for ${user} has the id ${signed.id} and is valid until ${until}\n` +
-          `To revoke it, run this as the gateway's user, or with --control URL: flyball stop ${toRevokeFlags(signed)}\n`,
+          `To revoke it, run this with --control URL, or as the gateway's user and with its XDG_STATE_HOME: flyball stop ${toRevokeFlags(signed)}\n`,
       );
       return EXIT.ok;
     } catch (error) {

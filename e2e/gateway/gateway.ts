@@ -3,6 +3,7 @@
 import { vi } from 'vitest';
 import { signToken } from '../../cli/team/sign-token.ts';
 import type { Installation } from '../installation.ts';
+import { scriptOf } from '../manual.ts';
 
 /** The provider's key, and so the account of its meter. */
 export const PROVIDER_KEY = 'key-of-functions';
@@ -10,9 +11,6 @@ export const PROVIDER_KEY = 'key-of-functions';
 const CHART = new URL('../../helm/flyball', import.meta.url).pathname;
 
 const VALUES = {
-  tlsSecret: 'gateway-tls',
-  labels: { team: 'billing' },
-  providerKeys: { openai: 'llm-keys/OPENAI_API_KEY' },
   upstreams: { openai: 'http://provider.models.svc/v1', bank: 'http://provider.models.svc/tools' },
   serviceAccountTokens: true,
   confineCallers: true,
@@ -25,8 +23,15 @@ const PREPARE = `
   kubectl label namespace functions flyball.dev/inject=enabled flyball.dev/enforce=true
   openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=gateway \
     -addext subjectAltName=DNS:flyball-gateway.functions.svc -keyout tls.key -out tls.crt
-  kubectl create secret tls gateway-tls -n functions --cert tls.crt --key tls.key
-  kubectl create secret generic llm-keys -n functions --from-literal=OPENAI_API_KEY=${PROVIDER_KEY}`;
+  printf ${PROVIDER_KEY} > openai.key
+`;
+
+/** The guide's commands. The token is issued later, once there is a policy for it to print. */
+const [INSTALL = '', ISSUE = ''] = scriptOf('docs/guides/team-server.md#in-a-cluster', {
+  agents: 'functions',
+  'helm/flyball': `'${CHART}' '--set-json=gateways=${JSON.stringify({ functions: VALUES })}'`,
+  '> invoices.token': '2>&1',
+}).split(/^(?=kubectl flyball token)/m);
 
 /** Defines `chat` for the scripts that run in pods. It never retries. */
 const CHAT = `
@@ -43,25 +48,11 @@ export type InstalledGateway = Awaited<ReturnType<typeof addGateway>>;
 /** Adds the gateway to an installation, and issues a token. Resolves once every replica accepts it. */
 export async function addGateway(flyball: Installation) {
   const kubectl = (...words: readonly string[]) => flyball.kubectl(...words, '-n', 'functions');
-  await flyball.cluster.run('sh', ['-ec', PREPARE]);
-  const values = `--set-json=gateways=${JSON.stringify({ functions: VALUES })}`;
-  await flyball.cluster.run('helm', [
-    'upgrade',
-    'flyball',
-    CHART,
-    '-n',
-    'flyball',
-    '--reuse-values',
-    '--wait',
-    values,
-  ]);
+  await flyball.cluster.run('sh', ['-ec', PREPARE + INSTALL]);
   await flyball.apply('gateway-callers.yaml');
   await kubectl('wait', 'pod', '--all', '--for=condition=Ready', '--timeout=3m');
   await kubectl('wait', 'frlp/shared', '--for=condition=Enforced', '--timeout=2m');
-  const issued = await flyball.cluster.run('sh', [
-    '-c',
-    'kubectl flyball token ann --agent invoices -n functions 2>&1',
-  ]);
+  const issued = await flyball.cluster.run('sh', ['-c', ISSUE]);
   const logs = () => kubectl('logs', '--selector=app.kubernetes.io/component=gateway', '--tail=-1');
   const hasKeyEverywhere = async () => (await logs()).match(/reloaded \S+keys\.pem/g)?.length === 2;
   await vi.waitUntil(hasKeyEverywhere, { timeout: 45_000, interval: 500 });

@@ -22,7 +22,7 @@ const PAGES = [
 ];
 
 const TESTS = globSync(
-  ['{e2e,test}/**/*.test.ts', 'e2e/{default-chart,demo}/*.ts', 'test/real-agents/service/*.ts'],
+  ['{e2e,test}/**/*.test.ts', 'e2e/{default-chart,demo,gateway}/*.ts', 'test/real-agents/service/*.ts'],
   { cwd: ROOT },
 )
   .filter((file) => join(ROOT, file) !== import.meta.filename)

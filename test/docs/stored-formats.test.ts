@@ -20,6 +20,8 @@ const FILE_NAME =
 const NOT_STATE = [
   'flyball',
   'auth.json',
+  'ca.crt',
+  'token',
   'settings.json',
   'package.json',
   'build-id',

@@ -12,7 +12,7 @@ export const SERVER_SETTINGS = {
     flag: '--listen',
     env: 'FLYBALL_TEAM_LISTEN',
     parser: hostPort(),
-    doc: 'Serve other machines at this address, such as *:15443. Requires TLS or --plain-http, and one of --token-keys, --user-keys, --service-accounts and --client-ca. See docs/guides/team-server.md#set-up-the-server.',
+    doc: 'Serve other machines at this address, such as *:15443. Requires TLS or --plain-http, and one of --token-keys, --user-keys, --service-accounts and --client-ca. See docs/guides/team-server.md.',
   },
   tlsCert: {
     flag: '--tls-cert',
@@ -67,7 +67,7 @@ export const SERVER_SETTINGS = {
     flag: '--peer-group',
     env: 'FLYBALL_TEAM_PEER_GROUP',
     parser: string('NAME'),
-    doc: 'With --control, servers in one namespace with the same name here are replicas of one gateway. Outside Kubernetes, keep it secret. By default, those with the same TLS key, other keys, labels and upstreams are.',
+    doc: 'With --control, servers in one namespace with the same name here are replicas of one gateway. Outside Kubernetes, keep it secret. By default, keys, labels and upstreams must match.',
   },
 } as const satisfies SettingsTable;
 

@@ -170,6 +170,10 @@ export class Peers {
   async #announce(membership: Membership): Promise<void> {
     const group = membership.group();
     if (group === this.#own.group) return;
+    if (this.ready.length > 0)
+      this.#say(
+        'warning: a key has changed, so this replica works apart from those that have the old one; set --peer-group to prevent that',
+      );
     this.#own = { ...this.#own, group };
     await membership.discovery.announce(this.#own);
   }
