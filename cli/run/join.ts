@@ -66,13 +66,8 @@ export async function join(
   if (own.kind === 'invalid') return rejected(...own.problems);
   const asAgent = new URL(`/@${agent}`, base);
   const fetched = await getView(asAgent, '/v1/about');
-  if (fetched.kind === 'rejected' && fetched.status === 401) {
-    const ofToken =
-      server === base ? '' : 'if your token names an agent, pass that name as --agent; otherwise ';
-    return rejected(
-      `the sidecar at ${server.origin} does not serve the agent ${agent}: ${ofToken}add the agent to the sidecar's --agents`,
-    );
-  }
+  if (fetched.kind === 'rejected' && fetched.status === 401)
+    return rejected(describeRejectedAgent(server, agent));
   const about = fetched.kind === 'answered' ? toAbout(fetched.body) : undefined;
   if (about === undefined) {
     const fix =
@@ -112,6 +107,12 @@ export async function join(
   const usage = async (run: string) => usageSince(await readSettledUsage(asRun(run)), before);
   const currentUsage = async (run: string) => usageSince(await readUsage(asRun(run)), before);
   return { kind: 'joined', joined: { providers, about, warnings, usage, currentUsage } };
+}
+
+function describeRejectedAgent({ origin, protocol }: URL, agent: string): string {
+  const ofToken =
+    protocol === 'https:' ? 'if your token names an agent, pass that name as --agent; otherwise ' : '';
+  return `the sidecar at ${origin} does not serve the agent ${agent}: ${ofToken}add the agent to the sidecar's --agents`;
 }
 
 /** Whether a run of this `version` understands the routes and views of a sidecar of the version `theirs`. */
