@@ -345,6 +345,8 @@ function meantPolicy(written: Fields): Policy {
     restrictedActions: [],
     allowedTools: written.allowedTools,
     agentTools: undefined,
+    knownDomains: undefined,
+    uncountedToolCalls: undefined,
     hideRestrictedTools: false,
     stops: [],
     priority: 'Normal',
