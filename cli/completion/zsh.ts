@@ -1,5 +1,6 @@
 // The completion script for zsh. It works both when it is evaluated and as the file `_flyball` in `$fpath`.
 
+import { quoteForShell } from '../../core/common/shell-quote.ts';
 import type { CommandWords, FlagWords } from './command-words.ts';
 
 /** Generates the script. Arguments after `--` are completed as a separate command line. */
@@ -15,7 +16,7 @@ _flyball() {
   fi
   if ((CURRENT == 2)); then
     local -a names=(
-${commands.map(({ name, summary }) => `      ${quoted(`${name}:${summary}`)}`).join('\n')}
+${commands.map(({ name, summary }) => `      ${quoteForShell(`${name}:${summary}`)}`).join('\n')}
     )
     if [[ $PREFIX == -* ]]; then compadd -- --help --version; else _describe command names; fi
     return
@@ -38,7 +39,7 @@ function commandCase({ name, verbs, takesFiles, flags }: CommandWords): string {
     // would not insert a flag.
     takesFiles ? '*:file:_files' : '*:argument:false',
   ];
-  return `  ${name}) _arguments \\\n${specs.map((spec) => `    ${quoted(spec)}`).join(' \\\n')} ;;`;
+  return `  ${name}) _arguments \\\n${specs.map((spec) => `    ${quoteForShell(spec)}`).join(' \\\n')} ;;`;
 }
 
 function flagSpecs({ names, summary, value, choices }: FlagWords): string[] {
@@ -47,8 +48,4 @@ function flagSpecs({ names, summary, value, choices }: FlagWords): string[] {
   const action = value === 'file' ? '_files' : choices.length === 0 ? ' ' : `(${choices.join(' ')})`;
   // The `*` prefix makes a flag repeatable.
   return names.map((name) => `*${name}=${about}:value:${action}`);
-}
-
-function quoted(text: string): string {
-  return `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -1,5 +1,6 @@
 // Finds the sidecars that all replicas report as missing, and builds the command that frees their allowances.
 
+import { quoteForShell } from '../../core/common/shell-quote.ts';
 import type { ControlView } from '../../operator/control-view.ts';
 
 /** A sidecar that was last seen this long ago may be dead. */
@@ -26,6 +27,6 @@ export function longMissing(views: readonly Pick<ControlView, 'missing'>[]): Rea
  * names.
  */
 export function forgetCommand(sidecar: string, origin: string): string {
-  const word = /^[\w./:@-]+$/.test(sidecar) ? sidecar : `'${sidecar.replaceAll("'", `'\\''`)}'`;
+  const word = /^[\w./:@-]+$/.test(sidecar) ? sidecar : quoteForShell(sidecar);
   return `flyball forget ${word} --control ${origin}`;
 }

@@ -1,6 +1,7 @@
 // Finds all actions of one tool call: by the tool's names, by its arguments, and by its server's annotations.
 
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
+import { USUAL_MCP_PATH } from '../call/mcp-path.ts';
 import { ACTIONS, type ToolAction } from './actions.ts';
 import { readersOf } from './argument-actions.ts';
 import { actionsOfNames } from './name-actions.ts';
@@ -24,7 +25,7 @@ export function actionsOfCall(call: Call): readonly ToolAction[] {
 
 /** The actions of a plain HTTP tool's method. The DELETE with which an MCP client ends its session has none. */
 export function actionsOfMethod({ method, path }: Call): readonly ToolAction[] {
-  return method === 'DELETE' && !/^(?:\/api)?(?:\/v\d+)?\/mcp\/?$/.test(path) ? ['DeleteData'] : NONE;
+  return method === 'DELETE' && !USUAL_MCP_PATH.test(path) ? ['DeleteData'] : NONE;
 }
 
 /** The actions that one call may perform more than once, as a shell line can. */

@@ -78,7 +78,8 @@ function classify(whole: string, own: string, context: readonly string[]): reado
     // A server for files also deletes other things, such as tags.
     matches({ words, verbs, context: action === 'DeleteFiles' ? [] : context }),
   );
-  const ended = ENDINGS.filter(({ ending }) => ending.test(toSnakeCase(whole)));
+  const snakeCase = toSnakeCase(whole);
+  const ended = ENDINGS.filter(({ ending }) => ending.test(snakeCase));
   const actions = new Set([...matching, ...ended].map(({ action }) => action));
   if (actions.has('DeleteFiles')) actions.delete('DeleteData');
   return withBroaderActions([...actions]);

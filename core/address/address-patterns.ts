@@ -40,10 +40,10 @@ const EVIDENT_DOMAINS =
 const LINK_ENDING =
   /\.(?:app|dev|info|site|shop|link|cloud|page|test|ly|me|gg|tv|to|cc|ca|it|es|in|pl|se|be|at)$/i;
 
-/** How much the origin of a text says about it. In a `destination`, every dotted name is a host. */
+/** The kind of string being searched. In a `destination`, every dotted name is a host. */
 type TextKind = 'prose' | 'destination';
 
-/** Returns the mail addresses, hosts and IBANs in a text. They may repeat. */
+/** Returns the mail addresses, hosts and IBANs in a string. They may repeat. */
 export function addressesInText(written: string, kind: TextKind): string[] {
   const text = written.replaceAll(WORD_BREAK, ' ');
   const found = (text.match(ACCOUNT) ?? []).map(toAccount).filter(isAccount);
@@ -69,7 +69,7 @@ export function addressesInDestination(text: string): string[] {
   return [...addressesInText(start, 'destination'), ...addressesInText(text, 'prose')];
 }
 
-/** Returns the long numbers in a text. Only their origin can show that they are accounts. */
+/** Returns the long numbers in a string. Only their origin can show that they are accounts. */
 export function numbersInText(text: string): string[] {
   return (text.match(NUMBER) ?? []).map(toAccount);
 }

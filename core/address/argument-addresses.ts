@@ -4,6 +4,7 @@ import { textsOf } from '../action/argument-actions.ts';
 import { toSnakeCase } from '../action/tool-words.ts';
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
 import { isMap } from '../common/plain-value.ts';
+import { quoteForShell } from '../common/shell-quote.ts';
 import { addressesInDestination, addressesInText, numbersInText } from './address-patterns.ts';
 import { addressesInLine } from './command-addresses.ts';
 
@@ -51,7 +52,7 @@ function childrenOf(key: string, value: unknown): (readonly [string, unknown])[]
   const most = MAX_SEARCHED_LENGTH / VALUE_LENGTH + 1;
   if (Array.isArray(value) && ARGV_ARGUMENT.test(key) && value.length < most && value.length > 1)
     return [
-      [key, textsOf(value).map(quote).join(' ')],
+      [key, textsOf(value).map(quoteForShell).join(' ')],
       ['', value.filter((item) => typeof item !== 'string')],
     ];
   if (Array.isArray(value)) return value.slice(0, most).map((item) => [key, item]);
@@ -59,10 +60,6 @@ function childrenOf(key: string, value: unknown): (readonly [string, unknown])[]
   return Object.keys(value)
     .slice(0, most)
     .flatMap((name) => [[name === 'number' ? key : name, value[name]] as const, ['', name] as const]);
-}
-
-function quote(word: string): string {
-  return `'${word.replaceAll("'", "'\\''")}'`;
 }
 
 function addressesInValue(key: string, text: string): string[] {

@@ -1,5 +1,6 @@
 // Formats the target of a stop as words or flags. Globs are not escaped, so the caller must make the result printable.
 
+import { quoteForShell } from '../common/shell-quote.ts';
 import { type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
 
 /** Formats a stop's target, such as `agent coder, tool Bash` or `everything`. */
@@ -30,5 +31,5 @@ export function partsOf(target: StopTarget): (readonly [part: string, glob: stri
 
 /** Quotes one word for a POSIX shell, if needed. */
 export function quoted(word: string): string {
-  return /^[\w.@:/-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+  return /^[\w.@:/-]+$/.test(word) ? word : quoteForShell(word);
 }

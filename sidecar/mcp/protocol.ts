@@ -3,6 +3,7 @@
 // round.
 
 import { UNKNOWN } from '../../core/call/call.ts';
+import { USUAL_MCP_PATH } from '../../core/call/mcp-path.ts';
 import { namesOfTool } from '../../core/call/tool-name.ts';
 import { UNIT_TABLE } from '../../core/call/unit.ts';
 import type { HoldPolicy } from '../../core/chain/hold-policy.ts';
@@ -74,9 +75,6 @@ const ENDPOINTS = new ToolEndpoints();
 
 const WORD = /(?<![a-z])mcp(?![a-z])/i;
 
-/** The conventional paths of MCP endpoints. */
-const USUAL_PATH = /^(?:\/api)?(?:\/v\d+)?\/mcp\/?$/;
-
 const RECONNECT_HINT =
   'Until the server is recognized as an MCP server, rules on its URL path also apply: reconnect, or include "mcp" in the name of the upstream.';
 
@@ -98,12 +96,12 @@ export function createMcp(parts: McpParts): ToolProtocol {
  * response before.
  */
 function isEndpoint({ upstream, target: { path }, query }: ToolHead): boolean {
-  const isNamed = (path === '/' || USUAL_PATH.test(path)) && WORD.test(upstream.description);
+  const isNamed = (path === '/' || USUAL_MCP_PATH.test(path)) && WORD.test(upstream.description);
   return isNamed || ENDPOINTS.has(upstream, path + query);
 }
 
 function expectsMcp(head: ToolHead): boolean {
-  return isEndpoint(head) || USUAL_PATH.test(head.target.path);
+  return isEndpoint(head) || USUAL_MCP_PATH.test(head.target.path);
 }
 
 /** Whether the request may be MCP. A POST may reach an MCP endpoint through a different spelling of its path. */
@@ -246,7 +244,7 @@ function unconfirmedCallsOf(head: ToolHead, mcp: McpBody, calls: CallFacts[], bo
 
 /** Whether the path and the body are exactly what an MCP client sends. */
 function isUsualRequest({ request: { method, fields }, target }: ToolHead, body?: ToolBody): boolean {
-  if (!USUAL_PATH.test(target.path)) return false;
+  if (!USUAL_MCP_PATH.test(target.path)) return false;
   if (body === undefined) return method === 'GET' && resumesStream(fields);
   return method === 'POST' && isOnlyRpc(body.json?.value);
 }
@@ -270,7 +268,7 @@ function factsOf({ upstream, plain }: ToolHead, tool: string, args?: McpMessage[
   if (upstream.isStdio) return { ...NO_FACTS, kind: 'Tool', tools, args };
   // Many servers also respond at subpaths of their URL, so a client could append the name of an allowed tool to the
   // path.
-  const pathTool = USUAL_PATH.test(upstream.path) ? UNKNOWN : plain.tools[0];
+  const pathTool = USUAL_MCP_PATH.test(upstream.path) ? UNKNOWN : plain.tools[0];
   return { ...NO_FACTS, tools: [...tools, ...plain.tools], pathTool, args };
 }
 

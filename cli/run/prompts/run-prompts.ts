@@ -9,7 +9,7 @@ import { openTopUps } from './run-top-ups.ts';
 import { Suspension } from './suspension.ts';
 
 type RunPrompts = {
-  /** Undefined if a control plane manages the budgets. */
+  /** Set only if the run manages its own budgets, rather than a control plane. */
   readonly topUps: TopUpGuide | undefined;
   readonly approvals: ApprovalListener;
   commandStarted(pid: number): void;

@@ -88,7 +88,10 @@ function withAgent(url: string, target: OwnTarget | UpstreamTarget, agent: strin
   return `${run}/@${agent}${url.slice(run.length)}`;
 }
 
-/** Moves the gateway's host name, which the sidecar would reject, to ORIGIN_HEADER. Undefined if it is invalid. */
+/**
+ * Returns the headers with the gateway's host name, which the sidecar would reject, moved to ORIGIN_HEADER. Returns
+ * undefined if the host name is invalid.
+ */
 function withOrigin(
   { headers }: IncomingMessage,
   { fields, keyPlaces }: StrippedRequest,

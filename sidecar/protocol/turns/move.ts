@@ -16,11 +16,11 @@ const EDIT =
   /"(?:file_?text|new_?(?:str|string|text))"|(?:path|file)[^{]{0,200}"contents?"|\*\*\* Begin Patch|\bcat (?:<<.{1,12})?>|^```\w*\n(?:edit|str_replace_editor (?:create|insert|str_replace)) /i;
 
 const CONTINUE = /\b(?:continue|proceed|(?:go|carry) on|keep (?:going|working))\b/i;
-/** A request for the rest of a text, rather than for more work. */
+/** A request for the rest of a response, rather than for more work. */
 const MORE_TEXT =
   /\b(?:(?:left|cut) off|truncated|next (?:chapter|section|page|part)|(?:writ|translat)(?:ing|ion))\b/i;
 
-/** Only the start of a text is searched. */
+/** Only the start of each string is searched. */
 const SEARCHED_LENGTH = 400;
 
 /**
