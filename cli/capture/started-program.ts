@@ -89,6 +89,14 @@ export function namedPaths(words: readonly string[]): readonly string[] {
   return [...new Set(parts)].filter((part) => /^[^-]/.test(part)).slice(0, MAX_NAMED_PATHS);
 }
 
+/** Returns the values of these options in order, whether written as `--name VALUE`, `--name=VALUE` or `-nVALUE`. */
+export function findOptions(words: readonly string[], ...names: readonly string[]): readonly string[] {
+  return words.flatMap((word, at) => {
+    const [, name = '', value = words[at + 1]] = /^(--[^=]+|-\w)(?:=?(.+))?$/s.exec(word) ?? [];
+    return names.includes(name) ? (value ?? []) : [];
+  });
+}
+
 /** Inserts options for the program at position `at`. */
 export function withOptions(
   words: readonly string[],
