@@ -54,6 +54,8 @@ function tier(
       experimental: { viteModuleRunner: false, nodeLoader: false },
       env: {
         XDG_STATE_HOME: state,
+        // Messages show local times.
+        TZ: 'UTC',
         // The developer's own policies must not apply to the tests.
         FLYBALL_ALWAYS_ON: 'false',
         // Hundreds of processes start, each of which would compile the same code.

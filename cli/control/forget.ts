@@ -1,6 +1,7 @@
 // `flyball forget NAMESPACE/NAME --control URL`: declares a sidecar dead, which frees its allowances and slots
 // immediately.
 
+import { toDuration } from '../../core/common/duration.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import { postAction } from '../../lib/admin/view-client.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -9,7 +10,6 @@ import type { ForgetReply, SidecarRun } from '../../operator/sidecars/forget-sid
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { outStyle } from '../command/output-style.ts';
 import { reportingProblems } from '../command/problem-command.ts';
-import { toDuration } from '../terminal/duration.ts';
 import { tableLines } from '../terminal/table.ts';
 
 /** A setting of both `flyball forget` and `kubectl flyball forget`. */

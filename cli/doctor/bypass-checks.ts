@@ -1,5 +1,6 @@
 // Checks that agents do not bypass their sidecars, using the sidecars' reports.
 
+import { toDuration } from '../../core/common/duration.ts';
 import { standardProviders } from '../../lib/agent-env/base-urls.ts';
 import type { BypassConnection, PodTraffic } from '../../lib/wire/pod-traffic.ts';
 import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
@@ -7,7 +8,6 @@ import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
 import { newestTraffic, toBypassFix } from '../../operator/kube/pods/bypassing-calls.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
-import { toDuration } from '../terminal/duration.ts';
 import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
 import { byWorkload, countPods, governedPods } from './components.ts';
 import type { PodResource } from './resources.ts';

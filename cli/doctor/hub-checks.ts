@@ -1,9 +1,9 @@
 // Checks for multi-cluster budgets. They cover this cluster's connection to its hub, and any hub that runs in this
 // cluster.
 
+import { toDuration } from '../../core/common/duration.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
 import { conditionOf } from '../../operator/kube/api/resource.ts';
-import { toDuration } from '../terminal/duration.ts';
 import type { Check, ClusterSnapshot } from './check.ts';
 import { isPart } from './components.ts';
 import { explainNotReady } from './installation-checks.ts';

@@ -1,7 +1,7 @@
 // Checks that the operators keep up with their sidecars.
 
+import { toDuration } from '../../core/common/duration.ts';
 import { readAmount, writeAmount } from '../../operator/inject/quantity.ts';
-import { toDuration } from '../terminal/duration.ts';
 import type { Check, CheckFinding } from './check.ts';
 import { helmUpgrade, operatorPods, operatorsOf } from './components.ts';
 import type { PodResource, WorkloadResource } from './resources.ts';

@@ -1,5 +1,6 @@
 // Checks for policies that are invalid, select no pod, or probably do not do what their authors meant.
 
+import { toDuration } from '../../core/common/duration.ts';
 import { listOf, mapOf } from '../../core/common/plain-value.ts';
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import { type LabelSet, type Selector, toSelectorText } from '../../core/policy/value/selector.ts';
@@ -10,7 +11,6 @@ import { conditionOf, type Resource } from '../../operator/kube/api/resource.ts'
 import { confirmedMsOf, findUnconfirmed } from '../../operator/kube/status/confirmation.ts';
 import { UNINSTALLED } from '../../operator/kube/status/uninstalled-status.ts';
 import { findIdleFields, findUnknownUpstreams } from '../run/output/idle-tool-rules.ts';
-import { toDuration } from '../terminal/duration.ts';
 import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
 import { COMPONENT_LABEL, clusterTimeOf, operatorsOf } from './components.ts';
 import { type SelectingPolicy, selectingPolicies } from './policy-pods.ts';

@@ -1,5 +1,6 @@
 // Checks that sidecars are running, connected, and on the same version as the control plane.
 
+import { toDuration } from '../../core/common/duration.ts';
 import { quoted } from '../../core/stops/target-words.ts';
 import { INJECTION_SETTINGS } from '../../operator/inject/injection-settings.ts';
 import { byNamespace } from '../../operator/kube/pods/agent-pod.ts';
@@ -7,7 +8,6 @@ import { findObstacles } from '../../operator/kube/pods/control-route.ts';
 import { isFinishing, isStarting, readStartupPeriod } from '../../operator/kube/pods/sidecar-phase.ts';
 import { findMisselected, toFixedLag } from '../../operator/kube/status/sidecar-labels.ts';
 import { nameOf } from '../../operator/sidecars/sidecar-hello.ts';
-import { toDuration } from '../terminal/duration.ts';
 import { longMissing } from '../top/missing-sidecars.ts';
 import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
 import {

@@ -8,6 +8,7 @@ import { toRoundedUsd } from '../../core/call/dollars.ts';
 import { toPartName } from '../../core/call/pod-name.ts';
 import { METERED_UNITS, UNITS } from '../../core/call/unit.ts';
 import { PERIODS, periodWords } from '../../core/common/calendar.ts';
+import { toDuration } from '../../core/common/duration.ts';
 import { isUpstreamFailure, limitLabel, policyLabel } from '../../core/denial/denial.ts';
 import { executedOf } from '../../core/denial/deny-class.ts';
 import { explainNumbers } from '../../core/denial/message.ts';
@@ -27,7 +28,6 @@ import { findDecision, findInLogs, SAVED_DECISIONS_HINT } from '../machine/decis
 import { findMachine, machineAt, orDefaultPort, URL_FILTER } from '../machine/machine.ts';
 import { describeBudgetNote } from '../terminal/budget-note-words.ts';
 import { CHECK_CONNECTION } from '../terminal/check-connection.ts';
-import { toDuration } from '../terminal/duration.ts';
 import { toJsonText } from '../terminal/json.ts';
 import { describeModelChange } from '../terminal/model-change-words.ts';
 import { toShownAmount } from '../terminal/shown-amount.ts';

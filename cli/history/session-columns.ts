@@ -1,10 +1,10 @@
 // The details of a session in tables, JSON and CSV.
 
+import { toDuration } from '../../core/common/duration.ts';
 import { toTimestamp } from '../../core/common/timestamp.ts';
 import { type SessionDetails, toAgentLabel } from '../../core/history/session-details.ts';
 import { toLocalMinute } from '../../core/history/time-span.ts';
 import type { ReportGroup, ReportRow } from '../../core/history/usage-report.ts';
-import { toDuration } from '../terminal/duration.ts';
 
 const CELLS = {
   project: ({ projects }) => projects.join(', '),

@@ -2,7 +2,6 @@
 
 import { toDollars, type UsdFormat, usdColumn } from '../../core/call/dollars.ts';
 import { toUsd } from '../../core/call/usd.ts';
-import { isTimeZone } from '../../core/common/calendar.ts';
 import { toTimestamp } from '../../core/common/timestamp.ts';
 import { toCachedShare } from '../../core/history/cache-usage.ts';
 import {
@@ -18,6 +17,7 @@ import { type ReportRow, toHistoryGroups, toReport } from '../../core/history/us
 import type { OpenJob } from '../../core/late/open-job.ts';
 import { markGuess, toGuessNote } from '../../core/prices/guess-words.ts';
 import { type PlanRow, toPlansField } from '../../core/subscriptions/plan-rows.ts';
+import { localTimeZone } from '../../lib/runtime/clock.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { type OutputStyle, outStyle } from '../command/output-style.ts';
@@ -47,8 +47,7 @@ const MAX_TABLE_ROWS = 1_000;
 
 /** The current time and the time zone of this machine, which `TZ` sets. */
 export function readNow(): Now {
-  const { timeZone = 'UTC' } = Intl.DateTimeFormat().resolvedOptions();
-  return { wallMs: Date.now(), timeZone: isTimeZone(timeZone) ? timeZone : 'UTC' };
+  return { wallMs: Date.now(), timeZone: localTimeZone() };
 }
 
 /** Queries the history and prints it. Resolves to the exit code. Propagates errors from the source. */

@@ -1,13 +1,13 @@
 // The `kubectl flyball agents` command.
 
 import { abbreviateList } from '../../core/common/abbreviate-list.ts';
+import { toDuration } from '../../core/common/duration.ts';
 import { type AgentRecord, RECORD_DAYS } from '../../lib/admin/agent-record.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
 import { boolean } from '../../lib/runtime/setting-parsers.ts';
 import { EXIT } from '../command/command.ts';
 import { namespaceFlags } from '../command/namespace-flags.ts';
 import { type OutputStyle, outStyle } from '../command/output-style.ts';
-import { toDuration } from '../terminal/duration.ts';
 import { toJsonText } from '../terminal/json.ts';
 import { tableLines } from '../terminal/table.ts';
 import { withClusterAdmin } from './cluster-admin.ts';

@@ -2,6 +2,7 @@
 
 import { dollarColumn, toDollars } from '../../core/call/dollars.ts';
 import { METERED_UNITS } from '../../core/call/unit.ts';
+import { toDuration } from '../../core/common/duration.ts';
 import { ToolPolicies } from '../../core/decide/tool-policies.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import { assumedMaxCostOf, planPolicySet } from '../../core/policy/plan.ts';
@@ -10,7 +11,6 @@ import { GUESS_FIX } from '../../core/prices/guess-words.ts';
 import { byHarm, type Figures, type SimulatedAgent } from '../../core/simulate/outcome-sums.ts';
 import { appliesIn, NO_LABELS, toJudged } from '../../core/simulate/simulation-plan.ts';
 import { unjudgedRules } from '../../core/simulate/unjudged-rules.ts';
-import { toDuration } from '../terminal/duration.ts';
 import { counted, type PrintedReport, quoted, type ReportBlock, toCount } from '../terminal/report.ts';
 import type { Replay, ReplayOptions } from './log-replay.ts';
 import { shadowNotes, toLabel, unjudgedBlocks, unusedLimits } from './policy-notes.ts';

@@ -2,11 +2,11 @@
 
 import { dollarColumn, toDollars, type UsdFormat } from '../../core/call/dollars.ts';
 import { METERED_UNITS } from '../../core/call/unit.ts';
+import { toDuration } from '../../core/common/duration.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { GUESS_FIX, markGuess } from '../../core/prices/guess-words.ts';
 import { toJudged } from '../../core/simulate/simulation-plan.ts';
 import { unjudgedRules } from '../../core/simulate/unjudged-rules.ts';
-import { toDuration } from '../terminal/duration.ts';
 import { counted, type PrintedReport, quoted, type ReportBlock, toCount } from '../terminal/report.ts';
 import { shadowNotes, toName, unjudgedBlocks, unusedLimits } from './policy-notes.ts';
 import {

@@ -33,6 +33,10 @@ export class VirtualTime implements Clock {
     return this.#startMs + this.#nowMs;
   }
 
+  timeZone(): string {
+    return 'UTC';
+  }
+
   after(delayMs: number, action: () => void): Timer {
     const timeout: Timeout = { action };
     this.#timeouts.add(this.#nowMs + Math.ceil(delayMs), timeout);

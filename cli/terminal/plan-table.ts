@@ -1,5 +1,6 @@
 // Renders the windows of subscription plans as a table.
 
+import { toDuration } from '../../core/common/duration.ts';
 import {
   isStale,
   PLAN_NOTE,
@@ -10,7 +11,6 @@ import {
 import { toPercentText, toResetMinute } from '../../core/subscriptions/plan-window.ts';
 import type { OutputStyle } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';
-import { toDuration } from './duration.ts';
 import { type TableShape, tableLines } from './table.ts';
 
 type Column = readonly [title: string, textOf: (row: PlanRow) => string];

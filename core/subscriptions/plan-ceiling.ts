@@ -1,7 +1,7 @@
 // Applies `spec.planCeilingPercent` to the windows of an account: when to warn, to tell the model, and to deny.
 
 import { UNREADABLE_MODEL } from '../call/call.ts';
-import { toTimestamp } from '../common/timestamp.ts';
+import { toZonedTime } from '../common/timestamp.ts';
 import type { Denial } from '../denial/denial.ts';
 import { classOfWait } from '../denial/retry-after.ts';
 import type { CeilingRule } from '../policy/plan.ts';
@@ -49,6 +49,7 @@ export function ceilingDenialOf(
   windows: readonly PlanWindow[],
   rule: CeilingRule,
   wallMs: number,
+  timeZone: string,
 ): Denial | undefined {
   const [window] = windows
     .filter(({ usedPercent }) => usedPercent >= rule.percent)
@@ -61,12 +62,16 @@ export function ceilingDenialOf(
     waitMs,
     violations: [],
     policy: rule.policy,
-    detail: `Plan ceiling reached: ${describeWindow(window, rule)}.`,
+    detail: `Plan ceiling reached: ${describeWindow(window, rule, timeZone)}.`,
   };
 }
 
-/** Returns a clause such as `the 5-hour window is 72 % used (ceiling 70 %), and resets at 2026-12-31 23:00 UTC`. */
-export function describeWindow(window: PlanWindow, { percent }: Pick<CeilingRule, 'percent'>): string {
-  const reset = toTimestamp(toResetMinute(window.resetsAtMs)).slice(0, 16).replace('T', ' ');
-  return `the ${windowName(window)} window is ${toPercentText(window.usedPercent)} used (ceiling ${percent} %), and resets at ${reset} UTC`;
+/** Returns a clause such as `the 5-hour window is 72 % used (ceiling 70 %), and resets at 2026-12-31 15:00 UTC-8`. */
+export function describeWindow(
+  window: PlanWindow,
+  { percent }: Pick<CeilingRule, 'percent'>,
+  timeZone: string,
+): string {
+  const reset = toZonedTime(toResetMinute(window.resetsAtMs), timeZone);
+  return `the ${windowName(window)} window is ${toPercentText(window.usedPercent)} used (ceiling ${percent} %), and resets at ${reset}`;
 }

@@ -32,12 +32,12 @@ export class CeilingWarnings {
     { upstream, account }: Omit<AccountPlan, 'windows'>,
     window: PlanWindow,
     percent: number,
-    readAtMs: number,
+    { readAtMs, timeZone }: { readonly readAtMs: number; readonly timeZone: string },
   ): string | undefined {
     const key = `${account} ${percent} ${windowName(window)}`;
     if (!isNearCeiling(window, { percent }) || readAtMs < (this.#warnedUntilMs.get(key) ?? 0))
       return undefined;
     this.#warnedUntilMs.set(key, window.resetsAtMs);
-    return `${upstream} plan: ${describeWindow(window, { percent })}`;
+    return `${upstream} plan: ${describeWindow(window, { percent }, timeZone)}`;
   }
 }

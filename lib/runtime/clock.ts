@@ -2,6 +2,8 @@
 // is used for display, calendars and detecting a suspend: on Linux, monotonic time stops during a suspend and the wall
 // clock does not.
 
+/// <reference lib="esnext.temporal" />
+
 import { performance } from 'node:perf_hooks';
 
 export interface Clock {
@@ -14,6 +16,8 @@ export interface Clock {
   nowMs(): number;
   /** Wall-clock time in integer milliseconds since the Unix epoch. It may jump in either direction. */
   wallMs(): number;
+  /** The time zone in which people read the wall clock. It is only for display: a policy names its own. */
+  timeZone(): string;
   /**
    * Calls `action` once, after `delayMs`.
    *
@@ -44,9 +48,19 @@ export function createClock(): Clock {
   return {
     nowMs: () => Math.floor(performance.now()),
     wallMs: () => Date.now(),
+    timeZone: localTimeZone,
     after: (delayMs, action) => new ProcessTimer(setTimeout(action, delayMs)),
     every: (intervalMs, action) => new ProcessTimer(setInterval(action, intervalMs)).unref(),
   };
+}
+
+/** The time zone of this machine, which `TZ` sets, or UTC if it is unknown. */
+export function localTimeZone(): string {
+  try {
+    return Temporal.Now.zonedDateTimeISO().timeZoneId;
+  } catch {
+    return 'UTC';
+  }
 }
 
 class ProcessTimer implements Timer {

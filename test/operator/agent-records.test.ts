@@ -121,8 +121,8 @@ it('lists every agent, even between runs, and marks those that no policy selects
   expect(`\n${await linesOf(undefined)}`).toMatchInlineSnapshot(`
     "
     agent      pods                   owner                             policies                       last call
-    ---------  ---------------------  --------------------------------  -----------------------------  -------------
-    a/nightly  0                      -                                 -                              within 30.5 h
+    ---------  ---------------------  --------------------------------  -----------------------------  ------------------
+    a/nightly  0                      -                                 -                              within 30 h 30 min
     a/report   1                      workflow/report-9fjq2 and 1 more  calls; NONE for 1 of its pods  -
     a/review   2 (1 without sidecar)  deployment/review                 calls                          3 s ago
     a/stray    1                      statefulset/stray                 NONE                           -

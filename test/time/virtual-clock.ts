@@ -22,6 +22,7 @@ export class VirtualClock implements Clock {
   // These are properties, so that a test can spread the clock and replace one of them.
   readonly nowMs = (): number => this.#nowMs;
   readonly wallMs = (): number => this.#originMs + this.#nowMs;
+  readonly timeZone = (): string => 'UTC';
   readonly after = (delayMs: number, action: () => void): Timer => this.#add(delayMs, { action });
   readonly every = (intervalMs: number, action: () => void): Timer =>
     this.#add(intervalMs, { action, intervalMs });

@@ -1,6 +1,7 @@
 // Warns a joined run about its server's plan ceiling. The server's own warnings go only to its log.
 
 import { CeilingWarnings, describeGap } from '../../../core/subscriptions/plan-warnings.ts';
+import { localTimeZone } from '../../../lib/runtime/clock.ts';
 import type { Terminal } from '../../command/command.ts';
 import type { RunUsage } from '../../local-sidecar/output/summary.ts';
 
@@ -27,7 +28,10 @@ export function watchJoinedPlans(
   };
   const warnOfWindows = (used: RunUsage): void => {
     for (const row of used.plans) {
-      const sentence = warnings.next(row, row, row.ceilingPercent ?? Number.POSITIVE_INFINITY, row.readAtMs);
+      const sentence = warnings.next(row, row, row.ceilingPercent ?? Number.POSITIVE_INFINITY, {
+        readAtMs: row.readAtMs,
+        timeZone: localTimeZone(),
+      });
       if (sentence !== undefined) warn(sentence);
     }
   };

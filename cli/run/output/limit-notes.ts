@@ -2,6 +2,7 @@
 // minute.
 
 import { UNKNOWN } from '../../../core/call/call.ts';
+import { toDuration } from '../../../core/common/duration.ts';
 import { limitName } from '../../../core/denial/violation.ts';
 import { type CauseFacts, describeCause } from '../../../core/page/denial-cause.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
@@ -10,7 +11,6 @@ import { toPlainName } from '../../../sidecar/protocol/tool-calls/notice.ts';
 import type { SavedDecisions } from '../../machine/saved-decisions.ts';
 import { describeBudgetNote } from '../../terminal/budget-note-words.ts';
 import { CHECK_CONNECTION } from '../../terminal/check-connection.ts';
-import { toDuration } from '../../terminal/duration.ts';
 import { describeModelChange } from '../../terminal/model-change-words.ts';
 
 const EVERY_MS = 60_000;

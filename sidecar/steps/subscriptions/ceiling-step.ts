@@ -30,7 +30,7 @@ import type { PlanCaller, PlanWatch } from './plan-watch.ts';
 type CeilingParts = {
   readonly plans: PlanWatch;
   readonly active: ActiveRules;
-  readonly clock: Pick<Clock, 'wallMs'>;
+  readonly clock: Pick<Clock, 'wallMs' | 'timeZone'>;
 };
 
 /** Holds or denies model calls while a window of their account is at a ceiling. */
@@ -43,7 +43,8 @@ export function planCeilings(parts: CeilingParts): AdmissionStep {
     },
     preview: (request, later) => {
       const rule = usesPlan(request.call) ? lowestCeiling(active.policies.ceilings, 'Enforce') : undefined;
-      const denial = rule && ceilingDenialOf(plans.windowsOf([request]), rule, clock.wallMs());
+      const denial =
+        rule && ceilingDenialOf(plans.windowsOf([request]), rule, clock.wallMs(), clock.timeZone());
       return denial === undefined ? later : { kind: 'deny', chain: later.chain, denial };
     },
   };
@@ -79,10 +80,10 @@ class PlanCall implements StepRun {
     const wallMs = clock.wallMs();
     const windows = plans.windowsOf(this.#admission.calls.map(({ request }) => request));
     const enforced = lowestCeiling(ceilings, 'Enforce');
-    const denial = enforced && ceilingDenialOf(windows, enforced, wallMs);
+    const denial = enforced && ceilingDenialOf(windows, enforced, wallMs, clock.timeZone());
     if (enforced !== undefined && denial !== undefined) return this.#holdOrDeny(call, enforced, denial);
     const shadow = lowestCeiling(ceilings, 'Shadow');
-    this.#shadow = shadow && ceilingDenialOf(windows, shadow, wallMs);
+    this.#shadow = shadow && ceilingDenialOf(windows, shadow, wallMs, clock.timeZone());
     if (model !== undefined) model.ceilingNote = noteOf(windows, enforced) ?? noteOf(windows, shadow);
     return undefined;
   }

@@ -33,7 +33,7 @@ export type PlanCaller = Pick<CallRequest, 'call' | 'sender'>;
 type PlanWatchParts = {
   readonly saved: SavedPlans;
   readonly active: ActiveRules;
-  readonly clock: Pick<Clock, 'wallMs'>;
+  readonly clock: Pick<Clock, 'wallMs' | 'timeZone'>;
   readonly onEvent: OnEvent;
 };
 
@@ -143,7 +143,10 @@ export class PlanWatch {
     const rule = lowestCeiling(active.policies.ceilings, 'Enforce');
     if (rule === undefined) return;
     for (const window of windowsOfModels(plan.windows, [model])) {
-      const sentence = this.#warnings.next(plan, window, rule.percent, clock.wallMs());
+      const sentence = this.#warnings.next(plan, window, rule.percent, {
+        readAtMs: clock.wallMs(),
+        timeZone: clock.timeZone(),
+      });
       if (sentence !== undefined) onEvent({ kind: 'plan-warning', sentence });
     }
   }

@@ -53,7 +53,7 @@ describe('a runaway agent', () => {
     ],
     [
       budget('limit: "10.50", period: Total', ', mode: Shadow'),
-      'is stopped permanently after 100 min, having spent $10.00',
+      'is stopped permanently after 1 h 40 min, having spent $10.00',
     ],
     [
       budget('limit: "4000.50", period: Month'),
@@ -61,7 +61,7 @@ describe('a runaway agent', () => {
     ],
     [
       budget('limit: "10.50", period: Quarter'),
-      'is stopped after 100 min, having spent $10.00, and can continue after 91 days',
+      'is stopped after 1 h 40 min, having spent $10.00, and can continue after 91 days',
     ],
     [
       budget('limit: "8640.00", period: Year'),

@@ -12,7 +12,7 @@ it('tells accounts apart, gives the age of an old reading, and shows no usage af
   const [nowMs, time] = [3_600_000, expect.stringMatching(/\d\d:\d\d/)];
   const plans = [planRow(0, { movedPercent: 7.25 }), planRow(nowMs, { account: 'bbbbbbbb' })];
   expect(toPlanTable(plans, nowMs).rows).toEqual([
-    ['anthropic (account aaaaaa)', '5-hour', 'reset', '+7.2 %', time, '60 min ago'],
+    ['anthropic (account aaaaaa)', '5-hour', 'reset', '+7.2 %', time, '1 h ago'],
     ['anthropic (account bbbbbb)', '5-hour', '42 %', '', time, ''],
   ]);
 });

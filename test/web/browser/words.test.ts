@@ -8,7 +8,6 @@ import {
   usd,
 } from '../../../web/browser/words/amounts.ts';
 import { expectation, type Month, monthSentence } from '../../../web/browser/words/month.ts';
-import { duration } from '../../../web/browser/words/times.ts';
 
 describe('amounts', () => {
   it.each([
@@ -76,16 +75,6 @@ describe('amounts', () => {
       '10 %',
     ]);
   });
-});
-
-it.each([
-  [-5_000, '0 s'],
-  [59_600, '1 min'],
-  [3_590_000, '1 h'],
-  [34_080_000, '9 h 28 min'],
-  [259_200_000, '3 days'],
-])('formats %d ms as %s', (ms, text) => {
-  expect(duration(ms)).toBe(text);
 });
 
 describe('the monthly forecast', () => {

@@ -1,5 +1,6 @@
 // The section "Blocked now": who is blocked, why, until when, and how to unblock them.
 
+import { toDuration } from '../../../core/common/duration.ts';
 import type { AgentReply, Blocked, Overview, ProcessRow } from '../../../core/page/page-api.ts';
 import { BlockedButtons, StopButton, whoIsBlocked } from '../actions/buttons.tsx';
 import { nowMs } from '../data/clock.ts';
@@ -8,7 +9,7 @@ import { AgentLink, type AgentRef, Link, Name } from '../parts/link.tsx';
 import { ToolArguments } from '../parts/tool-arguments.tsx';
 import { counted } from '../words/amounts.ts';
 import { blockedWords, quotaWords, STATE_WORDS, spanWords } from '../words/limits.ts';
-import { clockTime, duration } from '../words/times.ts';
+import { clockTime } from '../words/times.ts';
 import { showSpend } from './spend-part.tsx';
 
 const BY_STATE = { by: 'agent', order: 'state', q: '' } as const;
@@ -111,8 +112,8 @@ function When({ blocked }: { readonly blocked: Blocked }) {
 
 function whenWords({ state, answerBy, until, since }: Blocked, now: number): [string, string] {
   if (answerBy !== null) return [`Respond by ${clockTime(answerBy, now)}`, 'then it expires'];
-  if (until !== null) return [`Until ${clockTime(until, now)}`, `in ${duration(Date.parse(until) - now)}`];
-  const lasted = since === null ? '' : `started ${duration(now - Date.parse(since))} ago`;
+  if (until !== null) return [`Until ${clockTime(until, now)}`, `in ${toDuration(Date.parse(until) - now)}`];
+  const lasted = since === null ? '' : `started ${toDuration(now - Date.parse(since))} ago`;
   return [state === 'stopped' ? 'No expiry' : 'End time unknown', lasted];
 }
 

@@ -1,5 +1,6 @@
 // The windows of subscription plans: their usage, their movement during each run, and their resets.
 
+import { toDuration } from '../../../core/common/duration.ts';
 import {
   isStale,
   PLAN_NOTE,
@@ -12,7 +13,7 @@ import { nowMs } from '../data/clock.ts';
 import { Meter } from '../parts/figures.tsx';
 import { Name } from '../parts/link.tsx';
 import { type Column, Table } from '../parts/table.tsx';
-import { clockTime, duration } from '../words/times.ts';
+import { clockTime } from '../words/times.ts';
 
 type RowProps = { readonly row: PlanRow };
 
@@ -55,7 +56,7 @@ function Used({ row }: RowProps) {
       <Meter share={usedPercent / 100} isFull={usedPercent >= (ceilingPercent ?? 100)} />
       {toPercentText(usedPercent)}
       {ceilingPercent !== undefined && <span class="below">ceiling {toPercentText(ceilingPercent)}</span>}
-      {isStale(row, nowMs.value) && <span class="below">{duration(nowMs.value - readAtMs)} ago</span>}
+      {isStale(row, nowMs.value) && <span class="below">{toDuration(nowMs.value - readAtMs)} ago</span>}
     </>
   );
 }
@@ -65,7 +66,7 @@ function Reset({ row }: RowProps) {
   return (
     <>
       {clockTime(new Date(resetMs).toISOString(), nowMs.value)}
-      <span class="below">in {duration(resetMs - nowMs.value)}</span>
+      <span class="below">in {toDuration(resetMs - nowMs.value)}</span>
     </>
   );
 }

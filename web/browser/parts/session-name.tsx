@@ -1,8 +1,9 @@
 // Names a session by its project, agent and time.
 
+import { toDuration } from '../../../core/common/duration.ts';
 import type { SessionSummary } from '../../../core/page/page-api.ts';
 import { nowMs } from '../data/clock.ts';
-import { clockTime, duration } from '../words/times.ts';
+import { clockTime } from '../words/times.ts';
 import { Name } from './link.tsx';
 
 /** Shows a row's name. For a session, that is its id, which goes below the summary. */
@@ -20,7 +21,7 @@ export function NameOrSession({
       <Name text={[project, agent].filter(Boolean).join(' · ')} />
       {started && (
         <span class="below">
-          {clockTime(started, nowMs.peek())} · {duration(durationMs)}
+          {clockTime(started, nowMs.peek())} · {toDuration(durationMs)}
         </span>
       )}
       <span class="below">

@@ -1,5 +1,6 @@
 // The header: navigation, namespace selector, data freshness and current user.
 
+import { toDuration } from '../../../core/common/duration.ts';
 import type { Overview } from '../../../core/page/page-api.ts';
 import { dialog, message } from '../actions/action.ts';
 import { address, go } from '../data/address.ts';
@@ -8,7 +9,6 @@ import type { Polled } from '../data/polled.ts';
 import { session, signOut } from '../data/session.ts';
 import { Link, Name } from '../parts/link.tsx';
 import { ThemeButton } from '../parts/theme-button.tsx';
-import { duration } from '../words/times.ts';
 
 const VIEWS = [
   ['', 'Overview'],
@@ -71,7 +71,7 @@ function Namespaces({ names }: { readonly names: readonly string[] }) {
 function Freshness({ confirmedMs, isSaved }: { readonly confirmedMs: number; readonly isSaved: boolean }) {
   const ageMs = browserMs.value - confirmedMs;
   if (ageMs < OLD_MS) return <span class="live">{isSaved ? 'Saved' : 'Live'}</span>;
-  return <span class="live old">Not updated for {duration(ageMs)}</span>;
+  return <span class="live old">Not updated for {toDuration(ageMs)}</span>;
 }
 
 function Viewer({ mayAct }: { readonly mayAct: boolean }) {

@@ -3,9 +3,10 @@
 import { dollarColumn } from '../../../core/call/dollars.ts';
 import { toPartName } from '../../../core/call/pod-name.ts';
 import { shortenIds } from '../../../core/call/short-ids.ts';
+import { toDuration } from '../../../core/common/duration.ts';
 import type { AgentState, Blocked, LimitRow } from '../../../core/page/page-api.ts';
 import { exactAmount, figure, unitWord } from './amounts.ts';
-import { clockTime, duration } from './times.ts';
+import { clockTime } from './times.ts';
 
 export const STATE_WORDS: Readonly<Record<AgentState, string>> = {
   running: 'Running',
@@ -37,7 +38,7 @@ export function spanWords({ period, windowSeconds }: LimitRow): string {
   if (period !== null) return `this ${period.toLowerCase()}`;
   return windowSeconds === 0
     ? 'at a time'
-    : `per ${WINDOWS[windowSeconds] ?? duration(1_000 * windowSeconds)}`;
+    : `per ${WINDOWS[windowSeconds] ?? toDuration(1_000 * windowSeconds)}`;
 }
 
 /** Formats a quota, such as `$25.00` or `2M tokens`. */

@@ -29,13 +29,3 @@ export function clockTime(at: string, nowMs: number, to: 'minute' | 'second' = '
   const isToday = ms >= new Date(nowMs).setHours(0, 0, 0, 0) && ms <= nextMidnight(nowMs);
   return isToday ? time : `${shortDateOf(ms)}, ${time}`;
 }
-
-/** Formats a duration, such as `40 s`, `18 min`, `9 h 28 min` or `3 days`. */
-export function duration(ms: number): string {
-  const seconds = Math.max(0, Math.round(ms / 1_000));
-  const minutes = Math.round(seconds / 60);
-  if (seconds < 60) return `${seconds} s`;
-  if (minutes < 60) return `${minutes} min`;
-  if (minutes >= 48 * 60) return `${Math.round(ms / DAY_MS)} days`;
-  return `${Math.floor(minutes / 60)} h${minutes % 60 === 0 ? '' : ` ${minutes % 60} min`}`;
-}
