@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 
 const ROOT = join(import.meta.dirname, '../..');
 const INDEX = 'docs/README.md';
-const PAGES = globSync(['*.md', 'docs/**/*.md', '{bench,test/models,helm/flyball}/*.md'], {
+const PAGES = globSync(['*.md', 'docs/**/*.md', '{bench,examples,test/models,helm/flyball}/*.md'], {
   cwd: ROOT,
 }).sort();
 
