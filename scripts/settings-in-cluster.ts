@@ -13,22 +13,22 @@ export type WayInCluster =
   /** Why the setting cannot be set in a cluster. */
   | { readonly none: string };
 
-const BY_TOKEN = { none: 'the token of the pod proves who a sidecar is' };
-const NOTICES = { none: 'the control plane sends notices, by the values below `notices`' };
+const BY_TOKEN = { none: "a sidecar authenticates with its pod's token instead" };
+const NOTICES = { none: 'the control plane sends notices; use the chart values under `notices`' };
 
 export const SETTINGS_IN_CLUSTER: Readonly<Record<keyof SidecarSettings, WayInCluster>> = {
-  policies: { none: 'policies are resources of the cluster' },
-  control: { injected: 'the Service of the installation' },
-  controlCa: { injected: 'the CA of the installation' },
+  policies: { none: 'create policies as Kubernetes resources instead' },
+  control: { injected: 'the Service of the control plane' },
+  controlCa: { injected: 'the CA of the control plane' },
   controlCert: BY_TOKEN,
   controlKey: BY_TOKEN,
-  controlToken: { injected: 'a token of the pod' },
+  controlToken: { injected: 'a service account token of the pod' },
   pod: { injected: 'the name of the pod' },
   namespace: { injected: 'the namespace of the pod' },
-  namespaceLabels: { injected: 'the labels of that namespace' },
+  namespaceLabels: { injected: "the labels of the pod's namespace" },
   agent: { annotation: 'agent' },
-  agentAlias: { injected: 'the name of the run, if the agent has [another](#agent-names)' },
-  agents: { injected: 'the one agent of the pod' },
+  agentAlias: { injected: 'the full workload name, if the [agent name](#agent-names) differs' },
+  agents: { injected: "only the pod's own agent" },
   user: { none: 'a pod could pose as any verified user; send a token or the header `flyball-user`' },
   userKeys: { value: 'sidecar.userKeys' },
   userTokenHeader: { value: 'sidecar.userTokenHeader' },
@@ -42,7 +42,7 @@ export const SETTINGS_IN_CLUSTER: Readonly<Record<keyof SidecarSettings, WayInCl
   containers: { injected: 'from the base URLs and proxies of the containers' },
   providerKeys: { annotation: 'providerKeys' },
   podCas: { annotation: 'upstreamCa' },
-  state: { none: '`FLYBALL_POD_STATE` takes its place' },
+  state: { none: 'the sidecar saves its state in an `emptyDir` instead' },
   podState: { injected: 'an `emptyDir`' },
   podCapture: { annotation: 'capture' },
   taskWebhooks: { annotation: 'taskWebhooks' },
@@ -55,11 +55,11 @@ export const SETTINGS_IN_CLUSTER: Readonly<Record<keyof SidecarSettings, WayInCl
   prices: { value: 'sidecar.prices' },
   pricesUrl: { value: 'sidecar.pricesUrl' },
   unpricedModels: { value: 'sidecar.unpricedModels' },
-  port: { injected: 'the usual port' },
-  healthPort: { injected: 'the usual port' },
-  healthHost: { injected: 'every address, for kubelet and Prometheus' },
-  grpcPort: { injected: 'the usual port' },
-  grpcSocket: { none: 'only the containers of the pod reach the gRPC port' },
+  port: { injected: 'the default port' },
+  healthPort: { injected: 'the default port' },
+  healthHost: { injected: 'all addresses, so that kubelet and Prometheus can connect' },
+  grpcPort: { injected: 'the default port' },
+  grpcSocket: { none: 'the gRPC port is already private to the pod' },
   decisionLog: { annotation: 'decisionLog' },
   otlpEndpoint: { value: 'otlp.endpoint' },
   otlpSignals: { value: 'otlp.signals' },
@@ -74,5 +74,5 @@ export const SETTINGS_IN_CLUSTER: Readonly<Record<keyof SidecarSettings, WayInCl
   requestTimeout: { annotation: 'requestTimeout' },
   headersTimeout: { annotation: 'headersTimeout' },
   grace: { annotation: 'grace' },
-  upstreamCa: { none: '`FLYBALL_POD_CAS` takes its place' },
+  upstreamCa: { none: 'use the annotation `flyball.dev/upstream-ca` instead' },
 };
