@@ -10,15 +10,16 @@ import { code, type Sections, table } from './markdown.ts';
 
 export const METRIC_SECTIONS: Sections = {
   series:
-    `Each metric has at most ${MAX_SERIES} series. In further series, every label without a fixed list gets the\n` +
+    `Each metric has at most ${MAX_SERIES} series. Beyond that, labels with free-form values, such as the model, get the\n` +
     `value ${code(OTHER)}. The [usage metrics](#usage-metrics) have their own limits.`,
   sidecar: renderMetrics(Object.values(METRICS)),
   control: renderMetrics(Object.values(CONTROL_METRICS)),
   usage: renderMetrics(Object.values(USAGE_METRICS)),
   limits:
-    `Each usage metric has at most ${COUNTER_LIMITS.named} series with names, and ${COUNTER_LIMITS.perNamespace} for one namespace. Further usage is counted with\n` +
-    `the agent, upstream and model ${code(OTHER)}, and beyond ${COUNTER_LIMITS.total} series also with that namespace. A series counts once for\n` +
-    `every ${COUNTER_LIMITS.nameBytes} bytes of its names. It may be removed after ${COUNTER_LIMITS.idleMs / HOUR_MS} hours without usage.`,
+    `Each usage metric has at most ${COUNTER_LIMITS.named} series with real label values, and one namespace may have ${COUNTER_LIMITS.perNamespace} of them.\n` +
+    `Further usage is still counted, but its agent, upstream and model labels are ${code(OTHER)}. Beyond ${COUNTER_LIMITS.total} series, its\n` +
+    `namespace label is ${code(OTHER)} too. A series with long label values counts as several series: one for\n` +
+    `every ${COUNTER_LIMITS.nameBytes} bytes of those values. A series may be removed after ${COUNTER_LIMITS.idleMs / HOUR_MS} hours without usage.`,
   operator: renderMetrics(Object.values(OPERATOR_METRICS)),
 };
 
