@@ -33,12 +33,12 @@ type ModePromise = { readonly title: string; readonly needs?: Omit<Cell, 'mode'>
 export const PROMISES = {
   requests: { title: 'a request limit is enforced' },
   budget: { title: 'a dollar budget is enforced' },
-  ceiling: { title: 'a plan ceiling is enforced' },
+  ceiling: { title: 'a ceiling on the usage of a subscription is enforced' },
   model: { title: 'a forbidden model is never called' },
   tool: { title: 'a denied tool call never reaches the agent' },
-  history: { title: 'each call is in the history once' },
+  history: { title: 'the usage history records each call exactly once' },
   keys: { title: 'with `--hold-keys`, the agent has no real API key', needs: { holdKeys: true } },
-  bypass: { title: 'a bypass is reported', needs: { reportsBypasses: true } },
+  bypass: { title: 'calls that bypass Flyball are reported', needs: { reportsBypasses: true } },
   flags: { title: 'flags such as `--deny-tools` add to the policies', needs: { limitFlags: true } },
   proxy: { title: 'with `--forward-proxy`, the rules on models still apply', needs: { forwardProxy: true } },
 } as const satisfies Readonly<Record<string, ModePromise>>;
