@@ -59,22 +59,24 @@ export const POLICY_SECTIONS: Sections = {
       ];
     }),
   ),
-  'shell-tools': `Commands are read from the arguments \`command\`, \`cmd\`, \`commands\`, \`script\`, \`input\` and \`chars\` of these tools:
-${SHELL_TOOLS.map(code).join(', ')}; and of \`exec\`, its \`command\`.
-Patches are read from \`apply_patch\`. A call counts as every action of its tool if its arguments cannot be read, or
-if its commands are nested too deeply or have more than ${MAX_SHELL_LENGTH / 1_024} Ki characters.`,
+  'shell-tools': `Flyball reads shell commands from the arguments \`command\`, \`cmd\`, \`commands\`, \`script\`, \`input\` and \`chars\` of these tools:
+${SHELL_TOOLS.map(code).join(', ')}.
+For a tool named \`exec\`, it reads only the argument \`command\`. It reads patches from the tool \`apply_patch\`.
+
+If Flyball cannot analyze a call, it assumes that the call performs every action that its tool could perform. This
+happens if the arguments are unreadable, or if the commands are nested too deeply or have more than ${MAX_SHELL_LENGTH / 1_024} Ki characters.`,
   attributes: table(
     ['attribute', 'type', 'meaning'],
     Object.entries(ATTRIBUTES).map(([name, [type, about]]) => [code(`call.${name}`), CEL_TYPES[type], about]),
   ),
-  'large-values': `- In a list argument with more than ${MAX_ELEMENTS} elements, an expression can read only the size and single elements.
-- In a text with more than ${MAX_TEXT} characters, it can test only the size, the start, the end, and equality with
-  a short text.
+  'large-values': `- If a list argument has more than ${MAX_ELEMENTS} elements, an expression can read only its size and individual elements.
+- If a string has more than ${MAX_TEXT} characters, an expression can test only its size, how it starts or ends, and whether
+  it equals a short string.
 - Lists and maps from arguments cannot be compared with each other.
 
 An expression has at most ${MAX_SOURCE_LENGTH} characters. All expressions of a policy together may have ${MAX_POLICY_PARTS} parts.
-A part is a name, an operator or a function. Parts inside a macro count once for each element, and ${MAX_ELEMENTS} times
-for a list argument.`,
+A part is a name, an operator or a function. Inside a macro such as \`exists\`, each part counts once for each element
+of the list. If that list is a tool argument, its length is not known in advance, so each part counts ${MAX_ELEMENTS} times.`,
   'key-parts': table(
     ['part', 'value'],
     Object.entries(KEY_PART_NOTES).map(([part, note]) => [code(part), note]),
