@@ -143,7 +143,7 @@ const OF_OPENAI = '/chat/completions /completions /embeddings /responses';
 export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
   openai: { source: 'the package `openai`', routes: openai, sockets: openaiSockets },
   anthropic: {
-    source: 'the package `@anthropic-ai/sdk`, and the route for clients of OpenAI',
+    source: 'the package `@anthropic-ai/sdk`, and the OpenAI-compatible route',
     routes: () => [...stainless('@anthropic-ai/sdk/resources'), 'POST /v1/chat/completions'],
   },
   gemini: {
@@ -180,8 +180,7 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
     sockets: () => ['/openai/v1/responses', '/openai/v1/realtime'],
   },
   bedrock: {
-    source:
-      'the package `@aws-sdk/client-bedrock-runtime`, and the routes for clients of OpenAI and Anthropic',
+    source: 'the package `@aws-sdk/client-bedrock-runtime`, and the OpenAI- and Anthropic-compatible routes',
     routes: () => [
       ...bedrock(),
       'POST /model/stability.MODEL/invoke',
@@ -194,21 +193,20 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
   },
   'bedrock-anthropic': { source: 'a list of its routes', routes: () => ['POST /v1/messages'] },
   'aws-anthropic': {
-    source: "a list of its routes. It has [Anthropic's others](#anthropic) too",
+    source: "a list of its routes. The provider also has [Anthropic's other routes](#anthropic)",
     routes: () => ['POST /v1/messages'],
   },
   'azure-anthropic': { source: 'a list of its routes', routes: () => ['POST /v1/messages'] },
   groq: {
-    source: 'the package `groq-sdk`, and the route for responses',
+    source: 'the package `groq-sdk`, and the route of the Responses API',
     routes: () => [...stainless('groq-sdk/resources'), 'POST /openai/v1/responses'],
   },
   ollama: {
-    source: 'the package `ollama`, and the routes for clients of OpenAI and Anthropic',
+    source: 'the package `ollama`, and the OpenAI- and Anthropic-compatible routes',
     routes: () => [...ollama(), ...posts('/v1', `${OF_OPENAI} /messages`)],
   },
   mistral: {
-    source:
-      'a list of the routes in `@mistralai/mistralai` 2.7.0 that run a model; the package is not installed',
+    source: 'a list of the routes in `@mistralai/mistralai` 2.7.0 that run a model',
     routes: () =>
       posts(
         '/v1',
@@ -219,7 +217,7 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
       ),
   },
   openrouter: {
-    source: 'a list of the routes in `@openrouter/sdk` 1.3.19 that run a model; the package is not installed',
+    source: 'a list of the routes in `@openrouter/sdk` 1.3.19 that run a model',
     routes: () =>
       posts(
         '/v1',

@@ -20,7 +20,7 @@ export const ROUTE_SECTIONS: Sections = {
     UNMETERED_ROUTES.map(({ name, why }) => [name, why]),
   ),
   disconnects: table(
-    ['provider', 'a stream', 'another call', 'sources'],
+    ['provider', 'streamed', 'not streamed', 'sources'],
     DISCONNECT_RECORDS.map(({ providers, streamed, nonStreamed, sources }) => [
       providers.map(code).join(', '),
       streamed,
@@ -50,7 +50,7 @@ function renderProvider(provider: Provider): string[] {
     .map(([route = '', what = '']) => [code(route), what]);
   return [
     `## ${provider.name}`,
-    `From ${known.source}.`,
+    `This table is compiled from ${known.source}.`,
     table(['route', 'under a limit on tokens or dollars'], lines),
   ];
 }
