@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import type { Program, Terminal } from './command/command.ts';
 import { runProgram } from './command/run-program.ts';
 import { loadCommands } from './commands.ts';
+import { keepIgnoringSignals } from './run/process/inherited.ts';
 import { createProcessTerminal } from './terminal/process-terminal.ts';
 
 const FLYBALL: Omit<Program, 'commands'> = {
@@ -47,6 +48,7 @@ function version(): string {
     : 'unknown';
 }
 
+keepIgnoringSignals();
 // The exit code if the event loop drains before the command finishes. Node uses 13 for an unsettled top-level await.
 process.exitCode = 13;
 void main(process.argv.slice(2)).then((code) => {

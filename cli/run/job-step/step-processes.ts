@@ -4,6 +4,7 @@
 import { readFileSync } from 'node:fs';
 import { attempt } from '../../../core/common/attempt.ts';
 import { readProcStat } from '../../command/proc-stat.ts';
+import { ignoredSignals } from '../process/inherited.ts';
 
 const POLL_MS = 200;
 
@@ -13,7 +14,7 @@ const POLL_MS = 200;
  * that stops watching.
  */
 export function watchStepProcesses(env: NodeJS.ProcessEnv, onExit: () => void): () => void {
-  if (env.FLYBALL_NOHUP || attempt(() => readProcStat(process.pid).session) === process.pid)
+  if (ignoredSignals().includes('HUP') || attempt(() => readProcStat(process.pid).session) === process.pid)
     return () => undefined;
   const { ppid } = process;
   const step = findAncestors(ppid, `GITHUB_STEP_SUMMARY=${env.GITHUB_STEP_SUMMARY}`).at(-1);

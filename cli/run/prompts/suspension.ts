@@ -11,7 +11,7 @@ import { ReadStream } from 'node:tty';
 import { attempt } from '../../../core/common/attempt.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import type { Terminal } from '../../command/command.ts';
-import { isInBackground, readProcStat } from '../../command/proc-stat.ts';
+import { isInBackground } from '../../command/proc-stat.ts';
 import { readsSingleKeys } from '../../terminal/drawn-terminal.ts';
 
 /** The borrowed terminal. */
@@ -70,11 +70,6 @@ export class Suspension {
   /** Ends the dialog. Set only while a dialog is open. */
   #open: AbortController | undefined;
   readonly #onSuspend = (): void => void this.#borrow();
-  /** Some commands stop only themselves on Ctrl-Z, as Node's readline does. */
-  readonly #onChildChange = (): void => {
-    const pid = this.commandPid;
-    if (pid !== undefined && attempt(() => readProcStat(pid).isStopped)) this.#onSuspend();
-  };
 
   constructor(terminal: Pick<Terminal, 'hideBanners'>, isEnabled: boolean) {
     this.#terminal = terminal;
@@ -90,7 +85,7 @@ export class Suspension {
   offer(topic: Topic, dialog: Dialog | undefined): void {
     if (dialog === undefined) this.#dialogs.delete(topic);
     else this.#dialogs.set(topic, dialog);
-    this.#listen(this.#dialogs.size > 0);
+    if (this.#open === undefined) this.#listen(this.#dialogs.size > 0);
   }
 
   /** Ends an open dialog, and offers no other. */
@@ -103,7 +98,6 @@ export class Suspension {
   #listen(isListening: boolean): void {
     if (isListening === this.#isListening) return;
     process[isListening ? 'on' : 'off']('SIGTSTP', this.#onSuspend);
-    process[isListening ? 'on' : 'off']('SIGCHLD', this.#onChildChange);
     this.#isListening = isListening;
   }
 
@@ -124,8 +118,8 @@ export class Suspension {
       this.#listen(false);
       // Returns once the shell has continued the group, or at once if there is no job control.
       process.kill(process.pid, 'SIGTSTP');
-      this.#listen(this.#dialogs.size > 0);
     } else process.kill(-process.pid, 'SIGCONT');
+    this.#listen(this.#dialogs.size > 0);
     showBanners?.();
     this.#open = undefined;
   }

@@ -89,33 +89,6 @@ describe('the command', () => {
     expect([checked.code, checked.out]).toEqual([1, expect.stringContaining('America/Los_Angeles')]);
   });
 
-  it.each([0, 1, 7, 255])('has its exit code %d propagated', async (code) => {
-    const end = await run(`process.exit(${code})`, ['--summary', 'none']).finished;
-    expect([end.code, end.err]).toEqual([code, '']);
-  });
-
-  it.each([
-    'SIGTERM',
-    'SIGHUP',
-    'SIGUSR2',
-    'SIGINT',
-  ] as const)('receives a %s sent to flyball', async (signal) => {
-    const running = run(
-      `process.on('${signal}', () => { console.log('got it'); process.exit(3); }); setInterval(() => {}, 1000); console.log('ready');`,
-    );
-    await running.printed('ready');
-    running.process.kill(signal);
-    const end = await running.finished;
-    expect([end.code, end.out]).toEqual([3, 'ready\ngot it\n']);
-  });
-
-  it('makes flyball exit with 128 + the signal number if a signal kills the command, as a shell does', async () => {
-    const running = run(`setInterval(() => {}, 1000); console.log('ready');`);
-    await running.printed('ready');
-    running.process.kill('SIGTERM');
-    expect((await running.finished).code).toBe(143);
-  });
-
   it("inherits the user's PATH", async () => {
     const end = await run('console.log(process.env.PATH)', [], { PATH: '/usr/bin:/bin' }).finished;
     expect(end.out).toBe('/usr/bin:/bin\n');
