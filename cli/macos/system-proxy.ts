@@ -58,6 +58,7 @@ function urlOf(values: ProxyValues, kind: 'HTTP' | 'HTTPS'): string | undefined 
 function findUnsupported(values: ProxyValues): string | undefined {
   if (values.HTTPSEnable === '1') return values.HTTPSUser ? 'needs a password' : 'has an invalid address';
   if (values.ProxyAutoConfigEnable === '1') return 'is configured by a PAC file';
+  if (values.ProxyAutoDiscoveryEnable === '1') return 'is discovered automatically';
   if (values.SOCKSEnable === '1') return 'is a SOCKS proxy';
   // The sidecar would send HTTPS to a proxy in HTTP_PROXY too.
   return values.HTTPEnable === '1' ? 'serves only plain HTTP' : undefined;
@@ -65,9 +66,11 @@ function findUnsupported(values: ProxyValues): string | undefined {
 
 function findLostExceptions(values: ProxyValues, exceptions: readonly string[]): readonly string[] {
   return [
-    ...exceptions.filter((each) => toNoProxy(each) === undefined),
+    // Proxy programs add `<local>` by default, so it does not show that the user has such hosts.
+    ...exceptions.filter((each) => each !== '<local>' && toNoProxy(each) === undefined),
     ...(values.ExcludeSimpleHostnames === '1' ? ['simple host names'] : []),
     ...(values.ProxyAutoConfigEnable === '1' ? ['its PAC file'] : []),
+    ...(values.ProxyAutoDiscoveryEnable === '1' ? ['automatic discovery'] : []),
   ];
 }
 

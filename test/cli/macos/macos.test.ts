@@ -96,7 +96,7 @@ describe('the system proxy', () => {
   }
 
   it('is exported with its exceptions', async () => {
-    const list = ['*.local', '169.254/16', '10.*', 'a.test, b.test', 'build-*'].map(
+    const list = ['*.local', '169.254/16', '10.*', 'a.test, b.test', '<local>', 'build-*'].map(
       (each, at) => `  ${at} : ${each}`,
     );
     const { env, warnings } = await exported([
@@ -122,6 +122,7 @@ describe('the system proxy', () => {
 
   it.each([
     ['PAC', ['ProxyAutoConfigEnable : 1']],
+    ['discovered', ['ProxyAutoDiscoveryEnable : 1']],
     ['SOCKS', ['SOCKSEnable : 1']],
     ['password', [...SECURE, 'HTTPSUser : me']],
     ['plain HTTP', ['HTTPEnable : 1', 'HTTPProxy : proxy.test']],
