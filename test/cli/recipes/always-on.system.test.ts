@@ -1,11 +1,13 @@
 // Runs the always-on recipe under the real systemd, from the first command to uninstalling.
 
 import { expect, it } from 'vitest';
-import { scriptOf } from '../../../e2e/manual.ts';
+import { readSection, scriptOf } from '../../../e2e/manual.ts';
 import { LOG_IN, MOCK_URL, runOnLaptop } from './laptop.ts';
 
 const ALWAYS_ON = scriptOf('docs/guides/recipes.md#always-on', { '--daily-usd 5': '--daily-usd 0.04' });
-const BASE_URLS = scriptOf('docs/guides/recipes.md#base-urls-for-an-editor');
+const BASE_URLS = scriptOf('docs/guides/recipes.md#base-urls-for-an-editor', {
+  'add-base-urls': 'add-base-urls >&2',
+});
 const ON_LINUX = scriptOf('docs/guides/recipes.md#on-linux') + BASE_URLS;
 
 /**
@@ -69,6 +71,21 @@ it.each([
   ]);
 });
 
+it('the recipe works in fish, and so does uninstalling', async () => {
+  const recipe = readSection('docs/guides/recipes.md#always-on', 'fish')
+    .join('')
+    .replace('usd 5', 'usd 0.04');
+  const { stdout } = await runOnLaptop(
+    [
+      `start_mock; wait_for ${MOCK_URL}; export OPENAI_BASE_URL=${MOCK_URL}`,
+      `${INSTALL_AGENT}; install_agent ~/.local/bin claude`,
+      `fish recipe | tail -n 1; fish -c 'claude later'; fish uninstall >&2; find ~ -iname '*flyball*'`,
+    ],
+    { files: { recipe: `${recipe}claude first`, uninstall: scriptOf('docs/guides/recipes.md#uninstall') } },
+  );
+  expect(stdout).toBe('first 200\nlater 429\n');
+});
+
 it('a shell that was set up for 0.4 keeps its base URLs, and its agents share the budget under their own names', async () => {
   const { stdout } = await runOnLaptop([
     LOG_IN,
@@ -108,7 +125,7 @@ it('a user service governs terminals and an editor, accepts only the saved confi
       scriptOf('docs/guides/recipes.md#uninstall'),
       'curl -s http://127.0.0.1:15580 || echo "nothing listens"',
       'log_out; log_in; in_terminal env | grep _BASE_URL || systemctl --user show-environment | grep _BASE_URL || echo "no variables"',
-      'echo "left: $(find ~ /tmp -iname "*flyball*")."',
+      'echo "left: $(find ~ /tmp -iname "*flyball*"; cat ~/.bashrc ~/.profile)."',
     ],
     { files: { '.config/flyball/policies/payments.yaml': PAYMENTS } },
   );

@@ -1,0 +1,142 @@
+// The files in deploy/user/ under real shells. A stand-in for `flyball` shows which starts were wrapped.
+
+import { spawnSync } from 'node:child_process';
+import { cpSync, existsSync, lstatSync, readFileSync, symlinkSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { folderOf } from '../../temporary-folder.ts';
+
+const SOURCE = `${import.meta.dirname}/../../../deploy/user`;
+const BASE_URLS = readFileSync(`${SOURCE}/base-urls.conf`, 'utf8')
+  .match(/^\w+=.*/gm)
+  ?.sort();
+const AGENT = '#!/bin/sh\necho "bare $1"\n';
+const PACKAGE = "Jo's files/flyball";
+
+/** In a script, `$FILES` is the installed copy of deploy/user/. */
+function createHome(shell: string, files: Record<string, string> = {}) {
+  const home = folderOf({
+    [`${PACKAGE}/bin/flyball`]: '#!/bin/sh\nfor last; do :; done; echo "governed $last"\n',
+    'bin/claude': AGENT,
+    'other/claude': AGENT,
+    '.venv/bin/aider': AGENT,
+    // Without this folder, fish generates completions in the background.
+    '.local/share/fish/generated_completions/.keep': '',
+    '.zshenv': 'unsetopt global_rcs\n',
+    ...files,
+  });
+  const FILES = home.pathOf(`${PACKAGE}/deploy/user`);
+  cpSync(SOURCE, FILES, { recursive: true });
+  const env = { FILES, HOME: home.path, SHELL: `/bin/${shell}`, PATH: `${home.path}/bin:/usr/bin:/bin` };
+  const run = (script: string, input = '') => {
+    // A new session keeps interactive shells away from the terminal of the test run. Node's standard input is a
+    // socket, which bash and fish treat specially, so `cat` turns it into a pipe.
+    const options = { env, input, cwd: home.path, encoding: 'utf8', timeout: 30_000 } as const;
+    const { stdout, stderr } = spawnSync('setsid', ['--wait', 'sh', '-ec', `cat | { ${script}; }`], options);
+    return { lines: stdout.split('\n').filter(Boolean), stderr };
+  };
+  run('chmod -R +x .');
+  const type = (...lines: string[]) =>
+    run(`"$FILES/startup-files" add >&2; ${shell} -i`, `${lines.join('\n')}\n`).lines;
+  return { home, run, type };
+}
+
+describe('flyball.conf', () => {
+  const COPY = 'mkdir -p .config/environment.d; cp "$FILES/flyball.conf" .config/environment.d/';
+
+  it.each([
+    '/usr/lib/systemd/user-environment-generators/30-systemd-environment-d-generator',
+    ...['dash', 'bash', 'zsh'].flatMap((shell) => [
+      `${shell} -euc 'set -a; . "$FILES/flyball.conf"; env'`,
+      `${shell} -euc '. .config/environment.d/flyball.conf; env'`,
+    ]),
+  ])('sets the base URLs without an error in: %s', (reader) => {
+    const script = `${COPY}; SYSTEMD_LOG_TARGET=console ${reader} | grep -E '_BASE_URL|_flyball' | sort`;
+    expect(createHome('sh').run(script)).toEqual({ lines: BASE_URLS, stderr: '' });
+  });
+});
+
+describe.each(['bash', 'zsh', 'fish'])('in %s', (shell) => {
+  const VENV = 'python3 -m venv --without-pip .venv';
+  const ACTIVATE = `source .venv/bin/activate${shell === 'fish' ? '.fish' : ''}`;
+
+  it.each([
+    `${ACTIVATE} && aider`,
+    `${ACTIVATE}; timeout 9 aider`,
+    'export PATH="$HOME/other:$PATH"; claude',
+    'export PATH="$HOME/.venv/bin:$PATH" && true | aider',
+  ])('an agent is governed if its own line changes PATH: %s', (line) => {
+    expect(createHome(shell).type(VENV, `${line} start`)).toEqual(['governed start']);
+  });
+
+  it('agents remain programs, and a missing one is not found', () => {
+    const { home, type } = createHome(shell);
+    expect(type('true; claude start; codex', 'true && command -v claude; command -v codex')).toEqual([
+      'governed start',
+      home.pathOf('.config/flyball/bin/claude'),
+    ]);
+  });
+
+  it('the base URLs are set, except inside a run', () => {
+    const print = `${shell} -ic env | grep _BASE_URL | sort`;
+    const script = `"$FILES/startup-files" add-base-urls >&2; ${print}; FLYBALL_ALWAYS_ON=false FLYBALL_URL=u ${print}`;
+    expect(createHome(shell).run(script).lines).toEqual(BASE_URLS);
+  });
+});
+
+describe.each(['bash', 'zsh'])('in %s', (shell) => {
+  it("the user's own function of an agent's name is kept", () => {
+    const typed = ['claude() { echo own; }', 'true; claude', 'claude'];
+    expect(createHome(shell).type(...typed)).toEqual(['own', 'own']);
+  });
+
+  it('the last status and the last argument are kept', () => {
+    expect(createHome(shell).type('false a; echo $? $_', 'false b', 'echo $? $_')).toEqual(['1 a', '1 b']);
+  });
+});
+
+it("bash keeps the user's DEBUG trap, and still governs an agent after an activation", () => {
+  const { type } = createHome('bash', { '.bashrc': 'trap : DEBUG\n' });
+  expect(
+    type('python3 -m venv --without-pip .venv', '(. .venv/bin/activate; aider start)', 'trap -p DEBUG'),
+  ).toEqual(['governed start', "trap -- ':' DEBUG"]);
+});
+
+const SET_PATH = 'export PATH="$HOME/other:$PATH"\n';
+
+it.each<[string, Record<string, string>]>([
+  ['bash', { '.bash_profile': SET_PATH, '.profile': '' }],
+  ['bash', { '.profile': `${SET_PATH}\n\n` }],
+  ['zsh', { '.zshenv': 'unsetopt global_rcs; echo hello; ZDOTDIR=~/"z sh"\n', 'z sh/.zshrc': SET_PATH }],
+  ['fish', { '.config/fish/config.fish': SET_PATH }],
+])('a login shell is governed, and uninstalling restores its files: %s with %j', (shell, files) => {
+  const { home, run } = createHome(shell, files);
+  const start = `${shell} -lic 'claude start'`;
+  expect(run(`for each in add add; do "$FILES/startup-files" $each; done; ${start}`).lines).toContain(
+    'governed start',
+  );
+  expect(run('dash -lec true').stderr).toBe('');
+  expect(
+    run(`for each in add-base-urls remove; do "$FILES/startup-files" $each; done; ${start}`).lines,
+  ).toContain('bare start');
+  for (const [name, text] of Object.entries(files))
+    expect(readFileSync(home.pathOf(name), 'utf8')).toBe(text);
+  expect(existsSync(home.pathOf('.config/fish/conf.d/flyball.fish'))).toBe(false);
+});
+
+it('uninstalling removes the lines of earlier recipes through a link, and reports an edited line', () => {
+  const [agents, conf] = ['agents.sh', 'flyball.conf'].map((name) => `'/a/flyball/deploy/user/${name}'`);
+  const { home, run } = createHome('bash', {
+    rc: `one\n\n[ ! -r ${conf} ] || { set -a; . ${conf}; set +a; }\n\n[ ! -r ${agents} ] || . ${agents}\ntwo\n`,
+    '.zshrc': `[ ! -r ${agents} ] || . ${agents}; three\n`,
+  });
+  symlinkSync('rc', home.pathOf('.bashrc'));
+  expect(run('"$FILES/startup-files" remove').stderr).toMatch(/^[^\n]*\.zshrc still loads Flyball/);
+  expect(readFileSync(home.pathOf('rc'), 'utf8')).toBe('one\n\ntwo\n');
+  expect(lstatSync(home.pathOf('.bashrc')).isSymbolicLink()).toBe(true);
+});
+
+it('an unsupported shell is reported', () => {
+  expect(createHome('tcsh').run('"$FILES/startup-files" add').stderr).toContain(
+    '"/bin/tcsh" is not supported',
+  );
+});
