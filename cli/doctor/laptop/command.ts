@@ -26,8 +26,9 @@ import { FILE_CHECKS } from './file-checks.ts';
 import type { Laptop } from './laptop.ts';
 import { SERVER_CHECKS } from './server-checks.ts';
 import { findService } from './service.ts';
+import { describeTypedAgents, TYPED_AGENT_CHECK } from './typed-agents.ts';
 
-const CHECKS = [...FILE_CHECKS, ...SERVER_CHECKS, ...ENVIRONMENT_CHECKS, ...CLIENT_CHECKS];
+const CHECKS = [...FILE_CHECKS, ...SERVER_CHECKS, ...ENVIRONMENT_CHECKS, ...CLIENT_CHECKS, TYPED_AGENT_CHECK];
 
 /** The default output folder of `flyball init`. */
 const USUAL_POLICIES = 'policies/';
@@ -83,7 +84,8 @@ export const doctor: Command<typeof TABLE> = reportingProblems({
     'proxies, CAs, and clients that would bypass Flyball. Each line describes a\n' +
     'problem and its fix. --policies defaults to policies/. No other host is contacted\n' +
     'without --connect. docs/reference/command-line.md#checks-of-flyball-doctor lists the checks.\n' +
-    'Also shows which tools each action covered in earlier runs.',
+    'Also shows whether typing the name of each installed agent is governed, and\n' +
+    'which tools each action covered in earlier runs.',
   examples: [
     ['flyball doctor', 'check this shell and folder'],
     ['flyball doctor --connect', 'also check that providers are reachable'],
@@ -100,7 +102,8 @@ export const doctor: Command<typeof TABLE> = reportingProblems({
     // Run sequentially, so that two checks never probe the same port concurrently.
     for (const { name, severity, find } of CHECKS)
       found.push(...(await find(laptop)).map((finding) => ({ check: name, severity, ...finding })));
-    if (!settings.json) terminal.err(describeSavedCoverage(laptop, settings.agent));
+    if (!settings.json)
+      terminal.err(describeSavedCoverage(laptop, settings.agent) + describeTypedAgents(laptop.env));
     return reportFindings(causesFirst(found), { json: settings.json, checks: CHECKS.length }, terminal);
   },
 });

@@ -16,6 +16,7 @@ import { invoke } from '../invoke.ts';
 import { startTeam } from '../team/team.ts';
 
 const CALLS = '{name: calls, unit: Requests, rates: [{limit: 10, window: 1m}]}';
+const ALWAYS_ON = { '.config/flyball/policies/p.yaml': policyOf([CALLS]) };
 const pricesOf = (date: string): string =>
   JSON.stringify({ date, models: { m: { inputPerMTok: '1', outputPerMTok: '1' } } });
 
@@ -74,6 +75,8 @@ it.each<[string, number, Setup]>([
   ['ca-invalid', 1, { flags: '--upstream-ca ~/p.yaml' }],
   ['ca-doubtful', 0, { env: { REQUESTS_CA_BUNDLE: '~/ca.pem', FLYBALL_CAPTURE: 'off' } }],
   ['join-fails', 1, { flags: '--join http://127.0.0.1:1' }],
+  ['agent-not-wrapped', 0, { files: { ...ALWAYS_ON, 'bin/aider': '' }, env: { PATH: '~/bin' } }],
+  ['agent-not-wrapped', 0, { files: { ...ALWAYS_ON, '.bashrc': 'alias pi="KEY=SECRET /opt/pi"' } }],
   ['client-bypasses', 0, { files: { '.codex/config.toml': 'model_provider = "mine"' } }],
   ['client-bypasses', 0, { files: { '.codex/config.toml': 'model_provider = "SECRET' } }],
   ['client-bypasses', 0, { files: { '.claude/settings.json': '{"env": {"ANTHROPIC_BASE_URL": "SECRET"}}' } }],
@@ -152,4 +155,19 @@ it('joins a team server only with --connect', async () => {
   expect(await checksWith(expired)).toEqual(['join-not-tried']);
   expect(await checksWith(expired, '--connect')).toEqual(['join-fails']);
   expect(await checksWith(await team.tokenFile('ann'), '--connect')).toBeNull();
+});
+
+it('an agent is governed after the fix for agent-not-wrapped', async () => {
+  const { home } = laptop({ ...ALWAYS_ON, 'bin/aider': '' });
+  const script = `eval "$("$0" doctor | sed -n 's/.*agent-not-wrapped: aider.*Fix: //p')"; "$0" doctor`;
+  const env = {
+    HOME: home.path,
+    SHELL: '/bin/bash',
+    PATH: `${home.path}/bin:${process.env.PATH}`,
+    FLYBALL_ALWAYS_ON: 'true',
+    FLYBALL_PORT: '0',
+    FLYBALL_HEALTH_PORT: '0',
+  };
+  const { err } = await flyball(['-c', script, FLYBALL], { file: 'bash', env });
+  expect(err.match(/typing aider.*/g)).toEqual(['typing aider is governed']);
 });
