@@ -65,6 +65,7 @@ export const SETTINGS_IN_CLUSTER: Readonly<Record<keyof SidecarSettings, WayInCl
   otlpSignals: { value: 'otlp.signals' },
   traceRatio: { value: 'otlp.traceRatio' },
   strictCaps: { annotation: 'strictCaps' },
+  longDenials: { annotation: 'longDenials' },
   awsSigning: { annotation: 'awsSigning' },
   websockets: { annotation: 'websockets' },
   maxBody: { annotation: 'maxBody' },

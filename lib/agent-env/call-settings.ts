@@ -7,6 +7,10 @@ import type { SettingsTable } from '../runtime/settings.ts';
 const STRICT_CAPS = ['lower', 'keep'] as const;
 export type StrictCaps = (typeof STRICT_CAPS)[number];
 
+/** Whether long denials have the status at which a client stops, or 429 as in version 0.4. */
+const LONG_DENIALS = ['stop', 'retry'] as const;
+export type LongDenials = (typeof LONG_DENIALS)[number];
+
 export const CALL_SETTINGS = {
   strictCaps: {
     flag: '--strict-caps',
@@ -28,6 +32,13 @@ export const CALL_SETTINGS = {
     parser: oneOf(['on', 'off']),
     default: 'on',
     doc: 'Whether to serve provider WebSocket connections. With off, they are rejected with status 426, and Codex falls back to HTTP.',
+  },
+  longDenials: {
+    flag: '--long-denials',
+    env: 'FLYBALL_LONG_DENIALS',
+    parser: oneOf(LONG_DENIALS),
+    default: 'stop',
+    doc: 'The status that pi, aider and the agents of smolagents get for a spent budget or a long wait: 422 or 400, at which they stop (stop), or 429, at which they sleep and try again (retry).',
   },
   maxBody: {
     flag: '--max-body',

@@ -7,6 +7,7 @@
 
 import { rememberLast } from '../../core/common/remember-last.ts';
 import { DENY_CLASSES, type DenyClass } from '../../core/denial/denial.ts';
+import type { LongDenials } from './call-settings.ts';
 
 /** One program or SDK. */
 export type Client = {
@@ -61,6 +62,8 @@ export type Client = {
   readonly ignoresCtrlZ?: true;
   /** Overrides the format of denials where the client would otherwise hide the message. */
   readonly denials?: Readonly<Partial<Record<DenyClass, DenialForm>>>;
+  /** Set if `--long-denials retry` turns `denials` off. */
+  readonly hasOptionalDenials?: true;
 };
 
 /** Overrides or extends the default denial format. */
@@ -282,6 +285,7 @@ export const CLIENTS: readonly Client[] = [
     },
     // The client silently sleeps for minutes if the text of an error contains "429" or "rate_limit".
     denials: { DEFERRED: NOT_RETRIED, EXHAUSTED: NOT_RETRIED },
+    hasOptionalDenials: true,
   },
   {
     name: 'pi',
@@ -295,6 +299,7 @@ export const CLIENTS: readonly Client[] = [
     },
     // The client retries three times if the text of an error contains "429" or "rate_limit".
     denials: { DEFERRED: NOT_RETRIED, EXHAUSTED: NOT_RETRIED },
+    hasOptionalDenials: true,
     ownHosts: ['api.github.com', 'pi.dev'],
   },
   {
@@ -354,6 +359,7 @@ export const CLIENTS: readonly Client[] = [
     prefersHold: true,
     // The client retries for a minute after any error but a bad request.
     denials: { DEFERRED: BAD_REQUEST, EXHAUSTED: BAD_REQUEST },
+    hasOptionalDenials: true,
   },
   {
     // LiteLLM retries only for OpenAI, where it uses the SDK. It times out after 600 s.
@@ -452,3 +458,12 @@ export function clientsOfCommand(words: readonly string[]): Client[] {
 export const clientOfCall = rememberLast((userAgent: string | undefined): Client | undefined =>
   userAgent === undefined ? undefined : CLIENTS.find((client) => client.userAgent?.test(userAgent)),
 );
+
+/** Returns the client's format for this class of denials, or undefined if it gets the default format. */
+export function denialFormOf(
+  client: Client | undefined,
+  denyClass: DenyClass,
+  longDenials: LongDenials | undefined,
+): DenialForm | undefined {
+  return longDenials === 'retry' && client?.hasOptionalDenials ? undefined : client?.denials?.[denyClass];
+}

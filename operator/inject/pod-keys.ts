@@ -136,6 +136,7 @@ export const POD_KEYS = {
   strictCaps: toAnnotation(CALL_SETTINGS.strictCaps),
   awsSigning: toAnnotation(CALL_SETTINGS.awsSigning),
   websockets: toAnnotation(CALL_SETTINGS.websockets),
+  longDenials: toAnnotation(CALL_SETTINGS.longDenials),
   upstreamTimeout: toAnnotation(CALL_SETTINGS.upstreamTimeout),
   streamTimeout: toAnnotation(CALL_SETTINGS.streamTimeout),
   connectTimeout: toAnnotation(CALL_SETTINGS.connectTimeout),

@@ -181,6 +181,7 @@ async function start(
     own,
     userTokens: parts.team?.extendTokens(userTokens) ?? userTokens,
     maxBodyBytes: settings.maxBody,
+    longDenials: settings.longDenials,
     measuresCacheLoss: parts.measuresCacheLoss,
     onToolsOffered: parts.onToolsOffered,
     memoryLimitBytes: parts.memoryLimitBytes ?? process.constrainedMemory(),

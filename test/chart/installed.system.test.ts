@@ -147,6 +147,7 @@ describe('an enforcing namespace', () => {
     forwardProxy: 'true',
     capture: 'all',
     awsSigning: 'any',
+    longDenials: 'retry',
     cpuLimit: '1',
     baseUrls: 'keep',
   };

@@ -26,6 +26,7 @@ const ANNOTATIONS: Partial<Record<keyof typeof POD_KEYS, string>> = {
   decisionLog: 'true',
   websockets: 'off',
   awsSigning: 'any',
+  longDenials: 'retry',
   forwardProxy: 'true',
   capture: 'all',
   strictCaps: 'keep',

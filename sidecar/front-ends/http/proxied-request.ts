@@ -6,6 +6,7 @@ import type { OtherModel } from '../../../core/call/other-models.ts';
 import { UNIT_INDEX } from '../../../core/call/unit.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
 import type { ModelRequest } from '../../../core/decide/model-groups.ts';
+import { denialFormOf } from '../../../lib/agent-env/clients.ts';
 import type { RepeatableCall } from '../../call/denied-callers.ts';
 import type { RecordedDenial } from '../../call/deny.ts';
 import { CLIENT_HEADER } from '../../identity/header-roles.ts';
@@ -272,7 +273,7 @@ export class ProxiedRequest {
     const context = { decisionId, wallClockMs: this.#context.clock.wallMs(), attempt };
     const inToolProtocol = this.toolMessage?.toDenialResponse ?? this.#claimedFormat();
     if (inToolProtocol !== undefined) return inToolProtocol(denial, context);
-    const form = this.caller.client?.denials?.[denial.class];
+    const form = denialFormOf(this.caller.client, denial.class, this.#context.longDenials);
     return service.protocol.toDenialResponse(denial, { ...context, form, path: this.target.path });
   }
 

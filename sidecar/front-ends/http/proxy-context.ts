@@ -1,5 +1,6 @@
 // The dependencies that all requests through the HTTP proxy share.
 
+import type { LongDenials } from '../../../lib/agent-env/call-settings.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import type { AdmissionContext } from '../../call/admission.ts';
 import type { LateSettlements } from '../../late/late-settlements.ts';
@@ -26,6 +27,7 @@ export type ProxyContext = AdmissionContext & {
   readonly meter: Meter;
   readonly prices: Prices;
   readonly maxBodyBytes: number;
+  readonly longDenials?: LongDenials;
   /** Whether to parse the turn of every model call, for the "cache misses" rule. */
   readonly measuresCacheLoss?: boolean | undefined;
   /** Tool calls that were withheld from model responses. */

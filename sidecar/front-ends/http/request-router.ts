@@ -5,7 +5,7 @@ import type { Socket } from 'node:net';
 import { type Call, MAX_PATH_LENGTH, UNKNOWN } from '../../../core/call/call.ts';
 import { rememberLast } from '../../../core/common/remember-last.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
-import { clientOfCall } from '../../../lib/agent-env/clients.ts';
+import { clientOfCall, denialFormOf } from '../../../lib/agent-env/clients.ts';
 import { requestProblem } from '../../../lib/runtime/request-problem.ts';
 import { ASSUMED_TIMEOUT_MS, holdBoundMs } from '../../call/deadline.ts';
 import { identityInvalid, malformed, stopping } from '../../call/denials.ts';
@@ -390,7 +390,8 @@ export class RequestRouter implements RequestHandler {
       request?.method ?? '',
       request?.target ?? '',
     );
-    const form = clientOfCall(request && fieldValue(request.fields, 'user-agent'))?.denials?.[reason.class];
+    const client = clientOfCall(request && fieldValue(request.fields, 'user-agent'));
+    const form = denialFormOf(client, reason.class, this.#context.longDenials);
     return toDenialResponse(reason, { decisionId, wallClockMs: clock.wallMs(), attempt: 1, form });
   }
 

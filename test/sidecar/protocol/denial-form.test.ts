@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import type { LongDenials } from '../../../lib/agent-env/call-settings.ts';
 import { sendCall } from '../../send-call.ts';
 import { useVirtualTime } from '../../time/virtual-time.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
@@ -14,8 +15,14 @@ const SMALL = '{name: small, unit: TotalTokens, reserve: Strict, rates: [{limit:
 
 type Denial = { readonly status: number; readonly headers: Headers; readonly error: Record<string, unknown> };
 
-async function denied(limit: string, path: string, client: string, content = 'hello'): Promise<Denial> {
-  const governed: Governed = await startGoverned({ policies: policyOf([limit]) });
+async function denied(
+  setup: string | { limit: string; longDenials: LongDenials },
+  path: string,
+  client: string,
+  content = 'hello',
+): Promise<Denial> {
+  const { limit, ...settings } = typeof setup === 'string' ? { limit: setup } : setup;
+  const governed: Governed = await startGoverned({ policies: policyOf([limit]), settings });
   const ask = (): Promise<Response> =>
     sendCall(
       `${governed.url}${path}`,
@@ -112,6 +119,25 @@ describe('a client-specific denial response', () => {
   ])('recognizes %s, which poses as Claude Code on a subscription', async (_, client, prompt, expected) => {
     const { status, headers } = await denied(HOURLY, '/anthropic/v1/messages', client, prompt);
     expect([status, headers.has('anthropic-ratelimit-unified-status')]).toEqual([expected, false]);
+  });
+
+  it.each([
+    ['pi', 429, 'pi (linux 6.1; x64)', 'hello'],
+    ['smolagents', 429, 'OpenAI/Python 3.0', 'You are an expert assistant who can solve any task using'],
+    [
+      'aider',
+      429,
+      'litellm/1.0',
+      'Respect and use existing conventions, libraries, etc that are already present',
+    ],
+    ['Hermes', 422, 'OpenAI/Python 3.0', 'When the user needs help with Hermes itself'],
+  ])('with --long-denials retry, gives %s status %i, as 0.4 did', async (_, status, client, prompt) => {
+    for (const limit of [HOURLY, TOTAL])
+      expect(
+        await denied({ limit, longDenials: 'retry' }, '/openai/v1/chat/completions', client, prompt),
+      ).toMatchObject({
+        status,
+      });
   });
 
   it("repeats the status in the body for Google's format", async () => {
