@@ -15,6 +15,9 @@ const PAIR = /(?<=^|,)(?:([^=,]*=)\s*"([^",]*,[^"]*)"\s*(?=,|$)|[^,]*)/g;
 /** The usual attribute types in a distinguished name (RFC 4514, section 3). */
 const NAME_ATTRIBUTE = /^(?:cn|ou|o|dc|c|l|st|uid)$/i;
 
+/** The claims that usually hold a distinguished name. */
+const NAME_CLAIM = /^(?:dn|distinguishedName|memberOf)$/i;
+
 /**
  * Parses comma-separated `CLAIM=GLOB` pairs. A glob with commas is written in double quotes. A claim that is given twice
  * may have either value.
@@ -53,11 +56,14 @@ function splitPairs(text: string): string[] {
 
 /** Whether a value such as `cn=agents,ou=groups` was probably written without quotes, and split into several claims. */
 export function hasSplitName(required: RequiredClaims): boolean {
-  const startsName = (glob: string): boolean => NAME_ATTRIBUTE.test(/^(\w+)=[^,]*$/.exec(glob)?.[1] ?? '');
-  return (
-    [...required.values()].flat().some(startsName) &&
-    [...required.keys()].some((name) => NAME_ATTRIBUTE.test(name))
-  );
+  const attributes = [...required.keys()].filter((name) => NAME_ATTRIBUTE.test(name));
+  if (attributes.length !== 1) return attributes.length > 1;
+  // A single attribute, such as `ou=sales`, may be a claim of its own.
+  const startsName = (name: string, glob: string): boolean =>
+    !glob.includes(',') &&
+    !NAME_ATTRIBUTE.test(name) &&
+    (glob === '*' || NAME_CLAIM.test(name) || NAME_ATTRIBUTE.test(/^\*?(\w+)=/.exec(glob)?.[1] ?? ''));
+  return [...required].some(([name, globs]) => globs.some((glob) => startsName(name, glob)));
 }
 
 /**

@@ -323,6 +323,13 @@ it.each([
   ['groups=cn=agents,ou=groups,dc=example', true],
   ['hd=a,memberOf=CN=Agents, DC=corp', true],
   ['groups="cn=agents,ou=groups"', false],
+  ['dn=*,ou=research,dc=example,dc=test', true],
+  ['sub=*,DC=corp', true],
+  ['memberOf=*agents,o=acme', true],
+  ['groups=*ou=research,dc=example', true],
+  ['dn="*,ou=research",o=acme', false],
+  ['ou=sales,ou=research', false],
+  ['uid=*,hd=a', false],
   ['groups=cn=agents,hd=a', false],
   ['groups=agents,ou=sales', false],
 ])('detects whether "%s" has a distinguished name without quotes: %s', (text, isSplit) => {
