@@ -127,12 +127,12 @@ export function byPart<Value extends z.ZodMiniType>(part: typeof keyPart, value:
   );
 }
 
+/** How messages describe a `glob`. */
+export const GLOB_FORM =
+  'a glob of at most 128 characters: the only wildcards are * (any characters) and ? (one character)';
+
 /** A glob. Metacharacters of other pattern syntaxes are rejected. */
-export const glob = text(
-  'a glob of at most 128 characters: the only wildcards are * (any characters) and ? (one character)',
-  128,
-  /^[^\s()[\]{}|^$\\]+$/,
-).check(z.meta({ title: 'glob' }));
+export const glob = text(GLOB_FORM, 128, /^[^\s()[\]{}|^$\\]+$/).check(z.meta({ title: 'glob' }));
 
 /** A glob for agent names. */
 export const agentGlob = text(

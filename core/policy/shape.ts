@@ -4,6 +4,7 @@
 import type { core } from 'zod/mini';
 import { readNumbers, spellDurations, toFix } from '../common/spelling.ts';
 import { DESCRIPTIONS, type FilledPolicy, POLICY_KINDS, type PolicyKind } from './description.ts';
+import { GLOB_FORM } from './description-parts.ts';
 import { didYouMean } from './did-you-mean.ts';
 import { type Finding, invalid, type Path, valueAt } from './finding.ts';
 import { type SchemaNode, schemaOf } from './json-schema.ts';
@@ -18,6 +19,9 @@ export type Shape = { readonly findings: readonly Finding[]; readonly filled: Fi
 
 /** Field names by place. A place is a path with `[]` for every list index: `spec.limits[].rates[]`. */
 type FieldIndex = ReadonlyMap<string, readonly string[]>;
+
+/** The fields that accept tool names and actions. */
+const TOOL_FIELD = /^(?:tools?|restrictedTools)$/;
 
 /** Built lazily on the first invalid document, and cached because indexing the description takes milliseconds. */
 const indexes = new Map<PolicyKind, FieldIndex>();
@@ -50,8 +54,16 @@ function explainIssue(kind: PolicyKind, issue: core.$ZodIssue, path: Path, value
   const form = formOf(kind, issue, path);
   if (value === undefined) return `is required: specify ${form}`;
   if (value === null) return `must be ${form}, not empty: specify a value or remove the field`;
+  if (form === GLOB_FORM && typeof value === 'string' && /\s/.test(value)) return explainSpace(path);
   if (issue.code === 'invalid_key') return `has an invalid key: must be ${form}`;
   return `must be ${form}${issue.code === 'invalid_value' ? hintFor(issue.values, value) : toFix(spell(form, value))}`;
+}
+
+/** A tool name with a space is usually a shell command, such as `git push`. */
+function explainSpace(path: Path): string {
+  return path.some((key) => TOOL_FIELD.test(String(key)))
+    ? 'may not contain spaces: name a tool such as Bash, or an action such as action:Push, not a command'
+    : 'may not contain spaces: use ? to match a space';
 }
 
 /** Suggests the correct syntax for a duration or integer in an unsupported notation. */
@@ -124,15 +136,19 @@ function fieldsAt(kind: PolicyKind, place: string): readonly string[] {
 /**
  * Builds the message for the unknown field `name` in the map at `place`. It makes the first suggestion that applies:
  * 1. A field of this map that is one edit away.
- * 2. Another location where such a field belongs.
- * 3. A similar field of this map.
- * 4. All fields of this map.
+ * 2. For `actions`, the field of this map that lists them.
+ * 3. Another location where such a field belongs.
+ * 4. A similar field of this map.
+ * 5. All fields of this map.
  */
 function explainUnknownField(kind: PolicyKind, place: string, name: string): Omit<Finding, 'path'> {
   const here = fieldsAt(kind, place);
   const suggest = (meant: string) => ({ message: `is an unknown field: did you mean ${meant}?`, meant });
   const slip = didYouMean(name, here, 1);
   if (slip !== undefined) return suggest(slip);
+  const tools = here.includes('match') ? 'match.tools' : here.find((field) => TOOL_FIELD.test(field));
+  if (tools !== undefined && name === 'actions')
+    return { message: `is an unknown field: list actions in ${tools}, such as action:Push` };
   const elsewhere = explainElsewhere(indexOf(kind), name);
   if (elsewhere !== undefined) return { message: elsewhere };
   const otherKind = POLICY_KINDS.find((other) => fieldsAt(other, place).includes(name));
