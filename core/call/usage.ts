@@ -33,6 +33,8 @@ export type Usage = {
   readonly reasoningTokens?: number | undefined;
   /** The portion of `cacheWriteTokens` that is cached for an hour or longer. */
   readonly hourCacheWriteTokens?: number | undefined;
+  /** Set if the stream first reported its cache reads as uncached input, as those of Kimi and Qwen do. */
+  readonly isCacheReportedLate?: true;
   /** The tokens that are not text, by medium. */
   readonly media?: { readonly [Name in Medium]?: MediaTokens | undefined } | undefined;
   /** Usage that is billed in non-token units, in addition to the tokens. */

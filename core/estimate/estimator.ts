@@ -221,6 +221,15 @@ export class Estimator {
     return Math.min(this.#responseLengthsOf(call).mean, mostOutput(call));
   }
 
+  /**
+   * Estimates how many of the `inputTokens` that the start of a stream reported as uncached were read from the cache. A
+   * conversation reads at least as much as on its last turn; a prompt that is shorter than that belongs to another one.
+   */
+  unreportedCacheReads({ model, agent }: EstimateInput, inputTokens: number): number {
+    const last = this.#models.get(model)?.agents.get(agent)?.history.lateCacheReads ?? 0;
+    return last <= inputTokens ? last : 0;
+  }
+
   /** Estimates the output tokens that a call generated in `ranMs`, when none of its output was observed. */
   unseenOutput({ model }: Pick<EstimateInput, 'model'>, ranMs: number): number {
     return Math.ceil((ranMs / 1_000) * (this.#models.get(model)?.tokensPerS ?? UNTIMED_TOKENS_PER_S));

@@ -41,6 +41,7 @@ export class PairHistory {
   #unseen: QuantileSketch | undefined;
   #uncachedShare = 1;
   #readsCache = false;
+  #lateCacheReads = 0;
   #longest = 0;
   #p99 = 0;
   /** Not restored with the lengths, because the next process may do different work. */
@@ -78,6 +79,11 @@ export class PairHistory {
     return this.#readsCache;
   }
 
+  /** The cache reads of the last call, if only the end of its stream reported them. Otherwise 0. */
+  get lateCacheReads(): number {
+    return this.#lateCacheReads;
+  }
+
   /**
    * An upper bound on a call's cached tokens. Once any call has read from the cache, this is the length of the longest
    * call.
@@ -112,6 +118,7 @@ export class PairHistory {
     this.#outputs.add((isCut ? 2 : 1) * usage.outputTokens + 1, 1);
     this.#p99 = Math.ceil(this.#outputs.quantile(0.99)) - 1;
     this.#readsCache ||= usage.cacheReadTokens > 0;
+    this.#lateCacheReads = usage.isCacheReportedLate ? usage.cacheReadTokens : 0;
     this.#longest = Math.max(this.#longest, totalInputTokens(usage) + usage.outputTokens);
     this.#shares.add(countedTokens(usage).input / totalInputTokens(usage), 1);
     this.#uncachedShare = this.#shares.quantile(0.9);

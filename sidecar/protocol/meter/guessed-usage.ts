@@ -45,7 +45,7 @@ export function guessUsage(call: GuessedCall, { outputBytes, cut, mostOutput, cu
   const output = Math.max(shown, cutOff === undefined ? 0 : guessBilledOutput(call, seen, cutOff));
   const usage = {
     ...cut,
-    ...guessInput(estimate, cut),
+    ...guessInput(estimate, cutOff?.isStrict ? cut : withUnreportedCacheReads(call, cut)),
     parts: undefined,
     tier: cut === undefined ? service.tier : cut.tier,
     outputTokens: Math.max(cut?.outputTokens ?? 0, Math.min(output, obeyedCap(mostOutput, outputBytes))),
@@ -93,6 +93,16 @@ export function obeyedCap(cap: number | undefined, outputBytes: number): number 
  */
 function guessPlainOutput(outputBytes: number, expected: number, cut: Usage | undefined): number {
   return cut?.summedChoices === 'some' ? outputBytes : Math.max(seenOutputTokens(outputBytes), expected);
+}
+
+/** Corrects a partial report from a provider that reports cache reads only at the end of a stream. */
+function withUnreportedCacheReads(
+  { estimator, input }: GuessedCall,
+  cut: Usage | undefined,
+): Usage | undefined {
+  if (cut === undefined || cut.cacheReadTokens + cut.cacheWriteTokens > 0) return cut;
+  const cacheReadTokens = estimator.unreportedCacheReads(input, cut.inputTokens);
+  return { ...cut, inputTokens: cut.inputTokens - cacheReadTokens, cacheReadTokens };
 }
 
 /** Estimates a call's input, using the partial report `cut` if there is one. */

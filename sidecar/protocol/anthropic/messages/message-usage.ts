@@ -67,10 +67,13 @@ export class MessageUsage implements UsageCollector, Attempts {
   isFreeStop = false;
   private known: ReportedFields | undefined = undefined;
   private cost: ReportedCost | undefined = undefined;
+  private startedUncached = false;
 
   get usage(): Usage | undefined {
     if (this.known === undefined) return undefined;
-    const usage = billedUsage(toUsage(this.known), this);
+    const billed = billedUsage(toUsage(this.known), this);
+    const usage: Usage =
+      this.startedUncached && billed.cacheReadTokens > 0 ? { ...billed, isCacheReportedLate: true } : billed;
     return this.cost?.addTo(usage) ?? usage;
   }
 
@@ -106,6 +109,7 @@ export class MessageUsage implements UsageCollector, Attempts {
     return () => {
       this.known = merge(this.known ?? {}, reported);
       this.iterations = iterations ?? this.iterations;
+      if (isStart) this.startedUncached = Boolean(reported.input_tokens) && cacheTokensOf(reported) === 0;
       // Ignore the initial cost: it excludes the output, so a truncated stream would be undercharged.
       if (!isStart) this.cost = cost ?? this.cost;
     };
