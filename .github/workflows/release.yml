@@ -18,7 +18,7 @@ jobs:
       options: --init
     steps:
       - uses: actions/checkout@v5
-        with: { persist-credentials: false }
+        with: { fetch-depth: 0, persist-credentials: false }
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-node@v5
         with: { node-version: 24, package-manager-cache: false }

@@ -1,13 +1,14 @@
 // Runs the long suites in the current checkout, and records their results.
 //
-//   run [SUITE]   runs that suite, or else all that have not passed yet
-//   check         fails unless all have passed
+//   run [SUITE]   runs that suite, or else all that have not passed on the current source
+//   check         fails unless all have passed on it, and everything is committed
 //   list          prints the suites as JSON, for the scheduled workflow
 
 import { spawnSync } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
-import { describeCommit, listChanges, readCommittedMs } from '../release/commit.ts';
+import { describeCommit, isUnchangedSince, listChanges } from '../release/commit.ts';
 import { type Candidate, findUnproven, parseResults, renderResults } from './results.ts';
+import { scopeOf } from './scopes.ts';
 import { SUITES } from './suites.ts';
 
 const PAGE = 'test/long-runs.md';
@@ -21,7 +22,11 @@ const readPage = (): string => (existsSync(PAGE) ? readFileSync(PAGE, 'utf8') : 
 
 function readCandidate(): Candidate {
   const { version } = JSON.parse(readFileSync('package.json', 'utf8'));
-  return { version, committedMs: readCommittedMs(), suites: SUITES };
+  return {
+    version,
+    suites: SUITES,
+    isCurrent: ({ suite, commit }) => isUnchangedSince(commit, scopeOf(suite).excluded),
+  };
 }
 
 /** Replaces the page atomically: a concurrent run that read a truncated page would drop every result. */
@@ -67,14 +72,16 @@ function run(only: string): number {
 }
 
 function check(): number {
-  const changes = listChanges();
-  if (changes !== '')
-    console.error(`warning: no long suite has tested these uncommitted changes:\n${changes}`);
+  const changes = listChanges([]);
+  if (changes !== '') {
+    console.error(`cannot release uncommitted changes: commit or remove them\n${changes}`);
+    return 1;
+  }
   const candidate = readCandidate();
   const unproven = findUnproven(readPage(), candidate);
   if (unproven.length === 0) return 0;
   console.error(
-    `these suites have no recent pass on a clean checkout of version ${candidate.version} in ${PAGE}: run make long-runs`,
+    `these suites have not passed on the current source, according to ${PAGE}: run make long-runs (or, in a shallow clone, git fetch --unshallow)`,
   );
   console.error(unproven.map((suite) => `  make ${suite}`).join('\n'));
   return 1;

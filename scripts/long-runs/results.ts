@@ -1,6 +1,6 @@
 // The table of the long suites' results. The Markdown page is the only record, so this file both writes and parses it.
 
-import { WITH_CHANGES } from '../release/commit.ts';
+import { scopeOf } from './scopes.ts';
 
 export type SuiteResult = {
   readonly suite: string;
@@ -11,32 +11,28 @@ export type SuiteResult = {
   readonly minutes: number;
 };
 
-/** What is being tested: its version, the time of its commit, and the suites that it needs. */
+/** What is being tested: its version, and the suites that it needs. */
 export type Candidate = {
   readonly version: string;
-  readonly committedMs: number;
   readonly suites: readonly string[];
+  /** Whether the source that can affect a suite is the same as in the commit of its result. */
+  readonly isCurrent: (result: SuiteResult) => boolean;
 };
 
-/** A version keeps its number while it is developed, so a result counts only for the commits of the next days. */
-const VALID_DAYS = 14;
-
-const ROW = /^\| `make (.+)` \| (passed|\*\*failed\*\*) \| (.+) \| (\d{4}-\d\d-\d\d) \| (\d+) \|$/gm;
+const ROW = /^\| `make (.+)` \| (passed|\*\*failed\*\*) \| (.+) \| (\d{4}-\d\d-\d\d) \| (\d+) \|/gm;
 
 const titleOf = (version: string): string => `# Long suites of version ${version}`;
 
-/** Returns the results on the page that count for this candidate, by suite. */
-export function parseResults(page: string, { version, committedMs }: Candidate): Map<string, SuiteResult> {
+/** Returns the results on the page that belong to this version, by suite. */
+export function parseResults(page: string, { version }: Candidate): Map<string, SuiteResult> {
   if (page.split(/\r?\n/, 1)[0] !== titleOf(version)) return new Map();
-  const results = [...page.matchAll(ROW)]
-    .map(([, suite = '', result, commit = '', date = '', minutes]) => ({
-      suite,
-      isPassed: result === 'passed',
-      commit,
-      date,
-      minutes: Number(minutes),
-    }))
-    .filter(({ date }) => committedMs - Date.parse(date) <= VALID_DAYS * 86_400_000);
+  const results = [...page.matchAll(ROW)].map(([, suite = '', result, commit = '', date = '', minutes]) => ({
+    suite,
+    isPassed: result === 'passed',
+    commit,
+    date,
+    minutes: Number(minutes),
+  }));
   // A merge can leave two rows for a suite. Failures are sorted last, so that they take precedence.
   results.sort((a, b) => Number(b.isPassed) - Number(a.isPassed));
   return new Map(results.map((result) => [result.suite, result]));
@@ -49,16 +45,17 @@ export function renderResults(
 ): string {
   const rows = suites.map((suite) => {
     const result = results.get(suite);
-    if (result === undefined) return `| \`make ${suite}\` | not run | | | |`;
+    if (result === undefined) return `| \`make ${suite}\` | not run | | | | ${scopeOf(suite).name} |`;
     const { isPassed, commit, date, minutes } = result;
-    return `| \`make ${suite}\` | ${isPassed ? 'passed' : '**failed**'} | ${commit} | ${date} | ${minutes} |`;
+    return `| \`make ${suite}\` | ${isPassed ? 'passed' : '**failed**'} | ${commit} | ${date} | ${minutes} | ${scopeOf(suite).name} |`;
   });
   return `${titleOf(version)}
 
-[\`make long-runs\`](../CONTRIBUTING.md#long-runs) writes this table.
+[\`make long-runs\`](../CONTRIBUTING.md#long-runs) writes this table. A result counts for a release only if the source
+in the last column has not changed since its commit.
 
-| suite | result | commit | date | minutes |
-|---|---|---|---|--:|
+| suite | result | commit | date | minutes | affected by |
+|---|---|---|---|--:|---|
 ${rows.join('\n')}
 `;
 }
@@ -68,6 +65,6 @@ export function findUnproven(page: string, candidate: Candidate): string[] {
   const results = parseResults(page, candidate);
   return candidate.suites.filter((suite) => {
     const result = results.get(suite);
-    return !result?.isPassed || result.commit.endsWith(WITH_CHANGES);
+    return !result?.isPassed || !candidate.isCurrent(result);
   });
 }

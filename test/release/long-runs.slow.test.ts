@@ -1,7 +1,7 @@
 // The runner of the long suites, in a repository whose targets only record that they ran.
 
 import { execFileSync, spawnSync } from 'node:child_process';
-import { linkSync, readFileSync, writeFileSync } from 'node:fs';
+import { linkSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { SUITES } from '../../scripts/long-runs/suites.ts';
@@ -28,24 +28,28 @@ function createRepository(files: Record<string, string> = {}) {
   const git = (...words: string[]) =>
     execFileSync('git', [...settings, ...words], { cwd, encoding: 'utf8' }).trim();
   git('init', '--quiet');
-  git('add', '.');
-  git('commit', '-m', 'a');
+  const commit = () => {
+    git('add', '.');
+    git('commit', '-m', 'a');
+  };
+  commit();
   const run = (words: string[], env = {}) =>
     spawnSync(process.execPath, [join(ROOT, 'scripts/long-runs/main.ts'), ...words], {
       cwd,
       env: { ...process.env, ...env },
       encoding: 'utf8',
     });
-  return { folder, git, run, readPage: () => readFileSync(folder.pathOf(PAGE), 'utf8') };
+  return { folder, commit, run, readPage: () => readFileSync(folder.pathOf(PAGE), 'utf8') };
 }
 
 it('a run continues after a failure, the next run repeats only that suite, and the check passes only then', () => {
-  const { folder, run } = createRepository();
+  const { folder, commit, run } = createRepository();
   expect(run(['run'], { BROKEN: 'soak', ONLY: 'a-part', ABORTS: '1', SEED: '1', KIND: 'a' }).status).toBe(1);
+  commit();
   expect(run(['check'])).toMatchObject({ status: 1, stderr: expect.stringMatching(/^.*\n {2}make soak\n$/) });
-  expect([['run'], ['check'], ['run', 'sim'], ['run', 'sum']].map((words) => run(words).status)).toEqual([
-    0, 0, 0, 2,
-  ]);
+  expect(run(['run']).status).toBe(0);
+  commit();
+  expect([['check'], ['run', 'sim'], ['run', 'sum']].map((words) => run(words).status)).toEqual([0, 0, 2]);
   const ran = readFileSync(folder.pathOf('ran'), 'utf8').trim().split('\n');
   expect(ran).toEqual([...SUITES.map((suite) => suite.replace(' ONLY=', '').split(' ')[0]), 'soak', 'sim']);
 });
@@ -64,10 +68,40 @@ it.each([
   expect(stderr.includes(file)).toBe(isChange);
 });
 
-it('the check warns of uncommitted changes, which no suite has tested', () => {
-  const { folder, run } = createRepository();
-  folder.write('new.ts', '');
-  expect(run(['check']).stderr).toContain('new.ts');
+it('a release accepts later tests and docs, but repeats the suites that a change to the source can affect', () => {
+  const files = [
+    'docs/a.svg',
+    'test/a.ts',
+    'helm/README.md',
+    'helm/values.yaml',
+    'cli/run/a.ts',
+    'unknown/a.ts',
+  ];
+  const { folder, commit, run } = createRepository(Object.fromEntries(files.map((file) => [file, ''])));
+  run(['run']);
+  const due = files.map((file) => {
+    folder.write(file, 'changed');
+    expect(run(['check'])).toMatchObject({ status: 1, stderr: expect.stringContaining(file) });
+    commit();
+    const { status, stderr } = run(['check']);
+    return [status, ...(stderr.match(/(?<=make )(?:verify|storms|release-test)$/gm) ?? [])].join(' ');
+  });
+  expect(due).toEqual([
+    '0',
+    '0',
+    '0',
+    '1 release-test',
+    '1 storms release-test',
+    '1 verify storms release-test',
+  ]);
+});
+
+it.each(['$& with changes', '0123abcd', 'HEAD'])('a result of the commit "%s" does not count', (name) => {
+  const { folder, commit, run, readPage } = createRepository();
+  run(['run', 'storms']);
+  folder.write(PAGE, readPage().replace(/[0-9a-f]{8}/, name));
+  commit();
+  expect(run(['check']).stderr).toContain('make storms');
 });
 
 it('the table is replaced atomically, so that a concurrent run never reads a truncated one', () => {
@@ -76,17 +110,6 @@ it('the table is replaced atomically, so that a concurrent run never reads a tru
   run(['run', 'sim']);
   expect(readPage()).toContain('`make sim` | passed');
   expect(readFileSync(folder.pathOf('opened.md'), 'utf8')).toBe('previous');
-});
-
-it('results are kept when git is configured to show the signatures of commits', () => {
-  const { folder, git, run, readPage } = createRepository();
-  run(['run', 'sim']);
-  const signature = '\ngpgsig -----BEGIN SSH SIGNATURE-----\n -----END SSH SIGNATURE-----\n\n';
-  writeFileSync(folder.pathOf('.git/signed'), git('cat-file', 'commit', 'HEAD').replace('\n\n', signature));
-  git('update-ref', 'HEAD', git('hash-object', '-w', '-t', 'commit', '.git/signed'));
-  git('config', 'log.showSignature', 'true');
-  run(['run', 'soak']);
-  expect(readPage()).toContain('`make sim` | passed');
 });
 
 it('make release checks the results before it builds the release', () => {

@@ -12,7 +12,7 @@ it('every long run of the Makefile is a suite, and so is every table of real age
   expect(SUITES.flatMap((suite) => /^clients TABLE=(\w+)/.exec(suite)?.[1] ?? [])).toEqual(tables);
 });
 
-const CANDIDATE = { version: '1.2.0', committedMs: Date.parse('2027-03-10'), suites: ['a X=1', 'b', 'c'] };
+const CANDIDATE = { version: '1.2.0', isCurrent: () => true, suites: ['a X=1', 'b', 'c'] };
 const RESULTS = new Map(
   ['a X=1', 'b'].map((suite) => [
     suite,
@@ -25,13 +25,10 @@ it.each(['\n', '\r\n'])('the page keeps every result, with the line ending %j', 
   expect(parseResults(PAGE.replaceAll('\n', ending), CANDIDATE)).toEqual(RESULTS);
 });
 
-it('a suite is unproven if it failed, did not run, or ran for another version, with uncommitted changes or weeks ago', () => {
+it('a suite is unproven if it failed, did not run, or ran for another version or on other source', () => {
   expect(findUnproven(PAGE, CANDIDATE)).toEqual(['b', 'c']);
-  expect(findUnproven(PAGE.replace('abc', 'abc with changes'), CANDIDATE)).toEqual(CANDIDATE.suites);
   expect(findUnproven(PAGE, { ...CANDIDATE, version: '1.2.1' })).toEqual(CANDIDATE.suites);
-  expect(findUnproven(PAGE, { ...CANDIDATE, committedMs: Date.parse('2027-04-01') })).toEqual(
-    CANDIDATE.suites,
-  );
+  expect(findUnproven(PAGE, { ...CANDIDATE, isCurrent: () => false })).toEqual(CANDIDATE.suites);
 });
 
 it('a failure on either side of a merge conflict leaves the suite unproven', () => {
