@@ -4,7 +4,8 @@ import type { PolicySource } from '../../core/policy/policy-source.ts';
 import { withoutFolder } from '../always-on/config.ts';
 import { withAlwaysOn } from '../always-on/policy-source.ts';
 import { withCheckedEdits } from '../policy/checked-edits.ts';
-import { createPolicyDirectory } from '../policy/policy-directory.ts';
+import type { PolicyParser } from '../policy/parsed-files.ts';
+import { createPolicyDirectory, parseInThisProcess } from '../policy/policy-directory.ts';
 import type { PolicyFile } from '../policy/policy-yaml.ts';
 import { createProcessParser } from '../policy-process/process-parser.ts';
 
@@ -18,13 +19,20 @@ export function openPolicySource(
   paths: readonly string[],
   { flagPolicy, alwaysOnFolder }: OtherPolicies,
 ): PolicySource {
-  const named = openFiles(withoutFolder(paths, alwaysOnFolder), flagPolicy === undefined ? [] : [flagPolicy]);
-  return alwaysOnFolder === undefined ? named : withAlwaysOn(openFiles([alwaysOnFolder], []), named);
+  const files = withoutFolder(paths, alwaysOnFolder);
+  // A parser process saves memory, but its start costs more than parsing the small policies of flags and of always-on.
+  const parse = files.length > 0 ? createProcessParser() : parseInThisProcess;
+  const named = openFiles(files, parse, flagPolicy === undefined ? [] : [flagPolicy]);
+  if (alwaysOnFolder === undefined) return named;
+  return withAlwaysOn(openFiles([alwaysOnFolder], parseInThisProcess, []), named);
 }
 
-function openFiles(paths: readonly string[], fixed: readonly PolicyFile[]): PolicySource {
-  if (paths.length + fixed.length > 0)
-    return withCheckedEdits(createPolicyDirectory(paths, createProcessParser(), fixed));
+function openFiles(
+  paths: readonly string[],
+  parse: PolicyParser,
+  fixed: readonly PolicyFile[],
+): PolicySource {
+  if (paths.length + fixed.length > 0) return withCheckedEdits(createPolicyDirectory(paths, parse, fixed));
   const none = { kind: 'loaded', policies: [], documents: [], warnings: [] } as const;
   return { load: () => Promise.resolve(none), watch: () => undefined, close: () => undefined };
 }

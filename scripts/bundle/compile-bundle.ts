@@ -49,9 +49,14 @@ async function governOneCall(main: string): Promise<void> {
   try {
     await once(provider.listen(0, '127.0.0.1'), 'listening');
     const { port } = provider.address() as AddressInfo;
-    writeFileSync(join(folder, 'policy.yaml'), POLICY);
-    const settings = ['--policies', join(folder, 'policy.yaml'), '--port', '0', '--health-port', '0'];
-    const env = { OPENAI_BASE_URL: `http://127.0.0.1:${port}/v1`, XDG_STATE_HOME: folder };
+    mkdirSync(join(folder, 'flyball/policies'), { recursive: true });
+    writeFileSync(join(folder, 'flyball/policies/policy.yaml'), POLICY);
+    const settings = ['--budget', '1/day', '--port', '0', '--health-port', '0'];
+    const env = {
+      OPENAI_BASE_URL: `http://127.0.0.1:${port}/v1`,
+      XDG_CONFIG_HOME: folder,
+      XDG_STATE_HOME: join(folder, 'state'),
+    };
     await run(process.execPath, [main, 'run', ...settings, '--', process.execPath, '-e', AGENT], { env });
   } finally {
     provider.close();

@@ -105,6 +105,8 @@ export function toProxyUrl(text: string): string {
  * single addresses.
  */
 export function isInNetworks(hostname: string, noProxy: string): boolean {
+  // A run asks about hundreds of names when it starts, and Node's pattern for IPv6 is expensive to compile.
+  if (!/:|\d$/.test(hostname)) return false;
   const address = hostname.replace(/^\[|\]$/g, '');
   const version = isIP(address);
   if (version === 0) return false;

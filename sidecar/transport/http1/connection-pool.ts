@@ -67,7 +67,9 @@ export class ConnectionPool implements Dispatcher, ConnectionSource {
 
   destroy(): Promise<void> {
     this.#isDestroyed = true;
-    for (const { socket } of this.#connections.all()) socket.destroy(new TransferError('CONNECTION_CLOSED'));
+    // Node formats the stack of each error, which loads the source map. An idle connection needs no error.
+    for (const { socket, user } of this.#connections.all())
+      socket.destroy(user && new TransferError('CONNECTION_CLOSED'));
     return Promise.resolve();
   }
 
