@@ -143,7 +143,8 @@ export function describeDecision(entry: LogEntry, { paint } = PLAIN): string {
   for (const limit of decision.limits)
     lines.push(describeLimit(limit, decision), ...describeCauses(limit, decision));
   lines.push(...describeUnhealthyUpstream(decision), describeEnd(entry), ...describeGuess(entry));
-  if (decision.subscription) lines.push('dollars are list-price equivalents: the call is on a subscription');
+  if (entry.settle?.subscription)
+    lines.push('dollars are list-price equivalents: the call is on a subscription');
   lines.push(...describeFailure(entry));
   return `${lines.join('\n')}\n`;
 }
@@ -154,7 +155,12 @@ function describeWhy(decision: DecisionLine): string[] {
   if (reason === '') return detail === undefined ? [] : [detail];
   if (isUpstreamFailure(decision)) return [];
   const cause = describeCause(toCauseFacts(decision, reason));
-  if (reason === 'PLAN_CEILING_REACHED') return [cause, `the ceiling is set by policy ${policy}`];
+  if (reason === 'PLAN_CEILING_REACHED')
+    return [
+      cause,
+      `the ceiling is set by policy ${policy}`,
+      'after an early reset, one call through Flyball without the ceiling renews the reading at once',
+    ];
   if (reason !== 'STOPPED') return [cause];
   const stop =
     policy === ''

@@ -81,13 +81,14 @@ export function describeEquivalents(
   }[],
 ): string[] {
   return [...Map.groupBy(rows, (row) => row.seller ?? row.upstream ?? '')].flatMap(([name, own]) => {
-    const { isSubscription, catalog } = PROVIDERS.find((provider) => provider.name === name) ?? {};
+    const { isSubscription, lacksPrices } =
+      PROVIDERS.find((provider) => provider.name === name)?.catalog ?? {};
     // Earlier versions did not mark calls, so the provider's name decides too.
-    const part = isSubscription || catalog?.lacksPrices ? 'spendMicros' : 'subscriptionMicros';
+    const part = isSubscription || lacksPrices ? 'spendMicros' : 'subscriptionMicros';
     const micros = own.reduce((sum, row) => sum + (row[part] ?? 0), 0);
     if (micros === 0) return [];
     const amount = `${toDollars(micros)} at ${toPrintable(name, MAX_ID_LENGTH)}`;
-    return catalog?.lacksPrices && !isSubscription
+    return lacksPrices && !isSubscription
       ? `${amount} is a list-price equivalent: its own prices are unknown.`
       : toSubscriptionNote(amount);
   });

@@ -145,7 +145,10 @@ export type Call = {
   readonly path: string;
   /** Set if the model or service tier has no listed price, so the reserved cost is a guess. */
   readonly isPriceGuessed?: true;
-  /** True if a flat fee pays for the call, so that its cost is a list-price equivalent. */
+  /**
+   * True if the call is made on a subscription. A settled call keeps it only if the flat fee has covered the call, so
+   * that its cost is a list-price equivalent.
+   */
   readonly isSubscription?: boolean | undefined;
   /** The estimated input tokens (p90); 0 for calls that are not model calls. */
   readonly inputTokens: number;

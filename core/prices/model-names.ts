@@ -10,6 +10,12 @@ const DATED = /[-@](?:latest|\d{4}-\d{2}-\d{2}|\d{2}-\d{4}|\d{2}-\d{2}|\d{8}|\d{
 const BEDROCK_ID =
   /^(?:arn:[^/]*\/)?(?:(global|us|us-gov|eu|apac|jp|au|ca|in)\.)?([a-z][a-z0-9]*\.[a-z][\w.-]*?)(?:-\d{8})?(?:-v\d+(?::\d+)?|-\d+:\d+)?(?::\d+k)?$/;
 
+/**
+ * The model to which Codex switches when a ChatGPT plan is used up. It has an allowance of its own. No price list has it,
+ * but ChatGPT's usage endpoint names the model that serves it.
+ */
+export const CODEX_RESERVE = { name: 'gpt-reserve', servedBy: 'gpt-5.6-luna' } as const;
+
 /** Strips the date suffix: `gpt-4o-2024-11-20` -> `gpt-4o`. */
 export function undated(model: string): string {
   return model.replace(DATED, '');

@@ -6,6 +6,7 @@ import type { Denial } from '../denial/denial.ts';
 import { classOfWait } from '../denial/retry-after.ts';
 import type { CeilingRule } from '../policy/plan.ts';
 import type { Mode } from '../policy/policy.ts';
+import { CODEX_RESERVE } from '../prices/model-names.ts';
 import { type PlanWindow, toPercentText, toResetMinute, windowName } from './plan-window.ts';
 
 /** The person is warned at this percentage of a ceiling, which is also the default of a limit's `warnAt`. */
@@ -14,16 +15,31 @@ const WARN_AT = 80;
 /** The model is told this many percentage points before a ceiling. Readings can be whole numbers. */
 const NOTE_POINTS = 2;
 
+/** A denied call brings no reading, so one call, the probe, passes a ceiling at this interval. */
+const PROBE_INTERVAL_MS = 3_600_000;
+const PROBE_SENTENCE = ' One call per hour is allowed, to detect an early reset.';
+
 /** Returns the lowest ceiling in this mode, if there is one. */
 export function lowestCeiling(rules: readonly CeilingRule[], mode: Mode): CeilingRule | undefined {
   return rules.filter((rule) => rule.mode === mode).sort((a, b) => a.percent - b.percent)[0];
 }
 
 /** Returns the windows that count a call to any of these models. All of them may count an unreadable one. */
-export function windowsOfModels(windows: readonly PlanWindow[], models: readonly string[]): PlanWindow[] {
-  return windows.filter((window) =>
-    models.some((model) => model === UNREADABLE_MODEL || model.toLowerCase().includes(window.model ?? '')),
-  );
+export function windowsOfModels<Window extends PlanWindow>(
+  windows: readonly Window[],
+  models: readonly string[],
+): Window[] {
+  return windows.filter((window) => models.some((model) => countsModel(window, model)));
+}
+
+function countsModel(window: PlanWindow, model: string): boolean {
+  if (window.model === undefined) return model !== CODEX_RESERVE.name;
+  return model === UNREADABLE_MODEL || model.toLowerCase().includes(window.model);
+}
+
+/** Whether a reading or a probe at `checkedAtMs` is too old to deny a call. The clock may have been set back since. */
+export function isProbeDue(checkedAtMs: number, wallMs: number): boolean {
+  return Math.abs(wallMs - checkedAtMs) >= PROBE_INTERVAL_MS;
 }
 
 /** Whether the person should be warned about this window. */
@@ -62,7 +78,7 @@ export function ceilingDenialOf(
     waitMs,
     violations: [],
     policy: rule.policy,
-    detail: `Plan ceiling reached: ${describeWindow(window, rule, timeZone)}.`,
+    detail: `Plan ceiling reached: ${describeWindow(window, rule, timeZone)}.${waitMs > PROBE_INTERVAL_MS ? PROBE_SENTENCE : ''}`,
   };
 }
 

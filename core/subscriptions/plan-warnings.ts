@@ -10,7 +10,7 @@ const MAX_WINDOWS = 1_000;
 /** What a response had instead of a usable reading, and the fix. A joined run does not learn the cause. */
 const GAPS = {
   unreadable: "an invalid plan reading; check this machine's clock, or upgrade Flyball",
-  missing: 'no plan reading; upgrade Flyball, or set a budget',
+  missing: 'no plan reading; set a budget if your plan is billed by usage, and otherwise upgrade Flyball',
   'no-subscription': 'no plan reading; sign in with a subscription, or set a budget',
   joined: 'no usable plan reading; see the log of flyball serve',
 } as const;

@@ -55,19 +55,23 @@ export function unexpired<Window extends PlanWindow>(windows: readonly Window[],
  * Adds the reading of a call that was sent at `sentMs` to the known windows, and returns the unexpired ones.
  *
  * The responses to parallel calls arrive in any order. So usage falls only by the reading of a call that was sent
- * after the known reading had arrived.
+ * after the known reading had arrived. Such a reading also removes the other windows of the same models, which the plan
+ * has lost, unless a part of it is implausible.
  */
 export function mergeReading(
   known: readonly ReadWindow[],
   reading: readonly PlanWindow[],
   { sentMs, wallMs }: { readonly sentMs: number; readonly wallMs: number },
 ): ReadWindow[] {
-  const byName = new Map(unexpired(known, wallMs).map((window) => [windowName(window), window]));
-  for (const window of unexpired(reading, wallMs)) {
+  const plausible = reading.filter((window) => isPlausible(window, wallMs));
+  // A reading from the future means that the clock was set back.
+  const isConcurrent = ({ readAtMs }: ReadWindow): boolean => sentMs <= readAtMs && readAtMs <= wallMs;
+  const replaced = new Set(plausible.length < reading.length ? [] : reading.map(({ model }) => model));
+  const kept = unexpired(known, wallMs).filter((old) => isConcurrent(old) || !replaced.has(old.model));
+  const byName = new Map(kept.map((window) => [windowName(window), window]));
+  for (const window of unexpired(plausible, wallMs)) {
     const old = byName.get(windowName(window));
-    // A reading from the future means that the clock was set back.
-    const isConcurrent = old !== undefined && sentMs <= old.readAtMs && old.readAtMs <= wallMs;
-    if (!isConcurrent || window.usedPercent >= old.usedPercent)
+    if (old === undefined || !isConcurrent(old) || window.usedPercent >= old.usedPercent)
       byName.set(windowName(window), { ...window, readAtMs: wallMs });
   }
   return sortWindows(byName.values());

@@ -136,6 +136,8 @@ export type PendingCall = {
   shadow: Denial | undefined;
   modelChange: ModelChange | undefined;
   budgetNote: BudgetNote | undefined;
+  /** Asked at settlement, if a subscription may bill the call. Like `onEnd`, it must not refer to the request. */
+  isCoveredByPlan?: () => boolean;
   /** Set with {@link onCallEnd}. */
   onEnd: ((end: CallEnd) => void) | undefined;
 };

@@ -50,6 +50,7 @@ export class AllowedCall {
   readonly #context: CallContext;
   readonly #reservations: (ReservedPart & { readonly id: ReservationId; readonly chain: Chain })[] = [];
   readonly #onEnd: PendingCall['onEnd'];
+  readonly #isCoveredByPlan: PendingCall['isCoveredByPlan'];
   readonly #allowedAtMs: number;
   #isRecorded = false;
   #keepsSlots = false;
@@ -95,6 +96,7 @@ export class AllowedCall {
         rules: decision.chain.rules,
       });
     this.#onEnd = onEnd;
+    this.#isCoveredByPlan = pending.isCoveredByPlan;
     this.#allowedAtMs = clock.nowMs();
     // Observe only the requested model, because the response says nothing about the health of models that did not run.
     const watchedChain =
@@ -223,7 +225,7 @@ export class AllowedCall {
     this.#context.observer.settled({
       ...settlement,
       id: this.id,
-      call: this.call,
+      call: this.#isCoveredByPlan?.() === false ? { ...this.call, isSubscription: undefined } : this.call,
       chain: this.chain,
       durationMs,
     });

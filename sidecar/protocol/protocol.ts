@@ -348,8 +348,10 @@ export type Service = {
   readonly freePosts: readonly RegExp[];
   /** Whether its streams report usage without `stream_options`. The option is then never added: some reject it. */
   readonly alwaysReportsUsage?: boolean;
-  /** Whether calls are covered by a subscription, so that dollar amounts are list-price equivalents. */
+  /** Whether every call is made on a subscription. See `Call.isSubscription`. */
   readonly isSubscription?: boolean;
+  /** Whether it also serves calls that the subscription does not cover, and bills them. */
+  readonly billsExtraUsage?: boolean;
   /** Set if its batches are metered. `batchRouteOf` then takes precedence over the protocol's routes. */
   readonly batchApi?: BatchApiName;
   /**

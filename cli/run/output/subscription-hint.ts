@@ -11,7 +11,7 @@ export function hintAtSubscription(
   terminal: Pick<Terminal, 'err' | 'alert'>,
 ): ((call: Call) => void) | undefined {
   if (budget === undefined) return undefined;
-  const counts = `on a subscription, ${LIMIT_FLAGS.budget.flag} counts list-price equivalents, which you do not pay`;
+  const counts = `on a subscription, ${LIMIT_FLAGS.budget.flag} counts every call at list prices, even if your plan covers it`;
   const advice =
     planCeiling === undefined
       ? `; to keep part of your plan, use ${LIMIT_FLAGS.planCeiling.flag} PERCENT`

@@ -2,7 +2,7 @@
 
 import { GOVERNED_CATALOG } from '../../providers/names.ts';
 import sources from '../data/sources.json' with { type: 'json' };
-import { bedrockNames, bedrockProfile, undated } from '../model-names.ts';
+import { bedrockNames, bedrockProfile, CODEX_RESERVE, undated } from '../model-names.ts';
 import { mediaWordsOf, nearestRelatives, type Relative, toRelative } from '../relatives.ts';
 import { CATALOG_PRICES } from './catalog-data.ts';
 import type { Listing, ModelFacts } from './listed-price.ts';
@@ -138,6 +138,7 @@ export class PriceList {
   find(model: string, seller?: string): Listing | undefined {
     if (model.length > MAX_NAME_LENGTH) return undefined;
     const name = model.toLowerCase();
+    if (name === CODEX_RESERVE.name) return this.find(CODEX_RESERVE.servedBy, seller);
     // Skip Azure's entries for OpenAI's reasoning models, because they lack tier and search prices.
     if (seller === undefined || (seller === 'azure' && /^o\d/.test(name)))
       return findIn([this.#list(makerOf(name))], name);

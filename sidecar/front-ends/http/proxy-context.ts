@@ -33,7 +33,7 @@ export type ProxyContext = AdmissionContext & {
   /** Tool calls that were withheld from model responses. */
   readonly withheld: RecordStore;
   /** Receives the readings of subscription plans that arrive on WebSockets. */
-  readonly plans?: Pick<PlanWatch, 'record'> | undefined;
+  readonly plans?: Pick<PlanWatch, 'recordFromSocket'> | undefined;
   readonly toolCatalog: ToolCatalog;
   readonly offerCache: OfferCache;
   readonly onToolsOffered?: OnToolsOffered | undefined;

@@ -241,11 +241,11 @@ export class ProxiedSocket implements CallSocket {
   }
 }
 
-/** Records a reading of the subscription plan that a socket uses. See `PlanWatch.record`. */
+/** Records a reading of the subscription plan that a socket uses. See `PlanWatch.recordFromSocket`. */
 export function recordPlan(
   { context, caller }: Pick<Handshake, 'context' | 'caller'>,
   reading: PlanReading | undefined,
   sentMs: number,
 ): void {
-  context.plans?.record({ call: caller.identify(), sender: caller }, reading, sentMs);
+  context.plans?.recordFromSocket({ call: caller.identify(), sender: caller }, reading, sentMs);
 }

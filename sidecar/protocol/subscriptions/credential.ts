@@ -5,7 +5,7 @@ import { parseJsonText } from '../../../core/common/json-text.ts';
 import { mapOf, textOf } from '../../../core/common/plain-value.ts';
 import { type Fields, fieldValue } from '../../transport/http1/fields.ts';
 
-/** Whether a flat fee pays for a request to this service. `headers` is keyed by lower-case name. */
+/** Whether a request to this service is made on a subscription. `headers` is keyed by lower-case name. */
 export function isOnSubscription(
   service: { readonly isSubscription?: boolean },
   headers: ReadonlyMap<string, string>,

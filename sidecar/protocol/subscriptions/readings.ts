@@ -10,6 +10,8 @@ export type PlanReading = {
   readonly windows: readonly PlanWindow[];
   /** The provider's id of the organization, if the response has one. */
   readonly organization?: string | undefined;
+  /** True if the provider says that the plan did not cover the call. */
+  readonly isExtraUsage?: boolean;
 };
 
 /** The type of the WebSocket event that has a reading. */
@@ -23,14 +25,16 @@ const CLAUDE_WINDOW = /^(\d+)([hd])(?:_(opus|sonnet|haiku|fable|oi))?$/;
 /** A ChatGPT plan has a general limit, `codex`, and may have others for single models. Each has up to two windows. */
 const CODEX_USAGE = /^x-(.+)-(?:primary|secondary)-used-percent$/i;
 const GENERAL_LIMIT = /^(?:codex|premium|)$/i;
-/** Unlike the id of a limit, the name of a model has a version. */
-const MODEL_NAME = /^(?=.*\d)[a-z\d.-]{1,48}$/i;
+/** Unlike the id of a limit, the name of a model has a version or starts with `gpt-`. */
+const MODEL_NAME = /^(?=gpt-|.*\d)[a-z\d.-]{1,48}$/i;
+/** A limit's name may end with a release stage that the model's name lacks. */
+const STAGE = /-(?:preview|latest|beta)$/;
 
-/** Stands for a limit that counted the call, but names no model. */
+/** Stands for a limit that counted the call, if neither of them names a model. */
 const UNREADABLE: PlanWindow = { usedPercent: Number.NaN, lengthMs: Number.NaN, resetsAtMs: Number.NaN };
 
-/** Returns the reading in a response's headers, or undefined if they have none. */
-export function readPlanHeaders(fields: Fields): PlanReading | undefined {
+/** Returns the reading in a response's headers, or undefined if they have none. `model` is that of the call. */
+export function readPlanHeaders(fields: Fields, model = ''): PlanReading | undefined {
   const windows: PlanWindow[] = [];
   let codexLimits: Set<string> | undefined;
   for (let at = 0; at < fields.length; at += 2) {
@@ -40,28 +44,40 @@ export function readPlanHeaders(fields: Fields): PlanReading | undefined {
     if (claude !== undefined) windows.push(readClaudeWindow(fields, claude.toLowerCase()));
     if (codex !== undefined) codexLimits = (codexLimits ?? new Set()).add(codex.toLowerCase());
   }
-  if (codexLimits !== undefined) windows.push(...readCodexLimits(fields, codexLimits));
+  if (codexLimits !== undefined) windows.push(...readCodexLimits(fields, codexLimits, model));
   if (windows.length === 0) return undefined;
   return {
     windows: windows.filter(hasStarted),
     organization: fieldValue(fields, 'anthropic-organization-id'),
+    ...(isExtraUsage(fields) && { isExtraUsage: true }),
   };
 }
 
-/** Returns the reading in a `READING_EVENT`, or undefined if it has none. */
-export function readPlanEvent(event: Buffer): PlanReading | undefined {
+/** Returns the reading in a `READING_EVENT`, or undefined if it has none. `model` is that of the running call. */
+export function readPlanEvent(event: Buffer, model = ''): PlanReading | undefined {
   const fields = mapOf(parseJsonText(event.toString()));
   const [id, name] = [textOf(fields.metered_limit_name), textOf(fields.limit_name)];
   const isGeneral = GENERAL_LIMIT.test(id || name);
   const active = readEventLimit(fields.rate_limits);
   const windows = [
-    ...(isGeneral ? active : forModel(name || id, active)),
-    ...Object.entries(mapOf(fields.additional_rate_limits)).flatMap(([model, limit]) =>
-      forModel(model, readEventLimit(limit)),
+    ...(isGeneral ? active : forActiveLimit(name || id, model, active)),
+    ...Object.entries(mapOf(fields.additional_rate_limits)).flatMap(([limitName, limit]) =>
+      forModel(limitName, readEventLimit(limit)),
     ),
   ];
   if (windows.length > 0) return { windows: windows.filter(hasStarted) };
   return active.length === 0 ? undefined : { windows: [UNREADABLE] };
+}
+
+/** A call that succeeds although the plan has rejected it is extra usage too. */
+function isExtraUsage(fields: Fields): boolean {
+  const read = (name: string): string | undefined =>
+    fieldValue(fields, `anthropic-ratelimit-unified-${name}`);
+  return (
+    (read('overage-in-use') ?? 'false') !== 'false' ||
+    read('representative-claim') === 'overage' ||
+    read('status') === 'rejected'
+  );
 }
 
 function readClaudeWindow(fields: Fields, name: string): PlanWindow {
@@ -78,7 +94,7 @@ function readClaudeWindow(fields: Fields, name: string): PlanWindow {
   };
 }
 
-function readCodexLimits(fields: Fields, ids: ReadonlySet<string>): PlanWindow[] {
+function readCodexLimits(fields: Fields, ids: ReadonlySet<string>, model: string): PlanWindow[] {
   const active = (fieldValue(fields, 'x-codex-active-limit') ?? '').toLowerCase().replaceAll('_', '-');
   // If a model's own limit counted the call, the general headers may only repeat it.
   const isOtherActive = ids.has(active) && !GENERAL_LIMIT.test(active);
@@ -87,8 +103,10 @@ function readCodexLimits(fields: Fields, ids: ReadonlySet<string>): PlanWindow[]
       (rank) => readCodexWindow(fields, `x-${id}-${rank}`) ?? [],
     );
     if (GENERAL_LIMIT.test(id)) return isOtherActive ? [] : windows;
-    const named = forModel(fieldValue(fields, `x-${id}-limit-name`) ?? '', windows);
-    return named.length === 0 && id === active ? UNREADABLE : named;
+    const name = fieldValue(fields, `x-${id}-limit-name`) ?? '';
+    if (id !== active) return forModel(name, windows);
+    const named = forActiveLimit(name, model, windows);
+    return named.length === 0 ? UNREADABLE : named;
   });
 }
 
@@ -108,7 +126,17 @@ function readEventLimit(limit: unknown): PlanWindow[] {
 
 /** Returns no windows for a limit that is not named after a model, such as the one for code reviews. */
 function forModel(name: string, windows: readonly PlanWindow[]): PlanWindow[] {
-  return MODEL_NAME.test(name) ? windows.map((window) => ({ ...window, model: name.toLowerCase() })) : [];
+  return MODEL_NAME.test(name) ? windows.map((window) => ({ ...window, model: toModelName(name) })) : [];
+}
+
+/** The limit that has counted a call applies to that call's model, whatever its name. */
+function forActiveLimit(name: string, model: string, windows: readonly PlanWindow[]): PlanWindow[] {
+  const isNamedAfterModel = MODEL_NAME.test(name) && model.toLowerCase().includes(toModelName(name));
+  return forModel(isNamedAfterModel || !MODEL_NAME.test(model) ? name : model, windows);
+}
+
+function toModelName(limitName: string): string {
+  return limitName.toLowerCase().replace(STAGE, '');
 }
 
 function toCodexWindow(percent: unknown, minutes: unknown, resetSeconds: unknown): PlanWindow {

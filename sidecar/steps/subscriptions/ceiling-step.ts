@@ -9,8 +9,9 @@ import {
   ceilingDenialOf,
   findEndingWindow,
   lowestCeiling,
+  windowsOfModels,
 } from '../../../core/subscriptions/plan-ceiling.ts';
-import type { PlanWindow } from '../../../core/subscriptions/plan-window.ts';
+import type { PlanWindow, ReadWindow } from '../../../core/subscriptions/plan-window.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { ActiveRules } from '../../call/active-rules.ts';
 import {
@@ -23,7 +24,7 @@ import {
   type PendingCall,
   type StepRun,
 } from '../../call/admission-step.ts';
-import { readPlanHeaders } from '../../protocol/subscriptions/readings.ts';
+import { type PlanReading, readPlanHeaders } from '../../protocol/subscriptions/readings.ts';
 import type { Fields } from '../../transport/http1/fields.ts';
 import type { PlanCaller, PlanWatch } from './plan-watch.ts';
 
@@ -41,6 +42,7 @@ export function planCeilings(parts: CeilingParts): AdmissionStep {
       const call = admission.calls[0]?.request.call;
       return call !== undefined && usesPlan(call) ? new PlanCall(parts, admission) : undefined;
     },
+    // A preview offers no probe, so Codex's warm-up is skipped and leaves the probe to the real call.
     preview: (request, later) => {
       const rule = usesPlan(request.call) ? lowestCeiling(active.policies.ceilings, 'Enforce') : undefined;
       const denial =
@@ -54,14 +56,16 @@ function usesPlan({ kind, model }: Call): boolean {
   return kind === 'LLM' || model === UNREADABLE_MODEL;
 }
 
-/** Whether the upstream has accepted a call. It must not refer to the request: see `onCallEnd`. */
-type Acceptance = { isAccepted: boolean };
+/** What the upstream's response has said so far. It must not refer to the request: see `onCallEnd`. */
+type ResponseState = { isAccepted: boolean; reading?: PlanReading | undefined };
 
 class PlanCall implements StepRun {
   readonly #parts: CeilingParts;
   readonly #admission: OpenAdmission;
-  #sent: (PlanCaller & { readonly sentMs: number; readonly state: Acceptance }) | undefined;
+  #sent: (PlanCaller & { readonly sentMs: number; readonly state: ResponseState }) | undefined;
   #shadow: Denial | undefined;
+  /** The windows whose ceiling this call passes as a probe. */
+  #probed: readonly ReadWindow[] = [];
 
   constructor(parts: CeilingParts, admission: OpenAdmission) {
     this.#parts = parts;
@@ -75,11 +79,14 @@ class PlanCall implements StepRun {
     const { model } = this.#admission.content;
     // A ceiling may have been removed since the last pass.
     this.#shadow = undefined;
+    this.#probed = [];
     if (model !== undefined) model.ceilingNote = undefined;
     if (call === undefined || ceilings.length === 0) return undefined;
     const wallMs = clock.wallMs();
-    const windows = plans.windowsOf(this.#admission.calls.map(({ request }) => request));
+    const known = plans.windowsOf(this.#admission.calls.map(({ request }) => request));
     const enforced = lowestCeiling(ceilings, 'Enforce');
+    if (enforced !== undefined) this.#probed = this.#windowsToProbe(call, known, enforced);
+    const windows = known.filter((window) => !this.#probed.includes(window));
     const denial = enforced && ceilingDenialOf(windows, enforced, wallMs, clock.timeZone());
     if (enforced !== undefined && denial !== undefined) return this.#holdOrDeny(call, enforced, denial);
     const shadow = lowestCeiling(ceilings, 'Shadow');
@@ -99,14 +106,30 @@ class PlanCall implements StepRun {
     this.#sent = { call, sender, sentMs: clock.wallMs(), state };
     if (active.policies.ceilings.length > 0 && call.kind === 'LLM')
       onCallEnd(pending, toEndListener(state, plans.expectReading(pending.request)));
+    if (this.#probed.length > 0)
+      onCallEnd(pending, toEndListener(state, plans.startProbe(pending.request, this.#probed)));
+    if (call.isSubscription && !sender?.isPlanEndpoint)
+      pending.isCoveredByPlan = toCoverageCheck(state, call.model, plans.watchSockets(pending.request));
   }
 
   onResponse(status: number, fields: Fields): Fields {
     const sent = this.#sent;
     if (sent === undefined) return fields;
     sent.state.isAccepted = status < 300;
-    this.#parts.plans.record(sent, readPlanHeaders(fields), sent.sentMs);
+    sent.state.reading = readPlanHeaders(fields, sent.call.model);
+    this.#parts.plans.record(sent, sent.state.reading, sent.sentMs);
     return fields;
+  }
+
+  /** A batch or an unreadable request is never a probe, because it may contain any number of calls. */
+  #windowsToProbe(
+    { request }: PendingCall,
+    windows: readonly ReadWindow[],
+    { percent }: CeilingRule,
+  ): ReadWindow[] {
+    if (request.call.model === UNREADABLE_MODEL || this.#admission.content.batch !== undefined) return [];
+    const full = windows.filter(({ usedPercent }) => usedPercent >= percent);
+    return full.every((window) => this.#parts.plans.needsProbe(request, window)) ? full : [];
   }
 
   #holdOrDeny(call: PendingCall, { policy }: CeilingRule, denial: Denial): Objection {
@@ -125,8 +148,25 @@ function noteOf(windows: readonly PlanWindow[], rule: CeilingRule | undefined): 
 }
 
 /** Errors and calls that generate nothing, such as embeddings and Codex's warm-up, are not expected to have a reading. */
-function toEndListener(state: Acceptance, checkReading: () => void): (end: CallEnd) => void {
+function toEndListener(state: ResponseState, checkReading: () => void): (end: CallEnd) => void {
   return (end) => {
     if (end !== 'abandoned' && state.isAccepted && end.usage?.outputTokens !== 0) checkReading();
+  };
+}
+
+/**
+ * A sign-in alone proves nothing: providers bill calls beyond a full window, and all calls of a plan without windows.
+ * So the call's reading must show room in each window that counts it.
+ */
+function toCoverageCheck(
+  state: ResponseState,
+  model: string,
+  socketReading: () => PlanReading | undefined,
+): () => boolean {
+  return () => {
+    const reading = state.reading ?? socketReading();
+    if (reading === undefined || reading.isExtraUsage) return false;
+    const windows = windowsOfModels(reading.windows, [model]);
+    return windows.length > 0 && windows.every(({ usedPercent }) => usedPercent < 100);
   };
 }

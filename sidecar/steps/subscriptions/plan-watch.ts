@@ -2,13 +2,13 @@
 
 import type { Call } from '../../../core/call/call.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
-import { lowestCeiling, windowsOfModels } from '../../../core/subscriptions/plan-ceiling.ts';
+import { isProbeDue, lowestCeiling, windowsOfModels } from '../../../core/subscriptions/plan-ceiling.ts';
 import type { AccountPlan, PlanView } from '../../../core/subscriptions/plan-view.ts';
 import { CeilingWarnings, describeGap, type ReadingGap } from '../../../core/subscriptions/plan-warnings.ts';
 import {
   isPlausible,
   mergeReading,
-  type PlanWindow,
+  type ReadWindow,
   sortWindows,
   usedBetween,
   windowName,
@@ -30,6 +30,9 @@ const REPORT_EVERY_MS = 3_600_000;
 /** A call, and the credential that it is sent with. */
 export type PlanCaller = Pick<CallRequest, 'call' | 'sender'>;
 
+/** How many readings an account has had, and the last one that arrived on a WebSocket. */
+type ReadingCounter = { readings: number; fromSocket?: PlanReading };
+
 type PlanWatchParts = {
   readonly saved: SavedPlans;
   readonly active: ActiveRules;
@@ -42,7 +45,7 @@ export class PlanWatch {
   onGap: ((call: Call) => void) | undefined;
   readonly #parts: PlanWatchParts;
   readonly #runs = new BoundedMap<PlanView>(MAX_ENTRIES);
-  readonly #counters = new BoundedMap<{ readings: number }>(MAX_ENTRIES);
+  readonly #counters = new BoundedMap<ReadingCounter>(MAX_ENTRIES);
   readonly #warnings = new CeilingWarnings();
   readonly #gapReportedMs = new BoundedMap<number>(MAX_ENTRIES);
 
@@ -51,7 +54,7 @@ export class PlanWatch {
   }
 
   /** Returns the unexpired windows that count any model that these calls of one request can run. */
-  windowsOf(calls: readonly (PlanCaller & Pick<CallRequest, 'otherModels'>)[]): PlanWindow[] {
+  windowsOf(calls: readonly (PlanCaller & Pick<CallRequest, 'otherModels'>)[]): ReadWindow[] {
     const plan = calls[0] && this.#parts.saved.get(keyOf(calls[0]));
     const models = calls.flatMap((each) => [each, ...(each.otherModels ?? [])]).map(({ call }) => call.model);
     return windowsOfModels(plan?.windows ?? [], models);
@@ -75,10 +78,9 @@ export class PlanWatch {
     const { saved, clock } = this.#parts;
     const { call } = caller;
     const wallMs = clock.wallMs();
-    const plausible = reading.windows.filter((window) => isPlausible(window, wallMs));
     const key = keyOf(caller);
     this.#counterOf(key).readings += 1;
-    const windows = mergeReading(saved.get(key)?.windows ?? [], plausible, { sentMs, wallMs });
+    const windows = mergeReading(saved.get(key)?.windows ?? [], reading.windows, { sentMs, wallMs });
     if (windows.length > 0) {
       // The members of an organization have separate plans.
       const account = reading.organization === undefined ? key : toDigest([reading.organization, call.user]);
@@ -87,7 +89,44 @@ export class PlanWatch {
       this.#trackRun(call, plan);
       this.#warn(call, plan);
     }
-    if (plausible.length < reading.windows.length) this.#reportGap(call, 'unreadable');
+    if (!reading.windows.every((window) => isPlausible(window, wallMs))) this.#reportGap(call, 'unreadable');
+  }
+
+  /** Like `record`, for a reading that belongs to no particular response. */
+  recordFromSocket(caller: PlanCaller, reading: PlanReading | undefined, sentMs: number): void {
+    if (reading !== undefined) this.#counterOf(keyOf(caller)).fromSocket = reading;
+    this.record(caller, reading, sentMs);
+  }
+
+  /** Returns a function that gives the account's last reading from a WebSocket, if it has arrived after this call. */
+  watchSockets(caller: PlanCaller): () => PlanReading | undefined {
+    const counter = this.#counterOf(keyOf(caller));
+    const before = counter.fromSocket;
+    return () => (counter.fromSocket === before ? undefined : counter.fromSocket);
+  }
+
+  /** Whether this window has had neither a reading nor a probe for so long that one call may pass its ceiling. */
+  needsProbe(caller: PlanCaller, window: ReadWindow): boolean {
+    const { saved, clock } = this.#parts;
+    const wallMs = clock.wallMs();
+    return isProbeDue(window.readAtMs, wallMs) && isProbeDue(saved.probedAtMs(keyOf(caller), window), wallMs);
+  }
+
+  /**
+   * Call it when a probe of these windows is sent. Returns a function for its successful end, which forgets those that
+   * it has not renewed, because they no longer count such a call.
+   */
+  startProbe(caller: PlanCaller, probed: readonly ReadWindow[]): () => void {
+    const { saved } = this.#parts;
+    const key = keyOf(caller);
+    for (const window of probed) saved.saveProbe(key, window);
+    const readAtMs = new Map(probed.map((window) => [windowName(window), window.readAtMs]));
+    return () => {
+      const plan = saved.get(key);
+      if (plan === undefined) return;
+      const windows = plan.windows.filter((window) => window.readAtMs !== readAtMs.get(windowName(window)));
+      saved.save(key, { ...plan, windows });
+    };
   }
 
   /**
@@ -107,7 +146,7 @@ export class PlanWatch {
     };
   }
 
-  #counterOf(key: string): { readings: number } {
+  #counterOf(key: string): ReadingCounter {
     const counter = this.#counters.get(key) ?? { readings: 0 };
     this.#counters.setNewest(key, counter);
     return counter;

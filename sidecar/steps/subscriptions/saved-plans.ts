@@ -6,7 +6,13 @@
 import { join } from 'node:path';
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import type { AccountPlan } from '../../../core/subscriptions/plan-view.ts';
-import { isPlausible, type ReadWindow, unexpired } from '../../../core/subscriptions/plan-window.ts';
+import {
+  isPlausible,
+  type PlanWindow,
+  type ReadWindow,
+  unexpired,
+  windowName,
+} from '../../../core/subscriptions/plan-window.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { RecordStore, readRecords } from '../record-store.ts';
@@ -34,6 +40,23 @@ export class SavedPlans {
     const known = toPlan(this.#store.get(key), this.#clock.wallMs());
     if (toComparable(known) !== toComparable(plan)) this.#store.set(key, plan);
   }
+
+  /** Returns when any process last sent a probe for this window of a plan, or 0. */
+  probedAtMs(key: string, window: PlanWindow): number {
+    const probeKey = toProbeKey(key, window);
+    this.#store.reload(probeKey);
+    const { probedAtMs } = mapOf(this.#store.get(probeKey));
+    return typeof probedAtMs === 'number' ? probedAtMs : 0;
+  }
+
+  /** Records that a probe is sent now. It is a separate record, which readers of plans skip. */
+  saveProbe(key: string, window: PlanWindow): void {
+    this.#store.set(toProbeKey(key, window), { probedAtMs: this.#clock.wallMs() });
+  }
+}
+
+function toProbeKey(key: string, window: PlanWindow): string {
+  return `${key} probe ${windowName(window)}`;
 }
 
 function toComparable(plan: AccountPlan | undefined): string | undefined {

@@ -9,6 +9,7 @@ import { findFreePort } from '../../../examples/processes/free-port.ts';
 import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import { startSocksProxy } from '../../lib/runtime/outbound/proxies.ts';
 import { policyOf } from '../../sidecar/governed.ts';
+import { codexWindow } from '../../sidecar/protocol/subscriptions/headers.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { flyball, nodeCommand, runWords } from '../flyball.ts';
 import { startInternet } from './internet.ts';
@@ -276,7 +277,8 @@ it('a call with a ChatGPT sign-in is marked as subscription usage, and its token
   const state = folderOf({}).path;
   const script = `await fetch('https://chatgpt.com/backend-api/codex/responses', { method: 'POST', body: '{"model":"gpt-5","input":"hello"}',
     headers: { 'content-type': 'application/json', authorization: 'Bearer SECRET-TOKEN' } }).then((response) => response.text())`;
-  const internet = await startInternet();
+  const headers = codexWindow('codex-primary', 10, 300, Math.ceil(Date.now() / 1_000) + 3_600);
+  const internet = await startInternet({ behaviour: () => ({ headers }) });
   onTestFinished(internet.close);
   const env = { HTTPS_PROXY: internet.proxyUrl, NODE_EXTRA_CA_CERTS: internet.caFile };
   const flags = ['--state', state, '--decision-log', join(state, 'decisions.jsonl')];

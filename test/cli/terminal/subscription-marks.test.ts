@@ -13,11 +13,12 @@ import type { TopView } from '../../../sidecar/observe/views/top-view.ts';
 import { EVER } from '../../lib/history/sums.ts';
 import { sendCall } from '../../send-call.ts';
 import { policyOf, startGoverned } from '../../sidecar/governed.ts';
+import { readingOf } from '../../sidecar/steps/subscriptions/plan-provider.ts';
 import { until } from '../../sidecar/until.ts';
 
 it('of two calls to Anthropic, only the one with an OAuth token is a list-price equivalent', async () => {
   const governed = await startGoverned({
-    provider: { behaviour: { cacheWriteTokens: 4 } },
+    provider: { behaviour: { cacheWriteTokens: 4, headers: readingOf('5h', 0.1) } },
     parts: { confirmation: { kind: 'none' } },
     policies: policyOf(['{name: calls, unit: Requests, rates: [{limit: 9, window: 1h}]}']),
   });

@@ -25,10 +25,10 @@ describe('the usage table', () => {
   });
 
   it('marks subscription costs as list-price equivalents', () => {
-    expect(renderUsageTable([ROW, { ...ROW, upstream: 'chatgpt' }])).toContain(
-      '$0.42 at chatgpt is a list-price equivalent',
-    );
-    expect(renderUsageTable([ROW])).not.toContain('list-price');
+    expect(
+      renderUsageTable([ROW, { ...ROW, upstream: 'chatgpt', subscriptionMicros: ROW.spendMicros }]),
+    ).toContain('$0.42 at chatgpt is a list-price equivalent');
+    expect(renderUsageTable([ROW, { ...ROW, upstream: 'chatgpt' }])).not.toContain('list-price');
   });
 
   it('shows the cached input percentage after a cache hit, and "unknown" for estimates', () => {

@@ -73,6 +73,8 @@ async function playSession({ workstation, signIn, window }: Trial, awaitsReset: 
   if (denials > MAX_DENIALS_OF_QUESTION * (awaitsReset ? 2 : 1))
     throw new Error(`the agent retried: ${denials} calls were denied`);
   if (summary.usage.some((row) => row.callsWithoutPlanReading)) throw new Error('a call brought no reading');
+  if (!summary.usage.some((row) => row.subscriptionMicros))
+    throw new Error('no call was covered by the plan');
 }
 
 /** Waits until the agent has recorded exactly the percentages and reset times that `flyball usage` prints. */

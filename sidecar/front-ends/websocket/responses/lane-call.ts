@@ -71,6 +71,11 @@ export class LaneCall {
     return this.#call.isRunning;
   }
 
+  /** The model that was sent to the upstream, or '' before that. */
+  get model(): string {
+    return this.#model;
+  }
+
   start(endpoint: Endpoint): void {
     this.#call.start(endpoint, this.#event.whole);
   }

@@ -103,9 +103,9 @@ export class ResponsesSession implements Session {
   fromUpstream(message: Message): void {
     const { data } = message;
     const type = typeOf(data);
-    if (type === READING_EVENT) recordPlan(this.#socket, readPlanEvent(data), this.#sentMs);
     const lane = this.#lanes.get(this.#hasNamedLanes ? laneOf(data) : '');
     const call = lane?.call;
+    if (type === READING_EVENT) recordPlan(this.#socket, readPlanEvent(data, call?.model), this.#sentMs);
     // Drop late events, because the agent would mistake them for part of its next turn.
     const isResponseEvent = type === TEXT_DELTA || RESPONSE_EVENT.test(type);
     if (!isResponseEvent || !lane?.turns.isLate(type, data, call?.isRunning === true))

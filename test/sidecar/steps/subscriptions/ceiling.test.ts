@@ -7,8 +7,9 @@ import { RESUME_NOTE } from '../../../../core/budget-notes/note-words.ts';
 import { readSavedPlans } from '../../../../sidecar/steps/subscriptions/saved-plans.ts';
 import { sendCall } from '../../../send-call.ts';
 import { folderOf } from '../../../temporary-folder.ts';
-import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
+import { advance, idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { startGoverned } from '../../governed.ts';
+import { codexWindow } from '../../protocol/subscriptions/headers.ts';
 import { readingOf, startPlanProvider, TOKEN } from './plan-provider.ts';
 
 const clock = useVirtualTime();
@@ -236,4 +237,114 @@ it.each([
   await idle();
   expect(notes).toEqual([outcome]);
   expect(provider.bodies[1]?.includes('56 % used')).toBe(outcome === 'told');
+});
+
+const HOUR = 3_600_000;
+const weekly = (used: number, name = '7d') => readingOf(name, used, clock.wallMs() + 99 * HOUR);
+
+it('one call per hour passes a ceiling, so calls resume after an early reset', async () => {
+  const { provider, call, send } = await start(weekly(0.9));
+  await call();
+  await advance(HOUR - 1_000);
+  expect(await (await send()).text()).toContain('One call per hour is allowed');
+  await advance(1_000);
+  expect(await call({ requests: [] }, TOKEN, '/batches')).toBe(DENIED);
+  expect((await Promise.all([call(), call(), call()])).sort()).toEqual([200, DENIED, DENIED]);
+  provider.headers = weekly(0);
+  expect(await call()).toBe(DENIED);
+  await advance(HOUR);
+  expect([await call(), await call()]).toEqual([200, 200]);
+});
+
+it('a failed probe keeps the window, and counts for every process', async () => {
+  const { path } = folderOf({});
+  const first = await start(weekly(0.9), CEILING, path);
+  await first.call();
+  await advance(HOUR);
+  Object.assign(first.provider, { status: 529, headers: {} });
+  expect(await first.call()).toBe(529);
+  await first.sidecar.close();
+  expect(await (await start({}, CEILING, path)).call()).toBe(DENIED);
+  expect(readSavedPlans(path, clock.wallMs())).toHaveLength(1);
+});
+
+it.each([
+  ["a model's window", () => weekly(0.1)],
+  ['every window', () => ({})],
+])('a probe finds that the plan has lost %s', async (_, headersOf) => {
+  const { provider, call } = await start(weekly(0.9, '7d_haiku'));
+  await call();
+  provider.headers = headersOf();
+  await advance(HOUR);
+  expect([await call(), await call()]).toEqual([200, 200]);
+});
+
+it.each([
+  ['removes a window that it omits', 0.01, 200],
+  ['keeps that window if it is unreadable', 'high', DENIED],
+])('a later reading %s', async (_, used, outcome) => {
+  const { provider, call, change } = await start(weekly(0.9), { priority: 'High' });
+  await call();
+  await advance(1);
+  provider.headers = readingOf('30d', used);
+  await call();
+  await change(CEILING);
+  expect(await call()).toBe(outcome);
+});
+
+const codexLimit = (id: string, percent: number) =>
+  codexWindow(`${id}-primary`, percent, 300, Math.ceil((clock.wallMs() + HOUR) / 1_000));
+const activeLimit = (name: string, percent: number) => ({
+  ...codexLimit('fox', percent),
+  'x-fox-limit-name': name,
+  'x-codex-active-limit': 'fox',
+});
+
+it.each([
+  ['GPT-5.3-Codex-Spark-Preview', 'gpt-5.3-codex-spark'],
+  ['gpt-reserve', 'gpt-reserve'],
+  ['Fast lane', 'gpt-6-luna'],
+  ['GPT-6-Luna-Promo', 'gpt-6-luna'],
+])('the limit "%s" applies to the model whose call it has counted', async (name, model) => {
+  const { call } = await start(activeLimit(name, 90));
+  expect([await call({ model }), await call({ model }), await call({ model: 'gpt-5.5' })]).toEqual([
+    200,
+    DENIED,
+    200,
+  ]);
+});
+
+it("Codex's reserve model costs as much as Luna, and the general windows do not count it", async () => {
+  const { provider, call, sidecar } = await start(codexLimit('codex', 100));
+  const [luna, reserve] = [{ model: 'gpt-5.6-luna' }, { model: 'gpt-reserve' }];
+  await call(luna);
+  provider.headers = activeLimit(reserve.model, 10);
+  expect([await call(reserve), await call(luna)]).toEqual([200, DENIED]);
+  await idle();
+  const [first, second] = sidecar.usage();
+  expect(second?.spendMicros).toBe(first?.spendMicros);
+});
+
+const flagged = (name: string, value: string) => ({
+  ...weekly(0.3),
+  [`anthropic-ratelimit-unified-${name}`]: value,
+});
+
+it.each([
+  ['room in its windows', true, () => flagged('overage-status', 'allowed')],
+  ["another model's full window", true, () => ({ ...weekly(0.3), ...weekly(1, '7d_opus') })],
+  ['extra usage', false, () => flagged('overage-in-use', 'true')],
+  ['a claim on extra usage', false, () => flagged('representative-claim', 'overage')],
+  ['a rejection by the plan', false, () => flagged('status', 'rejected')],
+  ['a full window', false, () => codexLimit('codex', 100)],
+  ['an unreadable window', false, () => readingOf('5h', 'low')],
+  ['no windows', false, () => ({})],
+])('a response with %s proves that the plan covers its call: %s', async (_, isCovered, headersOf) => {
+  const { provider, call, sidecar } = await start(weekly(0.1), { priority: 'High' });
+  await call();
+  provider.headers = headersOf();
+  await call();
+  await idle();
+  const { spendMicros = 0, subscriptionMicros } = sidecar.usage()[0] ?? {};
+  expect(subscriptionMicros).toBe(isCovered ? spendMicros : spendMicros / 2);
 });
