@@ -10,6 +10,7 @@ import {
   mergeReading,
   type ReadWindow,
   sortWindows,
+  unexpired,
   usedBetween,
   windowName,
 } from '../../../core/subscriptions/plan-window.ts';
@@ -173,6 +174,11 @@ export class PlanWatch {
       const before = windows.get(windowName(window));
       const moved = before === undefined ? 0 : before.movedPercent + usedBetween(before, window);
       windows.set(windowName(window), { ...window, movedPercent: Math.round(moved * 1e6) / 1e6 });
+    }
+    // The plan has lost a window that is missing before its reset, beside others for the same models.
+    for (const seen of unexpired([...windows.values()], this.#parts.clock.wallMs())) {
+      const names = plan.windows.filter(({ model }) => model === seen.model).map(windowName);
+      if (names.length > 0 && !names.includes(windowName(seen))) windows.delete(windowName(seen));
     }
     this.#runs.setNewest(key, { ...plan, ...owner, windows: sortWindows(windows.values()) });
   }

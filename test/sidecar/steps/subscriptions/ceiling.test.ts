@@ -283,13 +283,14 @@ it.each([
   ['removes a window that it omits', 0.01, 200],
   ['keeps that window if it is unreadable', 'high', DENIED],
 ])('a later reading %s', async (_, used, outcome) => {
-  const { provider, call, change } = await start(weekly(0.9), { priority: 'High' });
+  const { provider, call, change, sidecar } = await start(weekly(0.9), { priority: 'High' });
   await call();
   await advance(1);
   provider.headers = readingOf('30d', used);
   await call();
   await change(CEILING);
   expect(await call()).toBe(outcome);
+  expect(sidecar.plans()[0]?.windows).toHaveLength(1);
 });
 
 const codexLimit = (id: string, percent: number) =>
