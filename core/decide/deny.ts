@@ -23,6 +23,11 @@ const MAX_MODEL = 80;
 export const OVERFLOW_DETAIL =
   'This limit has too many users, sessions, tools or models to track, so some share one bucket.';
 
+const PROVIDER_TOOLS =
+  'The limit is strict, but the output cap does not bound the cost of provider tools such as web search, compaction or `fallbacks`: remove them.';
+
+const REMOVE_STRICT = 'remove `strict: true` from the limit';
+
 /**
  * Denies a call for lack of capacity. `waitMs` is the retry time, or Infinity if waiting does not help. `shortages`
  * lists the binding limit first. `isOverflow` is true if that limit's bucket is an overflow bucket, which several keys
@@ -50,12 +55,14 @@ export function denyTooLarge(chain: Chain, shortages: readonly Demand[]): Denial
   const bySize = [...shortages].sort(
     (a, b) => Number(Number.isFinite(a.waitMs)) - Number(Number.isFinite(b.waitMs)),
   );
+  const rule = bySize[0] && chain.rules[bySize[0].at];
+  const isWorstCase = rule?.strict && METERED_UNITS.has(rule.unit);
   return {
     class: 'TOO_LARGE',
     reason: 'REQUEST_EXCEEDS_LIMIT',
     waitMs: 0,
     violations: toViolations(chain, bySize),
-    detail: '',
+    detail: isWorstCase ? `A strict rate reserves the worst case. To reserve less, ${REMOVE_STRICT}.` : '',
   };
 }
 
@@ -147,16 +154,16 @@ export function denyWithoutTokens(chain: Chain, mode: Mode): Denial | undefined 
 }
 
 /** Denies a call under a strict limit if no output cap bounds its cost. */
-export function denyUnbounded(chain: Chain, mode: Mode, why?: string): Denial | undefined {
-  const rule = chain.rules.find(
+export function denyUnbounded(chain: Chain, mode: Mode, why = PROVIDER_TOOLS): Denial | undefined {
+  const rules = chain.rules.filter(
     ({ unit, reserve, shadow }) =>
       reserve === 'Strict' && METERED_UNITS.has(unit) && shadow === (mode === 'Shadow'),
   );
+  // A limit may not have `reserve: Learned` while any of its rates is strict.
+  const rule = rules.find(({ strict }) => strict) ?? rules[0];
   if (rule === undefined) return undefined;
-  const detail =
-    'The limit is strict, but the output cap does not bound the cost of provider tools such as web search, compaction or `fallbacks`: ' +
-    'remove them, or set `reserve: Learned` on the limit.';
-  return forbidden('COST_NOT_BOUNDED', [toViolation(rule, 0, 0)], why ?? detail);
+  const fix = rule.strict ? REMOVE_STRICT : 'set `reserve: Learned` on the limit';
+  return forbidden('COST_NOT_BOUNDED', [toViolation(rule, 0, 0)], `${why} To allow the call, ${fix}.`);
 }
 
 /** A client-supplied name, truncated and sanitized for a message. */

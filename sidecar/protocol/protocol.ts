@@ -94,7 +94,7 @@ export type CallFacts = {
   readonly tier?: string | undefined;
   /** Whether the cost can exceed the output cap, because the provider runs tools, compacts, or tries other models. */
   readonly isUnbounded?: boolean;
-  /** Set if the cost is unbounded for another reason: one sentence with the cause and the fix. */
+  /** Set if the cost is unbounded for another reason: one sentence with the cause, and any fix in the request. */
   readonly whyUnbounded?: string | undefined;
   /** The billable quantity, if the request determines it. It replaces the token estimate. */
   readonly quote?: Quote | undefined;

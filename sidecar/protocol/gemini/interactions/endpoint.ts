@@ -43,7 +43,7 @@ const CONFIG_FIELDS = new JsonKeyTable(['max_output_tokens']);
 const CONTINUES_AT_PROVIDER =
   'An interaction with `agent`, `environment` or `background` keeps running at the provider, unmetered: remove that field, or use only Requests limits for this agent.';
 const NO_CAP =
-  'The limit is strict, but Flyball cannot cap an interaction: set `generation_config.max_output_tokens`, or set `reserve: Learned` on the limit.';
+  'The limit is strict, but Flyball cannot cap an interaction: set `generation_config.max_output_tokens`.';
 
 export const interactions = endpointOf(undefined);
 /** Calls to /decisions have no output tokens. */

@@ -16,7 +16,7 @@ const SLOWEST = 0.25;
 const NO_USAGE =
   'Plain audio responses report no tokens, and this model has no per-character price: set `stream_format: "sse"`, or add `perMCharacters` (--prices).';
 const NO_CAP =
-  'The limit is strict, but the audio tokens of speech cannot be capped: use a model that is billed by the character, or set `reserve: Learned` on the limit.';
+  'The limit is strict, but the audio tokens of speech cannot be capped: use a model that is billed by the character.';
 
 export const speech = mediaEndpoint<Name>({
   names: NAMES,

@@ -21,9 +21,9 @@ const NO_USAGE =
 const NO_FILE =
   'The request has no recording whose length can be estimated: upload it as the form field `file`.';
 const NO_LENGTH =
-  'The limit is strict, but Flyball can measure the length of only WAV and MP3 files: send such a file, or set `reserve: Learned` on the limit.';
+  'The limit is strict, but Flyball can measure the length of only WAV and MP3 files: send such a file.';
 const NO_CAP =
-  'The limit is strict, but the tokens of a transcript cannot be capped: use a model that is billed by the second, or set `reserve: Learned` on the limit.';
+  'The limit is strict, but the tokens of a transcript cannot be capped: use a model that is billed by the second.';
 
 export const transcriptions = audioEndpoint((format) => format.endsWith('json'));
 /** The translations endpoint, which reports no usage in any response format. */

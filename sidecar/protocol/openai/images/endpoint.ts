@@ -34,7 +34,7 @@ const FRAME_TOKENS = 100;
 const BYTES_PER_TOKEN = 4;
 
 const OPEN_ENDED =
-  'The limit is strict, but the tokens of a GIF, an SVG or a chosen `complexity` cannot be capped: avoid them, or set `reserve: Learned` on the limit.';
+  'The limit is strict, but the tokens of a GIF, an SVG or a chosen `complexity` cannot be capped: avoid them.';
 
 const RESPONSE_SHAPE = shapeOf({ data: 'result', usage: 'usage', svg_usage: 'tools', error: 'error' });
 const EVENT = shapeOf({ type: 'type', usage: 'usage', error: 'error' });
@@ -190,7 +190,7 @@ function imageTokens(model: string, quality: string, size: string): Quoted<numbe
     most: gridTokens(grids.get(quality) ?? FINEST, given ?? LARGEST),
     whyUnbounded: KNOWN_MODELS.test(model)
       ? undefined
-      : 'The limit is strict, but Flyball does not know how many tokens an image from this model uses: set `reserve: Learned` on the limit.',
+      : 'The limit is strict, but Flyball does not know how many tokens an image from this model uses.',
   };
 }
 
