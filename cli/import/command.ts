@@ -35,7 +35,7 @@ const TABLE = {
   writePrices: {
     flag: '--write-prices',
     parser: string('FILE'),
-    doc: "Write LiteLLM's custom prices to this new file, for use with --prices in run and serve.",
+    doc: "Write the prices of LiteLLM's models to this new file, for use with --prices in run and serve.",
   },
 } as const;
 
@@ -48,8 +48,8 @@ export const importLimits: Command<typeof TABLE> = {
   usage: ['import FILE [--write-prices FILE]'],
   description:
     "Prints policies with the limits from FILE: OpenClaw's denied tools and concurrency,\n" +
-    "or LiteLLM's budgets, rpm and tpm. Rates become hard caps. Skipped settings are\n" +
-    'listed. Credentials are never printed. Use - to read standard input.\n' +
+    "or LiteLLM's budgets, rpm and tpm. Skipped settings are listed.\n" +
+    'Credentials are never printed. Use - to read standard input.\n' +
     'See docs/reference/files.md#what-import-maps for how each setting is mapped.',
   examples: [['flyball import config.yaml > policies/imported.yaml', 'then review its comments']],
   table: TABLE,

@@ -41,6 +41,9 @@ const PERIODS: ReadonlyMap<number, PeriodName> = new Map([
 
 const LONGEST_WINDOW_SECONDS = 31 * DAY_SECONDS;
 
+/** A fifth of a budget that becomes a rate is available at once. */
+const BURST_DIVISOR = 5;
+
 /** A budget in the source configuration. */
 export type SourceBudget = {
   readonly limit: Pick<DraftLimit, 'name' | 'match' | 'per'>;
@@ -65,16 +68,23 @@ export function addBudget(
 ): void {
   const seconds = secondsOf(duration);
   const period = PERIODS.get(seconds);
-  const amount = toWritten('USD', micros);
   if (period !== undefined) {
     const budget = {
-      limit: amount,
+      limit: toWritten('USD', micros),
       period,
       ...(timeZone !== undefined && period !== 'Total' && { timeZone }),
     };
     translation.add({ list: 'limits', entry: { ...limit, unit: 'USD', budget }, comments: [] }, from);
   } else if (seconds > 0 && seconds <= LONGEST_WINDOW_SECONDS) {
-    const rates = [{ limit: amount, window: toDurationText(seconds * 1_000) }];
+    // The burst and the refill add up to the budget. By default, a rate would allow twice as much in its first window.
+    const burst = Math.floor(micros / BURST_DIVISOR);
+    const rates = [
+      {
+        limit: toWritten('USD', micros - burst),
+        window: toDurationText(seconds * 1_000),
+        ...(burst > 0 && { burst: toWritten('USD', burst) }),
+      },
+    ];
     const comments = [
       'This duration is not a calendar period, so the amount refills instead of resetting. Use --state DIR to persist it across runs.',
     ];

@@ -138,7 +138,8 @@ function wildcardMatch(glob: string, exactNames: readonly string[]): DeploymentG
   };
 }
 
-function modelOf(deployment: SourceValue): { readonly provider: string; readonly model: string } {
+/** Splits a deployment's `model`. A part that is absent, or comes from the environment, is ''. */
+export function modelOf(deployment: SourceValue): { readonly provider: string; readonly model: string } {
   const text = toName(deployment.field('litellm_params').field('model').text);
   const slash = text.indexOf('/');
   return { provider: text.slice(0, Math.max(0, slash)), model: text.slice(slash + 1).replace(ROUTE, '') };

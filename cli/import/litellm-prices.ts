@@ -1,8 +1,10 @@
 // Translates the prices in LiteLLM's `model_list` into entries of a price table (docs/reference/files.md#price-table).
 
 import { isDeepStrictEqual } from 'node:util';
+import { hasWildcard } from '../../core/policy/value/glob.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { parsePrices } from '../../sidecar/protocol/meter/price-file.ts';
+import { AliasPrices } from './litellm-aliases.ts';
 import { type DeploymentGroup, groupModels, settingOf } from './litellm-models.ts';
 import type { SourceValue } from './source-value.ts';
 import { type DraftPrice, type Translation, toWritten } from './translation.ts';
@@ -20,8 +22,12 @@ const MILLION = 1_000_000;
 /** A deployment's price and its source settings. `price` is undefined if it is missing or invalid. */
 type OwnPrice = { readonly price: DraftPrice | undefined; readonly from: readonly SourceValue[] };
 
-/** Adds a price for each model name, provided that all of its deployments have the same price. */
+/**
+ * Adds a price for each model name: the one that all of its deployments set, or else the list price of their models.
+ * Call it after the limits have been added.
+ */
 export function translatePrices(config: SourceValue, translation: Translation): void {
+  const aliases = new AliasPrices();
   for (const group of groupModels(config.field('model_list').children)) {
     const prices = group.deployments.map((deployment) => priceOf(deployment, translation));
     const from = prices.flatMap((each) => each.from);
@@ -33,7 +39,18 @@ export function translatePrices(config: SourceValue, translation: Translation): 
         `the deployments of ${group.name} have different prices, but Flyball supports one price per model name: ${fix}`,
       );
     } else if (price !== undefined) addPrice(group, { price, from }, translation);
+    else if (translation.needsPrices && !from.some(({ isSet }) => isSet))
+      addAliasPrice(group, aliases, translation);
   }
+}
+
+function addAliasPrice(group: DeploymentGroup, aliases: AliasPrices, translation: Translation): void {
+  const { name, deployments } = group;
+  const alias = deployments[0]?.field('model_name');
+  if (alias?.text !== name || hasWildcard(name)) return;
+  const found = aliases.find(name, deployments);
+  if ('problem' in found) translation.leaveOut([alias], found.problem);
+  else addPrice({ ...group, models: [name] }, { price: found.entry, from: [alias] }, translation);
 }
 
 /** The text of a price table that adds these prices to the built-in ones. */

@@ -4,20 +4,26 @@ import { METERED_UNITS, type Unit } from '../../core/call/unit.ts';
 import { readNumbers, toFix } from '../../core/common/spelling.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { parseQuantity } from '../../core/policy/value/quantity.ts';
-import { type DraftRule, findRuleProblem, MAX_ENTRIES, toHardCap } from '../policy/policy-draft.ts';
+import {
+  type DraftRule,
+  findRuleProblem,
+  MAX_ENTRIES,
+  toHardCap,
+  withRateComments,
+} from '../policy/policy-draft.ts';
 import type { SourceValue } from './source-value.ts';
 
 /** A setting that was not imported. `reason` never quotes a value that could be a credential. */
 export type LeftOutSetting = { readonly line: number; readonly path: string; readonly reason: string };
 
 /** An entry in a price table. It is either a set of price fields or the name of another model with the same price. */
-export type DraftPrice = string | Readonly<Record<string, number | string>>;
+export type DraftPrice = string | Readonly<Record<string, number | string | object>>;
 
 /** A value that LiteLLM or OpenClaw takes from the environment. */
 export const ENVIRONMENT = /^os\.environ\/|\$\{?[A-Za-z_]/;
 
-const STRICT_COST_NOTE =
-  'A strict token or dollar rate also denies calls that use provider-side tools, such as web search. If it denies too many calls, remove burst and strict. The rate then allows up to twice its limit in one window.';
+const PLAIN_RATE_NOTE =
+  'Rates of tokens and dollars are not hard caps. For a hard cap, add strict: true, which also denies large calls and provider-side tools such as web search.';
 
 const MICROS_PER_USD = 1_000_000;
 
@@ -47,7 +53,7 @@ export class Translation {
   }
 
   /**
-   * Adds a rule, with a comment that lists its source settings. The rule's rates become hard caps. If `flyball check`
+   * Adds a rule, with a comment that lists its source settings. Rates of calls become hard caps. If `flyball check`
    * would reject the rule, the source settings are recorded as skipped instead.
    */
   add(rule: DraftRule, from: readonly SourceValue[]): void {
@@ -61,10 +67,19 @@ export class Translation {
     // Skip duplicates, because tool groups overlap and a policy may list a tool only once.
     if (this.rules.some(({ entry }) => entry === rule.entry)) return;
     const origins = sources.map(({ line, path }) => `line ${line}: ${path}`);
-    const hard = toHardCap({ ...rule, comments: [...origins, ...rule.comments] });
-    if (hard.list === 'limits' && METERED_UNITS.has(hard.entry.unit) && hard.entry.rates?.[0]?.strict)
-      this.note(STRICT_COST_NOTE);
-    this.rules.push(hard);
+    const traced = { ...rule, comments: [...origins, ...rule.comments] };
+    const unit = rule.list === 'limits' && rule.entry.rates ? rule.entry.unit : undefined;
+    if (unit !== undefined && METERED_UNITS.has(unit)) this.note(PLAIN_RATE_NOTE);
+    this.rules.push(
+      unit === 'Requests' || unit === 'ToolCalls' ? toHardCap(traced) : withRateComments(traced),
+    );
+  }
+
+  /** Whether a model's price matters: prices are written, or a rule so far counts dollars. */
+  get needsPrices(): boolean {
+    return (
+      this.#keepsPrices || this.rules.some((rule) => rule.list === 'limits' && rule.entry.unit === 'USD')
+    );
   }
 
   /** Denies these tools for calls that match `when`. */
@@ -81,10 +96,7 @@ export class Translation {
       this.markHandled(...from);
       this.prices.set(model, price);
     } else
-      this.leaveOut(
-        from,
-        'policies cannot contain prices, and budgets use list prices: add --write-prices prices.json',
-      );
+      this.leaveOut(from, `a policy cannot contain the price of "${model}": add --write-prices prices.json`);
   }
 
   note(text: string): void {

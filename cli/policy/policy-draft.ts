@@ -8,7 +8,6 @@ import { isMap } from '../../core/common/plain-value.ts';
 import type { Match } from '../../core/policy/policy.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
 import { describeProblem } from '../../core/policy/problem.ts';
-import { leastStrictBucket } from '../../core/policy/strict.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { KUBECTL_SCHEMA } from './kubectl-schema.ts';
 import { parsePolicyFiles } from './policy-yaml.ts';
@@ -24,7 +23,7 @@ export type DraftLimit = {
   readonly rates?: readonly {
     readonly limit: number | string;
     readonly window: string;
-    readonly burst?: number;
+    readonly burst?: number | string;
     readonly strict?: true;
   }[];
   readonly budget?: {
@@ -48,9 +47,6 @@ export type DraftRule = { readonly comments: readonly string[] } & (
 
 /** Maximum number of entries in a policy list. */
 export const MAX_ENTRIES = 32;
-const LONG_PROMPT_TOKENS = 100_000;
-const NO_HARD_CAP =
-  'This is not a hard cap, because this rate cannot be strict. Run flyball check to see what it allows.';
 const MAX_NAME = 56;
 const MAX_COMMENT = 400;
 
@@ -83,35 +79,21 @@ export function findRuleProblem(rule: DraftRule): string | undefined {
   return describeProblem(path === '' ? { ...problem, path: problem.value, value: '' } : { ...problem, path });
 }
 
-/**
- * Makes the rule's rates strict, and adds comments that explain how much they allow. If a rate cannot be strict, adds a
- * warning comment instead.
- */
+/** Makes the rates of a limit on calls strict, and adds comments that explain how much they allow. */
 export function toHardCap(rule: DraftRule): DraftRule {
   if (rule.list !== 'limits' || rule.entry.rates === undefined) return rule;
   if (rule.entry.rates.every(({ limit }) => limit === 0)) return rule;
-  const { unit } = rule.entry;
-  const rates = rule.entry.rates.map((rate) => ({
-    ...rate,
-    ...burstOf(unit, rate.limit),
-    strict: true as const,
-  }));
-  const hard = { ...rule, entry: { ...rule.entry, rates } };
-  const load = parseRule(hard);
-  const limit = load.kind === 'loaded' ? load.policies[0]?.limits[0] : undefined;
-  if (limit === undefined) return { ...rule, comments: [...rule.comments, NO_HARD_CAP] };
-  const caps = refillingRates(limit).map((rate) => `This ${describeRate(limit.unit, rate)}.`);
-  return { ...hard, comments: [...rule.comments, ...caps] };
+  const rates = rule.entry.rates.map((rate) => ({ ...rate, strict: true as const }));
+  return withRateComments({ ...rule, entry: { ...rule.entry, rates } });
 }
 
-/**
- * Chooses the burst for a strict token rate. A strict rate denies any call larger than its burst, and its refill amount
- * is the limit minus the burst. To leave room for a long prompt, the burst may be up to half of the limit.
- */
-function burstOf(unit: Unit, limit: number | string): { readonly burst?: number } {
-  if (typeof limit !== 'number' || (unit !== 'InputTokens' && unit !== 'TotalTokens')) return {};
-  const burst = Math.min(Math.floor(limit / 2), LONG_PROMPT_TOKENS);
-  return burst > leastStrictBucket(limit) ? { burst } : {};
+/** Adds comments that explain how much the rule's rates allow. */
+export function withRateComments(rule: DraftRule): DraftRule {
+  const load = parseRule(rule);
+  const limit = load.kind === 'loaded' ? load.policies[0]?.limits[0] : undefined;
+  if (limit === undefined) return rule;
+  const caps = refillingRates(limit).map((rate) => `This ${describeRate(limit.unit, rate)}.`);
+  return { ...rule, comments: [...rule.comments, ...caps] };
 }
 
 function parseRule(rule: DraftRule): PolicyLoad {

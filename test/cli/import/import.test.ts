@@ -56,7 +56,7 @@ async function governedBy(text: string) {
 
 it('OpenClaw sessions keep their own token limits and tool rules, and `default` applies to all others', async () => {
   const { chat, tool } = await governedBy(OPENCLAW);
-  const long = { messages: [{ role: 'user', content: 'word '.repeat(1_500) }] };
+  const long = { messages: [{ role: 'user', content: 'word '.repeat(6_000) }] };
   const twice = async (agent: string) => [await chat(agent, long), await chat(agent, long)];
   expect(await twice('other')).toEqual([200, 429]);
   expect(await twice('reviewer')).toEqual([200, 200]);
@@ -106,7 +106,7 @@ it('imports limits from every section of a LiteLLM config', async () => {
     'each-agent-tpm': { per: ['agent'], unit: 'OutputTokens', rates: [{ limit: 20_000 }] },
     'each-agent-at-most-budget': { per: ['agent'], limit: 1e8, calendar: { period: 'Total' } },
     'each-user-budget': { per: ['user'], limit: 1e7, ...paris('Day') },
-    'vertex-ai-budget': { rates: [{ limit: 1e8, windowMs: 864e6 }] },
+    'vertex-ai-budget': { rates: [{ limit: 8e7, burst: 2e7, windowMs: 864e6 }] },
     'claude-tpm': { unit: 'TotalTokens', rates: [{ limit: 100_000, windowMs: 60_000 }] },
     'claude-itpm': { unit: 'InputTokens', rates: [{ limit: 30_000 }] },
     'claude-rpd': { unit: 'Requests', limit: 500, calendar: { period: 'Day' } },
@@ -115,18 +115,23 @@ it('imports limits from every section of a LiteLLM config', async () => {
   });
 });
 
-it('warns that a rate is not a hard cap when it is too small to be enforced strictly', async () => {
-  const tiny = await imported('model_list: [{model_name: a, litellm_params: {model: openai/gpt-5, tpm: 1}}]');
-  expect(tiny.out).toContain('# This is not a hard cap');
-  expect((await imported(LITELLM)).out).not.toContain('not a hard cap');
+it.each([
+  ['model_list: [{model_name: gpt-5-mini, tpm: 30000}]'],
+  ['model_list: [{model_name: gpt-5-mini, itpm: 10000, otpm: 2000}]'],
+  ['litellm_settings: {max_budget: 5, budget_duration: 10d}'],
+  [OPENCLAW],
+])('a first call with a long prompt and a web search passes (%#)', async (text) => {
+  const { chat } = await governedBy(text);
+  const messages = [{ role: 'user', content: 'word '.repeat(8_700) }];
+  expect(await chat('a', { messages, max_completion_tokens: 32_000, web_search_options: {} })).toBe(200);
 });
 
-it('every imported rate is a hard cap, and hourly and daily limits become budgets', async () => {
+it('rates of calls are hard caps, rates of tokens state their maximum, and hourly and daily limits become budgets', async () => {
   const limits = [...(await policiesOf(OPENCLAW)), ...(await policiesOf(LITELLM))].flatMap(
     (each) => each.limits,
   );
   const rates = limits.flatMap(({ unit, bound }) =>
-    bound.kind === 'rates' && unit !== 'Sessions' ? bound.rates : [],
+    bound.kind === 'rates' && (unit === 'Requests' || unit === 'ToolCalls') ? bound.rates : [],
   );
   expect(new Set(rates.map(({ strict }) => strict))).toEqual(new Set([true]));
   const [policy] = await policiesOf(
@@ -137,9 +142,7 @@ it('every imported rate is a hard cap, and hourly and daily limits become budget
     { limit: 9, calendar: { period: 'Hour' } },
     { rates: [{ limit: 0 }] },
   ]);
-  expect((await imported(OPENCLAW)).out).toMatch(
-    /at most 8,000 tokens in any 1m.*needs more than 4,000 tokens/,
-  );
+  expect((await imported(OPENCLAW)).out).toMatch(/up to 16,000 tokens within 1m/);
 });
 
 it("OpenClaw's tool deny lists are imported by name, group and alias, including per-agent lists", async () => {
@@ -238,6 +241,44 @@ it('suggests the flag that writes a price file when none is specified', async ()
   expect(err.match(/\w+(?= was not imported: .*--write-prices)/g)).toHaveLength(5);
 });
 
+async function importAlias(name: string, models: readonly string[]) {
+  const path = folderOf().pathOf('prices.json');
+  const model_list = models.map((model) => ({ model_name: name, litellm_params: { model } }));
+  const config = JSON.stringify({ model_list, litellm_settings: { max_budget: 5 } });
+  const { err } = await imported(config, ['--write-prices', path]);
+  return {
+    config,
+    err,
+    prices: existsSync(path) ? mapOf(JSON.parse(readFileSync(path, 'utf8'))).models : undefined,
+  };
+}
+
+it.each([
+  [['anthropic/claude-sonnet-4-6'], 'claude-sonnet-4-6'],
+  [['openai/responses/gpt-5'], 'gpt-5'],
+  [['gpt-4o-mini', 'azure/gpt-4o', 'ollama/llama3'], 'gpt-4o'],
+  [['groq/llama-3.1-8b-instant'], { inputPerMTok: '0.05', outputPerMTok: '0.08' }],
+  [['ollama_chat/llama3.1:8b'], { inputPerMTok: '0.00', outputPerMTok: '0.00' }],
+])('an alias of %j has the price %j', async (models, own) => {
+  const { prices, config } = await importAlias('own', models);
+  expect(prices).toMatchObject({ own });
+  expect((await imported(config)).err).toMatch(/"own".*--write-prices/);
+});
+
+it.each([
+  ['own', ['azure/prod-7']],
+  ['own', ['gpt-4o', 'os.environ/MODEL']],
+  ['own', ['ollama/unheard-of:cloud']],
+  ['my own', ['gpt-4o']],
+  ['gpt-4o', ['ollama/llama3']],
+  ['gpt-4o', ['gpt-4o-mini']],
+])('the alias "%s" of %j gets no price, and is reported', async (name, models) => {
+  expect(await importAlias(name, models)).toMatchObject({
+    prices: undefined,
+    err: expect.stringContaining(`"${name}"`),
+  });
+});
+
 const FREE = 'input_cost_per_token: 0, output_cost_per_token: 0';
 
 it.each([
@@ -267,7 +308,7 @@ it.each([
 it('each unsupported setting is reported with its line number, and no API key is printed', async () => {
   const { code, out, err } = await imported(LITELLM);
   expect(code).toBe(0);
-  expect(err.match(/(?<=^config.yaml:)\d+/gm)).toEqual(['12', '18', '30', '38', '39', '40', '42']);
+  expect(err.match(/(?<=^config.yaml:)\d+/gm)).toEqual(['5', '12', '13', '18', '30', '38', '39', '40', '42']);
   expect(out + err).not.toContain('SECRET');
   expect((await imported(OPENCLAW)).err).toMatch(
     /^config.yaml:18: \S+max_database_queries_per_minute was not imported/,
