@@ -2,6 +2,7 @@
 
 import { mkdirSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { coversHost, GovernedHosts } from '../../core/providers/hosts.ts';
 import { loopbackVariables, withLoopback } from '../../lib/agent-env/base-urls.ts';
 import {
@@ -25,6 +26,7 @@ import {
 import { hostOf, portOf } from '../../sidecar/front-ends/hosts/destination.ts';
 import { readCertificates } from '../../sidecar/upstream/pod-cas.ts';
 import type { Terminal } from '../command/command.ts';
+import { findExecutable } from '../command/local-files.ts';
 import { findSystemRoots, proxyOf } from './capture-setting.ts';
 import type { CommandPlan } from './command-plan.ts';
 import { findNpmNodeOptions, GO_TRUST_SETTING, type Runtime } from './command-runtime.ts';
@@ -58,6 +60,9 @@ const UNHOOKED_REASONS: Partial<Record<Runtime, string>> = {
  * PYTHONPATH.
  */
 const REPORT_FOLDER = 'host-reports';
+
+// The path is relative to the bundle, dist/bundle/.
+const CURL_SHIM_FOLDER = fileURLToPath(new URL('../../bin/curl', import.meta.url));
 
 const NO_CAPTURE: CommandCapture = {
   mode: 'off',
@@ -250,6 +255,7 @@ function toProxyVariables(
   return {
     ...tunnelVariables(port),
     ...directHosts(plan, env),
+    ...withCurlShim(plan, env),
     ...(!plan.hasForwardProxy && withoutDisabledProxies(env)),
     ...Object.fromEntries(trustVariablesOf(env).map((name) => [name, bundleFile(folder, name)])),
     // The setting is off by default in a module that declares an older Go version. The last value wins.
@@ -261,6 +267,12 @@ function toProxyVariables(
       [plan.java.variable]: `${env[plan.java.variable] ?? ''} ${javaOptions(folder, port)}`.trim(),
     }),
   };
+}
+
+/** Keeps `curl --resolve` working, unless the user has chosen a proxy, behind which curl ignores it anyway. */
+function withCurlShim({ hasForwardProxy }: CommandPlan, env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  if (hasForwardProxy || proxyOf(env) || !findExecutable('curl', env.PATH)) return {};
+  return { PATH: `${CURL_SHIM_FOLDER}${delimiter}${env.PATH}` };
 }
 
 /**

@@ -48,6 +48,10 @@ const SCHEMES: Readonly<Record<number, string>> = { 80: 'http', 443: 'https', 80
 
 const HOST_NAME = /^[\w.-]{1,253}$/;
 
+const OWN_RESOLVER = {
+  warning: 'a program connected to its IP address: connect by name, or use the base URL',
+};
+
 export class ContactedHosts implements HostObserver {
   readonly #bypasses = new Map<string, ContactedHost>();
   readonly #others = new Map<string, ContactedHost>();
@@ -134,6 +138,7 @@ export class ContactedHosts implements HostObserver {
       if (report.kind === 'address')
         this.#reported.set(`${report.pid} ${toPlainAddress(report.address)}`, true);
       else if (report.kind === 'connect') this.seen(report);
+      else if (report.kind === 'resolved') this.seen({ ...report, bypass: OWN_RESOLVER });
       else if (!isSidecar(report.url, sidecarPort))
         this.seen({ host: hostOf(report.url), port: portOf(report.url), posted: report.url });
     }

@@ -9,6 +9,8 @@ import { attempt } from '../../../core/common/attempt.ts';
 export type HookReport =
   /** `connect HOST PORT`: a connection that was not captured. */
   | { readonly kind: 'connect'; readonly host: string; readonly port: number }
+  /** `resolved HOST PORT`: a TLS connection to a captured host that escaped, because it was made to an IP address. */
+  | { readonly kind: 'resolved'; readonly host: string; readonly port: number }
   /** `address PID ADDRESS`: the process has resolved a reported host to this IP address. */
   | { readonly kind: 'address'; readonly pid: string; readonly address: string }
   /** `post URL`: a request that was not captured, and whose path looks like a model call. */
@@ -24,7 +26,8 @@ export function consumeHookReports(folder: string): readonly HookReport[] {
 
 function parseReport(name: string): HookReport | undefined {
   const [kind, first = '', second = ''] = name.replaceAll('+', '/').split(' ');
-  if (kind === 'connect') return { kind, host: first, port: Number.parseInt(second, 10) };
+  if (kind === 'connect' || kind === 'resolved')
+    return { kind, host: first, port: Number.parseInt(second, 10) };
   if (kind === 'address') return { kind, pid: first, address: second };
   const url = kind === 'post' && /^https?:/.test(first) ? URL.parse(first) : null;
   return url === null ? undefined : { kind: 'post', url };

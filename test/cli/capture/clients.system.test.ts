@@ -287,3 +287,46 @@ it("a provider's host in NO_PROXY is governed, and still bypasses the user's pro
   expect(out).toMatch(/^\.corp,127/);
   expect(err).not.toContain('NO_PROXY');
 });
+
+/** Calls OpenAI at each address, which is a Python expression. */
+const callAt = (...addresses: string[]): string[] => [
+  'python3',
+  '-c',
+  `import http.client, socket
+host = "api.openai.com"
+for address in [${addresses.join()}]:
+    connection = http.client.HTTPSConnection(host)
+    connection._create_connection = lambda *_: socket.create_connection((address, 443))
+    connection.request("POST", "/v1/chat/completions", '${BODY}', {"content-type": "application/json"})
+    connection.getresponse().read()
+other = http.client.HTTPSConnection("other.test")
+other._create_connection = lambda *_: socket.create_connection((socket.gethostbyname("other.test"), 443))
+other.request("GET", "/a")
+print(other.getresponse().read().decode())`,
+];
+
+it('captures a Python program that looks a name up first, but not another host at that address', async () => {
+  const lookups = ['gethostbyname(host)', 'gethostbyname_ex(host)[2][0]', 'getaddrinfo(host, None)[0][4][0]'];
+  const ended = await run(callAt(...lookups.map((each) => `socket.${each}`)), { SSL_CERT_FILE: '$CA' });
+  expect(ended).toMatchObject({
+    served: 3,
+    counted: 3,
+    bypasses: [],
+    out: expect.stringContaining('echo /a'),
+  });
+});
+
+it("reports a Python program that has a provider's address from elsewhere", async () => {
+  const { bypasses } = await run(callAt(`"${PUBLIC_ADDRESS}"`), { SSL_CERT_FILE: '$CA' });
+  expect(bypasses).toContainEqual(
+    expect.objectContaining({ host: 'api.openai.com', hint: expect.stringContaining('IP address') }),
+  );
+});
+
+it('curl --resolve applies to other hosts, and is reported for a captured one, which stays governed', async () => {
+  const script = `curl -s --resolve other.test:443:127.0.0.9 https://other.test/a; echo $?
+    curl -sk --resolve '+unlisted.test:443:${PUBLIC_ADDRESS}' https://unlisted.test/a >/dev/null; echo $?
+    for host in API.openai.com '*'; do ${CURL} --resolve "$host:443:127.0.0.9" >/dev/null; done`;
+  const { out, err, counted } = await run(['sh', '-c', script], { SSL_CERT_FILE: '$CA' });
+  expect([out, err.match(/curl ignores --resolve/g)?.length, counted]).toEqual(['7\n0\n', 2, 2]);
+});

@@ -82,6 +82,7 @@ def record_lookup(host, port, found):
     if host and port and not is_captured(host, port):
         lookups.extend([(entry[4][0], entry[4][1], to_text(host)) for entry in found])
         del lookups[:-MAX_LOOKUPS]
+    record_addresses(host, [entry[4][0] for entry in found])
 
 
 def report_connection(address, port):
@@ -114,10 +115,30 @@ def is_ip(host):
     return ":" in to_text(host) or to_text(host).replace(".", "").isdigit()
 
 
+# The results of lookups that gave no port, or another one, for a captured name: (IP address, name) by the id of the
+# address. Other hosts may share an address, so only that very string stands for the name.
+resolved = {}
+
+
+def record_addresses(host, addresses):
+    if not host or is_ip(host) or to_text(host) == "localhost":
+        return
+    if any(is_captured(host, port) for port in {each.rpartition(":")[2] for each in setting("addresses")}):
+        if len(resolved) >= MAX_LOOKUPS:
+            resolved.clear()
+        resolved.update({id(address): (address, host) for address in addresses if address != MARK})
+
+
+def is_resolved_from_captured(address, port):
+    entry = resolved.get(id(address))
+    return entry is not None and is_captured(entry[1], port)
+
+
 def marked(host, port, flags):
     """Returns MARK for a captured host name. Skips lookups for binding, and addresses that `connect` handles itself."""
     is_name = to_text(host) != "localhost" and not is_ip(host)
-    return MARK if is_name and not flags & PASSIVE and is_captured(host, port) else host
+    is_marked = is_captured(host, port) if is_name else is_resolved_from_captured(host, port)
+    return MARK if is_marked and not flags & PASSIVE else host
 
 
 def is_down(host, port):
@@ -144,9 +165,27 @@ def is_other_host(address):
     return any(ip is address for ip, _, _ in lookups[:])
 
 
+# The port of the latest connection, if that went to an IP address that did not come from the lookup of a name.
+unnamed_port = None
+
+
+def is_unnamed(address):
+    is_named = any(ip == address and not is_ip(host) for ip, _, host in lookups[:])
+    return is_ip(address) and address not in ("127.0.0.1", "::1") and not is_named
+
+
+def report_own_resolver(name):
+    """Call when TLS starts for a captured name. With asyncio the socket is not known, so assume the latest one."""
+    port = unnamed_port
+    if port and is_captured(name, port):
+        report("resolved %s %s" % (to_text(name), to_port(port)))
+
+
 def redirected(host, port):
-    host = to_text(host)
+    global unnamed_port
+    host = MARK if is_resolved_from_captured(host, port) else to_text(host)
     is_redirected = host == MARK or (is_captured(host, port) and not is_other_host(host) and not is_down(host, port))
+    unnamed_port = port if not is_redirected and is_unnamed(host) else None
     if not is_redirected:
         report_connection(host, port)
     return ("127.0.0.1", setting("port")) if is_redirected else None
@@ -171,7 +210,17 @@ def hook_resolver(module):
             record_lookup(host, port, found)
         return found
 
+    def recording(resolve):
+        def wrapped(host):
+            found = resolve(host)
+            record_addresses(host, [found] if isinstance(found, str) else found[2])
+            return found
+
+        return wrapped
+
     replace(module, "getaddrinfo", getaddrinfo)
+    for name in ("gethostbyname", "gethostbyname_ex"):
+        replace(module, name, recording(getattr(module, name)))
 
 
 # The address that each connecting socket was given in uvloop, which passes only a copy of it to `connect`.
@@ -200,8 +249,10 @@ def hook_ssl(ssl):
         def wrapped(self, *args, **kwargs):
             # anyio passes the name by position.
             names = [name for name in (kwargs.get("server_hostname"),) + args if isinstance(name, (str, bytes))]
-            if any(is_in("names", name) for name in names):
-                self.load_verify_locations(cadata=setting("ca"))
+            for name in names:
+                if is_in("names", name):
+                    self.load_verify_locations(cadata=setting("ca"))
+                    report_own_resolver(name)
             return wrap(self, *args, **kwargs)
 
         return wrapped
@@ -220,6 +271,7 @@ def hook_pyopenssl(ssl):
 
             ca = crypto.load_certificate(crypto.FILETYPE_PEM, setting("ca").encode())
             self.get_context().get_cert_store().add_cert(ca)
+            report_own_resolver(name)
         return set_name(self, name)
 
     replace(ssl.Connection, "set_tlsext_host_name", set_tlsext_host_name)
