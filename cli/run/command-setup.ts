@@ -13,6 +13,7 @@ import {
   ownUpstreams,
   withForwardProxy,
 } from '../local-sidecar/environment.ts';
+import { describeGateways } from './clients/agent-gateways.ts';
 import { describeServers, withoutServers } from './clients/background-servers.ts';
 import { claudeCode } from './clients/claude-code.ts';
 import type { ClientSetup, RunningSidecar, StartedCommand } from './clients/client-setup.ts';
@@ -105,11 +106,16 @@ export function setUpCommand(
         ...capture.variables,
       };
       const command = apply({ words, env: governed }, { url: governor.url, capture: capture.mode, keeps });
-      // Ignore an address if Flyball has set its variable, because the variable takes precedence over a file.
-      const inUse = addresses.filter(({ variable }) => command.env[variable] === env[variable]);
+      // Ignore an address if Flyball has set its variable, because the variable takes precedence over most files.
+      const inUse = addresses.filter(
+        ({ variable, overridesEnv }) => overridesEnv || command.env[variable] === env[variable],
+      );
       return {
         ...command,
-        ...joinRemarks(describeServers(words, env), describeAddresses(inUse, pipe, capture, isJoined)),
+        ...joinRemarks(describeServers(words, env), describeAddresses(inUse, pipe, capture, isJoined), {
+          notes: [],
+          warnings: describeGateways(command, capture.reaches),
+        }),
       };
     },
   };
@@ -131,7 +137,7 @@ function examine(
   const files = readEnvFiles(words, env);
   // Claude Code shows limits only if the sidecar is its gateway.
   const addresses = findOwnAddresses(files, { agent: findAgent(words), env, named }).filter(
-    ({ provider }) => !clientLimits || provider !== 'anthropic',
+    ({ provider, overridesEnv }) => overridesEnv || !clientLimits || provider !== 'anthropic',
   );
   const pipe = findPipe(files);
   const plan = planCommand(words, env, {

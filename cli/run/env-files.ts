@@ -7,9 +7,11 @@ import { attempt } from '../../core/common/attempt.ts';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
 import { HOOK_VARIABLES } from '../../lib/agent-env/capture-variables.ts';
+import { CLAUDE_CODE } from '../../lib/agent-env/clients.ts';
 import { COMMAND_LINE, type ProjectVariable } from '../capture/project-variables.ts';
 import { findAgent, packageScriptOf, withoutWrappers } from '../capture/started-program.ts';
 import { readText } from '../command/local-files.ts';
+import { readSettingsArgument } from './clients/claude-settings.ts';
 import { searchEnvFiles } from './env-file-search.ts';
 
 export type EnvFile = {
@@ -20,6 +22,8 @@ export type EnvFile = {
    * agent is known to ignore it.
    */
   readonly isOfCommand: boolean;
+  /** Whether its variables take precedence over the environment, as those in Claude Code's settings do. */
+  readonly overridesEnv: boolean;
 };
 
 /** The default env files. dotenv reads only the first; Bun, Next.js and Vite read both. */
@@ -44,18 +48,31 @@ export function readEnvFiles(words: readonly string[], env: NodeJS.ProcessEnv): 
     ) ?? [];
   // The files that a known agent's arguments name are its input, not its code.
   const found = agent === undefined || ofAgent.includes('.env') ? search(agent ? [] : allWords) : [];
-  return [...known, ...found].map((path) => {
+  const files = [...known, ...found].map((path) => {
     const text = readText(path);
     const variables = path.endsWith('.json')
       ? mapOf(mapOf(parseJsonText(text)).env)
       : parseVariables(text, env);
-    return { path, variables, isOfCommand: agent === undefined || own.includes(path) };
+    const isOfCommand = agent === undefined || own.includes(path);
+    return { path, variables, isOfCommand, overridesEnv: agent === CLAUDE_CODE && ofAgent.includes(path) };
   });
+  const argument = agent === CLAUDE_CODE ? readSettingsArgument(words) : undefined;
+  if (argument === undefined) return files;
+  return [
+    ...files,
+    {
+      path: argument.source,
+      variables: mapOf(argument.settings?.env),
+      isOfCommand: true,
+      overridesEnv: true,
+    },
+  ];
 }
 
 /** Expands references as python-dotenv does. Adds each name in upper case, because pydantic-settings ignores case. */
 function parseVariables(text: string, env: NodeJS.ProcessEnv): EnvFile['variables'] {
-  const written = parseEnv(text);
+  // dotenv also accepts `NAME: value`.
+  const written = parseEnv(text.replaceAll(/^([ \t]*(?:export[ \t]+)?[\w.-]+):[ \t]+/gm, '$1='));
   const expand = (value = ''): string =>
     value.replaceAll(
       /\$\{(\w+)(?::-([^{}]*))?\}/g,

@@ -20,6 +20,8 @@ export type OwnAddress = {
   readonly variable: string;
   readonly file: string | undefined;
   readonly url: URL | undefined;
+  /** Whether the setting applies even if Flyball sets the variable. */
+  readonly overridesEnv: boolean;
 };
 
 type Address = Pick<OwnAddress, 'provider' | 'url'>;
@@ -32,8 +34,8 @@ const VARIABLES = [
 
 /**
  * Finds the base URLs in these files and in the agent-specific variables of `env`. Providers that the user configured
- * explicitly are skipped. A provider's default address is also skipped if Flyball always overrides that provider's base
- * URL, because the API key is sent to that address anyway.
+ * explicitly are skipped, unless the file overrides the environment. A provider's default address is also skipped if
+ * Flyball always overrides that provider's base URL, because the API key is sent to that address anyway.
  */
 export function findOwnAddresses(
   files: readonly EnvFile[],
@@ -47,23 +49,27 @@ export function findOwnAddresses(
     readonly named?: NamedUpstreams | undefined;
   },
 ): readonly OwnAddress[] {
-  const providers = providersBeside(PROVIDERS, named).filter(({ name }) => !named?.has(name));
+  const providers = providersBeside(PROVIDERS, named);
   const find = (
     file: string | undefined,
-    values: EnvFile['variables'],
+    { variables: values, overridesEnv }: Pick<EnvFile, 'variables' | 'overridesEnv'>,
     variables: typeof VARIABLES,
   ): OwnAddress[] =>
     variables.flatMap(([variable, provider]) => {
       const value = values[variable];
-      const row = providers.find(({ name }) => name === provider);
+      const row = providers.find(({ name }) => name === provider && (overridesEnv || !named?.has(name)));
       if (typeof value !== 'string' || value === '' || row === undefined) return [];
       const url = parseBaseUrl(row, value);
       const isUsual = row.usedIfSet === undefined && url?.origin === row.url?.origin;
-      return isUsual ? [] : [{ provider, variable, file, url }];
+      return isUsual ? [] : [{ provider, variable, file, url, overridesEnv }];
     });
   return [
-    ...find(undefined, env, Object.entries(agent?.baseUrlVariables ?? {})),
-    ...files.flatMap(({ path, variables }) => find(path, variables, VARIABLES)),
+    ...find(
+      undefined,
+      { variables: env, overridesEnv: false },
+      Object.entries(agent?.baseUrlVariables ?? {}),
+    ),
+    ...files.flatMap((file) => find(file.path, file, VARIABLES)),
   ];
 }
 
@@ -90,12 +96,15 @@ export function withOwnAddresses(
 }
 
 /** The warning for an address that is not captured. A URL may contain a secret, so only its host is shown. */
-export function describeUncaptured({ provider, variable, file, url }: OwnAddress, cause: string): string {
+export function describeUncaptured(
+  { provider, variable, file, url, overridesEnv }: OwnAddress,
+  cause: string,
+): string {
   const isOfSdk = PROVIDERS.some(({ baseUrlVariables }) => baseUrlVariables.includes(variable));
   const fix = isOfSdk
     ? `export ${variable} with the address that the command should use`
     : `pass --upstream NAME=${provider}+URL, and set ${variable} to $FLYBALL_URL/upstream/NAME inside the run`;
   const value =
     url === undefined ? 'something other than a plain http:// or https:// URL' : `${url.host}, ${cause}`;
-  return `calls to ${provider} may not be governed: ${file ?? 'the environment'} sets ${variable} to ${value}; ${fix}`;
+  return `calls to ${provider} may not be governed: ${file ?? 'the environment'} sets ${variable} to ${value}; ${overridesEnv ? 'remove that setting, and ' : ''}${fix}`;
 }

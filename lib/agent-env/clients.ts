@@ -212,6 +212,8 @@ export const CLAUDE_CODE: Client = {
     '$CLAUDE_CONFIG_DIR/settings.json',
     '.claude/settings.json',
     '.claude/settings.local.json',
+    '/etc/claude-code/managed-settings.json',
+    '/Library/Application Support/ClaudeCode/managed-settings.json',
   ],
   clouds: {
     Bedrock: ['CLAUDE_CODE_USE_BEDROCK', 'ANTHROPIC_BEDROCK_BASE_URL'],

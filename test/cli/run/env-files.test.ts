@@ -5,6 +5,7 @@ import { readEnvFiles } from '../../../cli/run/env-files.ts';
 import { folderOf } from '../../temporary-folder.ts';
 
 const GATEWAY = 'OPENAI_BASE_URL=https://gateway.test\n';
+const SETTINGS = '{"env":{"OPENAI_BASE_URL":"https://gateway.test"}}';
 
 /** Returns the base URLs that are found for a command that starts in the folder `app`. */
 function findUrls(line: string, files: Record<string, string>, env = {}): readonly unknown[] {
@@ -46,6 +47,14 @@ it.each<[string, string, Record<string, string>, object?]>([
   ['in DOTENV_CONFIG_PATH', 'node main.js', { 'app/vars': GATEWAY }, { DOTENV_CONFIG_PATH: 'vars' }],
   ['in DOTENV_PATH on the command line', 'env DOTENV_PATH=vars node main.js', { 'app/vars': GATEWAY }],
   ['that the dotenv command loads', 'dotenv -f .env.prod run bot', { 'app/.env.prod': GATEWAY }],
+  [
+    'with colons',
+    'node main.js',
+    { 'app/.env': 'KEY: a=b\r\nexport OPENAI_BASE_URL:\t"https://gateway.test" # c' },
+  ],
+  ['with a colon in another line', 'node main.js', { 'app/.env': `KEY: a\n${GATEWAY}` }],
+  ['in the last --settings', 'claude --settings a --settings=b', { 'app/b': SETTINGS }],
+  ['inside --settings', `npx @anthropic-ai/claude-code --settings ${SETTINGS}`, {}],
   ['with names in lower case', 'python main.py', { 'app/.env': GATEWAY.toLowerCase() }],
   [
     'with references',
