@@ -29,11 +29,15 @@ export type Terminal = {
   alert?(text: string, level?: LogLevel): void;
   /** Like `alert`, but for a message that must be shown now or not at all. */
   flash?(text: string, level?: LogLevel): void;
+  /** Like `flash`, but the text goes only to the screen: never to a status line, a window title or a notification. */
+  flashSecret?(text: string): void;
   /**
-   * Keeps a banner over a full-screen UI until the returned function is called. The text is never printed as a message
-   * or sent as a notification, so it may contain tool arguments.
+   * Keeps a message on a full-screen UI until the returned function is called. `text` appears only in a banner, so it
+   * may contain tool arguments. A status line or window title shows `publicText` instead.
    */
-  pin?(text: string): () => void;
+  pin?(text: string, publicText: string): () => void;
+  /** Keeps a line in the status line or window title of a full-screen UI. Undefined removes it. */
+  remind?(text: string | undefined): void;
   /** Leaves the screen to a prompt: shows no banner and no delayed message until the returned function is called. */
   hideBanners?(): () => void;
   /** Whether standard error is a terminal, and not a file or a pipe. */

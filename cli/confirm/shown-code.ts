@@ -1,4 +1,4 @@
-// Creates and displays the confirmation code when `run` or `serve` starts.
+// Creates and displays the confirmation code of `run` or `serve`.
 
 import { hash } from 'node:crypto';
 import type { SettingParser } from '../../lib/runtime/setting-parsers.ts';
@@ -33,16 +33,16 @@ export const CONFIRMATION = {
   env: 'FLYBALL_CONFIRMATION',
   parser: { form: 'code|none|sha256:HASH', hint: HINT, secret: false, parse },
   default: 'code',
-  doc: 'How to confirm lifting a stop or allowing more usage: with the code printed to the terminal at startup (code), with the code that has this SHA-256 hash (sha256:HASH, for a service), or not at all, so that any program on this machine can do it (none).',
+  doc: 'How to confirm lifting a stop or allowing more usage: with the code shown in the terminal of this process (code), with the code that has this SHA-256 hash (sha256:HASH, for a service), or not at all, so that any program on this machine can do it (none).',
 } as const;
 
 /**
  * Chooses how this process confirms actions. A confirmation code is generated only if there is a terminal to display
- * it. It is displayed again when a command asks for it, because the screen may have been cleared.
+ * it. It is displayed whenever a command asks for it.
  */
 export function chooseConfirmation(
   setting: ConfirmationSetting,
-  terminal: Pick<Terminal, 'isErrOnScreen' | 'err' | 'flash'>,
+  terminal: Pick<Terminal, 'isErrOnScreen' | 'err' | 'flashSecret'>,
 ): Confirmation {
   if (setting === 'none') return { kind: 'none' };
   if (setting !== 'code') return { kind: 'hash', sha256: setting.slice(HASH_PREFIX.length) };
@@ -52,7 +52,9 @@ export function chooseConfirmation(
   const onMismatch = (): void => {
     if (performance.now() - shownAtMs < SHOW_EVERY_MS) return;
     shownAtMs = performance.now();
-    (terminal.flash ?? terminal.err)(`flyball: if you are asked for a confirmation code, it is ${code}\n`);
+    (terminal.flashSecret ?? terminal.err)(
+      `flyball: if you are asked for a confirmation code, it is ${code}\n`,
+    );
   };
   return { kind: 'code', code, onMismatch };
 }

@@ -90,6 +90,8 @@ export type StandaloneOptions = {
   readonly topUps?: TopUpAdviser | undefined;
   /** Is told of approval requests and their verdicts. */
   readonly approvals?: ApprovalListener | undefined;
+  /** If true, the confirmation code is not shown at the start, but only when a command asks for it. */
+  readonly showsCodeOnDemand?: boolean | undefined;
   /** Called with the loaded policies once the sidecar has started, before the confirmation code is shown. */
   readonly onStarted?: ((policies: readonly Policy[]) => void) | undefined;
 };
@@ -221,7 +223,7 @@ function offer(
   { outerPids = [], isRecordedTwice }: Routes,
 ): Sidecar {
   const { terminal, name, settings } = standalone;
-  terminal.err(describeCode(confirmation));
+  if (!standalone.showsCodeOnDemand) terminal.err(describeCode(confirmation));
   const state = settings.state === NO_STATE ? undefined : settings.state && resolve(settings.state);
   const isAlwaysOn = standalone.alwaysOnFolder !== undefined;
   const self = { name, books: storageKindOf(standalone), state, isAlwaysOn, outerPids };

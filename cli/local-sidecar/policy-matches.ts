@@ -37,6 +37,9 @@ export class PolicyMatches {
   readonly #matched = new Set<string>();
   /** Unmatched policies, by label. A policy is removed on its first match, so it adds no overhead to later calls. */
   #unmatched = new Map<string, Matcher>();
+  /** The labels of the policies that select the agent, and can match only tool calls. */
+  #toolsOnly = new Set<string>();
+  #hasToolCalls = false;
 
   constructor(toolPatterns: ToolPatternMatches) {
     this.toolPatterns = toolPatterns;
@@ -47,6 +50,7 @@ export class PolicyMatches {
     const selecting = policies.filter((policy) => selects(policy, agent, reach));
     this.toolPatterns.loaded(selecting);
     this.toolCoverage.loaded(selecting, agentName);
+    this.#toolsOnly = new Set(selecting.filter(isForToolsOnly).map(policyLabel));
     this.#unmatched = new Map(
       policies
         .filter((policy) => reach === 'process' || selects(policy, agent, reach))
@@ -70,6 +74,7 @@ export class PolicyMatches {
 
   /** Records a decision. Call it for every call, whether allowed, denied or abandoned. */
   decided(result: ConcludedCall): void {
+    this.#hasToolCalls ||= isTool(result.call);
     if (isTool(result.call)) this.toolPatterns.called(result.call.toolNames);
     if (this.#unmatched.size === 0) return;
     const involved = involvedPolicies(result);
@@ -84,6 +89,15 @@ export class PolicyMatches {
   unmatched(): readonly string[] {
     return [...this.#unmatched.keys()];
   }
+
+  /** Like `unmatched`, but omits the policies for tools if no tool was called, because that suggests no mistake. */
+  unexpectedlyUnmatched(): readonly string[] {
+    return this.unmatched().filter((label) => this.#hasToolCalls || !this.#toolsOnly.has(label));
+  }
+}
+
+function isForToolsOnly({ limits }: Policy): boolean {
+  return limits.every(({ unit, match }) => unit === 'ToolCalls' || match.tools !== undefined);
 }
 
 /**

@@ -74,7 +74,7 @@ async function startOwn(options: GovernorOptions, agent: string): Promise<Comman
     topUps,
     approvals,
     remedyOf: (denial, call) => topUps?.remedyOf(denial, call) ?? (flagPolicy && toFlagRemedy(denial)),
-    onCall: settings.summary === 'text' ? hintAtSubscription(settings, terminal) : undefined,
+    onCall: callListenerOf(options),
     callLimited: (call) => {
       notes.limited(call);
       topUps?.limited(call);
@@ -109,6 +109,10 @@ async function startOwn(options: GovernorOptions, agent: string): Promise<Comman
       return usageOf(own);
     },
   };
+}
+
+function callListenerOf({ onCall, settings, terminal }: GovernorOptions): GovernorOptions['onCall'] {
+  return onCall ?? (settings.summary === 'text' ? hintAtSubscription(settings, terminal) : undefined);
 }
 
 function decisionFolderOf({ settings, terminal }: GovernorOptions): string | undefined {

@@ -52,7 +52,15 @@ export type CommandGovernor =
 /** The options of `findGovernor`. */
 export type GovernorOptions = Pick<
   StandaloneOptions,
-  'savesRecords' | 'flagPolicy' | 'alwaysOnFolder' | 'capture' | 'heldKeys' | 'matches' | 'joined'
+  | 'savesRecords'
+  | 'flagPolicy'
+  | 'alwaysOnFolder'
+  | 'capture'
+  | 'heldKeys'
+  | 'matches'
+  | 'joined'
+  | 'onCall'
+  | 'showsCodeOnDemand'
 > & {
   readonly settings: StandaloneOptions['settings'] &
     Partial<MemberSettings & SettingsOf<typeof LIMIT_FLAGS>> & {

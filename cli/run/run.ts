@@ -18,7 +18,6 @@ import { RUN_SUMMARY, toSummaryForm } from '../local-sidecar/output/summary.ts';
 import { settingsProblem } from '../local-sidecar/settings-problem.ts';
 import { applySystemSettings } from '../macos/system-settings.ts';
 import type { PolicyFile } from '../policy/policy-yaml.ts';
-import { DrawnTerminal } from '../terminal/drawn-terminal.ts';
 import type { AlwaysOnRun } from './always-on.ts';
 import { type ChildEnd, runChild } from './child.ts';
 import { findDisabledFeature, findServerProblem } from './clients/background-servers.ts';
@@ -33,6 +32,7 @@ import { joinUrl } from './join-url.ts';
 import { ContactedHosts } from './observe/contacted-hosts.ts';
 import { findLeftoverProcesses } from './observe/leftover-processes.ts';
 import { announceLimits } from './output/limits-line.ts';
+import { QUIET, RunDisplay } from './output/run-display.ts';
 import { reportEnd } from './output/run-end.ts';
 import { trackMatches } from './output/run-matches.ts';
 import { describeStart } from './output/run-start.ts';
@@ -81,6 +81,7 @@ const TABLE = {
   open: OPEN,
   confirmation: CONFIRMATION,
   summary: RUN_SUMMARY,
+  quiet: QUIET,
 } as const;
 
 /** `alwaysOn` is set if the user has always-on policies. */
@@ -101,6 +102,7 @@ const JOIN_SETTINGS: ReadonlySet<keyof SettingsOf<typeof TABLE>> = new Set([
   'holdKeys',
   'agent',
   'summary',
+  'quiet',
   'clientLimits',
   'forwardProxy',
   'capture',
@@ -258,9 +260,8 @@ async function govern(
     ...(isStep && !invocation.given.has('grace') && { grace: STEP_GRACE_MS }),
     summary: toSummaryForm(invocation.settings.summary),
   };
-  const screen = new DrawnTerminal(terminal);
-  const beside = screen.wrap(terminal);
-  const onStarted = announceLimits(settings, beside);
+  const display = new RunDisplay(invocation);
+  const beside = display.terminal;
   const matches = trackMatches(settings, beside);
   const governor = await findGovernorOf(
     {
@@ -273,24 +274,27 @@ async function govern(
       heldKeys: held?.keys,
       matches,
       client: setup.plan.agent,
-      onStarted,
+      onStarted: announceLimits(settings, (line) => display.announce(line)),
+      onCall: display.isBrief ? () => display.printFirstLine() : undefined,
+      // The web UI asks for the code before it sends a request.
+      showsCodeOnDemand: settings.quiet && !settings.open,
     },
     invocation.rest,
   );
   if (governor.kind === 'none') {
     capture?.cancel();
-    screen.end();
+    display.end();
     for (const each of governor.problems) terminal.err(`flyball run: ${each}\n`);
     return EXIT.failed;
   }
-  screen.isIdle = () => !governor.sidecar?.openCalls;
-  const started = { setup, governor, held, hosts, isStep };
+  const started = { setup, governor, held, hosts, isStep, display };
   const { env, ...ended } = await runCommand({ ...invocation, settings, terminal: beside }, started);
   const used = await governor.leave();
-  screen.end();
+  display.end();
   return reportEnd(invocation, {
     ...ended,
     heading: governor.heading,
+    briefStatus: display.isBrief ? (display.status()?.text ?? '') : undefined,
     ...used,
     capture: mode,
     agent: setup.plan.agent,
@@ -307,12 +311,13 @@ type StartedRun = {
   readonly hosts: ContactedHosts;
   /** Whether the run is a step of a CI job. */
   readonly isStep: boolean;
+  readonly display: RunDisplay;
 };
 
 /** Runs the command under a started sidecar. Resolves to how it ended, and to the environment that it had. */
 async function runCommand(
   invocation: RunInvocation,
-  { setup, governor, held, hosts, isStep }: StartedRun,
+  { setup, governor, held, hosts, isStep, display }: StartedRun,
 ): Promise<{
   readonly end: ChildEnd;
   readonly env: NodeJS.ProcessEnv;
@@ -321,9 +326,12 @@ async function runCommand(
   const { settings, terminal } = invocation;
   if (settings.open && governor.sidecar) await openPage(governor.sidecar, terminal);
   const captured = captureCommand(setup.plan, governor.captured, terminal, invocation.keychainCas);
-  const command = setup.finish(governor, captured);
-  const remarks = [captured, command, held?.describe(captured.mode) ?? []].flat();
-  terminal.err(describeStart(invocation, governor, captured.mode, remarks));
+  const prepared = setup.finish(governor, captured);
+  const remarks = [captured, prepared, held?.describe(captured.mode) ?? []].flat();
+  // The notes about a known agent are the same at every start.
+  const hasNotes = settings.summary === 'text' && !(display.isBrief && setup.plan.agent);
+  terminal.err(describeStart({ ...invocation, hasNotes }, governor, captured.mode, remarks));
+  const command = display.start(prepared, governor.sidecar);
   if (captured.reportFolder !== undefined)
     hosts.startReading(captured.reportFolder, new URL(governor.origin));
   // Loaded lazily, because `serve` shares this file's bundle.

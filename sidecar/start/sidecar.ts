@@ -33,7 +33,7 @@ import type { CallObservation, OtlpContext } from '../observe/otlp/otlp-context.
 import { type CallRecords, openCallRecords } from '../observe/records/call-records.ts';
 import type { LogEntry } from '../observe/records/decision-log.ts';
 import { type UsageRow, withSellers } from '../observe/records/usage-totals.ts';
-import type { LimitsView, ViewQuery } from '../observe/views/limits-view.ts';
+import type { LimitsView, OwnLimitStatus, ViewQuery } from '../observe/views/limits-view.ts';
 import type { OwnPageOptions } from '../observe/views/own-page.ts';
 import { createOwnViews } from '../observe/views/own-views.ts';
 import { createModelMeter } from '../protocol/meter/model-meter.ts';
@@ -79,6 +79,8 @@ export type Sidecar = {
   /** The subscription plans that the runs of this process have seen, the most recent last. */
   plans(): readonly PlanView[];
   limits(query: ViewQuery): LimitsView;
+  /** The same limits as `limits`, as raw statuses. */
+  limitStatuses(query: ViewQuery): OwnLimitStatus[];
   /** Looks up a decision and the outcome of its call. Only the last 10,000 decisions are available. */
   decision(id: string): LogEntry | undefined;
   /**
@@ -235,6 +237,7 @@ async function start(
     usage,
     plans,
     limits: own.limits,
+    limitStatuses,
     decision: records.decision,
     servePage: (options) =>
       servePage(options, lifecycle, { ...governorParts, openJobs, parts, clock, records, proxy }),

@@ -24,12 +24,13 @@ it('flyball run prints how to approve a request, and requires its confirmation c
   );
   onTestFinished(() => running.stop());
   const screen = await running.printed('flyball deny');
-  const [, code, id = ''] =
-    /the code (\S+).*the tool make_payment at bank.*flyball approve (\w+)/s.exec(screen) ?? [];
+  expect(screen).not.toContain('code');
+  const [, id = ''] = /the tool make_payment at bank.*flyball approve (\w+)/s.exec(screen) ?? [];
   const [listed, unconfirmed] = await Promise.all([
     flyball(['approvals'], { env }),
     flyball(['approve', id], { env, input: '' }),
   ]);
+  const code = /code, it is (\S+)/.exec(await running.printed('code, it is'))?.[1];
   expect(listed.out).toContain('{"amount":500,"to":"secret"}');
   expect([unconfirmed.code, bank.calls.length]).toEqual([125, 0]);
   expect((await flyball(['approve', id], { env, input: `${code}\n` })).out).toContain(
@@ -55,9 +56,14 @@ it('an approval request rings the terminal bell and is drawn as a banner while a
     { XDG_STATE_HOME: folder.path },
   );
   onTestFinished(() => running.stop());
-  const screen = await running.printed('\x07\x07');
-  const [banner, notification] = screen.split('drawing')[1]?.trim().split('\x1b]9;') ?? [];
-  expect([banner?.slice(0, 2), banner?.slice(-2), banner?.includes('\n')]).toEqual(['\x1b7', '\x1b8', false]);
+  const screen = await running.printed('\x1b8');
+  const drawn = screen.split('drawing')[1]?.trim() ?? '';
+  const [, notification] = drawn.split('\x1b]9;');
+  expect([drawn.includes('\x1b7'), drawn.includes('\x07\x07'), drawn.includes('\n')]).toEqual([
+    true,
+    true,
+    false,
+  ]);
   expect(notification).toMatch(/^flyball: node is waiting for approval of .* flyball approve \w+/);
 });
 

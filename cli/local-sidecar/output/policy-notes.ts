@@ -33,7 +33,7 @@ export function announcePolicies({
   terminal,
   budgets,
 }: PolicyNotesOptions): (load: PolicyLoad, revision: number, agent?: Selectable) => void {
-  let isFirstReported = false;
+  let isBroken = false;
   let reportedRevision = 0;
   let said: ReadonlySet<string> = new Set();
   const announceReceived = (
@@ -47,27 +47,42 @@ export function announcePolicies({
   };
   return (load, revision, agent = agentLabels(settings)) => {
     if (load.kind === 'broken') {
-      terminal.err(describeBroken(load, revision), 'error');
+      isBroken = true;
+      announceBroken(load, revision, terminal);
       return;
     }
+    if (isBroken) announceFixed(terminal);
+    isBroken = false;
+    if (revision === reportedRevision) return;
+    reportedRevision = revision;
     if (settings.control !== undefined) {
-      if (revision !== reportedRevision) announceReceived(load, revision, agent);
-      reportedRevision = revision;
+      announceReceived(load, revision, agent);
       return;
     }
-    if (revision === 1 && isFirstReported) return;
-    isFirstReported = true;
     terminal.err(describeLoaded(load, { settings, budgets }, revision));
     if (revision > 1) terminal.err(`flyball: policies changed, revision ${revision} is active\n`);
   };
 }
 
-function describeBroken(load: Extract<PolicyLoad, { kind: 'broken' }>, revision: number): string {
-  const what =
-    revision === 0
-      ? 'the policies are invalid'
-      : `the changed policies are invalid; revision ${revision} remains active`;
-  return `flyball: ${what}:\n${describeProblems(load)}`;
+function announceFixed({ err, alert = err, remind }: Terminal): void {
+  remind?.(undefined);
+  alert('flyball: the policies are valid again\n');
+}
+
+function announceBroken(
+  load: Extract<PolicyLoad, { kind: 'broken' }>,
+  revision: number,
+  terminal: Terminal,
+): void {
+  if (revision === 0) {
+    terminal.err(`flyball: the policies are invalid:\n${describeProblems(load)}`, 'error');
+    return;
+  }
+  const what = `flyball: the changed policies are invalid; revision ${revision} remains active`;
+  // A banner has few rows, so warnings would displace the problems. They are printed once the edit is valid.
+  const problems = describeProblems(terminal.alert ? { ...load, warnings: [] } : load);
+  (terminal.alert ?? terminal.err)(`${what}:\n${problems}`, 'error');
+  terminal.remind?.(what);
 }
 
 /**

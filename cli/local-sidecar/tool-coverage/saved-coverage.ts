@@ -1,5 +1,5 @@
 // Keeps each agent's latest tool coverage in a state folder. No decision depends on the file: if it is damaged, or two
-// runs write it at once, the next run only prints its coverage again.
+// runs write it at once, the next run at worst misses one change.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,13 +20,16 @@ export function readSavedCoverage(folder: string): ToolCoverage[] {
   return format === FORMAT ? listOf(agents).map(parseCoverage) : [];
 }
 
-/** Saves an agent's coverage if possible, and resolves to whether it differs from the saved one. Never rejects. */
-export async function updateSavedCoverage(folder: string, coverage: ToolCoverage): Promise<boolean> {
+/** Saves an agent's coverage if possible, and resolves to how it compares with the saved one. Never rejects. */
+export async function updateSavedCoverage(
+  folder: string,
+  coverage: ToolCoverage,
+): Promise<'first' | 'same' | 'changed'> {
   const saved = readSavedCoverage(folder);
-  if (saved.some((each) => isDeepStrictEqual(each, coverage))) return false;
+  if (saved.some((each) => isDeepStrictEqual(each, coverage))) return 'same';
   const agents = [coverage, ...saved.filter(({ agent }) => agent !== coverage.agent)].slice(0, MAX_AGENTS);
   await replaceFile(join(folder, FILE), JSON.stringify({ format: FORMAT, agents })).catch(() => undefined);
-  return true;
+  return saved.some(({ agent }) => agent === coverage.agent) ? 'changed' : 'first';
 }
 
 function parseCoverage(value: unknown): ToolCoverage {

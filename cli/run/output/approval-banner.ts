@@ -1,4 +1,4 @@
-// Keeps a held call's approval request at the top of a full-screen agent.
+// Keeps a held call's approval request on the screen of a full-screen agent.
 
 import type { AskedQuestion } from '../../../core/approvals/approval.ts';
 import { type ApprovalPlace, describeHeld } from '../../approvals/approval-lines.ts';
@@ -12,10 +12,12 @@ export function createApprovalBanner(
   let pinned: string | undefined;
   let unpin: (() => void) | undefined;
   return ([first, ...others], hasPrompt) => {
-    const text = first && `flyball: ${describeHeld(first, others.length, place, hasPrompt)}`;
+    const describe = (request: AskedQuestion): string =>
+      `flyball: ${describeHeld(request, others.length, place, hasPrompt)}`;
+    const text = first && describe(first);
     if (text === pinned) return;
     const unpinPrevious = unpin;
-    [pinned, unpin] = [text, text === undefined ? undefined : pin?.(text)];
+    [pinned, unpin] = [text, first && pin?.(describe(first), describe({ ...first, shown: '' }))];
     unpinPrevious?.();
   };
 }

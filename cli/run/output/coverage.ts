@@ -1,6 +1,7 @@
 // The part of a run's summary that lists what was not governed, and the `--require-governed` check.
 
 import { UNKNOWN } from '../../../core/call/call.ts';
+import { abbreviateList } from '../../../core/common/abbreviate-list.ts';
 import { formatEndpoint } from '../../../sidecar/observe/bypass/endpoint.ts';
 import { sumUsage, type UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import { isFlagPolicy } from '../../policy/flag-policy-name.ts';
@@ -21,6 +22,7 @@ export type Coverage = HostLists & {
 
 /** Maximum number of names per line. */
 const MAX_NAMES = 20;
+const MAX_BRIEF_NAMES = 3;
 
 /**
  * Counts the governed calls. A request with an invalid path is denied before its upstream is known, so it does not
@@ -60,6 +62,22 @@ export function describeCoverage(coverage: Coverage): string {
   ]
     .map((line) => `flyball: ${line}\n`)
     .join('');
+}
+
+/** The last line of a brief run: its `status`, its denials and the hosts that were not governed. '' without calls. */
+export function describeBriefEnd(
+  status: string,
+  usage: readonly UsageRow[],
+  { otherHosts }: Coverage,
+): string {
+  if (countGovernedCalls(usage) === 0) return '';
+  const denied = usage.reduce((sum, { refused }) => sum + refused, 0);
+  const parts = [
+    status,
+    denied > 0 && `${count(denied, 'call', 'calls')} denied`,
+    otherHosts.length > 0 && `not governed: ${abbreviateList(otherHosts.map(labelOf), MAX_BRIEF_NAMES)}`,
+  ];
+  return `${parts.filter(Boolean).join('; ')}\n`;
 }
 
 /** Returns the reason why the run fails `--require-governed`, or undefined if it passes. */

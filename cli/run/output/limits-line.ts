@@ -8,7 +8,6 @@ import { toPrintable } from '../../../lib/runtime/printable.ts';
 import type { SettingsOf } from '../../../lib/runtime/settings.ts';
 import { agentLabels } from '../../../sidecar/settings/agent-labels.ts';
 import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
-import type { Terminal } from '../../command/command.ts';
 import type { SummaryForm } from '../../local-sidecar/output/summary.ts';
 import { isFlagPolicy } from '../../policy/flag-policy-name.ts';
 import { count } from '../../policy/load-words.ts';
@@ -26,10 +25,10 @@ const MAX_LINE = 512;
  */
 export function announceLimits(
   settings: RunLimits & { readonly summary: SummaryForm },
-  terminal: Pick<Terminal, 'err'>,
+  print: (line: string) => void,
 ): (policies: readonly Policy[]) => void {
   return (policies) => {
-    if (settings.summary === 'text') terminal.err(describeLimits(settings, policies));
+    if (settings.summary === 'text') print(describeLimits(settings, policies));
   };
 }
 

@@ -21,6 +21,7 @@ import type { LeftoverProcess } from '../observe/leftover-processes.ts';
 import {
   type Coverage,
   countGovernedCalls,
+  describeBriefEnd,
   describeCoverage,
   findCoverageFailure,
   withoutOwnHosts,
@@ -31,6 +32,7 @@ import { describeUngoverned } from './ungoverned.ts';
 type RunRequest = {
   readonly settings: {
     readonly summary: SummaryForm | 'github';
+    readonly quiet: boolean;
     readonly state: string | undefined;
     readonly requireGoverned: boolean;
     readonly upstreams: NamedUpstreams | undefined;
@@ -46,6 +48,8 @@ type RunRequest = {
 type EndedRun = {
   readonly end: ChildEnd;
   readonly heading: string;
+  /** The line that replaces the usage table. Set only for a brief run. */
+  readonly briefStatus: string | undefined;
   readonly capture: CaptureMode;
   /** The known agent that the command starts, if any. */
   readonly agent: Client | undefined;
@@ -85,13 +89,17 @@ export async function reportEnd(request: RunRequest, run: EndedRun): Promise<num
   };
   const style = errStyle(terminal);
   const wrap = (messages: string): string => wrapMessages(messages, style.columns);
-  const summary =
-    usage === undefined ? wrap(SIDECAR_GONE) : renderSummary(form, { usage, plans }, ending, style);
+  const shown = withoutOwnHosts(coverage, run.agent?.ownHosts);
+  const summarize = (rows: readonly UsageRow[]): string =>
+    run.briefStatus === undefined
+      ? renderSummary(form, { usage: rows, plans }, ending, style)
+      : describeBriefEnd(run.briefStatus, rows, shown);
+  const summary = usage === undefined ? wrap(SIDECAR_GONE) : summarize(usage);
   const coverageChange =
     toolCoverage && run.matches?.toolCoverage.hasTools ? await recordToolCoverage(request, toolCoverage) : '';
   const remarks =
-    coverageChange +
-    describeGaps(request, run, withoutOwnHosts(coverage, run.agent?.ownHosts)) +
+    (run.briefStatus === undefined ? coverageChange : '') +
+    describeGaps(request, run, shown) +
     describeLeftoverProcesses(leftoverProcesses);
   const verdict = failure === undefined ? '' : `flyball run: --require-governed: ${failure}\n`;
   terminal.err(form === 'text' ? summary + wrap(remarks) : summary);
@@ -110,7 +118,8 @@ async function recordToolCoverage(
   coverage: ToolCoverage,
 ): Promise<string> {
   const folder = stateFolderOf({ settings, env: terminal.env });
-  if (folder !== undefined && !(await updateSavedCoverage(folder, coverage))) return '';
+  const change = folder === undefined ? undefined : await updateSavedCoverage(folder, coverage);
+  if (change === 'same' || (change === 'first' && settings.quiet)) return '';
   const hint = folder === undefined ? '' : ' (shown when it changes, and by flyball doctor)';
   return `flyball: tool coverage${hint}:\n${describeToolCoverage(coverage, MAX_LISTED_TOOLS)}`;
 }
@@ -118,17 +127,27 @@ async function recordToolCoverage(
 /** Describes ungoverned traffic and rules without effect, for display below the usage table. */
 function describeGaps(
   { settings, rest, terminal }: RunRequest,
-  { usage, capture, agent, matches }: EndedRun,
+  { usage, capture, agent, matches, briefStatus }: EndedRun,
   coverage: Coverage,
 ): string {
   const { upstreams, join } = settings;
   const command = { words: rest, env: terminal.env, upstreams, isJoined: join !== undefined, capture };
+  const isBrief = briefStatus !== undefined;
   // A bypass has its own, more specific hint.
   // A known agent that contacted only its own hosts was simply not used.
   const isUnused = capture === 'all' && settings.baseUrls !== 'override' && coverage.otherHosts.length === 0;
-  const needsHint = usage !== undefined && coverage.bypasses.length === 0 && !(agent && isUnused);
+  const needsHint =
+    usage !== undefined && coverage.bypasses.length === 0 && !((agent || isBrief) && isUnused);
   const hint = needsHint ? describeUngoverned(command, usage) : '';
-  return hint + describeCoverage(coverage) + (matches?.toolPatterns.describe() ?? '');
+  if (isBrief) {
+    // Always-on policies are for all agents, so one run need not match them. After a call, the last line has the hosts.
+    const otherHosts = coverage.governedCalls === 0 ? coverage.otherHosts : [];
+    return hint + describeCoverage({ ...coverage, otherHosts, unmatchedPolicies: [] });
+  }
+  const unmatchedPolicies = settings.quiet ? matches?.unexpectedlyUnmatched() : coverage.unmatchedPolicies;
+  return (
+    hint + describeCoverage({ ...coverage, unmatchedPolicies }) + (matches?.toolPatterns.describe() ?? '')
+  );
 }
 
 function findRequireFailure(coverage: Coverage, usage: EndedRun['usage']): string | undefined {

@@ -5,7 +5,6 @@ import type { CaptureMode } from '../../capture/capture-setting.ts';
 import type { Terminal } from '../../command/command.ts';
 import { describeUnclearProviders } from '../../local-sidecar/environment.ts';
 import { describeEscapes } from '../../local-sidecar/outer-sidecars.ts';
-import type { SummaryForm } from '../../local-sidecar/output/summary.ts';
 import type { AlwaysOnRun } from '../always-on.ts';
 import type { Remarks } from '../command-setup.ts';
 import type { CommandGovernor } from '../governor-types.ts';
@@ -13,24 +12,23 @@ import { describeIdleToolRules } from './idle-tool-rules.ts';
 
 type StartingRun = {
   readonly settings: SidecarSettings & {
-    readonly summary: SummaryForm | 'github';
     readonly join: URL | undefined;
   };
   readonly terminal: Pick<Terminal, 'env'>;
   readonly alwaysOn?: AlwaysOnRun;
+  /** If false, only warnings are printed. */
+  readonly hasNotes: boolean;
 };
 
-/** Returns the lines to print. Notes are included only if the summary is text. */
+/** Returns the lines to print. */
 export function describeStart(
-  { settings, terminal: { env }, alwaysOn }: StartingRun,
+  { settings, terminal: { env }, alwaysOn, hasNotes }: StartingRun,
   governor: Extract<CommandGovernor, { kind: 'found' }>,
   capture: CaptureMode,
   remarks: readonly Remarks[],
 ): string {
   return (
-    (settings.summary === 'text' ? remarks.flatMap(({ notes }) => notes) : [])
-      .map((note) => `flyball: ${note}\n`)
-      .join('') +
+    (hasNotes ? remarks.flatMap(({ notes }) => notes) : []).map((note) => `flyball: ${note}\n`).join('') +
     describeIdleToolRules(governor.policies, settings, governor.providers, env) +
     describeUnclearProviders(env, settings.upstreams, settings.join === undefined ? capture : 'joined') +
     governor.warnings +

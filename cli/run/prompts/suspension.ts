@@ -12,7 +12,7 @@ import { attempt } from '../../../core/common/attempt.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import type { Terminal } from '../../command/command.ts';
 import { isInBackground } from '../../command/proc-stat.ts';
-import { readsSingleKeys } from '../../terminal/drawn-terminal.ts';
+import { STDERR_DEVICE } from '../../terminal/terminal-device.ts';
 
 /** The borrowed terminal. */
 export type Prompt = {
@@ -199,6 +199,6 @@ function readReply(signal: AbortSignal): Promise<Reply> {
 async function waitForTerminal(signal: AbortSignal): Promise<void> {
   for (let step = 0; step < SETTLE_STEPS; step++) {
     await delay(SETTLE_STEP_MS, undefined, { signal });
-    if (!readsSingleKeys()) return;
+    if (!(await STDERR_DEVICE.readsSingleKeys())) return;
   }
 }

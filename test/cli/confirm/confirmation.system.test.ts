@@ -22,7 +22,7 @@ beforeEach(async () => {
 });
 afterEach(() => folder.remove());
 
-const CODE = /the code (\w{5}-\w{5})/;
+const CODE = /(?:the code|code, it is) (\w{5}-\w{5})/;
 const resume = (input: string) => flyball(['resume', '--everything'], { env, input });
 
 async function serveOnTerminal() {
@@ -70,7 +70,7 @@ it('an agent cannot lift its stop or find the code in any variable, file or resp
     console.log('status ' + (await fetch(process.env.OPENAI_BASE_URL + '/models')).status);`;
   const { out } = await startOnTerminal(runWords(folder.pathOf('p.yaml'), [], nodeCommand(script)), env)
     .finished;
-  expect(out).toMatch(/the code [\s\S]*status 403/);
+  expect(out).toMatch(/code, it is [\s\S]*status 403/);
   const files = readdirSync(folder.path, { recursive: true, withFileTypes: true }).filter((each) =>
     each.isFile(),
   );

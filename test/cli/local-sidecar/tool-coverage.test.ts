@@ -71,8 +71,8 @@ it('keeps the latest coverage of the last 16 agents', async () => {
   const folder = temporaryFolder();
   for (let at = 0; at < 17; at++) await updateSavedCoverage(folder, { ...EMPTY, agent: `a${at}` });
   const changed = { ...EMPTY, agent: 'a9', removedProviderTools: ['web_search'] };
-  expect(await updateSavedCoverage(folder, changed)).toBe(true);
-  expect(await updateSavedCoverage(folder, changed)).toBe(false);
+  expect(await updateSavedCoverage(folder, changed)).toBe('changed');
+  expect(await updateSavedCoverage(folder, changed)).toBe('same');
   expect(readSavedCoverage(folder)).toHaveLength(16);
   expect(readSavedCoverage(folder).filter(({ agent }) => ['a0', 'a9'].includes(agent))).toEqual([changed]);
 });
@@ -86,5 +86,5 @@ it.each([
 });
 
 it('treats the coverage as new if it cannot be saved', async () => {
-  expect(await updateSavedCoverage(folderOf({ file: '' }).pathOf('file'), EMPTY)).toBe(true);
+  expect(await updateSavedCoverage(folderOf({ file: '' }).pathOf('file'), EMPTY)).toBe('first');
 });

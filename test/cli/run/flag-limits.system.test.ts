@@ -113,7 +113,10 @@ it('a top-up applies only to the selected run, and a killed run is not listed', 
     process.on('SIGUSR2', async () => console.log('again', await ask(), 'done'));
     console.log(await ask(), await ask(), await ask(), 'pids', parent, process.pid, 'ready');`;
   const start = async () => {
-    const running = startOnTerminal(wordsOf(`--budget ${TWO_CALLS}`, script), env);
+    const running = startOnTerminal(wordsOf(`--budget ${TWO_CALLS}`, script), {
+      ...env,
+      FLYBALL_QUIET: 'false',
+    });
     onTestFinished(() => running.stop('SIGKILL'));
     const screen = await running.printed('ready');
     const [, code, pid, child] = /the code (\S+).*429 pids (\d+) (\d+)/s.exec(screen) ?? [];

@@ -24,7 +24,7 @@ const post = (variable: string, path: string, body: object): string => `
     body: JSON.stringify(${JSON.stringify(body)}) }).then((response) => response.text());`;
 const OFFER = post('OPENAI_BASE_URL', '/responses', { model: 'gpt-5-mini', input: 'hello', tools: TOOLS });
 
-it('a run prints the coverage once, and the doctor shows it without changing its findings', async () => {
+it('a run prints the coverage when it has changed, and the doctor shows it without changing its findings', async () => {
   const flags = [...STARTER, '--state', temporaryFolder(), '--agent', 'coder'];
   const diagnose = (...more: string[]) =>
     invoke(doctor, [...flags, '--port', '0', '--health-port', '0', ...more]);
@@ -34,6 +34,8 @@ it('a run prints the coverage once, and the doctor shows it without changing its
     "  action:MakePayments, action:ChangeAccess, action:DeleteData: none of the\n    agent's tools\n" +
     '  action:Push: all calls of git_push\n' +
     '  Provider-run tools that a rule removed from requests: web_search\n';
+  const first = await run(OFFER.replace('git_push', 'list'), flags).finished;
+  expect(first.err).not.toMatch(/tool coverage|no call matched/);
   expect((await run(OFFER, flags).finished).err).toContain(lines);
   // A run without tools must not replace the saved coverage.
   for (const script of ['0', OFFER])

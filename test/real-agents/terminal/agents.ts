@@ -25,6 +25,8 @@ export type TerminalAgent = ClientSetup & {
   readonly command: readonly [string, ...string[]];
   /** Matches the screen once the agent accepts a prompt. */
   readonly ready: RegExp;
+  /** Whether a run shows its messages in the agent's status line instead of a banner. */
+  readonly hasStatusLine?: true;
   /** What to enter to end it. */
   readonly quit: string;
   /** A shell line that starts its background server, if using the agent does not. It ends once the server is ready. */
@@ -69,6 +71,7 @@ export const CLAUDE_CODE: TerminalAgent = {
     }),
   },
   ready: /^❯/m,
+  hasStatusLine: true,
   quit: '/exit',
   startServer: 'claude --bg',
   toServer: ['Left', 'Enter'],

@@ -54,7 +54,9 @@ try {
   const decide = async (id: string, verdict: string, effect: string | RegExp) => {
     const hasRun = (): boolean => existsSync(workstation.folder.pathOf(`home/project/${id}`));
     const banner = new RegExp(
-      `^flyball: .* is waiting for approval.*touch ${id}.*Ctrl-Z to decide.*working-${id}`,
+      setup.agent.hasStatusLine
+        ? `working-${id}.*\n +flyball: .* is waiting for approval.*Ctrl-Z to decide`
+        : `^flyball: .* is waiting for approval.*touch ${id}.*Ctrl-Z to decide.*working-${id}`,
       's',
     );
     await submit(window, `question-${id}`, async () => banner.test(await window.screen()));

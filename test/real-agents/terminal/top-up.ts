@@ -16,6 +16,9 @@ const MAX_QUESTIONS = 9;
 const USE_CTRL_Z = /denied a call; Ctrl-Z to top up/;
 const USE_COMMAND = /during this run: (flyball budget add \S+ AMOUNT --pid \d+)/;
 
+const ADDED_IN_BANNER = /^flyball: \S+ added \$2\.00/;
+const ADDED_IN_STATUS_LINE = /^ +flyball: \S+ added \$2\.00.*\n +flyball: this run cost .* left/m;
+
 export function ignoresCtrlZ({ command }: TerminalAgent): boolean {
   return clientOfWord(command[0])?.ignoresCtrlZ === true;
 }
@@ -40,8 +43,8 @@ export async function playTopUp(workstation: Workstation): Promise<void> {
   );
   if (add === undefined) await addAtPrompt(run.window);
   else await addInOtherTerminal(workstation, run.window, add);
-  // The confirmation reaches the top row only once the agent has the terminal again.
-  await run.window.waitFor(/^flyball: \S+ added \$2\.00/);
+  // The confirmation reaches the top row, or the status line, only once the agent has the terminal again.
+  await run.window.waitFor(workstation.agent.hasStatusLine ? ADDED_IN_STATUS_LINE : ADDED_IN_BANNER);
   await run.ask();
   const { exchanges } = workstation.internet.provider;
   const asked = exchanges.filter(({ conversation }) => lastQuestionOf(conversation) === 'again-1');

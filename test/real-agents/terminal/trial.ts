@@ -8,6 +8,7 @@ import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts'
 import { PUBLIC_ADDRESS } from '../../cli/capture/internet.ts';
 import { type Counts, countedIn, servedBy } from '../capture/trial.ts';
 import type { TerminalAgent } from './agents.ts';
+import { findUnknownExemptions } from './exemptions.ts';
 import { type CeilingOptions, playPlanCeiling } from './plan-ceiling.ts';
 import { type RunSummary, runLine, type Session, startSession } from './session.ts';
 import { SIGN_INS } from './subscriptions.ts';
@@ -145,6 +146,7 @@ async function playSteps(agent: TerminalAgent, installed: string): Promise<Termi
     cells[situation] = skipped ?? (failures.length > 0 ? 'FAILED' : toCell(success, agent));
     if (failures.length > 0) break;
   }
+  if (failures.length === 0) failures = await findUnknownExemptions(workstation);
   await workstation.close();
   return { cells, failures };
 }

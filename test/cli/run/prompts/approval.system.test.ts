@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { findFreePort } from '../../../../examples/processes/free-port.ts';
 import type { TerminalWindow } from '../../../real-agents/terminal/tmux.ts';
 import { policyOf } from '../../../sidecar/governed.ts';
-import { enter, PROMPT_CODE, startRun } from './shell-run.ts';
+import { enter, PROMPT_CODE, startRun, withCode } from './shell-run.ts';
 
 const policy = policyOf(
   ['{name: calls, unit: Requests, rates: [{limit: 1M, window: 1s}]}'],
@@ -100,7 +100,7 @@ it('a budget request takes an amount, and no top-up prompt follows it', async ()
 });
 
 it("nothing is approved by input that was typed ahead, by an earlier prompt's code or by the run's code", async () => {
-  const { window, start, openPrompt } = await startRun('--policies p.yaml', { policy });
+  const { window, start, openPrompt } = await startRun('--policies p.yaml', { policy, toLine: withCode });
   const id = await push(window);
   const earlier = await openPrompt();
   await window.press('C-c');

@@ -12,6 +12,9 @@ export const AGENT = `node ${join(import.meta.dirname, 'screen-agent.ts')}`;
 /** Matches the code of the last question on the screen. */
 export const PROMPT_CODE = /^.*(?:such as: 2|Type "y) (\w{5})/s;
 
+/** Makes a run print its confirmation code at its start. */
+export const withCode = (run: string): string => `FLYBALL_QUIET=false ${run}`;
+
 export async function enter(window: TerminalWindow, line: string): Promise<void> {
   await window.type(line);
   await window.press('Enter');

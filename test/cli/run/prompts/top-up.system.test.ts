@@ -2,7 +2,7 @@
 
 import { chmodSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { AGENT, enter, PROMPT_CODE, startRun } from './shell-run.ts';
+import { AGENT, enter, PROMPT_CODE, startRun, withCode } from './shell-run.ts';
 
 it.each([
   ['a budget for the run', '0.3'],
@@ -33,7 +33,7 @@ it('the warning at 80 % is drawn over the running agent, and is not repeated aft
   expect(await window.waitFor('usage summary')).not.toMatch(/cleared.*83 %/s);
 });
 
-it('the command in the denial works in another terminal, and makes the run show its code again', async () => {
+it('the command in the denial works in another terminal, and makes the run show its code', async () => {
   // A script cannot lend its terminal, so the denial does not offer Ctrl-Z.
   const { window, call, spend, openShell } = await startRun(
     '--budget 0.3',
@@ -52,7 +52,7 @@ it('the command in the denial works in another terminal, and makes the run show 
 });
 
 it("an agent cannot top up by command, nor by typing an earlier prompt's code or the run's code", async () => {
-  const { window, start, call, spend, openPrompt } = await startRun('--budget 0.3');
+  const { window, start, call, spend, openPrompt } = await startRun('--budget 0.3', { toLine: withCode });
   await spend();
   await window.type('r');
   await window.waitFor('own top-up: 125');

@@ -59,13 +59,13 @@ try {
   await ask('Update its tests', 'The tests are updated.');
   await submit(window, 'Now the docs', async () => (await window.screen()).includes('Budget used up'));
   const still = frames.length;
-  await record(/^flyball: \S+ denied a call; Ctrl-Z to top up/, 3);
+  await record(/^ +flyball: \S+ denied a call; Ctrl-Z to top up/m, 3);
   await window.press('C-z');
   const [, topUp = ''] = /such as: (2 \w+)/.exec(await record(/to go to the shell\. *\n>/, 3)) ?? [];
   await window.type(topUp);
   await record(`> ${topUp}`, 1);
   await window.press('Enter');
-  await record(/^flyball: \S+ added \$2\.00/, 2);
+  await record(/^ +flyball: \S+ added \$2\.00/m, 2);
   await ask('Continue', 'The docs are updated.');
   await submit(window, agent.quit, async () => (await window.screen()).includes('usage summary'));
   const output = (await record(/usage summary.*\n\$/s, 4)).match(EXCERPTS) ?? [];

@@ -1,0 +1,101 @@
+// Decides how much a run prints, and shows its status while the command runs.
+
+import { isatty } from 'node:tty';
+import { boolean } from '../../../lib/runtime/setting-parsers.ts';
+import type { Sidecar } from '../../../sidecar/start/sidecar.ts';
+import { findAgent, fromProgram } from '../../capture/started-program.ts';
+import type { Terminal } from '../../command/command.ts';
+import { DrawnTerminal } from '../../terminal/drawn-terminal.ts';
+import type { RunStatus } from '../../terminal/overlay.ts';
+import type { AlwaysOnRun } from '../always-on.ts';
+import { type ClaudeStatusLine, openStatusLine } from '../clients/claude-status-line.ts';
+import type { StartedCommand } from '../clients/client-setup.ts';
+import { givenLimitFlags } from '../flag-limits/flags.ts';
+import { readRunStatus } from './run-status.ts';
+
+export const QUIET = {
+  env: 'FLYBALL_QUIET',
+  parser: boolean(),
+  default: 'true',
+  doc: "Print one line at each end of an always-on run, show the confirmation code only when it is needed, and use the agent's status line or the window title. If false, every run prints its notes, its code and its full summary: docs/reference/command-line.md#what-a-run-shows.",
+} as const;
+
+/** With any of these settings or a limit flag, the user has set up this particular run, and gets the full report. */
+const OWN_SETTINGS = ['policies', 'join', 'summary', 'requireGoverned'];
+
+/** The first arguments with which a known agent is certain to start a conversation. */
+const SESSION_START = /^(?:|--model|--continue|--resume|resume)$/;
+
+type DisplayedRun = {
+  readonly settings: { readonly quiet: boolean; readonly join: unknown; readonly control: unknown };
+  readonly given: ReadonlyMap<string, string>;
+  readonly rest: readonly string[];
+  readonly terminal: Terminal;
+  readonly alwaysOn?: AlwaysOnRun;
+};
+
+export class RunDisplay {
+  /** The terminal for all messages until `end`. */
+  readonly terminal: Terminal;
+  /** Whether the run prints only its warnings, and one line at each end. */
+  readonly isBrief: boolean;
+  readonly #run: DisplayedRun;
+  readonly #screen: DrawnTerminal;
+  #sidecar: Sidecar | undefined;
+  #statusLine: ClaudeStatusLine | undefined;
+  /** The first line of a brief run, until it is printed. */
+  #firstLine: string | undefined;
+
+  constructor(run: DisplayedRun) {
+    const { settings, given, terminal, alwaysOn } = run;
+    const hasOwnSettings = givenLimitFlags(given).length > 0 || OWN_SETTINGS.some((name) => given.has(name));
+    this.isBrief = settings.quiet && alwaysOn?.folder !== undefined && !hasOwnSettings;
+    this.#run = run;
+    this.#screen = new DrawnTerminal(terminal);
+    this.terminal = this.#screen.wrap(terminal);
+  }
+
+  /** Prints the line that names the limits. A brief run delays it, and prints its balance instead if it has one. */
+  announce(limits: string): void {
+    if (this.isBrief) this.#firstLine = limits;
+    else this.terminal.err(limits);
+  }
+
+  /** Call just before the command starts. Returns the command to start, which may have gained a status line. */
+  start(command: StartedCommand, sidecar: Sidecar | undefined): StartedCommand {
+    const { settings, rest, terminal } = this.#run;
+    // A joined sidecar or a control plane has balances that this process does not know.
+    this.#sidecar = (settings.join ?? settings.control) === undefined ? sidecar : undefined;
+    const status = this.isBrief ? this.status() : undefined;
+    if (status !== undefined) this.#firstLine = `${status.text}\n`;
+    if (!terminal.isErrOnScreen()) return command;
+    if (settings.quiet && isatty(0) && isatty(1) && findAgent(rest) !== undefined) {
+      this.#statusLine = openStatusLine(command);
+      if (SESSION_START.test(fromProgram(rest)[1] ?? '')) this.printFirstLine();
+    }
+    this.#screen.start({
+      isIdle: () => !sidecar?.openCalls,
+      status: () => this.status(),
+      statusLine: this.#statusLine,
+      isBannerOnly: !settings.quiet,
+    });
+    return { ...command, words: this.#statusLine?.words ?? command.words };
+  }
+
+  /** Prints the delayed line, at most once. Call it for each call, so that a command without calls prints nothing. */
+  printFirstLine(): void {
+    if (this.#firstLine !== undefined) this.#screen.sayOrDrop(this.#firstLine);
+    this.#firstLine = undefined;
+  }
+
+  /** The current figures, or the final ones after the sidecar has closed. */
+  status(): RunStatus | undefined {
+    return this.#sidecar && readRunStatus(this.#sidecar, Date.now());
+  }
+
+  /** Prints the buffered messages, and removes the status line. */
+  end(): void {
+    this.#screen.end();
+    this.#statusLine?.remove();
+  }
+}

@@ -1,0 +1,51 @@
+// The layout and escape sequences of a banner over a full-screen UI, and of the window title.
+
+import { toPrintable } from '../../lib/runtime/printable.ts';
+import { wrapLine } from '../command/wrap.ts';
+
+const MAX_LENGTH = 1_024;
+const MAX_ROWS = 4;
+
+export const CLEAR_TITLE = '\x1b]2;\x07';
+
+/** Splits a message into a few lines without control characters. */
+export function toLines(text: string): string[] {
+  return text
+    .trim()
+    .split('\n', MAX_ROWS)
+    .map((line) => toPrintable(line.trim(), MAX_LENGTH));
+}
+
+/** Wraps a message, and drops the rows that do not fit into a banner. */
+export function toRows(lines: readonly string[], columns: number): string[] {
+  return lines.flatMap((line) => wrapLine(line, columns)).slice(0, MAX_ROWS);
+}
+
+/** Truncates each long line after two rows with an ellipsis, so that it cannot displace the lines below it. */
+export function toPinnedRows(lines: readonly string[], columns: number): string[] {
+  return lines.flatMap((line) => {
+    const [first = '', ...rest] = wrapLine(line, columns);
+    return rest.length === 0 ? [first] : [first, toPrintable(rest.join(' '), columns)];
+  });
+}
+
+/**
+ * Fills the top rows in reverse video, and erases the rest of an earlier banner of `earlierRows`. The cursor and its
+ * attributes are saved and restored.
+ */
+export function toBanner(rows: readonly string[], columns: number, earlierRows: number): string {
+  const drawn = Array.from(
+    { length: Math.max(rows.length, earlierRows) },
+    (_, at) => `\x1b[${at + 1};1H${rows[at]?.padEnd(columns) ?? '\x1b[0m\x1b[K'}`,
+  );
+  return drawn.length === 0 ? '' : `\x1b7\x1b[0;7m${drawn.join('')}\x1b8`;
+}
+
+/**
+ * Sets the window title, or restores the previous one if `title` is undefined. `isSet` says whether the last call set
+ * one. A terminal without xterm's title stack gets an empty title back.
+ */
+export function toTitle(title: string | undefined, isSet: boolean): string {
+  if (title === undefined) return isSet ? `${CLEAR_TITLE}\x1b[23;2t` : '';
+  return `${isSet ? '' : '\x1b[22;2t'}\x1b]2;${title}\x07`;
+}

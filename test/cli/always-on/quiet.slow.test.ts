@@ -1,0 +1,65 @@
+// What a run prints under always-on policies.
+
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { createProvider, type Provider } from '../../../examples/provider/provider.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { folderOf } from '../../temporary-folder.ts';
+import { flyball, nodeCommand } from '../flyball.ts';
+
+const POLICY = policyOf([
+  '{name: all, unit: USD, per: [agent], budget: {limit: "5", period: Total}}',
+  '{name: loose, unit: USD, budget: {limit: "50", period: Total}}',
+  '{name: session, unit: USD, per: [session], budget: {limit: "1", period: Day}}',
+]);
+
+/** A call that costs $0.25. */
+const callAt = (base: string): string => `await (await fetch(${base} + '/chat/completions', {
+  method: 'POST', headers: {'content-type': 'application/json'},
+  body: JSON.stringify({model: 'gpt-5', messages: [{role: 'user', content: 'hi'}]}) })).text();`;
+const CALL = callAt('process.env.OPENAI_BASE_URL');
+
+let provider: Provider;
+let other: Provider;
+beforeAll(async () => {
+  [provider, other] = await Promise.all([
+    createProvider({ behaviour: { outputTokens: 25_000 } }),
+    createProvider(),
+  ]);
+});
+afterAll(() => Promise.all([provider.close(), other.close()]));
+
+function createMachine() {
+  const { path } = folderOf({ '.config/flyball/policies/p.yaml': POLICY });
+  const env = {
+    HOME: path,
+    XDG_STATE_HOME: path,
+    FLYBALL_ALWAYS_ON: undefined,
+    OPENAI_BASE_URL: provider.openaiBaseUrl,
+  };
+  return async (script: string, more = {}, flags: readonly string[] = []) =>
+    (
+      await flyball(['run', '--agent', 'coder', ...flags, '--', ...nodeCommand(script)], {
+        env: { ...env, ...more },
+      })
+    ).err;
+}
+
+it('a run prints nothing without a call, and otherwise the balance at each end', async () => {
+  const run = createMachine();
+  expect(await run('0')).toBe('');
+  await run(CALL);
+  expect(await run(CALL + CALL)).toBe(
+    'flyball: $4.75 of $5.00 left\nflyball: this run cost $0.50; $4.25 of $5.00 left\n',
+  );
+});
+
+it('a bypass is reported, even if no call was governed', async () => {
+  expect(await createMachine()(callAt(`'${other.openaiBaseUrl}'`))).toContain('warning: bypass at 127.0.0.1');
+});
+
+it.each([
+  [{ FLYBALL_QUIET: 'false' }, []],
+  [{}, ['--budget', '2']],
+])('a run with %j and %j prints its limits and its summary', async (env, flags) => {
+  expect(await createMachine()('0', env, flags)).toMatch(/limits: .*usage summary.*no call matched/s);
+});
