@@ -1,8 +1,8 @@
 // Formats approval requests for the sidecar's terminal and for command output.
 
+import { toLocalTime } from '../terminal/local-time.ts';
 import type { Approval, AskedQuestion, Question } from '../../core/approvals/approval.ts';
 import { shortenIds } from '../../core/call/short-ids.ts';
-import { toTimestamp } from '../../core/common/timestamp.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
@@ -70,12 +70,12 @@ export function describeVerdict(approval: Approval): string {
 /** Formats all details of a request as multi-line text. */
 export function describeApproval(approval: Approval): string {
   const { id, state, namespace, agent, user, shown, by, askedMs, answeredMs, untilMs } = approval;
-  const verdict = state === 'open' ? '' : `, decided ${toTimestamp(answeredMs)} by ${by}`;
+  const verdict = state === 'open' ? '' : `, decided ${toLocalTime(answeredMs)} by ${by}`;
   return [
     `${id}  ${state === 'used' ? 'approved' : state}  ${describeSubject(approval)}`,
     `  for agent ${agent} in ${namespace}, user ${shortenIds(user)}`,
     ...(shown === '' ? [] : [`  ${shown}`]),
-    `  requested ${toTimestamp(askedMs)}${verdict}, expires ${toTimestamp(untilMs)}`,
+    `  requested ${toLocalTime(askedMs)}${verdict}, expires ${toLocalTime(untilMs)}`,
   ]
     .map(toLine)
     .join('\n');

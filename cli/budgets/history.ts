@@ -1,5 +1,6 @@
 // The logic and output of `budget history`.
 
+import { toLocalTime } from '../terminal/local-time.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { namespaceOfBucket } from '../../core/budgets/budget-search.ts';
 import { describeKeys, describeReason, toEntries, toTotals } from '../../core/budgets/incident.ts';
@@ -11,7 +12,6 @@ import {
   type WriteOff,
   whyNotCounted,
 } from '../../core/budgets/write-off.ts';
-import { toTimestamp } from '../../core/common/timestamp.ts';
 import { quoted } from '../../core/stops/target-words.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { EXIT } from '../command/command.ts';
@@ -72,7 +72,7 @@ function toRows(entry: readonly HistoryRecord[]): string[][] {
       keys > 1 ? `${partsOfRule(bucket.ruleId).label} (${describeKeys(keys)})` : describeBucket(bucket);
     const total = [budget, describeUnits(bucket.ruleId, units)];
     if (at > 0) return ['', '', '', ...total, '', ''];
-    const time = toTimestamp(atMs - (atMs % 1_000));
+    const time = toLocalTime(atMs);
     return [time, by, describeKind(first), ...total, first.incident ?? id, describeReason(entry)];
   });
 }

@@ -1,12 +1,14 @@
 // `flyball explain [ID]`: shows why a call was allowed, held or denied.
 
+import { toLocalTime } from '../terminal/local-time.ts';
+import { describeAllowance, describeAmount } from '../../core/page/amount-words.ts';
 import { existsSync } from 'node:fs';
 import { isAdded } from '../../core/adaptive/added-rules.ts';
 import { UNKNOWN, UNREADABLE_MODEL } from '../../core/call/call.ts';
 import { totalInputTokens } from '../../core/call/counted-tokens.ts';
-import { toRoundedUsd } from '../../core/call/dollars.ts';
+import { toDollars } from '../../core/call/dollars.ts';
 import { toPartName } from '../../core/call/pod-name.ts';
-import { METERED_UNITS, UNITS } from '../../core/call/unit.ts';
+import { METERED_UNITS, UNITS, type Unit } from '../../core/call/unit.ts';
 import { PERIODS, periodWords } from '../../core/common/calendar.ts';
 import { toDuration } from '../../core/common/duration.ts';
 import { isUpstreamFailure, limitLabel, policyLabel } from '../../core/denial/denial.ts';
@@ -15,7 +17,6 @@ import { explainNumbers } from '../../core/denial/message.ts';
 import { PAUSED } from '../../core/denial/violation.ts';
 import { describeCause } from '../../core/page/denial-cause.ts';
 import { WEIGHTS } from '../../core/policy/priority.ts';
-import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { GUESS_FIX } from '../../core/prices/guess-words.ts';
 import { boolean, paths } from '../../lib/runtime/setting-parsers.ts';
 import { isDecisionId } from '../../sidecar/call/decision-id.ts';
@@ -30,7 +31,6 @@ import { describeBudgetNote } from '../terminal/budget-note-words.ts';
 import { CHECK_CONNECTION } from '../terminal/check-connection.ts';
 import { toJsonText } from '../terminal/json.ts';
 import { describeModelChange } from '../terminal/model-change-words.ts';
-import { toShownAmount } from '../terminal/shown-amount.ts';
 import { toCauseFacts } from './logged-cause.ts';
 
 /** The setting that `flyball explain` and `kubectl flyball explain` have in common. */
@@ -125,7 +125,7 @@ export function describeDecision(entry: LogEntry, { paint } = PLAIN): string {
     isUpstreamFailure(decision) ? 'failed at the upstream' : VERBS[decision.outcome],
   );
   const lines = [
-    `${decision.id}  ${new Date(decision.ts).toISOString()}`,
+    `${decision.id}  ${toLocalTime(decision.ts)}`,
     `${describeCall(decision)}: ${verb}${decision.class === '' ? '' : ` (${decision.class}, ${decision.reason})`}`,
     `by revision ${decision.revision}, for agent ${decision.agent} in ${decision.tenant}, ${decision.userVerified ? 'verified user' : 'user'} ${decision.user}, session ${decision.session}`,
   ];
@@ -227,13 +227,12 @@ function describeEnd({ decision, settle }: LogEntry): string {
 function describeLimit(limit: LimitLine, { priceGuessed, pod }: DecisionLine): string {
   const unit = UNITS.find((known) => known === limit.unit);
   const amount = (steps: number): string =>
-    `${unit === undefined ? steps : toShownAmount(unit, steps, [limit.remaining, limit.requested])} ${limit.unit}`;
+    unit === undefined ? `${steps} ${limit.unit}` : describeAmount(unit, steps, [limit.remaining, limit.requested]);
   const parts = limit.per.split(',').map((part) => toPartName(part, pod));
   const key = limit.per === '' ? 'one bucket for all calls' : `per ${parts.join()}`;
-  const quota = `${unit === undefined ? limit.quota : toAmountOf(unit, limit.quota)} ${limit.unit}`;
   const name = limitLabel(policyLabel({ namespace: limit.namespace, name: limit.policy }), limit.limit);
   if (limit.limit.endsWith(PAUSED)) return `limit ${name}: calls to the upstream are paused`;
-  const bound = `limit ${name}: ${quota} ${windowWords(limit)} (${key})`;
+  const bound = `limit ${name}: ${unit === undefined ? amount(limit.quota) : describeQuota(unit, limit)} (${key})`;
   if (unit === 'ArgumentSum') return `${bound}; arguments and their sums are not recorded`;
   // Omit the amounts if both are 0. In that case the call's cost in this unit was unknown, so the remaining amount was
   // not read.
@@ -255,10 +254,11 @@ function describeCauses(limit: LimitLine, decision: DecisionLine): string[] {
   return explainNumbers({ ...limit, unit }).map((sentence) => `  ${sentence}`);
 }
 
-function windowWords({ windowSeconds, period }: LimitLine): string {
+/** A budget is "per day" instead of "for today", because the decision may be old. */
+function describeQuota(unit: Unit, { quota, windowSeconds, period }: LimitLine): string {
   const known = PERIODS.find((name) => name === period);
-  if (known !== undefined) return periodWords(known);
-  return windowSeconds === 0 ? 'concurrently' : `per ${windowSeconds} s`;
+  const allowance = describeAllowance({ unit, quota, per: [], windowSeconds: known ? 0 : windowSeconds });
+  return known ? `${allowance} ${periodWords(known)}` : allowance;
 }
 
 function describeSettle(settle: SettleLine): string {
@@ -270,7 +270,7 @@ function describeSettle(settle: SettleLine): string {
   const source = settle.estimated ? ` (estimated: ${cause})` : '';
   const reason = settle.reason === '' ? '' : ` (${settle.reason})`;
   const cut = settle.cut ? '; the response was truncated at that cap' : '';
-  return `ended ${settle.outcome} with status ${settle.status}${reason} after ${settle.durationMs} ms: ${tokens}, ${settle.priceGuessed ? '~' : ''}${toRoundedUsd(settle.costMicros)} USD${source}${cut}`;
+  return `ended ${settle.outcome} with status ${settle.status}${reason} after ${settle.durationMs} ms: ${tokens}, ${settle.priceGuessed ? '~' : ''}${toDollars(settle.costMicros)}${source}${cut}`;
 }
 
 function notSettled({ outcome, reason }: DecisionLine): string {

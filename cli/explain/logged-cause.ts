@@ -1,5 +1,6 @@
 // Reads the cause of a denial from its line in the decision log.
 
+import { waitCausesOf } from '../../core/denial/violation.ts';
 import { UNITS } from '../../core/call/unit.ts';
 import type { Reason, Violation } from '../../core/denial/denial.ts';
 import type { CauseFacts } from '../../core/page/denial-cause.ts';
@@ -45,6 +46,7 @@ function toViolation(line: LimitLine): Violation | undefined {
       windowSeconds,
       remaining,
       requested,
+      ...waitCausesOf(line),
       ...(period && { period }),
     }
   );

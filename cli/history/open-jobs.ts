@@ -1,9 +1,9 @@
 // Prints the background responses and batches whose usage is not known yet.
 
+import { toLocalTime } from '../terminal/local-time.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import type { Correction } from '../../core/budgets/correction.ts';
 import { toDollars, usdColumn } from '../../core/call/dollars.ts';
-import { toTimestamp } from '../../core/common/timestamp.ts';
 import type { OpenJob } from '../../core/late/open-job.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import type { OutputStyle } from '../command/output-style.ts';
@@ -26,7 +26,7 @@ export function describeOpenJobs(jobs: readonly OpenJob[], style: OutputStyle): 
       id,
       hasNamespaces ? `${namespace}/${agent}` : agent,
       model,
-      toTimestamp(startedMs),
+      toLocalTime(startedMs),
       format(spendMicros),
     ]);
   const table = tableLines(

@@ -1,5 +1,6 @@
 // `flyball usage`: shows spending history and budget usage. Both persist across restarts.
 
+import { toLocalTime } from '../terminal/local-time.ts';
 import { isDone } from '../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { isNamed } from '../../core/budgets/budget-search.ts';
@@ -215,7 +216,7 @@ function amountColumn(
 
 function describeEnd(record: UsageRecord): string {
   const endMs = record.idleEnd?.atMs ?? record.periodEndMs;
-  if (Number.isFinite(endMs)) return new Date(endMs).toISOString();
+  if (Number.isFinite(endMs)) return toLocalTime(endMs);
   return belongsToRun(record) ? 'end of run' : 'forever';
 }
 

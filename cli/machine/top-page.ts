@@ -1,5 +1,6 @@
 // Renders agents and limits for `top`.
 
+import { toDuration } from '../../core/common/duration.ts';
 import { toDollars, toRoundedUsd, type UsdFormat, usdColumn } from '../../core/call/dollars.ts';
 import { toPartName } from '../../core/call/pod-name.ts';
 import { limitLabel } from '../../core/denial/denial.ts';
@@ -122,11 +123,7 @@ export function boundOf({ unit, windowSeconds, period }: ShareBound): string {
 
 function resetOf({ resetSeconds }: LimitView): string {
   if (resetSeconds === null) return 'never';
-  if (resetSeconds === 0) return '-';
-  if (resetSeconds < 600) return `${resetSeconds} s`;
-  return resetSeconds < 7_200
-    ? `${Math.ceil(resetSeconds / 60)} min`
-    : `${Math.ceil(resetSeconds / 3_600)} h`;
+  return resetSeconds === 0 ? '-' : toDuration(1_000 * resetSeconds);
 }
 
 function windowOf(seconds: number): string {

@@ -1,6 +1,6 @@
 // The `stop`, `resume` and `stops` commands.
 
-import { toTimestamp } from '../../core/common/timestamp.ts';
+import { toLocalTime } from '../terminal/local-time.ts';
 import { namespaceOfStop } from '../../core/page/causes.ts';
 import type { StopTarget } from '../../core/policy/stop-rule.ts';
 import { findUnknownAction } from '../../core/policy/tool-list.ts';
@@ -268,7 +268,7 @@ function placeOf({ kind }: Target): string {
 }
 
 function toRow({ atMs, by, kind, target, untilMs, reason, recoveredAtMs }: StopAction): string[] {
-  const until = Number.isFinite(untilMs) ? toTimestamp(untilMs) : '-';
-  const act = recoveredAtMs === undefined ? kind : `${kind} (recovered ${toTimestamp(recoveredAtMs)})`;
-  return [toTimestamp(atMs), by, act, describeTarget(target), until, reason];
+  const until = Number.isFinite(untilMs) ? toLocalTime(untilMs) : '-';
+  const act = recoveredAtMs === undefined ? kind : `${kind} (recovered ${toLocalTime(recoveredAtMs)})`;
+  return [toLocalTime(atMs), by, act, describeTarget(target), until, reason];
 }

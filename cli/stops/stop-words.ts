@@ -1,6 +1,6 @@
 // Formats stops for messages.
 
-import { toTimestamp } from '../../core/common/timestamp.ts';
+import { toLocalTime } from '../terminal/local-time.ts';
 import type { StopTarget } from '../../core/policy/stop-rule.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
 import { targetAsFlags, targetInWords } from '../../core/stops/target-words.ts';
@@ -18,9 +18,9 @@ export function toTargetFlags(target: StopTarget): string {
   return toPrintable(targetAsFlags(target), MAX_LINE);
 }
 
-/** Formats a stop, such as `agent coder is stopped by ann until 2027-01-31T18:00:00Z: it loops`. */
+/** Formats a stop, such as `agent coder is stopped by ann until 2027-01-31 18:00:00 UTC+1: it loops`. */
 export function describeStop({ target, by, untilMs, reason }: StopAction): string {
-  const until = Number.isFinite(untilMs) ? ` until ${toTimestamp(untilMs)}` : '';
+  const until = Number.isFinite(untilMs) ? ` until ${toLocalTime(untilMs)}` : '';
   const line = `${describeTarget(target)} is stopped by ${by}${until}${reason === '' ? '' : `: ${reason}`}`;
   return toPrintable(line, MAX_LINE);
 }

@@ -5,6 +5,6 @@ import type { Unit } from '../../core/call/unit.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 
 /** Formats an amount that is given in the unit's smallest step. Dollars are rounded as `toRoundedUsd` describes. */
-export function toShownAmount(unit: Unit, steps: number, beside: readonly number[] = []): string {
-  return unit === 'USD' ? toRoundedUsd(steps, beside) : String(toAmountOf(unit, steps));
+export function toShownAmount(unit: Unit, steps: number): string {
+  return unit === 'USD' ? toRoundedUsd(steps) : String(toAmountOf(unit, steps));
 }

@@ -53,6 +53,11 @@ export function tableLines(shape: TableShape, written: readonly Row[], style: Ou
   ];
 }
 
+/** Whether `tableLines` keeps every column beside the others at this width. */
+export function fitsSideBySide(shape: TableShape, rows: readonly Row[], columns: number): boolean {
+  return fitColumns(columnsOf(shape, rows), rows, columns).length === shape.head.length;
+}
+
 function columnsOf({ head, words, lastWords = 0 }: TableShape, rows: readonly Row[]): Column[] {
   return head.map((title, at) => {
     const kind = at < words ? 'word' : at < head.length - lastWords ? 'number' : 'lastWord';

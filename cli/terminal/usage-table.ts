@@ -1,6 +1,6 @@
 // Renders the usage summary (who spent what) as a table.
 
-import { MAX_ID_LENGTH } from '../../core/call/call.ts';
+import { MAX_ID_LENGTH, UNKNOWN } from '../../core/call/call.ts';
 import { toDollars, type UsdFormat, usdColumn } from '../../core/call/dollars.ts';
 import { type CacheAmounts, toCachedShare } from '../../core/history/cache-usage.ts';
 import { markGuess, toGuessNote } from '../../core/prices/guess-words.ts';
@@ -8,9 +8,9 @@ import { toSubscriptionNote } from '../../core/prices/subscription-words.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { sumUsage, type UsageRow, type UsageSum } from '../../sidecar/observe/records/usage-totals.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
-import { type OutputStyle, PLAIN } from '../command/output-style.ts';
+import { PLAIN } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';
-import { type TableShape, tableLines } from './table.ts';
+import { fitsSideBySide, type TableShape, tableLines } from './table.ts';
 
 type Column = {
   readonly title: string;
@@ -38,11 +38,16 @@ const NUMBERS: readonly Column[] = [
 ];
 
 const WORDS = ['agent', 'upstream', 'model or tool'];
-/** The columns that describe the last denied call. A call that a Shadow policy would have denied also counts. */
-const LAST_WORDS = ['last reason', 'flyball explain'];
 
-/** The width that a typical table needs for all of its columns, except those of the last denial. */
+/** The columns that a narrow table omits if they have only zeros. */
+const OPTIONAL = ['held', 'denied'];
+
+/** The width that a typical table needs for all of its columns. */
 const MIN_WIDE_COLUMNS = 100;
+
+type Grid = {
+  /** The lines above the table. */
+  readonly above?: readonly string[]; readonly shape: TableShape; readonly cells: readonly (readonly string[])[] };
 
 /** Maximum number of models listed in a footnote. */
 const MAX_NAMED = 3;
@@ -98,7 +103,7 @@ export function describeEquivalents(
 export function describeCacheLoss({ cacheLostMicros }: CacheAmounts): string[] {
   if (!cacheLostMicros) return [];
   return [
-    `Repeated prompt cache misses cost about ${toDollars(cacheLostMicros)}: see docs/guides/usage-and-web-ui.md#the-prompt-cache`,
+    `Repeated prompt cache misses cost about ${toDollars(cacheLostMicros)}: enable caching in the agent, and keep the start of its prompt unchanged.`,
   ];
 }
 
@@ -114,7 +119,7 @@ function describeEstimates({ estimatedCalls }: UsageSum): string[] {
   if (!estimatedCalls) return [];
   const calls = estimatedCalls === 1 ? '1 call' : `${estimatedCalls} calls`;
   return [
-    `~ includes an estimate for ${calls} without a full usage report: see docs/guides/usage-and-web-ui.md#estimates`,
+    `~ includes an estimate for ${calls} without a full usage report.`,
   ];
 }
 
@@ -129,54 +134,69 @@ function withoutFailures(rows: readonly UsageRow[]): UsageRow[] {
 /** Renders the table and its footnotes. Ends with a line break. */
 export function renderUsageTable(rows: readonly UsageRow[], style = PLAIN): string {
   if (withoutFailures(rows).length === 0) return 'No calls were made through flyball.\n';
-  const { shape, cells, notes } = toUsageTable(rows);
-  const agents = new Set(withoutFailures(rows).map(({ agent }) => agent));
-  const isCompact = agents.size === 1 && style.columns < MIN_WIDE_COLUMNS;
-  const lines = [
-    ...(isCompact ? compactLines(shape, cells, style) : tableLines(shape, cells, style)),
-    ...notes.flatMap((note) => wrapLine(note, style.columns)),
-  ];
+  const { notes, ...full } = toUsageTable(rows);
+  const usual = style.columns < MIN_WIDE_COLUMNS ? withNameAbove(full) : full;
+  const narrow = withNameAbove(withNameAbove(full));
+  const narrowest = withoutZeros(narrow);
+  const fits = (grid: Grid): boolean => fitsSideBySide(grid.shape, grid.cells, style.columns);
+  const { above = [], shape, cells } = [usual, narrow, narrowest].find(fits) ?? withJoinedNames(narrowest);
+  const wrap = (line: string): string[] => wrapLine(line, style.columns);
+  const lines = [...above.flatMap(wrap), ...tableLines(shape, cells, style), ...notes.flatMap(wrap)];
   return `${lines.join('\n')}\n`;
 }
 
-/** Renders the table of a single agent with its name above, which leaves room for the model beside the numbers. */
-function compactLines(
-  shape: TableShape,
-  cells: readonly (readonly string[])[],
-  style: OutputStyle,
-): string[] {
-  const agent = toPrintable(cells[0]?.[0] ?? '', MAX_ID_LENGTH);
-  // The totals row has its label in the first column, and no upstream.
-  const rows = cells.map(([label = '', upstream, ...rest]) => [upstream || label, ...rest]);
-  return [
-    ...wrapLine(`agent: ${agent}`, style.columns),
-    ...tableLines({ ...shape, head: shape.head.slice(1), words: shape.words - 1 }, rows, style),
-  ];
+/** Replaces the first column with a line above the table, if every row has the same name in it. */
+function withNameAbove(grid: Grid): Grid {
+  const { above = [], shape, cells } = grid;
+  const [title, ...head] = shape.head;
+  const name = cells[0]?.[0] ?? '';
+  // The last of several rows has the totals, whose label moves into the next column.
+  if (cells.slice(0, -1).some(([first]) => first !== name)) return grid;
+  return {
+    above: [...above, `${title}: ${toPrintable(name, MAX_ID_LENGTH)}`],
+    shape: { head, words: shape.words - 1 },
+    cells: cells.map(([label = '', next, ...rest]) => [next || label, ...rest]),
+  };
+}
+
+function withoutZeros({ shape, cells, ...rest }: Grid): Grid {
+  const isKept = (_: string, at: number): boolean =>
+    !OPTIONAL.includes(shape.head[at] ?? '') || cells.some((row) => row[at] !== '0');
+  return { ...rest, shape: { ...shape, head: shape.head.filter(isKept) }, cells: cells.map((row) => row.filter(isKept)) };
+}
+
+/** Joins the names into one column, where a long name gets its own line above its numbers. */
+function withJoinedNames({ shape: { head, words }, cells, ...rest }: Grid): Grid {
+  const join = (row: readonly string[]): string[] => [row.slice(0, words).filter(Boolean).join(', '), ...row.slice(words)];
+  return { ...rest, shape: { head: join(head), words: 1 }, cells: cells.map(join) };
+}
+
+function describeSubject({ subject, fromModel }: UsageRow): string {
+  if (fromModel) return `${subject} (requested by model)`;
+  return subject === UNKNOWN ? '(other calls)' : subject;
+}
+
+/** Returns a hint for each reason. A call that a Shadow policy would have denied also counts. */
+function describeDenials(rows: readonly UsageRow[]): string[] {
+  // Decision ids sort by time.
+  const denials = rows.flatMap(({ lastRefusal }) => lastRefusal ?? []).sort((a, b) => (a.id < b.id ? -1 : 1));
+  const latest = new Map(denials.map(({ reason, id }) => [reason, id]));
+  return Array.from(latest, ([reason, id]) => `For the last ${reason}: flyball explain ${id}`);
 }
 
 /**
  * Builds the table's cells and footnotes. A totals row is added if there is more than one row. The columns for Shadow
- * denials, cached input and the last denial are omitted if they are empty.
+ * denials and cached input are omitted if they are empty.
  */
-export function toUsageTable(usage: readonly UsageRow[]): {
-  readonly shape: TableShape;
-  readonly cells: readonly (readonly string[])[];
-  readonly notes: readonly string[];
-} {
+export function toUsageTable(usage: readonly UsageRow[]): Grid & { readonly notes: readonly string[] } {
   const rows = withoutFailures(usage);
   const total = sumUsage(rows);
-  const hasDenial = rows.some(({ lastRefusal }) => lastRefusal !== undefined);
   const numbers = NUMBERS.filter(({ isShown }) => isShown?.(total) ?? true);
-  const lastWords = hasDenial ? LAST_WORDS : [];
   const format = usdColumn([...rows, total].map(({ spendMicros }) => spendMicros));
   const numbersOf = (row: UsageSum): string[] => numbers.map(({ textOf }) => textOf(row, format));
-  const cells = rows.map((row) => [
-    ...[row.agent, row.upstream, row.fromModel ? `${row.subject} (requested by model)` : row.subject],
-    ...numbersOf(row),
-    ...(hasDenial ? [row.lastRefusal?.reason ?? '', row.lastRefusal?.id ?? ''] : []),
-  ]);
-  if (rows.length > 1) cells.push(['total', '', '', ...numbersOf(total), ...lastWords.map(() => '')]);
-  const head = [...WORDS, ...numbers.map(({ title }) => title), ...lastWords];
+  const cells = rows.map((row) => [row.agent, row.upstream, describeSubject(row), ...numbersOf(row)]);
+  if (rows.length > 1) cells.push(['total', '', '', ...numbersOf(total)]);
+  const head = [...WORDS, ...numbers.map(({ title }) => title)];
   const hasModelTools = rows.length > 1 && rows.some(({ fromModel }) => fromModel);
   const notes = [
     ...(hasModelTools ? [TOTAL_NOTE] : []),
@@ -184,6 +204,7 @@ export function toUsageTable(usage: readonly UsageRow[]): {
     ...describeGuesses(rows, total),
     ...describeCacheLoss(total),
     ...describeEquivalents(rows),
+    ...describeDenials(rows),
   ];
-  return { shape: { head, words: WORDS.length, lastWords: lastWords.length }, cells, notes };
+  return { shape: { head, words: WORDS.length }, cells, notes };
 }

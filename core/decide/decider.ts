@@ -269,7 +269,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     const isOverflow = binding !== undefined && this.#keys.isOverflow(binding.row);
     const explained = shortages.map((each) => ({
       ...each,
-      ...this.statuses.debtAndReserved(chain.rules[each.at] as LimitRule, each.row, each.margin),
+      ...this.statuses.waitCauses(chain.rules[each.at] as LimitRule, each.row, each.margin),
     }));
     const denial = denyUntil(chain, explained, waitMs, isOverflow);
     if (binding && denial.reason === 'BUDGET_EXHAUSTED') this.statuses.denied(binding.row, binding.amount);

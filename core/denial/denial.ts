@@ -105,7 +105,7 @@ export function limitLabel(policy: string, limit: string): string {
 }
 
 /**
- * Additional reasons for a wait, beyond the remaining and requested amounts. Each field is absent or 0 if it does not
+ * What explains a wait, beyond the remaining and requested amounts. Each field is absent or 0 if it does not
  * apply.
  */
 export type WaitCauses = {
@@ -117,6 +117,8 @@ export type WaitCauses = {
   readonly debt?: number;
   /** The units that running calls have reserved and may still refund. */
   readonly reserved?: number;
+  /** The units that top-ups have added to a budget in this period. Its quota does not include them. */
+  readonly extra?: number;
 };
 
 /**

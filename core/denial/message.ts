@@ -89,7 +89,7 @@ export function toCause(denial: Denial): string {
 }
 
 /** The amounts of an exceeded limit, taken from a denial or from its decision log entry. */
-export type ShortLimit = Pick<Violation, 'limit' | 'unit' | 'remaining' | 'requested'> &
+export type ShortLimit = Pick<Violation, 'limit' | 'unit' | 'quota' | 'remaining' | 'requested'> &
   WaitCauses & { readonly burst?: number | undefined };
 
 /**
@@ -97,7 +97,7 @@ export type ShortLimit = Pick<Violation, 'limit' | 'unit' | 'remaining' | 'reque
  * one sentence per cause. `flyball explain` prints the same sentences.
  */
 export function explainNumbers(short: ShortLimit): string[] {
-  const { limit, unit, remaining, requested, burst, ahead = 0, debt = 0, reserved = 0 } = short;
+  const { limit, unit, quota, remaining, requested, burst, ahead = 0, debt = 0, reserved = 0, extra = 0 } = short;
   if (limit.endsWith(PAUSED)) return [];
   const isShort = remaining < requested;
   const amount = (steps: number): string =>
@@ -105,6 +105,7 @@ export function explainNumbers(short: ShortLimit): string[] {
   const sentences: readonly (readonly [applies: boolean, text: string])[] = [
     [limit.endsWith(SHRUNK), LOWERED],
     [burst !== undefined, `Its burst allows at most ${amount(burst ?? 0)} at once.`],
+    [extra > 0, `Top-ups have raised the limit to ${amount(quota + extra)}.`],
     [debt > 0, `Earlier calls left a debt of ${amount(debt)}, which is repaid first.`],
     [isShort && reserved > 0, `Running calls have reserved ${amount(reserved)}, and may use less.`],
     [

@@ -13,11 +13,12 @@ export const SHRUNK = ':shrunk';
 export const PAUSED = ':paused';
 
 /** Returns the wait causes that apply, as integers. */
-export function waitCausesOf({ ahead = 0, debt = 0, reserved = 0 }: WaitCauses): WaitCauses {
+export function waitCausesOf({ ahead = 0, debt = 0, reserved = 0, extra = 0 }: WaitCauses): WaitCauses {
   return {
     ...(ahead >= 1 && { ahead: toBoundedInteger(ahead) }),
     ...(debt >= 1 && { debt: toBoundedInteger(debt) }),
     ...(reserved >= 1 && { reserved: toBoundedInteger(reserved) }),
+    ...(extra >= 1 && { extra: toBoundedInteger(extra) }),
   };
 }
 

@@ -25,10 +25,10 @@ const WINDOWS = [
 ] as const;
 
 /**
- * Formats an amount, such as `$25.00` or `2M tokens`. Dollars are rounded to cents, unless they are less than a cent.
+ * Formats an amount, such as `$25.00` or `2M tokens`. Dollars are rounded as `toRoundedUsd` describes.
  */
-export function describeAmount(unit: Unit, steps: number): string {
-  if (unit === 'USD') return toDollars(steps);
+export function describeAmount(unit: Unit, steps: number, beside: readonly number[] = []): string {
+  if (unit === 'USD') return toDollars(steps, beside);
   const amount = toWords(unit, steps);
   if (unit === 'ArgumentSum') return withCommas(amount);
   const short = /^\d+000000$/.test(amount) ? `${amount.slice(0, -6)}M` : withCommas(amount);

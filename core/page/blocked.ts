@@ -153,7 +153,7 @@ function toDenied(
   const allowance = violation && {
     ...violation,
     per: toPartNames(violation.per, limit),
-    quota: limit?.row.quota ?? violation.quota,
+    quota: limit?.row.quota ?? violation.quota + (violation.extra ?? 0),
     used: limit?.row.used,
   };
   return {

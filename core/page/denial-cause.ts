@@ -66,7 +66,9 @@ function describeLimitCause({ reason, subject, route, detail }: CauseFacts, viol
 function describeShortage(reason: Reason, violation: Violation): string {
   const name = nameOf(violation);
   if (violation.limit.endsWith(PAUSED)) return `The adaptive limit ${name} has paused calls to the upstream.`;
-  const named = `${name} (${describeAllowance(violation)})`;
+  const { quota, extra = 0 } = violation;
+  const allowance = describeAllowance({ ...violation, quota: quota + extra });
+  const named = `${name} (${allowance}${extra > 0 ? ', including top-ups' : ''})`;
   switch (reason) {
     case 'LIMIT_IS_ZERO':
       return `The limit ${name} is 0, so it allows no such calls.`;

@@ -48,6 +48,7 @@ export function toOverview(scene: Scene, spending: Spending): Overview {
     may: { answer: mayAct, stop: mayAct },
     namespaces: spending.namespaces,
     customParts: toCustomParts(scene),
+    hasProjects: scene.state.sidecarsIn === undefined,
     agents: spending.agents,
     ...toPlansField(scene.state.plans ?? []),
     hours: spending.hours,

@@ -131,6 +131,8 @@ export type Overview = {
   readonly namespaces: readonly string[];
   /** The custom key parts used by the policies that the viewer can see. Rows can be grouped by them. */
   readonly customParts: readonly CustomPart[];
+  /** Whether rows can be grouped by project. A control plane records none. */
+  readonly hasProjects: boolean;
   /** The agents that are running or have made a call this month. `only` is set if there is exactly one. */
   readonly agents: {
     readonly count: number;
@@ -163,7 +165,7 @@ export type Overview = {
   readonly next: { readonly name: string; readonly limit: LimitRow; readonly at: string } | null;
 };
 
-export const GROUPINGS = ['namespace', 'agent', 'user', 'session', 'tool', 'model'] as const;
+export const GROUPINGS = ['namespace', 'agent', 'project', 'user', 'session', 'tool', 'model'] as const;
 export type Grouping = (typeof GROUPINGS)[number] | CustomPart;
 
 export function parseGrouping(text: string): Grouping | undefined {
@@ -206,7 +208,10 @@ export type SpendRow = {
   readonly guessed?: { readonly today: number; readonly week: number; readonly month: number } | undefined;
 };
 
-/** `GET rows?by=agent&order=-month&q=&after=`. `count` and `sum` cover all rows that match `q`. */
+/**
+ * `GET rows?by=agent&order=-month&q=&after=&from=&to=`. `count` and `sum` cover all rows that match `q`. With `from` or
+ * `to`, which are inclusive dates, that range counts as today and as the only day, so every amount covers it.
+ */
 export type RowsReply = {
   readonly count: number;
   readonly sum: SpendRow;

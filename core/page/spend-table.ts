@@ -1,6 +1,6 @@
 // The spend table: the rows of one grouping, searched, ordered and paginated.
 
-import type { HistoryRow } from '../history/usage-history.ts';
+import type { HistoryRow, Span } from '../history/usage-history.ts';
 import type { AgentState, Grouping, LimitRow, ORDERS, RowsReply, SpendRow } from './page-api.ts';
 import type { Scene } from './scene.ts';
 import { SUMMARY_COLUMNS, toSessionSummary } from './session-summary.ts';
@@ -49,6 +49,8 @@ export type RowsQuery = {
   readonly order: (typeof ORDERS)[number];
   readonly isDescending: boolean;
   readonly search: string;
+  /** The days that the viewer has chosen, if any. */
+  readonly range?: Span | undefined;
   /** The number of rows to skip. */
   readonly offset: number;
 };
@@ -149,11 +151,11 @@ function toGuessed(today: number, week: number, month: number): SpendRow['guesse
   return week + month > 0 ? { today, week, month } : undefined;
 }
 
-/** One page of the table. Running agents without any usage have a row too. */
+/** One page of the table. Running agents without any usage have a row too, except in a date range. */
 export function toRows(tallies: ReadonlyMap<string, Tally>, query: RowsQuery, scene: Scene): RowsReply {
   const { by, offset } = query;
   const all = [...tallies.values()];
-  if (by === 'agent')
+  if (by === 'agent' && query.range === undefined)
     for (const [place, { namespace, agent: name }] of scene.agents)
       if (!tallies.has(place)) all.push(toTally(toUnused({ namespace, name })));
   const search = query.search.trim().toLowerCase();

@@ -189,17 +189,18 @@ export class LimitStatusReader {
   }
 
   /**
-   * Returns the debt and reservations that explain a bucket's low level. The result is empty for concurrency and
-   * session limits. It is also empty for argument sums, because arguments are private. `margin` is reported as reserved.
+   * Returns the debt, reservations and top-ups that explain a bucket's level. Concurrency and session limits have none.
+   * Argument sums show only top-ups, because arguments are private. `margin` is reported as reserved.
    */
-  debtAndReserved({ unit }: LimitRule, row: BucketIndex, margin = 0): WaitCauses {
+  waitCauses({ unit }: LimitRule, row: BucketIndex, margin = 0): WaitCauses {
     const { measure } = UNIT_TABLE[unit];
-    if (measure === 'occupancy' || measure === 'argument') return {};
+    const extra = this.#extraOf(row);
+    if (measure === 'occupancy' || measure === 'argument') return { extra };
     const reserved = ESTIMATED_UNITS.has(unit) ? this.#returnableOf(row) : 0;
     // Usage allowed by an expired override or an earlier, higher limit is not deducted from the next period.
     const lowered = this.#buckets.isBudget(row) ? this.#buckets.budgetOf(row).lowered : 0;
     const left = this.#buckets.levelOf(row) + this.elsewhereOf(row) + this.unconfirmedOf(row);
-    return { reserved: reserved + margin, debt: -(left + reserved + lowered) };
+    return { reserved: reserved + margin, debt: -(left + reserved + lowered), extra };
   }
 
   /** The budget details of a bucket with this status; undefined unless it is a budget managed by this process. */

@@ -69,6 +69,7 @@ const VIOLATION = z.object({
   requested: AMOUNT,
   period: z.exactOptional(z.enum(PERIODS)),
   maxPerCall: z.exactOptional(AMOUNT),
+  extra: z.exactOptional(AMOUNT),
 });
 
 const DECISION = z.object({

@@ -26,7 +26,7 @@ const MODEL_CHANGE: Required<ModelChange> = {
   spentPercent: 72,
   isShadow: false,
 };
-const CAUSES: Required<WaitCauses> = { ahead: 2, debt: 3, reserved: 4 };
+const CAUSES: Required<WaitCauses> = { ahead: 2, debt: 3, reserved: 4, extra: 5 };
 const DECISION: Required<DecisionRecord> = {
   ...decisionOf(ID),
   call: {

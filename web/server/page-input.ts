@@ -1,5 +1,6 @@
 // Parses web UI requests. Each function throws a Problem (INVALID) that names the field and the expected format.
 
+import { type Now, parseSpan } from '../../core/history/time-span.ts';
 import { createHash } from 'node:crypto';
 import { MAX_ID_LENGTH } from '../../core/call/call.ts';
 import { isTimeZone } from '../../core/common/calendar.ts';
@@ -48,7 +49,7 @@ export function parseOffset(query: URLSearchParams): number {
   return Number(after);
 }
 
-export function parseRowsQuery(query: URLSearchParams): RowsQuery {
+export function parseRowsQuery(query: URLSearchParams, now: Now): RowsQuery {
   const wanted = query.get('order') || '-month';
   const by = parseGrouping(query.get('by') || 'agent');
   const order = ORDERS.find((each) => each === wanted.replace(/^-/, ''));
@@ -60,8 +61,22 @@ export function parseRowsQuery(query: URLSearchParams): RowsQuery {
     order,
     isDescending: wanted !== order,
     search: query.get('q') ?? '',
+    range: parseRange(query, now),
     offset: parseOffset(query),
   };
+}
+
+function parseRange(query: URLSearchParams, now: Now): RowsQuery['range'] {
+  const [first, last] = ['from', 'to'].map((field) => {
+    const text = query.get(field);
+    const span = text ? parseSpan(text, now) : undefined;
+    if (text && span === undefined) throw invalid(field, 'a date such as 2026-12-01');
+    return span;
+  });
+  if (first === undefined && last === undefined) return undefined;
+  const range = { fromMs: first?.fromMs ?? 0, toMs: last?.toMs ?? LATEST_MS };
+  if (range.fromMs >= range.toMs) throw new Problem('INVALID', 'The date range ends before it begins.');
+  return range;
 }
 
 export function parseAgent(name: string): string {

@@ -36,7 +36,7 @@ type RouteRequest = { readonly views: PageViews; readonly id: string; readonly q
 
 const VIEWS = new Map<string, (context: ViewerContext, routeRequest: RouteRequest) => Promise<object>>([
   ['overview', (context, { views }) => views.overview(context)],
-  ['rows', (context, { views, query }) => views.rows(context, parseRowsQuery(query))],
+  ['rows', (context, { views, query }) => views.rows(context, parseRowsQuery(query, context))],
   ['agents/', (context, { views, id }) => views.agent(context, parseAgent(id))],
   ['limits', (context, { views, query }) => views.limits(context, parseOffset(query))],
   ['activity', (context, { views, query }) => views.activity(context, parseOffset(query))],

@@ -92,6 +92,14 @@ export class SpendReader {
     });
   }
 
+  /** Like `tallies`, but each amount is the total of `range`. */
+  async talliesIn(reach: NamespaceScope, grouping: Grouping, range: Span): Promise<ReadonlyMap<string, Tally>> {
+    const [revision] = await this.#revisionsOf([range]);
+    const rows = await this.#query({ reach, by: columnsOf(grouping) }, range, revision);
+    await nextTurn();
+    return toTallies(new Map(), toUsages(rows, grouping));
+  }
+
   async parts({ namespace, name: agent }: NamedAgent, today: Span): Promise<AgentParts> {
     const [revision] = await this.#revisionsOf([today]);
     const by = (part: keyof AgentParts) =>
@@ -102,7 +110,7 @@ export class SpendReader {
 
   #revisionsOf(spans: readonly Span[]): Promise<readonly number[]> {
     const [fresh, read] = [this.#freshness(), () => this.#history.revisions(spans)];
-    return fresh ? this.#revisions.get(spans.map(({ fromMs }) => fromMs).join(), fresh, read) : read();
+    return fresh ? this.#revisions.get(spans.map(({ fromMs, toMs }) => [fromMs, toMs]).join(), fresh, read) : read();
   }
 
   async #query(question: SpendQuery, { fromMs, toMs }: Span, revision = 0): Promise<readonly HistoryRow[]> {

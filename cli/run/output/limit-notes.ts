@@ -1,6 +1,9 @@
 // Terminal messages about held, denied and failed calls. Each limit, tool, route and host is reported at most once a
 // minute.
 
+import { localTimeZone } from '../../../lib/runtime/clock.ts';
+import { describeTime } from '../../../core/page/sentences.ts';
+import { describeAmount } from '../../../core/page/amount-words.ts';
 import { UNKNOWN } from '../../../core/call/call.ts';
 import { toDuration } from '../../../core/common/duration.ts';
 import { limitName } from '../../../core/denial/violation.ts';
@@ -52,7 +55,7 @@ export class LimitNotes {
     for (const each of [this.#nameModel(call), this.#nameNote(call), this.#nameHold(call)])
       if (each !== undefined) this.#say(`flyball: ${call.agent} ${each}; ${explain}\n`);
     if (cause === undefined || !this.#isNews(call, cause)) return;
-    const why = toPrintable(describeCause(cause), MAX_CAUSE);
+    const why = toPrintable(describeCause(cause) + describeRest(cause), MAX_CAUSE);
     if (cause.host === undefined)
       this.#say(`flyball: ${call.agent} ${describeDenial(call, cause)}. ${why} See ${explain}\n`);
     else this.#say(`flyball: a call from ${call.agent} failed. ${why} ${CHECK_CONNECTION}\n`);
@@ -115,11 +118,24 @@ class RecentNames {
 }
 
 /** Says what happened to a denied call, but not why. */
-function describeDenial({ waitMs, tool }: LimitedCall, { reason }: CauseFacts): string {
+function describeDenial({ waitMs, wallMs, tool }: LimitedCall, { reason }: CauseFacts): string {
   if (reason === 'TOOL_RESTRICTED' && tool !== UNKNOWN)
     return `was denied the tool ${toPlainName(tool)} (${reason})`;
   if (waitMs === 0) return `was denied (${reason})`;
-  return `${waitMs < MAX_RETRY_WAIT_MS ? 'must wait' : 'was denied for'} ${toDuration(waitMs)}`;
+  if (waitMs < MAX_RETRY_WAIT_MS) return `must wait ${toDuration(waitMs)}`;
+  const denied = `was denied for ${toDuration(waitMs)}`;
+  // The cause of this denial names its own time.
+  if (reason === 'PLAN_CEILING_REACHED') return denied;
+  return `${denied}, until ${describeTime(wallMs + waitMs, { wallMs, timeZone: localTimeZone() })}`;
+}
+
+/** Explains why a budget that is not empty denied a call. Returns '' for any other denial. */
+function describeRest({ reason, violation }: CauseFacts): string {
+  if (reason !== 'BUDGET_EXHAUSTED' || violation === undefined) return '';
+  const { unit, remaining, requested } = violation;
+  if (remaining === 0 || remaining >= requested) return '';
+  const amount = (steps: number): string => describeAmount(unit, steps, [remaining, requested]);
+  return ` It needed about ${amount(requested)}, with ${amount(remaining)} left.`;
 }
 
 /** Returns the name of the limit or policy that decided a call, or of Flyball itself. */

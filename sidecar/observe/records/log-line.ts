@@ -191,7 +191,7 @@ const MAX_TEXT = 256;
 
 type FieldType = 'string' | 'number' | 'boolean';
 
-const CAUSE_FIELDS = ['burst', 'ahead', 'debt', 'reserved'] as const;
+const CAUSE_FIELDS = ['burst', 'ahead', 'debt', 'reserved', 'extra'] as const;
 
 const LIMIT_FIELDS: Readonly<Record<Exclude<keyof LimitLine, (typeof CAUSE_FIELDS)[number]>, FieldType>> = {
   revision: 'number',

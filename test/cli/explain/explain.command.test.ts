@@ -37,7 +37,7 @@ describe('flyball explain', () => {
     expect(end.code).toBe(0);
     expect(end.out).toContain('LLM call to openai gpt-5-mini: allowed immediately\n');
     expect(end.out).toContain(
-      'limit test/calls: 1 Requests per 3600 s (per agent), left 0 Requests, requested 1 Requests\n',
+      'limit test/calls: 1 request per hour (per agent), left 0 requests, requested 1 request\n',
     );
     expect(end.out).toContain(`ended ok with status 200`);
     expect(end.out).toContain(`${inputTokens} input and ${outputTokens} output tokens`);
@@ -88,14 +88,14 @@ describe('flyball explain', () => {
     const refused = await askChat(spent, chatBody({}));
     const end = await flyball(['explain', refused.headers.get('flyball-decision') ?? '', '--url', spent.url]);
     await spent.close();
-    expect(end.out).toContain('limit test/month: 1 Requests per month (one bucket for all calls), left 0');
-    expect(end.out).toContain('limit test/ever: 1 Requests in total (one bucket for all calls), left 0');
+    expect(end.out).toContain('limit test/month: 1 request per month (one bucket for all calls), left 0');
+    expect(end.out).toContain('limit test/ever: 1 request in total (one bucket for all calls), left 0');
   });
 
   it('explains a denied call and states that it was not executed', async () => {
     const end = await flyball(['explain', ids.refused, '--url', governed.url]);
     expect(end.out).toContain('denied (DEFERRED, REQUEST_RATE_EXCEEDED)\n');
-    expect(end.out).toMatch(/retry after \d+ (s|min|h)\n/);
+    expect(end.out).toMatch(/retry after( \d+ (s|min|h|days))+\n/);
     expect(end.out).toContain('not executed, and not charged to any limit\n');
   });
 
@@ -107,7 +107,7 @@ describe('flyball explain', () => {
     const end = await flyball(['explain', denied.headers.get('flyball-decision') ?? '', '--url', paid.url]);
     await paid.close();
     expect(end.out).toContain('MODEL_WITHOUT_PRICE');
-    expect(end.out).toMatch(/^limit test\/money: .* USD per 3600 s \(one bucket for all calls\)$/m);
+    expect(end.out).toMatch(/^limit test\/money: \$\S+ per hour \(one bucket for all calls\)$/m);
   });
 
   it('reads the decision log after the sidecar has exited', async () => {

@@ -92,5 +92,5 @@ it.each([
   'usage',
 ] as const)('the output %s has more than two decimals only for a fraction of a cent', (name) => {
   expect(seen[name]).toMatch(/\d\.\d\d\b/);
-  expect(seen[name].replaceAll(/T[\d:.]+Z|127\.[\d.]+/g, '')).not.toMatch(/\d\.(?!00)\d{3}/);
+  expect(seen[name].replaceAll(/127\.[\d.]+/g, '')).not.toMatch(/\d\.(?!00)\d{3}/);
 });

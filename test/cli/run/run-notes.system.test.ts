@@ -55,7 +55,7 @@ async function onTerminal(script: string): Promise<string> {
 }
 
 const LINE =
-  /^flyball: coder was denied for \d+ min\. The call would have exceeded the limit\s+test\/calls \(1 request per hour\)\. See\s+flyball explain [0-9A-Z]{26}$/m;
+  /^flyball: coder was denied for [\w ]+, until [\w: ]+\.\s+The\s+call\s+would\s+have\s+exceeded\s+the\s+limit\s+test\/calls\s+\(1\s+request\s+per\s+hour\)\.\s+See\s+flyball explain [0-9A-Z]{26}$/m;
 
 it("a command is notified when an earlier run's spending switches it to a cheaper model", async () => {
   const run = async (): Promise<string> =>
@@ -75,7 +75,7 @@ describe('a command whose call is denied', () => {
     const words = runWords(folder.pathOf('policy.yaml'), ['--agent', 'coder'], nodeCommand(call(4)));
     const { err } = await flyball(words, { env });
     expect(err.match(new RegExp(LINE, 'gm'))).toHaveLength(1);
-    expect(err).toMatch(/coder .* 1 +0 +3 .* REQUEST_RATE_EXCEEDED +[0-9A-Z]{26}\n/);
+    expect(err).toMatch(/coder .* 1 +0 +3 .*\nFor the last REQUEST_RATE_EXCEEDED: flyball explain [0-9A-Z]{26}\n/);
   });
 
   it('gets no message when the summary is JSON', async () => {
@@ -134,7 +134,7 @@ it('Shadow denials appear in a summary column but print no message', async () =>
   const { err }: Finished = await flyball(words, { env });
   expect(err).not.toContain('flyball explain 0');
   expect(err).toMatch(/denied +would deny/);
-  expect(err).toMatch(/coder .* 3 +0 +0 +2 .* REQUEST_RATE_EXCEEDED +[0-9A-Z]{26}\n/);
+  expect(err).toMatch(/coder .* 3 +0 +0 +2 .*\nFor the last REQUEST_RATE_EXCEEDED: flyball explain [0-9A-Z]{26}\n/);
 });
 
 describe('a rule that applies only to tool servers', () => {

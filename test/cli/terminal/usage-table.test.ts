@@ -1,3 +1,4 @@
+import { type UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import { describe, expect, it } from 'vitest';
 import { PLAIN } from '../../../cli/command/output-style.ts';
 import { renderUsageTable } from '../../../cli/terminal/usage-table.ts';
@@ -88,11 +89,43 @@ describe('the usage table', () => {
 
   it('shows what a Shadow policy would have denied and how to explain the last denial', () => {
     const lastRefusal = { reason: 'TOKEN_RATE_EXCEEDED', id: '01JD8ZK3Q6V7N2M5R8T0W4X1Y3' } as const;
-    const [head, , row, other] = renderUsageTable([{ ...ROW, wouldRefuse: 4, lastRefusal }, ROW]).split('\n');
+    const earlier = { ...ROW, lastRefusal: { ...lastRefusal, id: '01JD0' } };
+    const [head, , row, , , ...hints] = renderUsageTable([{ ...ROW, wouldRefuse: 4, lastRefusal }, earlier]).split('\n');
     expect(head).toContain('  denied  would deny  input tokens  ');
-    expect(head).toMatch(/USD {2}last reason {10}flyball explain$/);
-    expect(row).toMatch(/ 7 {11}4 .* 0\.42 {2}TOKEN_RATE_EXCEEDED {2}01JD8ZK3Q6V7N2M5R8T0W4X1Y3$/);
-    expect(other).toMatch(/ 7 {11}0 .* 0\.42$/);
+    expect(row).toMatch(/ 7 {11}4 .* 0\.42$/);
+    expect(hints).toEqual([`For the last TOKEN_RATE_EXCEEDED: flyball explain ${lastRefusal.id}`, '']);
+  });
+
+  it('fits long names into 80 columns, with every hint below the table and no link', () => {
+    const lastRefusal = { reason: 'REQUEST_EXCEEDS_LIMIT', id: '01JD8ZK3Q6V7N2M5R8T0W4X1Y3' } as const;
+    const haiku = { ...ROW, upstream: 'anthropic', subject: 'claude-haiku-4-5-20251001', cacheReadTokens: 900 };
+    const render = (...rows: UsageRow[]) => `\n${renderUsageTable(rows, { ...PLAIN, columns: 80 })}`;
+    expect(render({ ...haiku, held: 0, lastRefusal, cacheLostMicros: 50_000, estimatedCalls: 1 })).toMatchInlineSnapshot(`
+      "
+      agent: coder
+      upstream: anthropic
+                                                       input          output
+      model or tool              calls  held  denied  tokens  cached  tokens    USD
+      -------------------------  -----  ----  ------  ------  ------  ------  -----
+      claude-haiku-4-5-20251001     12     0       7   ~1234    72 %     ~56  ~0.42
+      ~ includes an estimate for 1 call without a full usage report.
+      Repeated prompt cache misses cost about $0.05: enable caching in the agent, and
+      keep the start of its prompt unchanged.
+      For the last REQUEST_EXCEEDS_LIMIT: flyball explain 01JD8ZK3Q6V7N2M5R8T0W4X1Y3
+      "
+    `);
+    expect(render({ ...haiku, lastRefusal }, { ...ROW, agent: 'qa', subject: 'unknown' })).toMatchInlineSnapshot(`
+      "
+      agent, upstream, model or                            input          output
+      tool                           calls  held  denied  tokens  cached  tokens   USD
+      -----------------------------  -----  ----  ------  ------  ------  ------  ----
+      coder, anthropic, claude-haiku-4-5-20251001
+                                        12     3       7    1234    72 %      56  0.42
+      qa, openai, (other calls)         12     3       7    1234     0 %      56  0.42
+      total                             24     6      14    2468    36 %     112  0.84
+      For the last REQUEST_EXCEEDS_LIMIT: flyball explain 01JD8ZK3Q6V7N2M5R8T0W4X1Y3
+      "
+    `);
   });
 
   it('prints no control or bidirectional override characters from untrusted names', () => {

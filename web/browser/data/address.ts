@@ -10,6 +10,9 @@ export type Address = {
   readonly by: Grouping | '';
   readonly order: string;
   readonly q: string;
+  /** The first and the last day of the spend breakdown, such as `2026-12-01`. */
+  readonly from: string;
+  readonly to: string;
   /** The agent whose panel is open. */
   readonly agent: string;
   readonly agentNamespace: string;
@@ -29,6 +32,8 @@ function parseAddress(search: string): Address {
     by: parseGrouping(text('by')) ?? '',
     order: oneOf('order', [...ORDERS, ...ORDERS.map((order) => `-${order}`)]),
     q: text('q'),
+    from: text('from'),
+    to: text('to'),
     agent: text('agent'),
     agentNamespace: text('agentNamespace'),
   };

@@ -50,9 +50,10 @@ function FirstSteps({ overview }: { readonly overview: Overview }) {
     return (
       <>
         <h1 tabIndex={-1}>
-          No calls are saved for this month. <span>For earlier months, use flyball usage --since.</span>
+          No calls are saved for this month. <span>For earlier months, choose a date range.</span>
         </h1>
         <Current overview={overview} />
+        <SpendPart overview={overview} />
       </>
     );
   return (

@@ -1,5 +1,6 @@
-// The spend breakdown: grouping, search and pagination controls for the table.
+// The spend breakdown: grouping, date range, search and pagination controls for the table.
 
+import { DateRange } from './date-range.tsx';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { GROUPINGS, type Grouping, type Overview, type RowsReply } from '../../../core/page/page-api.ts';
 import { address, go } from '../data/address.ts';
@@ -23,12 +24,13 @@ export function showSpend(): void {
 }
 
 export function SpendPart({ overview }: { readonly overview: Overview }) {
-  const { namespace, q } = address.value;
+  const { namespace, q, from, to } = address.value;
   const hasNamespaces = namespace === '' && overview.namespaces.length > 1;
   const by = address.value.by || firstGrouping(overview, hasNamespaces);
   const order = address.value.order || '-month';
-  const { value, url, problem, pages } = usePages<RowsReply>('rows', { namespace, by, order, q });
-  const fixed = GROUPINGS.filter((each) => each !== 'namespace' || hasNamespaces || by === each);
+  const { value, url, problem, pages } = usePages<RowsReply>('rows', { namespace, by, order, q, from, to });
+  const isOffered: Partial<Record<Grouping, boolean>> = { namespace: hasNamespaces, project: overview.hasProjects };
+  const fixed = GROUPINGS.filter((each) => by === each || (isOffered[each] ?? true));
   const choices = [...new Set([...fixed, ...overview.customParts, by])];
   return (
     <section class="spend" aria-labelledby="spend">
@@ -48,6 +50,7 @@ export function SpendPart({ overview }: { readonly overview: Overview }) {
             </button>
           ))}
         </fieldset>
+        <DateRange />
         <Search by={by} />
       </div>
       <Note text={value ? '' : problem} />

@@ -63,7 +63,8 @@ export function SpendTable({
   const asked = new URLSearchParams(url.slice(url.indexOf('?')));
   const by = parseGrouping(asked.get('by') ?? '') ?? 'agent';
   const rows = useStableOrder(reply.rows, url, keyOf);
-  const columns = columnsOf(by, month, reply);
+  const isRange = asked.has('from') || asked.has('to');
+  const columns = isRange ? totalColumns('Spent', 'Calls', reply) : columnsOf(by, month, reply);
   const head = { title: titleOf(by), class: '', order: 'name' } as const;
   // If a subscription covers everything, the footnote is enough.
   const isMixed = (reply.sum.subscription ?? 0) < Math.max(reply.sum.week, reply.sum.month);
@@ -82,8 +83,8 @@ export function SpendTable({
       ))}
     </tr>
   );
-  if (reply.count === 0)
-    return <p class="nothing">{asked.has('q') ? `No ${by} matches your search.` : `No ${by} this month.`}</p>;
+  const when = isRange ? 'in this date range' : 'this month';
+  if (reply.count === 0) return <p class="nothing">{`No ${by} ${asked.has('q') ? 'matches your search' : when}.`}</p>;
   return (
     <table>
       <caption class="sr">Spend by {by}</caption>
@@ -106,10 +107,8 @@ export function SpendTable({
   );
 }
 
-function columnsOf(by: Grouping, month: string, { sum, rows, count }: RowsReply): Column[] {
-  const most = Math.max(...rows.map((row) => row.month), 1);
-  const share = (row: SpendRow) =>
-    row !== sum && <Share width={(80 * row.month) / most} text={percent(row.month, sum.month)} />;
+function columnsOf(by: Grouping, month: string, reply: RowsReply): Column[] {
+  const { rows, count } = reply;
   const figures: Column[] = [
     {
       title: 'Today',
@@ -124,20 +123,7 @@ function columnsOf(by: Grouping, month: string, { sum, rows, count }: RowsReply)
       cell: (row) => <Usd isCell micros={row.week} guessed={row.guessed?.week} />,
     },
     { title: '14 days', class: 'wide', cell: (row) => <Spark days={row.days} /> },
-    {
-      title: month,
-      class: 'num',
-      order: 'month',
-      cell: (row) => <Usd isCell micros={row.month} guessed={row.guessed?.month} />,
-    },
-    { title: 'Share', class: 'wide', cell: share },
-    { title: 'Calls today', class: 'num mid', order: 'calls', cell: (row) => formatInteger(row.calls) },
-    {
-      title: 'Denied',
-      class: 'num mid',
-      order: 'denied',
-      cell: ({ denied }) => <span class={denied === 0 ? 'quiet' : undefined}>{formatInteger(denied)}</span>,
-    },
+    ...totalColumns(month, 'Calls today', reply),
   ];
   // Another page may have limits, and sorting by this column finds them.
   const hasLimits = count > rows.length || rows.some(({ limit }) => limit !== null);
@@ -145,6 +131,29 @@ function columnsOf(by: Grouping, month: string, { sum, rows, count }: RowsReply)
     ...(rows.some(({ state }) => state !== null) ? [STATE] : []),
     ...figures,
     ...((by === 'agent' || isCustomPart(by)) && hasLimits ? [FULLEST] : []),
+  ];
+}
+
+/** The columns of the longest period, which are all that a date range has. */
+function totalColumns(spent: string, calls: string, { sum, rows }: RowsReply): Column[] {
+  const most = Math.max(...rows.map((row) => row.month), 1);
+  const share = (row: SpendRow) =>
+    row !== sum && <Share width={(80 * row.month) / most} text={percent(row.month, sum.month)} />;
+  return [
+    {
+      title: spent,
+      class: 'num',
+      order: 'month',
+      cell: (row) => <Usd isCell micros={row.month} guessed={row.guessed?.month} />,
+    },
+    { title: 'Share', class: 'wide', cell: share },
+    { title: calls, class: 'num mid', order: 'calls', cell: (row) => formatInteger(row.calls) },
+    {
+      title: 'Denied',
+      class: 'num mid',
+      order: 'denied',
+      cell: ({ denied }) => <span class={denied === 0 ? 'quiet' : undefined}>{formatInteger(denied)}</span>,
+    },
   ];
 }
 

@@ -6,7 +6,7 @@ import { Estimator } from '../../../../core/estimate/estimator.ts';
 import { messages } from '../../../../sidecar/protocol/anthropic/messages/endpoint.ts';
 import { createModelMeter } from '../../../../sidecar/protocol/meter/model-meter.ts';
 import { startPrices } from '../../../prices.ts';
-import { factsOf, STREAM } from '../transcript.ts';
+import { factsOf, factsWith, STREAM } from '../transcript.ts';
 
 const { prices } = startPrices();
 const BODY = { model: 'kimi-k3', stream: true, max_tokens: 100, messages: [{ role: 'user', content: 'hi' }] };
@@ -18,7 +18,7 @@ const HIT = { input_tokens: 100, cache_read_input_tokens: 900 };
 const LATE_HIT = usageOf(KIMI, HIT);
 
 function usageOf(start: object, end?: object): Usage {
-  const reader = messages.createUsageReader(FACTS, STREAM);
+  const reader = messages.createUsageReader(factsWith({ stream: true }), STREAM);
   const send = (type: string, fields: object) =>
     reader.push(Buffer.from(`event: ${type}\ndata: ${JSON.stringify({ type, ...fields })}\n\n`));
   send('message_start', { message: { usage: start } });
