@@ -55,6 +55,6 @@ it.each(['openclaw', 'litellm'])('an imported %s configuration passes flyball ch
   );
   // A gateway's model aliases are unknown until a call has used them.
   expect(stdout).toMatch(
-    /^(?:warning: .* matches no model .*\n)*(?:\S+ allows at most .*\n)+policies\/: 1 policy with \d+ limits, valid\n$/,
+    /^(?:warning: .* matches no model .*\n)*(?:\S+ allows (?:at most|up to) .*\n)+For a hard cap, .*\npolicies\/: 1 policy with \d+ limits, valid\n$/,
   );
 });

@@ -23,6 +23,8 @@ const NOT_STATE = [
   'ca.crt',
   'token',
   'settings.json',
+  'settings.local.json',
+  'config.json',
   'package.json',
   'build-id',
   'tcp',
@@ -31,6 +33,9 @@ const NOT_STATE = [
   'hidden-variables',
   'host-reports',
   'java.jks',
+  'text',
+  'draft',
+  'read',
 ];
 
 function namesIn(texts: readonly string[], pattern: RegExp): string[] {
