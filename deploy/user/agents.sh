@@ -38,17 +38,22 @@ typeset -f hash >/dev/null || function hash {
 if [ -n "${ZSH_VERSION-}" ]; then
   _flyball_find_program() { whence -p "$1"; }
 
-  # zsh has no hook between the commands of `a && b`, so an agent in such a place is a function until the next prompt.
-  # $3 is the line with normalized spacing, and with newlines for semicolons.
+  # Programs that search PATH for the command in their arguments.
+  _flyball_launchers=(caffeinate env nice nohup timeout xargs)
+
+  # zsh has no hook between the commands of `a && b`, so an agent or its launcher in such a place is a function until the
+  # next prompt. $3 is the line with normalized spacing, and with newlines for semicolons.
   _flyball_before_line() {
     emulate -L zsh
-    local name
-    for name in $_flyball_agents; do
-      case "$3 " in
-        *[\&\|]" $name"[[:space:]]* | *[[:cntrl:]]"$name"[[:space:]]*)
-          typeset -f $name >/dev/null || functions[$name]="_flyball_start $name \"\$@\"" ;;
-      esac
-    done
+    local name MATCH MBEGIN MEND match mbegin mend
+    # A separator, and then the keywords and assignments that may precede the name of a command.
+    local start=$'[&|(\n][[:space:]]*((if|elif|while|until|!|[[:alnum:]_]+=([^ ]*|"[^"]*"|\'[^\']*\')) )*'
+    if [[ " $3 " =~ "[^[:alnum:]](${(j:|:)_flyball_agents})[^[:alnum:]]" ]]; then
+      for name in $_flyball_agents $_flyball_launchers; do
+        [[ "$3 " =~ "$start${name}[[:space:])]" ]] || continue
+        typeset -f $name >/dev/null || functions[$name]="_flyball_start $name \"\$@\""
+      done
+    fi
     # A later hook of the prompt may have changed PATH again.
     _flyball_wrap_agents
   }
@@ -61,7 +66,9 @@ if [ -n "${ZSH_VERSION-}" ]; then
   _flyball_before_prompt() {
     emulate -L zsh
     local name
-    for name in $_flyball_agents; do [[ ${functions[$name]-} != *_flyball_start* ]] || unfunction $name; done
+    for name in $_flyball_agents $_flyball_launchers; do
+      [[ ${functions[$name]-} != *_flyball_start* ]] || unfunction $name
+    done
     _flyball_wrap_agents
   }
 

@@ -40,16 +40,29 @@ function listStartupFiles({
   XDG_CONFIG_HOME,
 }: NodeJS.ProcessEnv): readonly string[] {
   if (!HOME) return [];
+  const config = XDG_CONFIG_HOME || join(HOME, '.config');
   switch (basename(SHELL)) {
-    case 'zsh':
-      return ['.zshenv', '.zprofile', '.zshrc'].map((name) => join(ZDOTDIR || HOME, name));
+    case 'zsh': {
+      const folder = ZDOTDIR || readZshFolder(HOME, config);
+      return [join(HOME, '.zshenv'), ...['.zshenv', '.zprofile', '.zshrc'].map((name) => join(folder, name))];
+    }
     case 'fish':
       return ['config', ...CLIENTS.flatMap(({ commands: [name] }) => (name ? `functions/${name}` : []))].map(
-        (name) => join(XDG_CONFIG_HOME || join(HOME, '.config'), 'fish', `${name}.fish`),
+        (name) => join(config, 'fish', `${name}.fish`),
       );
     default:
       return ['.profile', '.bash_login', '.bash_profile', '.bashrc', '.bash_aliases'].map((name) =>
         join(HOME, name),
       );
   }
+}
+
+/** Returns the folder of zsh's startup files, which ~/.zshenv may set without exporting ZDOTDIR. */
+function readZshFolder(home: string, config: string): string {
+  const value = /^[ \t]*(?:export +)?ZDOTDIR=([^\n#;]+)/m.exec(readText(join(home, '.zshenv')))?.[1] ?? '~';
+  return value
+    .trim()
+    .replaceAll(/["']/g, '')
+    .replace(/^\$(?:XDG_CONFIG_HOME|\{XDG_CONFIG_HOME.*\})/, () => config)
+    .replace(/^(?:~|\$HOME|\$\{HOME\})/, () => home);
 }

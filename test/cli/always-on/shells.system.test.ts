@@ -10,6 +10,7 @@ const BASE_URLS = readFileSync(`${SOURCE}/base-urls.conf`, 'utf8')
   .match(/^\w+=.*/gm)
   ?.sort();
 const AGENT = '#!/bin/sh\necho "bare $1"\n';
+const SET_PATH = 'export PATH="$HOME/other:$PATH"\n';
 const PACKAGE = "Jo's files/flyball";
 
 /** In a script, `$FILES` is the installed copy of deploy/user/. */
@@ -64,6 +65,10 @@ describe.each(['bash', 'zsh', 'fish'])('in %s', (shell) => {
     `${ACTIVATE}; timeout 9 aider`,
     'export PATH="$HOME/other:$PATH"; claude',
     'export PATH="$HOME/.venv/bin:$PATH" && true | aider',
+    'export PATH="$HOME/other:$PATH" && A=1 B="two words" claude',
+    'export PATH="$HOME/other:$PATH" && timeout 9 claude',
+    'export PATH="$HOME/other:$PATH"; env A=1 claude',
+    'export PATH="$HOME/other:$PATH"; ! claude',
   ])('an agent is governed if its own line changes PATH: %s', (line) => {
     expect(createHome(shell).type(VENV, `${line} start`)).toEqual(['governed start']);
   });
@@ -89,6 +94,19 @@ describe.each(['bash', 'zsh'])('in %s', (shell) => {
     expect(createHome(shell).type(...typed)).toEqual(['own', 'own']);
   });
 
+  it.each([
+    'if claude start; then :; fi',
+    'echo "$(claude start)"',
+  ])('an agent is governed after a change of PATH in: %s', (command) => {
+    expect(createHome(shell).type(`PATH=~/other:$PATH; ${command}`)).toEqual(['governed start']);
+  });
+
+  it('a login shell that is not interactive is governed', () => {
+    const { run } = createHome(shell, { '.profile': SET_PATH, '.zprofile': SET_PATH });
+    const script = `for each in add remove; do "$FILES/startup-files" $each >&2; ${shell} -lc 'claude start'; done`;
+    expect(run(script).lines).toEqual(['governed start', 'bare start']);
+  });
+
   it('the last status and the last argument are kept', () => {
     expect(createHome(shell).type('false a; echo $? $_', 'false b', 'echo $? $_')).toEqual(['1 a', '1 b']);
   });
@@ -100,8 +118,6 @@ it("bash keeps the user's DEBUG trap, and still governs an agent after an activa
     type('python3 -m venv --without-pip .venv', '(. .venv/bin/activate; aider start)', 'trap -p DEBUG'),
   ).toEqual(['governed start', "trap -- ':' DEBUG"]);
 });
-
-const SET_PATH = 'export PATH="$HOME/other:$PATH"\n';
 
 it.each<[string, Record<string, string>]>([
   ['bash', { '.bash_profile': SET_PATH, '.profile': '' }],
