@@ -236,6 +236,8 @@ export class Governor {
 
   /** Stops the timers and saves the exact usage. Cancel all held calls first. */
   close(): void {
+    // Taking the lock loads what other processes have spent, so that a run reports the current balance at its end.
+    this.#persistence.locked(() => undefined);
     this.#persistence.saveExactly();
     this.#sweepTimer.cancel();
     this.#chargeTimer.cancel();

@@ -11,7 +11,7 @@ import type { AlwaysOnRun } from '../always-on.ts';
 import { type ClaudeStatusLine, openStatusLine } from '../clients/claude-status-line.ts';
 import type { StartedCommand } from '../clients/client-setup.ts';
 import { givenLimitFlags } from '../flag-limits/flags.ts';
-import { readRunStatus } from './run-status.ts';
+import { readLiveStatus, readRunStatus } from './run-status.ts';
 
 export const QUIET = {
   env: 'FLYBALL_QUIET',
@@ -75,7 +75,7 @@ export class RunDisplay {
     }
     this.#screen.start({
       isIdle: () => !sidecar?.openCalls,
-      status: () => this.status(),
+      status: () => this.#sidecar && readLiveStatus(this.#sidecar, Date.now()),
       statusLine: this.#statusLine,
       isBannerOnly: !settings.quiet,
     });
@@ -88,7 +88,7 @@ export class RunDisplay {
     this.#firstLine = undefined;
   }
 
-  /** The current figures, or the final ones after the sidecar has closed. */
+  /** The figures at the start, or the final ones after the sidecar has closed. */
   status(): RunStatus | undefined {
     return this.#sidecar && readRunStatus(this.#sidecar, Date.now());
   }

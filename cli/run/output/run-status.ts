@@ -38,6 +38,20 @@ export function readRunStatus(sidecar: StatusSource, wallMs: number): RunStatus 
   };
 }
 
+/**
+ * Like `readRunStatus`, for display while the command runs. It omits budgets that look unused, because a sidecar follows
+ * what other runs spend only for the budgets of which it has seen usage.
+ */
+export function readLiveStatus(
+  { usage, plans, limitStatuses }: StatusSource,
+  wallMs: number,
+): RunStatus | undefined {
+  const used = limitStatuses(OWN_AGENT).filter(
+    ({ status }) => status.remaining !== status.rule.shape.capacity,
+  );
+  return readRunStatus({ usage, plans, limitStatuses: () => used }, wallMs);
+}
+
 function describeCost(usage: readonly UsageRow[]): string[] {
   if (usage.length === 0) return [];
   const amount = spendText(sumUsage(usage), toDollars);

@@ -398,6 +398,7 @@ describe('a budget shared by several processes', () => {
     damaged.close();
     const decision = second.governor.decide(requestOf(10), () => undefined);
     expect(decision).toMatchObject({ kind: 'deny', denial: { reason: 'STATE_NOT_SAVED' } });
+    endAll();
     expect(failures.splice(0).length).toBeGreaterThan(0);
   });
 
@@ -472,5 +473,16 @@ it("the runaway forecast ignores another process's earlier spending on a key", (
   expect(trend.read(here.governor.views, 10_000).limits).toMatchObject([
     { usedPercent: 61, stepsPerMinute: 0 },
     { usedPercent: 30, stepsPerMinute: 30 },
+  ]);
+});
+
+it('the final balance of a process includes what others have spent since its last call', () => {
+  const rule = ruleOf('day', budgetOf(LIMIT));
+  const [first, second] = [new Process([rule]), new Process([rule])];
+  first.call(10);
+  second.call(30);
+  first.end();
+  expect([...first.governor.views.statusesByKey(rule)]).toMatchObject([
+    { status: { remaining: LIMIT - 40 } },
   ]);
 });
