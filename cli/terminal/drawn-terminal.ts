@@ -3,6 +3,7 @@
 
 import type { LogLevel } from '../../lib/runtime/log.ts';
 import type { Terminal } from '../command/command.ts';
+import { isInBackground } from '../command/proc-stat.ts';
 import { toLines } from './banner.ts';
 import { Overlay, type OverlayScreen, type WatchedCommand } from './overlay.ts';
 import { STDERR_DEVICE, type TerminalDevice } from './terminal-device.ts';
@@ -49,7 +50,9 @@ export class DrawnTerminal {
         this.#announce(text, level);
       },
       flashSecret: (text) => {
-        this.sayOrDrop(text);
+        // A background job draws no banner, and its shell's line editor looks like a full-screen UI.
+        if (isInBackground()) this.#screen.err(text);
+        else this.sayOrDrop(text);
         this.#overlay.show(text, 'secret');
       },
       pin: (text, publicText) => this.#overlay.pin(text, publicText),

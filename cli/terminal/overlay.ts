@@ -49,13 +49,14 @@ type Frame = { readonly rows: readonly string[]; readonly title?: string | undef
 
 const EMPTY: Frame = { rows: [] };
 
-/** Shows the latest message and the latest pin, between `start` and `end`. */
+/** Shows the latest message, secret and pin, between `start` and `end`. */
 export class Overlay {
   readonly #screen: OverlayScreen;
   readonly #device: TerminalDevice;
   #command: WatchedCommand | undefined;
   #timer: NodeJS.Timeout | undefined;
   #message: Message | undefined;
+  #secret: Message | undefined;
   #pins: readonly Pin[] = [];
   #reminder: readonly string[] = [];
   #idleTicks = 0;
@@ -81,9 +82,11 @@ export class Overlay {
     this.#update();
   }
 
-  /** Replaces the previous message. */
+  /** Replaces the previous message. Only a secret replaces a secret, because the person may still be typing it. */
   show(text: string, kind: MessageKind): void {
-    this.#message = { lines: toLines(text), kind, ticksLeft: MESSAGE_TICKS };
+    const message = { lines: toLines(text), kind, ticksLeft: MESSAGE_TICKS };
+    if (kind === 'secret') this.#secret = message;
+    else this.#message = message;
     this.#idleTicks = 0;
     this.#update(true);
   }
@@ -126,6 +129,7 @@ export class Overlay {
     this.#idleTicks = this.#command?.isIdle() ? this.#idleTicks + 1 : 0;
     this.#unreadTicks = this.#command?.statusLine?.wasRead() ? 0 : this.#unreadTicks + 1;
     if (this.#message !== undefined && --this.#message.ticksLeft === 0) this.#message = undefined;
+    if (this.#secret !== undefined && --this.#secret.ticksLeft === 0) this.#secret = undefined;
     // The command's output may scroll a pinned banner away at any time.
     this.#update(this.#pins.length > 0 || REDRAW_TICKS.includes(this.#idleTicks));
   }
@@ -169,11 +173,12 @@ export class Overlay {
   #toFrame(): Frame {
     const { columns } = errStyle(this.#screen);
     const [pin, message] = [this.#pins.at(-1), this.#message];
+    const secret = toRows(this.#secret?.lines ?? [], columns);
     if (this.#command?.statusLine !== undefined && this.#unreadTicks < MAX_UNREAD_TICKS)
-      return message?.kind === 'secret' ? { rows: toRows(message.lines, columns) } : EMPTY;
+      return { rows: secret };
     // A warning may be about the same request as the pinned banner.
     const below = message === undefined || (pin && message.kind === 'warning') ? [] : message.lines;
-    const rows = [...toPinnedRows(pin?.lines ?? [], columns), ...toRows(below, columns)];
+    const rows = [...toPinnedRows(pin?.lines ?? [], columns), ...toRows(below, columns), ...secret];
     return { rows, title: this.#command?.isBannerOnly ? undefined : this.#toTitleText() };
   }
 
@@ -188,7 +193,6 @@ export class Overlay {
   }
 
   #publicLines(): readonly string[] {
-    const message = this.#message?.kind === 'secret' ? undefined : this.#message;
-    return this.#pins.at(-1)?.publicLines ?? message?.lines ?? this.#reminder;
+    return this.#pins.at(-1)?.publicLines ?? this.#message?.lines ?? this.#reminder;
   }
 }

@@ -83,6 +83,16 @@ it('keeps a code out of notifications, titles and status lines', async () => {
   expect(withLine.texts.join()).not.toContain('7K3QM');
 });
 
+it('keeps a code on the screen when another message follows it', async () => {
+  const { terminal, written } = open();
+  terminal.flashSecret('code 7K3QM\n');
+  terminal.flash('denied\n');
+  await pass(2);
+  expect(written.at(-1)).toMatch(/denied.*7K3QM/);
+  await pass(30);
+  expect(written.at(-1)).not.toContain('7K3QM');
+});
+
 it('draws a message again at a pause of the command, and never while it is busy', async () => {
   let isIdle = false;
   const { terminal, written } = open({ isIdle: () => isIdle });
