@@ -23,8 +23,11 @@ export function findProject(
   return toName(folder);
 }
 
-/** Returns the folder of the repository if `tree` is a linked worktree. A submodule has no `commondir`. */
-function findMainFolder(tree: string): string | undefined {
+/**
+ * Returns the folder of the repository if `tree` is a linked worktree. A submodule has no `commondir`.
+ * @throws If one of Git's files cannot be read.
+ */
+export function findMainFolder(tree: string): string | undefined {
   const own = followLink(tree, '.git');
   const common = own && followLink(own, 'commondir');
   if (!common) return undefined;

@@ -9,6 +9,7 @@ import { programAt, withOptions } from '../../capture/started-program.ts';
 import { readText } from '../../command/local-files.ts';
 import { toShellWord } from '../../command/shell-word.ts';
 import type { StatusLine } from '../../terminal/overlay.ts';
+import { findMainFolder } from '../project.ts';
 import type { StartedCommand } from './client-setup.ts';
 
 /** Claude Code starts a shell for each refresh. */
@@ -62,9 +63,12 @@ export function openStatusLine({ words, env }: StartedCommand, cwd = '.'): Claud
 
 /** Managed settings need no check, because they take precedence over `--settings`. */
 function hasOwnStatusLine({ HOME = '', CLAUDE_CONFIG_DIR }: NodeJS.ProcessEnv, cwd: string): boolean {
-  const folders = [CLAUDE_CONFIG_DIR || join(HOME, '.claude')];
-  for (let at = cwd; at !== dirname(at); at = dirname(at)) folders.push(join(at, '.claude'));
-  return folders
+  const parents = [cwd];
+  for (let at = cwd; at !== dirname(at); at = dirname(at)) parents.push(dirname(at));
+  // In a worktree, Claude Code also reads the local settings of the main checkout.
+  return [...parents, ...parents.flatMap((folder) => findMainFolder(folder) ?? [])]
+    .map((folder) => join(folder, '.claude'))
+    .concat(CLAUDE_CONFIG_DIR || join(HOME, '.claude'))
     .flatMap((folder) => [join(folder, 'settings.json'), join(folder, 'settings.local.json')])
     .some((file) => /"statusLine"\s*:/.test(readText(file)));
 }

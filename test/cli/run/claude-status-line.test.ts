@@ -36,3 +36,12 @@ it.each([
 ])('a status line in %s is kept', (file) => {
   expect(open(['claude'], { [file]: '{"statusLine": {}}' })).toBeUndefined();
 });
+
+it("in a worktree, a status line in the main checkout's local settings is kept", () => {
+  const files = {
+    'project/.git': 'gitdir: ../main/.git/worktrees/project\n',
+    'main/.git/worktrees/project/commondir': '../..\n',
+    'main/.claude/settings.local.json': '{"statusLine": {}}',
+  };
+  expect(open(['claude'], files)).toBeUndefined();
+});
