@@ -36,6 +36,7 @@ import { QUIET, RunDisplay } from './output/run-display.ts';
 import { reportEnd } from './output/run-end.ts';
 import { trackMatches } from './output/run-matches.ts';
 import { describeStart } from './output/run-start.ts';
+import { keepOutputBlocking } from './process/blocking-output.ts';
 
 const OPTIONAL_NAMES = PROVIDERS.filter(
   ({ usedIfSet, baseUrlVariables }) => usedIfSet && baseUrlVariables.length > 0,
@@ -123,7 +124,7 @@ export const run: Command<typeof TABLE> = {
   summary: 'run a command with limits on its model and tool calls',
   group: 'govern',
   exitCodes: {
-    0: 'COMMAND succeeded. Its other exit codes are passed through; 128+N means signal N',
+    0: 'COMMAND succeeded. Its other exit codes are passed through; if a signal kills it, the run dies of the same signal',
     1: 'with --require-governed: no call was governed, or one bypassed the sidecar or its plan ceiling',
     125: 'Flyball failed, and COMMAND was not started',
     126: 'COMMAND is not executable',
@@ -209,6 +210,7 @@ export const run: Command<typeof TABLE> = {
 
 async function start(invocation: RunInvocation, flagPolicy: PolicyFile | undefined): Promise<number> {
   const { terminal, given, rest, fail } = invocation;
+  keepOutputBlocking();
   const problem =
     limitFlagsProblem(given) ??
     usageProblem(invocation) ??

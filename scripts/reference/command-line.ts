@@ -9,6 +9,7 @@ import { type Check, SEVERITY_LABELS } from '../../cli/doctor/check.ts';
 import { CHECKS } from '../../cli/doctor/checks.ts';
 import { KUBECTL_FLYBALL } from '../../cli/kube/commands.ts';
 import { LIMIT_FLAGS, PRINT_POLICY } from '../../cli/run/flag-limits/flags.ts';
+import { QUIET } from '../../cli/run/output/run-display.ts';
 import { CONTROL_SETTINGS } from '../../operator/control-settings.ts';
 import { INJECTION_SETTINGS } from '../../operator/inject/injection-settings.ts';
 import { ETCD_SETTINGS } from '../../operator/store/etcd-settings.ts';
@@ -21,7 +22,12 @@ export const COMMAND_LINE_SECTIONS: Sections = {
   commands: renderCommands(await loadCommands(undefined)),
   'kubectl-commands': renderCommands(KUBECTL_FLYBALL.commands),
   sidecar: renderSettings(SIDECAR_SETTINGS),
-  'run-limits': renderSettings({ ...LIMIT_FLAGS, printPolicy: PRINT_POLICY, alwaysOn: ALWAYS_ON }),
+  'run-limits': renderSettings({
+    ...LIMIT_FLAGS,
+    printPolicy: PRINT_POLICY,
+    alwaysOn: ALWAYS_ON,
+    quiet: QUIET,
+  }),
   server: renderSettings(SERVER_SETTINGS),
   member: renderSettings(MEMBER_SETTINGS),
   control: renderSettings({ ...CONTROL_SETTINGS, ...CONTROL_PAGE_SETTINGS, ...CONTROL_POD_SETTINGS }),

@@ -33,7 +33,8 @@ export type Surroundings = Pick<ClientSetup, 'env'> & {
 };
 
 export type CommandRun = {
-  readonly exitCode: number;
+  /** Null after death by a signal. `runClient` has the summary's code instead, such as 143 for SIGTERM. */
+  readonly exitCode: number | null;
   readonly out: string;
   readonly err: string;
   /** The complete output. */
