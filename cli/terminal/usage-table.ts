@@ -47,7 +47,10 @@ const MIN_WIDE_COLUMNS = 100;
 
 type Grid = {
   /** The lines above the table. */
-  readonly above?: readonly string[]; readonly shape: TableShape; readonly cells: readonly (readonly string[])[] };
+  readonly above?: readonly string[];
+  readonly shape: TableShape;
+  readonly cells: readonly (readonly string[])[];
+};
 
 /** Maximum number of models listed in a footnote. */
 const MAX_NAMED = 3;
@@ -76,7 +79,7 @@ function describeGuesses(rows: readonly UsageRow[], { guessedMicros }: UsageSum)
   return [toGuessNote(toDollars(guessedMicros), nameModels(models))];
 }
 
-/** Returns the footnotes for spend that is counted at list prices, which the provider does not charge. */
+/** Returns the footnotes for spend that is counted at list prices, which may not be what the provider charges. */
 export function describeEquivalents(
   rows: readonly {
     readonly upstream?: string;
@@ -88,12 +91,13 @@ export function describeEquivalents(
   return [...Map.groupBy(rows, (row) => row.seller ?? row.upstream ?? '')].flatMap(([name, own]) => {
     const { isSubscription, lacksPrices } =
       PROVIDERS.find((provider) => provider.name === name)?.catalog ?? {};
-    // Earlier versions did not mark calls, so the provider's name decides too.
     const part = isSubscription || lacksPrices ? 'spendMicros' : 'subscriptionMicros';
     const micros = own.reduce((sum, row) => sum + (row[part] ?? 0), 0);
     if (micros === 0) return [];
     const amount = `${toDollars(micros)} at ${toPrintable(name, MAX_ID_LENGTH)}`;
-    return lacksPrices && !isSubscription
+    // Flyball cannot tell from the responses of these plans whether a call was billed as extra usage.
+    if (isSubscription) return `${amount} is a list-price equivalent: your plan may cover those calls.`;
+    return lacksPrices
       ? `${amount} is a list-price equivalent: its own prices are unknown.`
       : toSubscriptionNote(amount);
   });
@@ -118,9 +122,7 @@ export function nameModels(models: readonly string[]): string {
 function describeEstimates({ estimatedCalls }: UsageSum): string[] {
   if (!estimatedCalls) return [];
   const calls = estimatedCalls === 1 ? '1 call' : `${estimatedCalls} calls`;
-  return [
-    `~ includes an estimate for ${calls} without a full usage report.`,
-  ];
+  return [`~ includes an estimate for ${calls} without a full usage report.`];
 }
 
 /** Removes upstream failures from the denials, and drops the rows that count nothing else. */
@@ -162,12 +164,19 @@ function withNameAbove(grid: Grid): Grid {
 function withoutZeros({ shape, cells, ...rest }: Grid): Grid {
   const isKept = (_: string, at: number): boolean =>
     !OPTIONAL.includes(shape.head[at] ?? '') || cells.some((row) => row[at] !== '0');
-  return { ...rest, shape: { ...shape, head: shape.head.filter(isKept) }, cells: cells.map((row) => row.filter(isKept)) };
+  return {
+    ...rest,
+    shape: { ...shape, head: shape.head.filter(isKept) },
+    cells: cells.map((row) => row.filter(isKept)),
+  };
 }
 
 /** Joins the names into one column, where a long name gets its own line above its numbers. */
 function withJoinedNames({ shape: { head, words }, cells, ...rest }: Grid): Grid {
-  const join = (row: readonly string[]): string[] => [row.slice(0, words).filter(Boolean).join(', '), ...row.slice(words)];
+  const join = (row: readonly string[]): string[] => [
+    row.slice(0, words).filter(Boolean).join(', '),
+    ...row.slice(words),
+  ];
   return { ...rest, shape: { head: join(head), words: 1 }, cells: cells.map(join) };
 }
 

@@ -7,14 +7,8 @@ import type { RepeatableCall } from './denied-callers.ts';
 
 /** The source of a request that Flyball forwards. Clients that make their calls themselves have none. */
 type Sent = {
-  readonly sender?: Sender | undefined;
-};
-
-type Sender = {
-  /** A digest of the request's API key or token, which is computed on first use. */
-  readonly credential: string;
-  /** True if the upstream is the separate endpoint of a flat-fee plan. */
-  readonly isPlanEndpoint?: boolean;
+  /** `credential` is a digest of the request's API key or token, which is computed on first use. */
+  readonly sender?: { readonly credential: string } | undefined;
 };
 
 /** A request that never enters the retry queue, so it needs no caller hash. */

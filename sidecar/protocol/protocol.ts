@@ -350,8 +350,6 @@ export type Service = {
   readonly alwaysReportsUsage?: boolean;
   /** Whether every call is made on a subscription. See `Call.isSubscription`. */
   readonly isSubscription?: boolean;
-  /** Whether it also serves calls that the subscription does not cover, and bills them. */
-  readonly billsExtraUsage?: boolean;
   /** Set if its batches are metered. `batchRouteOf` then takes precedence over the protocol's routes. */
   readonly batchApi?: BatchApiName;
   /**

@@ -277,7 +277,6 @@ export const BUILT_IN_PROVIDERS: readonly Provider[] = [
     baseUrlVariables: [],
     usedIfSet: [],
     isSubscription: true,
-    billsExtraUsage: true,
     isVersionInBaseUrl: false,
     version: '',
     // The subscription includes web search.

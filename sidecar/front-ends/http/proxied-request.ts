@@ -94,12 +94,6 @@ export class ProxiedRequest {
     return this.#credential;
   }
 
-  /** See `CallRequest.sender`. */
-  get isPlanEndpoint(): boolean {
-    const { service, host } = this.upstream;
-    return [service, host?.provider].some((each) => each?.isSubscription && !each.billsExtraUsage);
-  }
-
   /** Classifies the request by the upstream's API. If that does not meter it, the provider at the host decides. */
   route(): Route {
     const { service, host, paths } = this.upstream;

@@ -108,7 +108,7 @@ class PlanCall implements StepRun {
       onCallEnd(pending, toEndListener(state, plans.expectReading(pending.request)));
     if (this.#probed.length > 0)
       onCallEnd(pending, toEndListener(state, plans.startProbe(pending.request, this.#probed)));
-    if (call.isSubscription && !sender?.isPlanEndpoint)
+    if (call.isSubscription)
       pending.isCoveredByPlan = toCoverageCheck(state, call.model, plans.watchSockets(pending.request));
   }
 
@@ -155,8 +155,8 @@ function toEndListener(state: ResponseState, checkReading: () => void): (end: Ca
 }
 
 /**
- * A sign-in alone proves nothing: providers bill calls beyond a full window, and all calls of a plan without windows.
- * So the call's reading must show room in each window that counts it.
+ * Neither a sign-in nor a plan's endpoint proves anything: providers bill calls beyond a full window, and all calls of
+ * a plan without windows. So the call's reading must show room in each window that counts it.
  */
 function toCoverageCheck(
   state: ResponseState,

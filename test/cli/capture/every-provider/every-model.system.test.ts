@@ -163,5 +163,5 @@ it('marks the spend at a plan as a list-price equivalent if a variable or a flag
     'kimi-code-plan-cn',
     'zai-coding-plan',
   ]);
-  expect(readFileSync(log, 'utf8').match(/"settle".*"subscription":true/g)).toHaveLength(2);
+  expect(readFileSync(log, 'utf8').match(/"decision".*"subscription":true/g)).toHaveLength(2);
 });

@@ -61,6 +61,8 @@ it("marks a plan's dollars as a list-price equivalent, whatever the name of its 
   onTestFinished(() => governed.close());
   await askChat({ openaiBaseUrl: `${governed.url}/upstream/work/v1` }, chatBody({ model: 'k3' }));
   expect(renderUsageTable(governed.sidecar.usage())).toContain(
-    'at kimi-code-plan-cn is a list-price equivalent',
+    'at kimi-code-plan-cn is a list-price equivalent: your plan may cover',
   );
+  // Kimi bills extra usage at the same endpoint, so the address does not prove that the plan paid.
+  expect(governed.sidecar.usage()[0]?.subscriptionMicros ?? 0).toBe(0);
 });
