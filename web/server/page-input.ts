@@ -1,11 +1,11 @@
 // Parses web UI requests. Each function throws a Problem (INVALID) that names the field and the expected format.
 
-import { type Now, parseSpan } from '../../core/history/time-span.ts';
 import { createHash } from 'node:crypto';
 import { MAX_ID_LENGTH } from '../../core/call/call.ts';
 import { isTimeZone } from '../../core/common/calendar.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import { parseTimestamp } from '../../core/common/timestamp.ts';
+import { type Now, parseSpan } from '../../core/history/time-span.ts';
 import { GROUPINGS, ORDERS, parseGrouping, type VerdictRequest } from '../../core/page/page-api.ts';
 import type { RowsQuery } from '../../core/page/spend-table.ts';
 import { reaches, type ViewerContext } from '../../core/page/viewer-context.ts';

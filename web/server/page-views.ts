@@ -99,7 +99,9 @@ export class PageViews {
 
   async rows(context: ViewerContext, query: RowsQuery): Promise<RowsReply> {
     const [scene, days] = await Promise.all([this.scene(context), this.#daysOf(context)]);
-    const tallies = await (query.range === undefined ? this.#spend.tallies({ reach: context.shown }, query.by, days) : this.#spend.talliesIn(context.shown, query.by, query.range));
+    const tallies = await (query.range === undefined
+      ? this.#spend.tallies({ reach: context.shown }, query.by, days)
+      : this.#spend.talliesIn(context.shown, query.by, query.range));
     await nextTurn();
     return toRows(tallies, query, scene);
   }

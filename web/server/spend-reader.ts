@@ -93,7 +93,11 @@ export class SpendReader {
   }
 
   /** Like `tallies`, but each amount is the total of `range`. */
-  async talliesIn(reach: NamespaceScope, grouping: Grouping, range: Span): Promise<ReadonlyMap<string, Tally>> {
+  async talliesIn(
+    reach: NamespaceScope,
+    grouping: Grouping,
+    range: Span,
+  ): Promise<ReadonlyMap<string, Tally>> {
     const [revision] = await this.#revisionsOf([range]);
     const rows = await this.#query({ reach, by: columnsOf(grouping) }, range, revision);
     await nextTurn();
@@ -110,7 +114,9 @@ export class SpendReader {
 
   #revisionsOf(spans: readonly Span[]): Promise<readonly number[]> {
     const [fresh, read] = [this.#freshness(), () => this.#history.revisions(spans)];
-    return fresh ? this.#revisions.get(spans.map(({ fromMs, toMs }) => [fromMs, toMs]).join(), fresh, read) : read();
+    return fresh
+      ? this.#revisions.get(spans.map(({ fromMs, toMs }) => [fromMs, toMs]).join(), fresh, read)
+      : read();
   }
 
   async #query(question: SpendQuery, { fromMs, toMs }: Span, revision = 0): Promise<readonly HistoryRow[]> {

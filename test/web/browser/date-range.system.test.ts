@@ -1,9 +1,9 @@
 // Projects and date ranges in a browser.
 
 import { expect, it } from 'vitest';
+import { sumOf } from '../server/page-world.ts';
 import { PHONE } from './chromium.ts';
 import { emptyScene, NOW_MS } from './scenes.ts';
-import { sumOf } from '../server/page-world.ts';
 import { flawsOf, shows } from './screen.ts';
 import { useStages } from './staged.ts';
 
@@ -20,8 +20,11 @@ it('shows what each project cost between two typed dates, which survive a reload
   const shop = page.locator('.spend tbody tr', { hasText: 'shop' });
   await stage.visit();
   await page.getByRole('button', { name: 'Project' }).click();
-  await page.getByLabel('From', { exact: true }).pressSequentially('01012026');
+  const from = page.getByLabel('From', { exact: true });
+  const before = await from.boundingBox();
+  await from.pressSequentially('01012026');
   await shows(shop, '$11.19');
+  expect((await from.boundingBox())?.x, 'the field stays in place').toBe(before?.x);
   await page.getByLabel('To', { exact: true }).fill('2026-10-31');
   await page.reload();
   await shows(page.locator('.spend .sum'), '$5.69');
@@ -29,5 +32,13 @@ it('shows what each project cost between two typed dates, which survive a reload
   expect(await flawsOf(page)).toEqual([]);
   await page.getByRole('button', { name: 'Clear dates' }).click();
   await shows(shop, '$7.00');
-  await expect.poll(() => page.getByLabel('From', { exact: true }).inputValue()).toBe('');
+  await expect.poll(() => from.inputValue()).toBe('');
+});
+
+it("shows an earlier month before this month's first call", async () => {
+  const sums = [sumOf('claude', 4_190_000, Date.parse('2026-10-05T12:00Z'))];
+  const stage = await open({ ...emptyScene(), sums });
+  await stage.visit();
+  await stage.page.getByLabel('From', { exact: true }).fill('2026-10-01');
+  await shows(stage.page.locator('.spend'), '$4.19');
 });

@@ -31,7 +31,13 @@ function DateField({ label, name }: { readonly label: string; readonly name: 'fr
   return (
     <label>
       {label}
-      <input ref={field} type="date" min="2000-01-01" max="2999-12-31" onChange={(event) => choose(event.currentTarget)} />
+      <input
+        ref={field}
+        type="date"
+        min="2000-01-01"
+        max="2999-12-31"
+        onChange={(event) => choose(event.currentTarget)}
+      />
     </label>
   );
 }

@@ -78,6 +78,7 @@ function FirstSteps({ overview }: { readonly overview: Overview }) {
           </p>
         </li>
       </ul>
+      <SpendPart overview={overview} />
     </>
   );
 }

@@ -1,6 +1,5 @@
 // The spend breakdown: grouping, date range, search and pagination controls for the table.
 
-import { DateRange } from './date-range.tsx';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { GROUPINGS, type Grouping, type Overview, type RowsReply } from '../../../core/page/page-api.ts';
 import { address, go } from '../data/address.ts';
@@ -9,6 +8,7 @@ import { GuessNote, SubscriptionNote } from '../parts/figures.tsx';
 import { Note } from '../parts/note.tsx';
 import { Pager } from '../parts/pager.tsx';
 import { nameOf } from '../words/month.ts';
+import { DateRange } from './date-range.tsx';
 import { SpendTable, titleOf } from './spend-table.tsx';
 
 /** With more agents than this, the table is initially grouped by namespace. */
@@ -29,7 +29,10 @@ export function SpendPart({ overview }: { readonly overview: Overview }) {
   const by = address.value.by || firstGrouping(overview, hasNamespaces);
   const order = address.value.order || '-month';
   const { value, url, problem, pages } = usePages<RowsReply>('rows', { namespace, by, order, q, from, to });
-  const isOffered: Partial<Record<Grouping, boolean>> = { namespace: hasNamespaces, project: overview.hasProjects };
+  const isOffered: Partial<Record<Grouping, boolean>> = {
+    namespace: hasNamespaces,
+    project: overview.hasProjects,
+  };
   const fixed = GROUPINGS.filter((each) => by === each || (isOffered[each] ?? true));
   const choices = [...new Set([...fixed, ...overview.customParts, by])];
   return (
@@ -50,8 +53,8 @@ export function SpendPart({ overview }: { readonly overview: Overview }) {
             </button>
           ))}
         </fieldset>
-        <DateRange />
         <Search by={by} />
+        <DateRange />
       </div>
       <Note text={value ? '' : problem} />
       {value && <SpendTable reply={value} url={url} month={nameOf(overview.month)} />}

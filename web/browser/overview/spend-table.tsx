@@ -84,7 +84,8 @@ export function SpendTable({
     </tr>
   );
   const when = isRange ? 'in this date range' : 'this month';
-  if (reply.count === 0) return <p class="nothing">{`No ${by} ${asked.has('q') ? 'matches your search' : when}.`}</p>;
+  if (reply.count === 0)
+    return <p class="nothing">{`No ${by} ${asked.has('q') ? 'matches your search' : when}.`}</p>;
   return (
     <table>
       <caption class="sr">Spend by {by}</caption>
