@@ -1,11 +1,11 @@
 // Formats approval requests for the sidecar's terminal and for command output.
 
-import { toLocalTime } from '../terminal/local-time.ts';
 import type { Approval, AskedQuestion, Question } from '../../core/approvals/approval.ts';
 import { shortenIds } from '../../core/call/short-ids.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
+import { toLocalEnd, toLocalTime } from '../terminal/local-time.ts';
 
 const MAX_LINE = 1_200;
 
@@ -75,7 +75,7 @@ export function describeApproval(approval: Approval): string {
     `${id}  ${state === 'used' ? 'approved' : state}  ${describeSubject(approval)}`,
     `  for agent ${agent} in ${namespace}, user ${shortenIds(user)}`,
     ...(shown === '' ? [] : [`  ${shown}`]),
-    `  requested ${toLocalTime(askedMs)}${verdict}, expires ${toLocalTime(untilMs)}`,
+    `  requested ${toLocalTime(askedMs)}${verdict}, expires ${toLocalEnd(untilMs)}`,
   ]
     .map(toLine)
     .join('\n');

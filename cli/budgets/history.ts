@@ -1,6 +1,5 @@
 // The logic and output of `budget history`.
 
-import { toLocalTime } from '../terminal/local-time.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { namespaceOfBucket } from '../../core/budgets/budget-search.ts';
 import { describeKeys, describeReason, toEntries, toTotals } from '../../core/budgets/incident.ts';
@@ -16,6 +15,7 @@ import { quoted } from '../../core/stops/target-words.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { EXIT } from '../command/command.ts';
 import { outStyle } from '../command/output-style.ts';
+import { toLocalTime } from '../terminal/local-time.ts';
 import { tableLines } from '../terminal/table.ts';
 import { describeBucket, describeUnits, MAX_LINE } from './budget-words.ts';
 import type { BudgetActor } from './machine-budgets.ts';

@@ -1,7 +1,5 @@
 // `flyball explain [ID]`: shows why a call was allowed, held or denied.
 
-import { toLocalTime } from '../terminal/local-time.ts';
-import { describeAllowance, describeAmount } from '../../core/page/amount-words.ts';
 import { existsSync } from 'node:fs';
 import { isAdded } from '../../core/adaptive/added-rules.ts';
 import { UNKNOWN, UNREADABLE_MODEL } from '../../core/call/call.ts';
@@ -15,6 +13,7 @@ import { isUpstreamFailure, limitLabel, policyLabel } from '../../core/denial/de
 import { executedOf } from '../../core/denial/deny-class.ts';
 import { explainNumbers } from '../../core/denial/message.ts';
 import { PAUSED } from '../../core/denial/violation.ts';
+import { describeAllowance, describeAmount } from '../../core/page/amount-words.ts';
 import { describeCause } from '../../core/page/denial-cause.ts';
 import { WEIGHTS } from '../../core/policy/priority.ts';
 import { GUESS_FIX } from '../../core/prices/guess-words.ts';
@@ -30,6 +29,7 @@ import { findMachine, machineAt, orDefaultPort, URL_FILTER } from '../machine/ma
 import { describeBudgetNote } from '../terminal/budget-note-words.ts';
 import { CHECK_CONNECTION } from '../terminal/check-connection.ts';
 import { toJsonText } from '../terminal/json.ts';
+import { toLocalTime, withLocalEnds } from '../terminal/local-time.ts';
 import { describeModelChange } from '../terminal/model-change-words.ts';
 import { toCauseFacts } from './logged-cause.ts';
 
@@ -139,7 +139,7 @@ export function describeDecision(entry: LogEntry, { paint } = PLAIN): string {
       `output was capped at ${decision.outputCap} tokens, the amount remaining under a limit with reserve: Strict`,
     );
   if (decision.waitMs > 0) lines.push(`retry after ${toDuration(decision.waitMs)}`);
-  lines.push(...describeWhy(decision));
+  lines.push(...describeWhy(decision).map(withLocalEnds));
   for (const limit of decision.limits)
     lines.push(describeLimit(limit, decision), ...describeCauses(limit, decision));
   lines.push(...describeUnhealthyUpstream(decision), describeEnd(entry), ...describeGuess(entry));
@@ -227,7 +227,9 @@ function describeEnd({ decision, settle }: LogEntry): string {
 function describeLimit(limit: LimitLine, { priceGuessed, pod }: DecisionLine): string {
   const unit = UNITS.find((known) => known === limit.unit);
   const amount = (steps: number): string =>
-    unit === undefined ? `${steps} ${limit.unit}` : describeAmount(unit, steps, [limit.remaining, limit.requested]);
+    unit === undefined
+      ? `${steps} ${limit.unit}`
+      : describeAmount(unit, steps, [limit.remaining, limit.requested]);
   const parts = limit.per.split(',').map((part) => toPartName(part, pod));
   const key = limit.per === '' ? 'one bucket for all calls' : `per ${parts.join()}`;
   const name = limitLabel(policyLabel({ namespace: limit.namespace, name: limit.policy }), limit.limit);

@@ -1,8 +1,8 @@
 // Reads the cause of a denial from its line in the decision log.
 
-import { waitCausesOf } from '../../core/denial/violation.ts';
 import { UNITS } from '../../core/call/unit.ts';
 import type { Reason, Violation } from '../../core/denial/denial.ts';
+import { waitCausesOf } from '../../core/denial/violation.ts';
 import type { CauseFacts } from '../../core/page/denial-cause.ts';
 import type { DecisionLine, LimitLine } from '../../sidecar/observe/records/log-line.ts';
 

@@ -1,6 +1,5 @@
 // Prints the background responses and batches whose usage is not known yet.
 
-import { toLocalTime } from '../terminal/local-time.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import type { Correction } from '../../core/budgets/correction.ts';
 import { toDollars, usdColumn } from '../../core/call/dollars.ts';
@@ -8,6 +7,7 @@ import type { OpenJob } from '../../core/late/open-job.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import type { OutputStyle } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';
+import { toLocalTime } from '../terminal/local-time.ts';
 import { toShownAmount } from '../terminal/shown-amount.ts';
 import { tableLines } from '../terminal/table.ts';
 

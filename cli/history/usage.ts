@@ -1,6 +1,5 @@
 // `flyball usage`: shows spending history and budget usage. Both persist across restarts.
 
-import { toLocalTime } from '../terminal/local-time.ts';
 import { isDone } from '../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { isNamed } from '../../core/budgets/budget-search.ts';
@@ -26,6 +25,7 @@ import { findMachine, type Machine, machineAt } from '../machine/machine.ts';
 import { belongsToRun } from '../machine/run-budgets.ts';
 import { readSavedBudgets } from '../machine/saved-budgets.ts';
 import { LIMITS, limitRows } from '../machine/top-page.ts';
+import { toLocalEnd } from '../terminal/local-time.ts';
 import { planLines } from '../terminal/plan-table.ts';
 import { tableLines } from '../terminal/table.ts';
 import { withCurrentLimits } from './current-limits.ts';
@@ -216,7 +216,7 @@ function amountColumn(
 
 function describeEnd(record: UsageRecord): string {
   const endMs = record.idleEnd?.atMs ?? record.periodEndMs;
-  if (Number.isFinite(endMs)) return toLocalTime(endMs);
+  if (Number.isFinite(endMs)) return toLocalEnd(endMs);
   return belongsToRun(record) ? 'end of run' : 'forever';
 }
 

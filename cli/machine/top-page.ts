@@ -1,8 +1,8 @@
 // Renders agents and limits for `top`.
 
-import { toDuration } from '../../core/common/duration.ts';
 import { toDollars, toRoundedUsd, type UsdFormat, usdColumn } from '../../core/call/dollars.ts';
 import { toPartName } from '../../core/call/pod-name.ts';
+import { toDuration } from '../../core/common/duration.ts';
 import { limitLabel } from '../../core/denial/denial.ts';
 import { toSteps } from '../../core/page/shown-limits.ts';
 import { toGuessNote } from '../../core/prices/guess-words.ts';

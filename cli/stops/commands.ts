@@ -1,6 +1,5 @@
 // The `stop`, `resume` and `stops` commands.
 
-import { toLocalTime } from '../terminal/local-time.ts';
 import { namespaceOfStop } from '../../core/page/causes.ts';
 import type { StopTarget } from '../../core/policy/stop-rule.ts';
 import { findUnknownAction } from '../../core/policy/tool-list.ts';
@@ -14,6 +13,7 @@ import { EXIT, type Terminal } from '../command/command.ts';
 import { NARROWING_FLAGS, namespaceOf } from '../command/namespace-flags.ts';
 import { outStyle } from '../command/output-style.ts';
 import { adminCommand, controlFlag, type Target } from '../command/target.ts';
+import { toLocalEnd, toLocalTime } from '../terminal/local-time.ts';
 import { tableLines } from '../terminal/table.ts';
 import { machineStops, type StopAdmin } from './machine-stops.ts';
 import {
@@ -268,7 +268,7 @@ function placeOf({ kind }: Target): string {
 }
 
 function toRow({ atMs, by, kind, target, untilMs, reason, recoveredAtMs }: StopAction): string[] {
-  const until = Number.isFinite(untilMs) ? toLocalTime(untilMs) : '-';
+  const until = Number.isFinite(untilMs) ? toLocalEnd(untilMs) : '-';
   const act = recoveredAtMs === undefined ? kind : `${kind} (recovered ${toLocalTime(recoveredAtMs)})`;
   return [toLocalTime(atMs), by, act, describeTarget(target), until, reason];
 }

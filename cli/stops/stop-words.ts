@@ -1,10 +1,10 @@
 // Formats stops for messages.
 
-import { toLocalTime } from '../terminal/local-time.ts';
 import type { StopTarget } from '../../core/policy/stop-rule.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
 import { targetAsFlags, targetInWords } from '../../core/stops/target-words.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
+import { toLocalEnd } from '../terminal/local-time.ts';
 
 const MAX_LINE = 2_048;
 
@@ -18,9 +18,9 @@ export function toTargetFlags(target: StopTarget): string {
   return toPrintable(targetAsFlags(target), MAX_LINE);
 }
 
-/** Formats a stop, such as `agent coder is stopped by ann until 2027-01-31 18:00:00 UTC+1: it loops`. */
+/** Formats a stop, such as `agent coder is stopped by ann until 2027-01-31 18:00 UTC+1: it loops`. */
 export function describeStop({ target, by, untilMs, reason }: StopAction): string {
-  const until = Number.isFinite(untilMs) ? ` until ${toLocalTime(untilMs)}` : '';
+  const until = Number.isFinite(untilMs) ? ` until ${toLocalEnd(untilMs)}` : '';
   const line = `${describeTarget(target)} is stopped by ${by}${until}${reason === '' ? '' : `: ${reason}`}`;
   return toPrintable(line, MAX_LINE);
 }

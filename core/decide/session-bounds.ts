@@ -1,6 +1,7 @@
 // Enforces `spec.sessions`: the maximum depth of subagents and the maximum age of a session.
 
 import type { Call } from '../call/call.ts';
+import { toDuration } from '../common/duration.ts';
 import { type Denial, type PolicyName, policyLabel, type Reason } from '../denial/denial.ts';
 import type { SessionRule } from '../policy/plan.ts';
 import type { Mode } from '../policy/policy.ts';
@@ -49,7 +50,7 @@ function denialBy(
     return denySession('SUBAGENT_TOO_DEEP', policy, numbers);
   }
   if (maxAgeMs === undefined || ageMs < maxAgeMs) return undefined;
-  const numbers = `a session ${maxAgeMs / 1_000} s, and this one began ${Math.floor(ageMs / 1_000)} s ago`;
+  const numbers = `a session to last ${toDuration(maxAgeMs)}, and this one began ${toDuration(ageMs)} ago`;
   return denySession('SESSION_TOO_OLD', policy, numbers);
 }
 

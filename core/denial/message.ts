@@ -97,7 +97,18 @@ export type ShortLimit = Pick<Violation, 'limit' | 'unit' | 'quota' | 'remaining
  * one sentence per cause. `flyball explain` prints the same sentences.
  */
 export function explainNumbers(short: ShortLimit): string[] {
-  const { limit, unit, quota, remaining, requested, burst, ahead = 0, debt = 0, reserved = 0, extra = 0 } = short;
+  const {
+    limit,
+    unit,
+    quota,
+    remaining,
+    requested,
+    burst,
+    ahead = 0,
+    debt = 0,
+    reserved = 0,
+    extra = 0,
+  } = short;
   if (limit.endsWith(PAUSED)) return [];
   const isShort = remaining < requested;
   const amount = (steps: number): string =>

@@ -9,6 +9,7 @@ import { describeChange } from '../../budgets/budget-words.ts';
 import type { Terminal } from '../../command/command.ts';
 import { describeLeftOpen } from '../../history/open-jobs.ts';
 import { describeStop, describeTarget } from '../../stops/stop-words.ts';
+import { withLocalEnds } from '../../terminal/local-time.ts';
 import { type TopUpAdviser, warnOfUsage } from './usage-warning.ts';
 
 /** Follows a sidecar's approval requests for the person at the terminal. */
@@ -81,7 +82,7 @@ export function reportEvent(
       say(event.sentence, event.level);
       return;
     case 'runaway':
-      say(event.sentences, 'warn');
+      say(withLocalEnds(event.sentences), 'warn');
   }
 }
 

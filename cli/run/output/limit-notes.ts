@@ -1,19 +1,20 @@
 // Terminal messages about held, denied and failed calls. Each limit, tool, route and host is reported at most once a
 // minute.
 
-import { localTimeZone } from '../../../lib/runtime/clock.ts';
-import { describeTime } from '../../../core/page/sentences.ts';
-import { describeAmount } from '../../../core/page/amount-words.ts';
 import { UNKNOWN } from '../../../core/call/call.ts';
 import { toDuration } from '../../../core/common/duration.ts';
 import { limitName } from '../../../core/denial/violation.ts';
+import { describeAmount } from '../../../core/page/amount-words.ts';
 import { type CauseFacts, describeCause } from '../../../core/page/denial-cause.ts';
+import { describeTime } from '../../../core/page/sentences.ts';
+import { localTimeZone } from '../../../lib/runtime/clock.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import type { LimitedCall } from '../../../sidecar/call/host-program.ts';
 import { toPlainName } from '../../../sidecar/protocol/tool-calls/notice.ts';
 import type { SavedDecisions } from '../../machine/saved-decisions.ts';
 import { describeBudgetNote } from '../../terminal/budget-note-words.ts';
 import { CHECK_CONNECTION } from '../../terminal/check-connection.ts';
+import { withLocalEnds } from '../../terminal/local-time.ts';
 import { describeModelChange } from '../../terminal/model-change-words.ts';
 
 const EVERY_MS = 60_000;
@@ -55,7 +56,7 @@ export class LimitNotes {
     for (const each of [this.#nameModel(call), this.#nameNote(call), this.#nameHold(call)])
       if (each !== undefined) this.#say(`flyball: ${call.agent} ${each}; ${explain}\n`);
     if (cause === undefined || !this.#isNews(call, cause)) return;
-    const why = toPrintable(describeCause(cause) + describeRest(cause), MAX_CAUSE);
+    const why = toPrintable(withLocalEnds(describeCause(cause)) + describeRest(cause), MAX_CAUSE);
     if (cause.host === undefined)
       this.#say(`flyball: ${call.agent} ${describeDenial(call, cause)}. ${why} See ${explain}\n`);
     else this.#say(`flyball: a call from ${call.agent} failed. ${why} ${CHECK_CONNECTION}\n`);

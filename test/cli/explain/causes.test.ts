@@ -29,3 +29,10 @@ it.each([
   const text = describeDecision({ decision: { ...line, outcome: 'hold', limits }, settle: undefined });
   expect(text.includes('running calls could use up the rest')).toBe(isExplained);
 });
+
+it("explain shows the end of a runaway's hold in local time", () => {
+  const line = parseLogLine(new LogFormat().decision(decisionOf('01MASJDKQXPNC96JYJ00000000')));
+  if (line?.event !== 'decision') throw new Error('the line of a decision was not parsed');
+  const decision = { ...line, reason: '', detail: 'That call is held until 2027-01-15T12:00:07Z.' } as const;
+  expect(describeDecision({ decision, settle: undefined })).toMatch(/until 2027-01-1\d \d\d:\d\d:07 UTC/);
+});

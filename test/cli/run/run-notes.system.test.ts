@@ -75,7 +75,9 @@ describe('a command whose call is denied', () => {
     const words = runWords(folder.pathOf('policy.yaml'), ['--agent', 'coder'], nodeCommand(call(4)));
     const { err } = await flyball(words, { env });
     expect(err.match(new RegExp(LINE, 'gm'))).toHaveLength(1);
-    expect(err).toMatch(/coder .* 1 +0 +3 .*\nFor the last REQUEST_RATE_EXCEEDED: flyball explain [0-9A-Z]{26}\n/);
+    expect(err).toMatch(
+      /coder .* 1 +0 +3 .*\nFor the last REQUEST_RATE_EXCEEDED: flyball explain [0-9A-Z]{26}\n/,
+    );
   });
 
   it('gets no message when the summary is JSON', async () => {
@@ -134,7 +136,9 @@ it('Shadow denials appear in a summary column but print no message', async () =>
   const { err }: Finished = await flyball(words, { env });
   expect(err).not.toContain('flyball explain 0');
   expect(err).toMatch(/denied +would deny/);
-  expect(err).toMatch(/coder .* 3 +0 +0 +2 .*\nFor the last REQUEST_RATE_EXCEEDED: flyball explain [0-9A-Z]{26}\n/);
+  expect(err).toMatch(
+    /coder .* 3 +0 +0 +2 .*\nFor the last REQUEST_RATE_EXCEEDED: flyball explain [0-9A-Z]{26}\n/,
+  );
 });
 
 describe('a rule that applies only to tool servers', () => {

@@ -111,7 +111,7 @@ it('a quarantine is listed with its expiry time, and the printed command lifts i
     (listed) => listed.out !== '',
   );
   const [, id = ''] =
-    /the policy no-loops +stop +runaway (\w{8}) +\S+ \S+ UTC +\S+ made no progress/.exec(out) ?? [];
+    /the policy no-loops +stop +runaway (\w{8}) +\S+ \S+ UTC\S* +\S+ made no progress/.exec(out) ?? [];
   await serving.said(`It was stopped: to resume it, run \`flyball resume --runaway ${id}\`.`);
   expect((await type('resume', '--runaway', id)).code).toBe(0);
   await until(

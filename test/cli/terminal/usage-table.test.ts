@@ -1,7 +1,7 @@
-import { type UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import { describe, expect, it } from 'vitest';
 import { PLAIN } from '../../../cli/command/output-style.ts';
 import { renderUsageTable } from '../../../cli/terminal/usage-table.ts';
+import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 
 const ROW = {
   agent: 'coder',
@@ -90,7 +90,10 @@ describe('the usage table', () => {
   it('shows what a Shadow policy would have denied and how to explain the last denial', () => {
     const lastRefusal = { reason: 'TOKEN_RATE_EXCEEDED', id: '01JD8ZK3Q6V7N2M5R8T0W4X1Y3' } as const;
     const earlier = { ...ROW, lastRefusal: { ...lastRefusal, id: '01JD0' } };
-    const [head, , row, , , ...hints] = renderUsageTable([{ ...ROW, wouldRefuse: 4, lastRefusal }, earlier]).split('\n');
+    const [head, , row, , , ...hints] = renderUsageTable([
+      { ...ROW, wouldRefuse: 4, lastRefusal },
+      earlier,
+    ]).split('\n');
     expect(head).toContain('  denied  would deny  input tokens  ');
     expect(row).toMatch(/ 7 {11}4 .* 0\.42$/);
     expect(hints).toEqual([`For the last TOKEN_RATE_EXCEEDED: flyball explain ${lastRefusal.id}`, '']);
@@ -98,9 +101,16 @@ describe('the usage table', () => {
 
   it('fits long names into 80 columns, with every hint below the table and no link', () => {
     const lastRefusal = { reason: 'REQUEST_EXCEEDS_LIMIT', id: '01JD8ZK3Q6V7N2M5R8T0W4X1Y3' } as const;
-    const haiku = { ...ROW, upstream: 'anthropic', subject: 'claude-haiku-4-5-20251001', cacheReadTokens: 900 };
+    const haiku = {
+      ...ROW,
+      upstream: 'anthropic',
+      subject: 'claude-haiku-4-5-20251001',
+      cacheReadTokens: 900,
+    };
     const render = (...rows: UsageRow[]) => `\n${renderUsageTable(rows, { ...PLAIN, columns: 80 })}`;
-    expect(render({ ...haiku, held: 0, lastRefusal, cacheLostMicros: 50_000, estimatedCalls: 1 })).toMatchInlineSnapshot(`
+    expect(
+      render({ ...haiku, held: 0, lastRefusal, cacheLostMicros: 50_000, estimatedCalls: 1 }),
+    ).toMatchInlineSnapshot(`
       "
       agent: coder
       upstream: anthropic
@@ -114,7 +124,9 @@ describe('the usage table', () => {
       For the last REQUEST_EXCEEDS_LIMIT: flyball explain 01JD8ZK3Q6V7N2M5R8T0W4X1Y3
       "
     `);
-    expect(render({ ...haiku, lastRefusal }, { ...ROW, agent: 'qa', subject: 'unknown' })).toMatchInlineSnapshot(`
+    expect(
+      render({ ...haiku, lastRefusal }, { ...ROW, agent: 'qa', subject: 'unknown' }),
+    ).toMatchInlineSnapshot(`
       "
       agent, upstream, model or                            input          output
       tool                           calls  held  denied  tokens  cached  tokens   USD

@@ -55,3 +55,12 @@ it('evicts a session only after many other sessions have made more recent calls'
   others(2 * REMEMBERED_SESSIONS, 'd');
   expect(call(HOUR_MS)).toBeUndefined();
 });
+
+it("states a session's age in hours and minutes", () => {
+  const bounds = new SessionBounds();
+  const rules = planned('{sessions: {maxAge: 8h}}').sessions ?? [];
+  bounds.begin(createCall({}), 0);
+  expect(bounds.denialOf(createCall({}), rules, 'Enforce', 9.5 * HOUR_MS)?.detail).toContain(
+    'allows a session to last 8 h, and this one began 9 h 30 min ago.',
+  );
+});

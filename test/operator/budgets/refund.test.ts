@@ -4,6 +4,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { listHistory } from '../../../cli/budgets/history.ts';
 import { runRefund } from '../../../cli/budgets/refund.ts';
 import type { Terminal } from '../../../cli/command/command.ts';
+import { toLocalTime } from '../../../cli/terminal/local-time.ts';
 import { giveBackId, type WriteOff } from '../../../core/budgets/write-off.ts';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import type { ReplicaAdmin } from '../../../lib/admin/admin.ts';
@@ -95,7 +96,7 @@ it('an incident is one entry of the history, with one command that refunds all i
   expect(
     actor.take().replaceAll(request.incident, 'INCIDENT').replace(/ +/g, ' ').split('\n').slice(2),
   ).toEqual([
-    '1970-01-01T00:00:00Z flyball write-off other/money/each --agent b 0.01 USD INCIDENT the owner changed',
+    `${toLocalTime(0)} flyball write-off other/money/each --agent b 0.01 USD INCIDENT the owner changed`,
     ' team/money/each (150 keys) 1.50 USD',
     'To refund INCIDENT, if no call actually spent it: budget refund INCIDENT',
     '',

@@ -1,9 +1,9 @@
 // What a person outside UTC reads when a daily budget ends after a top-up, and when a plan reaches its ceiling.
 
-import { middayZone } from '../../../midday-zone.ts';
 import { createServer } from 'node:http';
 import { expect, it, onTestFinished } from 'vitest';
 import { listen } from '../../../../lib/runtime/listen.ts';
+import { middayZone } from '../../../midday-zone.ts';
 import { policyOf } from '../../../sidecar/governed.ts';
 import { folderOf } from '../../../temporary-folder.ts';
 import { flyball, nodeCommand, startFlyball } from '../../flyball.ts';
@@ -26,9 +26,13 @@ console.log(reply.error.message);`);
 /** Starts a run in which each call costs $0.15, and its response has these headers. */
 async function startRun(flags: readonly string[], TZ: string, headers = {}) {
   const server = createServer((request, response) =>
-    request.resume().on('end', () =>
-      response.writeHead(200, { 'content-type': 'application/json', ...headers }).end('{"usage":{"input_tokens":50000,"output_tokens":1}}'),
-    ),
+    request
+      .resume()
+      .on('end', () =>
+        response
+          .writeHead(200, { 'content-type': 'application/json', ...headers })
+          .end('{"usage":{"input_tokens":50000,"output_tokens":1}}'),
+      ),
   );
   onTestFinished(() => void server.close().closeAllConnections());
   const ANTHROPIC_BASE_URL = `http://127.0.0.1:${await listen(server, '127.0.0.1', 0)}`;
@@ -50,7 +54,9 @@ it('a denial shows local time, cents and top-ups beside its stable parts', async
   const { ask, finish } = await startRun(['--policies', folderOf({ 'policy.yaml': policy }).path], TZ);
   await ask('budget', 'add', 'day', '0.10');
   const { out, err } = await finish();
-  expect(out).toMatch(/\(dollars per day\): limit 0\.40, left 0\.049955, requested [\d.]+ Top-ups have raised the limit to \$0\.50\./);
+  expect(out).toMatch(
+    /\(dollars per day\): limit 0\.40, left 0\.049955, requested [\d.]+ Top-ups have raised the limit to \$0\.50\./,
+  );
   const cause = 'the budget test/day ($0.50 for today, including top-ups).';
   expect(err).toMatch(/was denied for 1\d h( \d+ min)?, until 00:00\. /);
   expect(err).toContain(cause);
@@ -59,7 +65,7 @@ it('a denial shows local time, cents and top-ups beside its stable parts', async
   expect(explained).toMatch(/^\w+ {2}\S+ 1[23]:\d\d:\d\d UTC/);
   expect(explained).toContain(cause);
   expect(explained).toContain('$0.40 per day (one bucket for all calls), left $0.05, ');
-  expect(usage).toContain(' 00:00:00 UTC');
+  expect(usage).toContain(' 00:00 UTC');
 });
 
 it("a plan's reset is in local time, in the denial and in the warning", async () => {
@@ -70,5 +76,15 @@ it("a plan's reset is in local time, in the denial and in the warning", async ()
   });
   const { out, err } = await finish();
   const local = new Date(resetMs + 5.5 * HOUR_MS).toISOString().slice(0, 16).replace('T', ' ');
-  for (const text of [out, /anthropic plan: .*/.exec(err)?.[0]]) expect(text).toContain(`resets at ${local} UTC+5:30`);
+  for (const text of [out, /anthropic plan: .*/.exec(err)?.[0]])
+    expect(text).toContain(`resets at ${local} UTC+5:30`);
+});
+
+it('a stop ends at the same local time in every message', async () => {
+  const { ask, finish } = await startRun([], 'Asia/Kolkata');
+  const stopped = await ask('stop', '--everything', '--for', '2h');
+  const until = /until \S+ \S+ UTC\+5:30/.exec(stopped)?.[0] ?? 'no local time';
+  const { err } = await finish();
+  expect(/was denied \(STOPPED\).*/.exec(err)?.[0]).toContain(until);
+  expect(await ask('explain')).toContain(until);
 });
