@@ -69,7 +69,7 @@ describe('after calls to a model with a listed price and to an unknown model', (
     const { decision, settle, text } = await explain(world, unknown);
     for (const line of [decision, settle])
       expect(parseLogLine(JSON.stringify(line))?.priceGuessed).toBe(true);
-    expect(text).toContain(`~${toUsd(micros)} USD\n~ the price of this call is a guess: ${FIX}`);
+    expect(text).toContain(`~$${toUsd(micros)}\n~ the price of this call is a guess: ${FIX}`);
     expect(JSON.stringify(await explain(world, listed))).not.toMatch(/~|guess/i);
   });
 

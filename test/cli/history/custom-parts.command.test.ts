@@ -51,7 +51,7 @@ it('custom key values are rendered as plain text in CSV, FOCUS and the table', a
 it('explain shows the custom key values and the override amount', async () => {
   const { out } = await flyball(['explain', deniedId, '--url', serve.url]);
   expect(out).toContain('\nwith label:example.com/Team sales, tag:job =cmd|"a",b2J\n');
-  expect(out).toContain('jobs: 2 Requests');
+  expect(out).toContain('jobs: 2 requests');
 });
 
 it('budget --key accepts a value that contains a comma, and prints it shell-quoted', async () => {

@@ -54,7 +54,7 @@ describe('the top screen', () => {
     [{ windowSeconds: 120, key: {} }, ['p/calls', 'Requests/2m', '-', '60 %', '4', '54 s']],
     [{ windowSeconds: 0, resetSeconds: 0 }, ['p/calls', 'Requests', 'user=ann', '60 %', '4', '-']],
     [{ resetSeconds: 601 }, ['p/calls', 'Requests/90s', 'user=ann', '60 %', '4', '11 min']],
-    [{ resetSeconds: 24_048 }, ['p/calls', 'Requests/90s', 'user=ann', '60 %', '4', '7 h']],
+    [{ resetSeconds: 24_048 }, ['p/calls', 'Requests/90s', 'user=ann', '60 %', '4', '6 h 41 min']],
     [
       { period: 'Total', resetSeconds: null },
       ['p/calls', 'Requests/Total', 'user=ann', '60 %', '4', 'never'],

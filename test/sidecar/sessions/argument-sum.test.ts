@@ -89,7 +89,7 @@ it('logs neither the summed argument nor the remaining amount, from which the ar
     const answer = await refund(world, { amount });
     const entry = (await world.decision(answer.headers.get('flyball-decision') ?? '')) as LogEntry;
     expect(entry.decision.limits).toMatchObject([{ quota: 100_000_000, remaining: 0, requested: 0 }]);
-    expect(describeDecision(entry)).toContain('100 ArgumentSum');
+    expect(describeDecision(entry)).toMatch(/: 100 .*; arguments and their sums are not recorded/);
     if (!answer.ok) expect(await answer.json()).toMatchObject({ flyball: { limit: { requested: 0 } } });
   }
 });
