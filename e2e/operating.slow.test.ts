@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { AgentsUnderLimit } from './agents-under-limit.ts';
 import { Installation } from './installation.ts';
 
-const OUTAGE_S = process.env.FLYBALL_FAULTS === undefined ? 60 : 300;
+const OUTAGE_S = 300;
 const PATIENTLY = { timeout: 120_000, interval: 1_000 };
 const CONTROL_PLANE = ['deployment/flyball', 'statefulset/flyball-etcd'];
 

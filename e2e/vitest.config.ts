@@ -12,7 +12,7 @@ export default defineConfig({
     dir: import.meta.dirname,
     include: ['**/*.test.ts'],
     // Long runs: `make e2e-faults` and `make release-test`.
-    exclude: [...(hasFaults ? [] : ['faults/**']), ...(hasRelease ? [] : ['release/**'])],
+    exclude: [...(hasFaults ? [] : ['faults/**', 'operating.*']), ...(hasRelease ? [] : ['release/**'])],
     globalSetup: `${import.meta.dirname}/setup.ts`,
     // One run of kubectl takes seconds on a busy machine.
     testTimeout: 180_000,

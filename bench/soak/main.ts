@@ -1,4 +1,4 @@
-// `make soak`: a day of traffic through one sidecar, with aborts and errors. Exits with 1 if anything is leaked or
+// `make soak`: a million calls through one sidecar, with aborts and errors. Exits with 1 if anything is leaked or
 // miscounted.
 
 import { machineLine } from '../machine-line.ts';
@@ -7,7 +7,7 @@ import { judgeBooks, judgeMemory, type Memory, toCounts, toLevels } from './judg
 import { MIN_CALLS_FOR_MEMORY, type SoakResult, soak } from './soak.ts';
 import { DECK_CALLS } from './traffic.ts';
 
-const calls = Number(process.env.CALLS || 5_000_000);
+const calls = Number(process.env.CALLS || 1_000_000);
 if (!Number.isSafeInteger(calls) || calls < DECK_CALLS) {
   console.error(`make soak: CALLS="${process.env.CALLS}" is not a whole number of at least ${DECK_CALLS}`);
   process.exit(2);

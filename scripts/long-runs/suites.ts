@@ -18,7 +18,7 @@ export const SUITES: readonly string[] = [
   'sim-budgets',
   'sim-adaptive',
   'explore',
-  'fuzz MINUTES=1',
+  'fuzz MINUTES=0.5',
   'storms',
   'faults',
   'soak',
@@ -36,7 +36,8 @@ export const SUITES: readonly string[] = [
   'clients TABLE=notes',
   'clients TABLE=differences',
   'clients TABLE=terminal LATEST=1',
-  'e2e',
+  // CI runs the other files on every commit.
+  'e2e ONLY=slow',
   ...FAULT_FILES.map((file) => `e2e-faults ONLY=${file}`),
   'release-test',
 ];

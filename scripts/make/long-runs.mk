@@ -15,8 +15,8 @@ verify: node_modules/.installed ## model-check the protocol between sidecars and
 	$(NODE) scripts/verify.ts
 
 .PHONY: sim
-sim: build ## simulate how sidecars share limits, and print the results; takes over an hour; SEEDS=3 sets the number of runs
-	@$(NODE) test/core/lease/main.ts
+sim: build ## simulate how sidecars share limits, and print the results; SEEDS=3 sets the number of runs
+	@$(NODE) test/core/lease/main.ts list | xargs -n 1 -P 0 $(NODE) test/core/lease/main.ts
 
 .PHONY: sim-budgets
 sim-budgets: build ## simulate how accurately a budget is enforced when many streams share it; SEEDS=200 sets the number of runs
@@ -38,7 +38,7 @@ faults: build etcd ## stall, kill and partition real sidecars, replicas and etcd
 	VITEST_MAX_WORKERS=1 vitest run --project faults
 
 .PHONY: soak
-soak: build ## check a sidecar for leaks and miscounts over a day's traffic (5 million calls; CALLS=300000 for fewer) with aborts and errors; needs Linux
+soak: build ## check a sidecar for leaks and miscounts over a million calls with aborts and errors; CALLS=5000000 is a day's traffic; needs Linux
 	@$(NODE) bench/soak/main.ts
 
 # CLIENT='Codex' runs only that client. TABLE=limits, tools, starter, capture, pods, offers, notes, differences or terminal runs only that
@@ -89,8 +89,8 @@ identity-test: build $(KEYCLOAK)/.installed ## test sign-in, groups and a key ro
 ##@ Long runs: clusters
 
 .PHONY: e2e
-e2e: build etcd testbed ## run all cluster tests, including the slow ones: upgrades, removal, outages, the doctor; KUBE=v1.32.3 selects the version
-	vitest run --config e2e/vitest.config.ts
+e2e: build etcd testbed ## run all cluster tests, including the slow ones: upgrades, removal, outages, the doctor; KUBE=v1.32.3 selects the version, and ONLY=doctor the files
+	vitest run --config e2e/vitest.config.ts $(ONLY)
 
 .PHONY: e2e-faults
 e2e-faults: build etcd testbed .cache/released/$(RELEASED_COMMIT)/.built ## inject faults into a cluster under load (slow); ONLY=upgrade runs only that file

@@ -2,7 +2,7 @@
 // docs/reference/errors.md. CLIENT selects packages by name prefix, and TABLE selects one of `TABLES`. Other results
 // are kept. With LATEST, the terminal table uses the newest agents, and saves nothing. Exits with 1 if a trial fails.
 
-import { readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { createProvider } from '../../examples/provider/provider.ts';
 import type {
@@ -13,6 +13,7 @@ import type {
 } from '../../scripts/reference/clients.ts';
 import { MockSockets } from '../sidecar/front-ends/websocket/mock-sockets.ts';
 import { startBedrock } from '../sidecar/protocol/bedrock/mock/bedrock.ts';
+import { until } from '../sidecar/until.ts';
 import { followGuide } from './capture/guide.ts';
 import { tryCaptured } from './capture/trial.ts';
 import { compareRuns } from './differential/compare-runs.ts';
@@ -27,6 +28,7 @@ import {
   PROGRAMS,
   TOOL_PACKAGES,
 } from './packages.ts';
+import { runRowsInParallel } from './parallel.ts';
 import { POD_PACKAGES } from './pods/agents.ts';
 import { tryInPod } from './pods/trial.ts';
 import { LATEST_FOLDER, TERMINAL_AGENTS, type TerminalAgent } from './terminal/agents.ts';
@@ -118,7 +120,9 @@ if ('starter'.startsWith(TABLE)) {
   for (const agent of STARTER_AGENTS.filter(({ name }) => name.startsWith(CLIENT)))
     console.log(`${agent.name}, starter: ${report(await tryStarter(agent, PROGRAMS))}`);
 }
-if ('capture'.startsWith(TABLE)) {
+if ('capture'.startsWith(TABLE) && CLIENT === '') {
+  await runRowsInParallel('capture', [{ name: GUIDE }, ...CAPTURED_PACKAGES]);
+} else if ('capture'.startsWith(TABLE)) {
   await fillTable('capture/results.json', CAPTURED_PACKAGES, CAPTURE_STEPS, async (client, situation) =>
     report(await tryCaptured(client, situation, PROGRAMS)),
   );
@@ -155,7 +159,9 @@ if ('differences'.startsWith(TABLE)) {
     return { compared, differences };
   });
 }
-if ('terminal'.startsWith(TABLE)) {
+if ('terminal'.startsWith(TABLE) && CLIENT === '') {
+  await runRowsInParallel('terminal', TERMINAL_AGENTS);
+} else if ('terminal'.startsWith(TABLE)) {
   const tryRow = async (agent: TerminalAgent) => {
     const installed = LATEST ? LATEST_FOLDER : FOLDER;
     const { cells, failures } = await tryTerminal(agent, { installed, awaitsReset: true });
@@ -205,11 +211,26 @@ async function fillRows<Client extends ClientPackage>(
   const url = new URL(file, import.meta.url);
   for (const client of clients.filter(({ name }) => name.startsWith(CLIENT))) {
     const seen = { name: client.name, version: client.version, cells: await tryRow(client) };
-    const known: readonly SeenClient[] = [seen, ...JSON.parse(readFileSync(url, 'utf8'))];
-    const rows = clients.map(
-      ({ name, version }) =>
-        known.find((row) => row.name === name && row.version === version) ?? { name, version, cells: {} },
-    );
-    writeFileSync(url, `${JSON.stringify(rows, null, 2)}\n`);
+    await withLock(new URL(`${url}.lock`), () => {
+      const known: readonly SeenClient[] = [seen, ...JSON.parse(readFileSync(url, 'utf8'))];
+      const rows = clients.map(
+        ({ name, version }) =>
+          known.find((row) => row.name === name && row.version === version) ?? { name, version, cells: {} },
+      );
+      writeFileSync(url, `${JSON.stringify(rows, null, 2)}\n`);
+    });
+  }
+}
+
+/** The lock is held by the process that creates the folder. */
+async function withLock(folder: URL, action: () => void): Promise<void> {
+  await until(
+    () => mkdirSync(folder, { recursive: true }),
+    (created) => created !== undefined,
+  );
+  try {
+    action();
+  } finally {
+    rmdirSync(folder);
   }
 }

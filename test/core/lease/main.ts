@@ -1,6 +1,6 @@
 // `make sim`: how well sidecars share rates and budgets (docs/kubernetes/guarantees.md). Exits with 1 if a limit was
 // exceeded by more than the guarantees allow, or an overload broke a promise.
-// `node test/core/lease/main.ts TABLE` prints one table; SEEDS=10 runs more of each.
+// `node test/core/lease/main.ts TABLE` prints one table, and `list` their names; SEEDS=10 runs more of each.
 // With REWRITE=1, the table `overload` also redraws the plot of the backpressure guide.
 
 import { writeFileSync } from 'node:fs';
@@ -163,10 +163,12 @@ function printOverload(): void {
   if (process.env.REWRITE) writeFileSync(PLOT, drawOverloadPlot(curves));
 }
 
-for (const [name, print] of Object.entries({
+const TABLES = {
   connected: printConnected,
   outage: printOutage,
   budgets: printBudgets,
   overload: printOverload,
-}))
-  if ((process.argv[2] ?? name) === name) print();
+};
+
+if (process.argv[2] === 'list') console.log(Object.keys(TABLES).join('\n'));
+for (const [name, print] of Object.entries(TABLES)) if ((process.argv[2] ?? name) === name) print();
