@@ -35,8 +35,10 @@ const PROXY_VARIABLE = /^(?:(?:https|all|no)_proxy|NODE_EXTRA_CA_CERTS|SSL_CERT_
 /** Reads the env files for this command line. A missing file is treated as empty. */
 export function readEnvFiles(words: readonly string[], env: NodeJS.ProcessEnv): readonly EnvFile[] {
   const agent = findAgent(words);
-  const ofAgent = (agent?.envFiles ?? []).map((path) =>
-    path.replace(/^~|^\$(\w+)/, (all, name = 'HOME') => env[name] || all),
+  const ofAgent = withoutDuplicates(
+    (agent?.envFiles ?? []).map((path) =>
+      path.replace(/^~|^\$(\w+)/, (all, name = 'HOME') => env[name] || all),
+    ),
   );
   const allWords = [...words, ...packageScriptOf(words)];
   const own = [...ofAgent, ...namedEnvFiles(allWords)];
@@ -67,6 +69,12 @@ export function readEnvFiles(words: readonly string[], env: NodeJS.ProcessEnv): 
       overridesEnv: true,
     },
   ];
+}
+
+/** In the home folder, a project's settings and the user's are the same file. */
+function withoutDuplicates(paths: readonly string[]): readonly string[] {
+  const absolute = attempt(() => paths.map((path) => resolve(path))) ?? paths;
+  return paths.filter((_, at) => absolute.indexOf(absolute[at] ?? '') === at);
 }
 
 /** Expands references as python-dotenv does. Adds each name in upper case, because pydantic-settings ignores case. */

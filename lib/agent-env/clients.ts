@@ -208,6 +208,8 @@ export const CLAUDE_CODE: Client = {
   commands: ['claude', '@anthropic-ai/claude-code'],
   userAgent: /^claude-cli\//,
   envFiles: [
+    '~/.claude.json',
+    '$CLAUDE_CONFIG_DIR/.claude.json',
     '~/.claude/settings.json',
     '$CLAUDE_CONFIG_DIR/settings.json',
     '.claude/settings.json',

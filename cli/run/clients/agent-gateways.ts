@@ -26,6 +26,9 @@ type GatewayReader = {
 
 const MAX_WARNING_LENGTH = 1_024;
 
+/** Codex knows the addresses of these providers, so its settings need not have a base URL. */
+const CODEX_LOCAL_PROVIDERS = ['lmstudio', 'ollama'];
+
 const codex: GatewayReader = {
   format: 'toml',
   read: ({ words, env }) => [
@@ -49,15 +52,16 @@ const codex: GatewayReader = {
     ...readFiles(['/etc/codex/managed_config.toml']),
   ],
   select: (settings, { words, env }) => {
-    if (words.includes('--oss'))
-      return [
-        { source: '--oss', key: 'CODEX_OSS_BASE_URL', value: env.CODEX_OSS_BASE_URL || 'http://localhost' },
-      ];
+    const localUrl = env.CODEX_OSS_BASE_URL || 'http://localhost';
+    if (words.includes('--oss')) return [{ source: '--oss', key: 'CODEX_OSS_BASE_URL', value: localUrl }];
     // Older versions keep their profiles in the main file.
     const profile = findOptions(words, '-p', '--profile').at(-1) ?? settings.get('profile')?.value;
     const selected = settings.get(`profiles.${profile}.model_provider`) ?? settings.get('model_provider');
     if (selected === undefined || selected.value === 'openai') return [settings.get('openai_base_url')];
-    return [settings.get(`model_providers.${selected.value}.base_url`)];
+    const builtIn = CODEX_LOCAL_PROVIDERS.includes(selected.value)
+      ? { ...selected, value: localUrl }
+      : undefined;
+    return [settings.get(`model_providers.${selected.value}.base_url`) ?? builtIn];
   },
 };
 
@@ -90,8 +94,7 @@ const opencode: GatewayReader = {
       : undefined;
     return [...settings.values()]
       .filter(
-        ({ key }) =>
-          key.startsWith(only ? `provider.${only}.` : 'provider.') && key.endsWith('.options.baseURL'),
+        ({ key }) => key.startsWith(only ? `provider.${only}.` : 'provider.') && isOpencodeUrl(key, settings),
       )
       .map((each) => ({
         ...each,
@@ -99,6 +102,12 @@ const opencode: GatewayReader = {
       }));
   },
 };
+
+/** A provider's `baseURL` takes precedence over its own `api`, and over that of each of its models. */
+function isOpencodeUrl(key: string, settings: ReadonlyMap<string, Setting>): boolean {
+  const provider = /^(provider\.[^.]+)(?:\.models\..+\.provider)?\.api$/.exec(key)?.[1];
+  return provider ? !settings.has(`${provider}.options.baseURL`) : key.endsWith('.options.baseURL');
+}
 
 const cline: GatewayReader = {
   format: 'json',
@@ -127,7 +136,7 @@ export function describeGateways(
   const parsed = reader
     .read(command)
     // Few files have these keys, so most runs start without loading a parser.
-    .filter(({ text }) => /base_?url|model_provider/i.test(text))
+    .filter(({ text }) => /base_?url|model_provider|"api"/i.test(text))
     .map((each) => ({ source: each.source, settings: attempt(() => parseSettings(each, reader.format)) }));
   const byKey = new Map(
     parsed.flatMap(({ settings = [] }) => settings.map((each) => [each.key, each] as const)),

@@ -6,6 +6,9 @@ const URL_TEXT = 'http://router.test/SECRET';
 const PROVIDER = `[model_providers.own]\nbase_url = "${URL_TEXT}"`;
 const SELECTED = `model_provider = "own"\n${PROVIDER}`;
 const opencode = (url = URL_TEXT) => `// JSONC\n{"provider": {"own": {"options": {"baseURL": "${url}"}}}}`;
+const withProvider = (own: object) => ({
+  '.config/opencode/opencode.json': JSON.stringify({ provider: { own } }),
+});
 const cline = JSON.stringify({
   lastUsedProvider: 'own',
   providers: { own: { settings: { baseUrl: URL_TEXT } } },
@@ -27,6 +30,10 @@ it.each<[string, Record<string, string>, object?]>([
   [`codex --config openai_base_url=${URL_TEXT}`, {}],
   [`codex -cmodel_provider="a" -c model_providers.a={base_url="${URL_TEXT}"}`, {}],
   ['codex --oss', {}, { CODEX_OSS_BASE_URL: URL_TEXT }],
+  ['codex -c model_provider=lmstudio', {}, { CODEX_OSS_BASE_URL: URL_TEXT }],
+  ['codex', { '.codex/config.toml': 'model_provider = "ollama"' }, { CODEX_OSS_BASE_URL: URL_TEXT }],
+  ['opencode', withProvider({ api: URL_TEXT })],
+  ['opencode', withProvider({ models: { 'a-1.5': { provider: { api: URL_TEXT } } } })],
   ['opencode', { '.config/opencode/opencode.jsonc': opencode() }],
   [
     'opencode run -m own/a',
@@ -48,6 +55,7 @@ it.each<[string, Record<string, string>]>([
   ['codex -c openai_base_url=https://captured.test', {}],
   ['opencode', { '.config/opencode/opencode.json': opencode('{env:FLYBALL_URL}/upstream/a') }],
   ['opencode run -m openai/a', { '.config/opencode/opencode.json': opencode() }],
+  ['opencode', withProvider({ api: URL_TEXT, options: { baseURL: 'https://captured.test' } })],
   ['cline -P anthropic', { '.cline/data/settings/providers.json': cline }],
   ['claude', { '.codex/config.toml': SELECTED }],
 ])('does not report a gateway that is unused or governed: %s %j', (line, files) => {

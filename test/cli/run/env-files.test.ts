@@ -54,6 +54,8 @@ it.each<[string, string, Record<string, string>, object?]>([
   ],
   ['with a colon in another line', 'node main.js', { 'app/.env': `KEY: a\n${GATEWAY}` }],
   ['in the last --settings', 'claude --settings a --settings=b', { 'app/b': SETTINGS }],
+  ["in Claude Code's global configuration", 'claude', { '.claude.json': SETTINGS }, { HOME: '..' }],
+  ['once in the home folder', 'claude', { 'app/.claude/settings.json': SETTINGS }, { HOME: '../app' }],
   ['inside --settings', `npx @anthropic-ai/claude-code --settings ${SETTINGS}`, {}],
   ['with names in lower case', 'python main.py', { 'app/.env': GATEWAY.toLowerCase() }],
   [
