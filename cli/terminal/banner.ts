@@ -16,17 +16,23 @@ export function toLines(text: string): string[] {
     .map((line) => toPrintable(line.trim(), MAX_LENGTH));
 }
 
-/** Wraps a message, and drops the rows that do not fit into a banner. */
+/** Wraps a message, and truncates it with an ellipsis if it does not fit into a banner. */
 export function toRows(lines: readonly string[], columns: number): string[] {
-  return lines.flatMap((line) => wrapLine(line, columns)).slice(0, MAX_ROWS);
+  return truncate(
+    lines.flatMap((line) => wrapLine(line, columns)),
+    MAX_ROWS,
+    columns,
+  );
 }
 
 /** Truncates each long line after two rows with an ellipsis, so that it cannot displace the lines below it. */
 export function toPinnedRows(lines: readonly string[], columns: number): string[] {
-  return lines.flatMap((line) => {
-    const [first = '', ...rest] = wrapLine(line, columns);
-    return rest.length === 0 ? [first] : [first, toPrintable(rest.join(' '), columns)];
-  });
+  return lines.flatMap((line) => truncate(wrapLine(line, columns), 2, columns));
+}
+
+function truncate(rows: string[], maxRows: number, columns: number): string[] {
+  if (rows.length <= maxRows) return rows;
+  return [...rows.slice(0, maxRows - 1), toPrintable(rows.slice(maxRows - 1).join(' '), columns)];
 }
 
 /**

@@ -149,6 +149,13 @@ it('truncates a long pinned line, and draws a code below the pinned banner', asy
   expect(written.at(-1)).toMatch(/1;1Hx{20}.\[2;1Hx{19}….\[3;1HCtrl-Z +.\[4;1Hcode 7K3QM.*\]2;waiting/);
 });
 
+it('ends a message that does not fit with an ellipsis', async () => {
+  const { terminal, written } = open();
+  terminal.flash('x'.repeat(100));
+  await pass(0);
+  expect(written.at(-1)).toMatch(/4;1Hx{19}…/);
+});
+
 it('never prints a pinned banner as a message', async () => {
   const { screen, terminal, written, mode } = open();
   mode.isDrawn = false;

@@ -47,7 +47,9 @@ describe.each([
   });
 
   it('ends at a SIGINT from another terminal', async () => {
-    const { tmux, window, screen } = await typeInShell(`PS1='status $? '; sh -c 'echo "pid $$"; exec ${command}'`);
+    const { tmux, window, screen } = await typeInShell(
+      `PS1='status $? '; sh -c 'echo "pid $$"; exec ${command}'`,
+    );
     // The pid is valid only in the namespace of this tmux server.
     await enter(await tmux.open('exec bash --norc', 80), `kill -s INT ${/pid (\d+)/.exec(screen)?.[1]}`);
     expect(await window.waitFor(/status \d/)).toContain('status 130');

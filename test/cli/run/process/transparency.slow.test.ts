@@ -127,3 +127,12 @@ it('SIGKILL ends the command, even right after it has survived another signal', 
   };
   expect(await compare(LISTENER, { observe })).toEqual({ out: [], status: 'SIGKILL' });
 });
+
+it('nested runs pass on each signal once, and SIGKILL ends them all', async () => {
+  const { pid, nextLine, send, end } = start([...RUN, ...RUN, ...LISTENER], '');
+  await nextLine();
+  await send(pid, 'SIGUSR2');
+  expect([await send(-pid, 'SIGINT'), await send(pid, 'SIGUSR2')]).toEqual(['SIGINT', 'SIGUSR2']);
+  process.kill(pid, 'SIGKILL');
+  expect(await end()).toEqual({ out: [], status: 'SIGKILL' });
+});
