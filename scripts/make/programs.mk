@@ -122,7 +122,7 @@ KREW := v0.4.3
 
 # The release to upgrade from: a version in the table of docs/reference/compatibility.md, or a commit. It is built from
 # the git history, with the packages of its own lock file.
-RELEASED ?= 0.4
+RELEASED ?= 0.5
 RELEASED_COMMIT := $(or $(shell sed -n 's/^| $(RELEASED) | `\([0-9a-f]*\)` |.*/\1/p' docs/reference/compatibility.md),$(RELEASED))
 
 .cache/released/%/.built:
