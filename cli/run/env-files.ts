@@ -8,10 +8,10 @@ import { parseJsonText } from '../../core/common/json-text.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
 import { HOOK_VARIABLES } from '../../lib/agent-env/capture-variables.ts';
 import { CLAUDE_CODE } from '../../lib/agent-env/clients.ts';
+import { readSettingsArgument } from '../capture/claude-settings.ts';
 import { COMMAND_LINE, type ProjectVariable } from '../capture/project-variables.ts';
 import { findAgent, packageScriptOf, withoutWrappers } from '../capture/started-program.ts';
-import { readText } from '../command/local-files.ts';
-import { readSettingsArgument } from './clients/claude-settings.ts';
+import { readText, readTextUpTo } from '../command/local-files.ts';
 import { searchEnvFiles } from './env-file-search.ts';
 
 export type EnvFile = {
@@ -28,6 +28,9 @@ export type EnvFile = {
 
 /** The default env files. dotenv reads only the first; Bun, Next.js and Vite read both. */
 const USUAL_FILES = ['.env', '.env.local'];
+
+/** `~/.claude.json` also holds the state of every project, so it can be far larger than other settings. */
+const MAX_SETTINGS_BYTES = 128 * 2 ** 20;
 
 /** Matches variables that would override or disable the proxy and CA settings of `--capture all`. */
 const PROXY_VARIABLE = /^(?:(?:https|all|no)_proxy|NODE_EXTRA_CA_CERTS|SSL_CERT_FILE|REQUESTS_CA_BUNDLE)$/i;
@@ -51,10 +54,9 @@ export function readEnvFiles(words: readonly string[], env: NodeJS.ProcessEnv): 
   // The files that a known agent's arguments name are its input, not its code.
   const found = agent === undefined || ofAgent.includes('.env') ? search(agent ? [] : allWords) : [];
   const files = [...known, ...found].map((path) => {
-    const text = readText(path);
     const variables = path.endsWith('.json')
-      ? mapOf(mapOf(parseJsonText(text)).env)
-      : parseVariables(text, env);
+      ? mapOf(mapOf(parseJsonText(readTextUpTo(path, MAX_SETTINGS_BYTES))).env)
+      : parseVariables(readText(path), env);
     const isOfCommand = agent === undefined || own.includes(path);
     return { path, variables, isOfCommand, overridesEnv: agent === CLAUDE_CODE && ofAgent.includes(path) };
   });

@@ -53,7 +53,7 @@ const MAX_RETAINED = 500;
 
 const UNKNOWN_PAYERS =
   'The call is made on behalf of another agent, but the control plane could not identify that agent.';
-const TOO_DEEP = `At most ${MAX_DELEGATION_DEPTH} agents may call each other in a chain.`;
+const TOO_DEEP = `A chain of calls between agents may have at most ${MAX_DELEGATION_DEPTH} calls.`;
 
 export class Delegations {
   readonly #shared: TaskStorage | undefined;

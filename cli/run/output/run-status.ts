@@ -77,9 +77,9 @@ function describeBudget(sidecar: StatusSource): RunStatus[] {
 
 function describeBalance({ rule, remaining, extra = 0, usedPercent }: LimitStatus): RunStatus {
   const { unit, shape, match, warnAt } = rule;
-  const [left, limit] = [Math.max(0, remaining), shape.capacity + extra].map((each) =>
-    describeAmount(unit, each),
-  );
+  const limit = describeAmount(unit, shape.capacity + extra);
+  // Only the limit names the unit: "3 of 10 requests".
+  const [left] = describeAmount(unit, Math.max(0, remaining)).split(' ');
   const period = shape.calendar?.period ?? 'Total';
   const when = PERIOD_WORDS[period] ?? ` this ${period.toLowerCase()}`;
   const isPartial = (match.models ?? match.upstreams ?? match.tools ?? match.when) !== undefined;

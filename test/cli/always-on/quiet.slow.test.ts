@@ -28,8 +28,8 @@ beforeAll(async () => {
 });
 afterAll(() => Promise.all([provider.close(), other.close()]));
 
-function createMachine() {
-  const { path } = folderOf({ '.config/flyball/policies/p.yaml': POLICY });
+function createMachine(policy = POLICY) {
+  const { path } = folderOf({ '.config/flyball/policies/p.yaml': policy });
   const env = {
     HOME: path,
     XDG_STATE_HOME: path,
@@ -51,6 +51,11 @@ it('a run prints nothing without a call, and otherwise the balance at each end',
   expect(await run(CALL + CALL)).toBe(
     'flyball: $4.75 of $5.00 left\nflyball: this run cost $0.50; $4.25 of $5.00 left\n',
   );
+});
+
+it('a balance names its unit once', async () => {
+  const run = createMachine(policyOf(['{name: all, unit: Requests, budget: {limit: 10, period: Total}}']));
+  expect(await run(CALL)).toContain('; 9 of 10 requests left\n');
 });
 
 it('a bypass is reported, even if no call was governed', async () => {

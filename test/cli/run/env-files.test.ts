@@ -55,6 +55,7 @@ it.each<[string, string, Record<string, string>, object?]>([
   ['with a colon in another line', 'node main.js', { 'app/.env': `KEY: a\n${GATEWAY}` }],
   ['in the last --settings', 'claude --settings a --settings=b', { 'app/b': SETTINGS }],
   ["in Claude Code's global configuration", 'claude', { '.claude.json': SETTINGS }, { HOME: '..' }],
+  ['in 5 MB of configuration', 'claude', { '.claude.json': SETTINGS.padEnd(5e6) }, { HOME: '..' }],
   ['once in the home folder', 'claude', { 'app/.claude/settings.json': SETTINGS }, { HOME: '../app' }],
   ['inside --settings', `npx @anthropic-ai/claude-code --settings ${SETTINGS}`, {}],
   ['with names in lower case', 'python main.py', { 'app/.env': GATEWAY.toLowerCase() }],

@@ -46,7 +46,9 @@ it('--budget caps each run separately, appears in flyball explain, and saves no 
   expect(first.err).not.toMatch(/no polic(y|ies)|warning|to allow more/);
   const [, id] =
     /was denied .* the budget command-line\/run-budget .*flyball explain (\w+)/.exec(first.err) ?? [];
-  expect((await type('explain')).out).toMatch(new RegExp(`^${id} .*run-budget: \\$${TWO_CALLS} in total`, 's'));
+  expect((await type('explain')).out).toMatch(
+    new RegExp(`^${id} .*run-budget: \\$${TWO_CALLS} in total`, 's'),
+  );
   expect(listUsage(folder.pathOf('flyball'))).toEqual([]);
   expect((await run(`--budget ${TWO_CALLS}`)).out).toBe('200 200 429\n');
 });

@@ -1,9 +1,9 @@
 // Reads Claude Code's `--settings`, which takes precedence over its environment and the user's settings files.
 
-import { parseJsonText } from '../../../core/common/json-text.ts';
-import { mapOf } from '../../../core/common/plain-value.ts';
-import { findOptions } from '../../capture/started-program.ts';
-import { readText } from '../../command/local-files.ts';
+import { parseJsonText } from '../../core/common/json-text.ts';
+import { mapOf } from '../../core/common/plain-value.ts';
+import { readText } from '../command/local-files.ts';
+import { findOptions } from './started-program.ts';
 
 type SettingsArgument = {
   /** The file's path, or `--settings` for inline JSON, which may contain a key and must not be shown. */
