@@ -112,7 +112,8 @@ function translate({ name, text }: PolicyFile, pricesPath: string | undefined, t
   // Name the policy after the file, so that several imported policies can be active together.
   if (rules.length > 0)
     terminal.out(renderComments(comments) + renderPolicies(basename(name, extname(name)), rules));
-  say(`flyball import: rules written: ${rules.length}, settings not imported: ${leftOut.length}`);
+  const others = unread.length > 0 ? ', besides the other ignored settings above' : '';
+  say(`flyball import: rules written: ${rules.length}, settings not imported: ${leftOut.length}${others}`);
 }
 
 /** Lists the ignored settings, in case one of them is a limit that the importer does not recognize. */

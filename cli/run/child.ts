@@ -6,6 +6,7 @@ import { constants } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
 import { getSystemErrorMap } from 'node:util';
 import { EXIT } from '../command/command.ts';
+import { whileSharingStderr } from '../terminal/shared-output.ts';
 import { INHERITED_VARIABLE, inheritedStdio, withIgnoredSignals } from './process/inherited.ts';
 import { raiseAtExit } from './process/signal-exit.ts';
 import { SignalRelay } from './process/signal-relay.ts';
@@ -27,12 +28,20 @@ type ChildOptions = {
 };
 
 /** Starts the command and waits for it to exit. If a signal kills it, this process ends with the same signal. */
-export async function runChild(
+export function runChild(
   command: readonly string[],
   env: NodeJS.ProcessEnv,
-  { attach, onStart }: ChildOptions = {},
+  options: ChildOptions = {},
 ): Promise<ChildEnd> {
-  const [file = '', ...args] = withIgnoredSignals(command);
+  return whileSharingStderr(() => spawnAndWait(command, env, options));
+}
+
+async function spawnAndWait(
+  command: readonly string[],
+  env: NodeJS.ProcessEnv,
+  { attach, onStart }: ChildOptions,
+): Promise<ChildEnd> {
+  const [file = '', ...args] = withIgnoredSignals(command, env);
   const stream = attach ? 'pipe' : 'inherit';
   const relay = new SignalRelay();
   try {

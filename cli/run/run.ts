@@ -18,6 +18,7 @@ import { RUN_SUMMARY, toSummaryForm } from '../local-sidecar/output/summary.ts';
 import { settingsProblem } from '../local-sidecar/settings-problem.ts';
 import { applySystemSettings } from '../macos/system-settings.ts';
 import type { PolicyFile } from '../policy/policy-yaml.ts';
+import { keepBlocking } from '../terminal/shared-output.ts';
 import type { AlwaysOnRun } from './always-on.ts';
 import { type ChildEnd, runChild } from './child.ts';
 import { findDisabledFeature, findServerProblem } from './clients/background-servers.ts';
@@ -36,7 +37,6 @@ import { QUIET, RunDisplay } from './output/run-display.ts';
 import { reportEnd } from './output/run-end.ts';
 import { trackMatches } from './output/run-matches.ts';
 import { describeStart } from './output/run-start.ts';
-import { keepOutputBlocking } from './process/blocking-output.ts';
 
 const OPTIONAL_NAMES = PROVIDERS.filter(
   ({ usedIfSet, baseUrlVariables }) => usedIfSet && baseUrlVariables.length > 0,
@@ -210,7 +210,8 @@ export const run: Command<typeof TABLE> = {
 
 async function start(invocation: RunInvocation, flagPolicy: PolicyFile | undefined): Promise<number> {
   const { terminal, given, rest, fail } = invocation;
-  keepOutputBlocking();
+  keepBlocking('stdout');
+  keepBlocking('stderr');
   const problem =
     limitFlagsProblem(given) ??
     usageProblem(invocation) ??

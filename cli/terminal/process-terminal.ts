@@ -6,6 +6,7 @@ import type { LogLevel } from '../../lib/runtime/log.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { errStyle } from '../command/output-style.ts';
 import { linkPages } from '../command/page-links.ts';
+import { queueMessage } from './shared-output.ts';
 
 /** The error codes that a write returns after the reader has closed the pipe or socket. */
 const READER_LEFT: ReadonlySet<string | undefined> = new Set(['EPIPE', 'ECONNRESET']);
@@ -22,8 +23,10 @@ export function createProcessTerminal(packageRoot?: URL): Terminal {
   // JSON lines are machine-readable, so they must not contain machine-specific links.
   const link = (text: string): string =>
     packageRoot === undefined || text.startsWith('{') ? text : linkPages(text, packageRoot);
-  const err: Terminal['err'] = (text, level) =>
-    write(process.stderr, paintMessage(link(text), level), ignore);
+  const err: Terminal['err'] = (text, level) => {
+    const message = paintMessage(link(text), level);
+    if (!queueMessage(message)) write(process.stderr, message, ignore);
+  };
   const outFailed = ({ code, message }: NodeJS.ErrnoException): void => {
     if (isOutBroken) return;
     isOutBroken = true;

@@ -3,6 +3,7 @@
 
 import { fstatSync } from 'node:fs';
 import { attempt } from '../../../core/common/attempt.ts';
+import { findExecutable } from '../../command/local-files.ts';
 
 /** Set by bin/flyball to the numbers of open descriptors and the names of ignored signals, such as `3 11 HUP`. */
 export const INHERITED_VARIABLE = 'FLYBALL_INHERITED';
@@ -20,9 +21,11 @@ export function keepIgnoringSignals(): void {
 }
 
 /** Returns `command` in a form that starts with the caller's ignored signals, which Node cannot pass on itself. */
-export function withIgnoredSignals(command: readonly string[]): readonly string[] {
+export function withIgnoredSignals(command: readonly string[], env: NodeJS.ProcessEnv): readonly string[] {
   const names = ignoredSignals().join(' ');
-  return names === '' ? command : ['/bin/sh', '-c', `trap '' ${names}; exec "$@"`, 'flyball', ...command];
+  // Behind a shell, a missing command would count as started.
+  if (names === '' || findExecutable(command[0] ?? '', env.PATH) === undefined) return command;
+  return ['/bin/sh', '-c', `trap '' ${names}; exec "$@"`, 'flyball', ...command];
 }
 
 /** Returns the entries of a child's `stdio` from descriptor 3 on, so that each of the caller's keeps its number. */

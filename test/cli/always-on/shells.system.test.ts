@@ -151,6 +151,12 @@ it('uninstalling removes the lines of earlier recipes through a link, and report
   expect(lstatSync(home.pathOf('.bashrc')).isSymbolicLink()).toBe(true);
 });
 
+it('uninstalling on a full disk leaves a startup file whole', () => {
+  const { home, run } = createHome('bash', { '.bashrc': 'mine\n' });
+  run(`"$FILES/startup-files" add; ulimit -f 0; trap '' XFSZ; "$FILES/startup-files" remove`);
+  expect(readFileSync(home.pathOf('.bashrc'), 'utf8')).toMatch(/^mine\n.*agents\.sh/s);
+});
+
 it('an unsupported shell is reported', () => {
   expect(createHome('tcsh').run('"$FILES/startup-files" add').stderr).toContain(
     '"/bin/tcsh" is not supported',

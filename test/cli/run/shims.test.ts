@@ -36,3 +36,13 @@ it.each([
   const lines = runShim(script, name, ['--resolve', 'a.test:443:127.0.0.1'], variables);
   expect(names.filter((each) => !lines.includes(`${each}=mine`))).toEqual([]);
 });
+
+it('curl does not return to a wrapper that has called it', () => {
+  const home = folderOf({
+    'own/curl': `#!/bin/sh\n[ "$1" != own ] && exec '${ROOT}/bin/curl/curl' own "$@"`,
+    'real/curl': '#!/bin/sh\necho real "$@"',
+  });
+  for (const name of ['own/curl', 'real/curl']) chmodSync(home.pathOf(name), 0o755);
+  const env = { PATH: `${home.path}/own:${ROOT}/bin/curl:${home.path}/real` };
+  expect(execFileSync('curl', ['a'], { env, encoding: 'utf8' })).toBe('real own a\n');
+});

@@ -1,11 +1,14 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { constants } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { createProvider } from '../../../../examples/provider/provider.ts';
+import { folderOf } from '../../../temporary-folder.ts';
 import { FLYBALL, flyball, nodeCommand } from '../../flyball.ts';
 
 const CALL = `await (await fetch(process.env.OPENAI_BASE_URL + '/chat/completions', {
   method: 'POST', headers: {'content-type': 'application/json'},
-  body: JSON.stringify({model: 'gpt-5', messages: []}) })).text();`;
+  body: JSON.stringify({model: 'gpt-5', messages: [{role: 'user', content: 'hi'}]}) })).text();`;
 
 it.runIf(process.platform === 'linux')('a run leaves the pipe of its command in blocking mode', async () => {
   const provider = await createProvider();
@@ -18,4 +21,23 @@ it.runIf(process.platform === 'linux')('a run leaves the pipe of its command in 
     env: { OPENAI_BASE_URL: provider.openaiBaseUrl },
   });
   expect(Number.parseInt(/flags:\s+(\d+)/.exec(out)?.[1] ?? '', 8)).toBe(constants.O_WRONLY);
+});
+
+it('calls are served while nobody reads standard error, and its messages arrive later', async () => {
+  const provider = await createProvider();
+  onTestFinished(() => provider.close());
+  const script = 'head -c 5000000 /dev/zero >&2 & "$@" 2>/dev/null; echo served; wait';
+  const command = ['sh', '-c', script, 'sh', ...nodeCommand(CALL + CALL)];
+  const flags = ['--port', '0', '--health-port', '0', '--budget', '0.000001'];
+  const env = { PATH: process.env.PATH, HOME: folderOf({}).path, OPENAI_BASE_URL: provider.openaiBaseUrl };
+  const run = spawn(FLYBALL, ['run', ...flags, '--', ...command], { env });
+  onTestFinished(() => void run.kill('SIGKILL'));
+  await once(run.stdout, 'data');
+  const messages = (await run.stderr.toArray()).join('').replaceAll('\0', '');
+  expect(messages).toMatch(/flyball budget add.*usage summary/s);
+});
+
+it('under nohup, a missing command is reported as one', async () => {
+  const words = ['-c', `trap '' HUP; exec "$@"`, 'sh', FLYBALL, 'run', '--', 'missing'];
+  expect((await flyball(words, { file: '/bin/sh' })).err).toMatch(/missing: command not found\n$/);
 });
