@@ -1,5 +1,3 @@
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { constants } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { createProvider } from '../../../../examples/provider/provider.ts';
@@ -28,13 +26,13 @@ it('calls are served while nobody reads standard error, and its messages arrive 
   onTestFinished(() => provider.close());
   const script = 'head -c 5000000 /dev/zero >&2 & "$@" 2>/dev/null; echo served; wait';
   const command = ['sh', '-c', script, 'sh', ...nodeCommand(CALL + CALL)];
-  const flags = ['--port', '0', '--health-port', '0', '--budget', '0.000001'];
-  const env = { PATH: process.env.PATH, HOME: folderOf({}).path, OPENAI_BASE_URL: provider.openaiBaseUrl };
-  const run = spawn(FLYBALL, ['run', ...flags, '--', ...command], { env });
-  onTestFinished(() => void run.kill('SIGKILL'));
-  await once(run.stdout, 'data');
-  const messages = (await run.stderr.toArray()).join('').replaceAll('\0', '');
-  expect(messages).toMatch(/flyball budget add.*usage summary/s);
+  const caller = `mkfifo "$0"; "$@" 2>&1 >"$0" | { read -r _ <"$0"; tr -d '\\000'; }`;
+  const run = [FLYBALL, 'run', '--budget', '0.000001', '--', ...command];
+  const { out } = await flyball(['-c', caller, folderOf({}).pathOf('served'), ...run], {
+    file: '/bin/sh',
+    env: { OPENAI_BASE_URL: provider.openaiBaseUrl },
+  });
+  expect(out).toMatch(/was denied.*usage summary/s);
 });
 
 it('under nohup, a missing command is reported as one', async () => {
