@@ -57,6 +57,7 @@ export default {
     'kubectl',
     'helm',
     'taskset',
+    'setsid',
     'unshare',
     'mount',
     'openssl',

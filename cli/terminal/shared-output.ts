@@ -4,9 +4,8 @@
 // Most programs then fail with EAGAIN, and lose output, as soon as their reader is slow. So the pipes must stay blocking.
 // But a write to a full one would then stall the sidecar, so messages are written by another thread while the command runs.
 
-import { write } from 'node:fs';
+import { fstatSync, write } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
-import { isatty } from 'node:tty';
 import { promisify } from 'node:util';
 
 /** Node has no public API for the mode of a pipe. A stream to a file has no handle. */
@@ -22,7 +21,8 @@ let lastWrite: Promise<void> | undefined;
  * such as for a new thread.
  */
 export function keepBlocking(name: 'stdout' | 'stderr'): boolean {
-  const handle = isatty(name === 'stdout' ? 1 : 2) ? undefined : (process[name] as WithHandle)._handle;
+  if (fstatSync(name === 'stdout' ? 1 : 2).isCharacterDevice()) return false;
+  const handle = (process[name] as WithHandle)._handle;
   handle?.setBlocking?.(true);
   return handle !== undefined;
 }

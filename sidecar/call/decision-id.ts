@@ -19,10 +19,7 @@ export interface DecisionIds {
  * `wallMs` is the process start time. `processPart` is an integer below 2^40, and is random except in tests. It only
  * distinguishes processes and is not secret, so it is generated without node:crypto to save memory.
  */
-export function createDecisionIds(
-  wallMs: number,
-  processPart: number = Math.floor(Math.random() * 2 ** 40),
-): DecisionIds {
+export function createDecisionIds(wallMs: number, processPart: number = drawProcessPart()): DecisionIds {
   const start = toBase32(wallMs, TIME_LENGTH) + toBase32(processPart, PROCESS_LENGTH);
   let count = 0;
   let prefix = '';
@@ -34,6 +31,12 @@ export function createDecisionIds(
       return prefix + PAIRS[low];
     },
   };
+}
+
+/** opencode retries a denial that has a number such as 500 anywhere in it, and the counter's zeros follow this part. */
+function drawProcessPart(): number {
+  const part = Math.floor(Math.random() * 2 ** 40);
+  return /429|5\d\d/.test(`${toBase32(part, PROCESS_LENGTH)}00`) ? drawProcessPart() : part;
 }
 
 /** Whether a string has the format of a decision id. */

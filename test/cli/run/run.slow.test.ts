@@ -89,9 +89,9 @@ describe('the command', () => {
     expect([checked.code, checked.out]).toEqual([1, expect.stringContaining('America/Los_Angeles')]);
   });
 
-  it("inherits the user's PATH", async () => {
+  it("inherits the user's PATH, after the shim for curl", async () => {
     const end = await run('console.log(process.env.PATH)', [], { PATH: '/usr/bin:/bin' }).finished;
-    expect(end.out).toBe('/usr/bin:/bin\n');
+    expect(end.out).toMatch(/^(?:[^:]*\/bin\/curl:)?\/usr\/bin:\/bin\n$/);
   });
 
   it('has loopback added to its proxy exclusions, with existing entries preserved', async () => {

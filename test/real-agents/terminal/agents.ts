@@ -180,7 +180,14 @@ export const TERMINAL_AGENTS: readonly TerminalAgent[] = [
   {
     name: 'aider',
     ...fromPypi('aider-chat', 'aider'),
-    command: ['aider', '--model', 'claude-sonnet-4-5', '--no-git', '--no-show-release-notes'],
+    command: [
+      'aider',
+      '--model',
+      'claude-sonnet-4-5',
+      '--no-git',
+      '--no-show-release-notes',
+      '--no-analytics',
+    ],
     env: { ANTHROPIC_API_KEY: ANTHROPIC_KEY },
     ready: /^\w*> /m,
     quit: '/exit',

@@ -17,6 +17,9 @@ const FAR = 4 * 3_600;
 /** With the conversation's model, an agent may also request a title, or warm up a connection. */
 const MAX_DENIALS_OF_QUESTION = 3;
 
+/** opencode retries five times if the wait in a denial happens to contain a number such as 500. */
+const MAX_DENIALS_OF_OPENCODE = 6;
+
 /** The 5-hour window, as the mock reports it. */
 type MockWindow = { percent: number; resetSeconds: number };
 
@@ -70,7 +73,9 @@ async function playSession({ workstation, signIn, window }: Trial, awaitsReset: 
   const summary = await run.quit();
   if (summary === undefined) throw new Error('the run printed no summary');
   const denials = summary.usage.reduce((a, b) => (b.inputTokens > a.inputTokens ? b : a)).refused;
-  if (denials > MAX_DENIALS_OF_QUESTION * (awaitsReset ? 2 : 1))
+  const perQuestion =
+    workstation.agent.name === 'opencode' ? MAX_DENIALS_OF_OPENCODE : MAX_DENIALS_OF_QUESTION;
+  if (denials > perQuestion * (awaitsReset ? 2 : 1))
     throw new Error(`the agent retried: ${denials} calls were denied`);
   if (summary.usage.some((row) => row.callsWithoutPlanReading)) throw new Error('a call brought no reading');
   if (!summary.usage.some((row) => row.subscriptionMicros))

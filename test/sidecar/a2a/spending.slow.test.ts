@@ -211,7 +211,7 @@ describe('on one sidecar', () => {
       return 'parts' in answer ? String(answer.parts[0]?.content?.value) : '';
     };
     const { agent, governed, client } = await start(policyOf([calls('all', '', 9)], bound), { reply });
-    expect(await ask(client, 'go')).toMatch(/depth|in a chain/);
+    expect(await ask(client, 'go')).toMatch(/depth|chain of calls/);
     expect(agent.jobs).toHaveLength(messages);
   });
 });

@@ -46,3 +46,8 @@ describe('decision ids', () => {
     expect(Number.isInteger(toSequence(text))).toBe(true);
   });
 });
+
+it("a process's random part never looks like an HTTP status, which opencode would retry", () => {
+  const ids = Array.from({ length: 2_000 }, () => createDecisionIds(0).next());
+  expect(ids.filter((id) => /429|5\d\d/.test(id))).toEqual([]);
+});
