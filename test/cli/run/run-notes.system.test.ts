@@ -134,7 +134,7 @@ it('the message for a held call names the limit that delayed the call, not the m
 it('Shadow denials appear in a summary column but print no message', async () => {
   const words = runWords(folder.pathOf('shadow.yaml'), ['--agent', 'coder'], nodeCommand(call(3)));
   const { err }: Finished = await flyball(words, { env });
-  expect(err).not.toContain('flyball explain 0');
+  expect(err).not.toContain('See flyball explain');
   expect(err).toMatch(/denied +would deny/);
   expect(err).toMatch(
     /coder .* 3 +0 +0 +2 .*\nFor the last REQUEST_RATE_EXCEEDED: flyball explain [0-9A-Z]{26}\n/,

@@ -55,7 +55,7 @@ describe('flyball top --once', () => {
       '-',
       '0 %',
       expect.any(String),
-      expect.stringMatching(/^\d+ (s|min|h)$/),
+      expect.stringMatching(/^\d+ (s|min|h|d)( \d+ (s|min|h))?$/),
     ]);
     expect(limits[1]?.slice(0, 5)).toEqual([
       'test/calls',
