@@ -149,7 +149,9 @@ if ('notes'.startsWith(TABLE)) {
   for (const agent of NOTED_AGENTS.filter(({ name }) => name.startsWith(CLIENT)))
     console.log(`${agent.name}, notes: ${report(await tryNotes(agent))}`);
 }
-if ('differences'.startsWith(TABLE)) {
+if ('differences'.startsWith(TABLE) && CLIENT === '') {
+  await runRowsInParallel('differences', COMPARED_PROGRAMS);
+} else if ('differences'.startsWith(TABLE)) {
   await fillRows('differential/results.json', COMPARED_PROGRAMS, async (program) => {
     const { compared, allowed, unexplained } = await compareRuns(program, PROGRAMS);
     const failed = unexplained.length > 0 ? [`FAILED: ${unexplained.length} more`] : [];

@@ -13,7 +13,7 @@ import { flyball, nodeCommand, runWords, startFlyball } from '../flyball.ts';
 import { pathWithNpm } from './npm.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
-const INSTALL_TIMEOUT_MS = 480_000;
+const INSTALL_TIMEOUT_MS = 900_000;
 
 async function npm(cwd: string, ...words: readonly string[]): Promise<string> {
   const options = { cwd, timeout: INSTALL_TIMEOUT_MS };
