@@ -53,6 +53,18 @@ export const ALLOWED_DIFFERENCES: readonly AllowedDifference[] = [
       "With any base URL, OpenAI's Agents SDK for Python sends no `prompt_cache_key`. `--base-urls keep` avoids that.",
   },
   {
+    name: 'policy warning',
+    pattern: /^stderr: \+.*"process":"sidecar".*"msg":"rules on actions recognize none of the tools/,
+    reason:
+      "The test's policy restricts sending mail. Flyball warns that this rule covers none of the program's tools.",
+  },
+  {
+    name: 'slow response',
+    pattern: /^stderr: [+-]\[provider-transport-fetch\] \[model-fetch\] response .* status=200 /,
+    reason:
+      'OpenClaw logs each slow response. On a busy machine, the first call through a new sidecar can be one.',
+  },
+  {
     name: 'Java notice',
     pattern: /^stderr: \+NOTE: Picked up JDK_JAVA_OPTIONS:/,
     reason: 'Java prints the options that it takes from the environment.',

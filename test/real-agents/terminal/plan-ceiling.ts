@@ -78,7 +78,7 @@ async function playSession({ workstation, signIn, window }: Trial, awaitsReset: 
   if (denials > perQuestion * (awaitsReset ? 2 : 1))
     throw new Error(`the agent retried: ${denials} calls were denied`);
   if (summary.usage.some((row) => row.callsWithoutPlanReading)) throw new Error('a call brought no reading');
-  if (!summary.usage.some((row) => row.subscriptionMicros))
+  if (!signIn.sendsTokenAsKey && !summary.usage.some((row) => row.subscriptionMicros))
     throw new Error('no call was covered by the plan');
 }
 

@@ -12,6 +12,8 @@ export type SignIn = Partial<Pick<TerminalAgent, 'command' | 'env' | 'files' | '
   readonly readings?: string;
   /** A shell line that runs the agent without its UI, on the prompt that is appended. */
   readonly headless?: string;
+  /** Whether the agent sends its token as an API key. Flyball never reports such a call as covered by a plan. */
+  readonly sendsTokenAsKey?: boolean;
 };
 
 const CLAUDE_TOKEN = 'sk-ant-oat01-dummy';
@@ -86,6 +88,6 @@ export const SIGN_INS: Readonly<Record<string, readonly SignIn[]>> = {
       env: { ANTHROPIC_OAUTH_TOKEN: CLAUDE_TOKEN },
     },
   ],
-  aider: [{ plan: 'Claude', env: { ANTHROPIC_API_KEY: CLAUDE_TOKEN } }],
+  aider: [{ plan: 'Claude', env: { ANTHROPIC_API_KEY: CLAUDE_TOKEN }, sendsTokenAsKey: true }],
   OpenClaw: [{ plan: 'Claude', env: { ANTHROPIC_OAUTH_TOKEN: CLAUDE_TOKEN } }],
 };
