@@ -59,6 +59,12 @@ export const ALLOWED_DIFFERENCES: readonly AllowedDifference[] = [
       "The test's policy restricts sending mail. Flyball warns that this rule covers none of the program's tools.",
   },
   {
+    name: 'repeated metadata',
+    pattern:
+      /^file \.claude\/projects\/\S+\.jsonl\.(?:type: [+-](?:api-request-route|last-prompt)|(?:sessionId|leafUuid): [+-]UUID|provider: [+-]anthropic|credential: [+-]key|lastPrompt: [+-]hello)$/,
+    reason: "Claude Code sometimes writes a session's metadata to its transcript once more.",
+  },
+  {
     name: 'slow response',
     pattern: /^stderr: [+-]\[provider-transport-fetch\] \[model-fetch\] response .* status=200 /,
     reason:
