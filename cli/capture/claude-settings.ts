@@ -8,11 +8,11 @@ import { findOptions } from './started-program.ts';
 type SettingsArgument = {
   /** The file's path, or `--settings` for inline JSON, which may contain a key and must not be shown. */
   readonly source: string;
-  /** Undefined if the file is missing, invalid or a pipe. */
+  /** The parsed settings, or undefined if the file is missing, invalid or a pipe. */
   readonly settings: Readonly<Record<string, unknown>> | undefined;
 };
 
-/** Returns the `--settings` that Claude Code applies, which is the last one. Undefined if there is none. */
+/** Returns the `--settings` that Claude Code applies, which is the last one, or undefined if there is none. */
 export function readSettingsArgument(words: readonly string[]): SettingsArgument | undefined {
   const value = findOptions(words, '--settings').at(-1);
   if (value === undefined) return undefined;

@@ -13,7 +13,7 @@ type WithHandle = { readonly _handle?: { setBlocking?(isBlocking: boolean): void
 
 const RETRY_MS = 50;
 
-/** The last queued write to standard error. Undefined while messages are written directly. */
+/** The last queued write to standard error, or undefined while messages are written directly. */
 let lastWrite: Promise<void> | undefined;
 
 /**
