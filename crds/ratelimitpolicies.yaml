@@ -901,7 +901,8 @@ spec:
                   properties:
                     maxSubagentDepth:
                       description: Denies calls of subagents that are nested deeper than this. 0 allows no subagents, 1 only those that the
-                        main agent starts. Applies only to clients that identify their subagents.
+                        main agent starts. Flyball sees a subagent only if the client identifies it. Each delegation to
+                        another agent over A2A also counts as one level.
                       type: integer
                       minimum: 0
                       maximum: 32

@@ -342,7 +342,8 @@ const sessions = z.strictObject({
   maxSubagentDepth: optional(
     integer(0, 32),
     'Denies calls of subagents that are nested deeper than this. 0 allows no subagents, 1 only those that the ' +
-      'main agent starts. Applies only to clients that identify their subagents.',
+      'main agent starts. Flyball sees a subagent only if the client identifies it. Each delegation to another ' +
+      'agent over A2A also counts as one level.',
   ),
   maxAge: optional(
     duration,
