@@ -1,8 +1,10 @@
 // `make fuzz`: runs the properties of each *.fuzz.test.ts for MINUTES, in rounds whose seeds count up from SEED. ONLY chooses files by
 // parts of their paths. A round has a number of cases, not a time limit, so it can be repeated exactly and a parser that hangs fails it.
 
-import { spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { globSync } from 'node:fs';
+import { text } from 'node:stream/consumers';
 
 const FIRST_CASES = 100;
 const MAX_CASES = 1_000_000;
@@ -23,16 +25,18 @@ if (!(minutes > 0)) exitWith(`MINUTES="${MINUTES}" is not a number above 0`);
 if (files.length === 0) exitWith(`ONLY="${ONLY ?? ''}" matches none of these files:\n${all.join('\n')}`);
 
 console.log(`SEED=${firstSeed} MINUTES=${minutes}, files: ${files.length}`);
-process.exitCode = files.map(fuzz).includes(false) ? 1 : 0;
+// A round has its own process group, which gets no signals from the terminal. The `exit` event ends it.
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));
+for (const file of files) if (!(await fuzz(file))) process.exitCode = 1;
 
 /** Returns false as soon as a round fails. */
-function fuzz(file: string): boolean {
+async function fuzz(file: string): Promise<boolean> {
   const endMs = performance.now() + minutes * 60_000;
   let cases = FIRST_CASES;
   let total = 0;
   for (let seed = firstSeed; performance.now() < endMs; seed += 1) {
     const startMs = performance.now();
-    if (!runRound(file, seed, cases)) return false;
+    if (!(await runRound(file, seed, cases))) return false;
     total += cases;
     if (performance.now() - startMs < SHORT_ROUND_MS) cases = Math.min(cases * 3, MAX_CASES);
   }
@@ -40,17 +44,31 @@ function fuzz(file: string): boolean {
   return true;
 }
 
-function runRound(file: string, seed: number, cases: number): boolean {
-  // Use threads, which exit with their process. A forked worker in an infinite loop would keep running.
-  const words = ['run', '--pool', 'threads', file];
-  const { status, stdout, stderr, error } = spawnSync('vitest', words, {
+async function runRound(file: string, seed: number, cases: number): Promise<boolean> {
+  const words = ['run', file];
+  const round = spawn('vitest', words, {
     env: { ...process.env, SEED: String(seed), FUZZ_CASES: String(cases) },
-    encoding: 'utf8',
-    timeout: HUNG_ROUND_MS,
-    killSignal: 'SIGKILL',
+    detached: true,
   });
+  await once(round, 'spawn');
+  // Kill the whole group, because a worker in an infinite loop would outlive vitest.
+  const kill = (): void => void process.kill(-Number(round.pid), 'SIGKILL');
+  const timer = setTimeout(kill, HUNG_ROUND_MS);
+  process.on('exit', kill);
+  const [[status, signal], ...output] = await Promise.all([
+    once(round, 'close'),
+    text(round.stdout),
+    text(round.stderr),
+  ]);
+  clearTimeout(timer);
+  process.off('exit', kill);
   if (status === 0) return true;
-  console.log([stdout, stderr, error?.message].join('\n'));
+  console.log(
+    [
+      ...output,
+      signal && `the round was ended by ${signal}; its time limit is ${HUNG_ROUND_MS / 1_000} s`,
+    ].join('\n'),
+  );
   console.log(`FAILED  ${file}; repeat it: SEED=${seed} FUZZ_CASES=${cases} npx vitest ${words.join(' ')}`);
   return false;
 }
