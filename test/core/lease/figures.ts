@@ -88,15 +88,15 @@ function aloneOf(calls: readonly DecidedCall[]): number {
 }
 
 /**
- * Measures a rate over twenty windows with its owner available. `used` is relative to a single ideal bucket; `alone` is
- * the fraction decided locally.
+ * Measures a rate with its owner available, after a warm-up of half as many `windows`. `used` is relative to a single
+ * ideal bucket; `alone` is the fraction decided locally.
  */
-export function measureConnected(limit: Limit, demand: readonly number[], seed: number) {
+export function measureConnected(limit: Limit, demand: readonly number[], seed: number, windows = 20) {
   const { windowMs } = limit.rule.shape;
   const world = createBusyWorld(limit, demand, seed);
-  world.run(10 * windowMs);
+  world.run((windows / 2) * windowMs);
   const { reports, nowMs } = world;
-  const calls = world.run(20 * windowMs);
+  const calls = world.run(windows * windowMs);
   const allowed = allowedOf(calls);
   const waits = allowed.map(({ cameMs, atMs }) => atMs - cameMs).sort((a, b) => a - b);
   return {
@@ -105,24 +105,24 @@ export function measureConnected(limit: Limit, demand: readonly number[], seed: 
     passed: allowed.length / calls.length,
     alone: aloneOf(calls),
     unfair: unfairnessOf(calls),
-    reportsPerS: (1_000 * (world.reports - reports)) / (20 * windowMs) / demand.length,
+    reportsPerS: (1_000 * (world.reports - reports)) / (windows * windowMs) / demand.length,
     meanWaitMs: waits.reduce((sum, each) => sum + each) / waits.length,
     p99WaitMs: waits[Math.floor(0.99 * waits.length)] ?? 0,
   };
 }
 
 /**
- * Measures a rate during an owner outage of sixty windows. Returns utilization in the first 10 s, in the rest of the
- * outage, and in the next three windows.
+ * Measures a rate during an owner outage, after a warm-up of a sixth as many `windows`. Returns utilization in the first
+ * 10 s, in the rest of the outage, and in the next three windows.
  */
-export function measureOutage(limit: Limit, demand: readonly number[], seed: number) {
+export function measureOutage(limit: Limit, demand: readonly number[], seed: number, windows = 60) {
   const { windowMs, limit: units } = limit.rule.shape;
   const world = createBusyWorld(limit, demand, seed);
   const usedIn = (ms: number): number => unitsOf(allowedOf(world.run(ms))) / ((units * ms) / windowMs);
-  world.run(10 * windowMs);
+  world.run((windows / 6) * windowMs);
   world.killOwner();
   const before = world.calls.length;
-  const [first, rest] = [usedIn(10_000), usedIn(60 * windowMs - 10_000)];
+  const [first, rest] = [usedIn(10_000), usedIn(windows * windowMs - 10_000)];
   const calls = world.calls.slice(before);
   world.startOwner();
   world.run(10_000);

@@ -9,6 +9,8 @@ import {
   DAY_MS,
   dollars,
   evenly,
+  type Limit,
+  MINUTE_MS,
   measureBudget,
   measureBudgetOutage,
   measureConnected,
@@ -45,12 +47,18 @@ const rates = Object.entries(RATES).flatMap(([name, limit]) =>
   [10, 100].map((sidecars) => ({ name: `${name}, ${sidecars}`, limit, sidecars })),
 );
 
+/** The work grows with the sidecars and the simulated time, so large fleets with long windows run for fewer windows. */
+const isCostly = ({ rule }: Limit, sidecars: number): boolean =>
+  sidecars >= 100 && rule.shape.windowMs >= MINUTE_MS;
+
 function printConnected(): void {
   const crowd = { name: '1,000 calls/s, 1,000', limit: RATES['1,000 calls/s'], sidecars: 1_000 };
   const rows = [...rates, crowd].map(({ name, limit, sidecars }) => {
-    const full = meanOf((seed) => measureConnected(limit, evenly(sidecars, 3), seed));
-    const skewed = meanOf((seed) => measureConnected(limit, [2.7, ...evenly(sidecars - 1, 0.3)], seed));
-    const light = meanOf((seed) => measureConnected(limit, evenly(sidecars, 0.3), seed));
+    const windows = isCostly(limit, sidecars) ? 4 : undefined;
+    const measure = (demand: number[]) => meanOf((seed) => measureConnected(limit, demand, seed, windows));
+    const full = measure(evenly(sidecars, 3));
+    const skewed = measure([2.7, ...evenly(sidecars - 1, 0.3)]);
+    const light = measure(evenly(sidecars, 0.3));
     const parts = [full.used, full.alone, light.alone, full.unfair, skewed.unfair].map(percent);
     const waits = `${full.meanWaitMs.toFixed(0)}, ${full.p99WaitMs.toFixed(0)}`;
     return [
@@ -81,8 +89,10 @@ function printOutage(): void {
   const rows = rates.map(({ name, limit, sidecars }) => {
     const { capacity } = limit.rule.shape;
     const oneCallEach = sidecars * (name.includes('tokens') ? Math.min(capacity, 100_000) : 1);
-    const light = meanOf((seed) => measureOutage(limit, evenly(sidecars, 0.1), seed), oneCallEach);
-    const full = meanOf((seed) => measureOutage(limit, evenly(sidecars, 3), seed), oneCallEach);
+    const windows = isCostly(limit, sidecars) ? 18 : undefined;
+    const measure = (load: number) =>
+      meanOf((seed) => measureOutage(limit, evenly(sidecars, load), seed, windows), oneCallEach);
+    const [light, full] = [measure(0.1), measure(3)];
     return [
       name,
       (Math.max(light.over, full.over) / capacity).toFixed(2),
