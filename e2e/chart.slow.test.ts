@@ -131,6 +131,7 @@ describe('the chart', () => {
       'Namespace/safe',
       ...[0, 1, 2].map((member) => `PersistentVolumeClaim/data-safe-etcd-${member}`),
     ];
-    await expect.poll(() => remains('safe', 'safe'), { timeout: 60_000, interval: 1_000 }).toEqual(kept);
-  }, 90_000);
+    // Once etcd is gone, an operator may use most of its grace period of 60 s, and kubelet removes the pod after that.
+    await expect.poll(() => remains('safe', 'safe'), { timeout: 90_000, interval: 1_000 }).toEqual(kept);
+  }, 180_000);
 });

@@ -73,7 +73,15 @@ export class Installation {
   /** Waits for a policy condition, given as `TYPE=STATUS`. Rejects after one minute. */
   async waitFor(condition: string, policy = 'code-review'): Promise<void> {
     const name = `ratelimitpolicy.flyball.dev/${policy}`;
-    await this.kubectl('wait', `--for=condition=${condition}`, name, '-n', 'agents', '--timeout=60s');
+    try {
+      await this.kubectl('wait', `--for=condition=${condition}`, name, '-n', 'agents', '--timeout=60s');
+    } catch (cause) {
+      const status = await this.kubectl('get', name, '-n', 'agents', '-o', 'jsonpath={.status}').catch(
+        String,
+      );
+      const pods = await this.kubectl('get', 'pods', '-A').catch(String);
+      throw new Error(`policy ${policy} did not become ${condition}: ${status}\n${pods}`, { cause });
+    }
   }
 
   async conditionOf(type: string, policy = 'code-review'): Promise<unknown> {
