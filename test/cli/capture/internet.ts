@@ -11,7 +11,7 @@ import {
   request as send,
 } from 'node:http';
 import { createSecureServer } from 'node:http2';
-import { type AddressInfo, connect, type Server, type Socket } from 'node:net';
+import { type AddressInfo, connect, createServer as createTcpServer, type Server, type Socket } from 'node:net';
 import { pipeline } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
 import { createSecureContext, type SecureContext } from 'node:tls';
@@ -46,6 +46,9 @@ export const HOSTS = [
 
 /** Assigned to loopback in a namespace, because OpenClaw rejects private and reserved addresses. */
 export const PUBLIC_ADDRESS = '11.0.0.1';
+
+/** The address of hosts that are not in `HOSTS`. At a provider's address, their telemetry would look like a bypass. */
+export const UNLISTED_ADDRESS = '11.0.0.9';
 
 /** The certificate also covers these addresses. */
 const ADDRESSES = [PUBLIC_ADDRESS, '2001:db8::5'];
@@ -134,10 +137,11 @@ export async function startInternet({
     if (headers['proxy-authorization'] !== PROXY_LOGIN) socket.end('HTTP/1.1 407 Sign in\r\n\r\n');
     else socket.write('HTTP/1.1 200 OK\r\n\r\n', () => hosts.emit('connection', socket));
   });
+  const unlisted = createTcpServer((socket) => hosts.emit('connection', socket));
   const closers = await Promise.all([
     isInNamespace ? listen(hosts, 443, PUBLIC_ADDRESS) : listen(hosts),
     listen(proxy),
-    ...(hasEveryHost ? [resolveEveryName(PUBLIC_ADDRESS)] : []),
+    ...(hasEveryHost ? [listen(unlisted, 443, UNLISTED_ADDRESS), resolveEveryName(UNLISTED_ADDRESS)] : []),
   ]);
   return {
     seen,

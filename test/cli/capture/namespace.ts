@@ -3,13 +3,14 @@
 
 import { spawnSync } from 'node:child_process';
 import { createFolder } from '../../folder.ts';
-import { HOSTS, PUBLIC_ADDRESS } from './internet.ts';
+import { HOSTS, PUBLIC_ADDRESS, UNLISTED_ADDRESS } from './internet.ts';
 
 const folder = createFolder({
   hosts: `127.0.0.1 localhost\n${PUBLIC_ADDRESS} ${HOSTS.join(' ')}\n`,
   'resolv.conf': 'nameserver 127.0.0.1\n',
 });
-const setUp = `(PATH="$PATH:/usr/sbin:/sbin"; ip link set lo up && ip addr add ${PUBLIC_ADDRESS}/32 dev lo)
+const setUp = `(PATH="$PATH:/usr/sbin:/sbin"; ip link set lo up
+  for address in ${PUBLIC_ADDRESS} ${UNLISTED_ADDRESS}; do ip addr add $address/32 dev lo; done)
   for name in hosts resolv.conf; do mount --bind '${folder.path}'/$name /etc/$name; done; exec "$0" "$@"`;
 const words = ['--map-root-user', '--net', '--mount', 'sh', '-ec', setUp, ...process.argv.slice(2)];
 process.exitCode = spawnSync('unshare', words, { stdio: 'inherit' }).status ?? 1;

@@ -5,7 +5,7 @@ import { clientOfWord } from '../../../lib/agent-env/clients.ts';
 import type { TerminalSituation } from '../../../scripts/reference/clients.ts';
 import { parseLogLine } from '../../../sidecar/observe/records/log-line.ts';
 import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
-import { PUBLIC_ADDRESS } from '../../cli/capture/internet.ts';
+import { PUBLIC_ADDRESS, UNLISTED_ADDRESS } from '../../cli/capture/internet.ts';
 import { type Counts, countedIn, servedBy } from '../capture/trial.ts';
 import type { TerminalAgent } from './agents.ts';
 import { findUnknownExemptions } from './exemptions.ts';
@@ -225,8 +225,8 @@ function judgeHosts(
   { bypasses, otherHosts }: RunSummary,
   { command: [word] }: TerminalAgent,
 ): readonly string[] {
-  // All mocks share one address, so a direct connection to it may be telemetry. The meter tells if it was a model call.
-  const known = [PUBLIC_ADDRESS, ...(clientOfWord(word)?.ownHosts ?? [])];
+  // Providers also receive telemetry, so only the meter can tell whether a direct connection was a model call.
+  const known = [PUBLIC_ADDRESS, UNLISTED_ADDRESS, ...(clientOfWord(word)?.ownHosts ?? [])];
   return [
     ...bypasses.flatMap(({ host, hint }) =>
       host === PUBLIC_ADDRESS ? [] : `saw a bypass at ${host}: ${hint}`,
