@@ -11,7 +11,13 @@ import {
   request as send,
 } from 'node:http';
 import { createSecureServer } from 'node:http2';
-import { type AddressInfo, connect, createServer as createTcpServer, type Server, type Socket } from 'node:net';
+import {
+  type AddressInfo,
+  connect,
+  createServer as createTcpServer,
+  type Server,
+  type Socket,
+} from 'node:net';
 import { pipeline } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
 import { createSecureContext, type SecureContext } from 'node:tls';
