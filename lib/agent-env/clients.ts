@@ -328,7 +328,7 @@ export const CLIENTS: readonly Client[] = [
     name: 'Qwen Code',
     commands: ['qwen', '@qwen-code/qwen-code'],
     ignoresCtrlZ: true,
-    ownHosts: ['gb4w8c3ygj-default-sea.rum.aliyuncs.com'],
+    ownHosts: ['gb4w8c3ygj-default-sea.rum.aliyuncs.com', 'models.dev'],
     userAgent: /^QwenCode\//,
     envFiles: ['.env', '.qwen/.env', '~/.qwen/.env', '~/.env'],
     // After a 429, the client silently sleeps for the full wait, however long.
