@@ -6,9 +6,9 @@
 
 import { spawnSync } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
-import { describeCommit, isUnchangedSince, listChanges } from '../release/commit.ts';
+import { describeCommit, listChanges } from '../release/commit.ts';
 import { type Candidate, findUnproven, parseResults, renderResults } from './results.ts';
-import { scopeOf } from './scopes.ts';
+import { isUnaffectedSince } from './scopes.ts';
 import { SUITES } from './suites.ts';
 
 const PAGE = 'test/long-runs.md';
@@ -25,7 +25,7 @@ function readCandidate(): Candidate {
   return {
     version,
     suites: SUITES,
-    isCurrent: ({ suite, commit }) => isUnchangedSince(commit, scopeOf(suite).excluded),
+    isCurrent: ({ suite, commit }) => isUnaffectedSince(commit, suite),
   };
 }
 

@@ -52,7 +52,8 @@ export function renderResults(
   return `${titleOf(version)}
 
 [\`make long-runs\`](../CONTRIBUTING.md#long-runs) writes this table. A result counts for a release only if the source
-in the last column has not changed since its commit.
+in the last column has not changed since its commit. The lists of agents' own hosts (\`ownHosts\`) affect only the
+terminal table.
 
 | suite | result | commit | date | minutes | affected by |
 |---|---|---|---|--:|---|
