@@ -2,11 +2,17 @@
 // in one.
 
 import { spawnSync } from 'node:child_process';
+import { standardProviders } from '../../../lib/agent-env/base-urls.ts';
+import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { createFolder } from '../../folder.ts';
 import { HOSTS, PUBLIC_ADDRESS, UNLISTED_ADDRESS } from './internet.ts';
 
+/** Every run watches these hosts for bypasses, so none may resolve to the address of the unlisted hosts. */
+const WATCHED_HOSTS = standardProviders(PROVIDERS).flatMap(({ url }) => url?.hostname ?? []);
+
+const names = [...new Set([...HOSTS, ...WATCHED_HOSTS])];
 const folder = createFolder({
-  hosts: `127.0.0.1 localhost\n${PUBLIC_ADDRESS} ${HOSTS.join(' ')}\n`,
+  hosts: `127.0.0.1 localhost\n${PUBLIC_ADDRESS} ${names.join(' ')}\n`,
   'resolv.conf': 'nameserver 127.0.0.1\n',
 });
 const setUp = `(PATH="$PATH:/usr/sbin:/sbin"; ip link set lo up
