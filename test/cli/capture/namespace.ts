@@ -2,13 +2,13 @@
 // in one.
 
 import { spawnSync } from 'node:child_process';
-import { standardProviders } from '../../../lib/agent-env/base-urls.ts';
+import { toWatched } from '../../../cli/run/direct/watched-hosts.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { createFolder } from '../../folder.ts';
 import { HOSTS, PUBLIC_ADDRESS, UNLISTED_ADDRESS } from './internet.ts';
 
 /** Every run watches these hosts for bypasses, so none may resolve to the address of the unlisted hosts. */
-const WATCHED_HOSTS = standardProviders(PROVIDERS).flatMap(({ url }) => url?.hostname ?? []);
+const WATCHED_HOSTS = toWatched([], PROVIDERS, {}).flatMap(({ host, port }) => (port === 443 ? host : []));
 
 const names = [...new Set([...HOSTS, ...WATCHED_HOSTS])];
 const folder = createFolder({
