@@ -73,6 +73,8 @@ export class Network {
   /** Deletes the network. Processes on the machines must have ended. */
   remove(): void {
     process.off('exit', this.#removeAtExit);
+    // The kernel deletes a namespace's links asynchronously, but the next network needs this name immediately.
+    ip(`link del ${this.#id}`);
     for (const name of [...this.#names.values(), this.#id]) ip(`netns del ${name}`);
     this.#names.clear();
   }
