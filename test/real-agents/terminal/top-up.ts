@@ -4,6 +4,7 @@ import { toUsd } from '../../../core/call/usd.ts';
 import { clientOfWord } from '../../../lib/agent-env/clients.ts';
 import { sumUsage } from '../../../sidecar/observe/records/usage-totals.ts';
 import type { TerminalAgent } from './agents.ts';
+import { logOf, readLog } from './decision-log.ts';
 import { type Session, startSession, submit } from './session.ts';
 import { type TerminalWindow, toShellLine } from './tmux.ts';
 import { lastQuestionOf, type Workstation } from './workstation.ts';
@@ -12,9 +13,12 @@ import { lastQuestionOf, type Workstation } from './workstation.ts';
 const BUDGET_FACTOR = 1.3;
 const MAX_QUESTIONS = 9;
 
-/** The banners that follow a denial. The second contains the top-up command. */
-const USE_CTRL_Z = /denied a call; Ctrl-Z to top up/;
-const USE_COMMAND = /during this run: (flyball budget add \S+ AMOUNT --pid \d+)/;
+/**
+ * The advice in the banner that follows a denial. The second contains the top-up command. If a parallel call ends after
+ * the denial, the warning about its usage replaces that banner, and gives the same advice.
+ */
+const USE_CTRL_Z = /(?:denied a call|is used); Ctrl-Z to top up/;
+const USE_COMMAND = /to allow more(?: during this run)?: (flyball budget add \S+ AMOUNT --pid \d+)/;
 
 const ADDED_IN_BANNER = /^flyball: \S+ added \$2\.00/;
 const ADDED_IN_STATUS_LINE = /^ +flyball: \S+ added \$2\.00.*\n +flyball: this run cost .* left/m;
@@ -34,7 +38,7 @@ export async function playTopUp(workstation: Workstation): Promise<void> {
   const run = await startSession(
     workstation,
     'again',
-    `set -m; flyball run --budget ${budget} -- ${command}`,
+    `set -m; flyball run --budget ${budget} --decision-log ${logOf(workstation, 'again')} -- ${command}`,
   );
   const [, add] = await askUntilDenied(
     workstation,
@@ -53,9 +57,9 @@ export async function playTopUp(workstation: Workstation): Promise<void> {
   await run.quit();
 }
 
-/** Resolves to the match of `banner`. */
+/** Resolves to the match of `banner`, once the budget has denied a call. */
 async function askUntilDenied(
-  { internet }: Workstation,
+  workstation: Workstation,
   { window }: Session,
   banner: RegExp,
 ): Promise<RegExpExecArray> {
@@ -64,10 +68,11 @@ async function askUntilDenied(
     let advice: RegExpExecArray | null = null;
     await submit(window, `question-${id}`, async () => {
       const screen = await window.screen();
-      advice = banner.exec(screen);
+      const isDenied = readLog(workstation, 'again').some(({ reason }) => reason === 'BUDGET_EXHAUSTED');
+      advice = isDenied ? banner.exec(screen) : null;
       return advice !== null || screen.includes(`reply-${id}`);
     });
-    await internet.provider.meter.idle();
+    await workstation.internet.provider.meter.idle();
     if (advice !== null) return advice;
   }
   throw new Error(`the budget did not end:\n${await window.screen()}`);

@@ -1,13 +1,12 @@
 // Uses an agent's terminal UI with and without `flyball run` in one home, and compares each run with the mock's meter.
 
-import { readFileSync } from 'node:fs';
 import { clientOfWord } from '../../../lib/agent-env/clients.ts';
 import type { TerminalSituation } from '../../../scripts/reference/clients.ts';
-import { parseLogLine } from '../../../sidecar/observe/records/log-line.ts';
 import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import { PUBLIC_ADDRESS, UNLISTED_ADDRESS } from '../../cli/capture/internet.ts';
 import { type Counts, countedIn, servedBy } from '../capture/trial.ts';
 import type { TerminalAgent } from './agents.ts';
+import { logOf, readLog } from './decision-log.ts';
 import { findUnknownExemptions } from './exemptions.ts';
 import { type CeilingOptions, playPlanCeiling } from './plan-ceiling.ts';
 import { type RunSummary, runLine, type Session, startSession } from './session.ts';
@@ -163,10 +162,6 @@ function startRun(
   return startSession(workstation, name, `${RUN} --decision-log ${logOf(workstation, name)} ${args}`);
 }
 
-function logOf({ folder }: Workstation, name: string): string {
-  return folder.pathOf(`${name}.jsonl`);
-}
-
 async function usePlain(workstation: Workstation, name: string): Promise<Runs> {
   const session = await startSession(workstation, name, workstation.agent.command);
   await session.ask();
@@ -256,9 +251,7 @@ function cutCallsIn(usage: readonly UsageRow[]): number {
 
 /** An agent can quit after a side call is allowed and before it is sent. Its run then counts a call without tokens. */
 function unsentCallsOf(workstation: Workstation, name: string): number {
-  return readFileSync(logOf(workstation, name), 'utf8')
-    .split('\n')
-    .map(parseLogLine)
-    .filter((line) => line?.event === 'settle')
+  return readLog(workstation, name)
+    .filter((line) => line.event === 'settle')
     .filter((line) => line.outcome === 'aborted' && line.status === 0 && line.inputTokens === 0).length;
 }

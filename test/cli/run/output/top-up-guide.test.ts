@@ -1,9 +1,11 @@
 import { expect, it } from 'vitest';
 import { toFlagRemedy } from '../../../../cli/run/flag-limits/flag-remedy.ts';
 import { TopUpGuide } from '../../../../cli/run/output/top-up-guide.ts';
+import type { BudgetSearch } from '../../../../core/budgets/budget-search.ts';
 import type { Call } from '../../../../core/call/call.ts';
 import type { Denial, Violation } from '../../../../core/denial/denial.ts';
 import { toMessage } from '../../../../core/denial/message.ts';
+import type { LimitedCall } from '../../../../sidecar/call/host-program.ts';
 
 const POLICY = { namespace: 'default', name: 'command-line', revision: 1 };
 const CALL = {
@@ -37,6 +39,21 @@ it('a used-up budget tells the person how to continue, and names no owner', () =
     `press Ctrl-Z, or run "flyball budget add command-line/run-budget AMOUNT --pid ${process.pid}" in another terminal.`,
   );
   expect(message).not.toContain('owner');
+});
+
+it.each([
+  [true, 'team/run denied a call; Ctrl-Z to top up'],
+  [false, `to allow more during this run: flyball budget add team/run AMOUNT --pid ${process.pid}`],
+])('a denial shows a banner that says how to top up (Ctrl-Z works: %s)', (hasPrompt, advice) => {
+  const banners: string[] = [];
+  const guide = new TopUpGuide(
+    { flags: '', canConfirm: true, hasPrompt: () => hasPrompt },
+    { err: () => undefined, flash: (text) => banners.push(text) },
+    () => undefined,
+  );
+  const shortBudget: BudgetSearch = { limit: 'team/run', key: { pod: CALL.pod } };
+  guide.limited({ shortBudget, wallMs: Date.UTC(2027, 0) } as LimitedCall);
+  expect(banners).toEqual([`flyball: ${advice}\n`]);
 });
 
 it('a remedy contains no caller-supplied key value', () => {
