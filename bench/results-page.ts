@@ -14,7 +14,11 @@ const RATIO = /^ratio (\S+) (\S+)$/;
 
 /** The comparisons at the top of the page, each with the names of its ratios. */
 const COMPARISONS: readonly (readonly [title: string, names: RegExp])[] = [
-  ["an agent's turn, against the fastest gateway that counts tokens", /^turn_\w+_cpu_vs_fastest_counting$/],
+  [
+    "an agent's turn, against the fastest gateway that counts tokens",
+    /^turn_[a-z]+_cpu_vs_fastest_counting$/,
+  ],
+  ['the same, with Flyball as a gateway', /^turn_[a-z]+_gateway_cpu_vs_fastest_counting$/],
   ["an agent's turn, against Envoy, which reads no body", /^turn_\w+_cpu_vs_envoy$/],
   ['a small call, against Envoy', /^cpu_per_call_vs_envoy$/],
   ['a small call, against a Node proxy that only forwards', /^cpu_per_call_vs_undici$/],
