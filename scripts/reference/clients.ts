@@ -115,10 +115,14 @@ function holdOf({ holdMs, prefersHold }: Client): string {
 function denialsOf({ denials = {} }: Client): string {
   if (Object.values(denials).some(({ hasNumericCode }) => hasNumericCode)) return 'the status as `code`';
   const forms = Object.entries(denials).map(
-    ([denyClass, { status = '', type, statusAtBedrock, firstWords }]) => {
-      if (statusAtBedrock !== undefined) return `${denyClass}: ${statusAtBedrock} at Bedrock`;
-      const parts = [type && `${status} \`${type}\``.trim(), firstWords && `begins with \`${firstWords}\``];
-      return `${denyClass}: ${parts.filter(Boolean).join(', ') || 'further headers'}`;
+    ([denyClass, { status, type, statusAtBedrock, firstWords, headers }]) => {
+      const parts = [
+        [status, type && code(type)].filter(Boolean).join(' '),
+        statusAtBedrock && `${statusAtBedrock} at Bedrock`,
+        firstWords && `begins with ${code(firstWords)}`,
+        headers && 'further headers',
+      ];
+      return `${denyClass}: ${parts.filter(Boolean).join(', ')}`;
     },
   );
   return forms.length === 0 ? '-' : forms.join('; ');
