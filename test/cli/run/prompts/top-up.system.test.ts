@@ -33,6 +33,13 @@ it('the warning at 80 % is drawn over the running agent, and is not repeated aft
   expect(await window.waitFor('usage summary')).not.toMatch(/cleared.*83 %/s);
 });
 
+it('a denial is drawn over the running agent, with the way to top up', async () => {
+  const { window, spend } = await startRun('--budget 0.3');
+  await window.type('l');
+  await spend();
+  await window.waitFor(/^flyball: command-line\/run-budget denied a call; Ctrl-Z to top up *\n/);
+});
+
 it('the command in the denial works in another terminal, and makes the run show its code', async () => {
   // A script cannot lend its terminal, so the denial does not offer Ctrl-Z.
   const { window, call, spend, openShell } = await startRun(
