@@ -52,7 +52,7 @@ beforeAll(async () => {
   );
   await flyball.kubectl('create', 'namespace', 'agents');
   await flyball.follow('docs/kubernetes/sidecars.md#sidecar-injection');
-  await inAgents('label', 'namespace', 'agents', 'flyball.dev/enforce=true');
+  await flyball.follow('docs/kubernetes/security.md#require-a-sidecar-in-every-pod');
   await inAgents('create', 'configmap', 'own-ca', `--from-file=ca.crt=${at('ca.crt')}`);
   // Until the API server reaches the webhook, the namespace rejects all pods.
   await vi.waitFor(() => flyball.apply('private-models.yaml'), PATIENCE);
