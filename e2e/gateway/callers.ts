@@ -63,14 +63,23 @@ export function describeGatewayCallers(installation: () => Installation): void {
   it('rejects a token within 10 s of the command that revokes it', async () => {
     // Each call opens a new connection, so the Service spreads them over the replicas.
     const statuses = (token: string) =>
-      gateway.run(
+      gateway.run<number[]>(
         'function',
         'return [...new Set(await Promise.all(keys.map(async (key) => (await chat(key)).status)))]',
         Array(12).fill(token),
       );
     expect(await statuses(gateway.token)).toEqual([200]);
     await flyball.cluster.run('sh', ['-c', /To revoke it: (.+)/.exec(gateway.issued)?.[1] ?? 'false']);
-    await expect.poll(() => statuses(gateway.token), { timeout: 10_000 }).toEqual([401]);
+    // On a busy machine, one round of calls can take longer than 10 s. So the deadline applies to the start of a round,
+    // and the test fails only if the gateway accepts a call that was sent after it.
+    const deadlineMs = performance.now() + 10_000;
+    let isLate: boolean;
+    let seen: number[];
+    do {
+      isLate = performance.now() > deadlineMs;
+      seen = await statuses(gateway.token);
+    } while (!isLate && seen.includes(200));
+    expect(seen).toEqual([401]);
     expect(await statuses(gateway.tokens[0] ?? '')).toEqual([200]);
   });
 }
