@@ -78,7 +78,7 @@ it('a request whose hold has ended comes after a held one, and its verdict appli
   await codeFor(window, 'make one');
   await window.press('Enter');
   await enter(window, `y ${await codeFor(window, 'git push[^>]*no longer held')}`);
-  await window.waitFor('agent resumed');
+  await window.waitFor(/make one.*Ctrl-Z to decide.*agent resumed/s);
   await window.type('p');
   await window.waitFor('git push: received 1');
 });

@@ -40,9 +40,12 @@ async function runCommands(commands: readonly string[], timeoutSeconds = 600): P
   show(results.join('; '));
 }
 
+/** The height of a banner with an approval request (three rows) and a message below it (up to four). */
+const BANNER_ROWS = 7;
+
 /** Clears the screen and its history, and leaves room for a banner. */
 function redraw(text: string): void {
-  process.stdout.write(`\x1b[H\x1b[2J\x1b[3J\n\n\n${text}\n`);
+  process.stdout.write(`\x1b[H\x1b[2J\x1b[3J${'\n'.repeat(BANNER_ROWS)}${text}\n`);
 }
 
 const KEYS: Readonly<Record<string, () => unknown>> = {
