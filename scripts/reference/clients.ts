@@ -121,8 +121,10 @@ function denialsOf({ denials = {} }: Client): string {
         statusAtBedrock && `${statusAtBedrock} at Bedrock`,
         firstWords && `begins with ${code(firstWords)}`,
         headers && 'further headers',
-      ];
-      return `${denyClass}: ${parts.filter(Boolean).join(', ')}`;
+      ].filter(Boolean);
+      if (parts.length === 0)
+        throw new Error(`cannot describe a client's ${denyClass} denial: add its fields to denialsOf`);
+      return `${denyClass}: ${parts.join(', ')}`;
     },
   );
   return forms.length === 0 ? '-' : forms.join('; ');
