@@ -27,10 +27,11 @@ spec:
   requireApproval: [{tools: [pay]}]
 `;
 
-const APPROVE_A_PAYMENT = `curl -so /dev/null -w 'payment %{http_code}\\n' -d '{}' http://127.0.0.1:15580/@me/upstream/bank/pay & payment=$!
+/** The payment can finish before the approval is confirmed, so its status is printed only after both have ended. */
+const APPROVE_A_PAYMENT = `curl -so /dev/null -w 'payment %{http_code}\\n' -d '{}' http://127.0.0.1:15580/@me/upstream/bank/pay > /run/payment & payment=$!
 until id=$(flyball approvals | grep -om1 '^[^ ]*') && [ -n "$id" ]; do kill -0 $payment; sleep 0.05; done
 flyball approve $id < /dev/null || echo 'no approval without the code'
-flyball approve $id < /run/code; wait $payment
+flyball approve $id < /run/code; wait $payment; cat /run/payment
 `;
 
 /** Defines a command that installs the agent under a known name, in a folder. */
