@@ -75,6 +75,9 @@ describe('agents under the documented NetworkPolicy', () => {
     await flyball.waitFor('Enforced=True');
   }, 150_000);
 
+  // The gateway's pods request little or no CPU, so on a busy machine these agents would starve them.
+  afterAll(() => flyball.kubectl('delete', 'frlp,deployment', 'code-review', '-n', 'agents'));
+
   it('cause no doctor findings', async () => {
     expect(await flyball.kubectl('flyball', 'doctor')).toBe('');
   }, 60_000);
