@@ -31,6 +31,7 @@ spec:
 const APPROVE_A_PAYMENT = `curl -so /dev/null -w 'payment %{http_code}\\n' -d '{}' http://127.0.0.1:15580/@me/upstream/bank/pay > /run/payment & payment=$!
 until id=$(flyball approvals | grep -om1 '^[^ ]*') && [ -n "$id" ]; do kill -0 $payment; sleep 0.05; done
 flyball approve $id < /dev/null || echo 'no approval without the code'
+if [ -s /run/payment ]; then echo 'the payment was not held' >&2; exit 1; fi
 flyball approve $id < /run/code; wait $payment; cat /run/payment
 `;
 
