@@ -31,6 +31,7 @@ long-runs: node_modules/.installed ## run the long suites that have not passed o
 
 .PHONY: release
 release: build ## build all files of a release in dist/release, for REGISTRY=HOST/PATH; DOWNLOAD_URL is where they will be served; needs Debian and Go
+	@$(NODE) scripts/check-node.ts
 	@$(NODE) scripts/long-runs/main.ts check
 	@$(NODE) scripts/build-release.ts '$(REGISTRY)' '$(DOWNLOAD_URL)'
 

@@ -20,16 +20,26 @@ const NODE_PACKAGES = {
 
 const CACHE = join(import.meta.dirname, '../../.cache/node');
 
-/** The SHA-256 of `bin/node` in each of those packages. A third party publishes them, so none is trusted unchecked. */
+/**
+ * The version of each of those packages, and the SHA-256 of its `bin/node`. A third party publishes them, so none is
+ * trusted unchecked, and a platform can lag behind the others.
+ */
 const CHECKSUMS = join(import.meta.dirname, '../../bin/node.sha256');
 
+/** Returns the version of Node that Flyball ships in each npm package, by the package's name. */
+export function readShippedNodes(): Map<string, string> {
+  const lines = readFileSync(CHECKSUMS, 'utf8').matchAll(/ {2}(.+)@(.+)/g);
+  return new Map(Array.from(lines, ([, name = '', version = '']) => [name, version]));
+}
+
 /**
- * Returns the files of this script's Node version for another platform, downloading them on first use.
+ * Returns the files of the Node that Flyball ships for a platform, downloading them on first use.
  *
  * @throws Error if the program does not have the recorded checksum
  */
 export function fetchNode({ os, arch }: Platform): NodeFiles {
-  const name = `${NODE_PACKAGES[os][arch]}@${process.versions.node}`;
+  const npmPackage = NODE_PACKAGES[os][arch];
+  const name = `${npmPackage}@${readShippedNodes().get(npmPackage)}`;
   const folder = join(CACHE, name);
   if (!existsSync(folder)) {
     mkdirSync(CACHE, { recursive: true });

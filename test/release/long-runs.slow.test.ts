@@ -128,7 +128,7 @@ it('the table is replaced atomically, so that a concurrent run never reads a tru
   expect(readFileSync(folder.pathOf('opened.md'), 'utf8')).toBe('previous');
 });
 
-it('make release checks the results before it builds the release', () => {
+it('make release checks Node and the results before it builds the release', () => {
   const commands = execFileSync('make', ['--dry-run', 'release'], { cwd: ROOT, encoding: 'utf8' });
-  expect(commands).toMatch(/long-runs\/main\.ts check\n.*build-release\.ts/);
+  expect(commands).toMatch(/check-node\.ts\n.*long-runs\/main\.ts check\n.*build-release\.ts/);
 });
