@@ -7,9 +7,7 @@ test-slow: build ## run the slow tests that need only Node: simulations, storms,
 	vitest run $(SLOW)
 
 .PHONY: test-system
-test-system: build ## run the tests that need other programs: etcd, an API server, Python's SDKs, Chromium and more
-	@scripts/system-packages system
-	@$(MAKE) --no-print-directory --silent $(SYSTEM_PROGRAMS)
+test-system: build system-programs ## run the tests that need other programs: etcd, an API server, Python's SDKs, Chromium and more
 	vitest run --project system
 
 .PHONY: test-model

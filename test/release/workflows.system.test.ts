@@ -9,7 +9,13 @@ const cwd = join(import.meta.dirname, '../..');
 
 it.each([
   ['.cache/actionlint/actionlint', globSync('.github/workflows/*', { cwd })],
-  ['shellcheck', ['scripts/publish-release', '.ci/run', 'scripts/kube-programs', 'scripts/docker-engine']],
+  [
+    'shellcheck',
+    [
+      '.ci/run',
+      ...globSync('scripts/{cached,conda-forge,cosign,docker-engine,kube-programs,publish-release}', { cwd }),
+    ],
+  ],
   ['shellcheck', ['--source-path=SCRIPTDIR', ...globSync('e2e/cluster/testbed/!(*.yaml)', { cwd })]],
 ])('%s finds no problem in %s', (program, files) => {
   const { error, status, stdout, stderr } = spawnSync(program, files, { cwd, encoding: 'utf8' });

@@ -8,8 +8,6 @@ runs:
         path: |
           ~/.npm
           ~/.cache/flyball
-          .cache
-          .venv
           /var/cache/apt/archives/*.deb
         # These files name every version.
         key: >-
@@ -17,6 +15,3 @@ runs:
           'scripts/kube-programs', 'scripts/cosign', 'scripts/system-packages', 'helm/flyball/values.yaml', 'test/sdk/requirements.txt',
           'bench/proof/envoy/requirements.txt', 'examples/real-model/*.ts', 'test/real-model/servers.ts',
           'test/real-agents/package-lock.json', 'scripts/docker-engine') }}
-    # The checkout is newer than the restored files, so make would install them again.
-    - run: find .cache .venv -maxdepth 3 -name .installed -exec touch {} + 2>/dev/null || true
-      shell: sh
