@@ -44,7 +44,7 @@ function tier(
       name,
       include,
       exclude,
-      setupFiles: ['test/seed.ts', 'test/midnight.ts'],
+      setupFiles: ['test/seed.ts', 'test/midnight.ts', 'test/cpu-time.ts'],
       testTimeout: timeoutMs,
       hookTimeout: timeoutMs,
       expect: { poll: { timeout: 50_000 } },

@@ -1,12 +1,23 @@
-// A vitest reporter that ends a run with the slowest files, a line for each test that was skipped or failed, and the
-// plain count: `N passed, N failed`.
+// A vitest reporter that ends a run with the most expensive files, a line for each test that was skipped or failed, and
+// the plain count: `N passed, N failed`. `.ci/run` collects these lines.
 
+import { relative } from 'node:path';
 import type { Reporter, TestCase, TestModule, Vitest } from 'vitest/node';
 
 /** The maximum length of a message: enough for the seed of a property test, or for the received value. */
 const MAX_MESSAGE = 1_000;
 
-const SLOWEST_FILES = 20;
+const LISTED_FILES = 20;
+
+declare module 'vitest' {
+  interface TaskMeta {
+    /** The CPU time of a file, which test/cpu-time.ts sets. */
+    cpuSeconds?: number;
+  }
+}
+
+/** Vitest adds the file that was running to an error that nothing caught. */
+type UnhandledError = { readonly message: string; readonly VITEST_TEST_PATH?: string };
 
 export class SummaryReporter implements Reporter {
   /** Whether a name filter is active. Vitest reports the tests that a filter excludes as skipped. */
@@ -16,16 +27,18 @@ export class SummaryReporter implements Reporter {
     this.#isFiltered = config.testNamePattern !== undefined;
   }
 
-  onTestRunEnd(
-    modules: readonly TestModule[],
-    unhandledErrors: readonly { readonly message: string }[],
-  ): void {
+  onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly UnhandledError[]): void {
     const tests = modules.flatMap((module) => [...module.children.allTests()]);
     const inState = (state: string): TestCase[] => tests.filter((test) => test.result().state === state);
     const skipped = this.#isFiltered ? [] : inState('skipped').map((test) => `skipped: ${nameOf(test)}`);
     // A file or suite that fails before its tests, and an error outside of any test, count as failures too.
     const failures = [
-      ...unhandledErrors.map(({ message }) => toFailure('outside of any test', message)),
+      ...unhandledErrors.map(({ message, VITEST_TEST_PATH: file }) =>
+        toFailure(
+          file === undefined ? 'outside of any test' : `${relative('.', file)}, outside of any test`,
+          message,
+        ),
+      ),
       ...modules.flatMap(errorsOutsideTests),
       ...inState('failed').map((test) => toFailure(nameOf(test), describeError(test))),
     ];
@@ -34,25 +47,24 @@ export class SummaryReporter implements Reporter {
       process.exitCode = 1;
     }
     const count = `${inState('passed').length} passed, ${failures.length} failed`;
-    const lines = [...listSlowest(modules), ...skipped, ...failures, count];
+    const lines = [...listMostExpensive(modules), ...skipped, ...failures, count];
     // Print on exit, so that this follows the output of all other reporters.
     process.once('exit', () => process.stdout.write(`${lines.join('\n')}\n`));
   }
 }
 
-function listSlowest(modules: readonly TestModule[]): readonly string[] {
+function listMostExpensive(modules: readonly TestModule[]): readonly string[] {
   if (modules.length < 2) return [];
-  const slowest = modules
-    .map((module) => {
+  const format = (seconds: number): string => seconds.toFixed(1).padStart(7);
+  const lines = modules
+    .map((module) => ({ module, cpuSeconds: module.meta().cpuSeconds ?? 0 }))
+    .toSorted((a, b) => b.cpuSeconds - a.cpuSeconds)
+    .slice(0, LISTED_FILES)
+    .map(({ module, cpuSeconds }) => {
       const { collectDuration, duration } = module.diagnostic();
-      return { file: module.relativeModuleId, seconds: (collectDuration + duration) / 1_000 };
-    })
-    .toSorted((a, b) => b.seconds - a.seconds)
-    .slice(0, SLOWEST_FILES);
-  return [
-    'the slowest files, with their imports:',
-    ...slowest.map(({ file, seconds }) => `${seconds.toFixed(1).padStart(7)} s  ${file}`),
-  ];
+      return `${format((collectDuration + duration) / 1_000)} s wall ${format(cpuSeconds)} s CPU  ${module.relativeModuleId}`;
+    });
+  return ['the most expensive files, with their imports and child processes:', ...lines];
 }
 
 function errorsOutsideTests(module: TestModule): readonly string[] {
