@@ -34,9 +34,7 @@ const OVERRIDE = `services:
     stop_signal: SIGKILL
 `;
 
-it("an agent's container is governed, and its budget persists after the containers are removed", {
-  timeout: 600_000,
-}, async () => {
+it("an agent's container is governed, and its budget persists after the containers are removed", async () => {
   const { stdout } = await runOnLaptop(
     [
       START_DOCKER,
@@ -48,7 +46,7 @@ it("an agent's container is governed, and its budget persists after the containe
       'echo my-code | docker compose exec -T flyball flyball budget add daily-budget 1',
       'docker compose run --rm agent; docker compose down',
     ],
-    { files: { 'image/agent.mjs': AGENT, 'project/compose.override.yaml': OVERRIDE }, seconds: 570 },
+    { files: { 'image/agent.mjs': AGENT, 'project/compose.override.yaml': OVERRIDE } },
   );
   expect(stdout).toMatch(
     /agent 200 my-key\n.*daily-budget +all +\$0\.04 .*agent 429 .*was increased by 1\.00.*agent 200/s,
