@@ -1,7 +1,7 @@
 // Finds the pods whose calls bypass their sidecar, from the reports of those sidecars.
 
 import { PROVIDER_NAMES } from '../../../core/providers/names.ts';
-import { DATABASE_PORTS, DATABASES_PAGE } from '../../../lib/agent-env/database-ports.ts';
+import { DATABASES_PAGE } from '../../../lib/agent-env/databases-page.ts';
 import { BYPASS_MEMORY_MS, type BypassConnection, type PodTraffic } from '../../../lib/wire/pod-traffic.ts';
 import { POD_KEYS } from '../../inject/pod-keys.ts';
 
@@ -46,13 +46,11 @@ export function toBypassVerdict<Pod extends { readonly past?: BypassConnection |
 }
 
 /**
- * Says how to fix a bypass. `overHttp` is the fix for an upstream that uses HTTP, which would break the clients of any
- * other. A sidecar sees only addresses, so the protocol is inferred from the name and the port.
+ * Says how to fix a bypass. `overHttp` is the fix for an upstream that uses HTTP. A report has only an address,
+ * which does not tell the protocol of a tool server.
  */
-export function toBypassFix({ upstream, address }: BypassConnection, overHttp: string): string {
+export function toBypassFix({ upstream }: BypassConnection, overHttp: string): string {
   if (PROVIDER_NAMES.includes(upstream)) return overHttp;
   const otherwise = `remove ${upstream} from the annotation ${POD_KEYS.upstreams.key}, because Flyball does not read database protocols, and limit the tool that sends the queries instead (${DATABASES_PAGE})`;
-  return DATABASE_PORTS.has(Number(address.split(':').at(-1)))
-    ? otherwise
-    : `if ${upstream} uses HTTP, ${overHttp}; otherwise ${otherwise}`;
+  return `if ${upstream} uses HTTP, ${overHttp}; otherwise ${otherwise}`;
 }

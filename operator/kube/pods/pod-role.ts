@@ -2,7 +2,6 @@
 
 import type { LabelSet } from '../../../core/policy/value/selector.ts';
 import { isProviderVariable } from '../../../core/providers/names.ts';
-import { DATABASE_PORTS } from '../../../lib/agent-env/database-ports.ts';
 import { calledGatewayOf } from '../../inject/gateway-caller.ts';
 import { type Container, imageNameOf, type Pod } from '../../inject/pod.ts';
 import { POD_KEYS, readPodKey } from '../../inject/pod-keys.ts';
@@ -30,6 +29,11 @@ const DATABASE_IMAGES: ReadonlySet<string> = new Set([
   ...['postgres', 'postgresql', 'pgvector', 'timescaledb', 'mysql', 'mariadb', 'cockroach'],
   ...['redis', 'redis-stack-server', 'valkey', 'memcached', 'etcd', 'mongo', 'mongodb', 'cassandra'],
   ...['elasticsearch', 'opensearch', 'clickhouse-server', 'neo4j', 'qdrant', 'weaviate', 'milvus', 'chroma'],
+]);
+
+/** The ports of PostgreSQL, PgBouncer, CockroachDB, MySQL, SQL Server, Oracle, Redis, Memcached, MongoDB and Cassandra. */
+const DATABASE_PORTS: ReadonlySet<number> = new Set([
+  5432, 6432, 26_257, 3306, 1433, 1521, 6379, 11_211, 27_017, 9042,
 ]);
 
 /** Classifies a pod object from the API server. */

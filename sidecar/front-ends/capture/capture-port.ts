@@ -6,36 +6,33 @@
 // - A TLS handshake after a CONNECT, from gRPC or an old Go on macOS: it is tunnelled to its host without inspection.
 // - A request for a captured host: it is captured, including in absolute form and over HTTP/2.
 // - Anything else was meant for a proxy, and is passed to `OtherHostHandler` without inspection.
+//
+// A tool server's address may be that of a database. Its connections are therefore screened first, and those in another
+// protocol are relayed to it. A redirected connection does not name its destination, so each tool server has a listener
+// of its own.
 
 import { createServer, type Server, type Socket } from 'node:net';
-import type { Server as TlsServer } from 'node:tls';
-import { DATABASES_PAGE } from '../../../lib/agent-env/database-ports.ts';
+import type { TLSSocket, Server as TlsServer } from 'node:tls';
+import { DATABASES_PAGE } from '../../../lib/agent-env/databases-page.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
+import { disown } from '../../observe/bypass/own-connections.ts';
 import { fieldValue, NO_FIELDS } from '../../transport/http1/fields.ts';
 import { parseRequestHead, type RequestHead } from '../../transport/http1/head.ts';
 import { type OpenSocket, takeOverAfter } from '../../transport/http1/socket-reads.ts';
+import type { UpstreamOptions } from '../../upstream/upstream.ts';
 import { toEstablished } from '../forward-proxy/tunnel-head.ts';
 import { parseTunnelTarget } from '../hosts/destination.ts';
-import type { HostTable } from '../hosts/host-table.ts';
-import type { CaptureCertificates, CaptureOptions } from './captured.ts';
+import type { HostTable, ToolServer } from '../hosts/host-table.ts';
+import { dial } from '../hosts/next-hop.ts';
+import type { CaptureCertificates, Captured, CaptureOptions, ToolListener } from './captured.ts';
 import { type CapturedRequests, parseProxyTarget } from './captured-requests.ts';
-import { isHelloComplete, offersOnlyHttp2 } from './client-hello.ts';
+import { isHelloComplete, offersNoHttp, offersOnlyHttp2 } from './client-hello.ts';
+import { INITIAL_BYTES_TIMEOUT_MS, MAX_INITIAL_BYTES } from './first-bytes.ts';
 import type { HostObserver } from './host-sighting.ts';
+import { type InitialBytes, type OtherHostHandler, passTunnel, startTls } from './other-hosts.ts';
 import { toServerOptions } from './server-certificates.ts';
-
-/**
- * The first bytes of a connection. `request` is set if they begin with a complete request head; `rest` is the
- * remainder.
- */
-export type InitialBytes = {
-  readonly bytes: Buffer;
-  readonly request?: RequestHead | undefined;
-  readonly rest: Buffer;
-};
-
-/** Handles a paused connection that is not for a captured host. */
-export type OtherHostHandler = (socket: Socket, opening: InitialBytes) => void;
+import { screenConnection } from './tool-connection.ts';
 
 export type CapturePortOptions = {
   readonly hosts: HostTable;
@@ -44,8 +41,8 @@ export type CapturePortOptions = {
   readonly requests: Readonly<Record<'http' | 'https', CapturedRequests>>;
   readonly others: OtherHostHandler;
   readonly isOldGoClient: CaptureOptions['isOldGoClient'];
-  /** Tunnels a client to `HOST:PORT`, through the forward proxy if that is on. */
-  passUnread(socket: Socket, target: string, hello: Buffer): void;
+  /** The options for tunnels that are not inspected. Their proxy is the forward proxy if that is on. */
+  readonly tunnelOptions: UpstreamOptions;
   /**
    * Whether this Host header names the sidecar itself. The sidecar's own port is captured too if the agent uses it as a
    * proxy.
@@ -55,23 +52,31 @@ export type CapturePortOptions = {
   readonly log: Pick<Log, 'warn'>;
 };
 
+/** One way in which clients reach a tool server: redirected by a hook, or through a CONNECT. */
+type ToolRoute = {
+  readonly server: ToolServer;
+  /** Connects as the client would have without capture. */
+  readonly options: UpstreamOptions;
+  readonly silenceMs: number;
+};
+
 const TLS_HANDSHAKE = 0x16;
 const HTTP2_PREFACE = 'PRI * HTTP/2.0';
 
-/** Proxies accept Kerberos tickets of up to 48 KiB in a header. */
-const MAX_INITIAL_BYTES = 64 * 1_024;
+/** An HTTP client speaks at once, so its server rarely sees an extra connection. A MySQL client waits this much longer. */
+const REDIRECTED_SILENCE_MS = 50;
 
-/**
- * The timeout for a connection's first bytes. It is long because a client may connect well before it sends anything.
- */
-const INITIAL_BYTES_TIMEOUT_MS = 65_000;
+/** Longer, because the forward proxy counts each tunnel, and few database clients use a proxy. */
+const TUNNEL_SILENCE_MS = 1_000;
 
 const MAX_NAMED_HOSTS = 100;
 
 const REFUSED =
   "a call failed because the program does not trust Flyball's certificate for this host: configure the program to use the base URL or, with capture set to all, to trust the CAs in $SSL_CERT_FILE (docs/reference/capture.md#captured-hosts-and-certificates)";
 
-const NOT_HTTP = `a captured connection does not use HTTP, and cannot be forwarded: if an upstream is a database, remove it from the upstreams (${DATABASES_PAGE})`;
+const NOT_HTTP = 'a captured connection does not use HTTP, and cannot be forwarded';
+
+const RELAYED = `connections to this upstream are not governed, because they use another protocol than its URL declares: correct the URL or, for a database, limit the tool that sends the queries (${DATABASES_PAGE})`;
 
 const GRPC = 'gRPC calls to this host are not governed: switch the client to its REST transport';
 
@@ -80,30 +85,99 @@ const OLD_GO =
 
 export class CapturePort {
   readonly #options: CapturePortOptions;
-  readonly #server: Server;
+  readonly #listeners: Server[] = [];
+  readonly #tunnelRoutes: readonly ToolRoute[];
   readonly #sockets = new Set<Socket>();
   readonly #named = new Set<string>();
-  /** Created lazily, since most runs never need it. It does not listen on a port. */
-  #tls: TlsServer | undefined;
+  /** One for each tool route, and one for all other hosts. They are created lazily, and do not listen on a port. */
+  readonly #tlsServers = new Map<ToolRoute | undefined, TlsServer>();
 
   constructor(options: CapturePortOptions) {
     this.#options = options;
-    this.#server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
-      this.#sockets.add(socket);
-      socket.on('error', () => undefined).once('close', () => this.#sockets.delete(socket));
-      this.#read(socket, Buffer.alloc(0));
-    });
+    this.#tunnelRoutes = options.hosts
+      .listToolServers()
+      .map((server) => ({ server, options: options.tunnelOptions, silenceMs: TUNNEL_SILENCE_MS }));
   }
 
-  /** Listens on 127.0.0.1 and resolves to the bound port. Pass 0 to pick a free one. */
-  listen(port: number): Promise<number> {
-    return listen(this.#server, '127.0.0.1', port);
+  /**
+   * Listens on free ports of 127.0.0.1. In a pod, agents outlive their sidecar, so the listeners must not move: there,
+   * they all use `portInPod`, each at its own loopback address. macOS has no such addresses.
+   */
+  async listen(portInPod: number | undefined): Promise<Pick<Captured, 'port' | 'tools'>> {
+    const port = await this.#listen('127.0.0.1', portInPod ?? 0, (socket) =>
+      this.#read(socket, Buffer.alloc(0)),
+    );
+    const options = { ...this.#options.hosts.sources.options, proxy: undefined };
+    const tools: ToolListener[] = [];
+    for (const [index, { server }] of this.#tunnelRoutes.entries()) {
+      const route = { server, options, silenceMs: REDIRECTED_SILENCE_MS };
+      const placeholder = toPlaceholder(index);
+      const [host, wanted] = portInPod === undefined ? ['127.0.0.1', 0] : [placeholder, port];
+      const bound = await this.#listen(host, wanted, (socket) =>
+        this.#screen(socket, Buffer.alloc(0), route),
+      );
+      tools.push({ addresses: server.addresses, isSecure: server.isSecure, placeholder, host, port: bound });
+    }
+    return { port, tools };
   }
 
   /** Closes every connection. Call it after the HTTP port has drained its calls. */
   close(): void {
-    this.#server.close();
+    for (const listener of this.#listeners) listener.close();
     for (const socket of this.#sockets) socket.destroy();
+  }
+
+  #listen(host: string, port: number, onConnection: (socket: Socket) => void): Promise<number> {
+    const listener = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
+      this.#sockets.add(socket);
+      socket.on('error', () => undefined).once('close', () => this.#sockets.delete(socket));
+      onConnection(socket);
+    });
+    this.#listeners.push(listener);
+    return listen(listener, host, port);
+  }
+
+  #screen(socket: Socket, early: Buffer, route: ToolRoute, tunnel?: RequestHead): void {
+    const { server, options, silenceMs } = route;
+    screenConnection(socket, early, {
+      silenceMs,
+      dial: (signal) => dial(server.destination, options, signal),
+      governsTls: (hello) => server.isSecure && !offersNoHttp(hello),
+      govern: (bytes) => {
+        if (bytes[0] === TLS_HANDSHAKE) this.#open(socket, bytes, tunnel, route);
+        else this.#read(socket, bytes, tunnel);
+      },
+      onRelay: (far) => this.#reportRelay(server, far),
+    });
+  }
+
+  /** Screens the decrypted bytes of a client that has not negotiated a protocol, such as that of Redis. */
+  #screenDecrypted(secure: TLSSocket, { server, options, silenceMs }: ToolRoute): void {
+    let transport: Socket | undefined;
+    screenConnection(
+      secure.on('error', () => undefined),
+      Buffer.alloc(0),
+      {
+        silenceMs,
+        dial: async (signal) => {
+          transport = await dial(server.destination, options, signal);
+          return startTls(transport, server.destination, options);
+        },
+        governsTls: () => true,
+        govern: (bytes) => {
+          secure.unshift(bytes);
+          this.#acceptDecrypted(secure);
+        },
+        onRelay: (far) => this.#reportRelay(server, transport ?? far),
+      },
+    );
+  }
+
+  #reportRelay({ upstream, destination }: ToolServer, far: Socket): void {
+    const { host, port, url } = destination;
+    disown(far);
+    this.#warnOnce(RELAYED, url.host);
+    this.#options.observer?.seen({ host, port, bypass: { upstream, warning: RELAYED } });
   }
 
   /** `tunnel` is the preceding CONNECT request. */
@@ -133,10 +207,9 @@ export class CapturePort {
     else if (
       request?.method === 'CONNECT' &&
       (hosts.findCaptured('https', request.target) ?? hosts.findCaptured('http', request.target))
-    ) {
-      socket.write(toEstablished(NO_FIELDS), 'latin1');
-      this.#read(socket, rest, request);
-    } else if (this.#isCaptured(opening)) proxy.accept(takeOverAfter(socket, bytes), requests.http);
+    )
+      this.#acceptTunnel(socket, request, rest);
+    else if (this.#isCaptured(opening)) proxy.accept(takeOverAfter(socket, bytes), requests.http);
     else {
       if (request === undefined) this.#warnOnce(NOT_HTTP, tunnel?.target ?? 'unknown');
       others(
@@ -144,6 +217,14 @@ export class CapturePort {
         hosts.hasPlainRemote || request?.target.startsWith('https:') ? withConnectionClose(opening) : opening,
       );
     }
+  }
+
+  #acceptTunnel(socket: Socket, tunnel: RequestHead, early: Buffer): void {
+    socket.write(toEstablished(NO_FIELDS), 'latin1');
+    const { host, port } = parseTunnelTarget(tunnel.target) ?? {};
+    const route = this.#tunnelRoutes.find(({ server }) => server.addresses.includes(`${host}:${port}`));
+    if (route === undefined) this.#read(socket, early, tunnel);
+    else this.#screen(socket, early, route, tunnel);
   }
 
   #isCaptured({ bytes, request }: InitialBytes): boolean {
@@ -156,7 +237,7 @@ export class CapturePort {
     return scheme !== undefined && hosts.findCaptured(scheme, authority ?? '') !== undefined;
   }
 
-  #open(socket: Socket, hello: Buffer, tunnel: RequestHead | undefined): void {
+  #open(socket: Socket, hello: Buffer, tunnel: RequestHead | undefined, route?: ToolRoute): void {
     const { hosts, isOldGoClient } = this.#options;
     const { target = '', fields = NO_FIELDS } = tunnel ?? {};
     if (hosts.findCaptured('https', target)?.hasGrpc && offersOnlyHttp2(hello))
@@ -165,35 +246,42 @@ export class CapturePort {
       void isOldGoClient(socket.remotePort ?? 0).then((isOld) => {
         if (socket.destroyed) return;
         if (isOld) this.#pass(socket, hello, target, OLD_GO);
-        else this.#terminate(socket, hello);
+        else this.#terminate(socket, hello, route);
       });
-    else this.#terminate(socket, hello);
+    else this.#terminate(socket, hello, route);
   }
 
   #pass(socket: Socket, hello: Buffer, target: string, warning: string): void {
-    const { hosts, passUnread, observer } = this.#options;
+    const { hosts, tunnelOptions, observer } = this.#options;
     this.#warnOnce(warning, target);
     const { host = '', port = 0 } = parseTunnelTarget(target) ?? {};
     if (!hosts.sources.isForwardProxy) observer?.seen({ host, port, bypass: { warning } });
-    passUnread(socket, target, hello);
+    passTunnel(socket, target, hello, tunnelOptions);
   }
 
-  #terminate(socket: Socket, hello: Buffer): void {
-    this.#tls ??= this.#createTlsServer();
+  #terminate(socket: Socket, hello: Buffer, route: ToolRoute | undefined): void {
+    const server = this.#tlsServers.get(route) ?? this.#createTlsServer(route);
+    this.#tlsServers.set(route, server);
     socket.unshift(hello);
-    this.#tls.emit('connection', socket);
+    server.emit('connection', socket);
   }
 
-  #createTlsServer(): TlsServer {
-    const { certificates, proxy, requests } = this.#options;
+  #acceptDecrypted(secure: TLSSocket): void {
+    const { proxy, requests } = this.#options;
+    proxy.accept((onBytes) => secure.on('data', onBytes).resume(), requests.https);
+  }
+
+  #createTlsServer(route: ToolRoute | undefined): TlsServer {
+    const { certificates } = this.#options;
     // HTTP/1.1 is preferred: it costs less, and every WebSocket client speaks it.
     const options = { ...toServerOptions(certificates), ALPNProtocols: ['http/1.1', 'h2'] };
     // Load `node:tls` without `import`, which would read all root certificates into the heap.
     return process
       .getBuiltinModule('node:tls')
-      .createServer(options, (secure) =>
-        proxy.accept((onBytes) => secure.on('data', onBytes), requests.https),
-      )
+      .createServer(options, (secure) => {
+        if (route === undefined || secure.alpnProtocol) this.#acceptDecrypted(secure);
+        else this.#screenDecrypted(secure, route);
+      })
       .on('tlsClientError', (_, secure) => {
         if (secure.servername) this.#warnOnce(REFUSED, secure.servername);
         secure.destroy();
@@ -205,6 +293,11 @@ export class CapturePort {
     this.#named.add(address);
     this.#options.log.warn(warning, { address });
   }
+}
+
+/** Returns a distinct loopback address for each tool server. All other captured hosts share 127.70.66.1. */
+function toPlaceholder(index: number): string {
+  return `127.70.${67 + Math.floor(index / 250)}.${1 + (index % 250)}`;
 }
 
 /**

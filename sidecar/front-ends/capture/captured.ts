@@ -26,6 +26,18 @@ export type CaptureOptions = {
   readonly observer?: HostObserver | undefined;
 };
 
+/** Where the hooks redirect the connections to one tool server, so that the sidecar knows their destination. */
+export type ToolListener = {
+  /** Each `HOST:PORT` of the server. */
+  readonly addresses: readonly string[];
+  /** Whether TLS to the server is intercepted. */
+  readonly isSecure: boolean;
+  /** The loopback address to which the server's name resolves in Python. */
+  readonly placeholder: string;
+  readonly host: string;
+  readonly port: number;
+};
+
 /** The settings that redirect an agent's connections to the sidecar. */
 export type Captured = {
   readonly mode: CaptureOptions['mode'];
@@ -34,8 +46,9 @@ export type Captured = {
   readonly ca: string;
   /** The DNS names and IP addresses for which TLS is intercepted. A name may begin with `*.`. */
   readonly names: readonly string[];
-  /** Each `HOST:PORT` whose connections are redirected to `port`. */
+  /** Each `HOST:PORT` whose connections are redirected: to its entry in `tools` if it has one, or else to `port`. */
   readonly addresses: readonly string[];
+  readonly tools: readonly ToolListener[];
   /** Whether the `gemini` upstream points to Google's default host. */
   readonly isGeminiUsual: boolean;
 };

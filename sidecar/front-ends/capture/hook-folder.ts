@@ -51,13 +51,13 @@ type HookOptions = {
  */
 export function writeHookFolder(
   folder: string,
-  { port, ca, names, addresses, isGeminiUsual, children, reports }: Captured & HookOptions,
+  { port, ca, names, addresses, tools, isGeminiUsual, children, reports }: Captured & HookOptions,
   trusted: TrustedRoots,
 ): readonly string[] {
   const files = new Map<string, string | Buffer>([
     [
       join(folder, 'capture.json'),
-      JSON.stringify({ port, ca, names, addresses, isGeminiUsual, children, reports }),
+      JSON.stringify({ port, ca, names, addresses, tools, isGeminiUsual, children, reports }),
     ],
     ...HOOKS.map((name) => [join(folder, name), readFileSync(join(HOOK_SOURCES, name))] as const),
   ]);

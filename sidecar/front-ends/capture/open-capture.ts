@@ -7,10 +7,10 @@ import { toProxyUrl } from '../../../lib/runtime/outbound/egress.ts';
 import { hostOf, portOf } from '../hosts/destination.ts';
 import type { HostSources } from '../hosts/host.ts';
 import { HostTable } from '../hosts/host-table.ts';
-import { CapturePort, type CapturePortOptions, type OtherHostHandler } from './capture-port.ts';
+import { CapturePort, type CapturePortOptions } from './capture-port.ts';
 import type { Captured, CaptureOptions } from './captured.ts';
 import { CapturedRequests, type UnknownRequestListener } from './captured-requests.ts';
-import { observed, toAcceptedTunnels, toOwnProxy, toTunnels } from './other-hosts.ts';
+import { type OtherHostHandler, observed, toOwnProxy, toTunnels } from './other-hosts.ts';
 
 export type CaptureContext = {
   readonly table: HostSources;
@@ -62,15 +62,16 @@ export async function openCapture(
     },
     others: ownProxy?.take ?? observed(others, observer),
     isOldGoClient,
-    passUnread: toAcceptedTunnels({ ...options, proxy: viaOwn ?? options.proxy }),
+    tunnelOptions: { ...options, proxy: viaOwn ?? options.proxy },
     isOwnHost: (authority) => ownProxy !== undefined && authority.endsWith(`:${ownProxy.url.port}`),
     observer,
     log,
   });
-  const port = await server.listen(portInPod ?? 0);
+  const { port, tools } = await server.listen(portInPod);
   return {
     mode,
     port,
+    tools,
     ca: certificates.ca,
     names: lacking.length > 0 ? hosts.names : wanted,
     addresses: [...hosts.addresses, ...(hop === undefined ? [] : [`${hostOf(hop)}:${portOf(hop)}`])],

@@ -3,6 +3,7 @@
 import { connect, isIP, type Socket } from 'node:net';
 import { trustedBy } from '../../../lib/runtime/outbound/egress.ts';
 import { fieldValue, NO_FIELDS } from '../../transport/http1/fields.ts';
+import type { RequestHead } from '../../transport/http1/head.ts';
 import type { UpstreamOptions } from '../../upstream/upstream.ts';
 import { toEstablished } from '../forward-proxy/tunnel-head.ts';
 import {
@@ -13,8 +14,20 @@ import {
   portOf,
 } from '../hosts/destination.ts';
 import { dial } from '../hosts/next-hop.ts';
-import type { CapturePortOptions, OtherHostHandler } from './capture-port.ts';
 import type { HostObserver } from './host-sighting.ts';
+
+/**
+ * The first bytes of a connection. `request` is set if they begin with a complete request head; `rest` is the
+ * remainder.
+ */
+export type InitialBytes = {
+  readonly bytes: Buffer;
+  readonly request?: RequestHead | undefined;
+  readonly rest: Buffer;
+};
+
+/** Handles a paused connection that is not for a captured host. */
+export type OtherHostHandler = (socket: Socket, opening: InitialBytes) => void;
 
 const BAD_GATEWAY = 'HTTP/1.1 502 Bad Gateway\r\ncontent-length: 0\r\nconnection: close\r\n\r\n';
 
@@ -70,16 +83,11 @@ export function toTunnels(options: UpstreamOptions, otherwise: OtherHostHandler)
   };
 }
 
-/**
- * Returns a function that connects a tunnel to its target. By then the CONNECT has been accepted, and the client's
- * first bytes have been read.
- */
-export function toAcceptedTunnels(options: UpstreamOptions): CapturePortOptions['passUnread'] {
-  return (near, target, first) => {
-    const destination = parseTunnelTarget(target);
-    if (destination === undefined) near.destroy();
-    else dialFor(near, destination, options, (far) => join(near, far, first));
-  };
+/** Connects a tunnel to `HOST:PORT`. By then the CONNECT has been accepted, and the client's `first` bytes have been read. */
+export function passTunnel(near: Socket, target: string, first: Buffer, options: UpstreamOptions): void {
+  const destination = parseTunnelTarget(target);
+  if (destination === undefined) near.destroy();
+  else dialFor(near, destination, options, (far) => join(near, far, first));
 }
 
 function dialFor(
@@ -93,13 +101,14 @@ function dialFor(
   dial(destination, options, gone.signal).then(done, () => near.resume().end(BAD_GATEWAY));
 }
 
-function startTls(socket: Socket, { host }: ProxyDestination, options: UpstreamOptions): Socket {
+/** Starts TLS to the destination on a connected socket, and verifies its certificate as for any upstream. */
+export function startTls(socket: Socket, { host }: ProxyDestination, options: UpstreamOptions): Socket {
   const servername = isIP(host) === 0 ? host : undefined;
   return process.getBuiltinModule('node:tls').connect({ socket, host, servername, ca: trustedBy(options) });
 }
 
 /** Pipes two sockets together, allowing half-close. An error on either side closes both. */
-function join(near: Socket, far: Socket, first: Buffer): void {
+export function join(near: Socket, far: Socket, first: Buffer): void {
   far.allowHalfOpen = true;
   far.on('error', () => near.destroy()).write(first);
   if (near.destroyed) far.destroy();

@@ -2,13 +2,23 @@
 
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import { coversHost, GovernedHosts } from '../../../core/providers/hosts.ts';
-import { DATABASE_PORTS } from '../../../lib/agent-env/database-ports.ts';
-import { hostOf, portOf } from './destination.ts';
+import { OTHER_SERVICE } from '../../protocol/providers.ts';
+import { destinationOf, hostOf, type ProxyDestination, portOf } from './destination.ts';
 import { Host, type HostSources, isSameOrigin, namesOf, OWN_MACHINE, USUAL_OLLAMA } from './host.ts';
 import { findAllProxy } from './next-hop.ts';
 
 /** Maximum number of cached hosts, whose names clients choose. The connections of an evicted host close when idle. */
 const MAX_HOSTS = 256;
+
+/** A captured address at which only tools are declared. Unlike a model's host, it may speak another protocol than HTTP. */
+export type ToolServer = {
+  readonly upstream: string;
+  readonly destination: ProxyDestination;
+  /** Each `HOST:PORT` by which clients may call it. */
+  readonly addresses: readonly string[];
+  /** Whether it was declared with `https`. Otherwise its TLS connections are not intercepted. */
+  readonly isSecure: boolean;
+};
 
 export class HostTable {
   readonly sources: HostSources;
@@ -46,8 +56,24 @@ export class HostTable {
 
   /** Each `HOST:PORT` to which connections are captured, possibly with duplicates. An IPv6 address has no brackets. */
   get addresses(): readonly string[] {
-    const own = this.#origins.flatMap((url) => namesOf(url).map((name) => `${name}:${portOf(url)}`));
-    return own.concat(this.#atUsualPort.map((name) => `${name}:443`));
+    return this.#origins.flatMap(addressesOf).concat(this.#atUsualPort.map((name) => `${name}:443`));
+  }
+
+  /** Lists the tool servers, in the order of their upstreams. */
+  listToolServers(): readonly ToolServer[] {
+    const declared = [...this.sources.upstreams.values()]
+      .map(({ name, origin, service }) => ({ name, url: new URL(origin), isTool: service === OTHER_SERVICE }))
+      .filter(({ url }) => this.#origins.some(({ origin }) => origin === url.origin));
+    return declared.flatMap(({ name, url, isTool }) => {
+      if (!isTool || (portOf(url) === 443 && coversHost(this.#providers.names, hostOf(url)))) return [];
+      const addresses = addressesOf(url);
+      const sharing = declared.filter((other) =>
+        addressesOf(other.url).some((each) => addresses.includes(each)),
+      );
+      if (sharing[0]?.name !== name || !sharing.every((other) => other.isTool)) return [];
+      const isSecure = sharing.some((other) => !isPlain(other.url));
+      return { upstream: name, destination: destinationOf(url), addresses, isSecure };
+    });
   }
 
   /** Returns the host at an origin, whether or not it is captured. */
@@ -77,11 +103,9 @@ export class HostTable {
 
 const isPlain = ({ protocol }: URL): boolean => protocol === 'http:';
 
-/**
- * Whether calls to this URL can be captured. A certificate covers only valid DNS names and IP addresses. Hooks redirect
- * a connection before its protocol is known, so capturing a database would break its clients.
- */
+const addressesOf = (url: URL): readonly string[] => namesOf(url).map((name) => `${name}:${portOf(url)}`);
+
+/** Whether calls to this URL can be captured. A certificate covers only valid DNS names and IP addresses. */
 function isCapturable(url: URL): boolean {
-  if (DATABASE_PORTS.has(portOf(url))) return false;
   return isPlain(url) || /^[a-z\d.:-]+$/.test(hostOf(url));
 }

@@ -12,6 +12,13 @@ const CHANNEL = 'net.client.socket';
 /** How long the kernel may list a closed connection: FIN_WAIT2 and TIME_WAIT take a minute each. */
 const LINGER_MS = 180_000;
 
+const DISOWNED = Symbol('disowned');
+
+/** Declares that a connected socket carries an agent's ungoverned traffic, so that it counts as the agent's own. */
+export function disown(socket: Socket): void {
+  socket.emit(DISOWNED);
+}
+
 /** Tracks keys that are in use or were recently released. */
 class Claims<Key> {
   readonly #clock: Clock;
@@ -118,6 +125,10 @@ export class OwnConnections {
       // Addresses are tried one after the other, so the last attempt is the one that connected.
       this.#attempts.release(attempts.pop() ?? '');
       giveUpAttempts();
+    });
+    socket.once(DISOWNED, () => {
+      if (port !== undefined) this.#ports.release(port);
+      port = undefined;
     });
     socket.once('close', () => {
       giveUpAttempts();

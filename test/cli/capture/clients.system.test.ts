@@ -56,6 +56,13 @@ it('captures all Python SDK calls with a corporate CA and a user-defined sitecus
   expect(usage.filter(({ outputTokens }) => outputTokens === 0)).toEqual([]);
 });
 
+it("relays and reports Python's connection to an upstream in another protocol than the declared one", async () => {
+  const flags = ['--capture', 'hooks', '--upstream', 'db=http://other.test:443'];
+  const { out, bypasses } = await run([...PYTHON, 'other_host'], { REQUESTS_CA_BUNDLE: '$CA' }, flags);
+  expect(JSON.parse(out)).toEqual(['echo /a']);
+  expect(bypasses).toMatchObject([{ upstream: 'db', hint: expect.stringContaining('another protocol') }]);
+});
+
 it('captures model calls behind a corporate proxy and tunnels everything else', async () => {
   const { out, served, counted, seen } = await run([...PYTHON, 'post', 'other_host'], {
     HTTPS_PROXY: '$PROXY',

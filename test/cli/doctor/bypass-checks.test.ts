@@ -55,22 +55,14 @@ it("a pod's most recent report is used, whichever replica received it", () => {
 
 it.each([
   '10.0.0.5:5432',
-  '10.0.0.5:3306',
-  '[fd00::5]:6379',
-])('neither the doctor nor the status suggests capture for the database at %s', (address) => {
+  '[fd00::5]:9042',
+  '10.0.0.5:25060',
+])('the fix for the tool server at %s depends on its protocol, not on its port', (address) => {
   const past = { upstream: 'billing-db', address };
   for (const text of [
     ...lines({ past }),
     ...lines({ mayGoPast: past }),
     toBypassVerdict([{ past }], String)?.message,
-  ]) {
-    expect(text).toMatch(/does not read database protocols.*tools-and-approvals.md#databases/);
-    expect(text).not.toMatch(/capture|base URL/);
-  }
-});
-
-it('the fix for a tool server on another port applies only if the server uses HTTP', () => {
-  const past = { upstream: 'billing-db', address: '10.0.0.5:25060' };
-  for (const text of [...lines({ past }), toBypassVerdict([{ past }], String)?.message])
-    expect(text).toMatch(/if billing-db uses HTTP, configure .*otherwise remove billing-db from/i);
+  ])
+    expect(text).toMatch(/if billing-db uses HTTP, .*otherwise remove billing-db from.*#databases/i);
 });

@@ -140,7 +140,15 @@ describe('capture', () => {
       { ...unset, hasForwardProxy: false, hasUrlInFile: false, hasUnreadFile: false },
       platform,
     );
-    const opened = { mode: 'all', port: 1, ca: '', names: [], addresses: [], isGeminiUsual: true } as const;
+    const opened = {
+      mode: 'all',
+      port: 1,
+      ca: '',
+      names: [],
+      addresses: [],
+      tools: [],
+      isGeminiUsual: true,
+    } as const;
     const captured = captureCommand(plan, opened, { env, err: expect.fail }, [CA]);
     onTestFinished(captured.remove);
     return captured;

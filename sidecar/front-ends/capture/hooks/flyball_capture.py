@@ -6,6 +6,7 @@ import os
 import sys
 
 # A placeholder address for a captured host between DNS lookup and `connect`, because anyio keeps only the address.
+# Each tool server has a placeholder of its own.
 MARK = "127.70.66.1"
 settings = {}
 
@@ -50,6 +51,22 @@ def to_port(port):
 
 def is_captured(host, port):
     return is_in("addresses", host, ":%s" % to_port(port))
+
+
+def find_tool(host, port):
+    """Returns the sidecar's listener for a tool server, given its name, its IP address or its placeholder."""
+    text = to_text(host).lower().rstrip(".")
+    address = "%s:%s" % (text, to_port(port))
+    return next((tool for tool in setting("tools") or () if address in tool["addresses"] or text == tool["placeholder"]), None)
+
+
+def is_mark(address):
+    return address == MARK or any(address == tool["placeholder"] for tool in setting("tools") or ())
+
+
+def mark_of(name, port):
+    tool = find_tool(name, port)
+    return tool["placeholder"] if tool else MARK
 
 
 reported = set()
@@ -126,19 +143,22 @@ def record_addresses(host, addresses):
     if any(is_captured(host, port) for port in {each.rpartition(":")[2] for each in setting("addresses")}):
         if len(resolved) >= MAX_LOOKUPS:
             resolved.clear()
-        resolved.update({id(address): (address, host) for address in addresses if address != MARK})
+        resolved.update({id(address): (address, host) for address in addresses if not is_mark(address)})
 
 
-def is_resolved_from_captured(address, port):
+def mark_of_resolved(address, port):
+    """Returns the placeholder of the captured name that was resolved to this address, or None."""
     entry = resolved.get(id(address))
-    return entry is not None and is_captured(entry[1], port)
+    return mark_of(entry[1], port) if entry is not None and is_captured(entry[1], port) else None
 
 
 def marked(host, port, flags):
-    """Returns MARK for a captured host name. Skips lookups for binding, and addresses that `connect` handles itself."""
-    is_name = to_text(host) != "localhost" and not is_ip(host)
-    is_marked = is_captured(host, port) if is_name else is_resolved_from_captured(host, port)
-    return MARK if is_marked and not flags & PASSIVE else host
+    """Returns the placeholder of a captured name. Skips lookups for binding, and addresses that `connect` handles."""
+    if flags & PASSIVE:
+        return host
+    if to_text(host) == "localhost" or is_ip(host):
+        return mark_of_resolved(host, port) or host
+    return mark_of(host, port) if is_captured(host, port) else host
 
 
 def is_down(host, port):
@@ -183,12 +203,14 @@ def report_own_resolver(name):
 
 def redirected(host, port):
     global unnamed_port
-    host = MARK if is_resolved_from_captured(host, port) else to_text(host)
-    is_redirected = host == MARK or (is_captured(host, port) and not is_other_host(host) and not is_down(host, port))
+    host = mark_of_resolved(host, port) or to_text(host)
+    is_redirected = is_mark(host) or (is_captured(host, port) and not is_other_host(host) and not is_down(host, port))
     unnamed_port = port if not is_redirected and is_unnamed(host) else None
     if not is_redirected:
         report_connection(host, port)
-    return ("127.0.0.1", setting("port")) if is_redirected else None
+        return None
+    tool = find_tool(host, port)
+    return (tool["host"], tool["port"]) if tool else ("127.0.0.1", setting("port"))
 
 
 def replace(owner, name, wrapper):
@@ -307,6 +329,18 @@ def hook_uvloop(uvloop):
 def hook_aiohttp(resolver):
     """Makes aiohttp use its threaded resolver, because it resolves names in C if aiodns is installed."""
     resolver.DefaultResolver = resolver.ThreadedResolver
+
+
+def hook_psycopg(conninfo):
+    """psycopg resolves names in Python, but connects in C, where a placeholder leads nowhere. Lets libpq resolve them."""
+    make = conninfo.make_conninfo
+
+    def make_conninfo(*args, **kwargs):
+        if any(map(is_mark, str(kwargs.get("hostaddr")).split(","))):
+            del kwargs["hostaddr"]
+        return make(*args, **kwargs)
+
+    replace(conninfo, "make_conninfo", make_conninfo)
 
 
 def watch_requests(owner, name, describe):
@@ -478,6 +512,7 @@ HOOKS = {
     "http.client": hook_http_client,
     "httpcore": hook_httpcore,
     "httpcore2": hook_httpcore,
+    "psycopg.conninfo": hook_psycopg,
     "litellm": hook_litellm,
 }
 

@@ -22,12 +22,14 @@ function readSettings() {
 }
 
 const settings = readSettings();
-const { ca, port: sidecarPort, names, addresses, reports, children } = settings || {};
+const { ca, port: sidecarPort, names, addresses, tools = [], reports, children } = settings || {};
 
 const OWN_MACHINE = ['localhost', '127.0.0.1', '::1'];
 
 const [secureNames, captured] = [new Set(names), new Set(addresses)];
-const redirected = new WeakSet();
+
+/** The listener to which each socket was redirected. */
+const redirected = new WeakMap();
 
 /** Sockets whose requests the sidecar does not see. Mock sockets, such as nock's, never connect and are excluded. */
 const uncaptured = new WeakSet();
@@ -106,6 +108,12 @@ function isCaptured({ host, port, path }) {
   return !path && isIn(captured, host || 'localhost', `:${port}`);
 }
 
+/** Returns the sidecar's listener for a captured address. Each tool server has its own. */
+function findListener({ host, port }) {
+  const tool = tools.find((each) => isIn(new Set(each.addresses), host || 'localhost', `:${port}`));
+  return tool ? { ...tool, isTool: true } : { host: '127.0.0.1', port: sidecarPort, isSecure: true };
+}
+
 // tls.connect also calls this method. It still uses the original host name for SNI and for certificate verification.
 const connect = net.Socket.prototype.connect;
 function connectSocket(...args) {
@@ -114,18 +122,23 @@ function connectSocket(...args) {
     reportConnection(this, options);
     return connect.apply(this, args);
   }
-  redirected.add(this);
-  const atSidecar = { host: '127.0.0.1', port: sidecarPort, family: 4, localAddress: undefined };
+  const target = findListener(options);
+  redirected.set(this, target);
+  const atSidecar = { host: target.host, port: target.port, family: 4, localAddress: undefined };
   const isLocal = OWN_MACHINE.includes(options.host || 'localhost');
-  return connect.call(this, { ...options, ...atSidecar, ...(isLocal && onlyIfUp(options)) }, listener);
+  return connect.call(
+    this,
+    { ...options, ...atSidecar, ...(isLocal && onlyIfUp(options, target.host)) },
+    listener,
+  );
 }
 
 /** Programs connect to a local port to check whether its server is running, so probe the real server first. */
-function onlyIfUp({ host, port }) {
+function onlyIfUp({ host, port }, address) {
   const lookup = (_name, _options, done) => {
     const probe = connect.call(new net.Socket(), { host, port }, () => {
       probe.destroy();
-      done(null, '127.0.0.1', 4);
+      done(null, address, 4);
     });
     probe.once('error', done);
   };
@@ -133,15 +146,24 @@ function onlyIfUp({ host, port }) {
 }
 
 /**
- * Whether the sidecar terminates this TLS connection. If `options.socket` is set, it is either a tunnel or a socket
- * that is about to connect.
+ * Whether the sidecar terminates this TLS connection. If `options.socket` is set, it is a tunnel, a socket that is
+ * about to connect, or a database connection that upgrades to TLS.
  */
 function endsAtSidecar(options) {
   const { socket, servername, host } = options;
-  if (!socket) return isCaptured(options) && isIn(secureNames, host || 'localhost');
-  const isOurs =
-    redirected.has(socket) || (socket.remotePort === sidecarPort && socket.remoteAddress === '127.0.0.1');
+  if (!socket)
+    return isCaptured(options) && findListener(options).isSecure && isIn(secureNames, host || 'localhost');
+  const target = redirected.get(socket);
+  const isOurs = target
+    ? target.isSecure && !(target.isTool && socket.bytesWritten > 0)
+    : socket.remotePort === sidecarPort && socket.remoteAddress === '127.0.0.1';
   return isOurs && isIn(secureNames, servername || host);
+}
+
+/** Whether the sidecar may relay this TLS connection after all: a tunnel with gRPC, or a protocol other than HTTP. */
+function mayBeRelayed({ socket, ALPNProtocols }) {
+  const offered = String(ALPNProtocols || '');
+  return (socket && /^(?:grpc-exp,)?h2$/.test(offered)) || (offered !== '' && !/h2|http\//.test(offered));
 }
 
 const connectTls = tls.connect;
@@ -152,11 +174,10 @@ function connectSecurely(...args) {
     if (options.socket) uncaptured.add(socket);
     return socket;
   }
-  const mayBeGrpc = options.socket && /^(?:grpc-exp,)?h2$/.test(String(options.ALPNProtocols));
-  if (!mayBeGrpc) return connectTls.call(this, { ...options, ca, secureContext: undefined }, listener);
-  // The sidecar does not intercept gRPC tunnels, so the host's own certificate must be trusted too. The CA is therefore
-  // added to the client's secure context, which affects all of its connections. That is safe because the CA is
-  // constrained to the captured names.
+  if (!mayBeRelayed(options))
+    return connectTls.call(this, { ...options, ca, secureContext: undefined }, listener);
+  // The host's own certificate must be trusted too. The CA is therefore added to the client's secure context, which
+  // affects all of its connections. That is safe because the CA is constrained to the captured names.
   const secureContext = options.secureContext || tls.createSecureContext(options);
   secureContext.context.addCACert(ca);
   return connectTls.call(this, { ...options, secureContext }, listener);

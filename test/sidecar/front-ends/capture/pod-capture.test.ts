@@ -6,6 +6,7 @@ import { createConnection } from 'node:net';
 import { join } from 'node:path';
 import { connect, rootCertificates } from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
+import type { Captured } from '../../../../sidecar/front-ends/capture/captured.ts';
 import { createCertificates } from '../../../../sidecar/front-ends/capture/certificates.ts';
 import type { CaptureContext } from '../../../../sidecar/front-ends/capture/open-capture.ts';
 import { openPodCapture, type PodCapture } from '../../../../sidecar/front-ends/capture/pod-capture.ts';
@@ -50,7 +51,7 @@ function createPod(given: Partial<PodCapture> = {}) {
       log,
     });
     onTestFinished(close);
-    const told: { ca: string; names: string[]; addresses: string[] } = JSON.parse(read('capture.json'));
+    const told: Captured = JSON.parse(read('capture.json'));
     return { ...told, port };
   };
   return { ...pod, warnings, read, start, saved: join(pod.stateFolder, 'capture-certificates.json') };
@@ -151,16 +152,44 @@ it("a sidecar fails to start if it cannot write the hook files or if its proxy s
   await expect(start()).rejects.toThrow('failed to write the capture hooks');
 });
 
-it('an upstream on the port of a database is not captured, so that its clients keep working', async () => {
-  const urls = ['http://db.test:5432', 'https://db.test:3306', 'http://db.test:6379', 'http://db.test:8123'];
-  const upstreams = new Map(urls.map((url, at) => [`db${at}`, new URL(url)]));
-  const { addresses, names } = await createPod().start({ settings: { upstreams } });
-  expect([...addresses, ...names].filter((each) => each.startsWith('db.test'))).toEqual(['db.test:8123']);
+// Only Linux has loopback addresses besides 127.0.0.1.
+it.runIf(process.platform === 'linux')(
+  'a tool server is captured on any port, at a listener that survives a restart',
+  async () => {
+    const urls = [
+      'http://db.test:5432',
+      'https://db.test:3306',
+      'http://other.test:5432',
+      'http://db.test:8123',
+    ];
+    const settings = { upstreams: new Map(urls.map((url, at) => [`db${at}`, new URL(url)])) };
+    const { start } = createPod();
+    const { addresses, names, tools, port } = await start({ settings });
+    const declared = urls.map((url) => new URL(url).host);
+    expect([addresses, names]).toEqual([
+      expect.arrayContaining(declared),
+      expect.arrayContaining(['db.test']),
+    ]);
+    expect(tools).toMatchObject(declared.map((address) => ({ addresses: [address], port })));
+    const hosts = tools.map(({ host }) => host);
+    expect(new Set(hosts).size).toBe(urls.length);
+    expect((await start({ settings })).tools.map(({ host }) => host)).toEqual(hosts);
+  },
+);
+
+it("connections to a model's host are never relayed, even if a tool is declared there", async () => {
+  const upstreams = new Map([
+    ['files', new URL('https://api.groq.com/files')],
+    ['openai', new URL('http://models.test:9042/v1')],
+    ['admin', new URL('http://models.test:9042/admin')],
+  ]);
+  const { addresses, tools } = await createPod().start({ settings: { upstreams } });
+  expect([addresses, tools]).toEqual([expect.arrayContaining(['models.test:9042']), []]);
 });
 
 it('a captured connection in another protocol logs why it failed', async () => {
   const { start, warnings } = createPod();
   const socket = createConnection((await start()).port, '127.0.0.1');
   await once(socket.end('*1\r\n$4\r\nPING\r\n').resume(), 'close');
-  expect(warnings).toEqual([expect.stringMatching(/does not use HTTP.*#databases/)]);
+  expect(warnings).toEqual([expect.stringMatching(/does not use HTTP/)]);
 });
