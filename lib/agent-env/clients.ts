@@ -8,6 +8,7 @@
 import { rememberLast } from '../../core/common/remember-last.ts';
 import { DENY_CLASSES, type DenyClass } from '../../core/denial/denial.ts';
 import type { LongDenials } from './call-settings.ts';
+import { OWN_HOSTS } from './own-hosts.ts';
 
 /** One program or SDK. */
 export type Client = {
@@ -168,7 +169,7 @@ export const OPENCLAW: Client = {
   needsCapture: 'hooks',
   homeVariables: ['OPENCLAW_HOME', 'OPENCLAW_STATE_DIR', 'OPENCLAW_CONFIG_DIR', 'OPENCLAW_CONFIG_PATH'],
   ignoresCtrlZ: true,
-  ownHosts: ['api.github.com'],
+  ownHosts: OWN_HOSTS.openclaw,
   envFiles: ['.env', '~/.openclaw/.env'],
   denials: { DEFERRED: NOT_OF_BILLING, EXHAUSTED: NOT_OF_BILLING, FORBIDDEN: NOT_OF_AUTHENTICATION },
 };
@@ -180,7 +181,7 @@ export const CODEX = {
   needsCapture: 'all',
   userAgent: /^codex/i,
   envFiles: ['~/.codex/.env', '$CODEX_HOME/.env'],
-  ownHosts: ['ab.chatgpt.com', 'api.github.com', 'github.com', 'raw.githubusercontent.com'],
+  ownHosts: OWN_HOSTS.codex,
   key: 'openai_base_url',
   lead: 'Codex reads its base URL from its own configuration: start it with -c openai_base_url=$OPENAI_BASE_URL',
   holdMs: LONG_HOLD_MS,
@@ -196,7 +197,7 @@ export const GEMINI_CLI = {
   name: 'Gemini CLI',
   commands: ['gemini', '@google/gemini-cli'],
   ignoresCtrlZ: true,
-  ownHosts: ['play.googleapis.com', 'registry.npmjs.org'],
+  ownHosts: OWN_HOSTS.gemini,
   envFiles: ['.env', '.gemini/.env', '~/.gemini/.env', '~/.env'],
   lead:
     'Gemini CLI uses a base URL only if its settings select API key authentication: ' +
@@ -224,7 +225,7 @@ export const CLAUDE_CODE: Client = {
   // Claude Code connects directly for feature flags, telemetry and WebFetch checks: see "Enterprise network
   // configuration" in its manual.
   alsoConnectsTo: 'anthropic',
-  ownHosts: ['downloads.claude.ai', 'github.com', 'raw.githubusercontent.com', 'registry.npmjs.org'],
+  ownHosts: OWN_HOSTS.claude,
   // Claude Code replaces the message of a 413 with one about images.
   denials: {
     TOO_LARGE: { type: 'billing_error', ...OWN_LIMIT },
@@ -244,14 +245,14 @@ export const CLIENTS: readonly Client[] = [
     commands: ['cline'],
     needsCapture: 'all',
     ignoresCtrlZ: true,
-    ownHosts: ['data.cline.bot', 'models.dev'],
+    ownHosts: OWN_HOSTS.cline,
     lead: 'Cline ignores base URL variables: use capture mode all to govern its calls',
   },
   {
     name: 'Copilot CLI',
     commands: ['copilot', '@github/copilot'],
     needsCapture: 'all',
-    ownHosts: ['api.github.com'],
+    ownHosts: OWN_HOSTS.copilot,
     instructions: {
       userAgent: /^(?:OpenAI|Anthropic)\/JS|copilot/i,
       text: Buffer.from('You are the GitHub Copilot CLI'),
@@ -265,13 +266,7 @@ export const CLIENTS: readonly Client[] = [
     name: 'Hermes Agent',
     commands: ['hermes', 'hermes-agent'],
     needsCapture: 'hooks',
-    ownHosts: [
-      'github.com',
-      'hermes-agent.nousresearch.com',
-      'models.dev',
-      'pypi.org',
-      'raw.githubusercontent.com',
-    ],
+    ownHosts: OWN_HOSTS.hermes,
     instructions: {
       // On a Claude subscription, it replaces "Hermes Agent" with "Claude Code".
       userAgent: /^(?:OpenAI|Anthropic)\/Python|^claude-code\/|^hermes|Hermes Agent/i,
@@ -304,13 +299,13 @@ export const CLIENTS: readonly Client[] = [
     // The client retries three times if the text of an error contains "429" or "rate_limit".
     denials: { DEFERRED: NOT_RETRIED, EXHAUSTED: NOT_RETRIED },
     hasOptionalDenials: true,
-    ownHosts: ['api.github.com', 'pi.dev'],
+    ownHosts: OWN_HOSTS.pi,
   },
   {
     name: 'opencode',
     commands: ['opencode', 'opencode-ai'],
     needsCapture: 'all',
-    ownHosts: ['models.opencode.ai', 'registry.npmjs.org'],
+    ownHosts: OWN_HOSTS.opencode,
     userAgent: /^opencode\//,
     holdMs: LONG_HOLD_MS,
     prefersHold: true,
@@ -328,7 +323,7 @@ export const CLIENTS: readonly Client[] = [
     name: 'Qwen Code',
     commands: ['qwen', '@qwen-code/qwen-code'],
     ignoresCtrlZ: true,
-    ownHosts: ['gb4w8c3ygj-default-sea.rum.aliyuncs.com', 'models.dev'],
+    ownHosts: OWN_HOSTS.qwen,
     userAgent: /^QwenCode\//,
     envFiles: ['.env', '.qwen/.env', '~/.qwen/.env', '~/.env'],
     // After a 429, the client silently sleeps for the full wait, however long.
@@ -352,7 +347,7 @@ export const CLIENTS: readonly Client[] = [
     name: 'aider',
     commands: ['aider', 'aider-chat'],
     needsCapture: 'hooks',
-    ownHosts: ['pypi.org', 'raw.githubusercontent.com'],
+    ownHosts: OWN_HOSTS.aider,
     envFiles: ['.env', '~/.env'],
     baseUrlVariables: { GEMINI_API_BASE: 'gemini' },
     instructions: {

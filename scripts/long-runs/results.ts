@@ -52,8 +52,7 @@ export function renderResults(
   return `${titleOf(version)}
 
 [\`make long-runs\`](../CONTRIBUTING.md#long-runs) writes this table. A result counts for a release only if the source
-in the last column has not changed since its commit. The lists of agents' own hosts (\`ownHosts\`) affect only the
-terminal table.
+in the last column has not changed since its commit.
 
 | suite | result | commit | date | minutes | affected by |
 |---|---|---|---|--:|---|

@@ -1,6 +1,5 @@
 // Which source files can affect each suite. A scope lists what it excludes, so that a new folder affects every suite.
 
-import { spawnSync } from 'node:child_process';
 import { isUnchangedSince } from '../release/commit.ts';
 
 /** Changes to these leave every result valid: the manual, the tests, and the tools that only serve them. */
@@ -38,28 +37,7 @@ export function scopeOf(suite: string): Scope {
     : EVERYTHING;
 }
 
-/**
- * The lists of `ownHosts` change whenever an agent's newest release contacts a new host. They only shorten the text
- * summary of a run, and only the terminal table checks them.
- */
-const OWN_HOSTS = {
-  file: 'lib/agent-env/clients.ts',
-  lists: /^ *ownHosts: \[(?:\s*'[\w.-]+',?)*\s*\],\n/gm,
-  suite: /^clients TABLE=terminal\b/,
-};
-
 /** Whether the source that can affect a suite is the same in HEAD as in `commit`. */
 export function isUnaffectedSince(commit: string, suite: string): boolean {
-  const { excluded } = scopeOf(suite);
-  if (OWN_HOSTS.suite.test(suite)) return isUnchangedSince(commit, excluded);
-  return (
-    isUnchangedSince(commit, [...excluded, OWN_HOSTS.file]) &&
-    readWithoutOwnHosts(commit) === readWithoutOwnHosts('HEAD')
-  );
-}
-
-/** Returns an empty text if the commit lacks the file. */
-function readWithoutOwnHosts(commit: string): string {
-  const { stdout } = spawnSync('git', ['show', `${commit}:${OWN_HOSTS.file}`], { encoding: 'utf8' });
-  return stdout.replace(OWN_HOSTS.lists, '');
+  return isUnchangedSince(commit, scopeOf(suite).excluded);
 }

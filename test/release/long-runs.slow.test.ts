@@ -96,22 +96,6 @@ it('a release accepts later tests and docs, but repeats the suites that a change
   ]);
 });
 
-it("a change to an agent's own hosts repeats the terminal table, and any other change in that file repeats all", () => {
-  const file = 'lib/agent-env/clients.ts';
-  const { folder, commit, run } = createRepository({ [file]: "  ownHosts: ['a.test'],\n" });
-  run(['run']);
-  const dueAfter = (text: string) => {
-    folder.write(file, text);
-    commit();
-    return run(['check']).stderr.match(/(?<=^ {2}make ).*/gm);
-  };
-  expect(dueAfter("  ownHosts: [\n    'a.test',\n    'b.test',\n  ],\n")).toEqual([
-    'clients TABLE=terminal LATEST=1',
-  ]);
-  expect(dueAfter("  ownHosts: ['a.test'],\n  commands: ['a'],\n")).toEqual(SUITES);
-  expect(dueAfter('  ownHosts: [readHost()],\n')).toEqual(SUITES);
-});
-
 it.each(['$& with changes', '0123abcd', 'HEAD'])('a result of the commit "%s" does not count', (name) => {
   const { folder, commit, run, readPage } = createRepository();
   run(['run', 'storms']);

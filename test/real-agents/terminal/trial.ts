@@ -227,7 +227,7 @@ function judgeHosts(
       host === PUBLIC_ADDRESS ? [] : `saw a bypass at ${host}: ${hint}`,
     ),
     ...otherHosts.flatMap(({ host }) =>
-      known.includes(host) ? [] : `contacted ${host}, which is not in ownHosts`,
+      known.includes(host) ? [] : `contacted ${host}, which is not in own-hosts.ts`,
     ),
   ];
 }
