@@ -3,8 +3,8 @@ import { expect, it } from 'vitest';
 
 const [, ...VERSIONS] = readFileSync(new URL('../../CHANGELOG.md', import.meta.url), 'utf8').split(/^## /m);
 
-it('each version in the changelog begins with at most five highlights', () => {
-  for (const version of VERSIONS) {
+it('each released version in the changelog begins with at most five highlights', () => {
+  for (const version of VERSIONS.filter((text) => !text.startsWith('Unreleased\n'))) {
     const [title, first = ''] = version.split(/^### /m);
     expect(first, title).toMatch(/^Highlights\n/);
     expect(first.match(/^- /gm)?.length ?? 0, title).toBeLessThanOrEqual(5);
