@@ -217,10 +217,19 @@ function toSecureContext(egress: Egress, { tls = {} }: ConnectOptions): SecureCo
   return process.getBuiltinModule('node:tls').createSecureContext({ ca: ca ?? trustedBy(egress), cert, key });
 }
 
+/**
+ * Returns a TLS socket that is still connecting, like the one that Node's own agent gives a request. Since Node 26.15, a
+ * request fails with "socket hang up" if its socket is connected and has unread data, such as the server's handshake.
+ */
 function startTls(socket: Socket, { host }: HostAndPort, secureContext: SecureContext): Socket {
   // An IP address is not a valid server name (RFC 6066, section 3).
   const servername = isIP(host) === 0 ? host : undefined;
-  return process.getBuiltinModule('node:tls').connect({ socket, host, servername, secureContext });
+  // The handshake starts when the underlying socket reports that it has connected.
+  Object.assign(socket, { connecting: true });
+  const secure = process.getBuiltinModule('node:tls').connect({ socket, host, servername, secureContext });
+  Object.assign(socket, { connecting: false });
+  setImmediate(() => secure.destroyed || socket.emit('connect'));
+  return secure;
 }
 
 function closeAt(signal: AbortSignal, socket: Socket): Socket {

@@ -1,14 +1,21 @@
 // Tests the CAs and the proxy used for outbound requests. Every address here is local: 0.0.0.0 simulates a public host,
 // and an IPv4-mapped loopback address simulates a private one.
 
+import { once } from 'node:events';
 import { globSync, readFileSync } from 'node:fs';
 import { createServer, type RequestListener } from 'node:http';
-import { createServer as createTlsServer } from 'node:https';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { createServer as createTlsServer, get as getOverTls } from 'node:https';
+import { Worker } from 'node:worker_threads';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { findFreePort } from '../../../../examples/processes/free-port.ts';
 import { fetchPrices } from '../../../../lib/prices/fetch-prices.ts';
 import { Collector } from '../../../../lib/runtime/otlp/collector.ts';
-import { collect, type OutboundRequest, sendRequest } from '../../../../lib/runtime/outbound/client.ts';
+import {
+  collect,
+  createAgent,
+  type OutboundRequest,
+  sendRequest,
+} from '../../../../lib/runtime/outbound/client.ts';
 import { type Egress, proxyFromEnv } from '../../../../lib/runtime/outbound/egress.ts';
 import { postWebhook } from '../../../../lib/runtime/webhook.ts';
 import { type Authority, createAuthority } from '../../../certificate.ts';
@@ -61,6 +68,26 @@ describe('certificate verification', () => {
 });
 
 describe('a request over TLS', () => {
+  it('succeeds if the server is faster than this process', async () => {
+    const program = `const { parentPort, workerData } = require('node:worker_threads');
+      const server = require('node:https').createServer(workerData, (_, response) => response.end('served'));
+      server.listen(0, () => parentPort.postMessage(server.address().port));`;
+    const worker = new Worker(program, { eval: true, workerData: tls });
+    onTestFinished(async () => void (await worker.terminate()));
+    const [port] = await once(worker, 'message');
+    const url = new URL(`https://127.0.0.1:${port}`);
+    const agent = await createAgent(behind({}), url, { signal: AbortSignal.timeout(30_000) });
+    const request = getOverTls(url, { agent });
+    // The process stalls, as on a busy machine, just before the request takes over its new connection.
+    const onSocket = request.onSocket.bind(request);
+    request.onSocket = (socket) => {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
+      onSocket(socket);
+    };
+    const [response] = await once(request, 'response');
+    expect((await collect(response, 100)).toString()).toBe('served');
+  });
+
   it.each([
     ['HTTPS_PROXY', 'http://ADDRESS', ''],
     ['https_proxy', 'ADDRESS', ''],
