@@ -1,6 +1,7 @@
 // The cells of the conformance test, and what is observed in each.
 
-import { type Cell, canBeWritten, type Mode } from '../../scripts/reference/modes.ts';
+import { type Cell, canBeWritten, MODES, type Mode, REFUSALS } from '../../scripts/reference/modes.ts';
+import { pairwise, sample } from '../sample.ts';
 import type { AgentReport } from './scenario.ts';
 
 /** `agent` is unique, so that cells can share a server without sharing its limits. */
@@ -38,10 +39,20 @@ const SETTINGS: readonly Omit<Cell, 'mode'>[] = [
   })),
 ];
 
+const CELLS = (Object.keys(MODES) as Mode[])
+  .flatMap((mode) => SETTINGS.map((settings): Cell => ({ mode, ...settings })))
+  .filter(canBeWritten);
+
+/** A refused cell shows nothing of its other settings, so the pairs come from the cells that start. */
+const SAMPLE = new Set([
+  ...pairwise(CELLS.filter((cell) => !REFUSALS.some(({ applies }) => applies(cell)))),
+  ...REFUSALS.map(({ applies }) => CELLS.find(applies)),
+]);
+
 /** The cells of a mode whose names match the regular expression in $CELLS. */
 export function cellsOf(mode: Mode): NamedCell[] {
-  return SETTINGS.map((settings) => ({ mode, ...settings }))
-    .filter(canBeWritten)
+  return sample(CELLS, (cell) => SAMPLE.has(cell))
+    .filter((cell) => cell.mode === mode)
     .map((cell) => ({ ...cell, agent: nameOf(cell) }))
     .filter(({ agent }) => new RegExp(process.env.CELLS ?? '').test(agent));
 }

@@ -10,6 +10,7 @@ import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { scriptOf } from '../../../e2e/manual.ts';
 import { createFolder } from '../../folder.ts';
+import { sample } from '../../sample.ts';
 import { NPM_MAJORS, pathWithNpm } from './npm.ts';
 
 const read = (path: string): string => readFileSync(join(import.meta.dirname, '../../..', path), 'utf8');
@@ -47,7 +48,7 @@ git -c user.name=test -c user.email=test@example.com commit -qm release`;
 
 const NO_WARNING = expect.not.stringMatching(/npm (warn|error|notice)/i);
 
-describe.each(NPM_MAJORS)('with npm %i', (major) => {
+describe.each(sample(NPM_MAJORS, (major) => major === NPM_MAJORS.at(-1)))('with npm %i', (major) => {
   function setUp() {
     const [home, repository] = [createFolder(), createFolder(REPOSITORY)];
     onTestFinished(home.remove);

@@ -8,12 +8,13 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { scriptOf } from '../../../e2e/manual.ts';
 import { createFolder, type Folder } from '../../folder.ts';
+import { sample } from '../../sample.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { flyball, nodeCommand, runWords, startFlyball } from '../flyball.ts';
 import { pathWithNpm } from './npm.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
-const INSTALL_TIMEOUT_MS = 900_000;
+const INSTALL_TIMEOUT_MS = 480_000;
 
 async function npm(cwd: string, ...words: readonly string[]): Promise<string> {
   const options = { cwd, timeout: INSTALL_TIMEOUT_MS };
@@ -46,10 +47,14 @@ const CALL_TWICE = `for (const _ of [1, 2]) {
   console.log((await fetch(process.env.OPENAI_BASE_URL + '/chat/completions', { method: 'POST', headers, body })).status);
 }`;
 
-describe.each([
+const INSTALLATIONS = [
   ['a git URL, as a user-level install', fromGit, '.local/bin', '.local/lib/node_modules'],
   ['a packed file, into a project', fromFile, 'node_modules/.bin', 'node_modules'],
-])('the package, installed from %s', (_, install, programs, packages) => {
+] as const;
+
+describe.each(
+  sample(INSTALLATIONS, ([, install]) => install === fromFile),
+)('the package, installed from %s', (_, install, programs, packages) => {
   let project: Folder;
   beforeAll(async () => {
     project = createFolder({

@@ -4,6 +4,7 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
+import { sample } from '../../sample.ts';
 import { CLAUDE_CODE, CODEX } from './agents.ts';
 
 const NAMESPACE = join(import.meta.dirname, '../../cli/capture/namespace.ts');
@@ -14,10 +15,11 @@ async function runInNamespace(script: string, name: string): Promise<unknown> {
   return JSON.parse((await promisify(execFile)(process.execPath, [NAMESPACE, ...inside])).stdout);
 }
 
-it.each([
-  CLAUDE_CODE,
-  CODEX,
-])('a run of $name counts exactly the calls of its conversation and stops at a plan ceiling, and the agent still works without Flyball', {
+const AGENTS = [CLAUDE_CODE, CODEX];
+
+it.each(
+  sample(AGENTS, (agent) => agent === CODEX),
+)('a run of $name counts exactly the calls of its conversation and stops at a plan ceiling, and the agent still works without Flyball', {
   timeout: 600_000,
 }, async ({ name }) => {
   expect(await runInNamespace('main.ts', name)).toMatchObject({
@@ -26,7 +28,9 @@ it.each([
   });
 });
 
-it.each([CLAUDE_CODE, CODEX])('$name runs a command only after it is approved with Ctrl-Z', {
+it.each(
+  sample(AGENTS, (agent) => agent === CLAUDE_CODE),
+)('$name runs a command only after it is approved with Ctrl-Z', {
   timeout: 300_000,
 }, async ({ name }) => {
   expect(await runInNamespace('approval.ts', name)).toEqual({

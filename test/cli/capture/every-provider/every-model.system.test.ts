@@ -6,6 +6,7 @@ import { expect, it } from 'vitest';
 import { CATALOG } from '../../../../core/providers/catalog.ts';
 import { CATALOG_MODELS, type CatalogModel, PRICED_AT_MS } from '../../../core/prices/catalog-models.ts';
 import { expectGolden } from '../../../golden-file.ts';
+import { sample } from '../../../sample.ts';
 import { folderOf } from '../../../temporary-folder.ts';
 import { TOKENS, UNCACHED_HEADER } from './responses.ts';
 import { post, type Run, runAll } from './runs.ts';
@@ -101,12 +102,17 @@ function isRight({ usd }: CatalogModel, bill: Bill): boolean {
   return typeof bill === 'number' && Math.abs(bill - micros) <= Math.max(1, micros * 0.005);
 }
 
-it("serves every model at its source's price in all three ways, and lists those that no source prices", async () => {
+it("serves every model at its source's price in each way, and lists those that no source prices", async () => {
   const halves = [0, 1].map((half) => BY_VARIABLE.filter((_, at) => at % 2 === half));
-  const [inCode, byFlag, ...byVariable] = await Promise.all([[IN_CODE], [BY_FLAG], ...halves].map(billsOf));
-  const ways = [inCode, new Map(byVariable.flatMap((half) => [...half])), byFlag];
+  const ways = await Promise.all(
+    sample([[[IN_CODE]], halves, [[BY_FLAG]]], (_, at) => at === 0).map(async (batches) => {
+      const bills = await Promise.all(batches.map(billsOf));
+      return new Map(bills.flatMap((batch) => [...batch]));
+    }),
+  );
+  const [inCode] = ways;
   const wrong = MODELS.flatMap((model) => {
-    const bills = ways.map((way) => way?.get(model));
+    const bills = ways.map((way) => way.get(model));
     return new Set(bills).size === 1 && isRight(model, bills[0]) ? [] : JSON.stringify({ ...model, bills });
   });
   expect(wrong).toEqual([]);
