@@ -64,11 +64,7 @@ unit: $(UNIT_NEEDS) ## run selected tests in test/: ONLY=test/core/bucket by pat
 	vitest run $(or $(ONLY),--project 'fast*') $(if $(TEST),-t '$(TEST)')
 
 .PHONY: check
-check: build generated ## check types, lint, protobuf contracts, dead code and generated files
-	tsc -b --checkers 1
-	biome ci --colors=off .
-	buf lint
-	knip
+check: check-types check-lint check-dead-code ## check types, lint, protobuf contracts, dead code and generated files
 
 .PHONY: format
 format: node_modules/.installed ## format the sources, and apply safe lint fixes
@@ -79,20 +75,10 @@ generate: node_modules/.installed ## regenerate protobuf code, CRDs, chart value
 	buf generate
 	for script in scripts/generate-*.ts; do $(NODE) $$script || exit 1; done
 
-# Tiers that wait for processes and sockets run sequentially. The checks and the core/ simulations are CPU-bound, and
-# run in the background at low priority. More parallelism is slower on two cores. Nothing may be rebuilt during the run.
-BUILT = $(MAKE) --no-print-directory --keep-going --assume-old=build --assume-old=generated
-
+# The tiers run one after another, because more parallelism is slower on two cores.
 .PHONY: test-all
-test-all: test ## run the checks and all test tiers, as CI does; needs root on Debian
-	@status=0; \
-	$(MAKE) --no-print-directory --keep-going generated test-programs || status=1; \
-	mkdir -p .cache; \
-	VITEST_MAX_WORKERS=1 nice $(BUILT) check test-slow SLOW='--project slow-core' >.cache/background.log 2>&1 & \
-	$(BUILT) test-cluster test-system test-slow test-model SLOW='--project slow --project slow-fake-timers' || status=1; \
-	wait $$! || status=1; \
-	cat .cache/background.log; \
-	exit $$status
+test-all: build ## run the checks and every tier; PART=core, sidecar, cli or operator runs only those slower tests; needs root on Debian
+	@$(MAKE) --no-print-directory --keep-going --assume-old=build $(if $(PART),,test check) test-slower $(if $(PART),,test-cluster)
 
 ##@ More
 

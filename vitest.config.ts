@@ -111,7 +111,6 @@ export default defineConfig({
         execArgv: RARE_COLLECTIONS,
       }),
       ...splitTier('slow', 180_000, SLOW, { exclude: [SIMULATIONS] }),
-      // They never wait, so `make test-all` runs them at a low priority.
       tier('slow-core', 1_200_000, [SIMULATIONS]),
       tier('system', 180_000, [SYSTEM], { exclude: [FAULTS] }),
       tier('faults', 180_000, [FAULTS]),

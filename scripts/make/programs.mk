@@ -11,12 +11,10 @@ VENV_PYTHON = $(or $(shell python3 -c 'import ensurepip, os, sys, venv; print(os
 PIP_INSTALL := install --quiet --disable-pip-version-check
 
 # This version of kind takes precedence in PATH over the user's, which may be too old to enforce NetworkPolicies.
-KIND_VERSION := v0.33.0
-KIND_BIN := .cache/kind-$(KIND_VERSION)/kind
-export PATH := $(CURDIR)/$(dir $(KIND_BIN)):$(PATH)
+export PATH := $(CURDIR)/.cache/kind-bin:$(PATH)
 
 # Prerequisites of the `system` test tier, other than system packages.
-SYSTEM_PROGRAMS := etcd kube-programs cosign docker-engine .cache/actionlint/actionlint $(KIND_BIN) .venv/.installed .cache/proof/envoy/.installed \
+SYSTEM_PROGRAMS := etcd kube-programs cosign docker-engine .cache/actionlint/actionlint .cache/kind-bin/kind .venv/.installed .cache/proof/envoy/.installed \
   .cache/toolchains/.installed .cache/ci-clients/.installed .cache/npm/.installed
 
 # Installs everything that the `system`, `model` and `cluster` tiers need.
@@ -45,13 +43,13 @@ cosign:
 docker-engine:
 	@scripts/cached .cache/docker 'scripts/docker-engine "$$folder"' scripts/docker-engine
 
-.PHONY: $(KIND_BIN)
-$(KIND_BIN):
-	@$(call go-install,sigs.k8s.io/kind/cmd/kind@$(KIND_VERSION))
+.PHONY: .cache/kind-bin/kind
+.cache/kind-bin/kind:
+	@$(call go-install,sigs.k8s.io/kind/cmd/kind@v0.33.0)
 
 # Prerequisites for starting a test cluster.
 .PHONY: testbed
-testbed: $(if $(FLYBALL_KIND),$(KIND_BIN),kube-programs docker-engine)
+testbed: $(if $(FLYBALL_KIND),.cache/kind-bin/kind,kube-programs docker-engine)
 	@$(if $(FLYBALL_KIND),true,scripts/system-packages e2e)
 
 .PHONY: model-servers

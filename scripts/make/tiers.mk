@@ -1,10 +1,8 @@
 ##@ Test tiers, and parts of other targets
 
-SLOW := --project 'slow*'
-
 .PHONY: test-slow
 test-slow: build ## run the slow tests that need only Node: simulations, storms, large inputs
-	vitest run $(SLOW)
+	vitest run --project 'slow*'
 
 .PHONY: test-system
 test-system: build system-programs ## run the tests that need other programs: etcd, an API server, Python's SDKs, Chromium and more
@@ -13,6 +11,24 @@ test-system: build system-programs ## run the tests that need other programs: et
 .PHONY: test-model
 test-model: build model-servers ## run the tests on a real Ollama and llama-server
 	vitest run --project model
+
+# One run for the three tiers, so that only its end leaves a core idle.
+SLOWER := vitest run --project 'slow*' --project system --project model
+
+.PHONY: test-selected
+test-selected: build system-programs model-servers ## run the slow, system and model tests that test/ci-selection.ts lists, with a sample of each large matrix
+	@files=$$($(NODE) test/ci-selection.ts) && SAMPLE=1 $(SLOWER) $$files
+
+# The parts of `make test-all`. Core has every folder that the others lack.
+PART_sidecar := sidecar sdk clients features real-model
+PART_cli := cli modes real-agents web
+PART_operator := operator chart
+PART_FILTER = $(if $(filter core,$(PART)),$(patsubst %,--exclude 'test/%/**',$(PART_sidecar) $(PART_cli) $(PART_operator)),\
+  $(patsubst %,test/%/,$(or $(PART_$(PART)),$(error PART must be core, sidecar, cli or operator, not "$(PART)"))))
+
+.PHONY: test-slower
+test-slower: build system-programs model-servers
+	$(SLOWER) $(if $(PART),$(PART_FILTER))
 
 # These need root on Debian, Go and micromamba: see CONTRIBUTING.md#clusters.
 .PHONY: test-cluster
@@ -35,6 +51,16 @@ mutate: build ## run mutation tests on the code in core/ that differs from main
 
 .PHONY: install
 install: node_modules/.installed ## only install the packages, into this folder
+
+# The parts of `make check`, which CI runs in parallel.
+.PHONY: check-types check-lint check-dead-code
+check-types: build generated
+	tsc -b --checkers 1
+check-lint: build generated
+	biome ci --colors=off .
+	buf lint
+check-dead-code: build generated
+	knip
 
 .PHONY: generated
 generated: node_modules/.installed ## fail if `make generate` changes a file

@@ -12,7 +12,7 @@ it.each([
   [
     'shellcheck',
     [
-      '.ci/run',
+      ...globSync('.ci/*', { cwd }),
       ...globSync('scripts/{cached,conda-forge,cosign,docker-engine,kube-programs,publish-release}', { cwd }),
     ],
   ],

@@ -1,0 +1,124 @@
+// What CI runs besides the checks, the fast tier and the cluster tier. `make test-all` runs every file.
+//
+// Each command, protocol, front end and outside program names a test that CI runs for it, and ci-selection.test.ts fails
+// until a new one does. Choose the cheapest file that shows that it works: a file of the fast tier costs nothing more.
+
+/** The test of each thing, by its kind. */
+export const KINDS = {
+  /** The commands of `flyball` and `kubectl flyball`. */
+  commands: {
+    agents: 'test/cli/kube/namespace-view.test.ts',
+    approvals: 'test/cli/approvals.system.test.ts',
+    approve: 'test/cli/approvals.system.test.ts',
+    audit: 'test/cli/kubectl-flyball.slow.test.ts',
+    backup: 'test/operator/backup/restore-end-to-end.system.test.ts',
+    budget: 'test/cli/budgets/budget.system.test.ts',
+    check: 'test/cli/policy/check.command.test.ts',
+    completion: 'test/cli/completion/bash.command.test.ts',
+    control: 'test/cli/control/control.system.test.ts',
+    deny: 'test/cli/approvals.system.test.ts',
+    doctor: 'test/cli/doctor/laptop.slow.test.ts',
+    'etcd-member': 'e2e/end-to-end.test.ts',
+    explain: 'test/cli/explain/explain.command.test.ts',
+    forget: 'test/cli/control/forget.command.test.ts',
+    import: 'test/docs/first-steps.command.test.ts',
+    init: 'test/cli/init.system.test.ts',
+    inject: 'test/cli/inject/inject.slow.test.ts',
+    mcp: 'test/cli/mcp/mcp.slow.test.ts',
+    operator: 'e2e/end-to-end.test.ts',
+    page: 'test/cli/page/command.slow.test.ts',
+    prices: 'test/cli/prices/update.command.test.ts',
+    rename: 'test/cli/naming/agent-name.slow.test.ts',
+    resume: 'test/cli/stops/stop.slow.test.ts',
+    run: 'test/cli/run/run.command.test.ts',
+    serve: 'test/cli/serve/control-plane.command.test.ts',
+    simulate: 'test/cli/simulate/command.slow.test.ts',
+    stop: 'test/cli/stops/stop.slow.test.ts',
+    stops: 'test/cli/stops/stop.slow.test.ts',
+    suggest: 'test/cli/kubectl-suggest.command.test.ts',
+    token: 'test/cli/team/api-keys.slow.test.ts',
+    top: 'test/cli/top/top-control.command.test.ts',
+    uninstall: 'test/cli/kube/uninstall/removal-plan.test.ts',
+    upgrade: 'test/cli/kube/upgrade-plan.test.ts',
+    usage: 'test/cli/history/custom-parts.command.test.ts',
+  },
+  /** The folders in sidecar/ that have a `protocol.ts`. */
+  protocols: {
+    a2a: 'test/sidecar/a2a/tasks.test.ts',
+    mcp: 'test/sidecar/mcp/sdks/sdks.system.test.ts',
+    'protocol/anthropic': 'test/sidecar/protocol/anthropic/messages/usage.test.ts',
+    'protocol/azure': 'test/sidecar/providers/addresses.test.ts',
+    'protocol/bedrock': 'test/sidecar/protocol/bedrock/usage.test.ts',
+    'protocol/catalog': 'test/sidecar/protocol/catalog/catalog.test.ts',
+    'protocol/compatible': 'test/sidecar/providers/bills.test.ts',
+    'protocol/gemini': 'test/sidecar/front-ends/http/gemini.test.ts',
+    'protocol/http': 'test/sidecar/front-ends/http/tools.test.ts',
+    'protocol/ollama': 'test/sidecar/providers/own-servers.test.ts',
+    'protocol/openai': 'test/sidecar/front-ends/http/responses.test.ts',
+    'protocol/perplexity': 'test/sidecar/providers/however-reached.test.ts',
+    'protocol/vercel': 'test/sidecar/protocol/vercel/gateway.test.ts',
+    'protocol/vertex': 'test/sidecar/providers/bills.test.ts',
+    'tasks/http': 'test/sidecar/tasks/http.slow.test.ts',
+  },
+  /** The folders in sidecar/front-ends/. */
+  frontEnds: {
+    capture: 'test/cli/capture/hooks.slow.test.ts',
+    'forward-proxy': 'test/sidecar/front-ends/forward-proxy/tunnel.test.ts',
+    grpc: 'test/sidecar/front-ends/grpc/reserve.test.ts',
+    hosts: 'test/sidecar/front-ends/hosts/host-table.slow.test.ts',
+    http: 'test/sidecar/front-ends/http/settle.slow.test.ts',
+    join: 'test/sidecar/front-ends/team/relay.slow.test.ts',
+    team: 'test/cli/team/access.slow.test.ts',
+    websocket: 'test/sidecar/front-ends/websocket/realtime.test.ts',
+  },
+  /** What scripts/system-packages and scripts/make/programs.mk install for the `system` and `model` tiers. */
+  programs: {
+    actionlint: 'test/release/workflows.system.test.ts',
+    chromium: 'test/web/browser/actions.system.test.ts',
+    'ci-clients': 'test/real-agents/terminal/terminal.system.test.ts',
+    cosign: 'test/chart/images.system.test.ts',
+    curl: 'test/cli/capture/clients.system.test.ts',
+    'docker-engine': 'test/cli/recipes/compose.system.test.ts',
+    'docker-registry': 'test/chart/images.system.test.ts',
+    envoy: 'test/sidecar/front-ends/grpc/envoy/real-envoy.system.test.ts',
+    etcd: 'test/operator/store/etcd-store.system.test.ts',
+    fish: 'test/cli/always-on/shells.system.test.ts',
+    gcc: 'test/cli/run/full-disk.system.test.ts',
+    ip: 'test/modes/conformance.system.test.ts',
+    javac: 'test/real-agents/differential/toolchains.system.test.ts',
+    kind: 'test/e2e/kind.system.test.ts',
+    'kube-programs': 'test/operator/kube/api-server/operator.system.test.ts',
+    logrotate: 'test/cli/team/guide.system.test.ts',
+    lsof: 'test/cli/run/lsof-scan.system.test.ts',
+    'model-servers': 'test/real-model/servers.test.ts',
+    nft: 'test/sidecar/observe/bypass/connections.system.test.ts',
+    npm: 'test/cli/install/npm-versions.system.test.ts',
+    openssl: 'test/cli/team/access.slow.test.ts',
+    'prometheus-alertmanager': 'test/lib/notices/machine.system.test.ts',
+    promtool: 'test/chart/alerts.system.test.ts',
+    ps: 'test/cli/run/lsof-scan.system.test.ts',
+    shellcheck: 'test/release/workflows.system.test.ts',
+    skopeo: 'test/chart/images.system.test.ts',
+    spin: 'test/models/models.system.test.ts',
+    'systemd-analyze': 'test/cli/team/guide.system.test.ts',
+    tmux: 'test/real-agents/terminal/terminal.system.test.ts',
+    toolchains: 'test/real-agents/differential/toolchains.system.test.ts',
+    venv: 'test/sdk/matrix.system.test.ts',
+    zsh: 'test/cli/always-on/shells.system.test.ts',
+  },
+} as const;
+
+/** Further files that find much for their cost, by what they protect. */
+const PROMISES = {
+  'a shared limit is never exceeded': [
+    'test/core/lease/faults.slow.test.ts',
+    'test/core/lease/transcripts.slow.test.ts',
+  ],
+} as const;
+
+/** Every file above, once. */
+export const SELECTED: readonly string[] = [
+  ...new Set([...Object.values(KINDS).flatMap(Object.values), ...Object.values(PROMISES).flat()]),
+];
+
+if (import.meta.main) process.stdout.write(`${SELECTED.join('\n')}\n`);
