@@ -144,9 +144,9 @@ export class ControlReplica implements ClaimUser {
       fleetSize: () => this.registers.fleetSize,
       handleReport: (sidecar, report) => this.#shards.handleReport(sidecar, report),
       ownersAcknowledged: (...taken) => this.#shards.ownersAcknowledged(...taken),
-      removeSidecar: (sidecar, death) => {
+      removeSidecar: (sidecar, death, successor) => {
         this.#reconciler.ended(sidecar);
-        this.#shards.removeSidecar(sidecar, death);
+        this.#shards.removeSidecar(sidecar, death, successor);
       },
     });
     this.policyFlow = this.#createPolicyFlow();
@@ -315,7 +315,7 @@ export class ControlReplica implements ClaimUser {
       register: this.#register,
       mirror: this.registers,
       isMember: (name) => this.#isMember(name),
-      markDead: (sidecar) => this.sidecarServer.markDead(sidecar),
+      markReplaced: (dead, successor) => this.sidecarServer.markReplaced(dead, successor),
       isReportKept: (sidecar) => this.#lastReports.has(sidecar),
     });
   }

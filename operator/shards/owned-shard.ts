@@ -92,7 +92,7 @@ export class OwnedShard {
   /** Sidecars that were found, while the shard was loading, to have no grants or shares in it. */
   readonly #idle = new Set<string>();
   /** Sidecars that died while the shard was loading. */
-  readonly #dead = new Map<string, SidecarDeath | undefined>();
+  readonly #dead = new Map<string, { death: SidecarDeath | undefined; successor: string | undefined }>();
   readonly #flushSoon = oncePerTick(() => this.#flush());
   /** The losses to be saved by the next write, or by the write in progress. */
   #losses: readonly BudgetLoss[] = [];
@@ -266,10 +266,10 @@ export class OwnedShard {
     this.#flushSoon();
   }
 
-  /** Called when the sidecar is known to be dead. */
-  removeSidecar(sidecar: string, death?: SidecarDeath): void {
-    if (this.#state === 'loading') this.#dead.set(sidecar, death);
-    this.#owner?.removeSidecar(sidecar, this.#options.clock.nowMs(), death);
+  /** Called when the sidecar is known to be dead. `successor` is the process that has replaced it, if any. */
+  removeSidecar(sidecar: string, death?: SidecarDeath, successor?: string): void {
+    if (this.#state === 'loading') this.#dead.set(sidecar, { death, successor });
+    this.#owner?.removeSidecar(sidecar, this.#options.clock.nowMs(), death, successor);
     this.#flushSoon();
   }
 
@@ -348,9 +348,10 @@ export class OwnedShard {
     this.#owner = owner;
     this.#unsaved = undefined;
     if (this.#policySet !== undefined) owner.apply(this.#policySet, this.#options.clock.nowMs());
+    // The dead come first, because the owner starts to wait for their successors, which may be idle.
+    for (const [sidecar, { death, successor }] of this.#dead) this.removeSidecar(sidecar, death, successor);
     for (const sidecar of this.#idle) this.markUnused(sidecar);
     this.#idle.clear();
-    for (const [sidecar, death] of this.#dead) this.removeSidecar(sidecar, death);
     for (const [sidecar, report] of this.#early.splice(0))
       if (!this.#dead.has(sidecar)) this.handleReport(sidecar, report);
     this.#dead.clear();

@@ -199,8 +199,8 @@ export class OwnedShards implements LimitsSource {
       if (owned.epoch <= revision && !requestedShards.has(shard)) owned.markUnused(sidecar);
   }
 
-  /** Called when the sidecar is known to be dead. */
-  removeSidecar(sidecar: string, death?: SidecarDeath): void {
-    for (const owned of this.#shards.values()) owned.removeSidecar(sidecar, death);
+  /** Called when the sidecar is known to be dead. `successor` is the process that has replaced it, if any. */
+  removeSidecar(sidecar: string, death?: SidecarDeath, successor?: string): void {
+    for (const owned of this.#shards.values()) owned.removeSidecar(sidecar, death, successor);
   }
 }

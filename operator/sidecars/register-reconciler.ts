@@ -18,7 +18,7 @@ import {
   toRegisters,
 } from './register-layout.ts';
 import type { RegisterMirror } from './register-mirror.ts';
-import { nameOf } from './sidecar-hello.ts';
+import { nameOf, type SidecarIdentity } from './sidecar-hello.ts';
 import type { SidecarRegister } from './sidecar-register.ts';
 
 /** A mirror that lacks a write for this long is reported. */
@@ -38,8 +38,8 @@ export type ReconcilerOptions = {
   readonly register: SidecarRegister;
   readonly mirror: Pick<RegisterMirror, 'entries' | 'revision'>;
   isMember(replica: string): boolean;
-  /** Called for a sidecar that is certainly dead. */
-  markDead(instance: string): void;
+  /** Called for a sidecar that is certainly dead, because its successor has connected. */
+  markReplaced(instance: string, successor: SidecarIdentity): void;
   /** Whether the sidecar's last report has not reached etcd yet. An owner would write its shares off. */
   isReportKept(instance: string): boolean;
 };
@@ -164,7 +164,9 @@ export class RegisterReconciler {
       isCurrent ? toRegisters([...mirror.entries.values()]) : await readRegisters(store),
     );
     this.#adopt(known);
-    return new Set(known.map(({ sidecar }) => sidecar.instance).filter((instance) => register.has(instance)));
+    const listed = known.map(({ sidecar }) => sidecar.instance).filter((instance) => register.has(instance));
+    // After an outage of etcd, the store may list only the dead process.
+    return new Set([...listed, ...register.successors]);
   }
 
   /** Resolves to whether the mirror has every write that finished before this call. */
@@ -187,11 +189,12 @@ export class RegisterReconciler {
   }
 
   #adopt(known: readonly KnownSidecar[]): void {
-    const { register, markDead } = this.#options;
+    const { register, markReplaced } = this.#options;
     for (const { sidecar, connectedTo, silentMs = 0 } of known) {
       if (this.#ended.has(sidecar.instance) || silentMs > MISSED_MS) continue;
-      if (connectedTo.length === 0 && register.isReplaced(sidecar)) markDead(sidecar.instance);
-      else register.adopt(sidecar, silentMs);
+      const successor = connectedTo.length === 0 ? register.successorOf(sidecar) : undefined;
+      if (successor === undefined) register.adopt(sidecar, silentMs);
+      else markReplaced(sidecar.instance, successor);
     }
   }
 
@@ -200,8 +203,12 @@ export class RegisterReconciler {
    * allowances. So the result is false while the successor is disconnected from any member that still lists the old
    * instance.
    */
-  #mayNotify({ listedBy }: KnownSidecar, successors: readonly KnownSidecar[]): boolean {
-    const members = listedBy.filter(this.#options.isMember);
+  #mayNotify({ sidecar, listedBy }: KnownSidecar, successors: readonly KnownSidecar[]): boolean {
+    const { register, isMember } = this.#options;
+    const members = listedBy.filter(isMember);
+    // `successors` lacks one that has disconnected again, or that the mirror does not show yet.
+    const connected = new Set(successors.map((each) => each.sidecar.instance));
+    if (members.length > 0 && register.replacedBy(sidecar).some((each) => !connected.has(each))) return false;
     return successors.every(({ connectedTo }) => members.every((member) => connectedTo.includes(member)));
   }
 }

@@ -48,6 +48,8 @@ type Registration = {
   isSaved: boolean;
   /** True if another replica, or an earlier run of this one, has registered the sidecar. It may then have leases. */
   isAdopted: boolean;
+  /** True if the sidecar has replaced a dead process. It may then have fallback allowances before it is saved. */
+  isSuccessor: boolean;
 };
 
 /** A registration to save, or the key of an entry to delete. */
@@ -146,6 +148,22 @@ export class SidecarRegister {
     if (known === undefined) this.#enqueue(registration);
   }
 
+  /**
+   * Records that the sidecar has replaced a dead process. Call it before removing that process, so that the store
+   * always lists one of the two. Until `add`, an unknown sidecar counts as missing.
+   */
+  markSuccessor(sidecar: SidecarIdentity): void {
+    const known = this.#registrations.get(sidecar.instance);
+    const registration = known ?? this.#create({ ...sidecar, problem: '' }, this.#options.clock.nowMs());
+    registration.isSuccessor = true;
+    if (known === undefined) this.#enqueue(registration);
+  }
+
+  /** The instances that have replaced a dead process, whether or not they are saved. */
+  get successors(): readonly string[] {
+    return [...this.#registrations].flatMap(([instance, { isSuccessor }]) => (isSuccessor ? instance : []));
+  }
+
   /** True if the sidecar is connected or missing. */
   has(instance: string): boolean {
     return this.#registrations.has(instance);
@@ -203,9 +221,10 @@ export class SidecarRegister {
     );
   }
 
-  /** True if another connected instance has the name and the `place` of this one. */
-  isReplaced(sidecar: SidecarIdentity): boolean {
-    return this.replacedBy(sidecar).some((other) => this.#registrations.get(other)?.leftMs === undefined);
+  /** Another connected instance with the name and the `place` of this one; undefined if there is none. */
+  successorOf(sidecar: SidecarIdentity): RegisteredSidecar | undefined {
+    const others = this.replacedBy(sidecar).flatMap((other) => this.#registrations.get(other) ?? []);
+    return others.find(({ leftMs }) => leftMs === undefined)?.sidecar;
   }
 
   /** Other instances of the same name. */
@@ -244,14 +263,16 @@ export class SidecarRegister {
   }
 
   /**
-   * Marks the sidecar as disconnected. A sidecar that was never registered has no leases, and is removed. Otherwise
-   * every sidecar that starts and exits while etcd is unavailable would count as missing for a day.
+   * Marks the sidecar as disconnected. A sidecar that was never registered and has replaced no process has no leases,
+   * and is removed. Otherwise every sidecar that starts and exits while etcd is unavailable would count as missing for
+   * a day.
    */
   left(instance: string): void {
     const registration = this.#registrations.get(instance);
     if (registration === undefined) return;
     registration.leftMs = this.#options.clock.nowMs();
-    if (registration.isSaved || registration.isAdopted) this.#enqueue(registration);
+    if (registration.isSaved || registration.isAdopted || registration.isSuccessor)
+      this.#enqueue(registration);
     else this.remove(instance);
   }
 
@@ -303,7 +324,14 @@ export class SidecarRegister {
   }
 
   #create(sidecar: RegisteredSidecar, leftMs: number | undefined): Registration {
-    const registration = { sidecar, key: undefined, leftMs, isSaved: false, isAdopted: false };
+    const registration = {
+      sidecar,
+      key: undefined,
+      leftMs,
+      isSaved: false,
+      isAdopted: false,
+      isSuccessor: false,
+    };
     this.#registrations.set(sidecar.instance, registration);
     this.#instances.getOrInsert(nameOf(sidecar), new Set()).add(sidecar.instance);
     return registration;

@@ -84,8 +84,8 @@ export type SidecarServerOptions = {
    * shards in `requestedShards`.
    */
   ownersAcknowledged(sidecar: string, revision: number, requestedShards: ReadonlySet<number>): void;
-  /** Called when the sidecar is known to be dead. */
-  removeSidecar(sidecar: string, death: SidecarDeath): void;
+  /** Called when the sidecar is known to be dead. `successor` is the process that has replaced it, if any. */
+  removeSidecar(sidecar: string, death: SidecarDeath, successor: string | undefined): void;
 };
 
 /** Debounce interval for messages about owners. It grows with the fleet, because every sidecar acknowledges each one. */
@@ -246,7 +246,7 @@ export class SidecarServer implements SidecarStreamListener {
     const { instance } = sidecar;
     if (register.isInstanceIdInUse(sidecar))
       throw new Problem('FORBIDDEN', 'hello.instance belongs to a sidecar with a different name');
-    for (const dead of register.replacedBy(sidecar)) this.markDead(dead);
+    for (const dead of register.replacedBy(sidecar)) this.markReplaced(dead, sidecar);
     this.#makeRoomFor(sidecar);
     const streams = this.#connected.get(instance)?.streams ?? new Set();
     this.#connected.set(instance, {
@@ -359,10 +359,20 @@ export class SidecarServer implements SidecarStreamListener {
 
   /** Removes a sidecar that is dead or has shut down, and ends any stream that still uses its instance id. */
   markDead(instance: string, death: SidecarDeath = 'process'): void {
+    this.#remove(instance, death, undefined);
+  }
+
+  /** Like `markDead`, for a process whose successor may have resumed its fallback allowances. */
+  markReplaced(instance: string, successor: SidecarIdentity): void {
+    this.#options.register.markSuccessor(successor);
+    this.#remove(instance, 'process', successor.instance);
+  }
+
+  #remove(instance: string, death: SidecarDeath, successor: string | undefined): void {
     const connected = this.#connected.get(instance);
     this.#connected.delete(instance);
     for (const stream of connected?.streams ?? []) stream.end();
-    this.#options.removeSidecar(instance, death);
+    this.#options.removeSidecar(instance, death, successor);
     this.#options.register.remove(instance);
   }
 

@@ -10,6 +10,9 @@
  * only after the first request for it. Usage is saved, so a new owner starts with the last owner's level, refilled at
  * the whole rate since.
  *
+ * A dead sidecar may restart, and resume the allowance that it had saved. The owner learns of the death when the new
+ * process connects, and of its allowance only from its first report. The network may fail between the two.
+ *
  * Left out, and covered by share.pml: leases, and that the owner sets an allowance aside before its sidecar uses it,
  * whatever the network does.
  */
@@ -24,6 +27,8 @@
 #define DEAD_NOT_CHARGED 4 /* what was set aside for a sidecar comes back when it is dead */
 #define SILENT_FROM_NOW 5  /* a new owner counts a sidecar as disconnected only from its own start */
 #define SAVED_WHOLE 6      /* all that is set aside is saved as not used */
+#define FREED_AT_HELLO 7   /* a dead process's allowance is freed as soon as its successor connects */
+#define RESUMED_FROM_NOW 8 /* a restarted sidecar counts as disconnected only from its first report */
 
 #ifndef FILL
 #define FILL 3
@@ -43,6 +48,8 @@ byte aside; /* what the sidecar may have refilled since it was last seen; taken 
 /* ---- The sidecar ---- */
 
 bit isCutOff, isDead;
+bit mayRestart = 1; /* 0 once the owner has been told that no process will resume the allowance */
+bit isUnreported;   /* it has restarted, and the owner has not applied a report of the new process */
 byte level;
 byte refilled; /* during this outage, at most what its bucket holds */
 byte counted;  /* how much of `refilled` is in `unknown` or charged */
@@ -71,7 +78,7 @@ active proctype Sidecar() {
   :: d_step { level > 0 -> printf("sidecar: "); use(level) }
   :: d_step { FAULT == CHARGED_EARLY && isCutOff -> unknown = unknown + refilled - counted; counted = refilled }
   :: d_step {
-      isCutOff && hasOwner ->
+      isCutOff && hasOwner && !isUnreported ->
       unknown = unknown + refilled - counted - LEAST(level, refilled - counted);
       isCutOff = 0;
       refilled = 0;
@@ -80,6 +87,14 @@ active proctype Sidecar() {
       printf("sidecar: takes an answer, and has %d units to report\n", unknown)
     }
   :: d_step { !isDead -> isDead = 1; isCutOff = 0; level = 0; unknown = 0; printf("sidecar: dies\n") }
+  :: d_step {
+      isDead && mayRestart ->
+      isDead = 0;
+      isUnreported = 1;
+      refilled = 0;
+      counted = 0;
+      printf("sidecar: restarts with its saved allowance\n")
+    }
   od
 }
 
@@ -91,13 +106,25 @@ active proctype Owner() {
   :: d_step { hasBook && free == BURST - aside -> closeBook(); printf("owner: forgets the key\n") }
   :: d_step { hasBook && unknown > 0 && free > -BURST -> free = free - unknown; unknown = 0; printf("owner: charges the sidecar\n") }
   :: d_step {
-      hasOwner && isSilent && !isCutOff && free > -BURST && (unknown == 0 || FAULT == ACKED_UNSETTLED) ->
+      hasOwner && isSilent && !isCutOff && (isDead || !isUnreported) && free > -BURST &&
+      (unknown == 0 || FAULT == ACKED_UNSETTLED) ->
       openBook();
       free = free - (isDead && FAULT != DEAD_NOT_CHARGED -> aside : 0);
       closeBook();
       isSilent = 0;
       aside = 0;
+      mayRestart = !isDead;
       printf("owner: the sidecar is back or dead, it has %d\n", free)
+    }
+  :: d_step {
+      hasOwner && isUnreported && !isDead && free > -BURST ->
+      openBook();
+      free = free - aside; /* The earlier process may have spent all of it. */
+      closeBook();
+      isSilent = (FAULT == FREED_AT_HELLO -> 0 : isSilent);
+      aside = (FAULT == FREED_AT_HELLO || FAULT == RESUMED_FROM_NOW -> 0 : aside);
+      isUnreported = 0;
+      printf("owner: replaces the earlier process with the restarted one, and has %d\n", free)
     }
   :: d_step {
       hasOwner ->

@@ -179,8 +179,17 @@ export class LimitShares {
       rule !== undefined && isLeasable(rule) ? toWidestLimit(rule) : { ...this.#limit, burst: 0, perMs: 0 };
   }
 
-  /** Applies a report. Returns units that may have been spent from every bucket. */
-  report(id: string, report: EqualAllowanceReport, nowMs: number): number {
+  /** Since when any of these sidecars may have been using its allowance; `nowMs` if none of them is disconnected. */
+  inUseSinceMs(ids: readonly string[], nowMs: number): number {
+    this.allowances.sweep(nowMs);
+    return Math.min(nowMs, ...ids.map((id) => this.allowances.inUseOf(id)?.sinceMs ?? nowMs));
+  }
+
+  /**
+   * Applies a report. Returns units that may have been spent from every bucket. A restarted sidecar may have been using
+   * the allowance of its earlier process since `resumedSinceMs`. For other sidecars, pass `nowMs`.
+   */
+  report(id: string, report: EqualAllowanceReport, resumedSinceMs: number, nowMs: number): number {
     const known = this.#members.get(id);
     if (known === undefined && report.allowance > 0) this.#boundOutage(report.silentMs, nowMs);
     const isNewAmongOld =
@@ -191,7 +200,7 @@ export class LimitShares {
       isNewAmongOld,
     });
     // A previously missing sidecar is treated as disconnected until it acknowledges a reply.
-    const sinceMs = known === undefined ? this.missingSinceMs(nowMs) : nowMs;
+    const sinceMs = known === undefined ? Math.min(resumedSinceMs, this.missingSinceMs(nowMs)) : nowMs;
     this.allowances.report(id, report, report.allowance > 0 ? sinceMs : undefined, nowMs);
     this.#isChanged = true;
     return known === undefined

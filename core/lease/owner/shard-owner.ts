@@ -240,9 +240,15 @@ export class ShardOwner {
     return true;
   }
 
-  /** Removes a sidecar that died or left. Its open calls are written off, and their slots are freed. */
-  removeSidecar(sidecar: string, nowMs: number, death: SidecarDeath = 'process'): void {
-    this.#shares.removeSidecar(sidecar, death, nowMs);
+  /**
+   * Removes a sidecar that died or left. Its open calls are written off, and their slots are freed. `successor` is the
+   * process that has replaced it. The fallback allowances stay set aside until that process reports or is removed.
+   */
+  removeSidecar(sidecar: string, nowMs: number, death: SidecarDeath = 'process', successor?: string): void {
+    if (successor !== undefined && !this.#hasReported(successor)) {
+      this.#shares.replaceSidecar(sidecar, successor, nowMs);
+      this.#takeover.replace(sidecar, successor);
+    } else this.#shares.removeSidecar(sidecar, death, nowMs);
     this.#slots.removeSidecar(sidecar, nowMs);
     const inherited = this.#inherited.get(sidecar) ?? [];
     const lost = inherited.filter((share) => !isResumed(share, death));
@@ -490,6 +496,10 @@ export class ShardOwner {
     if (report.shares.length > 0) this.#inherited.delete(sidecar);
   }
 
+  #hasReported(sidecar: string): boolean {
+    return (this.#sessions.get(sidecar)?.seq ?? 0) > 0;
+  }
+
   /** Whether this owner has applied an earlier report of the same session. */
   #continuesSession(sidecar: string, { epoch, session: number }: SidecarReport): boolean {
     const session = this.#sessions.get(sidecar);
@@ -538,6 +548,7 @@ export class ShardOwner {
    */
   #markReported(sidecar: string, nowMs: number): boolean {
     this.#inherited.delete(sidecar);
+    this.#shares.removePredecessors(sidecar, nowMs);
     this.#slots.markReported(sidecar, nowMs);
     const isLast = this.#takeover.markReported(sidecar);
     if (isLast) this.#shares.allReported(nowMs);

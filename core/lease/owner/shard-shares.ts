@@ -2,6 +2,7 @@
 // - A bucket with accounts is pinned, so its row is never reassigned to another key.
 // - A sidecar gets no reply about shares while any of its leases is unsaved.
 // - Units that may have been spent from an unknown bucket are charged to every bucket of the limit.
+// - A dead process keeps its accounts of rates until its successor reports, which may have resumed its allowances.
 
 import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import { bucketOfCall } from '../../budgets/budget-name.ts';
@@ -85,6 +86,9 @@ type SidecarAccount = {
   version: number;
 };
 
+/** For each limit, since when a sidecar's earlier processes may have used their allowances. */
+type ResumedSince = ReadonlyMap<LimitShares, number>;
+
 export class ShardShares {
   readonly #ownerBuckets: OwnerBuckets;
   readonly #owner: OwnerContext;
@@ -104,6 +108,8 @@ export class ShardShares {
   /** The name of each budget bucket that has shares. */
   readonly #budgetNames = new WeakMap<BucketShares, BucketName>();
   readonly #accounts = new Map<string, SidecarAccount>();
+  /** The dead processes that still have accounts, keyed by their successor. It has not reported yet. */
+  readonly #predecessors = new Map<string, readonly string[]>();
   #sweptMs: number;
   #closedMs: number;
   /** When a sidecar last reconnected. The units set aside for it are released a moment later. */
@@ -218,6 +224,7 @@ export class ShardShares {
 
   /** Applies a sidecar's report of its allowances and shares. */
   report(sidecar: string, { equalAllowances, shares }: ShareReports, nowMs: number): void {
+    const resumedSinceMs = this.removePredecessors(sidecar, nowMs);
     if (equalAllowances.length + shares.length === 0) return;
     const account = this.#notify(sidecar);
     account.unknown = equalAllowances.filter(({ rule }) => this.#limits?.has(rule) !== true);
@@ -228,7 +235,8 @@ export class ShardShares {
       const limitShares = this.#limits?.get(report.rule);
       if (limitShares === undefined) continue;
       if (report.acked === 0 && report.allowance > 0) this.#returnedMs = nowMs;
-      this.#chargeAll(limitShares, limitShares.report(sidecar, report, nowMs), nowMs);
+      const spent = limitShares.report(sidecar, report, resumedSinceMs?.get(limitShares) ?? nowMs, nowMs);
+      this.#chargeAll(limitShares, spent, nowMs);
       account.dueLimits.add(limitShares);
       this.#notifyChanged(limitShares);
     }
@@ -288,20 +296,44 @@ export class ShardShares {
 
   /** Removes a sidecar that died or holds nothing any more. */
   removeSidecar(sidecar: string, death: SidecarDeath, nowMs: number): void {
-    const account = this.#accounts.get(sidecar);
-    if (account === undefined) return;
-    this.#accounts.delete(sidecar);
-    for (const bucket of account.buckets.values()) {
-      bucket.removeSidecar(sidecar, death, nowMs);
-      this.#closable.add(bucket);
+    if (!this.#accounts.has(sidecar)) return;
+    this.#closeAccount(sidecar, death, nowMs);
+    for (const limitShares of this.#allLimits) this.#notifyChanged(limitShares);
+  }
+
+  /**
+   * Settles the budget shares of a dead process. For rates, it counts as disconnected until `removePredecessors` is
+   * called for its successor.
+   */
+  replaceSidecar(dead: string, successor: string, nowMs: number): void {
+    const predecessors = [dead, successor].flatMap((each) => this.#predecessors.get(each) ?? []);
+    this.#predecessors.delete(dead);
+    const account = this.#accounts.get(dead);
+    if (account !== undefined) {
+      predecessors.push(dead);
+      for (const [number, bucket] of account.buckets) {
+        if (!bucket.free.limit.isBudget) continue;
+        account.buckets.delete(number);
+        this.#closeShare(dead, bucket, 'process', nowMs);
+      }
     }
-    for (const bucket of account.oldLeases)
-      if (this.#buckets.get(bucket.free.row) === bucket)
-        bucket.addOldLease(sidecar, NO_EXTERNAL_UNITS.oldLeases, nowMs);
-    for (const limitShares of [...(this.#limits?.values() ?? []), ...this.#retired.values()]) {
-      this.#chargeAll(limitShares, limitShares.removeSidecar(sidecar, nowMs), nowMs);
-      this.#notifyChanged(limitShares);
-    }
+    if (predecessors.length > 0) this.#predecessors.set(successor, predecessors);
+  }
+
+  /**
+   * Removes the dead processes that this sidecar has replaced. Call it once the owner knows which of their allowances
+   * the sidecar has resumed. Returns undefined if there are none.
+   */
+  removePredecessors(sidecar: string, nowMs: number): ResumedSince | undefined {
+    const predecessors = this.#predecessors.get(sidecar);
+    if (predecessors === undefined) return undefined;
+    this.#predecessors.delete(sidecar);
+    const sinceMs = new Map(
+      this.#allLimits.map((limitShares) => [limitShares, limitShares.inUseSinceMs(predecessors, nowMs)]),
+    );
+    // Notify no other sidecar yet. It would get the freed allowance before the successor's report is applied.
+    for (const dead of predecessors) this.#closeAccount(dead, 'process', nowMs);
+    return sinceMs;
   }
 
   /** Detects disconnected sidecars and closes unused accounts. `reported` counts the sidecars that have reported. */
@@ -322,6 +354,27 @@ export class ShardShares {
 
   get #version(): number {
     return this.#owner.decider.durable?.version ?? 0;
+  }
+
+  get #allLimits(): readonly LimitShares[] {
+    return [...(this.#limits?.values() ?? []), ...this.#retired.values()];
+  }
+
+  #closeAccount(sidecar: string, death: SidecarDeath, nowMs: number): void {
+    const account = this.#accounts.get(sidecar);
+    if (account === undefined) return;
+    this.#accounts.delete(sidecar);
+    for (const bucket of account.buckets.values()) this.#closeShare(sidecar, bucket, death, nowMs);
+    for (const bucket of account.oldLeases)
+      if (this.#buckets.get(bucket.free.row) === bucket)
+        bucket.addOldLease(sidecar, NO_EXTERNAL_UNITS.oldLeases, nowMs);
+    for (const limitShares of this.#allLimits)
+      this.#chargeAll(limitShares, limitShares.removeSidecar(sidecar, nowMs), nowMs);
+  }
+
+  #closeShare(sidecar: string, bucket: BucketShares, death: SidecarDeath, nowMs: number): void {
+    bucket.removeSidecar(sidecar, death, nowMs);
+    this.#closable.add(bucket);
   }
 
   /** The sidecar's share of a budget. Undefined for a rate, or if the share is empty. */

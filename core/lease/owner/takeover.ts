@@ -117,6 +117,11 @@ export class Takeover {
     return this.#missing.delete(sidecar) && this.#missing.size === 0;
   }
 
+  /** If the dead process is missing, its successor is too, because it may have resumed that process's allowances. */
+  replace(dead: string, successor: string): void {
+    if (this.#missing.has(dead)) this.#missing.add(successor);
+  }
+
   /** Records that these limits are active, so their buckets have absorbed the handed-over usage. */
   claim(rules: readonly LimitRule[]): void {
     const ids = new Set(rules.map(({ id }) => id));

@@ -56,6 +56,8 @@ export class Auditor {
   /** The equal allowance that each sidecar really has, and their sum. */
   readonly #equal = new Map<SimulatedSidecar, number>();
   #equalSum = 0;
+  /** The earlier processes of each restarted sidecar. Until it reports, the owner counts its allowances as theirs. */
+  readonly #predecessors = new WeakMap<SimulatedSidecar, readonly string[]>();
   /** Refunds from calls that ended in this step. A full bucket discards the excess. */
   #refunded = 0;
   #isEdited = false;
@@ -75,6 +77,11 @@ export class Auditor {
   edited(): void {
     this.#isEdited = true;
     this.except('the amount varies');
+  }
+
+  /** Records that `successor` has resumed the saved state of `dead`. */
+  restarted(dead: SimulatedSidecar, successor: SimulatedSidecar): void {
+    this.#predecessors.set(successor, this.#instancesOf(dead));
   }
 
   /**
@@ -149,6 +156,10 @@ export class Auditor {
     }
   }
 
+  #instancesOf(sidecar: SimulatedSidecar): readonly string[] {
+    return [...(this.#predecessors.get(sidecar) ?? []), sidecar.instance];
+  }
+
   #auditEqualAllowance(sidecar: SimulatedSidecar): void {
     const allowance = sidecar.isDead ? 0 : (sidecar.shares.equalAllowances[0]?.fallback.allowance ?? 0);
     this.#equalSum += allowance - (this.#equal.get(sidecar) ?? 0);
@@ -164,10 +175,11 @@ export class Auditor {
     if (this.exception !== undefined) return;
     let [equal, byUsage] = [0, 0];
     for (const [sidecar, allowance] of this.#equal) {
-      equal += Math.max(0, allowance - allowances.allowanceOf(sidecar.instance));
+      const assumedBy = (table: BucketShares['allowances']): number =>
+        Math.max(...this.#instancesOf(sidecar).map((instance) => table.allowanceOf(instance)));
+      equal += Math.max(0, allowance - assumedBy(allowances));
       for (const seen of this.#seen.get(sidecar)?.values() ?? [])
-        if (seen.meter === meter)
-          byUsage += Math.max(0, seen.byUsage - bucket.allowances.allowanceOf(sidecar.instance));
+        if (seen.meter === meter) byUsage += Math.max(0, seen.byUsage - assumedBy(bucket.allowances));
     }
     assertAtMost('limit-shares.ts: equal allowances of missing sidecars ≤ missingEqual', equal, missingEqual);
     assertAtMost('limit-shares.ts: their allowances by use ≤ missingByUse', byUsage, bucket.missingByUsage);

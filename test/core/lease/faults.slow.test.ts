@@ -3,14 +3,17 @@ import { describe, expect, it } from 'vitest';
 import { OWNER_TUNING } from '../../../core/lease/owner/tuning.ts';
 import { SIDECAR_TUNING } from '../../../core/lease/sidecar/tuning.ts';
 import { booksOf } from './books.ts';
-import { drain, FAULTY_LIMITS, runFaultyWorld } from './faulty-world.ts';
+import { drain, FAULTY_LIMITS, interruptRestart, runFaultyWorld } from './faulty-world.ts';
 import { createRate, MINUTE_MS } from './figures.ts';
 import { allowedOf, excessOf } from './meter.ts';
 import { SharedWorld } from './shared-world.ts';
 
 const RATE = createRate(600, MINUTE_MS, { failureMode: 'Closed', maxWaitMs: 500 });
 
-/** Seeds that once exceeded a limit: a new owner miscounted the shares of the previous one, or fractions of units. */
+/**
+ * Seeds that once exceeded a limit: a new owner miscounted the shares of the previous one, or fractions of units. With
+ * 1054, an owner freed a dead process's allowance before its successor had reported.
+ */
 const REGRESSION_SEEDS: [number][] = [[62], [314], [366], [815], [895], [1_054], [2_035]];
 
 it.each(
@@ -18,16 +21,15 @@ it.each(
 )('%s is never exceeded under message loss, delays, partitions or crashes, and recovers', (_, limit) => {
   fc.assert(
     fc.property(fc.noShrink(fc.nat()), (seed) => {
+      const isRegression = REGRESSION_SEEDS.some(([each]) => each === seed);
       const { world, rule, story, endCalls } = runFaultyWorld(limit, seed, {
-        withoutChurn: REGRESSION_SEEDS.some(([each]) => each === seed),
+        withoutChurn: isRegression,
+        meddle: !isRegression && seed % 2 === 1 ? interruptRestart : undefined,
       });
-      // An exception of the guarantees: the owner frees a process's allowance as soon as its successor connects.
-      const isRate = rule.shape.calendar === undefined;
-      const covered = world.calls.filter(({ isUnreportedRestart }) => !(isRate && isUnreportedRestart));
-      expect(excessOf(rule, covered), story.join('\n')).toBe(0);
+      expect(excessOf(rule, world.calls), story.join('\n')).toBe(0);
       world.keepCalling(0, 1, () => ({ user: 'new' }));
       expect(allowedOf(world.run(20_000)).some(({ user }) => user === 'new')).toBe(true);
-      if (isRate) return;
+      if (rule.shape.calendar === undefined) return;
       endCalls();
       world.run(5_000);
       for (const { user, unexplained } of booksOf(world))
@@ -111,6 +113,75 @@ describe("a missing sidecar's fallback allowance stays set aside", () => {
     world.run(1_500);
     world.heal(0);
     expectWithinLimit(world);
+  });
+});
+
+describe("a restarted sidecar's saved allowance stays set aside", () => {
+  /** Two sidecars have used one key equally, and sidecar 1 has been disconnected for a minute. */
+  function disconnect(rule = RATE): SharedWorld {
+    const world = new SharedWorld({ seed: 1, rule, sidecars: 2 });
+    for (let round = 0; round < 60; round++) for (const at of [0, 1]) burst(world, at, 2, 500);
+    world.cutOff(1);
+    world.run(MINUTE_MS);
+    return world;
+  }
+
+  /** Restarts sidecar 1, which connects, and is disconnected before its first report. */
+  function restartBriefly(world: SharedWorld): void {
+    world.heal(1);
+    world.restart(1);
+    world.cutOff(1);
+  }
+
+  function expectBothServed(world: SharedWorld): void {
+    for (const at of [0, 1]) world.keepCalling(at, 15);
+    const allowed = allowedOf(world.run(2 * MINUTE_MS));
+    expect(excessOf(RATE, world.calls)).toBe(0);
+    for (const at of [0, 1])
+      expect(allowed.filter(({ sidecar }) => sidecar === at).length).toBeGreaterThan(300);
+  }
+
+  it.each([1, 3])('if it is disconnected before its first report (%i restarts)', (restarts) => {
+    const world = disconnect();
+    for (let restart = 0; restart < restarts; restart++) restartBriefly(world);
+    expectBothServed(world);
+  });
+
+  it('by a new owner that never heard from the earlier process', () => {
+    const world = disconnect();
+    world.killOwner();
+    world.startOwner();
+    world.run(20_000);
+    restartBriefly(world);
+    expectBothServed(world);
+  });
+
+  it('for a key that it has not used yet, if it reports but gets no reply', () => {
+    const world = disconnect({ ...RATE, per: ['user'] });
+    world.restart(1);
+    world.run(2 * MINUTE_MS);
+    // The owner's greeting begins a new session. It is the last message that arrives.
+    const sessionOf = () => world.sidecars[1]?.shares.equalAllowances[0]?.fallback.session;
+    const before = sessionOf();
+    world.heal(1);
+    while (sessionOf() === before) world.run(1);
+    world.deaf.add(1);
+    world.run(30_000);
+    for (const at of [0, 1]) for (let call = 0; call < 600; call++) world.call(at, { user: 'new' });
+    world.run(3_000);
+    expect(excessOf(RATE, world.calls)).toBe(0);
+  });
+
+  it.each([
+    ['reports', (world: SharedWorld) => world.heal(1)],
+    ['is known to be dead', (world: SharedWorld) => [world.kill(1), world.bury(1)]],
+  ])('only until it %s', (_, end) => {
+    const world = disconnect();
+    restartBriefly(world);
+    end(world);
+    world.run(2 * MINUTE_MS);
+    burst(world, 0, 600, 2_000);
+    expect(allowedOf(world.calls.slice(-600)).length).toBeGreaterThan(590);
   });
 });
 

@@ -21,9 +21,9 @@ export const FAULTY_LIMITS = {
 } as const;
 
 type FaultyOptions = Pick<WorldOptions, 'transcript' | 'tuning' | 'repeatPauseMs'> & {
-  /** No sidecar restarts, so no exception of the guarantees applies, and the auditor checks the whole run. */
+  /** No sidecar restarts. Regression seeds need this to repeat the runs in which they failed. */
   readonly withoutRestarts?: boolean;
-  /** No sidecar shuts down. Regression seeds need this to repeat the runs in which they failed. */
+  /** No sidecar shuts down, for the same reason. */
   readonly withoutChurn?: boolean;
   /** Called before each fault. */
   readonly meddle?: ((world: SharedWorld) => void) | undefined;
@@ -34,6 +34,17 @@ export function drain(world: SharedWorld): void {
   for (const at of world.sidecars.keys())
     for (let call = 0; call < 150; call++) world.call(at, { user: 'ann' });
   world.run(300);
+}
+
+/** Sometimes restarts a sidecar, and disconnects it at some point of its first exchange with the owner. */
+export function interruptRestart(world: SharedWorld): void {
+  const { between } = world.choices;
+  if (between(0, 2) > 0) return;
+  const at = between(0, world.sidecars.length - 1);
+  world.heal(at);
+  world.restart(at);
+  world.run(between(0, 150));
+  world.cutOff(at);
 }
 
 /** Runs a rate or budget under random faults, then clears all faults. `story` lists the faults. */

@@ -81,8 +81,6 @@ export type DecidedCall = {
   readonly reason: string;
   readonly denial?: Denial | undefined;
   readonly hasAsked: boolean;
-  /** The sidecar has restarted and connected, but the owner has not applied a report of the new process yet. */
-  readonly isUnreportedRestart?: boolean;
 };
 
 const PRIORITY_RULES = (Object.keys(WEIGHTS) as Priority[]).map((priority) => ({
@@ -123,7 +121,6 @@ export class SharedWorld {
   readonly #saved = new Map<string, UsageRecord>();
   /** Processes that are not known to be dead, and where they run. */
   readonly #register = new Map<string, number>();
-  readonly #unreportedRestarts = new Set<string>();
   /** The last reports that replicas keep, by process. */
   readonly #lastReports = new Map<string, SidecarReport>();
   /** The arrival time of the last message in each direction of each link. */
@@ -215,7 +212,6 @@ export class SharedWorld {
         reason,
         denial,
         hasAsked,
-        ...(this.#unreportedRestarts.has(sidecar.instance) && { isUnreportedRestart: true }),
       });
       this.#transcript?.add(this.nowMs, `sidecar ${at} ${denial ? 'denies' : 'allows'}`, {
         user,
@@ -277,8 +273,10 @@ export class SharedWorld {
 
   /** Kills the sidecar and restarts it from its persisted state. */
   restart(at: number): void {
+    const dead = this.#sidecar(at);
     this.kill(at);
-    this.start(at, this.#sidecar(at).kept);
+    this.start(at, dead.kept);
+    this.auditor.restarted(dead, this.#sidecar(at));
   }
 
   /**
@@ -307,8 +305,6 @@ export class SharedWorld {
   /** Starts a new sidecar process. Once it reports, the owner knows that all earlier ones are dead. */
   start(at: number, saved: SavedShares | undefined): void {
     const instance = `${this.#processes++}`;
-    if (saved !== undefined && this.#rule.shape.calendar === undefined)
-      this.auditor.except('a sidecar restarted');
     const clockRate = 1 + this.choices.between(-800, 800) / 1e6;
     const priority = this.#priorityOf?.(at) ?? 'Normal';
     const sidecar: SimulatedSidecar = new SimulatedSidecar({
@@ -329,7 +325,6 @@ export class SharedWorld {
         this.#send(at, 'up', () =>
           this.inbox.add(instance, report, () => {
             if (this.#register.has(instance)) owner?.applyReport(instance, report, this.nowMs);
-            if (report.epoch > 0) this.#unreportedRestarts.delete(instance);
             this.auditor.afterOwner(this.#owner, this.nowMs);
             this.#serveAt(this.nowMs);
           }),
@@ -447,10 +442,7 @@ export class SharedWorld {
       return;
     }
     for (const [instance, place] of this.#register)
-      if (place === at && instance !== sidecar.instance) {
-        this.#bury(instance);
-        this.#unreportedRestarts.add(sidecar.instance);
-      }
+      if (place === at && instance !== sidecar.instance) this.#bury(instance, 'process', sidecar.instance);
     this.#register.set(sidecar.instance, at);
     sidecar.connect();
   }
@@ -473,9 +465,9 @@ export class SharedWorld {
     this.#bury(instance, 'permanent');
   }
 
-  #bury(instance: string, death?: SidecarDeath): void {
+  #bury(instance: string, death: SidecarDeath, successor?: string): void {
     this.#register.delete(instance);
-    this.#owner?.removeSidecar(instance, this.nowMs, death);
+    this.#owner?.removeSidecar(instance, this.nowMs, death, successor);
     this.#serveAt(this.nowMs);
   }
 

@@ -40,7 +40,7 @@ function forRandomTunings(check: (seed: number, tuning: WorldOptions['tuning']) 
 describe('with random tuning parameters and faults', () => {
   it.each(Object.entries(FAULTY_LIMITS))('%s is not exceeded', (_, limit) => {
     forRandomTunings((seed, tuning) => {
-      const { world, rule, story } = runFaultyWorld(limit, seed, { tuning, withoutRestarts: seed % 2 === 0 });
+      const { world, rule, story } = runFaultyWorld(limit, seed, { tuning });
       expect(allowedOf(world.calls).length).toBeGreaterThan(0);
       expect(excessOf(rule, world.calls), story.join('\n')).toBe(0);
     });

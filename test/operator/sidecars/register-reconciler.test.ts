@@ -14,6 +14,7 @@ import {
   MAX_READ_ENTRIES,
   RegisterReconciler,
 } from '../../../operator/sidecars/register-reconciler.ts';
+import type { SidecarIdentity } from '../../../operator/sidecars/sidecar-hello.ts';
 import { SidecarRegister } from '../../../operator/sidecars/sidecar-register.ts';
 import { deleteUnchanged, type Store } from '../../../operator/store/store.ts';
 import { SILENT } from '../../silent-log.ts';
@@ -66,6 +67,10 @@ async function join(replica: string, through = store) {
     register.remove(instance);
     reconciler.ended(instance);
   };
+  const markReplaced = (instance: string, successor: SidecarIdentity): void => {
+    register.markSuccessor(successor);
+    markDead(instance);
+  };
   const mirror = new RegisterMirror(store);
   const warnings: string[] = [];
   const reconciler: RegisterReconciler = new RegisterReconciler({
@@ -75,7 +80,7 @@ async function join(replica: string, through = store) {
     log: { ...SILENT, warn: (message) => warnings.push(message) },
     register,
     isMember,
-    markDead,
+    markReplaced,
     isReportKept: (instance) => kept.has(instance),
   });
   onTestFinished(() => register.close());
@@ -233,6 +238,31 @@ describe('a sidecar that has exited', () => {
     const { register, expected } = await join('a');
     register.add(sidecarOf('next', 'pod', 'here'));
     expect(await expected()).not.toContain('far');
+  });
+
+  it('has a replacement that is awaited before it is saved, even if it has disconnected again', async () => {
+    await list('gone', FAR);
+    const { register, expected } = await join('a');
+    await register.close();
+    register.add(sidecarOf('next', 'pod', 'here'));
+    expect(await expected()).toEqual(['next']);
+    register.left('next');
+    expect(await expected()).toEqual(['next']);
+  });
+
+  it('is not forgotten by a replica if its replacement connected only briefly, and to another one', async () => {
+    members.add('b');
+    await list('b', { ...FAR, lastSeenAtMs: clock.wallMs() });
+    const { register, reconciler, markDead } = await join('a');
+    register.add(sidecarOf('next', 'pod', 'here'));
+    await reconciler.expected();
+    register.left('next');
+    await savedBy('a');
+    await reconciler.reconcile();
+    expect(await forgotten()).toEqual([]);
+    markDead('next');
+    await reconciler.reconcile();
+    expect(await forgotten()).toContain('far');
   });
 
   it('is not forgotten by a replica until its replacement connects to that replica', async () => {
