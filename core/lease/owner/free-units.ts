@@ -67,7 +67,7 @@ export class FreeUnits {
    * For a rate, the arguments of the last `update` call and the limit at that time. Only `update` changes this field.
    */
   last: { readonly elsewhere: ExternalUnits; readonly limit: SharedLimit; readonly atMs: number };
-  /** Units that are charged but do not count as used: `refilled` and `missingUncharged`. Only `update` changes it. */
+  /** Units that are charged but may never be spent: `refilled` and `missingUncharged`. Only `update` changes it. */
   aside = 0;
   readonly #tables: DeciderTables;
   readonly #limitShares: Pick<LimitShares, 'rule' | 'limitOf'>;
@@ -169,9 +169,10 @@ export class FreeUnits {
    */
   update(elsewhere: ExternalUnits, returned: number, nowMs: number): void {
     const { buckets, statuses, touch } = this.#tables;
+    const isUnchargedReleased = this.last.elsewhere.missingUncharged > 0 && elsewhere.missingUncharged === 0;
     if (!this.limit.isBudget) this.#updateRate(elsewhere, returned, nowMs);
     else if (returned > 0) returnLeased(buckets, this.row, returned);
-    if (returned > 0) touch(this.row);
+    if (returned > 0 || isUnchargedReleased) touch(this.row);
     statuses.setElsewhere(this.row, elsewhere.leased + this.aside);
   }
 
@@ -223,7 +224,9 @@ export class FreeUnits {
     this.aside = refilled + uncharged;
     if (this.aside + missingHeld === 0) return;
     this.#tables.buckets.chargeMore(this.row, refilled);
-    const savedAsUnused = Math.min(this.aside, this.#highestSavedLevel(this.level + uncharged) - this.level);
+    // `uncharged` is saved as used, because the next owner takes any saved usage as payment for the shares of missing
+    // sidecars. See test/models/inherit.pml.
+    const savedAsUnused = Math.min(refilled, this.#highestSavedLevel(this.level) - this.level);
     this.#limitBucket(leased + oldLeases.burst + refilled + missingHeld, savedAsUnused);
   }
 

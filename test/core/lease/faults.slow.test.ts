@@ -12,7 +12,8 @@ const RATE = createRate(600, MINUTE_MS, { failureMode: 'Closed', maxWaitMs: 500 
 
 /**
  * Seeds that once exceeded a limit: a new owner miscounted the shares of the previous one, or fractions of units. With
- * 1054, an owner freed a dead process's allowance before its successor had reported.
+ * 1054, an owner freed a dead process's allowance before its successor had reported. With 62, it saved the share of a
+ * missing sidecar as unused.
  */
 const REGRESSION_SEEDS: [number][] = [[62], [314], [366], [815], [895], [1_054], [2_035]];
 
@@ -228,6 +229,46 @@ it.each([
   for (const at of [0, 1]) burst(world, at, 600, 600);
   expect(world.auditor.exception).toBeUndefined();
   expect(excessOf(RATE, world.calls)).toBe(0);
+});
+
+describe("a missing sidecar's share of a slow rate", () => {
+  const rule = createRate(600, 60 * MINUTE_MS, { failureMode: 'Closed' });
+
+  /** Ends the owner while sidecar 1 is disconnected, and waits until the saved usage no longer reflects the shares. */
+  function interrupt(world: SharedWorld): void {
+    world.cutOff(1);
+    world.killOwner();
+    world.run(20 * MINUTE_MS);
+  }
+
+  it('stays charged when the owner changes twice', () => {
+    const world = new SharedWorld({ seed: 1, rule, sidecars: 2 });
+    for (const at of [0, 1, 0, 1]) burst(world, at, 1, 1_000);
+    burst(world, 1, 20, 30_000);
+    interrupt(world);
+    for (let owner = 0; owner < 2; owner++) {
+      world.startOwner();
+      world.run(15_000);
+      for (const at of [0, 1]) burst(world, at, 600, 3_000);
+      world.stopOwner();
+    }
+    expect(allowedOf(world.calls).length).toBeGreaterThan(500);
+    expect(excessOf(rule, world.calls)).toBe(0);
+  });
+
+  it('is removed from the saved usage once the sidecar reports that it has none', () => {
+    const world = new SharedWorld({ seed: 1, rule, sidecars: 2 });
+    world.run(15_000);
+    interrupt(world);
+    world.startOwner();
+    burst(world, 0, 1, 15_000);
+    const [before] = world.saved;
+    // A further lease would cause a write anyway.
+    world.cutOff(0);
+    world.heal(1);
+    world.run(5_000);
+    expect(world.saved[0]?.used).toBeLessThan((before?.used ?? 0) - 100);
+  });
 });
 
 // test/models/share.pml does not model this case: it assumes that a share never exceeds what the allowance can
