@@ -9,9 +9,10 @@ import {
   SITUATIONS,
   type Situation,
 } from '../decide/budget-run.ts';
+import { readSeeds } from '../seeds.ts';
 import { WORKLOADS, type Workload } from '../workloads.ts';
 
-const SEEDS = Number(process.env.SEEDS ?? 8);
+const SEEDS = readSeeds(8);
 const BUDGETS = [20, 100, 500, 2_000];
 const STREAMS = [8, 128];
 const WORKLOAD_NAMES = Object.keys(WORKLOADS) as Workload[];
@@ -40,7 +41,7 @@ function meanOf(values: readonly number[]): number {
 }
 
 function endsOf(options: Omit<BudgetRunOptions, 'seed'>): readonly BudgetEnd[] {
-  return Array.from({ length: SEEDS }, (_, seed) => runBudget({ ...options, seed: seed + 1 }));
+  return SEEDS.map((seed) => runBudget({ ...options, seed }));
 }
 
 /** `5 % / mean / 95 %` of all seeds. */
@@ -57,7 +58,7 @@ function row(...cells: readonly (string | number)[]): void {
 }
 
 let isKept = true;
-console.log(`mean calls beyond the budget, 5 % / mean / 95 % of ${SEEDS} seeds; below 0: left`);
+console.log(`mean calls beyond the budget, 5 % / mean / 95 % of ${SEEDS.length} seeds; below 0: left`);
 for (const law of ['Learned', 'Strict'] as const) {
   console.log(`\nreserve: ${law}`);
   row('', 'budget in mean calls', ...STREAMS.map((streams) => `${streams} streams`), 'answers cut');

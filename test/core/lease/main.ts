@@ -5,6 +5,7 @@
 
 import { writeFileSync } from 'node:fs';
 import { tableLines } from '../../../cli/terminal/table.ts';
+import { readSeeds } from '../seeds.ts';
 import {
   DAY_MS,
   dollars,
@@ -20,7 +21,7 @@ import {
 import { brokenPromisesOf, measureOverload, OVERLOADED_LIMITS } from './overload.ts';
 import { type Curve, drawOverloadPlot } from './overload-plot.ts';
 
-const SEEDS = Array.from({ length: Number(process.env.SEEDS ?? 1) }, (_, at) => at + 1);
+const SEEDS = readSeeds(1);
 
 /** The mean of each figure over all seeds, and the maximum overshoot. */
 function meanOf<Figures extends Record<string, number> & { over: number }>(
@@ -29,7 +30,10 @@ function meanOf<Figures extends Record<string, number> & { over: number }>(
 ): Figures {
   const runs = SEEDS.map(measure);
   const over = Math.max(...runs.map((run) => run.over));
-  if (over > mostOver) process.exitCode = 1;
+  if (!(over <= mostOver)) {
+    console.error(`FAILED  a limit was exceeded by ${over} units, and may be by ${mostOver}`);
+    process.exitCode = 1;
+  }
   const mean = (field: string): number => runs.reduce((sum, run) => sum + (run[field] ?? 0), 0) / runs.length;
   return {
     ...Object.fromEntries(Object.keys(runs[0] ?? {}).map((field) => [field, mean(field)])),
@@ -180,5 +184,9 @@ const TABLES = {
   overload: printOverload,
 };
 
-if (process.argv[2] === 'list') console.log(Object.keys(TABLES).join('\n'));
-for (const [name, print] of Object.entries(TABLES)) if ((process.argv[2] ?? name) === name) print();
+const wanted = process.argv[2];
+const chosen = Object.entries(TABLES).filter(([name]) => (wanted ?? name) === name);
+if (wanted === 'list') console.log(Object.keys(TABLES).join('\n'));
+else if (chosen.length === 0)
+  throw new Error(`table "${wanted}" not found: must be one of ${Object.keys(TABLES).join(', ')}`);
+for (const [, print] of chosen) print();
