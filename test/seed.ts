@@ -1,5 +1,5 @@
 // The seed for all property tests. It is fixed, so that a failure points to a code change rather than chance. `make
-// explore` uses other seeds, and `make fuzz` runs more cases.
+// fuzz` uses other seeds, and runs more cases.
 
 import fc from 'fast-check';
 

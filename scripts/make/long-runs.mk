@@ -7,7 +7,7 @@ explore: build etcd kube-programs ## run the property tests with different seeds
 	@seed=$${SEED:-$$(date +%s)}; echo "SEED=$$seed"; SEED=$$seed vitest run $$(grep -rl fast-check test --include='*.test.ts')
 
 .PHONY: fuzz
-fuzz: build ## fuzz the parsers and the request path for ten minutes per file; options: MINUTES=1, SEED=7, ONLY='mcp gemini'
+fuzz: build $(if $(ONLY),,etcd kube-programs) ## run the random tests with a new seed, and fuzz the parsers and the request path for ten minutes per file; options: MINUTES=1, SEED=7, ONLY='core/ mcp'
 	@$(NODE) test/fuzz/main.ts
 
 .PHONY: verify
@@ -16,21 +16,21 @@ verify: node_modules/.installed ## model-check the protocol between sidecars and
 
 .PHONY: sim
 sim: build ## simulate how sidecars share limits, and print the results; SEEDS=3 sets the number of runs
-	@$(NODE) test/core/lease/main.ts list | xargs -n 1 -P 0 $(NODE) test/core/lease/main.ts
+	@tables=$$($(NODE) test/core/lease/main.ts list) && echo "$$tables" | xargs -n 1 -P 0 $(NODE) test/core/lease/main.ts
 
 .PHONY: sim-budgets
 sim-budgets: build ## simulate how accurately a budget is enforced when many streams share it; SEEDS=200 sets the number of runs
 	@$(NODE) test/core/budgets/main.ts
 
 .PHONY: sim-adaptive
-sim-adaptive: build ## simulate adaptive limits against degraded targets; SEEDS=30 sets the number of runs
+sim-adaptive: build ## simulate adaptive limits against degraded targets, and check the manual's figures; SEEDS=3 sets the number of runs
 	@$(NODE) test/core/adaptive/main.ts
 
 ##@ Long runs: real processes and agents
 
 .PHONY: storms
 storms: build .venv/.installed ## abort 10,000 calls in each protocol, and check for leaks
-	ABORTS=10000 vitest run abort-storm $$(grep -rl '/storm.ts' test --include='*.test.ts')
+	tests=$$($(NODE) test/storms/main.ts) && ABORTS=10000 vitest run $$tests
 
 # Each file starts a whole cluster under load, so they run one at a time.
 .PHONY: faults

@@ -56,7 +56,7 @@ function excessOf(
   return excess;
 }
 
-/** Four seeds that `make explore` varies, and three regression seeds. */
+/** Four seeds that `make fuzz` varies, and three regression seeds. */
 const seeds = [...fc.sample(fc.integer({ min: 100, max: 1e6 }), 4), 15, 21, 27];
 
 describe('a shared rate enforced through reserve requests', () => {

@@ -25,7 +25,7 @@ function varied<Values extends object>(values: Values, choices: Choices): Values
   return Object.fromEntries(entries);
 }
 
-/** Runs `check` with a few seeds, each with random tuning. `make explore` tries others. */
+/** Runs `check` with a few seeds, each with random tuning. `make fuzz` tries others. */
 function forRandomTunings(check: (seed: number, tuning: WorldOptions['tuning']) => void): void {
   const property = fc.property(fc.noShrink(fc.nat()), (seed) => {
     const choices = createChoices(seed + 1);
