@@ -319,7 +319,7 @@ describe('an API key stored in the sidecar', () => {
         'jsonpath={.status.podIP}',
       );
       await flyball.follow('docs/kubernetes/security.md#restrict-egress', { PROVIDER_CIDR: `${address}/32` });
-      await flyball.cluster.enforceNetworkPolicies();
+      flyball.cluster.enforceNetworkPolicies();
       await expect.poll(other, PATIENCE).toBe('closed');
       expect(await call(pod, 'openai')).toBe('served');
       // The policy applies to the whole pod, so the call fails only because this container lacks the key.

@@ -18,7 +18,7 @@ let agents: AgentsUnderLimit;
 
 beforeAll(async () => {
   flyball = await Installation.create('flyball-maintain');
-  await flyball.cluster.enforceNetworkPolicies();
+  flyball.cluster.enforceNetworkPolicies();
   await flyball.install('networkPolicy.enabled=true', 'backup.keep=2');
   await flyball.kubectl('label', 'namespace', 'flyball', 'pod-security.kubernetes.io/enforce=restricted');
   await flyball.startAgents();

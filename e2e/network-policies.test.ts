@@ -12,7 +12,7 @@ let flyball: Installation;
 
 beforeAll(async () => {
   flyball = await Installation.create('flyball-denied');
-  await flyball.cluster.enforceNetworkPolicies();
+  flyball.cluster.enforceNetworkPolicies();
   await flyball.apply('denied.yaml');
   await flyball.install('networkPolicy.enabled=true', 'etcd.replicas=3', 'webhook.failurePolicy=Fail');
 }, 600_000);

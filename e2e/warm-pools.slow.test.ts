@@ -15,7 +15,7 @@ beforeAll(async () => {
   // With this flag the controller updates a pod a second after its claim is ready, so first calls always come earlier.
   await installAgentSandbox(flyball.cluster, ['--sandbox-write-behind-window=1s']);
   await flyball.install();
-  await flyball.cluster.enforceNetworkPolicies();
+  flyball.cluster.enforceNetworkPolicies();
   await flyball.kubectl('create', 'namespace', 'agents');
   await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/inject=enabled');
   await flyball.follow('docs/kubernetes/platforms.md#warm-pools', {

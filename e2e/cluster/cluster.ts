@@ -13,8 +13,8 @@ export interface Cluster {
   onNode(command: string): Promise<string>;
   /** Loads an image archive onto every node. */
   load(archive: string): Promise<void>;
-  /** Enforces NetworkPolicies until the cluster stops. They may take a second to apply to a new pod. */
-  enforceNetworkPolicies(): Promise<void>;
+  /** Enforces NetworkPolicies until the cluster stops. They apply shortly after a pod's address is known. */
+  enforceNetworkPolicies(): void;
   /** Deletes the cluster with everything in it. */
   stop(): Promise<void>;
   /** Shell commands that a developer can use to access the cluster with kubectl or helm, and to delete it. */

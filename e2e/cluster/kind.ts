@@ -59,7 +59,7 @@ export async function createKindCluster(name: string, given: NodeJS.ProcessEnv):
     onNode: (script) => run(engine, ['exec', node, 'sh', '-c', script]),
     load: (archive) => kind(['load', 'image-archive', archive]),
     // kind's network plugin always enforces NetworkPolicies.
-    enforceNetworkPolicies: async () => undefined,
+    enforceNetworkPolicies: () => undefined,
     command,
     end: `${command} KIND_EXPERIMENTAL_PROVIDER=${engine} kind delete cluster --name ${name}`,
     stop,

@@ -41,7 +41,7 @@ const pod = z.object({
   spec: z.object({ containers: z.array(z.object({ ports: z.array(containerPort).default([]) })) }),
   status: z.object({ phase: z.string(), podIP: z.string().default('') }),
 });
-const resources = z.object({ items: z.array(z.discriminatedUnion('kind', [policy, namespace, pod])) });
+const resources = z.array(z.discriminatedUnion('kind', [policy, namespace, pod]));
 
 type Labels = z.infer<typeof labels>;
 type Peers = NonNullable<z.infer<typeof peers>>;
@@ -50,15 +50,15 @@ type Pod = z.infer<typeof pod>;
 type Item = Policy | Pod | z.infer<typeof namespace>;
 
 /**
- * Converts the output of `kubectl get networkpolicies,namespaces,pods -A -o json` to input for `nft -f` on the single
- * node, replacing earlier rules.
+ * Converts all NetworkPolicies, namespaces and pods of a cluster to input for `nft -f` on its single node, replacing
+ * earlier rules.
  *
  * A pod is unrestricted until it is listed, but every packet is checked, so its forbidden connections break then.
  * Traffic from the node to pods is allowed, because probes need it. Traffic from the node through a Service is the API
  * server calling a webhook. In most clusters that comes from another machine, so it is treated as external.
  */
-export function toNetworkRules(printed: string): string {
-  const { items } = resources.parse(JSON.parse(printed));
+export function toNetworkRules(listed: readonly unknown[]): string {
+  const items = resources.parse(listed);
   const known = items.filter((item) => item.kind === 'Pod').filter(hasAddress);
   const governed = items
     .filter((item) => item.kind === 'NetworkPolicy')

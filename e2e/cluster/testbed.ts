@@ -3,10 +3,9 @@
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { writeImage } from '../../scripts/image/oci-image.ts';
 import type { Cluster } from './cluster.ts';
-import { toNetworkRules } from './network-rules.ts';
+import { NetworkEnforcer } from './network-enforcer.ts';
 import { runProgram } from './program.ts';
 
 const SCRIPTS = join(import.meta.dirname, 'testbed');
@@ -24,30 +23,20 @@ export async function createTestbedCluster(name: string, given: NodeJS.ProcessEn
   await loadPauseImage(load);
   await run('enter', ['kubectl', 'apply', '-f', '-'], await makeVolumes(run));
 
-  const renewNetworkRules = async (): Promise<void> => {
-    const kinds = 'networkpolicies,namespaces,pods';
-    const printed = await run('enter', ['kubectl', 'get', kinds, '-A', '-o', 'json']);
-    await run('enter', ['nft', '-f', '-'], toNetworkRules(printed));
-  };
-  let isStopping = false;
-  let enforcing: Promise<void> | undefined;
+  let enforcer: NetworkEnforcer | undefined;
 
   return {
     run: (program, args, input) => run('enter', [program, ...args], input),
     onNode: (command) => run('enter', ['--node', '1', 'sh', '-c', command]),
     load,
-    enforceNetworkPolicies: async () => {
-      await renewNetworkRules();
-      enforcing = (async () => {
-        for (; !isStopping; await pause(1_000)) await renewNetworkRules();
-      })();
+    enforceNetworkPolicies: () => {
+      enforcer ??= new NetworkEnforcer(join(SCRIPTS, 'enter'), env);
     },
     command: `KUBE_NETNS=${name} ${join(SCRIPTS, 'enter')}`,
     end: `KUBE_NETNS=${name} ${join(SCRIPTS, 'down')}`,
     stop: async () => {
-      isStopping = true;
       try {
-        await enforcing;
+        await enforcer?.stop();
       } finally {
         await deleteTestbedCluster(name, given);
       }

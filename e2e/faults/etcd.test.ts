@@ -92,7 +92,7 @@ describe('a three-member etcd cluster', { timeout: 900_000 }, () => {
   let spenders: Spenders;
 
   beforeAll(async () => {
-    await flyball.cluster.enforceNetworkPolicies();
+    flyball.cluster.enforceNetworkPolicies();
     await helm('install', 'flyball', CHART, '--set', 'etcd.replicas=3,networkPolicy.enabled=true', ...WAIT);
     await flyball.startAgents();
     await applyPolicy('first');
