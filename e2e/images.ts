@@ -6,21 +6,25 @@ import { cpSync, globSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { bundleSingleFile } from '../scripts/bundle/single-file.ts';
-import { APP_START, createAppLayer } from '../scripts/image/app-layer.ts';
+import { APP_START } from '../scripts/image/app-layer.ts';
 import { createNodeLayer, NODE_PROGRAM } from '../scripts/image/node-layer.ts';
 import { writeImage } from '../scripts/image/oci-image.ts';
 import { ETCD_REPOSITORY, ETCD_VERSION, IMAGE } from '../scripts/release/version.ts';
 
 const ROOT = new URL('../', import.meta.url).pathname;
 
-/** The name under which the charts in `fixtures/` run the current build. */
-const FIXTURE_IMAGE = 'flyball.dev/flyball:0.1.0';
-
 /** The etcd of the current chart. */
 const ETCD_IMAGE = `${ETCD_REPOSITORY}:v${ETCD_VERSION}`;
 
-/** The etcds of the earlier charts. */
-const EARLIER_ETCD_IMAGES = ['flyball.dev/etcd:3.6.8', 'flyball.dev/etcd:3.6.18'];
+/** The names that earlier charts and those in `fixtures/` use, each with the current image that stands in for it. */
+export const IMAGE_ALIASES: Readonly<Record<string, string>> = {
+  'flyball.dev/flyball:0.1.0': IMAGE,
+  'flyball.dev/etcd:3.6.8': ETCD_IMAGE,
+  'flyball.dev/etcd:3.6.18': ETCD_IMAGE,
+};
+
+/** The files of `make build` that Flyball's image needs. The demo and the release tests run the real image. */
+const APP_FILES = ['package.json', 'dist/bundle', 'dist/dashboard'];
 
 /** Program source files, keyed by image name. */
 export type Programs = Readonly<Record<string, string>>;
@@ -66,10 +70,9 @@ function createImageFolder(): string {
 }
 
 async function writeUsualImages(folder: string): Promise<void> {
-  await createAppLayer(join(folder, 'app'));
-  for (const name of [IMAGE, FIXTURE_IMAGE])
-    await writeArchive(folder, name, ['node', 'app'], APP_START.command);
-  for (const name of [ETCD_IMAGE, ...EARLIER_ETCD_IMAGES]) await writeEtcdStandIn(folder, name);
+  for (const path of APP_FILES) cpSync(join(ROOT, path), join(folder, 'app/app', path), { recursive: true });
+  await writeArchive(folder, IMAGE, ['node', 'app'], APP_START.command);
+  await writeEtcdStandIn(folder);
   await writeProgramImages(folder, PROGRAMS);
 }
 
@@ -77,12 +80,12 @@ async function writeUsualImages(folder: string): Promise<void> {
  * Writes a stand-in for etcd's official image to `folder`, because the testbed cannot pull, and resolves to its archive.
  * It follows etcd's Dockerfile: the user is root, there is no entry point, and root owns /var/lib/etcd.
  */
-export async function writeEtcdStandIn(folder: string, name = ETCD_IMAGE): Promise<string> {
-  const [layer, archive] = [join(folder, 'etcd'), toArchivePath(folder, name)];
+export async function writeEtcdStandIn(folder: string): Promise<string> {
+  const [layer, archive] = [join(folder, 'etcd'), toArchivePath(folder, ETCD_IMAGE)];
   mkdirSync(join(layer, 'var/lib/etcd'), { recursive: true });
   const etcd = execFileSync(join(ROOT, 'scripts/etcd'), { encoding: 'utf8' }).trim();
   cpSync(etcd, join(layer, 'usr/local/bin/etcd'), { dereference: true });
-  await writeImage({ name, layers: [layer], user: '0:0', command: [] }, archive);
+  await writeImage({ name: ETCD_IMAGE, layers: [layer], user: '0:0', command: [] }, archive);
   return archive;
 }
 

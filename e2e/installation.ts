@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { MeterReport } from '../examples/provider/meter.ts';
 import type { Cluster } from './cluster/cluster.ts';
 import { startCluster } from './cluster/start-cluster.ts';
-import { buildImages, type Programs } from './images.ts';
+import { buildImages, IMAGE_ALIASES, type Programs } from './images.ts';
 import { type Placeholders, type Section, scriptOf } from './manual.ts';
 
 const ROOT = new URL('../', import.meta.url).pathname;
@@ -28,6 +28,8 @@ export class Installation {
     const installation = new Installation(cluster);
     try {
       await buildImages((archive) => cluster.load(archive), programs);
+      for (const [alias, image] of Object.entries(IMAGE_ALIASES))
+        await cluster.onNode(`ctr --namespace k8s.io images tag ${image} ${alias}`);
       await installation.apply('provider.yaml');
     } catch (error) {
       await cluster.stop();
@@ -68,6 +70,13 @@ export class Installation {
     await this.kubectl('label', 'namespace', 'agents', 'flyball.dev/inject=enabled');
     await this.apply('agents.yaml');
     await this.kubectl('rollout', 'status', 'deployment/code-review', '-n', 'agents', '--timeout=2m');
+  }
+
+  /** The newest pod in the namespace `agents`, as `pod/NAME`. Those that it replaced may still be terminating. */
+  async findNewestAgent(): Promise<string> {
+    const byAge = '--sort-by=.metadata.creationTimestamp';
+    const names = await this.kubectl('get', 'pods', '-n', 'agents', byAge, '-o', 'name');
+    return names.trim().split('\n').at(-1) ?? '';
   }
 
   /** Waits for a policy condition, given as `TYPE=STATUS`. Rejects after one minute. */

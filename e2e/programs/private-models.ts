@@ -1,4 +1,4 @@
-// Both ends of e2e/keys.test.ts in one image, since each image takes seconds to build.
+// Both ends of e2e/keys.slow.test.ts in one image, since each image takes seconds to build.
 //   serve KEY...    a provider on port 443, with the certificate in /tls, that accepts these keys alone
 //   call PROVIDER   one call of its official SDK, set up by the environment; with a URL behind it, to that address
 //   idle

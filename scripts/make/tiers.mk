@@ -32,8 +32,8 @@ test-slower: build system-programs model-servers
 
 # These need root on Debian, Go and micromamba: see CONTRIBUTING.md#clusters.
 .PHONY: test-cluster
-test-cluster: build etcd testbed ## run the tests on a real Kubernetes cluster, without upgrades and faults; ONLY=keys selects files
-	vitest run --config e2e/vitest.config.ts --exclude '**/*.slow.test.ts' $(ONLY)
+test-cluster: build etcd testbed ## run the demo and one test of each feature on real Kubernetes clusters, one at a time; ONLY=demo selects files
+	vitest run --config e2e/vitest.config.ts --exclude '**/*.slow.test.ts' --maxWorkers=1 $(ONLY)
 
 .PHONY: stress
 stress: build ## repeat the test files changed since BASE=main, or ONLY=PATH, TIMES=20 times beside two busy processes

@@ -1,11 +1,13 @@
 // Tests private CAs, provider keys stored only in the sidecar, prices and the decision log, in a namespace that
-// enforces injection. Each test builds on the previous ones. The "protocols in pods" tests share only the cluster.
+// enforces injection. Each test builds on the previous ones. The "protocols in pods" tests, and the last one,
+// share only the cluster.
 
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { Doctor } from './doctor.ts';
 import { Installation } from './installation.ts';
 
 const PATIENCE = { timeout: 120_000, interval: 500 };
@@ -358,3 +360,22 @@ describe('other sidecar settings', () => {
     STEP_MS,
   );
 });
+
+it("a pod that cannot reach the control plane gets an event naming the missing rule, and the doctor's fix adds it", async () => {
+  flyball.cluster.enforceNetworkPolicies();
+  await flyball.apply('hidden.yaml');
+  const events = [
+    'get',
+    'events',
+    '-n',
+    'claw',
+    '--field-selector=reason=ControlPlaneHidden',
+    '-o',
+    'jsonpath={.items[*].message}',
+  ];
+  await expect
+    .poll(() => flyball.kubectl(...events), { timeout: 120_000, interval: 1_000 })
+    .toMatch(/NetworkPolicy claw blocks egress .* kubectl apply -f -/);
+  await new Doctor(flyball.cluster).fix('control-plane-hidden');
+  await flyball.kubectl('wait', '--for=condition=Ready', 'pod/claw', '-n', 'claw', '--timeout=120s');
+}, 300_000);

@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, describe } from 'vitest';
 import { describeBypasses } from './default-chart/bypasses.ts';
+import { describeFirstPolicy } from './default-chart/first-policy.ts';
 import { describeOpenJobs } from './default-chart/open-jobs.ts';
 import { describeQuotas } from './default-chart/quotas.ts';
 import { Installation } from './installation.ts';
@@ -16,6 +17,8 @@ beforeAll(async () => {
 afterAll(() => flyball?.cluster.stop(), 120_000);
 
 describe('quotas', () => describeQuotas(() => flyball));
+
+describe('a cluster user', () => describeFirstPolicy(() => flyball));
 
 describe('a background response', { timeout: 600_000 }, () => describeOpenJobs(() => flyball));
 
