@@ -22,7 +22,7 @@ export class AgentsUnderLimit {
     this.#flyball = flyball;
   }
 
-  /** Measures the calls made while `happening` runs. */
+  /** Measures the calls made while `happening` runs. Rejects if there were none. */
   async during(happening: () => Promise<unknown>): Promise<Seen> {
     const fromMs = await this.#newestMs();
     await happening();
@@ -47,8 +47,10 @@ export class AgentsUnderLimit {
   }
 
   async #seenSince(fromMs: number): Promise<Seen> {
-    const calls = (await this.#arrived()).filter(({ arrivedMs }) => arrivedMs > fromMs);
-    const givenBack = (((calls.at(-1)?.arrivedMs ?? fromMs) - fromMs) * ALLOWED.perSecond) / 1_000;
+    const calls = await this.#arrivedSince(fromMs);
+    const last = calls.at(-1);
+    if (last === undefined) throw new Error('no call reached the provider, so nothing was measured');
+    const givenBack = ((last.arrivedMs - fromMs) * ALLOWED.perSecond) / 1_000;
     return {
       over: excessOf(calls, ALLOWED),
       usedPercent: Math.round((100 * calls.length) / Math.max(1, givenBack)),
@@ -60,13 +62,18 @@ export class AgentsUnderLimit {
     const endMs = performance.now() + withinMs;
     while (performance.now() < endMs) {
       const beforeMs = performance.now();
-      const arrived = (await this.#arrived()).length;
+      const fromMs = await this.#newestMs();
       await pause(3_000);
-      const more = (await this.#arrived()).length - arrived;
+      const more = (await this.#arrivedSince(fromMs)).length;
       const seconds = (performance.now() - beforeMs) / 1_000;
       if (more >= 0.7 * ALLOWED.perSecond * seconds) return;
     }
     throw new Error(`after ${withinMs} ms the limit is still not used`);
+  }
+
+  /** Selects by time, because the meter drops its oldest arrivals. */
+  async #arrivedSince(fromMs: number): Promise<readonly Arrived[]> {
+    return (await this.#arrived()).filter(({ arrivedMs }) => arrivedMs > fromMs);
   }
 
   async #arrived(): Promise<readonly Arrived[]> {
