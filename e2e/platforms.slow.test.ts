@@ -20,7 +20,7 @@ let flyball: Installation;
 beforeAll(async () => {
   flyball = await Installation.create('flyball-platforms', {}, { ...process.env, KUBE_APISERVER_ARGS });
   await flyball.apply('openshift.yaml');
-}, 600_000);
+});
 
 afterAll(() => flyball?.cluster.stop());
 

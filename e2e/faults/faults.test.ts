@@ -22,7 +22,7 @@ beforeAll(async () => {
   await spenders.scale(1);
   agents = new AgentsUnderLimit(flyball);
   await agents.recover(60_000);
-}, 600_000);
+});
 
 afterAll(() => flyball?.cluster.stop());
 
