@@ -79,6 +79,15 @@ export class Installation {
     return names.trim().split('\n').at(-1) ?? '';
   }
 
+  /** One line for each selected pod, with its uid and the restart count of each container. */
+  listRestarts(namespace: string, selector = ''): Promise<string> {
+    // The order of the results of `..restartCount` is random.
+    const counts =
+      '{.status.initContainerStatuses[*].restartCount} {.status.containerStatuses[*].restartCount}';
+    const path = `jsonpath={range .items[*]}{.metadata.uid} ${counts}{"\\n"}{end}`;
+    return this.kubectl('get', 'pods', '-n', namespace, `--selector=${selector}`, '-o', path);
+  }
+
   /** Waits for a policy condition, given as `TYPE=STATUS`. Rejects after one minute. */
   async waitFor(condition: string, policy = 'code-review'): Promise<void> {
     const name = `ratelimitpolicy.flyball.dev/${policy}`;

@@ -12,7 +12,7 @@ export default defineConfig({
     dir: import.meta.dirname,
     include: ['**/*.test.ts'],
     // Long runs: `make e2e-faults` and `make release-test`.
-    exclude: [...(hasFaults ? [] : ['faults/**', 'operating.*']), ...(hasRelease ? [] : ['release/**'])],
+    exclude: [...(hasFaults ? [] : ['faults/**']), ...(hasRelease ? [] : ['release/**'])],
     globalSetup: `${import.meta.dirname}/setup.ts`,
     // One run of kubectl takes seconds on a busy machine.
     testTimeout: 180_000,
@@ -21,7 +21,8 @@ export default defineConfig({
     env: { GOGC: '400' },
     // Each poll starts kubectl, which competes with the cluster for CPU.
     expect: { poll: { interval: 500 } },
-    // Fault tests measure pauses, so they run alone. More than two clusters would exceed the default inotify limits.
+    // Fault tests measure pauses, so they run alone. So does `make test-cluster`, whose clusters would starve
+    // each other. More than two clusters would exceed the default inotify limits.
     maxWorkers: hasFaults ? 1 : Math.min(2, availableParallelism()),
     reporters: ['verbose', new SummaryReporter()],
   },

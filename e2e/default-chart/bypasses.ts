@@ -1,6 +1,6 @@
 // An agent that bypasses its sidecar to call its provider, and two agents that only appear to.
 
-import { beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { BYPASS_CHECKS } from '../../cli/doctor/bypass-checks.ts';
 import type { Diagnosis } from '../../cli/doctor/checks.ts';
 import type { Installation } from '../installation.ts';
@@ -38,7 +38,7 @@ async function examine(): Promise<readonly string[]> {
 
 const callsOf = async (key: string): Promise<number> => (await flyball.meter()).accounts[key]?.calls ?? 0;
 
-/** Requires a cluster that does not have the namespace `agents`. */
+/** Requires a cluster that does not have the namespace `agents`, and deletes it afterwards. */
 export function describeBypasses(installation: () => Installation): void {
   beforeAll(async () => {
     flyball = installation();
@@ -53,8 +53,10 @@ export function describeBypasses(installation: () => Installation): void {
     await joinMesh();
   }, 900_000);
 
+  afterAll(() => flyball.kubectl('delete', 'namespace/agents', 'cfrlp/others'));
+
   it('the policy reports Enforced=False when an agent bypasses its sidecar to make 116 calls under a limit of 5 a minute', async () => {
-    await expect.poll(() => callsOf('key-of-code-review'), PATIENCE).toBeGreaterThanOrEqual(116);
+    await expect.poll(() => callsOf('key-of-bypasser'), PATIENCE).toBeGreaterThanOrEqual(116);
     await expect
       .poll(() => flyball.conditionOf('Enforced'), PATIENCE)
       .toMatchObject({ status: 'False', reason: 'CallsPastSidecar' });

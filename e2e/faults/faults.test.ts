@@ -3,10 +3,11 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { AgentsUnderLimit, type Seen } from '../agents-under-limit.ts';
+import { AgentsUnderLimit } from '../agents-under-limit.ts';
 import { Installation } from '../installation.ts';
 import { expectBalanced, SPENDER, Spenders } from '../spenders.ts';
 import { suspendScript } from '../suspend.ts';
+import { describeControlPlaneOutage } from './control-plane-outage.ts';
 
 let flyball: Installation;
 let agents: AgentsUnderLimit;
@@ -37,7 +38,42 @@ const freeze = (part: string, most?: number): Promise<string> =>
 /** Patterns for command lines. The brackets around the first letter keep a pattern from matching itself. */
 const OPERATOR = '[m]ain.js operator';
 const SIDECAR = '[m]ain.js serve';
+const API_SERVER = '[k]ube-apiserver --';
 const KUBELET = '[k]ubelet .*--config=';
+
+/** Fails unless every limit holds during the fault, the agents recover, and the budgets balance afterwards. */
+async function expectEnforcedDuring(fault: () => Promise<unknown>): Promise<void> {
+  const cost = await spenders.during(async () => {
+    const seen = await agents.during(async () => {
+      await fault();
+      await agents.recover(60_000);
+    });
+    expect(seen.over).toBe(0);
+    await flyball.waitFor('Enforced=True');
+  });
+  expectBalanced(cost);
+}
+
+/** Suspends the API server until both replicas are unready, and resolves once they are ready again. */
+async function suspendApiServer(): Promise<void> {
+  const operators = ['-n', 'flyball', '-l', 'app.kubernetes.io/component=operator'];
+  const addresses = await flyball.kubectl('get', 'pods', ...operators, '-o', 'jsonpath={..status.podIP}');
+  const readiness = (): Promise<string[]> =>
+    Promise.all(
+      addresses.split(' ').map((ip) => flyball.cluster.onNode(`curl -s http://${ip}:15592/readyz`)),
+    );
+  const each = (text: string): unknown[] => [expect.stringContaining(text), expect.stringContaining(text)];
+
+  await freeze(API_SERVER);
+  try {
+    await expect
+      .poll(readiness, { timeout: 330_000, interval: 5_000 })
+      .toEqual(each('no updates from the API server for several minutes'));
+  } finally {
+    await kill('CONT', API_SERVER);
+  }
+  await expect.poll(readiness, { timeout: 60_000, interval: 500 }).toEqual(each('policies are synced'));
+}
 
 type FaultCase = readonly [what: string, happening: () => Promise<unknown>];
 
@@ -49,14 +85,6 @@ describe('the limit is enforced and agents keep running when', () => {
     ['a sidecar is OOM-killed', () => kill('KILL', SIDECAR, 1)],
     ['all sidecars are killed', () => kill('KILL', SIDECAR)],
     [
-      'the API server is down for a minute',
-      async () => {
-        await freeze('[k]ube-apiserver --');
-        await pause(60_000);
-        await kill('CONT', '[k]ube-apiserver --');
-      },
-    ],
-    [
       'kubelet stops for half a minute',
       async () => {
         await freeze(KUBELET);
@@ -64,7 +92,6 @@ describe('the limit is enforced and agents keep running when', () => {
         await kill('CONT', KUBELET);
       },
     ],
-    ['the chart is upgraded', () => flyball.install('resources.requests.cpu=90m')],
     [
       'agents are redeployed',
       async () => {
@@ -72,21 +99,25 @@ describe('the limit is enforced and agents keep running when', () => {
         await flyball.kubectl('rollout', 'status', 'deployment/code-review', '-n', 'agents', '--timeout=3m');
       },
     ],
-  ])(
-    '%s',
-    async (_what, happening) => {
-      const cost = await spenders.during(async () => {
-        const seen: Seen = await agents.during(async () => {
-          await happening();
-          await agents.recover(60_000);
-        });
-        expect(seen.over).toBe(0);
-        await flyball.waitFor('Enforced=True');
-      });
-      expectBalanced(cost);
-    },
-    300_000,
-  );
+  ])('%s', (_what, happening) => expectEnforcedDuring(happening), 300_000);
+
+  it('the API server is down for so long that every replica becomes unready', async () => {
+    await expectEnforcedDuring(async () => {
+      // If agents had stalled during the outage, they would have used at most 25 %.
+      expect((await agents.during(suspendApiServer)).usedPercent).toBeGreaterThan(70);
+    });
+    await flyball.kubectl('rollout', 'status', 'deployment/flyball', '-n', 'flyball', '--timeout=2m');
+    await flyball.apply('policy.yaml', (text) => text.replace('limit: 600', 'limit: 590'));
+    await flyball.kubectl(
+      'wait',
+      'frlp/code-review',
+      '-n',
+      'agents',
+      '--for=jsonpath={.status.observedGeneration}=2',
+      '--timeout=2m',
+    );
+    await flyball.waitFor('Enforced=True');
+  }, 900_000);
 
   it('the policy is changed a hundred times in a minute', async () => {
     const seen = await agents.during(async () => {
@@ -100,8 +131,12 @@ describe('the limit is enforced and agents keep running when', () => {
     expect(seen.over).toBe(0);
     await flyball.waitFor('Enforced=True');
   }, 300_000);
+});
 
-  it('thirty agents that share the limit are redeployed', async () => {
+describeControlPlaneOutage(() => flyball);
+
+describe('with thirty agents that share the limit', () => {
+  it('the limit is enforced while they are redeployed', async () => {
     // Their combined demand is still three times the limit.
     await flyball.kubectl('set', 'env', 'deployment/code-review', '-n', 'agents', 'AGENT_CALLS_PER_S=1');
     const seen = await agents.during(async () => {

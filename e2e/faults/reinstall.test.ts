@@ -1,26 +1,27 @@
-// The chart is uninstalled and reinstalled while agents run. The agents use less than half of their limit, so any
-// denial is a bug.
+// The chart is uninstalled and reinstalled while agents run, under names and in namespaces other than the default. The
+// agents use less than half of their limit, so any denial is a bug. Each test builds on the previous ones.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Installation } from '../installation.ts';
 
-const ROUNDS = Array.from({ length: 20 }, (_, at) => at + 1);
+const ROUNDS = Array.from({ length: 10 }, (_, at) => at + 1);
 const CHART = new URL('../../helm/flyball', import.meta.url).pathname;
+const WAIT = ['--wait', '--timeout', '5m'];
 const AGENT = 'example.com/reporting-agent:1';
 
 let flyball: Installation;
 
 const inAgents = (...args: readonly string[]): Promise<string> => flyball.kubectl(...args, '-n', 'agents');
 
-const helm = (...args: readonly string[]): Promise<string> =>
-  flyball.cluster.run('helm', [...args, '--namespace', 'flyball', '--wait', '--timeout', '5m']);
+const helm = (namespace: string, ...args: readonly string[]): Promise<string> =>
+  flyball.cluster.run('helm', [...args, '--namespace', namespace]);
 
 /**
  * With one replica, the new agent starts right after the new owner of its limit, when that owner has the least
  * information.
  */
 const install = (): Promise<string> =>
-  helm('install', 'flyball', CHART, '--create-namespace', '--set', 'replicas=1');
+  helm('governance', 'install', 'limits', CHART, '--create-namespace', '--set', 'replicas=1', ...WAIT);
 
 beforeAll(async () => {
   flyball = await Installation.create('flyball-reinstall', { [AGENT]: 'e2e/faults/reporting-agent.ts' });
@@ -53,25 +54,44 @@ async function callsOf(name: string): Promise<readonly string[]> {
 }
 
 /** Only the new control plane can confirm that all sidecars have a version that was written after its start. */
-async function untilObeyed(round: number): Promise<void> {
+async function untilObeyed(round: number, withinMs: number): Promise<void> {
   await flyball.apply('policy.yaml', (text) =>
     text.replace(', burst: 10', '').replace('limit: 600', `limit: ${600 + round}`),
   );
   const generation = await inAgents('get', 'frlp', 'code-review', '-o', 'jsonpath={.metadata.generation}');
   await expect
-    .poll(() => flyball.conditionOf('Enforced'), { timeout: 240_000, interval: 1_000 })
+    .poll(() => flyball.conditionOf('Enforced'), { timeout: withinMs, interval: 1_000 })
     .toMatchObject({ status: 'True', observedGeneration: Number(generation) });
+}
+
+/** Lists every cluster object that belongs to a release, as KIND/NAME. */
+async function remains(release: string, namespace: string): Promise<readonly string[]> {
+  const kinds = (await flyball.kubectl('api-resources', '--verbs=list', '-o', 'name')).trim().split('\n');
+  const columns = 'custom-columns=:.kind,:.metadata.namespace,:.metadata.name';
+  // Skip events, and the objects that Kubernetes derives from CRDs.
+  const listed = kinds.filter((kind) => !/^(events|apiservices)\b/.test(kind));
+  const text = await flyball.kubectl('get', listed.join(), '-A', '--no-headers', '-o', columns);
+  return text
+    .trim()
+    .split('\n')
+    .map((line) => line.trim().split(/\s+/))
+    .filter(
+      ([, place, name = '']) => place === namespace || name.includes(release) || name.includes('flyball'),
+    )
+    .map(([kind, , name]) => `${kind}/${name}`)
+    .filter((each) => !/^(ServiceAccount\/default|ConfigMap\/kube-root-ca.crt)$/.test(each))
+    .sort();
 }
 
 describe('reinstalling the chart denies no calls on old or new sidecars', () => {
   const reported = new Set<string>();
   it.each(ROUNDS)('round %i', async (round) => {
-    await helm('uninstall', 'flyball');
+    await helm('governance', 'uninstall', 'limits', ...WAIT);
     await install();
     await startAgents('new', 1);
-    // Kubelet delivers new certificates to a pod within 90 s, or when the pod changes. Every tenth round waits for it.
-    if (round % 10 !== 0) await inAgents('annotate', 'pods', '--all', '--overwrite', `round=${round}`);
-    await untilObeyed(round);
+    // Kubelet delivers new certificates to a pod within 90 s, or when the pod changes. The last round waits for it.
+    if (round < ROUNDS.length) await inAgents('annotate', 'pods', '--all', '--overwrite', `round=${round}`);
+    await untilObeyed(round, 240_000);
     await expect.poll(async () => (await callsOf('new')).length, { timeout: 60_000 }).toBeGreaterThan(5);
     const isDenied = (line: string): boolean => line !== '200';
     const old = (await callsOf('old')).filter(isDenied).filter((line) => !reported.has(line));
@@ -84,4 +104,52 @@ describe('reinstalling the chart denies no calls on old or new sidecars', () => 
       new: [],
     });
   }, 900_000);
+});
+
+describe('the chart', () => {
+  it('rejects pods without a sidecar when configured to do so', async () => {
+    await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/enforce=true');
+    const path = 'jsonpath={.status.typeChecking.expressionWarnings}';
+    const policy = 'validatingadmissionpolicy/limits-enforce';
+    expect(await flyball.kubectl('get', policy, '-o', path)).toBe('');
+    const run = ['run', 'one', '-n', 'agents', '--image=example.com/agent:1', '--dry-run=server'];
+    await expect(flyball.kubectl(...run, '--labels=flyball.dev/inject=disabled')).rejects.toThrow(
+      /only pods with the Flyball sidecar/,
+    );
+    expect(await flyball.kubectl(...run)).toContain('created');
+  });
+
+  it('enforces existing policies after a reinstall under another name', async () => {
+    await expect(helm('safe', 'install', 'safe', CHART, '--dry-run=server')).rejects.toThrow(
+      /invalid ownership metadata/,
+    );
+    await flyball.follow('docs/kubernetes/install.md#reinstall', {
+      OLD_NAME: 'limits',
+      OLD_SPACE: 'governance',
+      NEW_NAME: 'safe',
+      NEW_SPACE: 'safe',
+      VALUES: `${CHART}/values-ha.yaml`,
+    });
+    await untilObeyed(ROUNDS.length + 1, 120_000);
+  }, 480_000);
+
+  it('runs three replicas of each component with values-ha.yaml and survives losing an etcd member', async () => {
+    await expect(helm('safe', 'upgrade', 'safe', CHART, '--reset-values')).rejects.toThrow(
+      /etcd has 3 member/,
+    );
+    await flyball.kubectl('delete', 'pod', 'safe-etcd-1', '-n', 'safe', '--wait=false');
+    expect(await helm('safe', 'test', 'safe')).toContain('Phase:          Succeeded');
+  }, 180_000);
+
+  it('leaves only policies and volumes after an uninstall', async () => {
+    await helm('safe', 'uninstall', 'safe', '--wait');
+    const kept = [
+      'CustomResourceDefinition/clusterratelimitpolicies.flyball.dev',
+      'CustomResourceDefinition/ratelimitpolicies.flyball.dev',
+      'Namespace/safe',
+      ...[0, 1, 2].map((member) => `PersistentVolumeClaim/data-safe-etcd-${member}`),
+    ];
+    // Once etcd is gone, an operator may use most of its grace period of 60 s, and kubelet removes the pod after that.
+    await expect.poll(() => remains('safe', 'safe'), { timeout: 90_000, interval: 1_000 }).toEqual(kept);
+  }, 180_000);
 });

@@ -1,7 +1,8 @@
-// An installation of the released version, with its own chart and image, is upgraded as the manual says while agents call.
+// Upgrades of the chart. An installation of the released version, with its own chart and image, is upgraded as the manual
+// says while agents call, and then rolled back. Each test builds on the previous ones.
 
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { IMAGE, VERSION } from '../../scripts/release/version.ts';
 import { AgentsUnderLimit } from '../agents-under-limit.ts';
 import { runProgram } from '../cluster/program.ts';
@@ -9,6 +10,12 @@ import { Installation } from '../installation.ts';
 
 /** The path of a built checkout of the released version, created by `make e2e-faults`. */
 const RELEASED = process.env.FLYBALL_RELEASED ?? '';
+
+const CHART = new URL('../../helm/flyball', import.meta.url).pathname;
+// Built with `helm package`, as a chart repository would serve it.
+const PREVIOUS = new URL('../fixtures/flyball-0.1.0.tgz', import.meta.url).pathname;
+const WAIT = ['--wait', '--timeout', '5m'];
+const NO_VOLUME = ['--set', 'etcd.persistence.enabled=false'];
 
 const UPGRADE = 'docs/kubernetes/production.md#upgrade';
 
@@ -39,38 +46,17 @@ let releasedImage: string;
 
 beforeAll(async () => {
   flyball = await Installation.create('flyball-upgrade');
-  await runProgram('make', ['-C', RELEASED, 'image']);
-  await flyball.cluster.load(join(RELEASED, 'flyball.tar'));
-  const where = ['--namespace', 'flyball', '--create-namespace', '--wait'];
-  await flyball.cluster.run('helm', ['install', 'flyball', join(RELEASED, 'helm/flyball'), ...where]);
-  releasedImage = await flyball.kubectl(
-    'get',
-    'deployment/flyball',
-    '-n',
-    'flyball',
-    '-o',
-    'jsonpath={..image}',
-  );
-  expect(releasedImage).not.toBe(IMAGE);
-  await flyball.startAgents();
-  await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/enforce=true');
-  await flyball.apply('policy.yaml');
-  await flyball.cluster.run('kubectl', ['apply', '-f', '-'], BUDGET);
-  const agent = ['--image=example.com/agent:1', '--env=OPENAI_API_KEY=key', '--env=AGENT_CALLS_PER_S=0.001'];
-  await flyball.kubectl(
-    'run',
-    'ann',
-    '-n',
-    'agents',
-    ...agent,
-    '--env=OPENAI_BASE_URL=http://provider.models.svc/v1',
-  );
-  await flyball.kubectl('wait', 'pod/ann', '-n', 'agents', '--for=condition=Ready', '--timeout=2m');
-  await flyball.waitFor('Enforced=True');
-  await flyball.waitFor('Enforced=True', 'ever');
-}, 600_000);
+});
 
 afterAll(() => flyball?.cluster.stop());
+
+const helm = (...args: readonly string[]): Promise<string> =>
+  flyball.cluster.run('helm', [...args, '--namespace', 'flyball']);
+
+const members = (): Promise<string> => flyball.listRestarts('flyball', 'app.kubernetes.io/component=etcd');
+const readOperatorImage = (): Promise<string> =>
+  flyball.kubectl('get', 'deployment/flyball', '-n', 'flyball', '-o', 'jsonpath={..image}');
+const verify = (): Promise<string> => flyball.kubectl('flyball', 'audit', 'verify');
 
 async function callAsAnn(most: number): Promise<number> {
   const node = ['exec', 'ann', '-n', 'agents', '-c', 'ann', '--', '/usr/local/bin/node'];
@@ -95,37 +81,120 @@ async function expectOldSidecarsServed(): Promise<void> {
     .toMatchObject({ status: 'True', observedGeneration: 2 });
 }
 
-it('an upgrade keeps agents running and preserves their rate limit, budgets and the audit log', {
-  timeout: 900_000,
-}, async () => {
-  const agents = new AgentsUnderLimit(flyball);
-  const processes = '{.metadata.uid} {.status.containerStatuses[*].restartCount}';
-  expect(await callAsAnn(80)).toBe(80);
-  const [before, entries] = [await ofPods(processes), await readAuditEntries()];
+describe('an etcd without a volume', { timeout: 600_000 }, () => {
+  let before = '';
 
-  // The two commands of the manual, one at a time. `:` is the shell's command that does nothing.
-  const ofChart = await agents.during(async () => {
-    await flyball.follow(UPGRADE, { TAG: VERSION, 'kubectl flyball': ':' });
-    await agents.recover(60_000);
-    await expectOldSidecarsServed();
-  });
-  // These calls run between the measurements, because the rate limit does not apply to ann but the meter counts every
-  // call.
-  expect(await callAsAnn(20)).toBe(20);
-  const ofSidecars = await agents.during(async () => {
-    await flyball.follow(UPGRADE, { 'helm upgrade': ':' });
-    await agents.recover(60_000);
+  beforeAll(async () => {
+    // The image is the current one, which needs more permissions than the previous chart grants.
+    const grant = ['--clusterrole=cluster-admin', '--serviceaccount=flyball:flyball'];
+    await flyball.kubectl('create', 'clusterrolebinding', 'more-rights', ...grant);
+    await helm('install', 'flyball', PREVIOUS, '--create-namespace', ...NO_VOLUME, ...WAIT);
+    before = (await members()) + (await verify());
+  }, 600_000);
+
+  afterAll(async () => {
+    await helm('uninstall', 'flyball', '--wait');
+    await flyball.kubectl('delete', 'clusterrolebinding', 'more-rights');
+    await flyball.follow('docs/kubernetes/install.md#remove-policies-and-volumes');
   });
 
-  expect([ofChart.over, ofSidecars.over]).toEqual([0, 0]);
-  expect(await ofPods(processes)).toBe(before);
-  expect(await ofPods('{.spec.initContainers[0].image}')).toBe(`${IMAGE}\n`.repeat(4));
-  await flyball.waitFor('Enforced=True');
-  const left = await callAsAnn(200);
-  expect(left).toBeLessThanOrEqual(100);
-  // An owner that exits while etcd restarts cannot hand over, which costs up to 1/64 of the budget.
-  expect(left).toBeGreaterThanOrEqual(88);
-  // The last entry is for the one policy that was changed since.
-  expect((await readAuditEntries()).slice(0, -1)).toEqual(entries);
-  await flyball.kubectl('flyball', 'audit', 'verify');
+  it('is unaffected by an upgrade to an image that cannot be pulled', async () => {
+    const missing = ['--set', 'etcd.image.tag=missing,etcd.image.pullPolicy=Never', '--timeout', '45s'];
+    await expect(helm('upgrade', 'flyball', CHART, ...NO_VOLUME, ...missing)).rejects.toThrow(
+      /pre-upgrade hooks failed/,
+    );
+    expect(await flyball.kubectl('get', 'jobs', '-n', 'flyball')).toContain('pull-etcd-image');
+    const image = ['get', 'statefulset/flyball-etcd', '-n', 'flyball', '-o', 'jsonpath={..image}'];
+    expect(await flyball.kubectl(...image)).toBe('flyball.dev/etcd:3.6.8');
+  });
+
+  it('keeps its pod and data during an upgrade', async () => {
+    await helm('upgrade', 'flyball', CHART, ...NO_VOLUME, ...WAIT);
+    expect((await members()) + (await verify())).toBe(before);
+  });
+
+  it('is upgraded to the new image by the documented manual steps', async () => {
+    await flyball.follow('docs/kubernetes/production.md#upgrade-an-etcd-without-a-volume', { MEMBERS: '1' });
+    const image = ['get', 'pod/flyball-etcd-0', '-n', 'flyball', '-o', 'jsonpath={.spec..image}'];
+    expect(await flyball.kubectl(...image)).not.toBe('flyball.dev/etcd:3.6.8');
+  });
+});
+
+describe('the released version', () => {
+  beforeAll(async () => {
+    await runProgram('make', ['-C', RELEASED, 'image']);
+    await flyball.cluster.load(join(RELEASED, 'flyball.tar'));
+    const where = ['--namespace', 'flyball', '--create-namespace', '--wait'];
+    await flyball.cluster.run('helm', ['install', 'flyball', join(RELEASED, 'helm/flyball'), ...where]);
+    releasedImage = await readOperatorImage();
+    expect(releasedImage).not.toBe(IMAGE);
+    await flyball.startAgents();
+    await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/enforce=true');
+    await flyball.apply('policy.yaml');
+    await flyball.cluster.run('kubectl', ['apply', '-f', '-'], BUDGET);
+    const agent = [
+      '--image=example.com/agent:1',
+      '--env=OPENAI_API_KEY=key',
+      '--env=AGENT_CALLS_PER_S=0.001',
+    ];
+    await flyball.kubectl(
+      'run',
+      'ann',
+      '-n',
+      'agents',
+      ...agent,
+      '--env=OPENAI_BASE_URL=http://provider.models.svc/v1',
+    );
+    await flyball.kubectl('wait', 'pod/ann', '-n', 'agents', '--for=condition=Ready', '--timeout=2m');
+    await flyball.waitFor('Enforced=True');
+    await flyball.waitFor('Enforced=True', 'ever');
+  }, 600_000);
+
+  it('is upgraded while agents run, and preserves their rate limit, budgets and the audit log', {
+    timeout: 900_000,
+  }, async () => {
+    const agents = new AgentsUnderLimit(flyball);
+    const processes = '{.metadata.uid} {.status.containerStatuses[*].restartCount}';
+    expect(await callAsAnn(80)).toBe(80);
+    const [before, entries] = [await ofPods(processes), await readAuditEntries()];
+
+    // The two commands of the manual, one at a time. `:` is the shell's command that does nothing.
+    const ofChart = await agents.during(async () => {
+      await flyball.follow(UPGRADE, { TAG: VERSION, 'kubectl flyball': ':' });
+      await agents.recover(60_000);
+      await expectOldSidecarsServed();
+    });
+    // These calls run between the measurements, because the rate limit does not apply to ann but the meter counts every
+    // call.
+    expect(await callAsAnn(20)).toBe(20);
+    const ofSidecars = await agents.during(async () => {
+      await flyball.follow(UPGRADE, { 'helm upgrade': ':' });
+      await agents.recover(60_000);
+    });
+
+    expect([ofChart.over, ofSidecars.over]).toEqual([0, 0]);
+    expect(await ofPods(processes)).toBe(before);
+    expect(await ofPods('{.spec.initContainers[0].image}')).toBe(`${IMAGE}\n`.repeat(4));
+    await flyball.waitFor('Enforced=True');
+    const left = await callAsAnn(200);
+    expect(left).toBeLessThanOrEqual(100);
+    // An owner that exits while etcd restarts cannot hand over, which costs up to 1/64 of the budget.
+    expect(left).toBeGreaterThanOrEqual(88);
+    // The last entry is for the one policy that was changed since.
+    expect((await readAuditEntries()).slice(0, -1)).toEqual(entries);
+    await verify();
+  });
+
+  it('passes `helm test` after the upgrade', async () => {
+    expect(await helm('test', 'flyball')).toContain('Phase:          Succeeded');
+  }, 90_000);
+
+  it('is rolled back without restarting a container of an agent', async () => {
+    const before = await flyball.listRestarts('agents');
+    await helm('rollback', 'flyball', '1', '--wait', '--timeout', '2m');
+    expect(await readOperatorImage()).toBe(releasedImage);
+    await new AgentsUnderLimit(flyball).recover(60_000);
+    await flyball.waitFor('Enforced=True');
+    expect(await flyball.listRestarts('agents')).toBe(before);
+  });
 });

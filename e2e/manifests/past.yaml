@@ -30,13 +30,14 @@ spec:
         command: [node, -e, 'process.env.OPENAI_BASE_URL = "http://provider.models.svc/v1"; import("/app/main.js")']
         env:
         - {name: OPENAI_BASE_URL, value: 'http://provider.models.svc/v1'}
-        - {name: OPENAI_API_KEY, value: key-of-code-review}
+        - {name: OPENAI_API_KEY, value: key-of-bypasser}
         - {name: AGENT_CALLS_PER_S, value: '10'}
 ---
 apiVersion: v1
 kind: Pod
 metadata: {name: meshed, namespace: agents, labels: {app: other}}
 spec:
+  terminationGracePeriodSeconds: 1
   containers:
   - name: proxy
     image: example.com/agent:1
@@ -61,6 +62,7 @@ apiVersion: v1
 kind: Pod
 metadata: {name: reader, namespace: agents, labels: {app: other}}
 spec:
+  terminationGracePeriodSeconds: 1
   hostAliases:
   - {ip: CDN_ADDRESS, hostnames: [blog.example, api.openai.com, api.anthropic.com, generativelanguage.googleapis.com]}
   containers:

@@ -1,4 +1,4 @@
-# One workload of each kind beside the Deployment of agents.yaml. They make no call while a test lasts.
+# One controller of each kind beside the Deployment of agents.yaml. They make no call while a test lasts.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: memory, namespace: agents}
@@ -40,13 +40,3 @@ spec:
       - name: agent
         image: example.com/agent:1
         env: [{name: OPENAI_API_KEY, value: key}, {name: AGENT_CALLS_PER_S, value: '0.001'}]
----
-apiVersion: v1
-kind: Pod
-metadata: {name: scratch, namespace: agents, labels: {app: scratch}}
-spec:
-  terminationGracePeriodSeconds: 1
-  containers:
-  - name: agent
-    image: example.com/agent:1
-    env: [{name: OPENAI_API_KEY, value: key}, {name: AGENT_CALLS_PER_S, value: '0.001'}]

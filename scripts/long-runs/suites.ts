@@ -4,7 +4,7 @@ import { globSync } from 'node:fs';
 import { join } from 'node:path';
 
 /** The files of `make e2e-faults`, each of which has its own cluster. */
-const FAULT_FILES = globSync(['faults/**/*.test.ts', 'operating.*.ts'], {
+const FAULT_FILES = globSync('faults/**/*.test.ts', {
   cwd: join(import.meta.dirname, '../../e2e'),
 }).sort();
 

@@ -89,12 +89,12 @@ identity-test: build $(KEYCLOAK)/.installed ## test sign-in, groups and a key ro
 ##@ Long runs: clusters
 
 .PHONY: e2e
-e2e: build etcd testbed ## run all cluster tests, including the slow ones: upgrades, removal, outages, the doctor; KUBE=v1.32.3 selects the version, and ONLY=doctor the files
+e2e: build etcd testbed ## run all cluster tests, including the slow ones: keys, GitOps, platforms, removal, the doctor; KUBE=v1.32.3 selects the version, and ONLY=doctor the files
 	vitest run --config e2e/vitest.config.ts $(ONLY)
 
 .PHONY: e2e-faults
-e2e-faults: build etcd testbed .cache/released/$(RELEASED_COMMIT)/.built ## inject faults into a cluster under load (slow); ONLY=upgrade runs only that file
-	FLYBALL_FAULTS=1 FLYBALL_RELEASED=$(CURDIR)/.cache/released/$(RELEASED_COMMIT) vitest run --config e2e/vitest.config.ts $(or $(ONLY),e2e/faults e2e/operating)
+e2e-faults: build etcd testbed .cache/released/$(RELEASED_COMMIT)/.built ## inject faults into a cluster under load, and upgrade, restore and reinstall it (slow); ONLY=upgrade runs only that file
+	FLYBALL_FAULTS=1 FLYBALL_RELEASED=$(CURDIR)/.cache/released/$(RELEASED_COMMIT) vitest run --config e2e/vitest.config.ts $(or $(ONLY),e2e/faults)
 
 # The registry listens only inside the test cluster's network.
 .PHONY: release-test

@@ -1,4 +1,4 @@
-// The chart's scheduled backups, without a cluster. e2e/maintenance.slow.test.ts runs them.
+// The chart's scheduled backups, without a cluster. e2e/faults/etcd.test.ts runs them.
 
 import { expect, it } from 'vitest';
 import { find, render } from './chart.ts';

@@ -1,12 +1,12 @@
 // The policy status in a cluster that has other workloads too, and uninstalling Flyball. Each test builds on the
 // previous ones.
 
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { NamespaceView } from '../cli/kube/namespace-view.ts';
-import { Installation } from './installation.ts';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { NamespaceView } from '../../cli/kube/namespace-view.ts';
+import type { Installation } from '../installation.ts';
 
-const EXAMPLE = new URL('../examples/policies/cluster.yaml', import.meta.url).pathname;
-const CHART = new URL('../helm/flyball', import.meta.url).pathname;
+const EXAMPLE = new URL('../../examples/policies/cluster.yaml', import.meta.url).pathname;
+const CHART = new URL('../../helm/flyball', import.meta.url).pathname;
 const SOON = { timeout: 90_000, interval: 500 };
 
 /** Runs its arguments as the service account `dev` of the namespace agents. */
@@ -20,15 +20,6 @@ const AS_DEV = `
   "$@"`;
 
 let flyball: Installation;
-
-beforeAll(async () => {
-  flyball = await Installation.create('flyball-rm');
-  for (const name of ['agents', 'mixed']) await flyball.kubectl('create', 'namespace', name);
-  await flyball.apply('no-agents.yaml');
-  await flyball.install();
-}, 400_000);
-
-afterAll(() => flyball?.cluster.stop());
 
 const shell = (script: string, ...args: readonly string[]): Promise<string> =>
   flyball.cluster.run('sh', ['-ec', script, 'sh', ...args]);
@@ -50,7 +41,17 @@ async function governedApps(): Promise<readonly string[]> {
 
 const ALL = ['crawler', 'mailer', 'planner', 'report', 'watcher'];
 
-describe('a cluster with agents, a database and other services', () => {
+/** Requires a cluster without Flyball, and leaves it so. */
+export function describeRemoval(installation: () => Installation): void {
+  beforeAll(async () => {
+    flyball = installation();
+    for (const name of ['agents', 'mixed']) await flyball.kubectl('create', 'namespace', name);
+    await flyball.apply('no-agents.yaml');
+    await flyball.install();
+  });
+
+  afterAll(() => flyball.kubectl('delete', 'namespace', 'agents', 'mixed'));
+
   it('enforces the cluster-wide example policy, and the doctor suggests no restarts', async () => {
     await flyball.kubectl(
       'label',
@@ -161,4 +162,4 @@ describe('a cluster with agents, a database and other services', () => {
     await flyball.follow('docs/kubernetes/install.md#remove-policies-and-volumes');
     expect(await flyball.kubectl('flyball', 'uninstall')).toContain('Nothing left to do');
   }, 200_000);
-});
+}

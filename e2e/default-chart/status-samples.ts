@@ -1,11 +1,11 @@
 // Samples policy statuses and the provider's meter, and finds cases where the meter contradicts `Enforced=True`.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { listOf, mapOf } from '../core/common/plain-value.ts';
-import { type Allowed, excessOf, toArrived } from '../examples/provider/excess.ts';
-import type { Arrival } from '../examples/provider/meter.ts';
-import { conditionOf, type Resource } from '../operator/kube/api/resource.ts';
-import type { Installation } from './installation.ts';
+import { listOf, mapOf } from '../../core/common/plain-value.ts';
+import { type Allowed, excessOf, toArrived } from '../../examples/provider/excess.ts';
+import type { Arrival } from '../../examples/provider/meter.ts';
+import { conditionOf, type Resource } from '../../operator/kube/api/resource.ts';
+import type { Installation } from '../installation.ts';
 
 /** A policy's guarantee: its bucket, and the pods that it selects, identified by provider account. */
 export type Promised = Allowed & { selects(account: string): boolean };
