@@ -4,9 +4,10 @@
 // Run: make bench-gateway-crowd [CALLERS=1000]
 
 import { mkdtempSync, rmSync } from 'node:fs';
-import { Agent, request } from 'node:https';
+import { request } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { createSecureContext } from 'node:tls';
 import { FLYBALL, type Member, startMember } from '../examples/processes/member.ts';
 import { createProvider } from '../examples/provider/provider.ts';
@@ -52,11 +53,6 @@ const provider = await createProvider({
 });
 const control = await startControl(LOAD_CORE, POLICIES);
 const replicas = [await startReplica('a'), await startReplica('b')] as const;
-
-// Connect first, because this one process cannot do all handshakes at once.
-const pools = tokens.map(() => new Agent({ keepAlive: true, secureContext }));
-for (let first = 0; first < CALLERS; first += 50)
-  await Promise.all(tokens.slice(first, first + 50).map((_, at) => send(first + at, replicas, '/v1/about')));
 
 const startMs = performance.now();
 const crowd = await callTogether('crowd', replicas);
@@ -106,19 +102,26 @@ function startReplica(name: string): Promise<Member> {
   return startMember(FLYBALL, ['serve', ...words, ...credentials.flags], /can connect at (\S+) /);
 }
 
-/** Sends one call for each caller, all at once. */
-function callTogether(agent: string, to: readonly Member[]): Promise<string[]> {
-  return Promise.all(tokens.map((_, at) => send(at, to, `/@${agent}/openai/v1/chat/completions`, BODY)));
+/** Sends one call for each caller, without waiting for any response. */
+async function callTogether(agent: string, to: readonly Member[]): Promise<string[]> {
+  const calls: Promise<string>[] = [];
+  for (const caller of tokens.keys()) {
+    calls.push(send(caller, to, `/@${agent}/openai/v1/chat/completions`));
+    // Let earlier handshakes continue, as they would in separate processes. Otherwise each waits for this process to
+    // begin all the others, and can exceed the gateway's handshake timeout.
+    await setImmediate();
+  }
+  return Promise.all(calls);
 }
 
-/** Sends a caller's request to its replica. Resolves to the status and reason, or to a connection error. */
-function send(caller: number, to: readonly Member[], path: string, body?: string): Promise<string> {
+/** Sends a caller's request over a new connection to its replica. Resolves to the status and reason, or to a connection error. */
+function send(caller: number, to: readonly Member[], path: string): Promise<string> {
   const headers = {
     'flyball-user-token': tokens[caller],
     'content-type': 'application/json',
     'x-stainless-timeout': '600',
   };
-  const options = { method: body === undefined ? 'GET' : 'POST', headers, agent: pools[caller] };
+  const options = { method: 'POST', headers, secureContext, agent: false };
   return new Promise((resolve) => {
     const fail = ({ code }: NodeJS.ErrnoException): void => resolve(String(code));
     request(`${to[caller % to.length]?.said[1]}${path}`, options, (response) => {
@@ -126,7 +129,7 @@ function send(caller: number, to: readonly Member[], path: string, body?: string
       response.toArray().then(() => resolve(outcome), fail);
     })
       .on('error', fail)
-      .end(body);
+      .end(BODY);
   });
 }
 
