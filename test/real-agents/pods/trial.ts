@@ -12,7 +12,7 @@ import { environmentOf, patched } from '../../operator/inject/kubelet.ts';
 import { injectionSettings, PLACE } from '../../operator/inject/settings.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { servedBy, startWorld } from '../capture/trial.ts';
-import type { Outcome } from '../outcome.ts';
+import { type Outcome, toOutcome } from '../outcome.ts';
 import type { CapturedPackage } from '../packages.ts';
 import { GEMINI_WITH_BASE_URL, runInHome } from '../run-client.ts';
 import { ANSWER, LIMITS } from '../trial.ts';
@@ -22,7 +22,8 @@ const DATA = { fields: { 'metadata.name': 'agent', 'metadata.namespace': PLACE.n
 
 /**
  * Tries the capture modes from the weakest up, until one governs the agent and is at least the one that injection
- * advises. Must run in the namespace of test/cli/capture/namespace.ts, one trial at a time.
+ * advises. A bypass in such a mode is a failure.
+ * Must run in the namespace of test/cli/capture/namespace.ts, one trial at a time.
  */
 export async function* tryInPod(
   client: CapturedPackage,
@@ -33,8 +34,10 @@ export async function* tryInPod(
   const advised = modes.indexOf(agentOfRow(client)?.needsCapture ?? 'off');
   for (const [at, mode] of modes.entries()) {
     const outcome = await tryMode(client, mode, path);
-    yield [mode, outcome];
-    if (outcome.cell === 'governed' && at >= advised) return;
+    const isAdvised = at >= advised;
+    const failures = isAdvised && outcome.cell === 'bypasses' ? ['the advised mode must govern it'] : [];
+    yield [mode, failures.length > 0 ? toOutcome(outcome.cell, failures, outcome) : outcome];
+    if (outcome.cell === 'governed' && isAdvised) return;
   }
 }
 

@@ -1,5 +1,6 @@
 // `make repeats`: measures how much of real agents' requests the sidecar recognizes and can skip rescanning. Also
-// checks whether the "cache misses" rule reports their conversations, both unchanged and with a broken cache.
+// checks whether the "cache misses" rule reports their conversations, both unchanged and with a broken cache. CLIENT
+// selects agents by name prefix. Exits with 1 if a check fails.
 
 import { networkInterfaces } from 'node:os';
 import { runToCompletion } from '../../../lib/runtime/slices.ts';
@@ -15,11 +16,16 @@ if (Object.keys(networkInterfaces()).some((name) => name !== 'lo')) {
   process.exit(2);
 }
 
+/** The agents reach 83 to 87 %, of a possible 95 %. */
+const MIN_RECOGNIZED_SHARE = 0.75;
+
 const percent = (share: number): string => `${(100 * share).toFixed(1)} %`;
 
+const agents = AGENTS.filter(({ name }) => name.startsWith(process.env.CLIENT ?? ''));
+const failures = agents.length === 0 ? ['CLIENT matches no agent'] : [];
 const rows = [];
 const cacheRows = [];
-for (const agent of AGENTS) {
+for (const agent of agents) {
   const bodies = await record(agent);
   const known = new KnownRuns();
   for (const body of bodies) runToCompletion(scanOf(body, () => known.within(agent.name)));
@@ -27,6 +33,8 @@ for (const agent of AGENTS) {
   const sizes = bodies.map(({ length }) => length);
   const bytes = sizes.reduce((sum, size) => sum + size, 0);
   const largest = Math.max(...sizes);
+  if (foundBytes < MIN_RECOGNIZED_SHARE * bytes)
+    failures.push(`${agent.name}: less than ${percent(MIN_RECOGNIZED_SHARE)} of its bytes were recognized`);
   rows.push({
     agent: agent.name,
     requests: bodies.length,
@@ -36,6 +44,8 @@ for (const agent of AGENTS) {
   });
   for (const hasTimestamp of [false, true]) {
     const { lostShare, ...result } = await replay(agent.path, bodies, hasTimestamp);
+    if (hasTimestamp && result.alerts === 0) failures.push(`${agent.name}: a broken cache raised no alert`);
+    if (!hasTimestamp && result.alerts > 0) failures.push(`${agent.name}: a working cache raised an alert`);
     cacheRows.push({
       agent: agent.name,
       timestamp: hasTimestamp,
@@ -46,3 +56,5 @@ for (const agent of AGENTS) {
 }
 console.table(rows);
 console.table(cacheRows);
+for (const failure of failures) console.error(`FAILED ${failure}`);
+if (failures.length > 0) process.exitCode = 1;
