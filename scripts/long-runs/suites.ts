@@ -32,7 +32,6 @@ export const SUITES: readonly string[] = [
   'clients TABLE=starter',
   'clients TABLE=capture',
   'clients TABLE=pods',
-  'clients TABLE=offers',
   'clients TABLE=notes',
   'clients TABLE=differences',
   'clients TABLE=terminal LATEST=1',

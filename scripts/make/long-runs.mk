@@ -41,7 +41,7 @@ faults: build etcd ## stall, kill and partition real sidecars, replicas and etcd
 soak: build ## check a sidecar for leaks and miscounts over a million calls with aborts and errors; CALLS=5000000 is a day's traffic; needs Linux
 	@$(NODE) bench/soak/main.ts
 
-# CLIENT='Codex' runs only that client. TABLE=limits, tools, starter, capture, pods, offers, notes, differences or terminal runs only that
+# CLIENT='Codex' runs only that client. TABLE=limits, tools, starter, capture, pods, notes, differences or terminal runs only that
 # table. TABLE=terminal LATEST=1 uses the newest published agents instead of the pinned ones, and saves no results.
 ifneq ($(TABLE),terminal)
 CLIENTS_NEED := client-scripts $(addprefix .cache/,clients/go-agent clients/java/Agent.class toolchains/.installed)

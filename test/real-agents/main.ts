@@ -1,23 +1,19 @@
 // `make clients`: runs real packages under `flyball run` and writes the results.json files for
 // docs/reference/errors.md. CLIENT selects packages by name prefix, and TABLE selects one of `TABLES`. Other results
-// are kept. With LATEST, the terminal table uses the newest agents, and saves nothing. Exits with 1 if a trial fails.
+// are kept. With LATEST, the terminal table uses the newest agents, and saves nothing. The tools and differences tables
+// also record the tools that the agents offer. Exits with 1 if a trial fails.
 
-import { mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { createProvider } from '../../examples/provider/provider.ts';
-import type {
-  CaptureSituation,
-  ClientSituation,
-  SeenClient,
-  ToolSituation,
-} from '../../scripts/reference/clients.ts';
+import type { ClientSituation, SeenClient } from '../../scripts/reference/clients.ts';
 import { MockSockets } from '../sidecar/front-ends/websocket/mock-sockets.ts';
 import { startBedrock } from '../sidecar/protocol/bedrock/mock/bedrock.ts';
-import { until } from '../sidecar/until.ts';
 import { followGuide } from './capture/guide.ts';
 import { tryCaptured } from './capture/trial.ts';
 import { compareRuns } from './differential/compare-runs.ts';
 import { COMPARED_PROGRAMS } from './differential/programs.ts';
+import { withFileLock } from './file-lock.ts';
 import { NOTED_AGENTS, tryNotes } from './notes/trial.ts';
 import type { Outcome } from './outcome.ts';
 import {
@@ -31,50 +27,27 @@ import {
 import { runRowsInParallel } from './parallel.ts';
 import { POD_PACKAGES } from './pods/agents.ts';
 import { tryInPod } from './pods/trial.ts';
-import { LATEST_FOLDER, TERMINAL_AGENTS, type TerminalAgent } from './terminal/agents.ts';
+import { captureSituationsOf, toolSituationsOf } from './situations.ts';
+import { CLAUDE_CODE, CODEX, LATEST_FOLDER, TERMINAL_AGENTS } from './terminal/agents.ts';
 import { tryTerminal } from './terminal/trial.ts';
-import { recordOffers } from './tools/offers.ts';
+import { recordOffers, type SentRequest } from './tools/offers.ts';
 import { STARTER_AGENTS, tryStarter } from './tools/starter.ts';
 import { tryTools } from './tools/trial.ts';
 import { tryClient } from './trial.ts';
 
-/** At most two run concurrently, because a client that starts slowly would find its limit refilled. */
-const LIMIT_PAIRS: readonly ClientSituation[][] = [
-  ['held', 'short'],
-  ['fits', 'long'],
-  ['budget', 'forbidden'],
-];
-const TOOL_PAIRS: readonly ToolSituation[][] = [
-  ['allowed', 'alone'],
-  ['beside', 'thinking'],
-  ['held', 'usedUp'],
-];
-/** These run sequentially, because they use the same addresses. */
-const CAPTURE_STEPS: readonly CaptureSituation[][] = [
-  ['allowed'],
-  ['restricted'],
-  ['short'],
-  ['long'],
-  ['budget'],
-  ['dollars'],
-  ['longName'],
-  ['stopped'],
-];
-const GUIDE = 'OpenClaw (guide)';
+/** They run in pairs, so the two waits overlap. With more at once, a client that starts slowly would find its limit refilled. */
+const LIMIT_SITUATIONS: readonly ClientSituation[] = ['held', 'short', 'fits', 'long', 'budget', 'forbidden'];
 
-const TABLES = [
-  'limits',
-  'tools',
-  'starter',
-  'capture',
-  'pods',
-  'offers',
-  'notes',
-  'differences',
-  'terminal',
-];
+type Named = { readonly name: string };
 
-const { CLIENT = '', TABLE = '', LATEST } = process.env;
+const GUIDE: Named = { name: 'OpenClaw (guide)' };
+
+const TABLES = ['limits', 'tools', 'starter', 'capture', 'pods', 'notes', 'differences', 'terminal'];
+
+/** parallel.ts sets ROW to the exact name of a row. */
+const { CLIENT = '', TABLE = '', LATEST, ROW } = process.env;
+
+let selectedCount = 0;
 
 if (Object.keys(networkInterfaces()).some((name) => name !== 'lo')) {
   console.error(
@@ -89,17 +62,16 @@ const names = [
   ...NOTED_AGENTS,
   ...COMPARED_PROGRAMS,
   ...TERMINAL_AGENTS,
-]
-  .map(({ name }) => name)
-  .concat(GUIDE);
+  GUIDE,
+].map(({ name }) => name);
 if (!['', ...TABLES].includes(TABLE) || !names.some((name) => name.startsWith(CLIENT))) {
   console.error(
     `TABLE takes one of ${TABLES.join(', ')}, and CLIENT the start of one of these:\n${names.join('\n')}`,
   );
   process.exit(2);
 }
-if ('limits'.startsWith(TABLE)) {
-  await fillTable('results.json', PACKAGES, LIMIT_PAIRS, async (client, situation) => {
+await runTable('limits', PACKAGES, async (client) => {
+  const cells = await playRow(client, LIMIT_SITUATIONS, 2, async (situation) => {
     const sockets = new MockSockets();
     const provider = await createProvider({ onUpgrade: sockets.onUpgrade });
     const bedrock = client.name.startsWith('Bedrock') ? await startBedrock() : undefined;
@@ -110,70 +82,79 @@ if ('limits'.startsWith(TABLE)) {
     const cell = report(outcome);
     return sockets.handshakes.length > 0 ? `${cell}, WebSocket` : cell;
   });
+  await saveRow('results.json', PACKAGES, client, cells);
+});
+// These rows run one after the other, because two trials of a row already keep two cores busy.
+for (const client of select('tools', TOOL_PACKAGES)) {
+  const cells = await playRow(client, toolSituationsOf(client), 2, async (situation) => {
+    const { requests, ...outcome } = await tryTools(client, situation, PROGRAMS);
+    if (situation === 'allowed' && outcome.failures.length === 0) await saveOffers(client, requests);
+    return report(outcome);
+  });
+  await saveRow('tools/results.json', TOOL_PACKAGES, client, cells);
 }
-if ('tools'.startsWith(TABLE)) {
-  await fillTable('tools/results.json', TOOL_PACKAGES, TOOL_PAIRS, async (client, situation) =>
-    report(await tryTools(client, situation, PROGRAMS)),
-  );
-}
-if ('starter'.startsWith(TABLE)) {
-  for (const agent of STARTER_AGENTS.filter(({ name }) => name.startsWith(CLIENT)))
-    console.log(`${agent.name}, starter: ${report(await tryStarter(agent, PROGRAMS))}`);
-}
-if ('capture'.startsWith(TABLE) && CLIENT === '') {
-  await runRowsInParallel('capture', [{ name: GUIDE }, ...CAPTURED_PACKAGES]);
-} else if ('capture'.startsWith(TABLE)) {
-  await fillTable('capture/results.json', CAPTURED_PACKAGES, CAPTURE_STEPS, async (client, situation) =>
+await runTable('starter', STARTER_AGENTS, async (agent) =>
+  console.log(`${agent.name}, starter: ${report(await tryStarter(agent, PROGRAMS))}`),
+);
+await runTable('capture', [GUIDE, ...CAPTURED_PACKAGES], async (row) => {
+  const client = CAPTURED_PACKAGES.find((each) => each === row);
+  if (client === undefined) return console.log(`${row.name}: ${report(await followGuide(PROGRAMS))}`);
+  // One trial at a time, because they use the same addresses.
+  const cells = await playRow(client, captureSituationsOf(client), 1, async (situation) =>
     report(await tryCaptured(client, situation, PROGRAMS)),
   );
-  if (GUIDE.startsWith(CLIENT)) console.log(`${GUIDE}: ${report(await followGuide(PROGRAMS))}`);
+  await saveRow('capture/results.json', CAPTURED_PACKAGES, client, cells);
+});
+await runTable('pods', POD_PACKAGES, async (client) => {
+  const cells: Record<string, string | undefined> = {};
+  for await (const [mode, outcome] of tryInPod(client, PROGRAMS)) cells[mode] = report(outcome);
+  console.log(`${client.name} ${client.version}, in a pod: ${JSON.stringify(cells)}`);
+  await saveRow('pods/results.json', POD_PACKAGES, client, cells);
+});
+await runTable('notes', NOTED_AGENTS, async (agent) =>
+  console.log(`${agent.name}, notes: ${report(await tryNotes(agent))}`),
+);
+await runTable('differences', COMPARED_PROGRAMS, async (program) => {
+  const { compared, allowed, unexplained, requestsAlone } = await compareRuns(program, PROGRAMS);
+  const failed = unexplained.length > 0 ? [`FAILED: ${unexplained.length} more`] : [];
+  const differences = [...allowed, ...failed].join(', ') || 'none';
+  console.log(`${program.name} ${program.version}: ${compared}; differences: ${differences}`);
+  reportFailures(unexplained);
+  if (unexplained.length === 0 && CAPTURED_PACKAGES.some(({ name }) => name === program.name))
+    await saveOffers(program, requestsAlone);
+  await saveRow('differential/results.json', COMPARED_PROGRAMS, program, { compared, differences });
+});
+await runTable('terminal', TERMINAL_AGENTS, async (agent) => {
+  const installed = LATEST ? LATEST_FOLDER : FOLDER;
+  // The wait for a reset takes 90 s, so one agent of each plan does it. Every agent continues after a top-up.
+  const awaitsReset = agent === CLAUDE_CODE || agent === CODEX;
+  const { cells, failures } = await tryTerminal(agent, { installed, awaitsReset });
+  console.log(`${agent.name}, terminal: ${Object.values(cells).join('; ')}`);
+  reportFailures(failures);
+  if (!LATEST) await saveRow('terminal/results.json', TERMINAL_AGENTS, agent, cells);
+});
+if (selectedCount === 0) {
+  console.error(`no row of the table "${TABLE}" starts with "${CLIENT}"`);
+  process.exitCode = 2;
 }
-if ('pods'.startsWith(TABLE)) {
-  await fillRows('pods/results.json', POD_PACKAGES, async (client) => {
-    const cells: Record<string, string | undefined> = {};
-    for await (const [mode, outcome] of tryInPod(client, PROGRAMS)) cells[mode] = report(outcome);
-    console.log(`${client.name} ${client.version}, in a pod: ${JSON.stringify(cells)}`);
-    return cells;
-  });
+
+/** Returns the rows of a table that this process must run. */
+function select<Row extends Named>(table: string, rows: readonly Row[]): readonly Row[] {
+  if (TABLE !== '' && TABLE !== table) return [];
+  const selected = rows.filter(({ name }) => (ROW === undefined ? name.startsWith(CLIENT) : name === ROW));
+  selectedCount += selected.length;
+  return selected;
 }
-if ('offers'.startsWith(TABLE)) {
-  for (const client of [...CAPTURED_PACKAGES, ...TOOL_PACKAGES].filter(({ name }) =>
-    name.startsWith(CLIENT),
-  )) {
-    const failures = await recordOffers(client, PROGRAMS);
-    console.log(`${client.name} ${client.version}, offers: ${failures.length > 0 ? 'FAILED' : 'recorded'}`);
-    report({ cell: undefined, failures, text: failures.join('\n') });
-  }
-}
-if ('notes'.startsWith(TABLE)) {
-  for (const agent of NOTED_AGENTS.filter(({ name }) => name.startsWith(CLIENT)))
-    console.log(`${agent.name}, notes: ${report(await tryNotes(agent))}`);
-}
-if ('differences'.startsWith(TABLE) && CLIENT === '') {
-  await runRowsInParallel('differences', COMPARED_PROGRAMS);
-} else if ('differences'.startsWith(TABLE)) {
-  await fillRows('differential/results.json', COMPARED_PROGRAMS, async (program) => {
-    const { compared, allowed, unexplained } = await compareRuns(program, PROGRAMS);
-    const failed = unexplained.length > 0 ? [`FAILED: ${unexplained.length} more`] : [];
-    const differences = [...allowed, ...failed].join(', ') || 'none';
-    console.log(`${program.name} ${program.version}: ${compared}; differences: ${differences}`);
-    report({ cell: differences, failures: unexplained, text: unexplained.join('\n') });
-    return { compared, differences };
-  });
-}
-if ('terminal'.startsWith(TABLE) && CLIENT === '') {
-  await runRowsInParallel('terminal', TERMINAL_AGENTS);
-} else if ('terminal'.startsWith(TABLE)) {
-  const tryRow = async (agent: TerminalAgent) => {
-    const installed = LATEST ? LATEST_FOLDER : FOLDER;
-    const { cells, failures } = await tryTerminal(agent, { installed, awaitsReset: true });
-    console.log(`${agent.name}, terminal: ${Object.values(cells).join('; ')}`);
-    report({ cell: undefined, failures, text: failures.join('\n') });
-    return cells;
-  };
-  if (LATEST)
-    for (const agent of TERMINAL_AGENTS.filter(({ name }) => name.startsWith(CLIENT))) await tryRow(agent);
-  else await fillRows('terminal/results.json', TERMINAL_AGENTS, tryRow);
+
+/** Runs the selected rows of a table. If there are several, each runs in a process of its own. */
+async function runTable<Row extends Named>(
+  table: string,
+  rows: readonly Row[],
+  tryRow: (row: Row) => Promise<void>,
+): Promise<void> {
+  const selected = select(table, rows);
+  if (selected.length > 1 && ROW === undefined) await runRowsInParallel(table, selected);
+  else for (const row of selected) await tryRow(row);
 }
 
 function report({ cell, failures, text }: Outcome): string | undefined {
@@ -184,55 +165,47 @@ function report({ cell, failures, text }: Outcome): string | undefined {
   return cell;
 }
 
-function fillTable<Client extends ClientPackage, Situation extends string>(
-  file: string,
-  clients: readonly Client[],
-  pairs: readonly Situation[][],
-  tryCell: (client: Client, situation: Situation) => Promise<string | undefined>,
-): Promise<void> {
-  return fillRows(file, clients, async (client) => {
-    const run = async (situation: Situation) => {
-      const cell = await tryCell(client, situation);
-      console.log(
-        `${client.name} ${client.version}, ${situation}: ${cell ?? 'too cheap to reach the budget'}`,
-      );
-      return [situation, cell] as const;
-    };
-    const cells = [];
-    for (const pair of pairs) cells.push(...(await Promise.all(pair.map(run))));
-    return Object.fromEntries(cells);
-  });
+function reportFailures(failures: readonly string[]): void {
+  report({ cell: undefined, failures, text: failures.join('\n') });
 }
 
-/** Saves each row immediately, so that runs for different clients can share the file. */
-async function fillRows<Client extends ClientPackage>(
+async function saveOffers({ name }: Named, requests: readonly SentRequest[]): Promise<void> {
+  reportFailures((await recordOffers(name, requests)).map((failure) => `${name}, offers: ${failure}`));
+}
+
+/** Plays a client's situations, `atOnce` of them at a time, and returns its cells. */
+async function playRow<Situation extends string>(
+  client: ClientPackage,
+  situations: readonly Situation[],
+  atOnce: number,
+  tryCell: (situation: Situation) => Promise<string | undefined>,
+): Promise<SeenClient['cells']> {
+  const run = async (situation: Situation) => {
+    const cell = await tryCell(situation);
+    console.log(`${client.name} ${client.version}, ${situation}: ${cell}`);
+    return [situation, cell] as const;
+  };
+  const cells = [];
+  for (let at = 0; at < situations.length; at += atOnce)
+    cells.push(...(await Promise.all(situations.slice(at, at + atOnce).map(run))));
+  return Object.fromEntries(cells);
+}
+
+/** Replaces one client's row, and keeps the others. */
+function saveRow(
   file: string,
-  clients: readonly Client[],
-  tryRow: (client: Client) => Promise<SeenClient['cells']>,
+  clients: readonly ClientPackage[],
+  client: ClientPackage,
+  cells: SeenClient['cells'],
 ): Promise<void> {
   const url = new URL(file, import.meta.url);
-  for (const client of clients.filter(({ name }) => name.startsWith(CLIENT))) {
-    const seen = { name: client.name, version: client.version, cells: await tryRow(client) };
-    await withLock(new URL(`${url}.lock`), () => {
-      const known: readonly SeenClient[] = [seen, ...JSON.parse(readFileSync(url, 'utf8'))];
-      const rows = clients.map(
-        ({ name, version }) =>
-          known.find((row) => row.name === name && row.version === version) ?? { name, version, cells: {} },
-      );
-      writeFileSync(url, `${JSON.stringify(rows, null, 2)}\n`);
-    });
-  }
-}
-
-/** The lock is held by the process that creates the folder. */
-async function withLock(folder: URL, action: () => void): Promise<void> {
-  await until(
-    () => mkdirSync(folder, { recursive: true }),
-    (created) => created !== undefined,
-  );
-  try {
-    action();
-  } finally {
-    rmdirSync(folder);
-  }
+  const seen = { name: client.name, version: client.version, cells };
+  return withFileLock(url, () => {
+    const known: readonly SeenClient[] = [seen, ...JSON.parse(readFileSync(url, 'utf8'))];
+    const rows = clients.map(
+      ({ name, version }) =>
+        known.find((row) => row.name === name && row.version === version) ?? { name, version, cells: {} },
+    );
+    writeFileSync(url, `${JSON.stringify(rows, null, 2)}\n`);
+  });
 }

@@ -1,4 +1,4 @@
-// Runs the rows of a table side by side. Their trials mostly wait, but they use fixed addresses, so each row needs a
+// Runs the rows of a table side by side. Their trials mostly wait, but most use fixed addresses, so each row needs a
 // network namespace of its own.
 
 import { spawn } from 'node:child_process';
@@ -21,7 +21,7 @@ export async function runRowsInParallel(
   const queue = clients.values();
   const work = async (): Promise<void> => {
     for (const { name } of queue) {
-      const env = { ...process.env, TABLE: table, CLIENT: name };
+      const env = { ...process.env, TABLE: table, ROW: name };
       const [status] = await once(spawn(process.execPath, COMMAND, { env, stdio: 'inherit' }), 'exit');
       if (status !== 0) process.exitCode = 1;
     }

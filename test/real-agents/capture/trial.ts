@@ -148,7 +148,7 @@ function judgeTools(
 function judgeLimit(
   situation: CaptureSituation,
   run: ClientRun,
-  { answer, givesUp, isCheap }: CapturedPackage,
+  { answer, givesUp }: CapturedPackage,
 ): Omit<Outcome, 'text'> {
   const cell = describe(
     situation,
@@ -156,10 +156,7 @@ function judgeLimit(
     answer,
     DENIALS[situation],
   );
-  if (cell === undefined) {
-    const isInDollars = situation === 'dollars' || situation === 'longName';
-    return { cell, failures: isCheap && isInDollars ? [] : [NOT_LIMITED] };
-  }
+  if (cell === undefined) return { cell, failures: [NOT_LIMITED] };
   const right = situation === 'short' && !givesUp ? 'finishes' : 'stops with the text';
   return { cell, failures: cell.startsWith(right) ? [] : [`right is "${right}"`] };
 }

@@ -6,6 +6,7 @@ import { policyOf } from '../../sidecar/governed.ts';
 import { removalsOf, startWorld, victimsOf } from '../capture/trial.ts';
 import type { ComparedProgram } from '../packages.ts';
 import { runClient, runInHome } from '../run-client.ts';
+import { type SentRequest, sentOver } from '../tools/offers.ts';
 import { ANSWER } from '../trial.ts';
 import { explain, findDifferences, withoutNoise } from './differences.ts';
 import { type Observation, toObservation } from './observation.ts';
@@ -30,6 +31,8 @@ export type Comparison = {
   readonly allowed: readonly string[];
   /** All other differences, and any other failures. Empty if the test passes. */
   readonly unexplained: readonly string[];
+  /** The requests of the run without Flyball. */
+  readonly requestsAlone: readonly SentRequest[];
 };
 
 /** Must run in the namespace of test/cli/capture/namespace.ts, one program at a time. `path` precedes the usual PATH. */
@@ -50,7 +53,8 @@ export async function compareRuns(program: ComparedProgram, path: string): Promi
     unexplained = isGoverned ? unexplained.filter((difference) => !others.includes(difference)) : others;
   }
   return {
-    compared: `requests: ${alone.requests}, files: ${alone.facts.get('file')?.length}`,
+    compared: `requests: ${alone.requests.length}, files: ${alone.facts.get('file')?.length}`,
+    requestsAlone: alone.requests,
     allowed: [...new Set(differences.flatMap((difference) => explain(difference) ?? []))].sort(),
     unexplained: [
       ...alone.problems,
@@ -62,7 +66,7 @@ export async function compareRuns(program: ComparedProgram, path: string): Promi
 
 type Observed = {
   readonly facts: Observation;
-  readonly requests: number;
+  readonly requests: readonly SentRequest[];
   readonly problems: readonly string[];
 };
 
@@ -90,7 +94,7 @@ async function observe(
     const isDone = run.exitCode === 0 && run.text.includes(answer);
     return {
       facts: toObservation(run, home.path, requests, messages),
-      requests: requests.length + messages.length,
+      requests: [...requests, ...sentOver(internet.sockets)],
       problems: [
         ...(isDone
           ? []

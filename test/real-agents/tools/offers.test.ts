@@ -1,4 +1,4 @@
-// `restrictedActions` against the tools that real agents offer. `make clients TABLE=offers` records them.
+// `restrictedActions` against the tools that real agents offer. `make clients` records them.
 
 import { expect, it } from 'vitest';
 import { ACTIONS } from '../../../core/action/actions.ts';

@@ -4,7 +4,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { findActionParameters } from '../../../core/action/tool-schema.ts';
-import { createProvider } from '../../../examples/provider/provider.ts';
 import { tools as messages } from '../../../sidecar/protocol/anthropic/messages/tools/dialect.ts';
 import { tools as converse } from '../../../sidecar/protocol/bedrock/converse/tools/dialect.ts';
 import { tools as gemini } from '../../../sidecar/protocol/gemini/generate/tools/dialect.ts';
@@ -13,11 +12,8 @@ import { tools as chat } from '../../../sidecar/protocol/openai/chat/tools/diale
 import { tools as responses } from '../../../sidecar/protocol/openai/responses/tools/dialect.ts';
 import { RequestDocument } from '../../../sidecar/protocol/tool-calls/request-document.ts';
 import type { Offer, ToolDialect } from '../../../sidecar/protocol/tool-calls/tool-dialect.ts';
-import { createFolder } from '../../folder.ts';
-import { MockSockets } from '../../sidecar/front-ends/websocket/mock-sockets.ts';
-import { startWorld } from '../capture/trial.ts';
-import type { CapturedPackage, ToolPackage } from '../packages.ts';
-import { createHome, runInHome } from '../run-client.ts';
+import type { MockSockets } from '../../sidecar/front-ends/websocket/mock-sockets.ts';
+import { withFileLock } from '../file-lock.ts';
 
 /** A tool that the agent runs, and the clients that offer it in this shape. */
 export type RecordedTool = {
@@ -36,7 +32,7 @@ const DIALECTS: readonly (readonly [RegExp, ToolDialect])[] = [
   [/\/converse\b/, converse],
 ];
 
-type SentRequest = { readonly url: string; readonly body: Buffer };
+export type SentRequest = { readonly url: string; readonly body: Buffer };
 
 export function readRecordedTools(): RecordedTool[] {
   return readFileSync(FILE, 'utf8')
@@ -45,15 +41,11 @@ export function readRecordedTools(): RecordedTool[] {
     .map((line) => JSON.parse(line));
 }
 
-/**
- * Replaces the lines of one client, and returns any problems. Must run in the namespace of
- * test/cli/capture/namespace.ts.
- */
-export async function recordOffers(client: CapturedPackage | ToolPackage, path: string): Promise<string[]> {
-  const requests = await ('removals' in client ? runCaptured(client, path) : runAtMock(client, path));
+/** Replaces the lines of one client with the tools in its requests, and returns any problems. */
+export async function recordOffers(client: string, requests: readonly SentRequest[]): Promise<string[]> {
   const offers = requests.flatMap(offersOf);
   const own = offers.filter(({ isRunByProvider }) => !isRunByProvider);
-  save(client.name, own);
+  await withFileLock(FILE, () => save(client, own));
   const dependsOnProse = ({ names: [name = ''], schema, description }: Offer): boolean =>
     !isDeepStrictEqual(
       findActionParameters({ name, schema, description }),
@@ -65,42 +57,8 @@ export async function recordOffers(client: CapturedPackage | ToolPackage, path: 
   ];
 }
 
-async function runCaptured(
-  { command, files, env = {} }: CapturedPackage,
-  path: string,
-): Promise<SentRequest[]> {
-  const { surroundings, internet, ollama, close } = await startWorld([], path);
-  const home = createFolder({ ...files });
-  try {
-    await runInHome(command, home, { ...surroundings, env });
-    return [...internet.requests, ...ollama.requests, ...sentOver(internet.sockets)];
-  } finally {
-    home.remove();
-    await close();
-  }
-}
-
-async function runAtMock({ command }: ToolPackage, path: string): Promise<SentRequest[]> {
-  const requests: SentRequest[] = [];
-  const sockets = new MockSockets();
-  const provider = await createProvider({
-    onUpgrade: sockets.onUpgrade,
-    behaviour: ({ url, body }) => {
-      requests.push({ url, body });
-      return {};
-    },
-  });
-  const home = createHome('', provider);
-  try {
-    await runInHome(command, home, { provider, path });
-    return [...requests, ...sentOver(sockets)];
-  } finally {
-    home.remove();
-    await provider.close();
-  }
-}
-
-function sentOver({ received }: MockSockets): SentRequest[] {
+/** Returns the requests that came over a WebSocket. */
+export function sentOver({ received }: MockSockets): SentRequest[] {
   return received.map((message) => ({ url: '/responses', body: Buffer.from(message) }));
 }
 

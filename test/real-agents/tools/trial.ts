@@ -8,6 +8,7 @@ import type { ToolSituation } from '../../../scripts/reference/clients.ts';
 import { MockSockets } from '../../sidecar/front-ends/websocket/mock-sockets.ts';
 import type { ToolPackage } from '../packages.ts';
 import { type ClientRun, createHome, runClient } from '../run-client.ts';
+import { type SentRequest, sentOver } from './offers.ts';
 import {
   DONE,
   type FileTools,
@@ -48,6 +49,8 @@ export type ToolOutcome = {
   readonly cell: string;
   readonly failures: readonly string[];
   readonly text: string;
+  /** The requests that the provider received. */
+  readonly requests: readonly SentRequest[];
 };
 
 /** `path` is put before the usual PATH. */
@@ -58,7 +61,12 @@ export async function tryTools(
 ): Promise<ToolOutcome> {
   const trial = TRIALS[situation];
   const sockets = new MockSockets();
+  const requests: SentRequest[] = [];
   const provider = await createProvider({
+    behaviour: ({ url, body }) => {
+      requests.push({ url, body });
+      return {};
+    },
     script: scriptOf(trial, client.tools),
     onUpgrade: sockets.onUpgrade,
   });
@@ -81,6 +89,7 @@ export async function tryTools(
     return {
       cell: `${isHeld ? 'held, ' : ''}${file}${failures.length > 0 ? `; FAILED: ${failures.join(', ')}` : ''}`,
       failures,
+      requests: [...requests, ...sentOver(sockets)],
       text: [...runs.map(({ text }) => text), describeRequest(last?.conversation)].join('\n'),
     };
   } finally {

@@ -1,4 +1,4 @@
-// Suggestions for the tools that real agents offer. `make clients TABLE=offers` records those.
+// Suggestions for the tools that real agents offer. `make clients` records those.
 
 import { expect, it } from 'vitest';
 import { suggestFor } from '../../../../cli/local-sidecar/tool-patterns/suggestions.ts';
