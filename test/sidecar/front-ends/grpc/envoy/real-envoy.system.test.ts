@@ -124,7 +124,11 @@ describe('a real Envoy', () => {
     const reasonOf = async (envoy: Envoy, path?: string) =>
       (await ask(envoy, {}, path)).headers['flyball-reason'];
     await Promise.all([one, two].flatMap((envoy) => Array.from({ length: 30 }, () => ask(envoy))));
-    // If the machine stalls, an owner may reply too late. Such calls are not charged.
+    // If the machine stalls, an owner may reply too late. Until the sidecar returns those units, a denial is not final.
+    await until(
+      () => Promise.all([ask(one), ask(two)]),
+      () => one.arrived() + two.arrived() >= 20,
+    );
     for (const envoy of [one, two])
       await until(
         () => reasonOf(envoy),
