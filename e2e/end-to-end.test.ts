@@ -86,6 +86,13 @@ describe('agents under the documented NetworkPolicy', () => {
     expect(listed).toMatch(/^code-review +3 +deployment\/code-review +code-review +\d+ s ago$/m);
   }, 60_000);
 
+  it('need no upgrade, and would be restarted by an uninstall', async () => {
+    const dryRun = (words: string) =>
+      flyball.cluster.run('sh', ['-c', `kubectl flyball ${words} --dry-run 2>&1`]);
+    expect(await dryRun('upgrade -A')).toContain('all sidecars already use the image');
+    expect(await dryRun('uninstall')).toMatch(/code-review.*helm uninstall flyball/s);
+  }, 60_000);
+
   // These two mostly wait, so they wait together.
   it.concurrent('use their shared limit without exceeding it', async () => {
     const agents = new AgentsUnderLimit(flyball);

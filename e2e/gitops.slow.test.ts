@@ -34,7 +34,7 @@ function fieldsOf(fields: string, ...what: readonly string[]): Promise<string> {
 /** The pods of agents and of etcd, and how often their containers were restarted. */
 const restarts = (): Promise<string> =>
   fieldsOf(
-    '{.metadata.uid} {..restartCount}',
+    '{.metadata.uid} {.status.initContainerStatuses[*].restartCount} {.status.containerStatuses[*].restartCount}',
     ...['pods', '-A', '--selector', 'app.kubernetes.io/component!=operator'],
     '--field-selector=metadata.namespace!=kube-system',
   );

@@ -226,8 +226,8 @@ it('captured calls to a hard-coded URL are counted and denied, even after a side
   await expect.poll(() => ask('gpt-5-mini'), PATIENCE).toMatch(/^200 /);
   expect(await ask('gpt-5-mini')).toMatch(/Budget used up .*one-call/);
   await inside('flyball', 'process.kill(1)').catch(String);
-  const restarts = () => inCaptured('get', 'pod/fixed', '-o=jsonpath={..restartCount}');
-  await expect.poll(restarts, PATIENCE).toBe('0 1 0');
+  const restarts = () => flyball.listRestarts('captured');
+  await expect.poll(restarts, PATIENCE).toMatch(/^\S+ 1 0 0\n$/);
   await expect.poll(() => ask('gpt-4o-mini'), PATIENCE).toMatch(/^200 /);
   await expect.poll(() => ask('gpt-5-mini'), PATIENCE).toMatch(/Budget used up .*one-call/);
 }, 600_000);
