@@ -2,29 +2,29 @@
 // the plain count: `N passed, N failed`. `.ci/run` collects these lines.
 
 import { relative } from 'node:path';
-import type { Reporter, TestCase, TestModule, Vitest } from 'vitest/node';
+import type { Reporter, TestCase, TestModule, TestSpecification, Vitest } from 'vitest/node';
 
 /** The maximum length of a message: enough for the seed of a property test, or for the received value. */
 const MAX_MESSAGE = 1_000;
 
 const LISTED_FILES = 20;
 
-declare module 'vitest' {
-  interface TaskMeta {
-    /** The CPU time of a file, which test/cpu-time.ts sets. */
-    cpuSeconds?: number;
-  }
-}
+/** What test/cpu-time.ts records for each file. */
+export type FileCost = { readonly cpuSeconds?: number };
 
 /** Vitest adds the file that was running to an error that nothing caught. */
 type UnhandledError = { readonly message: string; readonly VITEST_TEST_PATH?: string };
 
 export class SummaryReporter implements Reporter {
-  /** Whether a name filter is active. Vitest reports the tests that a filter excludes as skipped. */
+  /** Whether tests are selected by name or by line. Vitest reports the tests that a filter excludes as skipped. */
   #isFiltered = false;
 
   onInit({ config }: Vitest): void {
     this.#isFiltered = config.testNamePattern !== undefined;
+  }
+
+  onTestRunStart(specifications: readonly TestSpecification[]): void {
+    this.#isFiltered ||= specifications.some(({ testLines }) => Boolean(testLines?.length));
   }
 
   onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly UnhandledError[]): void {
@@ -57,7 +57,7 @@ function listMostExpensive(modules: readonly TestModule[]): readonly string[] {
   if (modules.length < 2) return [];
   const format = (seconds: number): string => seconds.toFixed(1).padStart(7);
   const lines = modules
-    .map((module) => ({ module, cpuSeconds: module.meta().cpuSeconds ?? 0 }))
+    .map((module) => ({ module, cpuSeconds: (module.meta() as FileCost).cpuSeconds ?? 0 }))
     .toSorted((a, b) => b.cpuSeconds - a.cpuSeconds)
     .slice(0, LISTED_FILES)
     .map(({ module, cpuSeconds }) => {

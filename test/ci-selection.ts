@@ -7,11 +7,11 @@
 export const KINDS = {
   /** The commands of `flyball` and `kubectl flyball`. */
   commands: {
-    agents: 'test/cli/kube/namespace-view.test.ts',
+    agents: 'e2e/end-to-end.test.ts',
     approvals: 'test/cli/approvals.system.test.ts',
     approve: 'test/cli/approvals.system.test.ts',
     audit: 'test/cli/kubectl-flyball.slow.test.ts',
-    backup: 'test/operator/backup/restore-end-to-end.system.test.ts',
+    backup: 'test/cli/control/control.system.test.ts',
     budget: 'test/cli/budgets/budget.system.test.ts',
     check: 'test/cli/policy/check.command.test.ts',
     completion: 'test/cli/completion/bash.command.test.ts',
@@ -38,8 +38,8 @@ export const KINDS = {
     suggest: 'test/cli/kubectl-suggest.command.test.ts',
     token: 'test/cli/team/api-keys.slow.test.ts',
     top: 'test/cli/top/top-control.command.test.ts',
-    uninstall: 'test/cli/kube/uninstall/removal-plan.test.ts',
-    upgrade: 'test/cli/kube/upgrade-plan.test.ts',
+    uninstall: 'e2e/end-to-end.test.ts',
+    upgrade: 'e2e/end-to-end.test.ts',
     usage: 'test/cli/history/custom-parts.command.test.ts',
   },
   /** The folders in sidecar/ that have a `protocol.ts`. */
@@ -77,7 +77,7 @@ export const KINDS = {
     chromium: 'test/web/browser/actions.system.test.ts',
     'ci-clients': 'test/real-agents/terminal/terminal.system.test.ts',
     cosign: 'test/chart/images.system.test.ts',
-    curl: 'test/cli/capture/clients.system.test.ts',
+    curl: 'test/real-agents/differential/toolchains.system.test.ts',
     'docker-engine': 'test/cli/recipes/compose.system.test.ts',
     'docker-registry': 'test/chart/images.system.test.ts',
     envoy: 'test/sidecar/front-ends/grpc/envoy/real-envoy.system.test.ts',
@@ -113,6 +113,44 @@ const PROMISES = {
   'a shared limit is never exceeded': [
     'test/core/lease/faults.slow.test.ts',
     'test/core/lease/transcripts.slow.test.ts',
+    'test/operator/failover.slow.test.ts',
+    'test/sidecar/control/shared-limit.slow.test.ts',
+    'test/sidecar/control/failure-modes.slow.test.ts',
+    'test/sidecar/state/shared-budgets.slow.test.ts',
+  ],
+  'usage is counted exactly': [
+    'test/cli/history/usage-history.slow.test.ts',
+    'test/sidecar/a2a/spending.slow.test.ts',
+    'test/sidecar/front-ends/websocket/responses.slow.test.ts',
+    'test/sidecar/protocol/openai/chat/usage.slow.test.ts',
+  ],
+  'no call escapes a rule or a stop': [
+    'test/cli/capture/databases.slow.test.ts',
+    'test/operator/stops/stop-recovery.slow.test.ts',
+    'test/operator/stops/stop-register.slow.test.ts',
+    'test/sidecar/front-ends/http/evasion.slow.test.ts',
+    'test/sidecar/front-ends/http/tool-request.slow.test.ts',
+    'test/sidecar/steps/model-tools/model-turn.slow.test.ts',
+    'test/sidecar/steps/model-tools/provider-tools.slow.test.ts',
+  ],
+  'bad input ends no process': [
+    'test/operator/sidecars/hostile-sidecar.slow.test.ts',
+    'test/sidecar/front-ends/http/hostile-requests.slow.test.ts',
+  ],
+  'allowed calls and commands behave as they do without Flyball': [
+    'test/cli/run/run.slow.test.ts',
+    'test/sidecar/front-ends/http/transparency.slow.test.ts',
+  ],
+  'features work together': ['test/features/features.fuzz.slow.test.ts'],
+  'the chart and the package install': [
+    'test/chart/chart.system.test.ts',
+    'test/chart/installed.system.test.ts',
+    'test/cli/install/pack.system.test.ts',
+  ],
+  'CI and the release check can fail': [
+    'test/ci-steps.system.test.ts',
+    'test/release/long-runs.slow.test.ts',
+    'test/scripts/cached.slow.test.ts',
   ],
 } as const;
 

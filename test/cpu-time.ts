@@ -3,6 +3,7 @@
 
 import { existsSync, readFileSync } from 'node:fs';
 import { afterAll } from 'vitest';
+import type { FileCost } from '../scripts/summary-reporter.ts';
 
 const STAT = '/proc/self/stat';
 const TICKS_PER_SECOND = 100;
@@ -23,5 +24,5 @@ const startSeconds = readCpuSeconds();
 
 // biome-ignore lint/correctness/noEmptyPattern: vitest requires a pattern for the fixtures
 afterAll(({}, file) => {
-  file.meta.cpuSeconds = readCpuSeconds() - startSeconds;
+  Object.assign(file.meta, { cpuSeconds: readCpuSeconds() - startSeconds } satisfies FileCost);
 });

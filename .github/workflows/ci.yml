@@ -4,7 +4,7 @@ on:
   pull_request:
 permissions:
   contents: read
-# One job for the checks, and one for each tier of CONTRIBUTING.md. The fast tier also runs on macOS.
+# One job for each step of .ci/run. The fast tier also runs on macOS.
 jobs:
   check:
     runs-on: ubuntu-latest
@@ -28,17 +28,10 @@ jobs:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/cache
       - run: make test
-  slow:
+  selected:
     runs-on: ubuntu-latest
-    timeout-minutes: 30
-    steps:
-      - uses: actions/checkout@v5
-      - uses: ./.github/actions/cache
-      - run: make test-slow
-  system:
-    runs-on: ubuntu-latest
-    timeout-minutes: 90
-    # The tier installs Debian's packages, builds etcd with Go, and makes network namespaces as root.
+    timeout-minutes: 45
+    # The job installs Debian's packages, builds etcd with Go, and makes network namespaces as root.
     container:
       image: golang:1.26-bookworm
       options: --privileged --init --sysctl net.ipv6.conf.all.disable_ipv6=0
@@ -51,15 +44,7 @@ jobs:
       - uses: actions/setup-node@v5
         with: { node-version: 24, package-manager-cache: false }
       - uses: mamba-org/setup-micromamba@v2
-      - run: make test-system
-  model:
-    runs-on: ubuntu-latest
-    timeout-minutes: 20
-    steps:
-      - uses: actions/checkout@v5
-      - uses: ./.github/actions/cache
-      - uses: mamba-org/setup-micromamba@v2
-      - run: make test-model
+      - run: make test-selected
   cluster:
     runs-on: ubuntu-latest
     timeout-minutes: 75

@@ -17,10 +17,6 @@ export PATH := $(CURDIR)/.cache/kind-bin:$(PATH)
 SYSTEM_PROGRAMS := etcd kube-programs cosign docker-engine .cache/actionlint/actionlint .cache/kind-bin/kind .venv/.installed .cache/proof/envoy/.installed \
   .cache/toolchains/.installed .cache/ci-clients/.installed .cache/npm/.installed
 
-# Installs everything that the `system`, `model` and `cluster` tiers need.
-.PHONY: test-programs
-test-programs: testbed system-programs model-servers
-
 .PHONY: system-programs
 system-programs:
 	@scripts/system-packages system

@@ -62,6 +62,9 @@ check-lint: build generated
 check-dead-code: build generated
 	knip
 
+.PHONY: test-programs
+test-programs: testbed system-programs model-servers ## only install the programs of the system, model and cluster tiers
+
 .PHONY: generated
 generated: node_modules/.installed ## fail if `make generate` changes a file
-	@$(NODE) scripts/unchanged.ts $(MAKE) --no-print-directory generate
+	@MAKEFLAGS= $(NODE) scripts/unchanged.ts $(MAKE) --no-print-directory generate

@@ -13,7 +13,13 @@ const NAMESPACE = join(import.meta.dirname, '../../cli/capture/namespace.ts');
 const PROGRAMS = [...QUICK_TOOLCHAINS, ...CHILDREN];
 
 /** The hooks of Node, of Python, of both in a child process, and the proxy for other runtimes. */
-const IN_CI = ['npm', 'an agent from pipx', 'Python that replaces both variables', 'Java'];
+const IN_CI = [
+  'npm',
+  'an agent from pipx',
+  'Python that replaces both variables',
+  'Java',
+  'curl as a child of node --test',
+];
 
 it.each(
   sample(PROGRAMS, ({ name }) => IN_CI.includes(name)),
