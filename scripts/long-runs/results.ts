@@ -1,6 +1,6 @@
 // The table of the long suites' results. The Markdown page is the only record, so this file both writes and parses it.
 
-import { scopeOf } from './scopes.ts';
+import { pathsOf } from './scopes.ts';
 
 export type SuiteResult = {
   readonly suite: string;
@@ -44,17 +44,17 @@ export function renderResults(
   { version, suites }: Candidate,
 ): string {
   const rows = suites.map((suite) => {
-    const result = results.get(suite);
-    if (result === undefined) return `| \`make ${suite}\` | not run | | | | ${scopeOf(suite).name} |`;
+    const [result, paths] = [results.get(suite), pathsOf(suite).join(', ')];
+    if (result === undefined) return `| \`make ${suite}\` | not run | | | | ${paths} |`;
     const { isPassed, commit, date, minutes } = result;
-    return `| \`make ${suite}\` | ${isPassed ? 'passed' : '**failed**'} | ${commit} | ${date} | ${minutes} | ${scopeOf(suite).name} |`;
+    return `| \`make ${suite}\` | ${isPassed ? 'passed' : '**failed**'} | ${commit} | ${date} | ${minutes} | ${paths} |`;
   });
   return `${titleOf(version)}
 
-[\`make long-runs\`](../CONTRIBUTING.md#long-runs) writes this table. A result counts for a release only if the source
-in the last column has not changed since its commit.
+[\`make long-runs\`](../CONTRIBUTING.md#long-runs) writes this table. A result counts for a release until a later commit changes
+one of the paths in its last column, or a source file that no row covers. If paths are nested, the longest one decides.
 
-| suite | result | commit | date | minutes | affected by |
+| suite | result | commit | date | minutes | repeated after a change to |
 |---|---|---|---|--:|---|
 ${rows.join('\n')}
 `;

@@ -1,6 +1,8 @@
-// Which source files can affect each suite. A scope lists what it excludes, so that a new folder affects every suite.
+// Which long suites a change repeats, by the folder that it touches. CI runs for every change, so a row names only the
+// suites that look closely at its folders. A file that no row covers repeats every suite.
 
-import { isUnchangedSince } from '../release/commit.ts';
+import { listChangedSince } from '../release/commit.ts';
+import { SUITES } from './suites.ts';
 
 /** Changes to these leave every result valid: the manual, the tests, and the tools that only serve them. */
 const NOT_SOURCE = [
@@ -16,28 +18,95 @@ const NOT_SOURCE = [
   'scripts/make/long-runs.mk',
 ];
 
-const CLUSTER_FILES = ['helm', 'Dockerfile', 'scripts/image', 'scripts/release', 'examples/kubernetes'];
-const WRAPPER_FILES = ['bin', 'deploy', 'cli/run', 'cli/capture', 'cli/doctor', 'cli/import', 'web/browser'];
+/** `suites` are the first words of suites, so `clients` stands for every table. */
+export type Scope = { readonly paths: readonly string[]; readonly suites: readonly string[] };
 
-/** A part of the source, with its name in the table and the git pathspecs that it excludes. */
-export type Scope = { readonly name: string; readonly excluded: readonly string[] };
+const CORE = 'test-all PART=core';
+const SIDECAR = 'test-all PART=sidecar';
+const CLI = 'test-all PART=cli';
+const OPERATOR = 'test-all PART=operator';
 
-const EVERYTHING: Scope = { name: 'all source', excluded: NOT_SOURCE };
-const PROGRAMS: Scope = { name: 'all but the chart and images', excluded: [...NOT_SOURCE, ...CLUSTER_FILES] };
-const LIBRARIES: Scope = {
-  name: 'all but the chart, images and laptop tools',
-  excluded: [...PROGRAMS.excluded, ...WRAPPER_FILES],
-};
+export const SCOPES: readonly Scope[] = [
+  { paths: ['core'], suites: [CORE, SIDECAR, 'fuzz'] },
+  { paths: ['lib'], suites: [CORE, SIDECAR, CLI, OPERATOR] },
+  { paths: ['sidecar'], suites: [SIDECAR, 'fuzz', 'storms', 'soak'] },
+  { paths: ['cli', 'web', 'examples'], suites: [CLI] },
+  { paths: ['clients'], suites: [SIDECAR] },
+  { paths: ['operator', 'cli/kube', 'cli/doctor'], suites: [OPERATOR, CLI, 'e2e'] },
+  {
+    paths: ['helm', 'crds', 'operator/kube', 'operator/backup', 'operator/clusters', 'operator/etcd-member'],
+    suites: [OPERATOR, 'e2e', 'e2e-faults'],
+  },
+  {
+    paths: [
+      'core/lease',
+      'sidecar/control',
+      'operator/shards',
+      'operator/sidecars',
+      'operator/budgets',
+      'operator/store',
+      'lib/wire',
+      'proto',
+    ],
+    suites: [
+      CORE,
+      SIDECAR,
+      OPERATOR,
+      'verify',
+      'sim',
+      'faults',
+      'upgrade-test',
+      'e2e-faults ONLY=faults/books.test.ts',
+    ],
+  },
+  {
+    paths: ['core/bucket', 'core/budgets', 'core/decide', 'core/estimate'],
+    suites: [CORE, SIDECAR, 'fuzz', 'sim', 'sim-budgets'],
+  },
+  { paths: ['core/adaptive', 'sidecar/steps/adaptive'], suites: [CORE, SIDECAR, 'sim-adaptive'] },
+  { paths: ['core/denial'], suites: [CORE, SIDECAR, 'clients TABLE=limits'] },
+  {
+    paths: ['core/action', 'core/address', 'sidecar/steps/model-tools', 'examples/policies'],
+    suites: [SIDECAR, 'fuzz', 'clients TABLE=tools', 'clients TABLE=starter'],
+  },
+  { paths: ['core/budget-notes', 'sidecar/steps/notes'], suites: [SIDECAR, 'clients TABLE=notes'] },
+  { paths: ['sidecar/protocol/json'], suites: [SIDECAR, 'fuzz', 'repeats'] },
+  { paths: ['sidecar/identity'], suites: [SIDECAR, CLI, 'identity-test'] },
+  { paths: ['sidecar/front-ends/team', 'sidecar/front-ends/join'], suites: [SIDECAR, CLI, 'e2e'] },
+  { paths: ['sidecar/observe/otlp', 'lib/runtime/otlp'], suites: [SIDECAR, 'otel-test'] },
+  {
+    paths: ['sidecar/front-ends/capture', 'cli/capture', 'lib/agent-env'],
+    suites: [SIDECAR, CLI, 'clients TABLE=capture', 'clients TABLE=pods', 'clients TABLE=differences'],
+  },
+  { paths: ['cli/run', 'lib/agent-env/own-hosts.ts'], suites: [CLI, 'clients TABLE=terminal'] },
+  { paths: ['deploy'], suites: [CLI, 'openclaw-service'] },
+  {
+    paths: ['scripts/release', 'scripts/image', 'Dockerfile', 'examples/kubernetes'],
+    suites: [OPERATOR, 'release-test'],
+  },
+];
 
-/** Returns the source that can affect a suite. Simulations start no program, and the next group starts no cluster. */
-export function scopeOf(suite: string): Scope {
-  if (/^(?:verify|sim)\b/.test(suite)) return LIBRARIES;
-  return /^(?:storms|soak|identity-test|openclaw-service|repeats|clients)\b/.test(suite)
-    ? PROGRAMS
-    : EVERYTHING;
+/** Whether a scope's name for suites, such as `clients`, includes this suite. */
+export function includesSuite(name: string, suite: string): boolean {
+  return `${suite} `.startsWith(`${name} `);
 }
 
-/** Whether the source that can affect a suite is the same in HEAD as in `commit`. */
+/** Returns the paths whose changes repeat a suite, besides those that no scope covers. */
+export function pathsOf(suite: string): string[] {
+  return SCOPES.filter(({ suites }) => suites.some((name) => includesSuite(name, suite))).flatMap(
+    ({ paths }) => paths,
+  );
+}
+
+/** Returns the suites that a change to a source file repeats. The longest path that covers the file decides. */
+export function suitesFor(file: string): readonly string[] {
+  const [path] = SCOPES.flatMap(({ paths }) => paths)
+    .filter((each) => `${file}/`.startsWith(`${each}/`))
+    .sort((a, b) => b.length - a.length);
+  return path === undefined ? SUITES : SUITES.filter((suite) => pathsOf(suite).includes(path));
+}
+
+/** Whether no change between `commit` and HEAD repeats a suite. */
 export function isUnaffectedSince(commit: string, suite: string): boolean {
-  return isUnchangedSince(commit, scopeOf(suite).excluded);
+  return listChangedSince(commit, NOT_SOURCE)?.every((file) => !suitesFor(file).includes(suite)) ?? false;
 }

@@ -13,11 +13,12 @@ const FAULT_FILES = globSync('faults/**/*.test.ts', {
  * interrupted run loses little.
  */
 export const SUITES: readonly string[] = [
+  // CI runs the rest of `make test-all` on every commit.
+  ...['core', 'sidecar', 'cli', 'operator'].map((part) => `test-all PART=${part}`),
   'verify',
   'sim',
   'sim-budgets',
   'sim-adaptive',
-  'explore',
   'fuzz MINUTES=0.5',
   'storms',
   'faults',

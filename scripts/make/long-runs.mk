@@ -2,10 +2,6 @@
 
 ##@ Long runs: decisions and the lease protocol
 
-.PHONY: explore
-explore: build etcd kube-programs ## run the property tests with different seeds from `make test`; SEED=7 repeats a run
-	@seed=$${SEED:-$$(date +%s)}; echo "SEED=$$seed"; SEED=$$seed vitest run $$(grep -rl fast-check test --include='*.test.ts')
-
 .PHONY: fuzz
 fuzz: build $(if $(ONLY),,etcd kube-programs) ## run the random tests with a new seed, and fuzz the parsers and the request path for ten minutes per file; options: MINUTES=1, SEED=7, ONLY='core/ mcp'
 	@$(NODE) test/fuzz/main.ts

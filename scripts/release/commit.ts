@@ -23,10 +23,12 @@ export function describeCommit(): string {
 }
 
 /**
- * Whether HEAD has the same files as `commit`, a result of `describeCommit`, apart from the `ignored` paths. It is false
- * for a commit with changes, and for one that this clone lacks.
+ * Returns the files in which HEAD differs from `commit`, a result of `describeCommit`, apart from the `ignored` paths. A
+ * moved file is listed under both names. Returns undefined for a commit with changes, and for one that this clone lacks.
  */
-export function isUnchangedSince(commit: string, ignored: readonly string[]): boolean {
-  if (!/^[0-9a-f]+$/.test(commit)) return false;
-  return spawnSync('git', ['diff-tree', '-r', '--quiet', commit, 'HEAD', ...allBut(ignored)]).status === 0;
+export function listChangedSince(commit: string, ignored: readonly string[]): string[] | undefined {
+  if (!/^[0-9a-f]+$/.test(commit)) return undefined;
+  const words = ['diff-tree', '-r', '-z', '--name-only', commit, 'HEAD', ...allBut(ignored)];
+  const { status, stdout } = spawnSync('git', words, { encoding: 'utf8' });
+  return status === 0 ? stdout.split('\0').slice(0, -1) : undefined;
 }

@@ -68,13 +68,13 @@ it.each([
   expect(stderr.includes(file)).toBe(isChange);
 });
 
-it('a release accepts later tests and docs, but repeats the suites that a change to the source can affect', () => {
+it('a release accepts later tests and docs, but repeats the suites that a change to the source calls for', () => {
   const files = [
     'docs/a.svg',
     'test/a.ts',
     'helm/README.md',
-    'helm/values.yaml',
-    'cli/run/a.ts',
+    'scripts/image/a.ts',
+    'sidecar/a.ts',
     'unknown/a.ts',
   ];
   const { folder, commit, run } = createRepository(Object.fromEntries(files.map((file) => [file, ''])));

@@ -1,15 +1,41 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { findUnproven, parseResults, renderResults } from '../../scripts/long-runs/results.ts';
+import { includesSuite, pathsOf, SCOPES, suitesFor } from '../../scripts/long-runs/scopes.ts';
 import { SUITES } from '../../scripts/long-runs/suites.ts';
 
 const read = (path: string) => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
 
 it('every long run of the Makefile is a suite, and so is every table of real agents', () => {
   const targets = read('scripts/make/long-runs.mk').match(/^[\w-]+(?=:.*## )/gm) ?? [];
-  expect(new Set(SUITES.map((suite) => suite.split(' ')[0]))).toEqual(new Set(targets));
+  expect(new Set(SUITES.map((suite) => suite.split(' ')[0]))).toEqual(new Set(['test-all', ...targets]));
   const tables = /const TABLES = \[(.*?)\]/s.exec(read('test/real-agents/main.ts'))?.[1]?.match(/\w+/g);
   expect(SUITES.flatMap((suite) => /^clients TABLE=(\w+)/.exec(suite)?.[1] ?? [])).toEqual(tables);
+});
+
+it('the suites run every part of `make test-all`', () => {
+  const parts = ['core', ...(read('scripts/make/tiers.mk').match(/(?<=^PART_)[a-z]+/gm) ?? [])];
+  expect(SUITES.flatMap((suite) => /^test-all PART=(\w+)$/.exec(suite)?.[1] ?? [])).toEqual(parts);
+});
+
+it('the scopes name only paths and suites that exist, each path once, and every suite', () => {
+  const paths = SCOPES.flatMap((scope) => scope.paths);
+  const names = SCOPES.flatMap((scope) => scope.suites);
+  expect(paths.filter((path) => !existsSync(new URL(`../../${path}`, import.meta.url)))).toEqual([]);
+  expect(paths).toEqual([...new Set(paths)]);
+  expect(names.filter((name) => !SUITES.some((suite) => includesSuite(name, suite)))).toEqual([]);
+  expect(SUITES.filter((suite) => pathsOf(suite).length === 0)).toEqual([]);
+});
+
+it.each([
+  ['cli/top/top.ts', ['test-all PART=cli']],
+  ['cli/runner.ts', ['test-all PART=cli']],
+  ['cli/run/run.ts', ['test-all PART=cli', 'clients TABLE=terminal LATEST=1']],
+  ['core/adaptive/a.ts', ['test-all PART=core', 'test-all PART=sidecar', 'sim-adaptive']],
+  ['package-lock.json', SUITES],
+  ['new-folder/a.ts', SUITES],
+])('a change to %s repeats the suites of the longest path that covers it, or else all', (file, suites) => {
+  expect(suitesFor(file)).toEqual(suites);
 });
 
 const CANDIDATE = { version: '1.2.0', isCurrent: () => true, suites: ['a X=1', 'b', 'c'] };
