@@ -36,10 +36,7 @@ it.each([
   ['a body that never ends', 'HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\n', 200],
 ])('a delivery attempt does not hang when the receiver responds with %s', async (_, answer, status) => {
   const server = createServer((socket) =>
-    socket
-      .on('error', () => undefined)
-      .resume()
-      .write(answer),
+    socket.on('error', () => undefined).once('data', () => socket.write(answer)),
   );
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void server.close());
