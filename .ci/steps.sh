@@ -14,6 +14,8 @@ print_time() {
 }
 
 first_cpu=$(busy_seconds)
+# The verdict is not read from a file, which a full disk would leave empty.
+verdict=0
 
 # Usage: step NAME COMMAND...
 step() {
@@ -25,6 +27,7 @@ step() {
   print_time "$name" "$wall" "$cpu" >>"$work/times"
   cat "$work/step" >>"$work/output"
   [ "$status" != 0 ] || return 0
+  verdict=1
   # scripts/summary-reporter.ts names failed tests. For any other failure, show the lines before each error of make.
   grep -a '^failed: ' "$work/step" >>"$work/failures" && return
   echo "failed: $name exited with status $status:" >>"$work/failures"
@@ -43,5 +46,5 @@ summarize() {
   cat "$work/failures"
   awk -v failed="$(grep -ac '^failed: ' "$work/failures")" '/^[0-9]+ passed, [0-9]+ failed$/ { passed += $1 }
     END { printf "%d passed, %d failed\n", passed, failed }' "$work/output"
-  [ ! -s "$work/failures" ]
+  return $verdict
 }

@@ -51,7 +51,7 @@ testbed: $(if $(FLYBALL_KIND),.cache/kind-bin/kind,kube-programs docker-engine)
 .PHONY: model-servers
 model-servers: node_modules/.installed
 	@scripts/cached .cache/real-model '$(NODE) test/real-model/main.ts' \
-	  test/real-model/servers.ts examples/real-model/models.ts examples/real-model/ollama.ts
+	  $(addprefix test/real-model/,main.ts servers.ts) $(addprefix examples/real-model/,conda.ts models.ts ollama.ts)
 
 .PHONY: .cache/actionlint/actionlint
 .cache/actionlint/actionlint:
