@@ -21,7 +21,14 @@ const PAGES = [
   'docs/help/troubleshooting.md',
 ];
 
-const TESTS = globSync(['e2e/**/*.ts', 'test/**/*.test.ts', 'test/real-agents/service/*.ts'], { cwd: ROOT })
+const TESTS = globSync(
+  [
+    '{e2e,test}/**/*.test.ts',
+    'e2e/{default-chart,demo,end-to-end,gateway,installations}/*.ts',
+    'test/real-agents/service/*.ts',
+  ],
+  { cwd: ROOT },
+)
   .filter((file) => join(ROOT, file) !== import.meta.filename)
   .map((file) => readFileSync(join(ROOT, file), 'utf8'))
   .join();
