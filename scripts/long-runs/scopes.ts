@@ -2,21 +2,8 @@
 // suites that look closely at its folders. A file that no row covers repeats every suite.
 
 import { listChangedSince } from '../release/commit.ts';
+import { PART_FOLDERS } from './parts.ts';
 import { SUITES } from './suites.ts';
-
-/** Changes to these leave every result valid: the manual, the tests, and the tools that only serve them. */
-const NOT_SOURCE = [
-  '*.md',
-  'docs',
-  'test',
-  'e2e',
-  'bench',
-  '.ci',
-  '.github',
-  'scripts/long-runs',
-  'scripts/reference',
-  'scripts/make/long-runs.mk',
-];
 
 /** `suites` are the first words of suites, so `clients` stands for every table. */
 export type Scope = { readonly paths: readonly string[]; readonly suites: readonly string[] };
@@ -28,10 +15,14 @@ const OPERATOR = 'test-all PART=operator';
 
 export const SCOPES: readonly Scope[] = [
   { paths: ['core'], suites: [CORE, SIDECAR, 'fuzz'] },
-  { paths: ['lib'], suites: [CORE, SIDECAR, CLI, OPERATOR] },
+  { paths: ['lib', 'examples'], suites: [CORE, SIDECAR, CLI, OPERATOR] },
   { paths: ['sidecar'], suites: [SIDECAR, 'fuzz', 'storms', 'soak'] },
-  { paths: ['cli', 'web', 'examples'], suites: [CLI] },
-  { paths: ['clients'], suites: [SIDECAR] },
+  { paths: ['cli', 'web', ...PART_FOLDERS.cli], suites: [CLI] },
+  { paths: ['clients', ...PART_FOLDERS.sidecar], suites: [SIDECAR] },
+  { paths: PART_FOLDERS.operator, suites: [OPERATOR] },
+  { paths: ['test', 'bench'], suites: [CORE] },
+  // Tests run the commands and policies of these pages.
+  { paths: ['docs/start', 'docs/guides', 'docs/kubernetes'], suites: [CORE, CLI, OPERATOR] },
   { paths: ['operator', 'cli/kube', 'cli/doctor'], suites: [OPERATOR, CLI, 'e2e'] },
   {
     paths: ['helm', 'crds', 'operator/kube', 'operator/backup', 'operator/clusters', 'operator/etcd-member'],
@@ -67,7 +58,7 @@ export const SCOPES: readonly Scope[] = [
   { paths: ['core/denial'], suites: [CORE, SIDECAR, 'clients TABLE=limits'] },
   {
     paths: ['core/action', 'core/address', 'sidecar/steps/model-tools', 'examples/policies'],
-    suites: [SIDECAR, 'fuzz', 'clients TABLE=tools', 'clients TABLE=starter'],
+    suites: [CORE, SIDECAR, 'fuzz', 'clients TABLE=tools', 'clients TABLE=starter'],
   },
   { paths: ['core/budget-notes', 'sidecar/steps/notes'], suites: [SIDECAR, 'clients TABLE=notes'] },
   { paths: ['sidecar/protocol/json'], suites: [SIDECAR, 'fuzz', 'repeats'] },
@@ -82,7 +73,19 @@ export const SCOPES: readonly Scope[] = [
   { paths: ['deploy'], suites: [CLI, 'openclaw-service'] },
   {
     paths: ['scripts/release', 'scripts/image', 'Dockerfile', 'examples/kubernetes'],
-    suites: [OPERATOR, 'release-test'],
+    suites: [CORE, OPERATOR, 'release-test'],
+  },
+  {
+    paths: [
+      'docs',
+      'e2e',
+      '.ci',
+      '.github',
+      'scripts/long-runs',
+      'scripts/reference',
+      'scripts/make/long-runs.mk',
+    ],
+    suites: [],
   },
 ];
 
@@ -98,8 +101,9 @@ export function pathsOf(suite: string): string[] {
   );
 }
 
-/** Returns the suites that a change to a source file repeats. The longest path that covers the file decides. */
+/** Returns the suites that a change to a file repeats. The longest path that covers the file decides. */
 export function suitesFor(file: string): readonly string[] {
+  if (file.endsWith('.md') && !file.startsWith('docs/')) return [];
   const [path] = SCOPES.flatMap(({ paths }) => paths)
     .filter((each) => `${file}/`.startsWith(`${each}/`))
     .sort((a, b) => b.length - a.length);
@@ -108,5 +112,5 @@ export function suitesFor(file: string): readonly string[] {
 
 /** Whether no change between `commit` and HEAD repeats a suite. */
 export function isUnaffectedSince(commit: string, suite: string): boolean {
-  return listChangedSince(commit, NOT_SOURCE)?.every((file) => !suitesFor(file).includes(suite)) ?? false;
+  return listChangedSince(commit)?.every((file) => !suitesFor(file).includes(suite)) ?? false;
 }

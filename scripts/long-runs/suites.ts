@@ -2,6 +2,7 @@
 
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
+import { PARTS } from './parts.ts';
 
 /** The files of `make e2e-faults`, each of which has its own cluster. */
 const FAULT_FILES = globSync('faults/**/*.test.ts', {
@@ -14,7 +15,7 @@ const FAULT_FILES = globSync('faults/**/*.test.ts', {
  */
 export const SUITES: readonly string[] = [
   // CI runs the rest of `make test-all` on every commit.
-  ...['core', 'sidecar', 'cli', 'operator'].map((part) => `test-all PART=${part}`),
+  ...PARTS.map((part) => `test-all PART=${part}`),
   'verify',
   'sim',
   'sim-budgets',

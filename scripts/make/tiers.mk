@@ -19,16 +19,9 @@ SLOWER := vitest run --project 'slow*' --project system --project model
 test-selected: build system-programs model-servers ## run the slow, system and model tests that test/ci-selection.ts lists, with a sample of each large matrix
 	@files=$$($(NODE) test/ci-selection.ts) && SAMPLE=1 $(SLOWER) $$files
 
-# The parts of `make test-all`. Core has every folder that the others lack.
-PART_sidecar := sidecar sdk clients features real-model
-PART_cli := cli modes real-agents web
-PART_operator := operator chart
-PART_FILTER = $(if $(filter core,$(PART)),$(patsubst %,--exclude 'test/%/**',$(PART_sidecar) $(PART_cli) $(PART_operator)),\
-  $(patsubst %,test/%/,$(or $(PART_$(PART)),$(error PART must be core, sidecar, cli or operator, not "$(PART)"))))
-
 .PHONY: test-slower
 test-slower: build system-programs model-servers
-	$(SLOWER) $(if $(PART),$(PART_FILTER))
+	@$(if $(PART),paths=$$($(NODE) scripts/long-runs/parts.ts '$(PART)'),paths=) && $(SLOWER) $$paths
 
 # These need root on Debian, Go and micromamba: see CONTRIBUTING.md#clusters.
 .PHONY: test-cluster

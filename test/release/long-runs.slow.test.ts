@@ -68,10 +68,10 @@ it.each([
   expect(stderr.includes(file)).toBe(isChange);
 });
 
-it('a release accepts later tests and docs, but repeats the suites that a change to the source calls for', () => {
+it('a release accepts later recordings and docs, but repeats the suites that a change to the source calls for', () => {
   const files = [
     'docs/a.svg',
-    'test/a.ts',
+    'test/real-agents/results.json',
     'helm/README.md',
     'scripts/image/a.ts',
     'sidecar/a.ts',

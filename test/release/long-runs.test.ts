@@ -1,5 +1,6 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, globSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { listPart, PARTS } from '../../scripts/long-runs/parts.ts';
 import { findUnproven, parseResults, renderResults } from '../../scripts/long-runs/results.ts';
 import { includesSuite, pathsOf, SCOPES, suitesFor } from '../../scripts/long-runs/scopes.ts';
 import { SUITES } from '../../scripts/long-runs/suites.ts';
@@ -13,9 +14,12 @@ it('every long run of the Makefile is a suite, and so is every table of real age
   expect(SUITES.flatMap((suite) => /^clients TABLE=(\w+)/.exec(suite)?.[1] ?? [])).toEqual(tables);
 });
 
-it('the suites run every part of `make test-all`', () => {
-  const parts = ['core', ...(read('scripts/make/tiers.mk').match(/(?<=^PART_)[a-z]+/gm) ?? [])];
-  expect(SUITES.flatMap((suite) => /^test-all PART=(\w+)$/.exec(suite)?.[1] ?? [])).toEqual(parts);
+it('every test file is in exactly one part of `make test-all`', () => {
+  const filters = PARTS.flatMap(listPart);
+  const files = globSync('test/**/*.test.ts', { cwd: new URL('../..', import.meta.url) });
+  expect(files.length).toBeGreaterThan(1_000);
+  // Vitest runs a file if its path contains a filter.
+  expect(files.filter((file) => filters.filter((path) => file.includes(path)).length !== 1)).toEqual([]);
 });
 
 it('the scopes name only paths and suites that exist, each path once, and every suite', () => {
@@ -32,6 +36,11 @@ it.each([
   ['cli/runner.ts', ['test-all PART=cli']],
   ['cli/run/run.ts', ['test-all PART=cli', 'clients TABLE=terminal LATEST=1']],
   ['core/adaptive/a.ts', ['test-all PART=core', 'test-all PART=sidecar', 'sim-adaptive']],
+  ['test/chart/a.system.test.ts', ['test-all PART=operator']],
+  ['test/a.slow.test.ts', ['test-all PART=core']],
+  ['docs/guides/a.md', ['test-all PART=core', 'test-all PART=cli', 'test-all PART=operator']],
+  ['docs/project/a.md', []],
+  ['test/long-runs.md', []],
   ['package-lock.json', SUITES],
   ['new-folder/a.ts', SUITES],
 ])('a change to %s repeats the suites of the longest path that covers it, or else all', (file, suites) => {
