@@ -112,6 +112,7 @@ export const KINDS = {
 const PROMISES = {
   'a shared limit is never exceeded': [
     'test/core/lease/faults.slow.test.ts',
+    'test/core/lease/slots.slow.test.ts',
     'test/core/lease/transcripts.slow.test.ts',
     'test/operator/failover.slow.test.ts',
     'test/sidecar/control/shared-limit.slow.test.ts',

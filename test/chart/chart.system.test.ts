@@ -132,6 +132,25 @@ describe('the chart', () => {
     }
   });
 
+  it.each([
+    ["the chart's etcd", []],
+    ['an external etcd', ['etcd.endpoints={https://etcd:2379}']],
+    ['an external etcd with TLS', ['etcd.endpoints={https://etcd:2379}', 'etcd.tlsSecret=tls']],
+  ])('mounts exactly the volumes that each pod has, with %s', (_, values) => {
+    const manifests = render('backup.schedule=@hourly', 'backup.claim=backups', ...values);
+    const jobs = manifests.map((each) => ({ ...each, spec: each.spec?.jobTemplate?.spec ?? each.spec }));
+    const namesOf = (list: unknown) => ((list ?? []) as { name: string }[]).map(({ name }) => name);
+    expect([...podsOf(jobs).keys()]).toContain('limits-backup');
+    for (const [name, { spec }] of podsOf(jobs)) {
+      const containers = [...((spec.initContainers ?? []) as Container[]), ...spec.containers];
+      const claims = jobs.find(({ kind, metadata }) => kind === 'StatefulSet' && metadata.name === name)?.spec
+        .volumeClaimTemplates;
+      const claimed = namesOf(claims?.map(({ metadata }: Manifest) => metadata));
+      const mounted = containers.flatMap(({ volumeMounts }) => namesOf(volumeMounts));
+      expect(new Set(mounted), name).toEqual(new Set([...namesOf(spec.volumes), ...claimed]));
+    }
+  });
+
   it('lets OpenShift assign user ids and allows its DNS servers', () => {
     const values = [...EVERYTHING, 'backup.schedule=@hourly', 'backup.claim=backups'].flatMap((value) => [
       '--set',

@@ -182,6 +182,14 @@ describe('after a policy edit', () => {
     expect(fill(world, 0, 10)).toBe(6);
   });
 
+  it('a sidecar stops using slots that were leased under a higher max, without waiting for the owner', () => {
+    const world = connect(createSlots(40));
+    fill(world, 0, 6, { lastsMs: 1_000 });
+    world.killOwner();
+    world.edit(createSlots(2), [0, 1]);
+    expect(fill(world, 0, 10)).toBeLessThanOrEqual(2);
+  });
+
   it('a max lowered to 1 still counts a call that is running on a leased slot', () => {
     const world = connect(createSlots(40));
     world.call(0, { lastsMs: 8_000 });

@@ -140,6 +140,22 @@ it('skips a key that has been reset since, because the reset has forgiven its wr
   expect(await refundedCents()).toBe(1);
 });
 
+it('refunds a key whose reset was undone', async () => {
+  const row = writeOffOf('a');
+  const request = await writeOff([row]);
+  const action = { bucket: row.act.bucket, by: 'ben', reason: '', atMs: clock.wallMs() };
+  for (const act of [
+    { ...action, kind: 'reset', id: 'r' },
+    { ...action, kind: 'undo', id: 'u', of: 'r' },
+  ]) {
+    const value = JSON.stringify({ act, result: row.result });
+    world.keys.write([], [{ kind: 'put', key: ACTIONS_PREFIX + act.id, value }]);
+  }
+  const { admin } = await start();
+  expect(await admin.refund(request)).toMatchObject([{ outcome: 'done' }]);
+  expect(await refundedCents()).toBe(1);
+});
+
 it('refunds each write-off once, although commands repeat, overlap and refund single keys', async () => {
   // One key has more write-offs than it remembers actions.
   const rows = [...many(70, 'a', { agent: 'shared' }), ...many(70, 'b')];
