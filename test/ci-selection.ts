@@ -145,6 +145,7 @@ const PROMISES = {
   'features work together': ['test/features/features.fuzz.slow.test.ts'],
   'the chart and the package install': [
     'test/chart/chart.system.test.ts',
+    'test/chart/gateways.system.test.ts',
     'test/chart/installed.system.test.ts',
     'test/cli/install/pack.system.test.ts',
   ],

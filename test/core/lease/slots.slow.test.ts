@@ -135,6 +135,16 @@ describe('the slots of a partitioned sidecar', () => {
     expect(fill(world, 1, 50)).toBe(8);
   });
 
+  it('are set aside once, however often the policy is edited', () => {
+    const world = connect(createSlots(40));
+    world.cutOff(0);
+    world.killOwner();
+    world.startOwner();
+    world.run(15_000);
+    for (let edits = 0; edits < 2; edits++) world.edit(createSlots(40), [1]);
+    expect(fill(world, 1, 50)).toBe(32);
+  });
+
   it('stay set aside beyond the reservation timeout', () => {
     const world = connect(createSlots(40));
     world.cutOff(0);

@@ -273,3 +273,14 @@ it('a stop is enforced while etcd is full, and is saved once there is room', asy
   expect(await keeper.act(actionOf({}, { kind: 'resume' }))).toEqual({ outcome: 'done' });
   await expectStatus(sidecar, 200);
 });
+
+it('a timed stop that was made while etcd was full is saved once, although its end is rounded', async () => {
+  const store = createMemoryStore(clock, world.keys);
+  const { admin } = await world.start(POLICY, { store });
+  const { write } = store;
+  store.write = () => Promise.reject(new Problem('EXHAUSTED', 'etcd is full'));
+  await admin.stop(actionOf({}, { untilMs: Date.UTC(2030, 0) + 500 }));
+  store.write = write;
+  await settled();
+  expect(await admin.stopHistory()).toHaveLength(1);
+});

@@ -97,6 +97,18 @@ describe('the stdio relay', () => {
     await untilNothingOpen(governed);
   });
 
+  it("sends a held call before it closes the server's input", async () => {
+    const { governed, client, server } = await start(ONE_SLOT);
+    const closed = once(server.to, 'end');
+    client.say(toolCall('first'), toolCall('second', {}, 2));
+    client.from.end();
+    await server.received('first');
+    await untilHeld(governed, 1);
+    server.say(rpcResult({ content: [] }));
+    await closed;
+    expect(await server.received('')).toContain('second');
+  });
+
   it('never sends a call that was cancelled while it was held', async () => {
     const { governed, client, server } = await start(ONE_SLOT);
     client.say(toolCall('first'));
