@@ -32,5 +32,5 @@ describe('calls that bypass the sidecar', { timeout: 600_000 }, () => describeBy
 
 describe('the status of a policy', () => describeStatus(() => flyball));
 
-// This one comes last, because the gateway stays.
+// These tests come last, because they do not remove the gateway.
 describe('a gateway', () => describeGatewayOperation(() => flyball));

@@ -27,7 +27,7 @@ beforeAll(async () => {
 afterAll(() => flyball?.cluster.stop());
 
 /** Returns the NetworkPolicy that docs/kubernetes/security.md recommends for agents. */
-function policyOfPage(): string {
+function readDocumentedPolicy(): string {
   const page = readFileSync(new URL('../docs/kubernetes/security.md', import.meta.url), 'utf8');
   const [, policy] = /```yaml\n([^`]*kind: NetworkPolicy[^`]*)```/.exec(page) ?? [];
   if (policy === undefined) throw new Error('the page has no NetworkPolicy');
@@ -67,7 +67,7 @@ describe('with a default-deny NetworkPolicy', () => {
 
 describe('agents under the documented NetworkPolicy', () => {
   beforeAll(async () => {
-    await flyball.cluster.run('kubectl', ['apply', '-f', '-'], policyOfPage());
+    await flyball.cluster.run('kubectl', ['apply', '-f', '-'], readDocumentedPolicy());
     await flyball.apply('agents.yaml');
     await flyball.apply('policy.yaml');
     await flyball.kubectl('rollout', 'status', 'deployment/code-review', '-n', 'agents', '--timeout=60s');
@@ -93,7 +93,7 @@ describe('agents under the documented NetworkPolicy', () => {
     expect(await dryRun('uninstall')).toMatch(/code-review.*helm uninstall flyball/s);
   }, 60_000);
 
-  // These two mostly wait, so they wait together.
+  // These tests are mostly idle, so they run concurrently.
   it.concurrent('use their shared limit without exceeding it', async () => {
     const agents = new AgentsUnderLimit(flyball);
     await agents.recover(60_000);
@@ -109,7 +109,7 @@ describe('agents under the documented NetworkPolicy', () => {
     expect(await openToOtherPod('app=code-review', [15582])).toEqual([15582]);
   }, 90_000);
 
-  describe('and their administrator', () => describeAdministration(() => flyball));
+  describe('an administrator', () => describeAdministration(() => flyball));
 });
 
 describe('a gateway', () => describeGatewayCallers(() => flyball));

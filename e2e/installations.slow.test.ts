@@ -1,4 +1,4 @@
-// Installations that take turns on one cluster. Each but the last removes itself.
+// Installations that run sequentially on one cluster. All but the last are uninstalled afterwards.
 
 import { afterAll, beforeAll, describe } from 'vitest';
 import { Installation } from './installation.ts';

@@ -40,7 +40,7 @@ beforeAll(async () => {
     'example.com/private-models:1': 'e2e/programs/private-models.ts',
     'example.com/protocols:1': 'test/pods/main.ts',
   });
-  await flyball.install('replicas=1');
+  await flyball.install('replicas=1', 'networkPolicy.enabled=true');
   writeFiles();
   await flyball.kubectl(
     'create',

@@ -1,4 +1,4 @@
-// Keeps the nftables rules of a testbed in step with its NetworkPolicies, namespaces and pods. It watches them, because
+// Keeps the nftables rules of a testbed in sync with its NetworkPolicies, namespaces and pods. It watches them, because
 // listing them every second takes a tenth of a core from the cluster.
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -12,7 +12,7 @@ const COLLECTIONS = ['/apis/networking.k8s.io/v1/networkpolicies', '/api/v1/name
 /** By default the API server ends a watch after 30 to 60 minutes. */
 const WATCH_S = 86_400;
 
-/** Enforces from construction until `stop`. The API server must not restart meanwhile. */
+/** Enforces NetworkPolicies until `stop` is called. The API server must not restart meanwhile. */
 export class NetworkEnforcer {
   readonly #enter: string;
   readonly #env: NodeJS.ProcessEnv;

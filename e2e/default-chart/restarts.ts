@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Installation } from '../installation.ts';
 
 const POD_FILE = new URL('../manifests/scratch.yaml', import.meta.url).pathname;
-const PATIENTLY = { timeout: 120_000, interval: 1_000 };
+const POLL_OPTIONS = { timeout: 120_000, interval: 1_000 };
 
 let flyball: Installation;
 
@@ -32,11 +32,11 @@ export function describeRestarts(installation: () => Installation): void {
     await flyball.apply('agents.yaml');
     await flyball.apply('restarted.yaml');
     await flyball.apply('scratch.yaml');
-    await expect.poll(listPods, PATIENTLY).toEqual(apps.map((app) => `${app} 1/1`));
+    await expect.poll(listPods, POLL_OPTIONS).toEqual(apps.map((app) => `${app} 1/1`));
 
     await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/inject=enabled');
     await flyball.follow('docs/kubernetes/production.md#restart-workloads', { 'pod.yaml': POD_FILE });
-    await expect.poll(listPods, PATIENTLY).toEqual(apps.map((app) => `${app} 2/2`));
+    await expect.poll(listPods, POLL_OPTIONS).toEqual(apps.map((app) => `${app} 2/2`));
     expect(await inAgents('get', 'job', 'nightly', '-o', 'jsonpath={.status.failed}')).toBe('');
   });
 }

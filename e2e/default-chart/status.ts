@@ -22,7 +22,7 @@ let [quarantined, lost] = ['', ''];
 const inAgents = (...words: readonly string[]): Promise<string> => flyball.kubectl('-n', 'agents', ...words);
 
 /** Resolves once each policy's `Enforced=True` has been checked against the meter for a time later than now. */
-async function judged(...policies: readonly string[]): Promise<void> {
+async function waitUntilVerified(...policies: readonly string[]): Promise<void> {
   const untilMs = Date.now() + 3_000;
   for (const policy of policies)
     await expect
@@ -75,7 +75,7 @@ export function describeStatus(installation: () => Installation): void {
     timeout: 400_000,
   }, () => {
     it('in steady state, and shows the most utilized limit', async () => {
-      await judged('code-review');
+      await waitUntilVerified('code-review');
       await expect
         .poll(() => Number(mapOf(samples.statusOf('code-review').fullestLimit).usedPercent), SOON)
         .toBeGreaterThan(30);
@@ -85,7 +85,7 @@ export function describeStatus(installation: () => Installation): void {
     it('when a running pod and its namespace get labels', async () => {
       await inAgents('label', 'pod', quarantined, 'quarantine=true');
       await flyball.kubectl('label', 'namespace', 'agents', 'tier=free');
-      await judged('code-review', 'free-tier', 'quarantine');
+      await waitUntilVerified('code-review', 'free-tier', 'quarantine');
     });
 
     it("when a pod opts out and the doctor's fix opts it back in", async () => {
@@ -93,17 +93,17 @@ export function describeStatus(installation: () => Installation): void {
       await notEnforced('code-review', 'PodsOptedOut', 'leaver');
       await notEnforced('free-tier', 'PodsOptedOut', 'leaver');
       await doctor.fix('agents-opted-out', { at: 'pod/leaver' });
-      await judged('code-review', 'free-tier');
+      await waitUntilVerified('code-review', 'free-tier');
     });
 
     it('when a sidecar freezes, misses a policy change, and is killed', async () => {
       const listPids = await flyball.sidecarPidsCommand(lost);
       await flyball.cluster.onNode(suspendScript(listPids));
-      await judged('code-review', 'free-tier');
+      await waitUntilVerified('code-review', 'free-tier');
       await flyball.apply('status.yaml', (text) => text.replace("'100.00'", "'90.00'"));
       await notEnforced('code-review', 'WaitingForSidecars', lost);
       await flyball.cluster.onNode(`${listPids} | xargs -r kill -KILL`);
-      await judged('code-review', 'free-tier');
+      await waitUntilVerified('code-review', 'free-tier');
     });
 
     it('when the control plane is down, and a pod starts without its sidecar', async () => {
@@ -118,7 +118,7 @@ export function describeStatus(installation: () => Installation): void {
       await doctor.gone('status-unconfirmed');
       await flyball.kubectl('rollout', 'status', 'deployment/flyball', '-n', 'flyball', '--timeout=2m');
       await doctor.fix('pods-not-restarted', { at: 'pod/late' });
-      await judged('code-review', 'free-tier', 'quarantine');
+      await waitUntilVerified('code-review', 'free-tier', 'quarantine');
     });
   });
 

@@ -121,7 +121,7 @@ describe('leaked CAs', { timeout: 600_000 }, () => {
     expect(await runBackupJob(flyball, 'new-ca', 'Complete')).toContain('saved');
   });
 
-  it('are replaced by certificates that each have an expiry metric', async () => {
+  it('are replaced, and every new certificate has an expiry metric', async () => {
     const pod = await inFlyball('get', 'pods', '-l', 'app.kubernetes.io/component=operator', '-o', 'name');
     const scrape =
       'fetch("http://127.0.0.1:15592/metrics").then((response) => response.text()).then(console.log)';

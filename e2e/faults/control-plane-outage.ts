@@ -6,7 +6,7 @@ import type { Installation } from '../installation.ts';
 
 const POD_FILE = new URL('../manifests/scratch.yaml', import.meta.url).pathname;
 const OUTAGE_S = 300;
-const PATIENTLY = { timeout: 120_000, interval: 1_000 };
+const POLL_OPTIONS = { timeout: 120_000, interval: 1_000 };
 const CONTROL_PLANE = ['deployment/flyball', 'statefulset/flyball-etcd'];
 
 let flyball: Installation;
@@ -29,7 +29,7 @@ export function describeControlPlaneOutage(installation: () => Installation): vo
       flyball = installation();
       await inAgents('expose', 'deployment/code-review', '--port=8080');
       const readEndpoints = () => inAgents('get', ...slices, '-o', readyEndpoints);
-      await vi.waitUntil(async () => (await readEndpoints()) === 'true true true', PATIENTLY);
+      await vi.waitUntil(async () => (await readEndpoints()) === 'true true true', POLL_OPTIONS);
       await new AgentsUnderLimit(flyball).recover(60_000);
       injected = await flyball.kubectl('flyball', 'inject', '-f', POD_FILE);
       versionBefore = await versionOfEndpoints();
@@ -51,12 +51,12 @@ export function describeControlPlaneOutage(installation: () => Installation): vo
         while (performance.now() < endMs) await agents.recover(30_000);
       });
       expect(seen.over).toBe(0);
-      await expect.poll(showNewPod, PATIENTLY).toContain(' 1/2 ');
+      await expect.poll(showNewPod, POLL_OPTIONS).toContain(' 1/2 ');
     });
 
     it('no Service loses an endpoint, and the new pod becomes ready after recovery', async () => {
       await flyball.kubectl('scale', ...CONTROL_PLANE, '-n', 'flyball', '--replicas=1');
-      await expect.poll(showNewPod, PATIENTLY).toContain(' 2/2 ');
+      await expect.poll(showNewPod, POLL_OPTIONS).toContain(' 2/2 ');
       await flyball.waitFor('Enforced=True');
       expect(await versionOfEndpoints()).toBe(versionBefore);
     });

@@ -1,6 +1,5 @@
 // The chart's etcd, with three members and NetworkPolicies, loses a volume and then all data, as
-// docs/kubernetes/production.md#backup-and-restore describes. Each test builds on the previous ones. books.test.ts measures
-// what a restore costs a budget.
+// docs/kubernetes/production.md#backup-and-restore describes. Each test builds on the previous ones.
 
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -19,6 +18,7 @@ const BUDGET = 1_000_000;
 const folder = mkdtempSync(join(tmpdir(), 'flyball-backup-'));
 const file = join(folder, 'flyball.backup');
 let flyball: Installation;
+let spenders: Spenders;
 
 beforeAll(async () => {
   flyball = await Installation.create('flyball-etcd', SPENDER);
@@ -48,7 +48,7 @@ async function applyPolicy(change: string): Promise<void> {
 }
 
 it('a member that lost its volume is replaced without data loss', { timeout: 900_000 }, async () => {
-  const spenders = await Spenders.create(flyball);
+  spenders = await Spenders.create(flyball);
   await spenders.scale(1);
   await expect.poll(verify, { timeout: 120_000 }).toContain('unbroken');
   const record = await verify();
@@ -65,7 +65,6 @@ it('a member that lost its volume is replaced without data loss', { timeout: 900
 
 describe('scheduled backups', { timeout: 600_000 }, () => {
   let newest: string;
-  let agentsBefore: string;
 
   it('run on their schedule, and only the newest are kept', async () => {
     await flyball.follow('docs/kubernetes/production.md#schedule-backups', { '@hourly': "'* * * * *'" });
@@ -81,24 +80,24 @@ describe('scheduled backups', { timeout: 600_000 }, () => {
     newest = log;
   });
 
-  it('fail once etcd has been emptied', async () => {
-    agentsBefore = await flyball.listRestarts('agents');
-    await applyPolicy('lost');
-    await flyball.follow('docs/kubernetes/production.md#begin-with-an-empty-etcd', { MEMBERS: '3' });
-    expect(await runBackupJob(flyball, 'empty', 'Failed')).toMatch(
-      /no Flyball data found|before it was emptied/,
-    );
-  });
-
-  it('can be fetched and restored without restarting agents', async () => {
-    await flyball.follow('docs/kubernetes/production.md#fetch-a-scheduled-backup', {
-      '> flyball.backup': `> ${file}`,
+  it('fail while etcd is empty, and can be restored without restarting agents', async () => {
+    const agentsBefore = await flyball.listRestarts('agents');
+    const cost = await spenders.during(async () => {
+      await applyPolicy('lost');
+      await flyball.follow('docs/kubernetes/production.md#begin-with-an-empty-etcd', { MEMBERS: '3' });
+      expect(await runBackupJob(flyball, 'empty', 'Failed')).toMatch(
+        /no Flyball data found|before it was emptied/,
+      );
+      await flyball.follow('docs/kubernetes/production.md#fetch-a-scheduled-backup', {
+        '> flyball.backup': `> ${file}`,
+      });
+      const keys = readFileSync(file, 'utf8').trimEnd().split('\n').length - 1;
+      expect(newest).toContain(`saved ${keys} keys`);
+      expect(
+        await flyball.follow('docs/kubernetes/production.md#restore-a-backup', { 'flyball.backup': file }),
+      ).toContain('with 1 gap');
     });
-    const keys = readFileSync(file, 'utf8').trimEnd().split('\n').length - 1;
-    expect(newest).toContain(`saved ${keys} keys`);
-    expect(
-      await flyball.follow('docs/kubernetes/production.md#restore-a-backup', { 'flyball.backup': file }),
-    ).toContain('with 1 gap');
+    expectBalanced(cost);
     await expect.poll(readStops, PATIENCE).toContain('before-the-backup');
     await applyPolicy('after');
     const revision = ['get', 'frlp', 'code-review', '-n', 'agents', '-o', 'jsonpath={.status.revision}'];

@@ -4,7 +4,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Installation } from '../installation.ts';
 
-const ROUNDS = Array.from({ length: 10 }, (_, at) => at + 1);
+const ROUNDS = Array.from({ length: 20 }, (_, at) => at + 1);
 const CHART = new URL('../../helm/flyball', import.meta.url).pathname;
 const WAIT = ['--wait', '--timeout', '5m'];
 const AGENT = 'example.com/reporting-agent:1';
@@ -54,7 +54,7 @@ async function callsOf(name: string): Promise<readonly string[]> {
 }
 
 /** Only the new control plane can confirm that all sidecars have a version that was written after its start. */
-async function untilObeyed(round: number, withinMs: number): Promise<void> {
+async function waitUntilEnforced(round: number, withinMs: number): Promise<void> {
   await flyball.apply('policy.yaml', (text) =>
     text.replace(', burst: 10', '').replace('limit: 600', `limit: ${600 + round}`),
   );
@@ -65,7 +65,7 @@ async function untilObeyed(round: number, withinMs: number): Promise<void> {
 }
 
 /** Lists every cluster object that belongs to a release, as KIND/NAME. */
-async function remains(release: string, namespace: string): Promise<readonly string[]> {
+async function listRemainingObjects(release: string, namespace: string): Promise<readonly string[]> {
   const kinds = (await flyball.kubectl('api-resources', '--verbs=list', '-o', 'name')).trim().split('\n');
   const columns = 'custom-columns=:.kind,:.metadata.namespace,:.metadata.name';
   // Skip events, and the objects that Kubernetes derives from CRDs.
@@ -89,9 +89,9 @@ describe('reinstalling the chart denies no calls on old or new sidecars', () => 
     await helm('governance', 'uninstall', 'limits', ...WAIT);
     await install();
     await startAgents('new', 1);
-    // Kubelet delivers new certificates to a pod within 90 s, or when the pod changes. The last round waits for it.
-    if (round < ROUNDS.length) await inAgents('annotate', 'pods', '--all', '--overwrite', `round=${round}`);
-    await untilObeyed(round, 240_000);
+    // Kubelet delivers new certificates to a pod within 90 s, or when the pod changes. Every tenth round waits for it.
+    if (round % 10 !== 0) await inAgents('annotate', 'pods', '--all', '--overwrite', `round=${round}`);
+    await waitUntilEnforced(round, 240_000);
     await expect.poll(async () => (await callsOf('new')).length, { timeout: 60_000 }).toBeGreaterThan(5);
     const isDenied = (line: string): boolean => line !== '200';
     const old = (await callsOf('old')).filter(isDenied).filter((line) => !reported.has(line));
@@ -130,7 +130,7 @@ describe('the chart', () => {
       NEW_SPACE: 'safe',
       VALUES: `${CHART}/values-ha.yaml`,
     });
-    await untilObeyed(ROUNDS.length + 1, 120_000);
+    await waitUntilEnforced(ROUNDS.length + 1, 120_000);
   }, 480_000);
 
   it('runs three replicas of each component with values-ha.yaml and survives losing an etcd member', async () => {
@@ -150,6 +150,8 @@ describe('the chart', () => {
       ...[0, 1, 2].map((member) => `PersistentVolumeClaim/data-safe-etcd-${member}`),
     ];
     // Once etcd is gone, an operator may use most of its grace period of 60 s, and kubelet removes the pod after that.
-    await expect.poll(() => remains('safe', 'safe'), { timeout: 90_000, interval: 1_000 }).toEqual(kept);
+    await expect
+      .poll(() => listRemainingObjects('safe', 'safe'), { timeout: 90_000, interval: 1_000 })
+      .toEqual(kept);
   }, 180_000);
 });

@@ -193,8 +193,14 @@ describe('the released version', () => {
     const before = await flyball.listRestarts('agents');
     await helm('rollback', 'flyball', '1', '--wait', '--timeout', '2m');
     expect(await readOperatorImage()).toBe(releasedImage);
+    // The status may date from before the rollback, so change the policy.
+    await flyball.apply('policy.yaml', (text) => text.replace('burst: 10', 'burst: 9'));
+    const path = 'jsonpath={.metadata.generation}';
+    const generation = await flyball.kubectl('get', 'frlp', 'code-review', '-n', 'agents', '-o', path);
+    await expect
+      .poll(() => flyball.conditionOf('Enforced'), { timeout: 120_000, interval: 1_000 })
+      .toMatchObject({ status: 'True', observedGeneration: Number(generation) });
     await new AgentsUnderLimit(flyball).recover(60_000);
-    await flyball.waitFor('Enforced=True');
     expect(await flyball.listRestarts('agents')).toBe(before);
   });
 });

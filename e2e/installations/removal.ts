@@ -41,7 +41,7 @@ async function governedApps(): Promise<readonly string[]> {
 
 const ALL = ['crawler', 'mailer', 'planner', 'report', 'watcher'];
 
-/** Requires a cluster without Flyball, and leaves it so. */
+/** Requires a cluster without Flyball, and uninstalls Flyball afterwards. */
 export function describeRemoval(installation: () => Installation): void {
   beforeAll(async () => {
     flyball = installation();

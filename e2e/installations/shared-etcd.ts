@@ -9,7 +9,7 @@ const CHART = new URL('../../helm/flyball', import.meta.url).pathname;
 
 let flyball: Installation;
 
-/** Requires a cluster without Flyball, and leaves it so. */
+/** Requires a cluster without Flyball, and uninstalls Flyball afterwards. */
 export function describeSharedEtcd(installation: () => Installation): void {
   beforeAll(async () => {
     flyball = installation();

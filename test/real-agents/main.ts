@@ -35,7 +35,7 @@ import { STARTER_AGENTS, tryStarter } from './tools/starter.ts';
 import { tryTools } from './tools/trial.ts';
 import { tryClient } from './trial.ts';
 
-/** They run in pairs, so the two waits overlap. With more at once, a client that starts slowly would find its limit refilled. */
+/** They run in pairs. With more at once, a client that starts slowly would find its limit refilled. */
 const LIMIT_SITUATIONS: readonly ClientSituation[] = ['held', 'short', 'fits', 'long', 'budget', 'forbidden'];
 
 type Named = { readonly name: string };
@@ -70,8 +70,9 @@ if (!['', ...TABLES].includes(TABLE) || !names.some((name) => name.startsWith(CL
   );
   process.exit(2);
 }
-await runTable('limits', PACKAGES, async (client) => {
-  const cells = await playRow(client, LIMIT_SITUATIONS, 2, async (situation) => {
+// The rows of these two tables run sequentially, because two trials of a row already keep two cores busy.
+for (const client of select('limits', PACKAGES)) {
+  const cells = await runRow(client, LIMIT_SITUATIONS, 2, async (situation) => {
     const sockets = new MockSockets();
     const provider = await createProvider({ onUpgrade: sockets.onUpgrade });
     const bedrock = client.name.startsWith('Bedrock') ? await startBedrock() : undefined;
@@ -83,10 +84,9 @@ await runTable('limits', PACKAGES, async (client) => {
     return sockets.handshakes.length > 0 ? `${cell}, WebSocket` : cell;
   });
   await saveRow('results.json', PACKAGES, client, cells);
-});
-// These rows run one after the other, because two trials of a row already keep two cores busy.
+}
 for (const client of select('tools', TOOL_PACKAGES)) {
-  const cells = await playRow(client, toolSituationsOf(client), 2, async (situation) => {
+  const cells = await runRow(client, toolSituationsOf(client), 2, async (situation) => {
     const { requests, ...outcome } = await tryTools(client, situation, PROGRAMS);
     if (situation === 'allowed' && outcome.failures.length === 0) await saveOffers(client, requests);
     return report(outcome);
@@ -100,7 +100,7 @@ await runTable('capture', [GUIDE, ...CAPTURED_PACKAGES], async (row) => {
   const client = CAPTURED_PACKAGES.find((each) => each === row);
   if (client === undefined) return console.log(`${row.name}: ${report(await followGuide(PROGRAMS))}`);
   // One trial at a time, because they use the same addresses.
-  const cells = await playRow(client, captureSituationsOf(client), 1, async (situation) =>
+  const cells = await runRow(client, captureSituationsOf(client), 1, async (situation) =>
     report(await tryCaptured(client, situation, PROGRAMS)),
   );
   await saveRow('capture/results.json', CAPTURED_PACKAGES, client, cells);
@@ -173,8 +173,8 @@ async function saveOffers({ name }: Named, requests: readonly SentRequest[]): Pr
   reportFailures((await recordOffers(name, requests)).map((failure) => `${name}, offers: ${failure}`));
 }
 
-/** Plays a client's situations, `atOnce` of them at a time, and returns its cells. */
-async function playRow<Situation extends string>(
+/** Runs a client's situations, `atOnce` of them at a time, and returns its cells. */
+async function runRow<Situation extends string>(
   client: ClientPackage,
   situations: readonly Situation[],
   atOnce: number,

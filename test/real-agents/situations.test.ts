@@ -7,11 +7,11 @@ import { captureSituationsOf, RUNTIME_ROWS, toolSituationsOf } from './situation
 it.each([
   ['capture', CAPTURED_PACKAGES.map((client) => [client.name, captureSituationsOf(client)])],
   ['tools', TOOL_PACKAGES.map((client) => [client.name, toolSituationsOf(client)])],
-])("the manual's %s table shows exactly the trials that are played", (table, played) => {
+])("the manual's %s table shows exactly the trials that run", (table, expected) => {
   const rows: SeenClient[] = JSON.parse(
     readFileSync(new URL(`${table}/results.json`, import.meta.url), 'utf8'),
   );
-  expect(rows.map(({ name, cells }) => [name, Object.keys(cells)])).toEqual(played);
+  expect(rows.map(({ name, cells }) => [name, Object.keys(cells)])).toEqual(expected);
 });
 
 it('each runtime has a row in the capture table', () => {

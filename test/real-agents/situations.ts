@@ -1,10 +1,10 @@
-// Which situations each row of the capture and tools tables plays. A situation is left out only if another trial covers
-// it, as the comments say.
+// The situations that each row of the capture and tools tables runs. The tables are samples: every client meets every
+// class of denial, but not with every API.
 
 import type { CaptureSituation, ToolSituation } from '../../scripts/reference/clients.ts';
 import { CAPTURED_PACKAGES, type CapturedPackage, type ClientPackage, TOOL_PACKAGES } from './packages.ts';
 
-/** One client of each runtime, by row. They play every situation. */
+/** One client of each runtime, by row. They run every situation. */
 export const RUNTIME_ROWS = {
   Bun: 'Claude Code',
   Rust: 'Codex (API key)',
@@ -25,9 +25,9 @@ function isVariant({ name }: ClientPackage, rows: readonly ClientPackage[]): boo
 }
 
 /**
- * - The differences table plays `allowed` for every client, and `restricted` is the same for a client without tools.
- * - `budget`, `dollars` and `longName` give the same class of denial, so one of them is enough.
- * - A client reacts to each class in its first row. A variant adds only its API's tool calls and error format.
+ * - The differences table runs `allowed` for every client. For a client without tools, `restricted` is the same.
+ * - `budget`, `dollars` and `longName` cause the same class of denial, so most rows run only one of them.
+ * - A client's first row runs each class of denial. A row for another of its APIs runs one class, and tool calls.
  */
 export function captureSituationsOf(client: CapturedPackage): readonly CaptureSituation[] {
   if (Object.values<string>(RUNTIME_ROWS).includes(client.name))
@@ -39,8 +39,8 @@ export function captureSituationsOf(client: CapturedPackage): readonly CaptureSi
 }
 
 /**
- * `thinking` also has an allowed call, as `beside` does, and `usedUp` replaces a lone call, as `alone` does. A client
- * waits for a `held` call in its first row.
+ * A client's first row runs every situation. Its other rows omit `held`, and two situations that others include:
+ * `thinking` includes `beside`, and `usedUp` includes `alone`.
  */
 export function toolSituationsOf(client: ClientPackage): readonly ToolSituation[] {
   return isVariant(client, TOOL_PACKAGES)
