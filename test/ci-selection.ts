@@ -144,9 +144,14 @@ const PROMISES = {
   ],
   'features work together': ['test/features/features.fuzz.slow.test.ts'],
   'the chart and the package install': [
+    'test/chart/backup.system.test.ts',
     'test/chart/chart.system.test.ts',
+    'test/chart/etcd-members.system.test.ts',
     'test/chart/gateways.system.test.ts',
+    'test/chart/hub.system.test.ts',
+    'test/chart/injection.system.test.ts',
     'test/chart/installed.system.test.ts',
+    'test/chart/pod-template.system.test.ts',
     'test/cli/install/pack.system.test.ts',
   ],
   'CI and the release check can fail': [

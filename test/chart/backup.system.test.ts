@@ -35,3 +35,15 @@ it("the backup job for an external etcd uses the operators' connection settings"
   );
   expect(volumes).toContainEqual({ name: 'etcd', secret: { secretName: 'tls' } });
 });
+
+it("the NetworkPolicies let the backup job reach the chart's etcd, on both sides", () => {
+  const manifests = render(...BACKUP, 'networkPolicy.enabled=true');
+  const job = find(manifests, 'CronJob', 'limits-backup').spec.jobTemplate.spec.template.metadata.labels;
+  const etcd = find(manifests, 'StatefulSet', 'limits-etcd').spec.template.metadata.labels;
+  const { podSelector: jobPods, egress } = find(manifests, 'NetworkPolicy', 'limits-backup').spec;
+  const { podSelector: etcdPods, ingress } = find(manifests, 'NetworkPolicy', 'limits-backup-etcd').spec;
+  expect(job).toMatchObject(jobPods.matchLabels);
+  expect(etcd).toMatchObject(etcdPods.matchLabels);
+  expect(egress).toContainEqual({ to: [{ podSelector: etcdPods }], ports: [{ port: 2379 }] });
+  expect(ingress).toEqual([{ from: [{ podSelector: jobPods }], ports: [{ port: 'client' }] }]);
+});

@@ -246,7 +246,7 @@ it('quarantines leave capacity for other namespaces and for manual stops', async
   expect(counts).toEqual([32, 64, 96, MAX_STOPS / 2, MAX_STOPS / 2]);
 });
 
-it('a stop is enforced while etcd is full, and is saved once there is room', async () => {
+it('a stop is enforced while etcd is full, and is saved once there is room, each time', async () => {
   const memory = createMemoryStore(clock, world.keys);
   const write = memory.write.bind(memory);
   let isFull = false;
@@ -272,6 +272,13 @@ it('a stop is enforced while etcd is full, and is saved once there is room', asy
   expect(await keeper.history()).toHaveLength(1);
   expect(await keeper.act(actionOf({}, { kind: 'resume' }))).toEqual({ outcome: 'done' });
   await expectStatus(sidecar, 200);
+
+  await settled();
+  isFull = true;
+  await keeper.act(actionOf({}));
+  isFull = false;
+  await settled();
+  expect(await keeper.history()).toHaveLength(3);
 });
 
 it('a timed stop that was made while etcd was full is saved once, although its end is rounded', async () => {
