@@ -30,7 +30,7 @@ export const ALLOWED_DIFFERENCES: readonly AllowedDifference[] = [
   {
     name: 'no background sessions',
     pattern:
-      /: -- claude: Catch-all for any task|^file \.claude\/projects\/\S+(?:Types\[\]: -claude$|\.(?:input_tokens|inputTokens):)/,
+      /: -- claude: Catch-all for any task|^file \.claude\/projects\/\S+(?:Types\[\]: -claude$|\.(?:input_tokens|inputTokens|costUSD|totalCostUSD):)/,
     reason:
       "With its [background sessions](capture.md#background-servers) off, Claude Code's prompt omits their default subagent.",
   },
