@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { PodResource } from '../cli/doctor/resources.ts';
 import { IMAGE } from '../scripts/release/version.ts';
+import { changePolicy } from './change-policy.ts';
 import { Installation } from './installation.ts';
 
 const PATIENT = { timeout: 90_000, interval: 1_000 };
@@ -51,11 +52,7 @@ const roleUid = (): Promise<string> =>
 
 /** Resolves once a change of the policy has gone through etcd to every sidecar. */
 async function changeLimit(limit: number): Promise<void> {
-  await flyball.apply('policy.yaml', (text) => text.replace('limit: 600', `limit: ${limit}`));
-  const generation = await fieldsOf('{.metadata.generation}', 'frlp', '-n', 'agents');
-  await expect
-    .poll(() => flyball.conditionOf('Enforced'), { ...PATIENT, timeout: 150_000 })
-    .toMatchObject({ status: 'True', observedGeneration: Number(generation) });
+  await changePolicy(flyball, (text) => text.replace('limit: 600', `limit: ${limit}`), 150_000);
 }
 
 describe('an installation from rendered manifests', () => {

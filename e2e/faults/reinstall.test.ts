@@ -2,6 +2,7 @@
 // agents use less than half of their limit, so any denial is a bug. Each test builds on the previous ones.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { changePolicy } from '../change-policy.ts';
 import { Installation } from '../installation.ts';
 
 const ROUNDS = Array.from({ length: 20 }, (_, at) => at + 1);
@@ -55,13 +56,9 @@ async function callsOf(name: string): Promise<readonly string[]> {
 
 /** Only the new control plane can confirm that all sidecars have a version that was written after its start. */
 async function waitUntilEnforced(round: number, withinMs: number): Promise<void> {
-  await flyball.apply('policy.yaml', (text) =>
-    text.replace(', burst: 10', '').replace('limit: 600', `limit: ${600 + round}`),
-  );
-  const generation = await inAgents('get', 'frlp', 'code-review', '-o', 'jsonpath={.metadata.generation}');
-  await expect
-    .poll(() => flyball.conditionOf('Enforced'), { timeout: withinMs, interval: 1_000 })
-    .toMatchObject({ status: 'True', observedGeneration: Number(generation) });
+  const change = (text: string): string =>
+    text.replace(', burst: 10', '').replace('limit: 600', `limit: ${600 + round}`);
+  await changePolicy(flyball, change, withinMs);
 }
 
 /** Lists every cluster object that belongs to a release, as KIND/NAME. */

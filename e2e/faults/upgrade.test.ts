@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { IMAGE, VERSION } from '../../scripts/release/version.ts';
 import { AgentsUnderLimit } from '../agents-under-limit.ts';
+import { changePolicy } from '../change-policy.ts';
 import { runProgram } from '../cluster/program.ts';
 import { Installation } from '../installation.ts';
 
@@ -194,12 +195,7 @@ describe('the released version', () => {
     await helm('rollback', 'flyball', '1', '--wait', '--timeout', '2m');
     expect(await readOperatorImage()).toBe(releasedImage);
     // The status may date from before the rollback, so change the policy.
-    await flyball.apply('policy.yaml', (text) => text.replace('burst: 10', 'burst: 9'));
-    const path = 'jsonpath={.metadata.generation}';
-    const generation = await flyball.kubectl('get', 'frlp', 'code-review', '-n', 'agents', '-o', path);
-    await expect
-      .poll(() => flyball.conditionOf('Enforced'), { timeout: 120_000, interval: 1_000 })
-      .toMatchObject({ status: 'True', observedGeneration: Number(generation) });
+    await changePolicy(flyball, (text) => text.replace('burst: 10', 'burst: 9'), 120_000);
     await new AgentsUnderLimit(flyball).recover(60_000);
     expect(await flyball.listRestarts('agents')).toBe(before);
   });
