@@ -17,7 +17,7 @@ export const ACCEPT = '+ask';
 export const OFFER =
   'Flyball can also ask you before a push, a deployment, a payment, a deletion, a\n' +
   'change of access, or a call that you did not ask for. This removes the\n' +
-  `provider's own tools, such as web search. To enable it, enter ${ACCEPT} below,\n` +
+  `provider's own tools, except web search. To enable it, enter ${ACCEPT} below,\n` +
   'alone or with the tools to deny.\n';
 
 /** Prompts for domains until they are valid. Returns the policy in the file `example`, with `prefix` before its name. */

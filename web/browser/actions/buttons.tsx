@@ -42,6 +42,28 @@ export function BlockedButtons({ blocked }: { readonly blocked: Blocked }) {
   );
 }
 
+/** The buttons that approve a tool call and remember that. Each names the later calls that it allows. */
+export function RememberButtons({ blocked }: { readonly blocked: Blocked }) {
+  const { id, scopes = [], mayAct } = blocked;
+  if (!mayAct || scopes.length === 0) return null;
+  const path = `answers/${encodeURIComponent(id)}`;
+  return (
+    <div class="buttons remember">
+      {scopes.map(({ scope, allows }) => (
+        <ActionButton
+          key={scope}
+          act={{
+            title: `Allow ${allows} for ${whoIsBlocked(blocked)}`,
+            verb: `Allow ${allows}`,
+            change: { method: 'POST', path, body: { allow: true, remember: scope } },
+            request: blocked,
+          }}
+        />
+      ))}
+    </div>
+  );
+}
+
 export function MoreButton({ who, limit }: { readonly who: string; readonly limit: LimitRow }) {
   return (
     <DialogButton text="Allow more…" label={`Allow more… for ${who}`} opens={{ kind: 'more', who, limit }} />
