@@ -22,3 +22,9 @@ export type Extras = {
   /** Ordered oldest first. */
   readonly entries: readonly ExtraEntry[];
 };
+
+/** The units that were added since the last reset, or in the whole period if there was no reset. */
+export function topUpsOf(extras: Extras | undefined): number {
+  if (extras === undefined || extras.resetUnits === 0) return extras?.units ?? 0;
+  return extras.entries.reduce((sum, { isReset, kept }) => (isReset && kept > 0 ? 0 : sum + kept), 0);
+}

@@ -4,6 +4,8 @@ import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import { isSpending } from '../bucket/bucket-usage.ts';
 import { periodLeftMs, waitMsFor } from '../bucket/bucket-waits.ts';
+import { extrasOf } from '../bucket/budget-rows.ts';
+import { topUpsOf } from '../bucket/extras.ts';
 import { ESTIMATED_UNITS, UNIT_TABLE } from '../call/unit.ts';
 import type { Chain } from '../chain/chain.ts';
 import type { WaitCauses } from '../denial/denial.ts';
@@ -16,13 +18,14 @@ export type LimitStatus = {
   /** Whole units left; below 0 is debt. */
   readonly remaining: number;
   /**
-   * The used percentage of the limit, as an integer. Reserved units that open calls may still refund never trigger a
-   * warning: they can raise this value only to just below the first `warnAt` threshold.
+   * The used percentage of the limit and its top-ups, as an integer. A reset starts it again. Reserved units that open
+   * calls may still refund never trigger a warning: they can raise this value only to just below the first `warnAt`
+   * threshold.
    */
   readonly usedPercent: number;
   /** The time until the bucket is full again; 0 for concurrency, Infinity for a budget that never resets. */
   readonly resetMs: number;
-  /** The top-ups of a budget managed by this process. They are included in `remaining`. */
+  /** The top-ups of a budget. They are included in `remaining`. */
   readonly extra?: number;
 };
 
@@ -73,6 +76,8 @@ export class LimitStatusReader {
   readonly #bands = new WarningBands();
   /** For shared buckets: the units that other processes hold. */
   readonly #elsewhere = new Map<BucketIndex, number | 'unknown'>();
+  /** For shares of budgets: the top-ups that the owner has reported. */
+  readonly #ownerTopUps = new Map<BucketIndex, number>();
   /** For multi-cluster budgets, the units that remain at the hub and in other clusters. */
   readonly #outside = new Map<BucketIndex, number>();
   /** For budgets at their owner, the units that are provisionally charged until sidecars have reported. */
@@ -94,6 +99,17 @@ export class LimitStatusReader {
   setElsewhere(row: BucketIndex, units: number | 'unknown' | undefined): void {
     if (units === undefined) this.#elsewhere.delete(row);
     else this.#elsewhere.set(row, units);
+  }
+
+  /** Sets the top-ups of a budget of which this process has a share. See `topUpsOf`. */
+  setOwnerTopUps(row: BucketIndex, units: number): void {
+    if (units === 0) this.#ownerTopUps.delete(row);
+    else this.#ownerTopUps.set(row, units);
+  }
+
+  /** The units that were added to a budget since its last reset; 0 for other limits. */
+  topUpsOf(row: BucketIndex): number {
+    return this.#ownerTopUps.get(row) ?? topUpsOf(extrasOf(this.#buckets, row));
   }
 
   /** Records that this process has returned unused units to other processes. */
@@ -227,7 +243,7 @@ export class LimitStatusReader {
       const row = chain.rows[i] as number;
       this.#buckets.refill(row, nowMs);
       const rule = chain.rules[i] as LimitRule;
-      const share = this.#leftOf(rule, row) / this.#capacityOf(rule, row);
+      const share = this.#leftOf(rule, row) / (this.#capacityOf(rule, row) + this.topUpsOf(row));
       if (share < least) [at, least] = [i, share];
     }
     const rule = chain.rules[at];
@@ -278,6 +294,7 @@ export class LimitStatusReader {
   forget(row: BucketIndex): void {
     this.#bands.forget(row);
     this.#elsewhere.delete(row);
+    this.#ownerTopUps.delete(row);
     this.#outside.delete(row);
     this.#unconfirmed.delete(row);
     this.#usage.forget(row);
@@ -294,7 +311,7 @@ export class LimitStatusReader {
   }
 
   #extraOf(row: BucketIndex): number {
-    return this.#buckets.capacityOf(row) - this.#buckets.limitOf(row);
+    return this.#ownerTopUps.get(row) ?? this.#buckets.capacityOf(row) - this.#buckets.limitOf(row);
   }
 
   /** A share has its own capacity, but the status is relative to the whole limit. */
@@ -303,8 +320,9 @@ export class LimitStatusReader {
   }
 
   #usedPercent(rule: LimitRule, row: BucketIndex): number {
-    const capacity = this.#capacityOf(rule, row);
-    if (capacity === 0) return 100;
+    const limit = this.#capacityOf(rule, row);
+    if (limit === 0) return 100;
+    const capacity = limit + this.topUpsOf(row);
     const taken = Math.max(0, capacity - this.#leftOf(rule, row));
     const percentOf = (units: number): number => Math.floor((100 * units) / capacity);
     const percent = percentOf(taken);

@@ -102,7 +102,11 @@ export class BucketShares implements BucketStatus {
   }
 
   get left(): number {
-    return Math.max(0, Math.min(this.#limit.burst, this.free.level + this.free.aside + this.#leased));
+    return this.#leftUpTo(this.#limit.burst);
+  }
+
+  #leftUpTo(most: number): number {
+    return Math.max(0, Math.min(most, this.free.level + this.free.aside + this.#leased));
   }
 
   allowanceOf(id: string): number {
@@ -199,6 +203,7 @@ export class BucketShares implements BucketStatus {
     this.#advance(nowMs);
     const { report, denied } = account;
     account.denied = NOT_DENIED;
+    const { topUps } = this.free;
     const validityMs = this.limitShares.validityMs(report.isIdle);
     const { session, number, allowance } = this.allowances.recordReply(
       id,
@@ -217,7 +222,8 @@ export class BucketShares implements BucketStatus {
       share: this.granter.targetShare(account, nowMs),
       isLightlyUsed: this.isLightlyUsed(nowMs),
       periodEndMs: this.#period.endMs,
-      elsewhere: Math.max(0, this.left - account.leased) + this.free.outside,
+      elsewhere: Math.max(0, this.#leftUpTo(this.#limit.burst + topUps) - account.leased) + this.free.outside,
+      ...(topUps > 0 && { topUps }),
       deniedUnits: denied.deniedUnits,
       denyMs: denied.denyMs,
       roundWaitMs: this.granter.roundWaitMs(account, nowMs),

@@ -98,6 +98,11 @@ export class FreeUnits {
     return this.#tables.buckets.levelOf(this.row);
   }
 
+  /** See `LimitStatusReader.topUpsOf`. */
+  get topUps(): number {
+    return this.#tables.statuses.topUpsOf(this.row);
+  }
+
   /** The part of `level` that running calls may still need, and that must not be leased. */
   get margin(): number {
     return this.#tables.marginOf(this.row);

@@ -115,6 +115,8 @@ export type ShareReply = AllowanceReply & {
   readonly periodEndMs: number;
   /** Units of the bucket that the owner and other sidecars have, as last reported. */
   readonly elsewhere: number;
+  /** For a budget that has top-ups: see `topUpsOf`. Only for display and warnings. */
+  readonly topUps?: number;
   /**
    * For the next `denyMs`, the sidecar locally denies any call that costs at least this many units. 0 disables local
    * denials.

@@ -70,5 +70,6 @@ export class ShareBucket {
   close(): void {
     endShare(this.#context.buckets, this.#row, this.rule.shape);
     this.#context.statuses.setElsewhere(this.#row, undefined);
+    this.#context.statuses.setOwnerTopUps(this.#row, 0);
   }
 }

@@ -124,7 +124,9 @@ export class ShareFallback {
     if (this.#outage !== undefined || !this.#bucket.isOpen) return;
     const level = this.#bucket.levelAt(nowMs);
     this.#outage = { sinceMs: nowMs, allowance: this.allowance, burst: 0, spent: 0, level };
-    this.#bucket.add(this.#elsewhere ?? this.#bucket.limit.burst);
+    const { burst } = this.#bucket.limit;
+    // Every sidecar takes over at once, so none of them assumes the units that only a top-up has added.
+    this.#bucket.add(Math.min(burst, this.#elsewhere ?? burst));
     this.resize(nowMs);
   }
 

@@ -197,6 +197,7 @@ export class Share {
     // unavailable for a long time if the owner died.
     if (returned > 0 && (reply.share === 0 || this.bucket.limit.isSlow)) this.#hurry();
     this.#context.statuses.setElsewhere(this.name.row, reply.elsewhere + this.totals.backUnknown);
+    this.#context.statuses.setOwnerTopUps(this.name.row, reply.topUps ?? 0);
     this.bucket.expectRefill(this.fallback.allowance);
   }
 

@@ -73,7 +73,7 @@ describe('a top-up', () => {
   it('applies to one key, may exceed the limit, and leaves spending unchanged', () => {
     for (const user of ['ada', 'grace']) spend(100, user);
     expect(add(500)).toEqual({ outcome: 'done', units: 500, limit: 100, extra: 500, spent: 100, left: 500 });
-    expect(status()).toMatchObject({ remaining: 500, extra: 500, usedPercent: 0 });
+    expect(status()).toMatchObject({ remaining: 500, extra: 500, usedPercent: 16 });
     expect([spend(1, 'grace'), spend(500), spend(1)]).toEqual([false, true, false]);
   });
 
@@ -165,6 +165,15 @@ describe('a budget reset', () => {
     expect(act({ kind: 'reset' })).toMatchObject({ units: 120, spent: 170, left: 100 });
     expect(act({ kind: 'reset' })).toMatchObject({ units: 0, left: 100 });
     expect(status()).toMatchObject({ usedPercent: 0, resetMs: 0 });
+  });
+
+  it('starts the used percentage again, which then includes only later top-ups', () => {
+    add(50);
+    spend(150);
+    act({ kind: 'reset' });
+    add(300, 'later');
+    spend(100);
+    expect(status()).toMatchObject({ remaining: 300, usedPercent: 25 });
   });
 
   it('ignores later refunds from open calls', () => {
