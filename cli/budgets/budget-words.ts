@@ -24,6 +24,7 @@ export const FAILURES: Readonly<Record<BudgetFailure, string>> = {
   'no-such-act':
     'no change with this id found for this key in the current period: see the budget history command',
   spent: 'the entire amount is already spent, reserved by open calls, or reverted',
+  'id-in-use': 'the id is already in use for another budget or key: choose a different --id',
   pending: 'the change is not saved yet, but may still be applied',
 };
 

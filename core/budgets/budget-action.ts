@@ -44,6 +44,7 @@ export type BudgetFigures = {
  * - expired: the action is from an earlier period, or older than the actions that are remembered.
  * - no-such-act: an undo names no action of this period.
  * - spent: nothing is left of the amount to undo.
+ * - id-in-use: the id belongs to a change of another budget or key.
  * - pending: the action is not saved yet, and may still take effect. Retry it with the same id.
  */
 export const BUDGET_FAILURES = [
@@ -55,6 +56,7 @@ export const BUDGET_FAILURES = [
   'expired',
   'no-such-act',
   'spent',
+  'id-in-use',
   'pending',
 ] as const;
 export type BudgetFailure = (typeof BUDGET_FAILURES)[number];

@@ -98,9 +98,9 @@ export class BudgetRegister {
         continue;
       }
       const entry = await this.#read(actionKey);
-      const result = entry && toRecord(entry)?.result;
-      if (result !== undefined && isPending) return result;
-      if (result !== undefined && isDone(result)) return { ...result, outcome: 'repeated' };
+      const record = entry && toRecord(entry);
+      if (record !== undefined && (isPending || isDone(record.result)))
+        return toResult(record, action, isPending);
       const conditions = [isAsRead(pendingKey, undefined), isAsRead(actionKey, entry)];
       isPending = (await this.#store.write(conditions, [toPendingWrite(action)])).kind === 'written';
     } while (this.#clock.nowMs() < untilMs);
@@ -231,6 +231,14 @@ export class BudgetRegister {
 /** Parses stored write-offs into incidents, oldest first. */
 export function readIncidents(entries: readonly StoreEntry[]): Incident[] {
   return toIncidents(inOrder(entries).flatMap(({ value }) => parseWriteOff(parseJsonMap(value)) ?? []));
+}
+
+/** Returns the result for `given`, from the record with its id. `isNew` is true if it was recorded during the wait. */
+function toResult({ act, result }: BudgetRecord, given: BudgetAction, isNew: boolean): BudgetResult {
+  const nameOf = ({ bucket }: BudgetAction): string => JSON.stringify([bucket.ruleId, bucket.key]);
+  // All budgets share one id space.
+  if (nameOf(act) !== nameOf(given)) return { outcome: 'id-in-use' };
+  return isDone(result) && !isNew ? { ...result, outcome: 'repeated' } : result;
 }
 
 function toRecord({ value }: StoreEntry): BudgetRecord | undefined {

@@ -26,6 +26,7 @@ const FAILURES: Readonly<Record<BudgetFailure, readonly [ProblemCode, string]>> 
   expired: ['CONFLICT', 'The budget period has already ended.'],
   'no-such-act': ['NOT_FOUND', 'Top-up not found in the current budget period.'],
   spent: ['CONFLICT', 'The entire top-up is already spent, reserved by running calls, or reverted.'],
+  'id-in-use': ['CONFLICT', 'This change was already made to another budget: reload the page and try again.'],
   pending: [
     'UNAVAILABLE',
     'The change is not saved yet, but may still be applied: check the Activity view before you repeat it.',

@@ -12,7 +12,7 @@ import { budgetAct } from '../../core/budgets/actions.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { type Governed, policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
-import { idle, useVirtualTime } from '../../time/virtual-time.ts';
+import { idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';
 
 const clock = useVirtualTime();
@@ -98,4 +98,24 @@ it("clamps an action's future timestamp to the current time", async () => {
   const history = await fetch(`http://127.0.0.1:${replica.healthPort}/v1/budgets/history`);
   const [record] = (await history.json()) as BudgetRecord[];
   expect(record?.act.atMs).toBeLessThan(atMs);
+});
+
+it("a sidecar's view of a budget includes its top-ups", async () => {
+  const replica = await world.start(POLICY.replace('limit: 2,', 'limit: 100,'));
+  await post(replica, budgetAct(BUCKET, { kind: 'add', units: 900 }));
+  const sidecar = await startControlled([replica.address]);
+  for (let count = 0; count < 200; count += 1) await call(sidecar);
+  await settled();
+  const view = await (await fetch(`http://127.0.0.1:${sidecar.sidecar.port}/v1/limits`)).json();
+  expect(view).toMatchObject({ limits: [{ remaining: 800, extra: 900, usedPercent: 20 }] });
+});
+
+it.each([
+  ['budget', { ...BUCKET, ruleId: BUCKET.ruleId.replace('/all/', '/other/') }],
+  ['key', { ...BUCKET, key: ['trusted', 'ann'] }],
+])('an id that was used for another %s is rejected', async (_, bucket) => {
+  const replica = await world.start(POLICY);
+  const act = budgetAct(BUCKET, { kind: 'add', units: 5 });
+  await post(replica, act);
+  expect(await post(replica, { ...act, bucket })).toEqual({ outcome: 'id-in-use' });
 });
