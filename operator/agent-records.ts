@@ -85,8 +85,7 @@ function describePods(pods: readonly RecordedPod[], policies: readonly Policy[])
 }
 
 /**
- * Returns the time of each agent's last call. The history has hourly resolution, while a running sidecar reports the
- * exact time.
+ * Returns the time of each agent's last call. The usage that older sidecars report has only its hour.
  */
 async function readLastCalls(
   { history, activity, clock }: AgentSources,
@@ -106,9 +105,9 @@ async function readLastCalls(
       by: ['namespace', 'agent', 'hourMs'],
       where,
     });
-    for (const { namespace = OTHERS, agent = OTHERS, hourMs = 0, calls, denied } of rows)
+    for (const { namespace = OTHERS, agent = OTHERS, hourMs = 0, lastMs, calls, denied } of rows)
       if (calls + denied > 0 && namespace !== OTHERS && agent !== OTHERS)
-        note({ namespace, agent, atMs: hourMs, isExact: false });
+        note({ namespace, agent, atMs: lastMs || hourMs, isExact: lastMs > 0 });
   }
   for (const { namespace, agent, lastAllowedMs, decisions } of activity)
     note({ namespace, agent, atMs: Math.max(lastAllowedMs, decisions[0]?.atMs ?? 0), isExact: true });

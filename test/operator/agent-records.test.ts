@@ -151,6 +151,8 @@ it('the last call time is exact while the sidecar runs and is kept after it exit
   expect(await agents('a')).toMatchObject([{ agent: 'report', isLastCallExact: true }]);
   await sidecar.close();
   await settled();
-  expect(await agents(undefined)).toMatchObject([{ agent: 'report', isLastCallExact: false }]);
+  expect(agentLines(await agents(undefined), undefined, clock.wallMs())[2]).toMatch(
+    /^a\/report .* \d+ s ago$/,
+  );
   expect(await agents('b')).toEqual([]);
 });
