@@ -2,10 +2,11 @@
 
 import { toDuration } from '../../core/common/duration.ts';
 import { standardProviders } from '../../lib/agent-env/base-urls.ts';
+import { toBypassFix } from '../../lib/agent-env/bypass-fix.ts';
 import type { BypassConnection, PodTraffic } from '../../lib/wire/pod-traffic.ts';
 import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
 import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
-import { newestTraffic, toBypassFix } from '../../operator/kube/pods/bypassing-calls.ts';
+import { newestTraffic } from '../../operator/kube/pods/bypassing-calls.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';

@@ -1,9 +1,7 @@
 // Finds the pods whose calls bypass their sidecar, from the reports of those sidecars.
 
-import { PROVIDER_NAMES } from '../../../core/providers/names.ts';
-import { DATABASES_PAGE } from '../../../lib/agent-env/databases-page.ts';
+import { toBypassFix } from '../../../lib/agent-env/bypass-fix.ts';
 import { BYPASS_MEMORY_MS, type BypassConnection, type PodTraffic } from '../../../lib/wire/pod-traffic.ts';
-import { POD_KEYS } from '../../inject/pod-keys.ts';
 
 /**
  * Returns the newest traffic report for each pod, keyed by `keyOf`. Several replicas list the same sidecar, and a dead
@@ -43,14 +41,4 @@ export function toBypassVerdict<Pod extends { readonly past?: BypassConnection |
     `This clears ${BYPASS_MEMORY_MS / 60_000} minutes after the last such connection`,
   ].join('. ');
   return { status: 'False', reason: 'CallsPastSidecar', message };
-}
-
-/**
- * Says how to fix a bypass. `overHttp` is the fix for an upstream that uses HTTP. A report has only an address,
- * which does not tell the protocol of a tool server.
- */
-export function toBypassFix({ upstream }: BypassConnection, overHttp: string): string {
-  if (PROVIDER_NAMES.includes(upstream)) return overHttp;
-  const otherwise = `remove ${upstream} from the annotation ${POD_KEYS.upstreams.key}, because Flyball does not read database protocols, and limit the tool that sends the queries instead (${DATABASES_PAGE})`;
-  return `if ${upstream} uses HTTP, ${overHttp}; otherwise ${otherwise}`;
 }

@@ -3,6 +3,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod/mini';
+import { toBypassFix } from '../../../lib/agent-env/bypass-fix.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { SavedFile } from '../../../lib/state-file/saved-file.ts';
@@ -43,10 +44,7 @@ export type Callers = {
   readonly excused: readonly string[];
 };
 
-const WARNINGS = {
-  sure: 'calls are bypassing the sidecar and all limits: configure the agent to read its base URL from the environment, or use the annotation flyball.dev/capture (docs/kubernetes/security.md#bypass-detection)',
-  hint: 'calls may be bypassing the sidecar: the pod connects to the address of an upstream, which other sites may share (docs/kubernetes/security.md#bypass-detection)',
-};
+const DETECTION_PAGE = 'docs/kubernetes/security.md#bypass-detection';
 
 /**
  * Records the suspected bypass connections (sightings) of one pod. It logs when a sighting begins and when it expires.
@@ -102,7 +100,7 @@ export class TrafficRecord {
     const sightings = new Map(downgradeExcused(before.sightings, excused).map((each) => [keyOf(each), each]));
     for (const each of downgradeExcused(seen, excused)) {
       const known = sightings.get(keyOf(each));
-      if (known === undefined) this.#log.warn(WARNINGS[each.certainty], toSighting(each));
+      if (known === undefined) this.#log.warn(toWarning(each), toSighting(each));
       // Keep the first address, because every change causes a write to etcd and a policy status update.
       sightings.set(keyOf(each), { ...(known ?? each), seenAtMs: wallMs });
     }
@@ -123,6 +121,13 @@ export class TrafficRecord {
     this.#file.keep(JSON.stringify(this.#saved));
     return this.#file.close();
   }
+}
+
+function toWarning(sighting: JudgedSighting): string {
+  if (sighting.certainty === 'hint')
+    return `calls may be bypassing the sidecar: the pod connects to the address of an upstream, which other sites may share (${DETECTION_PAGE})`;
+  const overHttp = `configure the agent to read its base URL from the environment, or use the annotation flyball.dev/capture (${DETECTION_PAGE})`;
+  return `calls are bypassing the sidecar and all limits: ${toBypassFix(sighting, overHttp)}`;
 }
 
 function downgradeExcused<Seen extends JudgedSighting>(

@@ -27,7 +27,7 @@ const LISTENER = row(15_582, '00000000:0000', '0A', 15_580);
 const AGENT = row(40_000, UPSTREAM, '01', 1_000);
 const PAST = { upstream: 'openai', address: '10.0.0.9:8000' };
 
-function createPod(files: Readonly<Record<string, string>> = {}) {
+function createPod(files: Readonly<Record<string, string>> = {}, upstream = 'openai') {
   const folder = createFolder(files);
   onTestFinished(folder.remove);
   const pod = {
@@ -41,7 +41,7 @@ function createPod(files: Readonly<Record<string, string>> = {}) {
       const log = { ...SILENT, warn: (message: string) => void pod.warnings.push(message) };
       const [own, telemetry] = [new OwnConnections(clock), createTelemetry(clock)];
       const destinations = [
-        { upstream: 'openai', host: '10.0.0.9', port: 8_000, isAlone: true, networks: ['10.0.1.0/24'] },
+        { upstream, host: '10.0.0.9', port: 8_000, isAlone: true, networks: ['10.0.1.0/24'] },
       ];
       let reported: PodTraffic | undefined;
       const watch = new BypassWatch({
@@ -81,6 +81,14 @@ it('a detected bypass is logged once, and clears ten minutes after its last conn
   expect(await scan()).toEqual({ changedAtMs: pod.clock.wallMs(), unusedSinceMs: 1_000 });
   expect(await metrics()).not.toMatch(/^flyball_past_sidecar\{.* 1$/m);
   expect(pod.warnings).toEqual([expect.stringMatching(/^calls are bypassing the sidecar/)]);
+});
+
+it('the warning about an upstream that may be a database says that capture does not help there', async () => {
+  const pod = createPod({}, 'orders-db');
+  const { scan } = await pod.startSidecar();
+  pod.list(LISTENER, AGENT);
+  await scan();
+  expect(pod.warnings).toEqual([expect.stringContaining('otherwise remove orders-db from the annotation')]);
 });
 
 it('detected bypasses and the first call persist across restarts of the sidecar', async () => {
