@@ -3,14 +3,14 @@
 import { ACTIONS } from '../../action/actions.ts';
 import { didYouMean } from '../did-you-mean.ts';
 import type { Policy } from '../policy.ts';
-import { actionsIn, isActionEntry, toActionEntry } from '../tool-list.ts';
+import { isActionEntry, toActionEntry } from '../tool-list.ts';
 import { matchesGlob } from '../value/glob.ts';
 
 const REGEX_RUN = /\.[*+]/g;
 
 /** One warning for each tool glob that is written as a regular expression or a list, or that looks like an action. */
 export function warnAboutToolGlobs(policy: Policy): string[] {
-  const { restrictedTools, allowedTools = [], restrictedCalls, limits, longRunning } = policy;
+  const { restrictedTools, allowedTools = [], restrictedCalls, limits, longRunning, stops } = policy;
   return [
     ...warnAboutGlobs('restrictedTools', restrictedTools),
     ...warnAboutGlobs('allowedTools', allowedTools, false),
@@ -19,6 +19,7 @@ export function warnAboutToolGlobs(policy: Policy): string[] {
       warnAboutGlobs(`requireApproval[${at}].tools`, tools),
     ),
     ...limits.flatMap(({ match }, at) => warnAboutGlobs(`limits[${at}].match.tools`, match.tools ?? [])),
+    ...stops.flatMap(({ target: { tool } }, at) => warnAboutGlobs(`stops[${at}].tool`, tool ? [tool] : [])),
     ...longRunning.flatMap(({ tools }, at) => warnAboutGlobs(`longRunning[${at}].tools`, tools, false)),
   ];
 }
@@ -38,11 +39,15 @@ export function warnAboutUpstreams({ limits }: Policy, names: readonly string[])
   );
 }
 
-/** Finds the action in `Push` or `actions:Push`. A bare name must match in case, because `push` is a likely tool. */
+/**
+ * Finds the action in `Push`, or behind a misspelled prefix as in `actions:Push`. A bare name must match in case,
+ * because `push` is a likely tool.
+ */
 function findMeantAction(glob: string): string | undefined {
-  const name = /^actions?[:./=](.*)/i.exec(glob)?.[1];
-  if (name === undefined) return ACTIONS.find((action) => action === glob);
-  return isActionEntry(glob) ? undefined : actionsIn([toActionEntry(name)])[0];
+  const [, prefix, name = ''] = /^(\w+)[:;./=]+(.*)/.exec(glob) ?? [];
+  if (prefix === undefined) return ACTIONS.find((action) => action === glob);
+  const isMisspelled = !isActionEntry(glob) && didYouMean(prefix, ['action']) !== undefined;
+  return isMisspelled ? didYouMean(name, ACTIONS) : undefined;
 }
 
 function warnAboutGlobs(field: string, globs: readonly string[], takesActions = true): string[] {

@@ -108,6 +108,20 @@ describe('a glob written in another pattern syntax', () => {
     expect(warnings[0]).toContain(`use ${meant}`);
   });
 
+  it.each([
+    ['actions:Push', 'action:Push'],
+    ['acton:Push', 'action:Push'],
+    ['aciton/sendmail', 'action:SendMail'],
+    ['actions:Psuh', 'action:Push'],
+    ['github:push', undefined],
+    ['actions.list', undefined],
+  ])('warns that %s is meant as %s, in a list of tools and in a stop', (tool, meant) => {
+    const warnings = warnAboutTools(policyWith({ restrictedTools: [tool], stops: [{ tool }] }));
+    expect(warnings.map((text) => /for the action, use "(.*)"/.exec(text)?.[1])).toEqual(
+      meant === undefined ? [] : [meant, meant],
+    );
+  });
+
   it('triggers no warning for a literal dot', () => {
     const spec = { restrictedTools: ['files.delete', 'github.?*'] };
     expect(warnAboutTools(policyWith(spec))).toEqual([]);
