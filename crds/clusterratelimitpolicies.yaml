@@ -49,10 +49,18 @@ spec:
         - name: Warning
           type: string
           jsonPath: .status.conditions[?(@.type=="Warning")].reason
+        - name: Exhausted
+          type: string
+          jsonPath: .status.conditions[?(@.type=="BudgetExhausted")].status
       schema:
         openAPIV3Schema:
           type: object
           description: "Limits on what AI agents may use: calls, tokens, dollars and tools."
+          x-kubernetes-preserve-unknown-fields: true
+          x-kubernetes-validations:
+            - rule: "size(dyn(self)) == (has(dyn(self).apiVersion) ? 1 : 0) + (has(dyn(self).kind) ? 1 : 0) + (has(dyn(self).metadata)
+                ? 1 : 0) + (has(dyn(self).spec) ? 1 : 0) + (has(dyn(self).status) ? 1 : 0)"
+              message: "has an unknown field: valid fields are apiVersion, kind, metadata, spec, status"
           required:
             - spec
           properties:
@@ -67,10 +75,30 @@ spec:
             spec:
               description: The limits and rules of the policy.
               type: object
+              x-kubernetes-preserve-unknown-fields: true
+              x-kubernetes-validations:
+                - rule: "size(dyn(self)) == (has(dyn(self).selector) ? 1 : 0) + (has(dyn(self).mode) ? 1 : 0) + (has(dyn(self).priority) ?
+                    1 : 0) + (has(dyn(self).failureMode) ? 1 : 0) + (has(dyn(self).limits) ? 1 : 0) +
+                    (has(dyn(self).restrictedTools) ? 1 : 0) + (has(dyn(self).restrictedCalls) ? 1 : 0) +
+                    (has(dyn(self).requireApproval) ? 1 : 0) + (has(dyn(self).knownDomains) ? 1 : 0) +
+                    (has(dyn(self).restrictedActions) ? 1 : 0) + (has(dyn(self).allowedTools) ? 1 : 0) +
+                    (has(dyn(self).governAgentTools) ? 1 : 0) + (has(dyn(self).hideRestrictedTools) ? 1 : 0) +
+                    (has(dyn(self).uncountedToolCalls) ? 1 : 0) + (has(dyn(self).stops) ? 1 : 0) +
+                    (has(dyn(self).adaptive) ? 1 : 0) + (has(dyn(self).longRunning) ? 1 : 0) + (has(dyn(self).sessions)
+                    ? 1 : 0) + (has(dyn(self).planCeilingPercent) ? 1 : 0) + (has(dyn(self).anomaly) ? 1 : 0) +
+                    (has(dyn(self).namespaceSelector) ? 1 : 0)"
+                  message: "has an unknown field: valid fields are selector, mode, priority, failureMode, limits, restrictedTools,
+                    restrictedCalls, requireApproval, knownDomains, restrictedActions, allowedTools, governAgentTools,
+                    hideRestrictedTools, uncountedToolCalls, stops, adaptive, longRunning, sessions, planCeilingPercent,
+                    anomaly, namespaceSelector"
               properties:
                 selector:
                   description: Selects the governed agents by the labels of their pods (`--label`). If absent, every agent is selected.
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                  x-kubernetes-validations:
+                    - rule: "size(dyn(self)) == (has(dyn(self).matchLabels) ? 1 : 0) + (has(dyn(self).matchExpressions) ? 1 : 0)"
+                      message: "has an unknown field: valid fields are matchLabels, matchExpressions"
                   properties:
                     matchLabels:
                       description: Labels that must all be present, with these values.
@@ -90,7 +118,11 @@ spec:
                       maxItems: 32
                       items:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
+                          - rule: "size(dyn(self)) == (has(dyn(self).key) ? 1 : 0) + (has(dyn(self).operator) ? 1 : 0) + (has(dyn(self).values) ? 1
+                              : 0)"
+                            message: "has an unknown field: valid fields are key, operator, values"
                           - rule: (self.?values.orValue([]).size() > 0) == (self.operator in ['In', 'NotIn'])
                             message: values must be non-empty with operator In or NotIn, and empty otherwise
                         required:
@@ -159,7 +191,17 @@ spec:
                     - name
                   items:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                     x-kubernetes-validations:
+                      - rule: "size(dyn(self)) == (has(dyn(self).name) ? 1 : 0) + (has(dyn(self).match) ? 1 : 0) + (has(dyn(self).per) ? 1 : 0)
+                          + (has(dyn(self).unit) ? 1 : 0) + (has(dyn(self).argument) ? 1 : 0) + (has(dyn(self).rates) ?
+                          1 : 0) + (has(dyn(self).budget) ? 1 : 0) + (has(dyn(self).max) ? 1 : 0) +
+                          (has(dyn(self).overrides) ? 1 : 0) + (has(dyn(self).cacheReads) ? 1 : 0) +
+                          (has(dyn(self).reserve) ? 1 : 0) + (has(dyn(self).cheaperModels) ? 1 : 0) +
+                          (has(dyn(self).onLimit) ? 1 : 0) + (has(dyn(self).warnAt) ? 1 : 0) + (has(dyn(self).mode) ? 1
+                          : 0)"
+                        message: "has an unknown field: valid fields are name, match, per, unit, argument, rates, budget, max, overrides,
+                          cacheReads, reserve, cheaperModels, onLimit, warnAt, mode"
                       - rule: has(self.max) == (self.unit == 'Concurrency')
                         message: max is required with unit Concurrency, and may not be set with any other unit
                     required:
@@ -182,6 +224,12 @@ spec:
                       match:
                         description: Which calls the limit counts; all given fields must match.
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-validations:
+                          - rule: "size(dyn(self)) == (has(dyn(self).agents) ? 1 : 0) + (has(dyn(self).kinds) ? 1 : 0) + (has(dyn(self).tools) ? 1 :
+                              0) + (has(dyn(self).models) ? 1 : 0) + (has(dyn(self).upstreams) ? 1 : 0) +
+                              (has(dyn(self).keys) ? 1 : 0) + (has(dyn(self).when) ? 1 : 0)"
+                            message: "has an unknown field: valid fields are agents, kinds, tools, models, upstreams, keys, when"
                         properties:
                           agents:
                             description: 'Agent names, as in `per: [agent]`; case-sensitive. Narrows the agents that the policy selects. The
@@ -320,6 +368,11 @@ spec:
                         maxItems: 4
                         items:
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                          x-kubernetes-validations:
+                            - rule: "size(dyn(self)) == (has(dyn(self).limit) ? 1 : 0) + (has(dyn(self).window) ? 1 : 0) + (has(dyn(self).burst) ? 1 :
+                                0) + (has(dyn(self).strict) ? 1 : 0)"
+                              message: "has an unknown field: valid fields are limit, window, burst, strict"
                           required:
                             - limit
                             - window
@@ -361,7 +414,14 @@ spec:
                       budget:
                         description: An amount per calendar period that is not refilled within the period, instead of `rates`.
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
+                          - rule: "size(dyn(self)) == (has(dyn(self).limit) ? 1 : 0) + (has(dyn(self).period) ? 1 : 0) + (has(dyn(self).timeZone) ?
+                              1 : 0) + (has(dyn(self).resetAfterIdle) ? 1 : 0) + (has(dyn(self).pace) ? 1 : 0) +
+                              (has(dyn(self).tellModelAtPercent) ? 1 : 0) + (has(dyn(self).assumeMaxCost) ? 1 : 0) +
+                              (has(dyn(self).scope) ? 1 : 0)"
+                            message: "has an unknown field: valid fields are limit, period, timeZone, resetAfterIdle, pace, tellModelAtPercent,
+                              assumeMaxCost, scope"
                           - rule: "!has(self.timeZone) || self.period != 'Total'"
                             message: timeZone has no effect with period Total, which never ends
                         required:
@@ -407,6 +467,10 @@ spec:
                             description: 'Spreads the budget over its period, so that it is not spent in the first hours. Cannot be combined with
                               period Total. Example: "Budgets that last" in docs/reference/policy.md.'
                             type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                            x-kubernetes-validations:
+                              - rule: "size(dyn(self)) == (has(dyn(self).headStartPercent) ? 1 : 0)"
+                                message: "has an unknown field: valid fields are headStartPercent"
                             required:
                               - headStartPercent
                             properties:
@@ -460,6 +524,11 @@ spec:
                         maxItems: 32
                         items:
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                          x-kubernetes-validations:
+                            - rule: "size(dyn(self)) == (has(dyn(self).key) ? 1 : 0) + (has(dyn(self).limit) ? 1 : 0) + (has(dyn(self).until) ? 1 :
+                                0)"
+                              message: "has an unknown field: valid fields are key, limit, until"
                           required:
                             - key
                             - limit
@@ -522,6 +591,11 @@ spec:
                         maxItems: 8
                         items:
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                          x-kubernetes-validations:
+                            - rule: "size(dyn(self)) == (has(dyn(self).fromSpentPercent) ? 1 : 0) + (has(dyn(self).replace) ? 1 : 0) +
+                                (has(dyn(self).with) ? 1 : 0)"
+                              message: "has an unknown field: valid fields are fromSpentPercent, replace, with"
                           required:
                             - fromSpentPercent
                             - replace
@@ -548,7 +622,10 @@ spec:
                       onLimit:
                         description: What happens to a call that would exceed the limit.
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
+                          - rule: "size(dyn(self)) == (has(dyn(self).action) ? 1 : 0) + (has(dyn(self).maxWait) ? 1 : 0)"
+                            message: "has an unknown field: valid fields are action, maxWait"
                           - rule: "!has(self.maxWait) || self.?action.orValue('Hold') == 'Hold'"
                             message: maxWait may only be set with action Hold
                         properties:
@@ -609,6 +686,10 @@ spec:
                   maxItems: 32
                   items:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                      - rule: "size(dyn(self)) == (has(dyn(self).tools) ? 1 : 0) + (has(dyn(self).when) ? 1 : 0)"
+                        message: "has an unknown field: valid fields are tools, when"
                     required:
                       - tools
                       - when
@@ -639,6 +720,10 @@ spec:
                   maxItems: 32
                   items:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                      - rule: "size(dyn(self)) == (has(dyn(self).tools) ? 1 : 0) + (has(dyn(self).when) ? 1 : 0)"
+                        message: "has an unknown field: valid fields are tools, when"
                     required:
                       - tools
                     properties:
@@ -744,6 +829,12 @@ spec:
                   maxItems: 32
                   items:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                      - rule: "size(dyn(self)) == (has(dyn(self).agent) ? 1 : 0) + (has(dyn(self).user) ? 1 : 0) + (has(dyn(self).session) ? 1 :
+                          0) + (has(dyn(self).tool) ? 1 : 0) + (has(dyn(self).allCalls) ? 1 : 0) + (has(dyn(self).until)
+                          ? 1 : 0) + (has(dyn(self).reason) ? 1 : 0)"
+                        message: "has an unknown field: valid fields are agent, user, session, tool, allCalls, until, reason"
                     properties:
                       agent:
                         description: The name of the agent.
@@ -792,6 +883,11 @@ spec:
                   description: 'Shrinks the limits of an upstream that is slow or failing, and grows them back when it recovers: see
                     "Adaptive limits" in docs/reference/policy.md.'
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                  x-kubernetes-validations:
+                    - rule: "size(dyn(self)) == (has(dyn(self).targets) ? 1 : 0) + (has(dyn(self).minPercent) ? 1 : 0) + (has(dyn(self).mode)
+                        ? 1 : 0)"
+                      message: "has an unknown field: valid fields are targets, minPercent, mode"
                   required:
                     - targets
                   properties:
@@ -802,6 +898,11 @@ spec:
                       maxItems: 32
                       items:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        x-kubernetes-validations:
+                          - rule: "size(dyn(self)) == (has(dyn(self).upstreams) ? 1 : 0) + (has(dyn(self).latency) ? 1 : 0) + (has(dyn(self).errors)
+                              ? 1 : 0)"
+                            message: "has an unknown field: valid fields are upstreams, latency, errors"
                         required:
                           - upstreams
                         properties:
@@ -819,6 +920,10 @@ spec:
                             description: Shrinks the limits when the target responds slower than this. For a model, latency is the time to the first
                               token. If absent, they shrink when the 95th percentile is 1.5 times its usual value.
                             type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                            x-kubernetes-validations:
+                              - rule: "size(dyn(self)) == (has(dyn(self).percentile) ? 1 : 0) + (has(dyn(self).objective) ? 1 : 0)"
+                                message: "has an unknown field: valid fields are percentile, objective"
                             required:
                               - objective
                             properties:
@@ -837,6 +942,10 @@ spec:
                             description: Shrinks the limits when the target fails more often than this. A failure is status 429, a status of 500 or
                               above, or no response. If absent, the objective is 5 %.
                             type: object
+                            x-kubernetes-preserve-unknown-fields: true
+                            x-kubernetes-validations:
+                              - rule: "size(dyn(self)) == (has(dyn(self).objective) ? 1 : 0)"
+                                message: "has an unknown field: valid fields are objective"
                             required:
                               - objective
                             properties:
@@ -867,6 +976,11 @@ spec:
                   maxItems: 32
                   items:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                      - rule: "size(dyn(self)) == (has(dyn(self).tools) ? 1 : 0) + (has(dyn(self).after) ? 1 : 0) + (has(dyn(self).resultTTL) ?
+                          1 : 0)"
+                        message: "has an unknown field: valid fields are tools, after, resultTTL"
                     required:
                       - tools
                     properties:
@@ -899,6 +1013,10 @@ spec:
                 sessions:
                   description: 'Bounds on each session of the selected agents: see "Sessions" in docs/reference/policy.md.'
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                  x-kubernetes-validations:
+                    - rule: "size(dyn(self)) == (has(dyn(self).maxSubagentDepth) ? 1 : 0) + (has(dyn(self).maxAge) ? 1 : 0)"
+                      message: "has an unknown field: valid fields are maxSubagentDepth, maxAge"
                   properties:
                     maxSubagentDepth:
                       description: Denies calls of subagents that are nested deeper than this. 0 allows no subagents, 1 only those that the
@@ -925,6 +1043,10 @@ spec:
                 anomaly:
                   description: 'How to handle runaway agents: see "Runaways" in docs/reference/policy.md.'
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                  x-kubernetes-validations:
+                    - rule: "size(dyn(self)) == (has(dyn(self).action) ? 1 : 0)"
+                      message: "has an unknown field: valid fields are action"
                   properties:
                     action:
                       description: "Alert sends a notification. Throttle also slows the agent down, and Quarantine also stops it. `Off` means
@@ -943,6 +1065,10 @@ spec:
                     name (`--namespace`); other labels come from `--namespace-label`. If absent, every namespace is
                     selected.
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                  x-kubernetes-validations:
+                    - rule: "size(dyn(self)) == (has(dyn(self).matchLabels) ? 1 : 0) + (has(dyn(self).matchExpressions) ? 1 : 0)"
+                      message: "has an unknown field: valid fields are matchLabels, matchExpressions"
                   properties:
                     matchLabels:
                       description: Labels that must all be present, with these values.
@@ -962,7 +1088,11 @@ spec:
                       maxItems: 32
                       items:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
+                          - rule: "size(dyn(self)) == (has(dyn(self).key) ? 1 : 0) + (has(dyn(self).operator) ? 1 : 0) + (has(dyn(self).values) ? 1
+                              : 0)"
+                            message: "has an unknown field: valid fields are key, operator, values"
                           - rule: (self.?values.orValue([]).size() > 0) == (self.operator in ['In', 'NotIn'])
                             message: values must be non-empty with operator In or NotIn, and empty otherwise
                         required:
@@ -1042,11 +1172,13 @@ spec:
                       type: integer
                       format: int64
                       minimum: 0
-                      description: The usage of the most heavily used key, in percent. For a rate, this is a percentage of its burst.
+                      description: The usage of the most heavily used key, in percent of its limit and top-ups. For a rate, this is a
+                        percentage of its burst.
                 conditions:
                   type: array
                   description: Accepted, Published, Enforced, and Ready, which summarizes those three. A Warning condition is present
-                    while a name in the policy matches nothing or an entry has expired.
+                    while a name in the policy matches nothing or an entry has expired. BudgetExhausted is present if
+                    the policy enforces a shared budget, and is as recent as lastConfirmedTime.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type

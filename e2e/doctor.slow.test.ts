@@ -262,7 +262,7 @@ const OPERATOR = 'app.kubernetes.io/component=operator';
 /** The command for an idle pod that shuts down gracefully. */
 const IDLE = ['--', 'node', '-e', 'setInterval(() => {}, 1e6); process.on("SIGTERM", () => process.exit())'];
 
-/** kubectl rejects this policy unless validation is turned off. */
+/** The CRDs of 0.6 dropped the unknown field if validation was turned off. */
 const WITH_UNKNOWN_FIELD = `
 apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
@@ -285,7 +285,12 @@ async function makeMistakes(): Promise<void> {
   // While the policy webhook is unavailable, the API server stores an invalid policy.
   const path = '/webhooks/2/clientConfig/service/path';
   await patch('mutatingwebhookconfiguration', 'flyball', path, '/nowhere');
-  await flyball.cluster.run('kubectl', ['apply', '--validate=false', '-f', '-'], WITH_UNKNOWN_FIELD);
+  await flyball.cluster.run(
+    'kubectl',
+    ['apply', '-f', '-'],
+    WITH_UNKNOWN_FIELD.replace(/.*failureMod.*\n/, ''),
+  );
+  await flyball.cluster.run('kubectl', ['apply', 'set-last-applied', '-f', '-'], WITH_UNKNOWN_FIELD);
   expect(await flyball.apply('mistakes.yaml')).toContain('lease.coordination.k8s.io/hasty created');
   await patch('mutatingwebhookconfiguration', 'flyball', path, '/policies');
   await flyball.cluster.run('kubectl', ['apply', '-f', '-'], await certificateLasting(HOUR_MS));

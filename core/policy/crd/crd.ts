@@ -7,6 +7,7 @@
 
 import { API_VERSION, type PolicyKind } from '../description.ts';
 import { type SchemaNode, schemaOf } from '../json-schema.ts';
+import { toKnownFieldsRule } from './known-fields.ts';
 
 const [GROUP = '', VERSION = ''] = API_VERSION.split('/');
 
@@ -24,8 +25,9 @@ const COLUMNS = [
   { name: 'Fullest', type: 'string', jsonPath: '.status.fullestLimit.name' },
   { name: 'Used%', type: 'integer', jsonPath: '.status.fullestLimit.usedPercent' },
   { name: 'Age', type: 'date', jsonPath: '.metadata.creationTimestamp' },
-  // This column is last because it is usually empty.
+  // These columns are last because they are often empty.
   { name: 'Warning', type: 'string', jsonPath: '.status.conditions[?(@.type=="Warning")].reason' },
+  { name: 'Exhausted', type: 'string', jsonPath: '.status.conditions[?(@.type=="BudgetExhausted")].status' },
 ];
 
 const nonNegativeInteger = (description: string): Schema => ({
@@ -71,14 +73,14 @@ const STATUS: Schema = {
       properties: {
         name: { type: 'string', description: 'The name of the limit.' },
         usedPercent: nonNegativeInteger(
-          'The usage of the most heavily used key, in percent. For a rate, this is a percentage of its burst.',
+          'The usage of the most heavily used key, in percent of its limit and top-ups. For a rate, this is a percentage of its burst.',
         ),
       },
     },
     conditions: {
       type: 'array',
       description:
-        'Accepted, Published, Enforced, and Ready, which summarizes those three. A Warning condition is present while a name in the policy matches nothing or an entry has expired.',
+        'Accepted, Published, Enforced, and Ready, which summarizes those three. A Warning condition is present while a name in the policy matches nothing or an entry has expired. BudgetExhausted is present if the policy enforces a shared budget, and is as recent as lastConfirmedTime.',
       'x-kubernetes-list-type': 'map',
       'x-kubernetes-list-map-keys': ['type'],
       items: {
@@ -179,17 +181,20 @@ export function crdOf(kind: PolicyKind): Schema {
 function resourceSchema(kind: PolicyKind): Schema {
   const { spec } = schemaOf(kind).properties ?? {};
   if (spec === undefined) throw new Error(`${kind} has no spec`);
+  const properties = {
+    apiVersion: { type: 'string', description: `Version of this format: ${API_VERSION}.` },
+    kind: { type: 'string', description: `${kind}.` },
+    metadata: { type: 'object' },
+    spec: toStructural('spec', spec),
+    status: STATUS,
+  };
   return {
     type: 'object',
     description: 'Limits on what AI agents may use: calls, tokens, dollars and tools.',
+    'x-kubernetes-preserve-unknown-fields': true,
+    'x-kubernetes-validations': [toKnownFieldsRule(Object.keys(properties))],
     required: ['spec'],
-    properties: {
-      apiVersion: { type: 'string', description: `Version of this format: ${API_VERSION}.` },
-      kind: { type: 'string', description: `${kind}.` },
-      metadata: { type: 'object' },
-      spec: toStructural('spec', spec),
-      status: STATUS,
-    },
+    properties,
   };
 }
 
@@ -200,8 +205,8 @@ function toStructural(place: string, node: SchemaNode): Schema {
   return {
     description: explain(node),
     ...(node.anyOf === undefined ? { type: node.type } : { 'x-kubernetes-int-or-string': true }),
-    // The values have several types. An API server accepts a field without a type only with this marker.
-    ...(node.enum?.includes(false) && { 'x-kubernetes-preserve-unknown-fields': true }),
+    // An API server accepts a field whose values have several types only with this marker. For maps, see known-fields.ts.
+    ...((node.enum?.includes(false) || node.properties) && { 'x-kubernetes-preserve-unknown-fields': true }),
     enum: node.enum,
     ...(place === 'spec.mode' ? { default: node.default } : {}),
     pattern,
@@ -218,8 +223,6 @@ function toStructural(place: string, node: SchemaNode): Schema {
     required,
     oneOf,
     items: node.items && toStructural(`${place}[]`, node.items),
-    // A map with `properties` accepts no other fields. The API server rejects or prunes unknown fields, depending on
-    // the client's choice.
     additionalProperties: node.additionalProperties
       ? toStructural(`${place}{}`, node.additionalProperties)
       : undefined,
@@ -233,7 +236,10 @@ function boundsOf(node: SchemaNode): SchemaNode {
   return Object.assign({}, node, ...(node.anyOf ?? []));
 }
 
-function rulesOf(place: string, { propertyNames: keys }: SchemaNode): readonly Schema[] | undefined {
+function rulesOf(
+  place: string,
+  { propertyNames: keys, properties }: SchemaNode,
+): readonly Schema[] | undefined {
   if (keys !== undefined)
     return [
       {
@@ -242,7 +248,10 @@ function rulesOf(place: string, { propertyNames: keys }: SchemaNode): readonly S
       },
     ];
   const rule = RULES[place.slice(place.lastIndexOf('.') + 1)];
-  return rule && [rule];
+  const rules = [properties && toKnownFieldsRule(Object.keys(properties)), rule].filter(
+    (each) => each !== undefined,
+  );
+  return rules.length === 0 ? undefined : rules;
 }
 
 function listTypeOf(place: string, { uniqueItems }: SchemaNode): Schema {

@@ -81,13 +81,14 @@ export function markedIdOf(kind: PolicyKind, { namespace, name, generateName }: 
 }
 
 /** Keeps only the fields that users wrote. */
-function toDocument(kind: PolicyKind, { metadata, spec }: Resource): Resource {
+function toDocument(kind: PolicyKind, resource: Resource): Resource {
+  const { apiVersion: _version, kind: _kind, status: _status, metadata, ...written } = resource;
   const { name, namespace } = mapOf(metadata);
   return {
     apiVersion: API_VERSION,
     kind,
     metadata: { name, ...(namespace !== undefined && { namespace }) },
-    spec,
+    ...written,
   };
 }
 

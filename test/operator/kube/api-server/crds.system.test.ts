@@ -42,6 +42,15 @@ function sortLabels(document: unknown): unknown {
 /** A spec that the schema accepts and the parser rejects. */
 const WRONG = mapOf(withLimit({ rates: [{ limit: 5, window: '0s' }] })).spec;
 
+/** Each policy has a misspelled or misplaced field, in the map at this path. */
+const MISSPELLED: readonly [path: string, document: unknown, hint: string][] = [
+  ['spec', withSpec({ restrictedTool: ['delete_*'] }), 'did you mean restrictedTools?'],
+  ['spec.limits[0]', withLimit({ warnsAt: [50] }), 'did you mean warnAt?'],
+  ['spec.limits[0].match', withLimit({ match: { model: ['gpt-*'] } }), 'did you mean models?'],
+  ['spec.stops[0]', withSpec({ stops: [{ agent: 'a', usr: 'ann' }] }), 'did you mean user?'],
+  ['<nil>', withTop({ restrictedTools: ['delete_*'] }), 'restrictedTools belongs in spec'],
+];
+
 describe('an API server', () => {
   let server: ApiServer;
   let webhook: AdmissionServer | undefined;
@@ -53,6 +62,10 @@ describe('an API server', () => {
       path: `${pathOf(document)}?dryRun=All&fieldValidation=Strict`,
       body: document,
     });
+
+  /** Like `submit`, but without strict validation, as Helm sends it. */
+  const submitAsHelm = (document: unknown): Promise<ApiAnswer> =>
+    server.call({ method: 'POST', path: `${pathOf(document)}?dryRun=All`, body: document });
 
   beforeAll(async () => {
     server = await startApiServer();
@@ -110,6 +123,13 @@ describe('an API server', () => {
     expect(await submit(withSpec({ anomaly: { action } }))).toMatchObject({ status });
   });
 
+  it.each(MISSPELLED)('rejects an unknown field in %s without the operator', async (path, document) => {
+    const { status, body } = await submitAsHelm(document);
+    expect(status).toBe(422);
+    expect(body.message).toContain(`${path}: Invalid value`);
+    expect(body.message).toContain('has an unknown field: valid fields are');
+  });
+
   it('gives a new policy a status that kstatus does not treat as ready', async () => {
     const { body } = await submit(withSpec({}));
     expect(body).toMatchObject({ metadata: { generation: 1 }, status: { observedGeneration: -1 } });
@@ -132,19 +152,30 @@ describe('an API server', () => {
     });
 
     it("rejects what the parser rejects, with the parser's message", async () => {
-      // The API server drops empty fields and rejects unknown ones before calling the webhook.
+      // The API server drops empty fields before calling the webhook.
       const rows = BAD_POLICIES.filter(
         ([, document, path]) => path.startsWith('spec') && !JSON.stringify(document).includes(':null'),
       );
       const answers = await Promise.all(rows.map(([, document]) => submit(document)));
       for (const [at, [rule, document]] of rows.entries()) {
         const said = String(answers[at]?.body.message);
-        if (said.includes('strict decoding error: unknown field')) continue;
         for (const { path, message } of problemsOf(parsePolicy(document))) {
           expect(said, rule).toContain(path);
           expect(said, rule).toContain(message);
         }
       }
+    });
+
+    it.each(MISSPELLED)('rejects an unknown field in %s with a suggestion', async (_, document, hint) => {
+      expect((await submitAsHelm(document)).body.message).toContain(hint);
+    });
+
+    it('warns about a misspelled action prefix', async () => {
+      const { status, warnings } = await submitAsHelm(withSpec({ restrictedTools: ['acton:Push'] }));
+      expect([status, warnings]).toEqual([
+        201,
+        expect.stringContaining('for the action, use \\"action:Push'),
+      ]);
     });
 
     it('allows an invalid stored policy to be labelled, fixed and deleted', async () => {

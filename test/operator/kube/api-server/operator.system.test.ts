@@ -173,7 +173,7 @@ describe('an operator', () => {
     const status = await until(statusOf, ({ fullestLimit }) => fullestLimit !== undefined);
     expect(status).toMatchObject({ observedGeneration: 2, fullestLimit: { name: 'calls', usedPercent: 0 } });
     expect(server.kubectl('get', 'frlp', '-n', 'agents')).toMatch(
-      /REASON +CONFIRMED +FULLEST +USED% +AGE +WARNING\ncalls +Enforce +Unknown +0 +NoPods +\w+s +calls +0 /,
+      /REASON +CONFIRMED +FULLEST +USED% +AGE +WARNING +EXHAUSTED\ncalls +Enforce +Unknown +0 +NoPods +\w+s +calls +0 /,
     );
   });
 
