@@ -8,12 +8,16 @@ import { pollControlPlane, SHOWN_SETTINGS, showTop, type TopWatch } from '../top
 import { clusterCommand } from './cluster-command.ts';
 import { findInstallation } from './installation.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
+import { describeMissingRights } from './missing-rights.ts';
 import { NamespaceSidecars } from './namespace-sidecars.ts';
 import { namespacePage } from './namespace-view.ts';
 import { PortForward } from './port-forward.ts';
 
 const TABLE = {
-  ...namespaceFlags('Only this namespace, as reported by its sidecars.', 'The whole cluster; the default.'),
+  ...namespaceFlags(
+    'Only this namespace, as reported by its sidecars.',
+    "The whole cluster. This is the default; without permission for it, the current context's namespace is shown.",
+  ),
   ...SHOWN_SETTINGS,
   ...KUBECTL_SETTINGS,
 } as const;
@@ -36,8 +40,18 @@ export const clusterTop = clusterCommand({
   positionals: { max: 0, hint: () => 'To inspect one pod, use explain POD' },
   run: async ({ settings, terminal }) => {
     if (settings.namespace !== undefined) return showNamespace(settings.namespace, { settings, terminal });
-    const operators = new Operators(new Kubectl(settings));
+    const kubectl = new Kubectl(settings);
+    const operators = new Operators(kubectl);
     try {
+      const missing = await operators.findMissingRights();
+      if (missing !== undefined) {
+        const problem = `showing the whole cluster requires permission to ${missing}`;
+        if (settings.allNamespaces)
+          throw new Problem('FORBIDDEN', `${problem}: select your namespace with -n NAMESPACE`);
+        const namespace = await kubectl.currentNamespace();
+        terminal.err(`showing only namespace ${namespace}, because ${problem}\n`);
+        return await showNamespace(namespace, { settings, terminal });
+      }
       const poll: TopWatch = async (style) =>
         pollControlPlane(await operators.addresses(), settings.json, style);
       if (await showTop(poll, settings, terminal)) return EXIT.ok;
@@ -80,14 +94,21 @@ class Operators {
     this.#kubectl = kubectl;
   }
 
+  /** Connects to the operators. Returns the permissions that the user lacks for that, if any. */
+  async findMissingRights(): Promise<string | undefined> {
+    const errors = await this.#findOthers().catch((error: unknown) => {
+      if (describeMissingRights(error) === undefined) throw error;
+      return [error];
+    });
+    return this.#forwards.size > 0 ? undefined : errors.map(describeMissingRights).find(Boolean);
+  }
+
   /** The addresses that can be reached now. If an operator is missing, searches for new pods first. */
   async addresses(): Promise<readonly URL[]> {
     this.#forwards = new Map([...this.#forwards].filter(([, { isOpen }]) => isOpen));
+    // If the search fails, the next poll retries it.
     if (this.#forwards.size === 0 || this.#forwards.size < this.#expected)
-      await this.#findOthers().catch((error: unknown) => {
-        // After the first search, errors are ignored and the next poll retries.
-        if (this.#expected === 0) throw error;
-      });
+      await this.#findOthers().catch(() => undefined);
     return [...this.#forwards.values()].map((forward) => forward.addressOf(OPERATOR_PORTS.health));
   }
 
@@ -95,7 +116,8 @@ class Operators {
     for (const forward of this.#forwards.values()) forward.close();
   }
 
-  async #findOthers(): Promise<void> {
+  /** Resolves to the errors of the port forwards that failed. */
+  async #findOthers(): Promise<unknown[]> {
     const { operator, pods } = await findInstallation(this.#kubectl);
     this.#expected = operator.spec.replicas ?? 1;
     const others = pods.filter(({ metadata }) => !this.#forwards.has(metadata.name));
@@ -103,7 +125,8 @@ class Operators {
       const forwarding = { namespace, name, ports: [OPERATOR_PORTS.health] };
       this.#forwards.set(name, await PortForward.open(this.#kubectl, forwarding));
     };
-    // Ignore failures: the other operators report an unreachable operator as unavailable.
-    await Promise.allSettled(others.map(open));
+    // One failure is no error: the other operators report an unreachable operator as unavailable.
+    const results = await Promise.allSettled(others.map(open));
+    return results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []));
   }
 }

@@ -6,19 +6,16 @@ import { fileURLToPath } from 'node:url';
 import { Agent } from 'undici';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { listOf, mapOf } from '../../../../core/common/plain-value.ts';
-import { findFreePorts } from '../../../../examples/processes/free-port.ts';
 import { ROUTES } from '../../../../lib/admin/admin.ts';
 import { ApprovalKeeper } from '../../../../lib/admin/approval-keeper.ts';
 import { createClock } from '../../../../lib/runtime/clock.ts';
 import { EtcdApprovalStore } from '../../../../operator/approvals/etcd-approval-store.ts';
-import { ADMIN_REQUEST } from '../../../../operator/kube/admin/admin-request.ts';
 import { AdminRequests } from '../../../../operator/kube/admin/admin-requests.ts';
-import { startOperator } from '../../../../operator/kube/start-operator.ts';
+import type { startOperator } from '../../../../operator/kube/start-operator.ts';
 import { WRITE_OFFS_PREFIX } from '../../../../operator/shards/shard-store.ts';
 import { createEtcdStore } from '../../../../operator/store/etcd-store.ts';
 import { toWriteParts } from '../../../../operator/store/write-parts.ts';
 import { type Authority, createAuthority } from '../../../certificate.ts';
-import { find, render } from '../../../chart/chart.ts';
 import { type Finished, startFlyball } from '../../../cli/flyball.ts';
 import { createKubectl } from '../../../cli/kubectl.ts';
 import { writeOffOf } from '../../../core/budgets/write-offs.ts';
@@ -26,31 +23,14 @@ import { actionOf } from '../../../core/stops/actions.ts';
 import { createFolder, type Folder } from '../../../folder.ts';
 import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
-import { testClock } from '../../../time/test-clock.ts';
-import { injectionSettings } from '../../inject/settings.ts';
 import { type Etcd, startEtcd } from '../../store/etcd.ts';
-import { type ApiServer, findPrograms, startApiServer, untilCrdsEstablished } from './api-server.ts';
+import { type ApiServer, findPrograms, startApiServer } from './api-server.ts';
+import { bound, installOperator, objectOf, REQUESTS, requestOf, requestToken } from './installed-operator.ts';
 import { openClient } from './operator-client.ts';
 
 const PLUGIN = fileURLToPath(new URL('../../../../bin/kubectl-flyball', import.meta.url));
-const HOST = '127.0.0.1';
-const RBAC = 'rbac.authorization.k8s.io';
-const REQUESTS = '/apis/flyball.dev/v1alpha1/adminrequests';
+
 const VALIDATING = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations';
-const OF_CHART = /^(?:CustomResourceDefinition|ServiceAccount|(?:Cluster)?Role(?:Binding)?)$/;
-
-const objectOf = (kind: string, name: string, namespace?: string, fields = {}): object => ({
-  apiVersion: kind.endsWith('Binding') ? `${RBAC}/v1` : 'v1',
-  kind,
-  metadata: { name, namespace },
-  ...fields,
-});
-
-const bound = (role: string, namespace: string | undefined, ...subjects: readonly object[]): object =>
-  objectOf(namespace ? 'RoleBinding' : 'ClusterRoleBinding', role, namespace, {
-    subjects,
-    roleRef: { apiGroup: RBAC, kind: 'ClusterRole', name: role },
-  });
 
 const account = (name: string) => ({ kind: 'ServiceAccount', name, namespace: 'team-a' });
 
@@ -73,10 +53,7 @@ let forwarding: Folder;
 let operator: Awaited<ReturnType<typeof startOperator>>;
 let webhookUrl: string;
 
-async function tokenOf(name: string, spec = {}, namespace = 'team-a'): Promise<string> {
-  const path = `/api/v1/namespaces/${namespace}/serviceaccounts/${name}/token`;
-  return String(mapOf((await server.call({ method: 'POST', path, body: { spec } })).body.status).token);
-}
+const tokenOf = (name: string, spec = {}) => requestToken(server, 'team-a', name, spec);
 
 /** Writes a kubeconfig for each user. */
 async function signIn(): Promise<void> {
@@ -132,74 +109,14 @@ function untilEvent(namespace: string, text: string): Promise<string> {
   return until(read, (events) => events.includes(text));
 }
 
-const requestOf = (name: string, path = '/v1/stops') => ({
-  ...ADMIN_REQUEST,
-  metadata: { name },
-  spec: { path },
-});
-
 beforeAll(async () => {
   authority = await createAuthority();
   [server, etcd] = await Promise.all([startApiServer(['--client-ca-file', authority.certFile]), startEtcd()]);
-  const [webhook = 0, health = 0] = await findFreePorts(2);
-  const chart = render('etcd.endpoints[0]=https://etcd.example');
-  const validating = find(chart, 'ValidatingWebhookConfiguration', 'limits');
-  webhookUrl = `https://${HOST}:${webhook}${validating.webhooks[0].clientConfig.service.path}`;
-  const webhooks = {
-    ...validating,
-    webhooks: [{ ...validating.webhooks[0], clientConfig: { url: webhookUrl } }],
-  };
-  const items = [
-    ...['governance', 'team-a', 'team-b'].map((name) => objectOf('Namespace', name)),
-    ...chart.filter(({ kind }) => OF_CHART.test(kind)),
-    ...USERS,
-    webhooks,
-  ];
-  folder = createFolder({ 'all.json': JSON.stringify({ apiVersion: 'v1', kind: 'List', items }) });
-  server.kubectl('create', '-f', folder.pathOf('all.json'));
-  await untilCrdsEstablished(server);
-  // Role bindings take a moment to apply, and do so in creation order.
-  const resourceAttributes = { group: 'flyball.dev', resource: 'ratelimitpolicies', verb: 'update' };
-  const spec = { user: 'maria', resourceAttributes: { ...resourceAttributes, namespace: 'team-a' } };
-  await until(
-    () =>
-      server.call({
-        method: 'POST',
-        path: '/apis/authorization.k8s.io/v1/subjectaccessreviews',
-        body: { spec },
-      }),
-    ({ body }) => mapOf(body.status).allowed === true,
-  );
-  folder.write('operator-token', await tokenOf('limits', {}, 'governance'));
-  const at = (port: number) => ({ host: HOST, port });
-  operator = await startOperator({
-    clock: testClock(),
-    settings: {
-      name: 'operator-1',
-      namespace: 'governance',
-      service: 'limits',
-      ownEtcd: undefined,
-      injectWithoutEtcd: true,
-      listen: at(0),
-      advertise: at(0),
-      health: at(health),
-      webhook: at(webhook),
-      kubeApi: new URL(server.url),
-      kubeCa: server.caFile,
-      kubeToken: folder.pathOf('operator-token'),
-    },
-    injection: injectionSettings(),
-    etcd: { urls: [etcd.url] },
-    log: SILENT,
-  });
-  forwarding = createKubectl(health);
+  folder = createFolder();
+  const installed = await installOperator({ server, etcd, folder, objects: USERS });
+  ({ operator, webhookUrl } = installed);
+  forwarding = createKubectl(installed.healthPort);
   await signIn();
-  await until(async () => (await fetch(`http://${HOST}:${health}/readyz`)).ok, Boolean);
-  const body = requestOf(`stops-${'0'.repeat(32)}`);
-  await until(
-    () => server.call({ method: 'POST', path: `${REQUESTS}?dryRun=All`, body }),
-    ({ status }) => status === 201,
-  );
   await outputOf('forwarding', 'stop --agent agent-of-b -n team-b');
 }, 240_000);
 afterAll(async () => {
@@ -209,6 +126,12 @@ afterAll(async () => {
 });
 
 describe('a namespace admin', () => {
+  it("gets top for the context's namespace, and a hint with -A", async () => {
+    const { err } = await plugin('token', 'top --once');
+    expect(err).toMatch(/^showing only namespace team-a, because .* requires permission to list deployments/);
+    await expectRefusal('token', 'top -A --once', 'select your namespace with -n NAMESPACE');
+  });
+
   it.each([
     ['token', 'system:serviceaccount:team-a:lead'],
     ['exec', 'system:serviceaccount:team-a:lead'],
