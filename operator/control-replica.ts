@@ -115,7 +115,11 @@ export class ControlReplica implements ClaimUser {
     this.#lastReports = new LastReports(options);
     this.#writeOffs = this.#createWriteOffs();
     this.#shards = this.#createShards();
-    this.notices = new ReplicaNotices(options, this.#shards);
+    const history = new ReplicaHistory(options);
+    this.notices = new ReplicaNotices(options, this.#shards, {
+      history: history.reader,
+      approvals: () => this.approvals.open,
+    });
     this.stops = new ReplicaStops(store, clock, options);
     this.hubStops = options.clusters && new HubStops(options.clusters, this.stops, options);
     this.#tasks = new SharedTasks(store, clock);
@@ -124,12 +128,18 @@ export class ControlReplica implements ClaimUser {
     this.approvals = new ReplicaApprovals({
       ...options,
       budgets: this.budgets,
+      isWaiting: (request) => this.pageData.isWaiting(request),
       isResponsible: () => this.policyFlow.publisher.isActive,
     });
-    const history = new ReplicaHistory(options);
     this.#growth = new ReplicaGrowth(options, history.reader, this.notices);
     this.admin = createReplicaAdmin(this, history.reader, options);
-    this.pageData = new PageData(this, this.#shards, history, options);
+    this.pageData = new PageData(this, this.#shards, history, {
+      ...options,
+      // Every replica receives the reports of every sidecar.
+      onActivity: (sidecar, agents) => {
+        if (this.policyFlow.publisher.isActive) options.onActivity?.(sidecar, agents);
+      },
+    });
     this.pageSource = this.pageData.source;
     this.sidecarServer = this.#createSidecarServer();
     this.policyFlow = this.#createPolicyFlow();
@@ -298,6 +308,7 @@ export class ControlReplica implements ClaimUser {
       page: this.pageData,
       podLabels: options.podLabels,
       approvals: this.approvals.keeper,
+      workloadOf: options.workloadOf,
       notices: this.notices,
       stops: this.stops,
       quarantines: new QuarantineRecorder(new StopRegister(store, clock), clock, log, options),

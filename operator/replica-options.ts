@@ -2,7 +2,9 @@
 
 import type { BudgetShares } from '../core/lease/owner/hourly-usage.ts';
 import type { ToCommand } from '../core/notices/notice.ts';
+import type { RunawayReport } from '../core/notices/runaway-notices.ts';
 import type { BudgetLoss } from '../core/notices/write-off-notices.ts';
+import type { AgentActivity } from '../core/page/agent-activity.ts';
 import type { PolicySource } from '../core/policy/policy-source.ts';
 import type { AdminListener } from '../lib/admin/admin-event.ts';
 import type { Clock } from '../lib/runtime/clock.ts';
@@ -12,6 +14,7 @@ import type { HubLink } from './clusters/hub-link.ts';
 import type { ControlMetrics } from './metrics.ts';
 import type { HubPlace } from './shards/shard-draws.ts';
 import type { LabelSource } from './sidecars/label-push.ts';
+import type { SidecarIdentity } from './sidecars/sidecar-hello.ts';
 import type { Store } from './store/store.ts';
 
 export type ControlReplicaOptions = AdminListener & {
@@ -37,4 +40,12 @@ export type ControlReplicaOptions = AdminListener & {
   readonly toCommand: ToCommand;
   /** Called when a share of a budget that this replica owns is lost with its sidecar. */
   readonly onBudgetLoss?: ((loss: BudgetLoss) => void) | undefined;
+  /** Called with each activity report, while this replica is the publisher. */
+  readonly onActivity?: ((sidecar: SidecarIdentity, agents: readonly AgentActivity[]) => void) | undefined;
+  /** Called at one replica for each runaway. `sidecar` is absent if it was found in the history of the namespace. */
+  readonly onRunaway?:
+    | ((namespace: string, report: RunawayReport, sidecar?: SidecarIdentity) => void)
+    | undefined;
+  /** Returns the owner of a sidecar's pod as TYPE/NAME. Set only for an operator. */
+  readonly workloadOf?: ((sidecar: SidecarIdentity) => string | undefined) | undefined;
 };

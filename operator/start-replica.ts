@@ -1,7 +1,7 @@
 // Starts a replica of the control plane. Its parts start in the order of this file, and stop in reverse order.
 
 import { hostname } from 'node:os';
-import type { ToCommand } from '../core/notices/notice.ts';
+import { type ToCommand, toKubectlCommand } from '../core/notices/notice.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
 import type { LimitsSource } from '../core/view/limit-view.ts';
 import { adminRoutes, type ReplicaAdmin } from '../lib/admin/admin.ts';
@@ -39,7 +39,10 @@ import { openSidecarEndpoint } from './sidecars/sidecar-endpoint.ts';
 import type { Store } from './store/store.ts';
 
 /** The dependencies of a replica. */
-export type ReplicaParts = Pick<ControlReplicaOptions, 'onBudgetLoss' | 'onAdminEvent' | 'podLabels'> & {
+export type ReplicaParts = Pick<
+  ControlReplicaOptions,
+  'onBudgetLoss' | 'onAdminEvent' | 'onActivity' | 'onRunaway' | 'workloadOf' | 'podLabels'
+> & {
   /** The replica takes ownership of this dependency, and closes it on shutdown. */
   readonly store: Store;
   readonly source: PolicySource;
@@ -145,9 +148,9 @@ async function start(
   const usage = new UsageExporter(telemetry, { store, clock: scrapeClock, log });
   observeProcess(metrics);
   observeCertificates(metrics, { ...certificates, ...settings.hubLink?.certificates }, () => clock.wallMs());
-  const toCommand: ToCommand = (words) =>
+  const toCommand: ToCommand = (words, scope) =>
     settings.isOnCluster
-      ? `kubectl flyball ${words}`
+      ? toKubectlCommand(words, scope)
       : `flyball ${words} --control http://127.0.0.1:${health.port}`;
   const replica = new ControlReplica({
     ...settings,

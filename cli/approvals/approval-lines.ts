@@ -1,6 +1,11 @@
 // Formats approval requests for the sidecar's terminal and for command output.
 
-import type { Approval, AskedQuestion, Question } from '../../core/approvals/approval.ts';
+import {
+  type Approval,
+  type AskedQuestion,
+  describeOrigin,
+  type Question,
+} from '../../core/approvals/approval.ts';
 import { describeScope, rememberScopesOf } from '../../core/approvals/remembered.ts';
 import { shortenIds } from '../../core/call/short-ids.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
@@ -81,13 +86,21 @@ export function describeApproval(approval: Approval): string {
   const end = approval.remember === 'always' ? '' : `, expires ${toLocalEnd(untilMs)}`;
   return [
     `${id}  ${describeState(approval)}  ${describeSubject(approval)}`,
-    `  for agent ${agent} in ${namespace}, user ${shortenIds(user)}`,
+    `  for agent ${agent} in ${namespace}, user ${shortenIds(user)}${describeOrigin(approval)}`,
     ...(shown === '' ? [] : [`  ${shown}`]),
     ...describeScopes(approval),
+    ...describeWaiter(approval),
     `  requested ${toLocalTime(askedMs)}${verdict}${end}`,
   ]
     .map(toLine)
     .join('\n');
+}
+
+function describeWaiter({ isWaiting }: Approval): string[] {
+  if (isWaiting === undefined) return [];
+  return [
+    isWaiting ? '  a call is waiting' : '  no call is waiting: a verdict applies if the agent tries again',
+  ];
 }
 
 function describeState({ state, remember }: Approval): string {

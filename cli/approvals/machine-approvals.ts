@@ -37,7 +37,9 @@ function toListed(replies: readonly SidecarReply[]) {
 }
 
 function approvalsIn({ sidecar: { openApprovals }, body }: SidecarReply): readonly Approval[] {
-  return openApprovals ? withoutEnded(openApprovals, Date.now()) : parseApprovals(body);
+  if (openApprovals === undefined) return parseApprovals(body);
+  // A suspended process cannot say whether its calls are still waiting.
+  return withoutEnded(openApprovals, Date.now()).map((each) => ({ ...each, isWaiting: undefined }));
 }
 
 function describeUnresponsive({ sidecar: { name, isSuspended } }: SidecarReply): string {

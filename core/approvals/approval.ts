@@ -43,6 +43,9 @@ export type Question = {
   readonly user: string;
   /** Whether the request comes from a gateway, whose members share the quota of open requests. */
   readonly isOfMember?: boolean | undefined;
+  /** The pod whose call opened the request, and its owner as TYPE/NAME. Only an operator sets them. */
+  readonly pod?: string | undefined;
+  readonly workload?: string | undefined;
   /** See `policyLabel`. */
   readonly policy: string;
   /** Human-readable subject: the tool and its upstream, or the limit and its key. */
@@ -94,6 +97,8 @@ export type Approval = Question & {
   readonly turns?: readonly number[] | undefined;
   /** Set if the approval also applies to later calls. With the state `denied`, it was withdrawn. */
   readonly remember?: RememberScope | undefined;
+  /** Whether a call is waiting for this open request; undefined if that is unknown. It is listed, but never stored. */
+  readonly isWaiting?: boolean | undefined;
 };
 
 /**
@@ -119,4 +124,12 @@ export type ApproverVerdict = {
 /** Returns the request without anything from the call's arguments. */
 export function withoutArguments<Request extends Question>(request: Request): Request {
   return { ...request, shown: '', addresses: undefined };
+}
+
+/** Says where a request came from, such as ` (pod release-x7k2p of job/release)`. Returns '' if it names no pod. */
+export function describeOrigin({ pod, workload }: Pick<Question, 'pod' | 'workload'>): string {
+  if (pod === undefined) return '';
+  return workload === undefined || workload === `pod/${pod}`
+    ? ` (pod ${pod})`
+    : ` (pod ${pod} of ${workload})`;
 }

@@ -13,8 +13,8 @@ import { MAX_STEPS } from '../policy/value/amount.ts';
 import type { Approval, ExhaustedBudget, Question } from './approval.ts';
 import { MAX_WHAT } from './parse-approval.ts';
 
-/** The fraction of the limit that an approval adds by default. */
-const USUAL_SHARE = 0.25;
+/** The fraction of the limit that an approval adds by default, and that a notice suggests. */
+export const USUAL_SHARE = 0.25;
 
 /**
  * Builds the approval request for a denied call. Returns undefined unless the call was denied by an exhausted budget

@@ -37,6 +37,8 @@ const QUESTION: Checks<Omit<Question, 'budget'>> = {
   agent: string(256),
   user: string(256),
   isOfMember: optional(oneOf([true, false])),
+  pod: optional(string(256)),
+  workload: optional(string(512)),
   policy: string(512),
   what: string(MAX_WHAT),
   digest: string(64),
@@ -60,6 +62,7 @@ const REQUEST: Checks<Omit<Approval, keyof Question>> = {
   isNotified: oneOf([true, false]),
   turns: optional(list(MAX_TURNS, isTurn)),
   remember: optional(oneOf(REMEMBER_SCOPES)),
+  isWaiting: optional(oneOf([true, false])),
 };
 
 /** Parses a Question. Returns undefined if the data is invalid. */

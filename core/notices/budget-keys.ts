@@ -36,3 +36,13 @@ export function isEnforcedBudget(rule: LimitRule): boolean {
   const { shape, shadow } = largestOf(rule);
   return shape.calendar !== undefined && shape.capacity > 0 && !shadow;
 }
+
+/** The percentage of an exhausted budget, above all `warnAt` thresholds. */
+export const USED_UP = 100;
+
+/** The percentage of a budget's key that is certainly spent. It is at least USED_UP if the key is exhausted. */
+export function spentPercentOf({ status, budget }: KeyStatus): number {
+  if (budget?.isUsedUp) return USED_UP;
+  // Without `warnAt` thresholds, `usedPercent` includes units that open calls may still release, so ignore it.
+  return status.rule.warnAt.length === 0 ? 0 : status.usedPercent;
+}

@@ -1,14 +1,18 @@
 // Creates budget notices, one per key. The notice reports either that the key is exhausted, or the highest `warnAt`
 // threshold that it has reached.
 
+import { USUAL_SHARE } from '../approvals/budget-question.ts';
+import { partsOfRule } from '../budgets/budget-name.ts';
+import { toKeyFlags } from '../budgets/budget-search.ts';
 import { toTimestamp } from '../common/timestamp.ts';
 import { withCommas } from '../common/with-commas.ts';
 import { policyLabel } from '../denial/denial.ts';
 import { describeAllowance, describeAmount } from '../page/amount-words.ts';
 import { type LimitRule, policyOf, ruleLabel } from '../policy/plan.ts';
+import { toAmountOf } from '../policy/value/amount.ts';
 import { type KeyStatus, toKeyByPart } from '../view/limit-status.ts';
 import type { LimitsSource } from '../view/limit-view.ts';
-import { walkBudgets } from './budget-keys.ts';
+import { spentPercentOf, USED_UP, walkBudgets } from './budget-keys.ts';
 import type { Notice, ToCommand } from './notice.ts';
 import { MAX_SINGLE, stepOf, toExamples } from './storm.ts';
 
@@ -18,9 +22,6 @@ export type BudgetContext = {
   readonly wallMs: number;
   readonly toCommand: ToCommand;
 };
-
-/** The level for an exhausted budget, above all `warnAt` thresholds. */
-const USED_UP = 100;
 
 /** The keys that have reached one threshold: how many there are, and the first few of them. */
 type Level = {
@@ -66,9 +67,7 @@ function toNotices(levels: readonly Level[], context: BudgetContext): Notice[] {
 function countAt(levels: readonly Level[], entry: KeyStatus, wallMs: number): void {
   // The period is over, and the budget is about to reset.
   if (untilOf(entry) <= wallMs) return;
-  // Without `warnAt` thresholds, `usedPercent` includes units that open calls may still release, so ignore it.
-  const usedPercent = entry.status.rule.warnAt.length === 0 ? 0 : entry.status.usedPercent;
-  const level = entry.budget?.isUsedUp ? levels[0] : levels.find(({ percent }) => usedPercent >= percent);
+  const level = levels.find(({ percent }) => spentPercentOf(entry) >= percent);
   if (level === undefined) return;
   level.count += 1;
   if (level.first.length < MAX_SINGLE) level.first.push(entry);
@@ -83,11 +82,17 @@ function toNotice(entry: KeyStatus, percent: number, context: BudgetContext): No
   const whose = rule.per.length === 0 ? '' : ` for ${nameOf(entry)}`;
   const usedUp = remaining > whole / 10 ? 'has too little left for the next call' : 'is exhausted';
   const state = percent === USED_UP ? usedUp : `has reached ${percent} %`;
+  const key = toKeyByPart(rule, entry.key);
+  const namespace = rule.namespace ?? key.tenant;
+  const place = namespace === undefined ? {} : { namespace };
+  const isShared = key.agent === undefined && key.pod === undefined && !entry.isOverflow;
   return {
     ...common,
+    ...(isShared && { spending: { rule, key: { ...key, ...place } } }),
     labels: {
       ...common.labels,
-      ...toKeyByPart(rule, entry.key),
+      ...place,
+      ...key,
       ...(verifiedUser && { verified_user: verifiedUser }),
     },
     // If a key receives a top-up and spends that too, it gets a new notice.
@@ -132,10 +137,28 @@ function toCommon(
       ...(!isUsedUp && { band: String(percent) }),
     },
     occasion: `${keeper} ${rule.id} ${untilMs}`,
-    wayOut: `${isUsedUp ? 'Calls' : 'Once the budget is exhausted, calls'} ${consequence}. They are allowed again ${end}if you top up the budget: \`${toCommand('budget add')}\`.`,
+    wayOut: `${isUsedUp ? 'Calls' : 'Once the budget is exhausted, calls'} ${consequence}. They are allowed again ${end}${toRemedy(entry, toCommand)}.`,
     untilMs,
     group: rule.id,
   };
+}
+
+/** Completes the sentence "They are allowed again", with a command that tops up this key. */
+function toRemedy(
+  { key, verifiedUser, isOverflow, status: { rule } }: KeyStatus,
+  toCommand: ToCommand,
+): string {
+  if (isOverflow)
+    return 'if you raise the limit in the policy: these keys share a bucket, which takes no top-up';
+  const { name } = partsOfRule(rule.id);
+  const amount = toAmountOf(rule.unit, Math.ceil(rule.shape.capacity * USUAL_SHARE));
+  const flags = toKeyFlags({ ...(verifiedUser && { user: verifiedUser }), ...toKeyByPart(rule, key) });
+  // `budget add` accepts only whole seconds of compute time.
+  const words = `budget add ${name} ${typeof amount === 'number' ? Math.ceil(amount) : amount}${flags}`;
+  const command = rule.spansClusters
+    ? `\`flyball ${words} --control URL\` at the hub`
+    : `\`${toCommand(words)}\``;
+  return `if you top up the budget, for example with ${command}`;
 }
 
 function untilOf({ budget }: KeyStatus): number {

@@ -1,8 +1,13 @@
 // A notice: a condition that people should know about while it lasts. Notices are derived from the state of budgets and
 // stops, so every process that sees the same state creates the same notices.
 
+import { hasWildcard } from '../policy/value/glob.ts';
+import { quoted } from '../stops/target-words.ts';
+import type { Spending } from './top-agents.ts';
+
 /** The severity of each notice kind. The kind is also used as the alert name and as the section name in the runbook. */
 export const NOTICE_KINDS = {
+  FlyballApprovalRequested: 'warning',
   FlyballBudgetWarning: 'info',
   FlyballBudgetUsedUp: 'warning',
   FlyballBudgetWrittenOff: 'warning',
@@ -32,10 +37,29 @@ export type Notice = {
   readonly isSummary?: boolean;
   /** The text to send when the notice ends; absent if its end is not announced. */
   readonly ending?: string;
+  /** Set if the notice is about a budget that several agents may share. */
+  readonly spending?: Spending;
 };
 
-/** Expands `VERB FLAGS` into a full CLI command. The command targets the process that manages budgets and stops. */
-export type ToCommand = (words: string) => string;
+/** The `scope` of a command that covers every namespace. */
+export const ALL_NAMESPACES = '*';
+
+/**
+ * Expands `VERB FLAGS` into a full CLI command. The command targets the process that manages budgets and stops. `scope`
+ * is the namespace for `kubectl flyball`, which would otherwise depend on the reader's context.
+ */
+export type ToCommand = (words: string, scope?: string) => string;
+
+/** The `ToCommand` of a cluster. */
+export function toKubectlCommand(words: string, scope?: string): string {
+  if (scope === undefined) return `kubectl flyball ${words}`;
+  return `kubectl flyball ${words} ${scope === ALL_NAMESPACES ? '-A' : `-n ${quoted(scope)}`}`;
+}
+
+/** The only namespace that a notice is about; undefined if there may be several. */
+export function namespaceOfNotice({ labels: { namespace } }: Notice): string | undefined {
+  return namespace === undefined || hasWildcard(namespace) ? undefined : namespace;
+}
 
 /** An id shared by notices with the same kind and labels. */
 export function subjectOf({ kind, labels }: Notice): string {

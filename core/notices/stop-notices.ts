@@ -3,25 +3,27 @@
 import { toTimestamp } from '../common/timestamp.ts';
 import { activeAt, type StopAction } from '../stops/stop-action.ts';
 import { partsOf, targetAsFlags, targetInWords } from '../stops/target-words.ts';
-import type { Notice, ToCommand } from './notice.ts';
+import { ALL_NAMESPACES, type Notice, type ToCommand } from './notice.ts';
 import { summarizeByNamespace } from './storm.ts';
 
 /** One notice for each active stop. Many quarantines are summarized; manual stops never are. */
 export function toStopNotices(stops: readonly StopAction[], toCommand: ToCommand, wallMs: number): Notice[] {
   const notices = activeAt(stops, wallMs).map((stop) => toNotice(stop, toCommand));
   const quarantines = notices.filter(({ kind }) => kind === 'FlyballRunawayStopped');
-  const wayOut = `Each stop expires automatically. Run \`${toCommand('stops')}\` to list them.`;
+  const toWayOut = (namespace?: string): string =>
+    `Each stop expires automatically. Run \`${toCommand('stops', namespace)}\` to list them.`;
   return [
     ...notices.filter(({ kind }) => kind === 'FlyballStop'),
-    ...summarizeByNamespace(quarantines, { words: 'runaways were stopped', wayOut }, wallMs),
+    ...summarizeByNamespace(quarantines, { words: 'runaways were stopped', toWayOut }, wallMs),
   ];
 }
 
 function toNotice({ target, by, reason, atMs, untilMs, origin }: StopAction, toCommand: ToCommand): Notice {
   const what = targetInWords(target);
   const words = `resume ${targetAsFlags(target)}`;
-  const resume =
-    origin === 'hub' ? `\`flyball ${words} --control URL\` at the hub` : `\`${toCommand(words)}\``;
+  const isEverywhere = target.namespace === undefined && partsOf(target).length > 0;
+  const here = toCommand(words, isEverywhere ? ALL_NAMESPACES : undefined);
+  const resume = origin === 'hub' ? `\`flyball ${words} --control URL\` at the hub` : `\`${here}\``;
   return {
     kind: target.runaway === undefined ? 'FlyballStop' : 'FlyballRunawayStopped',
     labels: { ...Object.fromEntries(partsOf(target)), ...(origin !== undefined && { origin }) },

@@ -28,11 +28,11 @@ export function toExamples(names: readonly string[], count: number): string {
 
 /**
  * If a namespace has many notices, replaces them with one summary. All notices must be of the same kind. `words` is the
- * text that follows the count in the summary.
+ * text that follows the count in the summary. `toWayOut` returns its remedy, which has a command for that namespace.
  */
 export function summarizeByNamespace(
   notices: readonly Notice[],
-  { words, wayOut }: { readonly words: string; readonly wayOut: string },
+  { words, toWayOut }: { readonly words: string; toWayOut(namespace: string | undefined): string },
   wallMs: number,
 ): Notice[] {
   const byNamespace = Map.groupBy(notices, ({ labels }) => labels.namespace);
@@ -48,7 +48,7 @@ export function summarizeByNamespace(
         kind,
         group,
         isSummary: true,
-        wayOut,
+        wayOut: toWayOut(namespace),
         labels: namespace === undefined ? {} : { namespace },
         occasion: `${hourOf(wallMs)} ${stepOf(all.length)}`,
         cause: `${withCommas(String(all.length))} ${words}${where}. For example: ${first.cause}`,

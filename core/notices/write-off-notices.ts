@@ -27,7 +27,7 @@ export function describeLoss(
   mayNameKey = true,
 ): Pick<Notice, 'cause' | 'wayOut'> {
   const [first] = writeOffs;
-  const { label, unit = 'Requests' } = partsOfRule(first.act.bucket.ruleId);
+  const { namespace, label, unit = 'Requests' } = partsOfRule(first.act.bucket.ruleId);
   const [{ units = 0, keys: count = 0 } = {}] = toTotals(writeOffs);
   const keys = count > 1 ? ` across ${describeKeys(count)}` : '';
   const words = mayNameKey && writeOffs.length === 1 ? toGiveBackWords(first) : undefined;
@@ -35,7 +35,7 @@ export function describeLoss(
     cause: `The budget ${label} counts ${describeAmount(unit, units)} as spent${keys}, because ${describeReason(writeOffs)}.`,
     wayOut:
       words === undefined
-        ? toHistoryRemedy(toCommand)
+        ? toHistoryRemedy(toCommand, namespace)
         : `If that amount was not actually spent, refund it: \`${toCommand(`budget ${words}`)}\`.`,
   };
 }
@@ -70,11 +70,11 @@ export class WriteOffNotices {
   /** Returns the active notices, and drops the expired ones. */
   at(wallMs: number): Notice[] {
     this.#notices = this.#notices.filter(({ untilMs }) => untilMs > wallMs);
-    const wayOut = toHistoryRemedy(this.#toCommand);
-    return summarizeByNamespace(this.#notices, { words: 'budget write-offs occurred', wayOut }, wallMs);
+    const toWayOut = (namespace?: string): string => toHistoryRemedy(this.#toCommand, namespace);
+    return summarizeByNamespace(this.#notices, { words: 'budget write-offs occurred', toWayOut }, wallMs);
   }
 }
 
-function toHistoryRemedy(toCommand: ToCommand): string {
-  return `Run \`${toCommand('budget history')}\` for the totals, and the command that refunds them.`;
+function toHistoryRemedy(toCommand: ToCommand, namespace: string | undefined): string {
+  return `Run \`${toCommand('budget history', namespace)}\` for the totals, and the command that refunds them.`;
 }

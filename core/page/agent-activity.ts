@@ -1,6 +1,7 @@
 // The current activity of one agent, as one sidecar sees it. It is plain data, which sidecars report to the control
 // plane.
 
+import type { AskedQuestion } from '../approvals/approval.ts';
 import type { CustomValues } from '../call/call.ts';
 import type { Reason, Violation } from '../denial/denial.ts';
 
@@ -41,6 +42,17 @@ export type AgentActivity = {
   /** Calls in progress, and how many of them are held. */
   readonly openCalls: number;
   readonly heldCalls: number;
+  /** The ids of the approval requests that its calls are waiting for. Sidecars before 0.7 do not report them. */
+  readonly waitsFor?: readonly string[] | undefined;
   /** Newest first, 50 at most. */
   readonly decisions: readonly LimitedDecision[];
 };
+
+/** Sets `waitsFor` of each agent. `held` lists the requests that calls of this sidecar are waiting for. */
+export function withWaits(agents: readonly AgentActivity[], held: readonly AskedQuestion[]): AgentActivity[] {
+  const byName = new Map(agents.map((each) => [each.agent, { ...each, waitsFor: [] as string[] }]));
+  const idle = { lastAllowedMs: 0, openCalls: 0, heldCalls: 0, decisions: [] };
+  for (const { namespace, agent, id } of held)
+    byName.getOrInsert(agent, { namespace, agent, ...idle, waitsFor: [] }).waitsFor.push(id);
+  return [...byName.values()];
+}

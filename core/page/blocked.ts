@@ -11,6 +11,7 @@ import {
   type BlockCause,
   groupOfRequest,
   idOfTarget,
+  isAnyWaiting,
   namespaceOfRequest,
   namespaceOfStop,
   stopsAllCalls,
@@ -136,7 +137,11 @@ function toApprovalLine(
     since: toIso(fromMs),
     answerBy: toIso(untilMs),
     id: requests.length === 1 ? first.id : [context.toId(scope), fromMs, toMs].join('.'),
-    sentence: toApprovalSentence(first, limit && { ...limit.row, per: toPartNames(per, limit) }, context),
+    sentence: toApprovalSentence(
+      { ...first, isWaiting: isAnyWaiting(requests) },
+      limit && { ...limit.row, per: toPartNames(per, limit) },
+      context,
+    ),
     limit: limit?.row ?? null,
     asks: budget === undefined ? null : { unit: budget.unit, amount },
     // The sidecar has already escaped the arguments, but a replica cannot rely on that.

@@ -87,6 +87,12 @@ export function groupOfRequest({ budget, id }: Approval): string {
   return budget?.rule ?? id;
 }
 
+/** Whether a call is waiting for one of these requests; undefined if that is unknown. */
+export function isAnyWaiting(requests: readonly Approval[]): boolean | undefined {
+  if (requests.some(({ isWaiting }) => isWaiting)) return true;
+  return requests.every(({ isWaiting }) => isWaiting === false) ? false : undefined;
+}
+
 /** A stable id for a stop target: equal targets get the same id. */
 export function idOfTarget(target: StopTarget, { toId }: Pick<ViewerContext, 'toId'>): string {
   return toId(JSON.stringify(TARGET_PARTS.map((part) => target[part])));

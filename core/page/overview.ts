@@ -2,6 +2,7 @@
 
 import { toPlansField } from '../subscriptions/plan-rows.ts';
 import { compareCauses, toBlocked } from './blocked.ts';
+import { isAnyWaiting } from './causes.ts';
 import type { Days } from './days.ts';
 import type { Forecast, LimitRow, Overview } from './page-api.ts';
 import type { Scene } from './scene.ts';
@@ -53,7 +54,11 @@ export function toOverview(scene: Scene, spending: Spending): Overview {
     ...toPlansField(scene.state.plans ?? []),
     hours: spending.hours,
     limits: scene.limits.count,
-    headline: { blocked: blocked.size, asking: firsts.filter((cause) => cause.state === 'asks').length },
+    headline: {
+      blocked: blocked.size,
+      asking: firsts.filter((cause) => cause.state === 'asks' && isAnyWaiting(cause.requests) !== false)
+        .length,
+    },
     month: toMonth(scene, spending),
     blocked: listed.map((cause) => toBlocked(cause, context)),
     blockedNotListed: firsts.filter((cause) => !isListed.has(cause)).length,

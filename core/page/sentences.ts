@@ -1,7 +1,7 @@
 // Human-readable explanations of why an agent is blocked: what happened, then how to unblock it. Only budgets can be
 // raised here.
 
-import type { Approval } from '../approvals/approval.ts';
+import { type Approval, describeOrigin } from '../approvals/approval.ts';
 import { toVisible } from '../approvals/shown-call.ts';
 import { UNKNOWN } from '../call/call.ts';
 import { shortenIds } from '../call/short-ids.ts';
@@ -15,9 +15,6 @@ export type SentenceContext = ZonedMoment & { readonly isMany?: boolean };
 
 const ON_PAGE = ' (page)';
 const MONTHS = 'Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec'.split(' ');
-
-/** How long a client waits for an approval. The OpenAI and Anthropic SDKs time out slightly later than this. */
-const PATIENCE_MS = 10 * 60_000;
 
 /** The reasons for which a call is denied although its limit may have room. They end without anybody's help. */
 const OUTAGES: ReadonlySet<Reason> = new Set<Reason>([
@@ -94,25 +91,26 @@ function toLimitSentence(
 
 /** The sentence for an open approval request. It never contains the arguments of a tool call. */
 export function toApprovalSentence(
-  { what, user, budget, askedMs }: Pick<Approval, 'what' | 'user' | 'budget' | 'askedMs'>,
+  request: Pick<Approval, 'what' | 'user' | 'budget' | 'pod' | 'workload' | 'isWaiting'>,
   limit: Allowance | undefined,
   context: SentenceContext,
 ): string {
-  const isOld = context.wallMs - askedMs > PATIENCE_MS;
+  const { what, user, budget, isWaiting } = request;
+  const gone = isWaiting === false ? 'stopped waiting' : 'may have timed out';
   if (budget === undefined) {
     const call = toVisible(user === UNKNOWN ? what : `${what} for user ${shortenIds(user)}`);
-    return `The agent wants to call ${call}. Its run ${isOld ? 'may have timed out' : 'is waiting for approval'}.`;
+    return `The agent${describeOrigin(request)} wants to call ${call}. Its run ${isWaiting ? 'is waiting for approval' : gone}.`;
   }
-  const [fresh, old] = context.isMany
+  const [held, ended] = context.isMany
     ? [
         'Their runs are waiting, and will continue where they left off',
-        'Their runs may have timed out; their next calls will be allowed',
+        `Their runs ${gone}; their next calls will be allowed`,
       ]
     : [
         'Its run is waiting, and will continue where it left off',
-        'Its run may have timed out; its next call will be allowed',
+        `Its run ${gone}; its next call will be allowed`,
       ];
-  const waits = isOld ? old : fresh;
+  const waits = isWaiting ? held : ended;
   return `${limit ? toUsedUp(limit, context) : 'A budget is exhausted.'} ${waits} if you top up the budget.`;
 }
 

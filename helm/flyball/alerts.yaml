@@ -105,6 +105,15 @@ groups:
       summary: '{{ $value | humanizePercentage }} of the budget {{ $labels.policy }}/{{ $labels.limit }} is spent'
       description: The value is for the key with the highest usage. Calls for that key are denied once its budget is exhausted. Run kubectl flyball top to see the key.
       runbook_url: docs/help/runbook.md#flyballbudgetnearlyspent
+  - alert: FlyballApprovalsOpen
+    # Every replica counts all requests.
+    expr: max(flyball_control_open_approvals{control_plane!="hub"}) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ $value }} approval requests have no verdict'
+      description: Their calls wait, or are denied until a person approves them. Run kubectl flyball approvals to see the requests, and whether a call is still waiting.
+      runbook_url: docs/help/runbook.md#flyballapprovalsopen
   - alert: FlyballWebhookFailing
     # Retries are up to five minutes apart. A dropped notice is not retried, so one drop fires the alert.
     expr: >-

@@ -184,10 +184,11 @@ approvals:
   # URL to which each new approval request is sent. Requires keySecret.
   url: ''
 
-# Notices about budgets, runaways and stops: see docs/kubernetes/production.md#notices-in-slack-and-alertmanager.
+# Notices about approval requests, budgets, runaways and stops: see
+# docs/kubernetes/production.md#notices-in-slack-and-alertmanager.
 notices:
   # Name of a Secret with the entries `slack` and `alertmanager` (comma-separated URLs) and `keys` (signing keys). Each
-  # entry is optional.
+  # entry is optional. In `slack`, NAMESPACE=URL gets only the notices of that namespace.
   secret: ''
   # Source shown in notices, such as the cluster name.
   source: ''

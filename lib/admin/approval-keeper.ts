@@ -53,6 +53,8 @@ export type KeeperParts = AdminListener & {
   readonly clock: Pick<Clock, 'wallMs'>;
   /** Adds the amount of an approval to its budget. */
   readonly budgets: { act(action: BudgetAction): BudgetResult | Promise<BudgetResult> };
+  /** See `Approval.isWaiting`. */
+  readonly isWaiting?: (request: Approval) => boolean | undefined;
   /** Called for each verdict once it is stored. */
   onVerdict(approval: Approval): void;
 };
@@ -151,6 +153,7 @@ export class ApprovalKeeper implements ApprovalService {
     return [...(await this.#parts.store.all()).values()]
       .flatMap((list) => withoutEnded(list, this.#wallMs))
       .filter(({ state, remember }) => state !== 'used' || remember !== undefined)
+      .map((each) => (each.state === 'open' ? { ...each, isWaiting: this.#parts.isWaiting?.(each) } : each))
       .sort((a, b) => a.askedMs - b.askedMs);
   }
 

@@ -6,7 +6,7 @@ import { NOTICE_KINDS, type Notice, subjectOf } from '../../core/notices/notice.
 import type { Clock } from '../runtime/clock.ts';
 import { toPrintable } from '../runtime/printable.ts';
 import { digestOf } from '../wire/digest.ts';
-import { type Channel, idOf, type Origin, runbookOf } from './channel.ts';
+import { type Channel, idOf, type Origin, pageOf, runbookOf } from './channel.ts';
 import type { Receiver } from './receiver.ts';
 
 export type AlertmanagerParts = Origin & { readonly clock: Clock };
@@ -84,6 +84,7 @@ function toAlert(notice: Notice, parts: AlertmanagerParts): object {
       runbook_url: runbookOf(notice, parts),
       notice_id: idOf(notice, parts),
     },
+    generatorURL: pageOf(notice, parts),
     // Without `startsAt`, Alertmanager uses the end as the start. It keeps the earliest start of an alert.
     startsAt: new Date(Math.min(untilMs, parts.clock.wallMs())).toISOString(),
     endsAt: new Date(Math.min(untilMs, parts.clock.wallMs() + LIFE_MS)).toISOString(),

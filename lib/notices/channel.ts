@@ -1,7 +1,8 @@
 // The interface that delivers notices to one receiver, and the fields that all formats share.
 
 import type { NoticeChanges } from '../../core/notices/active-notices.ts';
-import { eventOf, type Notice } from '../../core/notices/notice.ts';
+import { eventOf, type Notice, namespaceOfNotice } from '../../core/notices/notice.ts';
+import { hasWildcard } from '../../core/policy/value/glob.ts';
 import { digestOf } from '../wire/digest.ts';
 
 export interface Channel {
@@ -19,6 +20,10 @@ export type Origin = {
   readonly source: string;
   /** The URL of the runbook; undefined if none is configured. */
   readonly runbook: URL | undefined;
+  /** The URL of the web UI; undefined if it is unknown. */
+  readonly page: URL | undefined;
+  /** The only namespace of a standalone process, which messages need not name. */
+  readonly ownNamespace?: string | undefined;
 };
 
 /** The id of a notice. It is the same in every attempt and every process. */
@@ -29,4 +34,12 @@ export function idOf(notice: Notice, { source }: Origin): string {
 /** The link to the notice's section of the runbook. */
 export function runbookOf({ kind }: Notice, { runbook }: Origin): string {
   return `${runbook?.href.replace(/#.*/, '') ?? 'docs/help/runbook.md'}#${kind.toLowerCase()}`;
+}
+
+/** The link to the notice's namespace and agent in the web UI; undefined if the address of the web UI is unknown. */
+export function pageOf(notice: Notice, { page }: Origin): string | undefined {
+  const [namespace, agent] = [namespaceOfNotice(notice), notice.labels.agent];
+  if (page === undefined || namespace === undefined) return page?.href;
+  const panel = agent === undefined || hasWildcard(agent) ? {} : { agent, agentNamespace: namespace };
+  return new URL(`?${new URLSearchParams({ namespace, ...panel })}`, page).href;
 }

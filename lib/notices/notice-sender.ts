@@ -1,6 +1,9 @@
 // Polls the notices of a process and sends the changes to every receiver. It never blocks calls.
 
+import type { Approval } from '../../core/approvals/approval.ts';
+import type { HistoryReader } from '../../core/history/usage-history.ts';
 import { ActiveNotices } from '../../core/notices/active-notices.ts';
+import { toApprovalNotices } from '../../core/notices/approval-notices.ts';
 import { type BudgetContext, toBudgetNotices } from '../../core/notices/budget-notices.ts';
 import type { Notice } from '../../core/notices/notice.ts';
 import { RunawayNotices, type RunawayReport } from '../../core/notices/runaway-notices.ts';
@@ -11,20 +14,26 @@ import type { LimitsSource } from '../../core/view/limit-view.ts';
 import { inSteps } from '../runtime/in-steps.ts';
 import type { Lifecycle } from '../runtime/lifecycle.ts';
 import { within } from '../runtime/wait.ts';
+import { AgentLookup } from './agent-lookup.ts';
 import { AlertmanagerChannel, toAlertsUrl } from './alertmanager-channel.ts';
-import type { Channel } from './channel.ts';
-import type { NoticeSettings } from './notice-settings.ts';
+import type { Channel, Origin } from './channel.ts';
+import type { NoticeSettings, SlackWebhook } from './notice-settings.ts';
 import { Receiver, type ReceiverParts } from './receiver.ts';
 import type { SentNotices } from './sent-notices.ts';
 import { SlackChannel } from './slack-channel.ts';
 
 export type SenderParts = Pick<ReceiverParts, 'egress' | 'clock' | 'log' | 'metrics'> &
-  Pick<BudgetContext, 'keeper' | 'toCommand'> & {
+  Pick<BudgetContext, 'keeper' | 'toCommand'> &
+  Pick<Origin, 'ownNamespace'> & {
     /** The default for the setting `noticeSource`. */
     readonly source: string;
     readonly sent: SentNotices;
     /** The limits that this process tracks. */
     readonly limits: LimitsSource;
+    /** The usage history. Without it, notices about shared budgets name no agents. */
+    readonly history?: Pick<HistoryReader, 'query'>;
+    /** The open approval requests. */
+    approvals(): readonly Approval[];
     /** Ids of the budgets that other processes track. */
     elsewhere(): ReadonlySet<string>;
     stops(): readonly StopAction[];
@@ -51,12 +60,14 @@ export class NoticeSender {
   readonly #parts: SenderParts;
   readonly #channels: readonly Channel[];
   readonly #board = new ActiveNotices();
-  readonly #runaways = new RunawayNotices();
+  readonly #runaways: RunawayNotices;
+  readonly #agents: AgentLookup | undefined;
   readonly #writeOffs: WriteOffNotices;
   readonly #sending = new Map<Channel, Promise<void>>();
   readonly #closed = new AbortController();
   #budgets: BudgetReading = { notices: [], elsewhere: new Set(), dueMs: 0 };
   #nextPollMs = 0;
+  #isClosing = false;
   #polling: Promise<void> | undefined;
 
   constructor(settings: NoticeSettings, parts: SenderParts) {
@@ -64,14 +75,17 @@ export class NoticeSender {
       ...parts,
       source: settings.noticeSource ?? parts.source,
       runbook: settings.noticeRunbook,
+      page: settings.pageUrl,
       keys: settings.noticeKeys?.reveal() ?? [],
       signal: this.#closed.signal,
     };
     this.#parts = parts;
+    this.#runaways = new RunawayNotices(parts.toCommand);
+    this.#agents = parts.history && new AgentLookup(parts.history, parts.clock);
     this.#writeOffs = new WriteOffNotices(parts.toCommand);
     this.#channels = [
-      ...(settings.noticeSlack?.reveal() ?? []).map(
-        (url) => new SlackChannel(new Receiver('slack', url, shared), shared),
+      ...groupByUrl(settings.noticeSlack?.reveal() ?? []).map(
+        ({ url, namespaces }) => new SlackChannel(new Receiver('slack', url, shared), shared, namespaces),
       ),
       ...(settings.noticeAlertmanager?.reveal() ?? []).map(
         (url) => new AlertmanagerChannel(new Receiver('alertmanager', toAlertsUrl(url), shared), shared),
@@ -128,6 +142,7 @@ export class NoticeSender {
   async #pollLast(): Promise<void> {
     await this.#polling;
     this.#budgets.dueMs = 0;
+    this.#isClosing = true;
     await this.#poll();
   }
 
@@ -153,7 +168,7 @@ export class NoticeSender {
   }
 
   async #read(): Promise<void> {
-    const { clock, stops, toCommand } = this.#parts;
+    const { clock, stops, approvals, toCommand } = this.#parts;
     const nowMs = clock.nowMs();
     this.#nextPollMs = nowMs + POLL_MS;
     if (nowMs >= this.#budgets.dueMs) await this.#readBudgets(nowMs);
@@ -162,9 +177,19 @@ export class NoticeSender {
       ...toStopNotices(stops(), toCommand, wallMs),
       ...this.#runaways.at(wallMs),
       ...this.#writeOffs.at(wallMs),
-      ...this.#budgets.notices,
+      ...toApprovalNotices(approvals(), toCommand, wallMs),
+      ...(this.#agents?.complete(this.#budgets.notices, this.#isClosing) ?? this.#budgets.notices),
     ];
     const changes = this.#board.update(all, this.#budgets.elsewhere);
     for (const channel of this.#channels) channel.accept(changes, this.#board.active);
   }
+}
+
+/** Returns each URL once, so that it has one queue and one rate. `namespaces` is undefined if it gets all notices. */
+function groupByUrl(webhooks: readonly SlackWebhook[]): { url: URL; namespaces: string[] | undefined }[] {
+  const byUrl = Map.groupBy(webhooks, (each) => (each instanceof URL ? each : each.url).href);
+  return [...byUrl].map(([href, same]) => {
+    const namespaces = same.flatMap((each) => (each instanceof URL ? [] : each.namespace));
+    return { url: new URL(href), namespaces: namespaces.length === same.length ? namespaces : undefined };
+  });
 }

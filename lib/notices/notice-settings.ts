@@ -5,16 +5,25 @@ import { type SettingParser, secret, string, url } from '../runtime/setting-pars
 import type { SettingsOf, SettingsTable } from '../runtime/settings.ts';
 import { webhookKeys } from '../runtime/webhook-keys.ts';
 
+/** A Slack webhook for all notices, or for those of the namespaces that match a glob. */
+export type SlackWebhook = URL | { readonly namespace: string; readonly url: URL };
+
 /** Like `urls`, but allows a user and password, because the setting is secret. */
-function receivers(example: string): SettingParser<readonly URL[]> {
+function receivers<Entry>(
+  example: string,
+  parseEntry: (text: string) => Entry | undefined,
+): SettingParser<readonly Entry[]> {
   const hint = `an http or https URL such as ${example}, with USER:PASSWORD@ if required; separate multiple URLs with commas`;
   return {
     form: 'RECEIVER,...',
     hint,
     secret: true,
     parse: (text) => {
-      const parsed = text.split(',').map((each) => URL.parse(each.trim()));
-      const value = parsed.filter((each): each is URL => /^https?:$/.test(each?.protocol ?? ''));
+      const parsed = text
+        .trim()
+        .split(/\s*[,\n]\s*/)
+        .map((each) => parseEntry(each));
+      const value = parsed.filter((each) => each !== undefined);
       return value.length === parsed.length
         ? { kind: 'valid', value }
         : { kind: 'invalid', problem: `is not a valid URL; expected ${hint}` };
@@ -22,16 +31,27 @@ function receivers(example: string): SettingParser<readonly URL[]> {
   };
 }
 
+function parseUrl(text: string): URL | undefined {
+  const parsed = URL.parse(text);
+  return parsed !== null && /^https?:$/.test(parsed.protocol) ? parsed : undefined;
+}
+
+function parseWebhook(text: string): SlackWebhook | undefined {
+  const [, namespace, address = text] = /^([a-z0-9*?-]+)=(.*)$/s.exec(text) ?? [];
+  const parsed = parseUrl(address);
+  return namespace === undefined ? parsed : parsed && { namespace, url: parsed };
+}
+
 /** The notice settings. Secrets have no flags, because any user of a machine can read a command line. */
 export const NOTICE_SETTINGS = {
   noticeSlack: {
     env: 'FLYBALL_NOTICE_SLACK',
-    parser: secret(receivers('https://hooks.slack.com/services/T0/B0/XXXX')),
-    doc: 'Slack-compatible webhooks that are notified of budgets, runaways and stops: docs/kubernetes/production.md#notices-in-slack-and-alertmanager. With --control the control plane sends notices.',
+    parser: secret(receivers('https://hooks.slack.com/services/T0/B0/XXXX', parseWebhook)),
+    doc: 'Slack-compatible webhooks that are notified of approval requests, budgets, runaways and stops: docs/kubernetes/production.md#notices-in-slack-and-alertmanager. NAMESPACE=URL gets only the notices of that namespace, which may be a glob. With --control the control plane sends notices.',
   },
   noticeAlertmanager: {
     env: 'FLYBALL_NOTICE_ALERTMANAGER',
-    parser: secret(receivers('http://alertmanager:9093')),
+    parser: secret(receivers('http://alertmanager:9093', parseUrl)),
     doc: 'Alertmanagers that receive the notices as alerts; list every member of a cluster.',
   },
   noticeKeys: {
@@ -51,7 +71,10 @@ export const NOTICE_SETTINGS = {
   },
 } as const satisfies SettingsTable;
 
-export type NoticeSettings = Partial<SettingsOf<typeof NOTICE_SETTINGS>>;
+/** `pageUrl` is the address of the web UI, which only an operator knows. */
+export type NoticeSettings = Partial<SettingsOf<typeof NOTICE_SETTINGS>> & {
+  readonly pageUrl?: URL | undefined;
+};
 
 /** Whether any notice receiver is configured. */
 export function hasReceivers({ noticeSlack, noticeAlertmanager }: NoticeSettings): boolean {

@@ -2,11 +2,12 @@
 // Messages are plain `text` without blocks, which other chat servers accept too.
 
 import type { NoticeChanges } from '../../core/notices/active-notices.ts';
-import type { Notice } from '../../core/notices/notice.ts';
+import { type Notice, namespaceOfNotice } from '../../core/notices/notice.ts';
+import { matchesAny } from '../../core/policy/value/glob.ts';
 import type { Clock } from '../runtime/clock.ts';
 import { toPrintable } from '../runtime/printable.ts';
 import { digestOf } from '../wire/digest.ts';
-import { type Channel, idOf, type Origin, runbookOf } from './channel.ts';
+import { type Channel, idOf, type Origin, pageOf, runbookOf } from './channel.ts';
 import type { Receiver } from './receiver.ts';
 import type { SentNotices } from './sent-notices.ts';
 
@@ -30,9 +31,12 @@ export class SlackChannel implements Channel {
   readonly #parts: SlackParts;
   /** The lines of each waiting message, by id. */
   readonly #waiting = new Map<string, readonly string[]>();
+  readonly #namespaces: readonly string[] | undefined;
   #nextMs = 0;
 
-  constructor(receiver: Receiver, parts: SlackParts) {
+  /** With `namespaces`, which are globs, the channel gets only the notices about one of those namespaces. */
+  constructor(receiver: Receiver, parts: SlackParts, namespaces: readonly string[] | undefined) {
+    this.#namespaces = namespaces;
     this.#receiver = receiver;
     this.#parts = parts;
   }
@@ -41,9 +45,10 @@ export class SlackChannel implements Channel {
     const origin = this.#parts;
     const from = `Flyball (${origin.source}):`;
     for (const notice of replaced) this.#waiting.delete(idOf(notice, origin));
-    for (const notice of ended)
+    for (const notice of ended.filter((each) => this.#covers(each)))
       if (notice.ending !== undefined) this.#add(`${idOf(notice, origin)}_end`, [`${from} ${notice.ending}`]);
-    for (const notice of begun) this.#add(idOf(notice, origin), toLines(from, notice, origin));
+    for (const notice of begun.filter((each) => this.#covers(each)))
+      this.#add(idOf(notice, origin), toLines(from, notice, origin));
   }
 
   async send(isLast: boolean): Promise<void> {
@@ -77,6 +82,13 @@ export class SlackChannel implements Channel {
     await this.#parts.sent.settle(key, isDelivered).catch(() => undefined);
   }
 
+  #covers(notice: Notice): boolean {
+    const namespace = namespaceOfNotice(notice);
+    return (
+      this.#namespaces === undefined || (namespace !== undefined && matchesAny(this.#namespaces, namespace))
+    );
+  }
+
   #add(id: string, lines: readonly string[]): void {
     this.#waiting.set(id, lines);
     if (this.#waiting.size <= MAX_WAITING) return;
@@ -87,7 +99,14 @@ export class SlackChannel implements Channel {
 }
 
 function toLines(from: string, notice: Notice, origin: Origin): string[] {
-  return [`${from} ${notice.cause}`, notice.wayOut, `Runbook: ${runbookOf(notice, origin)}`];
+  const [namespace, page] = [namespaceOfNotice(notice), pageOf(notice, origin)];
+  return [
+    `${from} ${notice.cause}`,
+    notice.wayOut,
+    ...(namespace === undefined || namespace === origin.ownNamespace ? [] : [`Namespace: ${namespace}`]),
+    ...(page === undefined ? [] : [`Web UI: ${page}`]),
+    `Runbook: ${runbookOf(notice, origin)}`,
+  ];
 }
 
 /**

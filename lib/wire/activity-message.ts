@@ -2,6 +2,7 @@
 // control_service.proto.
 
 import * as z from 'zod/mini';
+import { MAX_OPEN } from '../../core/approvals/approval-list.ts';
 import { type CustomPart, KEY_PARTS, MAX_ID_LENGTH } from '../../core/call/call.ts';
 import { isCustomPart, parseCustomValues } from '../../core/call/custom-parts.ts';
 import { UNITS } from '../../core/call/unit.ts';
@@ -12,6 +13,7 @@ import { toPrintable } from '../runtime/printable.ts';
 import { Problem } from '../runtime/problem.ts';
 import { readJsonList } from './field.ts';
 
+const MAX_REQUEST_ID = 64;
 const MOST = { entries: 1_000, bytes: 2 ** 18 };
 
 /** Maximum decisions per agent. */
@@ -28,13 +30,16 @@ export function toActivityText(all: readonly AgentActivity[], decisions: number)
   const share = Math.max(1, Math.floor(decisions / Math.max(1, limited)));
   for (let count = MOST.entries; ; count = Math.floor(0.7 * Math.min(count, agents.length))) {
     const text = JSON.stringify(
-      agents.slice(0, count).map(({ agent, lastAllowedMs, openCalls, heldCalls, decisions: own }) => ({
-        agent,
-        lastAllowedMs,
-        openCalls,
-        heldCalls,
-        decisions: own.slice(0, share),
-      })),
+      agents
+        .slice(0, count)
+        .map(({ agent, lastAllowedMs, openCalls, heldCalls, waitsFor, decisions: own }) => ({
+          agent,
+          lastAllowedMs,
+          openCalls,
+          heldCalls,
+          waitsFor,
+          decisions: own.slice(0, share),
+        })),
     );
     if (Buffer.byteLength(text) <= MOST.bytes) return text;
   }
@@ -94,6 +99,7 @@ const AGENT = z.object({
   lastAllowedMs: TIME,
   openCalls: AMOUNT,
   heldCalls: AMOUNT,
+  waitsFor: z.optional(z.array(printable(MAX_REQUEST_ID)).check(z.maxLength(MAX_OPEN))),
   decisions: z.array(z.unknown()),
 });
 

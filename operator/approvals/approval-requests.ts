@@ -1,7 +1,7 @@
-// Serves a sidecar's approval requests. The namespace always comes from the stream, never from the request.
+// Serves a sidecar's approval requests. The namespace and the pod always come from the stream, never from the request.
 
 import { create } from '@bufbuild/protobuf';
-import type { ApprovalVerdict, ExhaustedBudget } from '../../core/approvals/approval.ts';
+import type { ApprovalVerdict, ExhaustedBudget, Question } from '../../core/approvals/approval.ts';
 import { parseQuestion } from '../../core/approvals/parse-approval.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { valuesOf } from '../../core/budgets/budget-search.ts';
@@ -15,18 +15,21 @@ import {
 } from '../../proto/gen/flyball/v1/approval_pb.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 
+type Origin = Pick<Question, 'pod' | 'workload'>;
+
 const CLAIM = /^[\w-]{16,64}$/;
 
 /** The maximum size of an approval request. All requests in a namespace must fit in one etcd write. */
 const MAX_QUESTION_BYTES = 6_000;
 
-/** Handles one approval request from a sidecar. Never rejects. */
+/** Handles one approval request from a sidecar. Never rejects. `origin` is the sidecar's pod, if it has one. */
 export async function handleApprovalRequest(
   service: ApprovalService,
   namespace: string,
   request: ApprovalRequest,
+  origin: Origin = {},
 ): Promise<ApprovalReply> {
-  const reply = await perform(service, namespace, request).then(
+  const reply = await perform(service, namespace, request, origin).then(
     (verdict) => verdict && { verdict: verdict.kind, id: verdict.id, by: verdict.by },
     (error: unknown) => ({ problem: toProblem(error).message }),
   );
@@ -37,6 +40,7 @@ async function perform(
   service: ApprovalService,
   namespace: string,
   { question: json, claim }: ApprovalRequest,
+  origin: Origin,
 ): Promise<ApprovalVerdict | undefined> {
   if (!CLAIM.test(claim)) throw new Problem('INVALID', 'claim must be 16 to 64 letters, digits or dashes');
   if (json === '') return service.release(namespace, claim).then(() => undefined);
@@ -45,7 +49,9 @@ async function perform(
   if (question === undefined)
     throw new Problem('INVALID', 'invalid approval request: question is malformed or too large');
   if (question.budget !== undefined) checkBudget(question.budget, namespace);
-  return service.consult({ ...question, namespace }, claim);
+  // A gateway's pod is not the caller's.
+  const { pod, workload }: Origin = question.isOfMember ? {} : origin;
+  return service.consult({ ...question, namespace, pod, workload }, claim);
 }
 
 /**

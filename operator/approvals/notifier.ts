@@ -104,7 +104,20 @@ export class Notifier {
   }
 }
 
-function toEvent({ id, namespace, agent, user, policy, what, shown, budget, askedMs, untilMs }: Approval) {
+function toEvent({
+  id,
+  namespace,
+  agent,
+  user,
+  policy,
+  what,
+  shown,
+  budget,
+  askedMs,
+  untilMs,
+  ...rest
+}: Approval) {
+  const { pod, workload } = rest;
   const asked = budget
     ? { amount: String(toAmountOf(budget.unit, budget.amount)), unit: budget.unit }
     : { shown };
@@ -115,6 +128,17 @@ function toEvent({ id, namespace, agent, user, policy, what, shown, budget, aske
     type: 'dev.flyball.approval.requested.v1',
     subject: id,
     time: new Date(askedMs).toISOString(),
-    data: { id, namespace, agent, user, policy, what, ...asked, until: new Date(untilMs).toISOString() },
+    data: {
+      id,
+      namespace,
+      agent,
+      user,
+      pod,
+      workload,
+      policy,
+      what,
+      ...asked,
+      until: new Date(untilMs).toISOString(),
+    },
   };
 }

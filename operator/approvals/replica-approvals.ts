@@ -22,7 +22,7 @@ import { Notifier } from './notifier.ts';
 import type { WebhookSettings } from './webhook-settings.ts';
 import { WebhookSigner } from './webhook-signer.ts';
 
-export type ApprovalParts = Pick<KeeperParts, 'budgets' | 'onAdminEvent'> & {
+export type ApprovalParts = Pick<KeeperParts, 'budgets' | 'onAdminEvent' | 'isWaiting'> & {
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Log;
@@ -58,6 +58,11 @@ export class ReplicaApprovals {
     this.keeper = new ApprovalKeeper({ ...parts, store: this.#store, onVerdict });
   }
 
+  /** The open requests, from the watch cache. */
+  get open(): Approval[] {
+    return this.#store.open(this.#parts.clock.wallMs()).map(([, approval]) => approval);
+  }
+
   /**
    * Starts the approval components, and resolves to the port for signed verdicts, if there is one.
    *
@@ -73,7 +78,7 @@ export class ReplicaApprovals {
         .catch((error) => log.debug('failed to delete finished approval requests', { error }));
     });
     lifecycle.onStop('approval sweeper', () => sweeper.cancel(), 0);
-    metrics.openApprovals.observe((set) => set({}, store.open(clock.wallMs()).length));
+    metrics.openApprovals.observe((set) => set({}, this.open.length));
     return this.#startWebhook(settings, lifecycle);
   }
 

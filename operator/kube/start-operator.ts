@@ -11,6 +11,7 @@ import { createTelemetry, type Telemetry } from '../../lib/runtime/telemetry.ts'
 import { toEtcdSources } from '../certificate-metrics.ts';
 import type { InjectionSettings } from '../inject/injection-settings.ts';
 import { InstallationStore } from '../membership/installation-store.ts';
+import { nameOf } from '../sidecars/sidecar-hello.ts';
 import { REPLICA_STOP_MS, type ReplicaParts, type RunningReplica, startReplica } from '../start-replica.ts';
 import type { EtcdAddress } from '../store/etcd-client.ts';
 import { createEtcdStore } from '../store/etcd-store.ts';
@@ -33,6 +34,7 @@ import type { OperatorSettings } from './operator-settings.ts';
 import { OUTAGE_CHECK_MS, OutageReadiness } from './outage-readiness.ts';
 import { createClusterPage } from './page/cluster-page.ts';
 import { isMemberAt } from './peer-health.ts';
+import { AgentEvents } from './pods/agent-events.ts';
 import { ClusterWatch } from './pods/cluster-watch.ts';
 import { findDead } from './pods/dead-pods.ts';
 import { reportHiddenControl } from './pods/hidden-control.ts';
@@ -132,6 +134,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
       agentPods: () => watch.agentPods(),
       checks: (state) => [...readiness.checksOf(state), checkCluster([watch, policies])],
       onBudgetLoss: (loss) => recordWriteOff(events, policies.resources, loss),
+      ...toAgentHooks(new AgentEvents(events, clock), watch),
       onAdminEvent: (event) => recordAdminEvent(events, settings.namespace, event),
     },
   );
@@ -147,6 +150,17 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   // The webhooks also stop first, because their handlers need the replica, its store and the watches.
   lifecycle.onStop('webhooks', stopWebhooks, WEBHOOKS_STOP_MS);
   return replica.address;
+}
+
+function toAgentHooks(
+  events: AgentEvents,
+  watch: ClusterWatch,
+): Pick<ReplicaParts, 'workloadOf' | 'onRunaway' | 'onActivity'> {
+  return {
+    workloadOf: (sidecar) => watch.pods.get(nameOf(sidecar))?.workload?.owner,
+    onRunaway: (namespace, report, sidecar) => events.recordRunaway(namespace, report, sidecar),
+    onActivity: (sidecar, agents) => events.recordActivity(sidecar, agents),
+  };
 }
 
 async function openMetrics(

@@ -1,19 +1,21 @@
-// Sends a replica's notices. They cover the budgets that it owns, all stops, and the runaways that sidecars report to
-// it.
+// Sends a replica's notices. They cover the budgets that it owns, all stops and approval requests, and the runaways
+// that sidecars report to it.
 
 import type { ToCommand } from '../../core/notices/notice.ts';
 import type { RunawayReport } from '../../core/notices/runaway-notices.ts';
 import type { BudgetLoss } from '../../core/notices/write-off-notices.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
 import { observeBudgetUsage } from '../../lib/notices/notice-metrics.ts';
-import { NoticeSender } from '../../lib/notices/notice-sender.ts';
+import { NoticeSender, type SenderParts } from '../../lib/notices/notice-sender.ts';
 import { hasReceivers, type NoticeSettings } from '../../lib/notices/notice-settings.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Lifecycle } from '../../lib/runtime/lifecycle.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { egressFromEnv } from '../../lib/runtime/outbound/egress.ts';
 import type { ControlMetrics } from '../metrics.ts';
+import type { ControlReplicaOptions } from '../replica-options.ts';
 import type { OwnedShards } from '../shards/owned-shards.ts';
+import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 import { StopRegister } from '../stops/stop-register.ts';
 import type { Store } from '../store/store.ts';
 import { StoredSent } from './stored-sent.ts';
@@ -23,15 +25,20 @@ export type NoticeParts = {
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: ControlMetrics;
+  readonly onRunaway?: ControlReplicaOptions['onRunaway'];
 };
+
+type Sources = Pick<SenderParts, 'history' | 'approvals'>;
 
 export class ReplicaNotices {
   readonly #parts: NoticeParts;
   readonly #shards: OwnedShards;
+  readonly #sources: Sources;
   #sender: NoticeSender | undefined;
 
-  constructor(parts: NoticeParts, shards: OwnedShards) {
+  constructor(parts: NoticeParts, shards: OwnedShards, sources: Sources) {
     this.#parts = parts;
+    this.#sources = sources;
     this.#shards = shards;
     observeBudgetUsage(parts.metrics, shards);
   }
@@ -47,6 +54,7 @@ export class ReplicaNotices {
     });
     lifecycle.onStop('stop notices', end, 0);
     this.#sender = new NoticeSender(settings, {
+      ...this.#sources,
       egress: egressFromEnv(process.env),
       clock,
       log,
@@ -62,8 +70,9 @@ export class ReplicaNotices {
     this.#sender.start(lifecycle);
   }
 
-  runaway(namespace: string, report: RunawayReport): void {
+  runaway(namespace: string, report: RunawayReport, sidecar?: SidecarIdentity): void {
     this.#sender?.runaway(namespace, report);
+    this.#parts.onRunaway?.(namespace, report, sidecar);
   }
 
   writtenOff(loss: BudgetLoss): void {

@@ -1,5 +1,6 @@
 // The current activity of the agents of connected sidecars. Each sidecar reports to every replica, so it is not stored.
 
+import type { Approval } from '../../core/approvals/approval.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
 import { MAX_DECISIONS, readActivity } from '../../lib/wire/activity-message.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
@@ -22,6 +23,8 @@ export class ActivityBoard {
   readonly #sizes = new Map<string, number>();
   #size = 0;
   #merged: readonly AgentActivity[] | undefined;
+  /** The agents with a call that waits for approval or, at an older sidecar, may do so. */
+  #waiting: readonly AgentActivity[] | undefined;
 
   constructor(room = ROOM) {
     this.#room = room;
@@ -30,6 +33,7 @@ export class ActivityBoard {
   /**
    * Replaces a sidecar's report. `by` is the sidecar's stream. A namespace may use at most as much space as it leaves
    * free for other namespaces. If it needs more, its agents are limited to one decision each, or are not shown.
+   * Returns the whole report.
    *
    * @throws The same errors as `readActivity`.
    */
@@ -37,7 +41,7 @@ export class ActivityBoard {
     { instance, namespace }: Pick<SidecarIdentity, 'instance' | 'namespace'>,
     by: object,
     text: string,
-  ): void {
+  ): readonly AgentActivity[] {
     const all = readActivity(text, namespace);
     this.#remove(instance);
     const free = (this.#room - this.#size - (this.#sizes.get(namespace) ?? 0)) / 2;
@@ -49,6 +53,7 @@ export class ActivityBoard {
     const posted = { namespace, by, ...(size <= free ? { size, agents } : { size: 0, agents: [] }) };
     this.#posted.set(instance, posted);
     this.#count(namespace, posted.size);
+    return all;
   }
 
   /** Removes the report of a stream that has ended. */
@@ -76,6 +81,18 @@ export class ActivityBoard {
     return this.#merged;
   }
 
+  /** See `Approval.isWaiting`. Calls of any namespace may wait for the same cluster-wide budget. */
+  isWaiting({ id, namespace, agent, budget }: Approval): boolean | undefined {
+    this.#waiting ??= [...this.#posted.values()].flatMap(({ agents }) =>
+      agents.filter(({ waitsFor, openCalls }) => (waitsFor?.length ?? openCalls) > 0),
+    );
+    const near = this.#waiting.filter((each) => budget !== undefined || each.namespace === namespace);
+    if (near.some(({ waitsFor }) => waitsFor?.includes(id))) return true;
+    const isOfOlderSidecar = (each: AgentActivity): boolean =>
+      each.waitsFor === undefined && each.namespace === namespace && each.agent === agent;
+    return near.some(isOfOlderSidecar) ? undefined : false;
+  }
+
   #remove(instance: string): void {
     const posted = this.#posted.get(instance);
     this.#posted.delete(instance);
@@ -88,6 +105,7 @@ export class ActivityBoard {
     else this.#sizes.set(namespace, size);
     this.#size += change;
     this.#merged = undefined;
+    this.#waiting = undefined;
   }
 }
 

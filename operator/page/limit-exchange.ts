@@ -24,7 +24,9 @@ const POLL_MS = 50;
  */
 const REST_PER_WORK = 9;
 
-export type ExchangeParts = {
+type Limits<Limit> = Omit<PageLimits, 'limits'> & { readonly limits: readonly Limit[] };
+
+export type ExchangeParts<Limit> = {
   readonly name: string;
   /**
    * A key prefix that separates this exchange from others with different `own` data. It is either empty, or a name
@@ -35,20 +37,20 @@ export type ExchangeParts = {
   readonly clock: Clock;
   readonly log: Log;
   /** The usage of the limits that this replica owns. */
-  own(): PageLimits;
+  own(): Limits<Limit>;
   /** Names of all replicas. */
   members(): readonly string[];
 };
 
-export class LimitExchange {
-  readonly #parts: ExchangeParts;
+export class LimitExchange<Limit extends PageLimit = PageLimit> {
+  readonly #parts: ExchangeParts<Limit>;
   readonly #requestKey: string;
   readonly #limitsPrefix: string;
-  #own: { readonly limits: PageLimits; readonly untilMs: number } | undefined;
+  #own: { readonly limits: Limits<Limit>; readonly untilMs: number } | undefined;
   /** Replicas that did not respond last time and are therefore not waited for. */
   #late: ReadonlySet<string> = new Set();
 
-  constructor(parts: ExchangeParts) {
+  constructor(parts: ExchangeParts<Limit>) {
     this.#parts = parts;
     this.#requestKey = `${KEY_PREFIX}v1/page/${parts.folder}ask`;
     this.#limitsPrefix = `${KEY_PREFIX}v1/page/${parts.folder}limits/`;
@@ -70,16 +72,16 @@ export class LimitExchange {
    *
    * @throws If the store operation fails.
    */
-  async read(): Promise<PageLimits> {
+  async read(): Promise<Limits<Limit>> {
     const { name, members } = this.#parts;
     const others = members().filter((member) => member !== name);
     const replies = others.length === 0 ? [] : await this.#request(others);
     const newestLast = replies.toSorted((a, b) => a.modRevision - b.modRevision);
-    const received = await Promise.all(newestLast.map(({ value }) => unpack<PageLimits>(value)));
+    const received = await Promise.all(newestLast.map(({ value }) => unpack<Limits<Limit>>(value)));
     return join([...received.filter((each) => each !== undefined), this.#readOwn()]);
   }
 
-  #readOwn(): PageLimits {
+  #readOwn(): Limits<Limit> {
     const { clock, own } = this.#parts;
     const startMs = clock.nowMs();
     if (this.#own === undefined || startMs >= this.#own.untilMs)
@@ -117,8 +119,8 @@ export class LimitExchange {
 }
 
 /** Merges the responses. While a policy moves between owners both may report it, and the later report wins. */
-function join(parts: readonly PageLimits[]): PageLimits {
-  const policies = new Map<string, PageLimit[]>(
+function join<Limit extends PageLimit>(parts: readonly Limits<Limit>[]): Limits<Limit> {
+  const policies = new Map<string, Limit[]>(
     parts.flatMap(({ limits }) => [...Map.groupBy(limits, ({ policy }) => policy)]),
   );
   const limits = [...policies].sort(([a], [b]) => (a < b ? -1 : 1)).flatMap(([, own]) => own);

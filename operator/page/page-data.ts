@@ -1,5 +1,6 @@
 // Wires up the web UI's data at a replica: receives the reports of sidecars, and responds to other replicas.
 
+import type { Approval } from '../../core/approvals/approval.ts';
 import type { StopTarget } from '../../core/policy/stop-rule.ts';
 import type { Admin } from '../../lib/admin/admin.ts';
 import { readUsage } from '../../lib/wire/usage-message.ts';
@@ -29,6 +30,7 @@ export class PageData {
   readonly #board = new ActivityBoard();
   readonly #sampler: LimitSampler;
   readonly #limits: LimitExchange;
+  readonly #onActivity: ControlReplicaOptions['onActivity'];
   #stopReplying: (() => void) | undefined;
 
   constructor(
@@ -38,6 +40,7 @@ export class PageData {
     options: ControlReplicaOptions,
   ) {
     this.#history = history;
+    this.#onActivity = options.onActivity;
     this.#sampler = new LimitSampler(shards, options.clock);
     this.#limits = new LimitExchange({
       ...options,
@@ -74,6 +77,11 @@ export class PageData {
     return Math.min(PACE.longestMs, Math.max(PACE.shortestMs, PACE.msPerSidecar * this.#board.sidecars));
   }
 
+  /** See `Approval.isWaiting`. */
+  isWaiting(request: Approval): boolean | undefined {
+    return this.#board.isWaiting(request);
+  }
+
   begin(): void {
     this.#history.begin();
     this.#sampler.start();
@@ -87,7 +95,8 @@ export class PageData {
    */
   handleReport(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageOrActivity): void {
     if (message.case === 'activity') {
-      this.#board.post(sidecar, stream, message.value.agents);
+      const agents = this.#board.post(sidecar, stream, message.value.agents);
+      this.#onActivity?.(sidecar, agents);
       return;
     }
     const { seq } = message.value;

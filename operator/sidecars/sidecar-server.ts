@@ -30,6 +30,7 @@ import { type Cluster, isFullyOwned } from '../membership/cluster-layout.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import type { ReplicaNotices } from '../notices/replica-notices.ts';
 import type { PublishedPolicies } from '../registry/registry-reader.ts';
+import type { ControlReplicaOptions } from '../replica-options.ts';
 import type { QuarantineRecorder } from '../stops/quarantine-recorder.ts';
 import type { ReplicaStops } from '../stops/replica-stops.ts';
 import type { SharedTasks } from '../tasks/shared-tasks.ts';
@@ -74,6 +75,7 @@ export type SidecarServerOptions = {
   readonly jobs: SharedJobs;
   readonly gateways: GatewayStores;
   readonly approvals: ApprovalService;
+  readonly workloadOf?: ControlReplicaOptions['workloadOf'];
   readonly notices: Pick<ReplicaNotices, 'runaway'>;
   readonly stops: Pick<ReplicaStops, 'acceptReport'>;
   readonly quarantines: Pick<QuarantineRecorder, 'record'>;
@@ -315,12 +317,14 @@ export class SidecarServer implements SidecarStreamListener {
     return serveGatewayRequest(this.#options.gateways, scope, request);
   }
 
-  handleApproval({ namespace }: SidecarIdentity, request: ApprovalRequest): Promise<ApprovalReply> {
-    return handleApprovalRequest(this.#options.approvals, namespace, request);
+  handleApproval(sidecar: SidecarIdentity, request: ApprovalRequest): Promise<ApprovalReply> {
+    const { approvals, workloadOf } = this.#options;
+    const origin = sidecar.podUid === '' ? {} : { pod: sidecar.name, workload: workloadOf?.(sidecar) };
+    return handleApprovalRequest(approvals, sidecar.namespace, request, origin);
   }
 
-  runaway({ namespace }: SidecarIdentity, report: RunawayReport): void {
-    this.#options.notices.runaway(namespace, report);
+  runaway(sidecar: SidecarIdentity, report: RunawayReport): void {
+    this.#options.notices.runaway(sidecar.namespace, report, sidecar);
   }
 
   quarantine({ namespace }: SidecarIdentity, quarantine: Quarantine): void {

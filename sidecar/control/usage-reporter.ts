@@ -60,16 +60,22 @@ export class UsageReporter {
     if (this.#streams().some((stream) => !this.#sentActivity.has(stream))) this.#report();
   }
 
+  /** Reports the activity at once, for a change that people should not have to wait for. */
+  reportActivity(): void {
+    if (this.#source !== undefined) this.#sendActivity(this.#source.activity(), this.#streamsWithRoom());
+  }
+
   stored({ seq, reportEveryMs }: Pick<UsageStored, 'seq' | 'reportEveryMs'>): void {
     this.#outbox.stored(seq);
     this.#setPace(reportEveryMs);
   }
 
-  /** Sends the remaining usage; call it before closing the streams. The usage is lost if no replica is connected. */
+  /** Sends the last activity and usage; call it before closing the streams. They are lost if no replica is connected. */
   close(): void {
     if (!this.#life.isOpen) return;
     this.#timer?.cancel();
-    this.#source?.activity();
+    // A Job may exit right after a denial, before the next report is due.
+    this.reportActivity();
     const last = this.#outbox.last(this.#clock.wallMs());
     this.#source = undefined;
     this.#life.isOpen = false;

@@ -70,6 +70,12 @@ export async function openGovernor(
   governor.active.onClaimProblem = reportClaimProblems(parts.log);
   const stops = new StopSources(governor.active, clock, parts, control);
   await stops.watchMachine(lifecycle);
+  const budgets = new OwnBudgets({ ...parts, governor, savedUsage: saved, metrics });
+  const { parked, keeper, approvals, openRequests } = openApprovals(
+    parts,
+    { clock, metrics, budgets },
+    control,
+  );
   const reported = await openNotices(settings, parts, {
     egress,
     clock,
@@ -78,6 +84,7 @@ export async function openGovernor(
     governor,
     stops,
     control,
+    approvals: openRequests,
   });
   const runaways = new RunawayWatch({
     clock,
@@ -88,8 +95,6 @@ export async function openGovernor(
     onEvent: parts.onEvent,
   });
   observeGovernor(metrics, governor, runaways.held);
-  const budgets = new OwnBudgets({ ...parts, governor, savedUsage: saved, metrics });
-  const { parked, keeper, approvals } = openApprovals(parts, { clock, metrics, budgets }, control?.approvals);
   const edits = new PolicyEdits(clock);
   const planFolder = settings.state ?? parts.budgets?.path;
   const savedPlans = new SavedPlans(planFolder, clock, parts.log);

@@ -1,6 +1,7 @@
 // Assembles and starts one sidecar: policies, governor, proxy, records and servers.
 
 import { resolve } from 'node:path';
+import { withWaits } from '../../core/page/agent-activity.ts';
 import type { PlanView } from '../../core/subscriptions/plan-view.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { watchClock } from '../../lib/runtime/clock-watch.ts';
@@ -214,7 +215,10 @@ async function start(
   });
   governor.active.onChange(() => proxy.interruptStopped());
   const activity = () => records.activity(proxy.openByAgent());
-  control?.usage.start({ sums: records.sums, activity });
+  control?.usage.start({
+    sums: records.sums,
+    activity: () => withWaits(activity(), governorParts.approvals.held()),
+  });
   // Start the health server first so that it stops last, and still serves probes and scrapes while calls drain.
   const watched = { ...governorParts, proxy, saved, telemetry, userTokens };
   const healthPort = await serveHealth(settings, parts, { clock, lifecycle }, watched);

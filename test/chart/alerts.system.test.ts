@@ -184,6 +184,11 @@ const CASES: readonly (readonly [name: string, series: Record<string, string>, f
       FlyballBudgetNearlySpent: ['90% of the budget team/a/day is spent', { policy: 'team/a', limit: 'day' }],
     },
   ],
+  [
+    'nobody decides two approval requests',
+    { 'flyball_control_open_approvals{pod="a"}': '2x40', 'flyball_control_open_approvals{pod="b"}': '2x40' },
+    { FlyballApprovalsOpen: ['2 approval requests have no verdict'] },
+  ],
   ['Slack is down', { [FAILED]: '0+1x40' }, webhook('slack')],
   ['one notice is dropped', { [FAILED.replace('failed', 'dropped')]: ONCE }, webhook('slack')],
   [

@@ -2,11 +2,12 @@
 //
 // Events are widely readable, so they never include a user, session, claim, tag or call argument.
 
-import type { Approval } from '../../../core/approvals/approval.ts';
+import { type Approval, describeOrigin } from '../../../core/approvals/approval.ts';
 import { partsOfRule } from '../../../core/budgets/budget-name.ts';
 import { namespaceOfBucket, valuesOf } from '../../../core/budgets/budget-search.ts';
 import { describeKeys } from '../../../core/budgets/incident.ts';
 import { toTimestamp } from '../../../core/common/timestamp.ts';
+import { toKubectlCommand } from '../../../core/notices/notice.ts';
 import { describeKey } from '../../../core/page/activity.ts';
 import { describeAmount } from '../../../core/page/amount-words.ts';
 import { namespaceOfStop } from '../../../core/page/causes.ts';
@@ -62,25 +63,17 @@ function describeStop(action: StopAction): PlacedEvent {
   return { namespace, type: 'Warning', reason: 'Stopped', message };
 }
 
-function describeApproval({
-  id,
-  namespace,
-  agent,
-  state,
-  by,
-  what,
-  budget,
-  remember,
-}: Approval): PlacedEvent {
+function describeApproval(approval: Approval): PlacedEvent {
+  const { id, namespace, agent, state, by, what, budget, remember } = approval;
   const requested =
     budget === undefined ? `a call to ${what}` : `a top-up of ${partsOfRule(budget.rule).label}`;
-  const request = `request ${id} from agent ${agent} for ${requested}`;
+  const request = `request ${id} from agent ${agent}${describeOrigin(approval)} for ${requested}`;
   const placed = { namespace, type: 'Normal' } as const;
   if (state === 'open')
     return {
       ...placed,
       reason: 'ApprovalRequested',
-      message: `${request} is waiting for approval: run kubectl flyball approvals`,
+      message: `${request} is waiting for approval: run ${toKubectlCommand('approvals', namespace)}`,
     };
   const [denied, scope] = remember
     ? ['withdrew the approval of', ` (remember: ${remember})`]

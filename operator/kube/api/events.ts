@@ -18,6 +18,15 @@ export type EventText = {
   readonly message: string;
 };
 
+/** At most `max` events with this key are recorded per DEDUPLICATE_MS. */
+type Quota = { readonly key: string; readonly max: number };
+
+export type EventBounds = {
+  /** What makes two events of one object and reason duplicates. Defaults to the message. */
+  readonly subject?: string;
+  readonly quotas?: readonly Quota[];
+};
+
 /**
  * Whether a key dimension may identify a person. This also applies to the dimensions in a stop's `key`. Events omit
  * such dimensions, because they are widely readable.
@@ -43,7 +52,9 @@ export class Events {
   readonly #clock: Clock;
   readonly #log: Log;
   /** Recent events with their times, oldest first. */
-  readonly #recent = new Map<string, number>();
+  readonly #recent = new Map<string, { readonly atMs: number; readonly quotas: readonly Quota[] }>();
+  /** The number of recent events by quota. */
+  readonly #counts = new Map<string, number>();
 
   constructor(client: Pick<ApiClient, 'send'>, clock: Clock, log: Log) {
     this.#client = client;
@@ -51,14 +62,17 @@ export class Events {
     this.#log = log;
   }
 
-  /** Records an event, unless it is a recent duplicate. Best effort: a failure is only logged. */
-  record(involvedObject: EventObject, event: EventText): void {
+  /** Records an event, unless it is a recent duplicate or exceeds a quota. Best effort: a failure is only logged. */
+  record(involvedObject: EventObject, event: EventText, bounds: EventBounds = {}): void {
     const { kind, namespace, name } = involvedObject;
-    const text = [kind, namespace, name, event.reason, event.message].join(' ');
+    const { subject = event.message, quotas = [] } = bounds;
+    const text = [kind, namespace, name, event.reason, subject].join(' ');
     const nowMs = this.#clock.nowMs();
     this.#forget(nowMs - DEDUPLICATE_MS);
     if (this.#recent.has(text) || this.#recent.size >= MAX_RECENT) return;
-    this.#recent.set(text, nowMs);
+    if (quotas.some(({ key, max }) => (this.#counts.get(key) ?? 0) >= max)) return;
+    this.#recent.set(text, { atMs: nowMs, quotas });
+    this.#count(quotas, 1);
     this.write(involvedObject, event);
   }
 
@@ -87,9 +101,18 @@ export class Events {
   }
 
   #forget(untilMs: number): void {
-    for (const [text, recordedMs] of this.#recent) {
-      if (recordedMs > untilMs) return;
+    for (const [text, { atMs, quotas }] of this.#recent) {
+      if (atMs > untilMs) return;
       this.#recent.delete(text);
+      this.#count(quotas, -1);
+    }
+  }
+
+  #count(quotas: readonly Quota[], change: number): void {
+    for (const { key } of quotas) {
+      const count = (this.#counts.get(key) ?? 0) + change;
+      if (count === 0) this.#counts.delete(key);
+      else this.#counts.set(key, count);
     }
   }
 }

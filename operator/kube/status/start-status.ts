@@ -1,7 +1,6 @@
 // The last step of policy-flow.ts on a cluster: writes the status of each policy resource.
 
 import { SHARDS } from '../../../core/lease/protocol/shard.ts';
-import { toFullestLimits } from '../../../core/view/limit-view.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Lifecycle } from '../../../lib/runtime/lifecycle.ts';
 import { OutageExchange } from '../../clusters/outage-exchange.ts';
@@ -17,6 +16,7 @@ import { newestTraffic } from '../pods/bypassing-calls.ts';
 import type { ClusterWatch } from '../pods/cluster-watch.ts';
 import { isStarting } from '../pods/sidecar-phase.ts';
 import type { ClusterPolicies } from '../policies/cluster-policies.ts';
+import { readPolicyUsage } from './budget-condition.ts';
 import { ROUND_MS } from './confirmation.ts';
 import type { HubView } from './hub-verdict.ts';
 import type { ClusterView, RunningPod } from './policy-status.ts';
@@ -51,7 +51,7 @@ export function startStatus({ replica, ...options }: StatusParts, lifecycle: Lif
     ...options,
     name: replica.state.replica,
     folder: 'fullest/',
-    own: () => toFullestLimits(replica.ownedLimits),
+    own: () => readPolicyUsage(replica.ownedLimits),
     members: () => [...(replica.state.cluster?.members.keys() ?? [])],
   });
   lifecycle.onStop('limit usage exchange', fullest.begin(), 0);

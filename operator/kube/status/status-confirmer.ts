@@ -1,4 +1,5 @@
-// Writes `lastConfirmedTime` and `fullestLimit` into the status of policies, at the rate set in confirmation.ts.
+// Writes `lastConfirmedTime`, `fullestLimit` and the `BudgetExhausted` condition into the status of policies, at the
+// rate set in confirmation.ts.
 //
 // Invariant: a timestamp is written only after the resource's `Enforced` condition was found to match an up-to-date
 // view at that time. The write is conditional on the resource version, so it cannot apply to a status that was not
@@ -13,6 +14,7 @@ import type { ApiClient } from '../api/api-client.ts';
 import { conditionOf, type Resource } from '../api/resource.ts';
 import type { PolicyResource } from '../policies/policy-resource.ts';
 import { applyStatus } from './apply-status.ts';
+import { BUDGET_EXHAUSTED, type PolicyUsage, toBudgetCondition } from './budget-condition.ts';
 import { CONFIRM_EVERY_MS, confirmedMsOf, WRITES_PER_ROUND } from './confirmation.ts';
 import { type ClusterView, toPolicyStatus, toStatusTime } from './policy-status.ts';
 
@@ -20,7 +22,7 @@ export type StatusConfirmerOptions = {
   readonly client: Pick<ApiClient, 'apply'>;
   readonly clock: Clock;
   /** The most utilized limit of each policy, across all replicas. */
-  readonly fullest: Pick<LimitExchange, 'read'>;
+  readonly fullest: Pick<LimitExchange<PolicyUsage>, 'read'>;
   /** See `ClusterViewer.currentView`. */
   view(): ClusterView | undefined;
 };
@@ -38,7 +40,7 @@ const URGENT_POINTS = 10;
 const USAGE_MS = 9_000;
 
 /** The most utilized limit of each policy, keyed by `policyLabel`. */
-type FullestLimits = ReadonlyMap<string, { readonly name: string; readonly usedPercent: number }>;
+type FullestLimits = ReadonlyMap<string, PolicyUsage>;
 
 export class StatusConfirmer {
   readonly #options: StatusConfirmerOptions;
@@ -65,10 +67,9 @@ export class StatusConfirmer {
     const view = this.#options.view();
     if (view === undefined) return;
     const wallMs = this.#options.clock.wallMs();
-    const lastConfirmedTime = toStatusTime(wallMs);
     const chosen = choose(this.#findDue(view), limits, (policy) => isCorrect(policy, view, wallMs));
     const writes = chosen.map((policy) =>
-      this.#write(policy, { lastConfirmedTime, fullestLimit: limits.get(policyLabel(policy)) }),
+      this.#write(policy, toConfirmation(policy, limits.get(policyLabel(policy)), wallMs)),
     );
     for (const result of await Promise.allSettled(writes))
       if (result.status === 'rejected') throw result.reason;
@@ -97,10 +98,7 @@ export class StatusConfirmer {
     const { clock, fullest } = this.#options;
     if (this.#usage === undefined || clock.nowMs() - this.#usage.atMs >= USAGE_MS) {
       const { limits } = await fullest.read().catch(() => ({ limits: [] }));
-      const rows = limits.map(
-        ({ policy, limit: name, usedPercent }) => [policy, { name, usedPercent }] as const,
-      );
-      this.#usage = { limits: new Map(rows), atMs: clock.nowMs() };
+      this.#usage = { limits: new Map(limits.map((each) => [each.policy, each])), atMs: clock.nowMs() };
     }
     return this.#usage.limits;
   }
@@ -120,6 +118,14 @@ export class StatusConfirmer {
   }
 }
 
+function toConfirmation(policy: PolicyResource, usage: PolicyUsage | undefined, wallMs: number): Resource {
+  return {
+    lastConfirmedTime: toStatusTime(wallMs),
+    fullestLimit: usage && { name: usage.limit, usedPercent: usage.usedPercent },
+    ...(usage?.exhausted && { conditions: [toBudgetCondition(policy, usage.exhausted, wallMs)] }),
+  };
+}
+
 /** Selects the policies for one round. Up to half of them may skip the queue, because their usage has changed. */
 function choose(
   due: readonly PolicyResource[],
@@ -128,7 +134,9 @@ function choose(
 ): readonly PolicyResource[] {
   const isUrgent = (policy: PolicyResource): boolean => {
     const shown = Number(mapOf(policy.status.fullestLimit).usedPercent ?? 0);
-    return Math.abs((limits.get(policyLabel(policy))?.usedPercent ?? shown) - shown) >= URGENT_POINTS;
+    const { usedPercent = shown, exhausted = [] } = limits.get(policyLabel(policy)) ?? {};
+    const isShownExhausted = conditionOf(policy.status, BUDGET_EXHAUSTED).status === 'True';
+    return Math.abs(usedPercent - shown) >= URGENT_POINTS || isShownExhausted !== exhausted.length > 0;
   };
   const urgent = due.filter(isUrgent).slice(0, WRITES_PER_ROUND / 2);
   const chosen: PolicyResource[] = [];

@@ -11,6 +11,7 @@ import type { Events } from '../api/events.ts';
 import { conditionOf, type Resource } from '../api/resource.ts';
 import type { PolicyResource } from '../policies/policy-resource.ts';
 import { applyStatus } from './apply-status.ts';
+import { BUDGET_EXHAUSTED } from './budget-condition.ts';
 import { type ClusterView, type PolicyStatus, toPolicyStatus } from './policy-status.ts';
 import { UNINSTALLED } from './uninstalled-status.ts';
 
@@ -186,6 +187,8 @@ function meaningOf({ observedGeneration, revision, targets, conditions }: Resour
   const { pods, injected, enforcing } = mapOf(targets);
   const fields = listOf(conditions)
     .map(mapOf)
+    // The confirmer writes that condition.
+    .filter(({ type }) => type !== BUDGET_EXHAUSTED)
     .map((each) => [each.type, each.status, each.reason, each.message, each.observedGeneration]);
   return JSON.stringify([observedGeneration, revision, pods, injected, enforcing, fields]);
 }

@@ -1,6 +1,7 @@
 // Records a Kubernetes event on a policy when units of one of its budgets are written off.
 
 import { partsOfRule } from '../../../core/budgets/budget-name.ts';
+import { toKubectlCommand } from '../../../core/notices/notice.ts';
 import { type BudgetLoss, describeLoss } from '../../../core/notices/write-off-notices.ts';
 import { API_VERSION } from '../../../core/policy/description.ts';
 import { type Events, isPersonal } from '../api/events.ts';
@@ -17,7 +18,7 @@ export function recordWriteOff(
   if (policy === undefined) return;
   const { kind, namespace = '', name, uid } = policy;
   const mayNameKey = !rule.per.some(isPersonal);
-  const { cause, wayOut } = describeLoss(loss, (words) => `kubectl flyball ${words}`, mayNameKey);
+  const { cause, wayOut } = describeLoss(loss, toKubectlCommand, mayNameKey);
   events.record(
     { apiVersion: API_VERSION, kind, namespace, name, uid },
     { type: 'Warning', reason: 'BudgetWrittenOff', message: `${cause} ${wayOut}` },

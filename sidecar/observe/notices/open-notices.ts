@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
+import type { Approval } from '../../../core/approvals/approval.ts';
 import type { RunawayReport } from '../../../core/notices/runaway-notices.ts';
 import { observeBudgetUsage } from '../../../lib/notices/notice-metrics.ts';
 import { hasReceivers } from '../../../lib/notices/notice-settings.ts';
@@ -26,6 +27,8 @@ type Context = {
   readonly metrics: Metrics;
   readonly governor: Governor;
   readonly stops: StopSources;
+  /** The open approval requests that this process stores. */
+  approvals(): readonly Approval[];
   readonly control: ControlPlane | undefined;
 };
 
@@ -33,7 +36,7 @@ type Context = {
 export async function openNotices(
   settings: SidecarSettings,
   { budgets, recordFolder, workload, log }: HostProgram & { readonly budgets?: BudgetFolder | undefined },
-  { egress, clock, lifecycle, metrics, governor, stops, control }: Context,
+  { egress, clock, lifecycle, metrics, governor, stops, approvals, control }: Context,
 ): Promise<((report: RunawayReport) => void) | undefined> {
   observeBudgetUsage(metrics, governor.views, ({ shared }) => control === undefined || !shared);
   if (control !== undefined) return (report) => control.reportRunaway(report);
@@ -54,6 +57,8 @@ export async function openNotices(
     sent: folder === undefined ? new SentInMemory() : new SentFiles(resolve(folder, 'notices'), clock),
     elsewhere: () => new Set(),
     stops: () => stops.acts,
+    approvals,
+    ownNamespace: workload.tenant,
     toCommand: (words) => `flyball ${words}`,
   });
   sender.start(lifecycle);

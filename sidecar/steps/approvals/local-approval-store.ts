@@ -5,7 +5,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Approval } from '../../../core/approvals/approval.ts';
-import type { ApprovalList, ApprovalStep } from '../../../core/approvals/approval-list.ts';
+import { type ApprovalList, type ApprovalStep, withoutEnded } from '../../../core/approvals/approval-list.ts';
 import { parseApprovals } from '../../../core/approvals/parse-approval.ts';
 import type { ApprovalStore } from '../../../lib/admin/approval-keeper.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
@@ -58,6 +58,11 @@ export class LocalApprovalStore implements ApprovalStore {
 
   recent(name: string): ApprovalList {
     return this.#store.get(name) ?? [];
+  }
+
+  /** The requests without a verdict. */
+  open(wallMs: number): Approval[] {
+    return withoutEnded([...this.#store.values()].flat(), wallMs).filter(({ state }) => state === 'open');
   }
 
   async all(): Promise<ReadonlyMap<string, ApprovalList>> {

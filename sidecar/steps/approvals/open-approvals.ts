@@ -42,30 +42,38 @@ export type OwnApprovals = {
 export function openApprovals(
   parts: Pick<HostProgram, 'log' | 'recordFolder' | 'onEvent'> & { readonly gateway?: object | undefined },
   { clock, metrics, budgets }: ApprovalsContext,
-  control: ApprovalService | undefined,
-): { readonly parked: ParkedCalls; readonly keeper: ApprovalKeeper; readonly approvals: OwnApprovals } {
-  const own = new ApprovalKeeper({
+  control: { readonly approvals: ApprovalService; readonly usage: { reportActivity(): void } } | undefined,
+): {
+  readonly parked: ParkedCalls;
+  readonly keeper: ApprovalKeeper;
+  readonly approvals: OwnApprovals;
+  openRequests(): readonly Approval[];
+} {
+  const local = new LocalApprovalStore(parts.recordFolder, parts.log);
+  const own: ApprovalKeeper = new ApprovalKeeper({
     clock,
-    store: new LocalApprovalStore(parts.recordFolder, parts.log),
+    store: local,
     budgets,
+    isWaiting: ({ id }) => parked.held().some((held) => held.id === id),
     onVerdict: (approval) => parts.onEvent({ kind: 'approval-answered', approval }),
   });
-  const store = control ?? own;
+  const store = control?.approvals ?? own;
   const toAsked = (question: Question): Question =>
     parts.gateway ? { ...question, isOfMember: true } : question;
   const service: ApprovalService = {
     consult: (question, claim) => store.consult(toAsked(question), claim),
     release: (namespace, claim) => store.release(namespace, claim),
   };
-  const parked = new ParkedCalls(service, clock, (question, id) => {
+  const parked: ParkedCalls = new ParkedCalls(service, clock, (question, id) => {
     metrics.approvalRequests.at({ policy: question.policy }).add(1);
     parts.onEvent({ kind: 'approval-asked', asked: { ...withoutArguments(toAsked(question)), id } });
   });
+  if (control !== undefined) parked.onHeldChange = () => control.usage.reportActivity();
   metrics.parkedCalls.observe((set) => set({}, parked.size));
   const approvals: OwnApprovals = {
     listOpen: async () => (await own.list()).filter(({ state }) => state === 'open'),
     held: () => parked.held(),
     decide: (verdict) => own.recordVerdict(verdict, verdict.isYes),
   };
-  return { parked, keeper: own, approvals };
+  return { parked, keeper: own, approvals, openRequests: () => local.open(clock.wallMs()) };
 }

@@ -49,6 +49,9 @@ export class ParkedCalls {
    */
   #givingBack: Promise<unknown> = Promise.resolve();
   #timer: Timer | undefined;
+  /** Called when the list of `held` has changed, within one polling interval. */
+  onHeldChange: (() => void) | undefined;
+  #heldIds = '';
 
   /** `opened` is called once for each open approval request that has a waiting call in this sidecar. */
   constructor(service: ApprovalService, clock: Clock, opened: (question: Question, id: string) => void) {
@@ -95,9 +98,18 @@ export class ParkedCalls {
       if (group.calls.size === 0) this.#groups.delete(key);
       else void this.#consult(key, group);
     }
+    this.#noteHeld();
     if (this.#groups.size > 0) return;
     this.#timer?.cancel();
     this.#timer = undefined;
+  }
+
+  #noteHeld(): void {
+    const before = this.#heldIds;
+    this.#heldIds = this.held()
+      .map(({ id }) => id)
+      .join();
+    if (this.#heldIds !== before) this.onHeldChange?.();
   }
 
   async #consult(key: string, group: Group): Promise<void> {

@@ -112,6 +112,7 @@ export function requestOf(agent: string, given: Partial<Approval> = {}): Approva
     answeredMs: 0,
     claim: '',
     isNotified: false,
+    isWaiting: true,
     budget: { rule, key: ['trusted', '', agent], payer: '', unit: 'USD', amount: 5 * USD },
     ...given,
   };

@@ -108,7 +108,11 @@ it.each<[Partial<PageState>, string]>([
     'The next call would exceed the remaining $12.00 of $25.00 for today. It continues at 00:00, or immediately if you top up the budget.',
   ],
   [
-    { approvals: [requestOf('x', { askedMs: NOW - 11 * MINUTE })], limits: [budgetOf('x', '0')] },
+    { approvals: [requestOf('x', { isWaiting: false })], limits: [budgetOf('x', '0')] },
+    'The agent has spent its $25.00 for today. Its run stopped waiting; its next call will be allowed if you top up the budget.',
+  ],
+  [
+    { approvals: [requestOf('x', { isWaiting: undefined })], limits: [budgetOf('x', '0')] },
     'The agent has spent its $25.00 for today. Its run may have timed out; its next call will be allowed if you top up the budget.',
   ],
   [

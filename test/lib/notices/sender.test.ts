@@ -4,15 +4,18 @@ import { createHmac } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { Decider } from '../../../core/decide/decider.ts';
+import { NO_AMOUNTS } from '../../../core/history/hour-sum.ts';
+import type { HistoryReader } from '../../../core/history/usage-history.ts';
 import { KEYS_OF_STEP } from '../../../core/notices/budget-keys.ts';
 import { RUNAWAY_NOTICE_MS } from '../../../core/notices/runaway-notices.ts';
 import { planPolicySet } from '../../../core/policy/plan.ts';
 import { toQuarantineAction } from '../../../core/runaways/quarantine.ts';
 import type { StopAction } from '../../../core/stops/stop-action.ts';
+import { HISTORY_LAG_MS } from '../../../lib/notices/agent-lookup.ts';
 import { RESEND_MS } from '../../../lib/notices/alertmanager-channel.ts';
 import { NOTICE_METRICS, observeBudgetUsage } from '../../../lib/notices/notice-metrics.ts';
 import { CLOSE_MS, NoticeSender, type SenderParts } from '../../../lib/notices/notice-sender.ts';
-import type { NoticeSettings } from '../../../lib/notices/notice-settings.ts';
+import { NOTICE_SETTINGS, type NoticeSettings } from '../../../lib/notices/notice-settings.ts';
 import { CLAIM_MS, SentInMemory } from '../../../lib/notices/sent-notices.ts';
 import { MAX_WAITING } from '../../../lib/notices/slack-channel.ts';
 import { createInstruments } from '../../../lib/runtime/instruments.ts';
@@ -95,6 +98,7 @@ async function createWorld(limit = BUDGET) {
         limits,
         elsewhere: () => new Set(),
         stops: () => state.stops,
+        approvals: () => [],
         ...parts,
       },
     );
@@ -153,7 +157,8 @@ it('sends one notice per period for each threshold and for budget exhaustion', a
     'has reached 50 %: 60 tokens of 100 tokens for today.',
   ]);
   expect(slack.texts[2]?.split('\n').slice(1)).toEqual([
-    'Calls are denied. They are allowed again at 2027-03-11T00:00:00Z, or immediately if you top up the budget: `flyball budget add`.',
+    'Calls are denied. They are allowed again at 2027-03-11T00:00:00Z, or immediately if you top up the budget, for example with `flyball budget add default/test/day 25 --user ann`.',
+    'Namespace: default',
     'Runbook: https://wiki.example.com/flyball#flyballbudgetusedup',
   ]);
 });
@@ -206,6 +211,53 @@ it('scans keys incrementally for notices and the budget gauge, without blocking 
   expect(await turnsOf()).toEqual(steps);
   await ticked;
   expect(causes()).toEqual([expect.stringContaining(`user u${keys} has reached 50 %`)]);
+});
+
+it('names the agents with the highest usage of the key, once the history has caught up', async () => {
+  const { add, spend, pass, causes } = await createWorld();
+  const rowOf = (agent: string, inputTokens: number) => ({ ...NO_AMOUNTS, agent, inputTokens });
+  const wheres: unknown[] = [];
+  const query: HistoryReader['query'] = async ({ where }) => {
+    wheres.push(where);
+    return [rowOf('small', 10), rowOf('idle', 0), rowOf('large', 50)];
+  };
+  add({}, { history: { query } });
+  spend('ann', 60);
+  await pass(HISTORY_LAG_MS / 1_000);
+  expect(causes()).toEqual([]);
+  await pass(5);
+  expect(wheres).toEqual([{ namespace: ['default'], user: ['ann'] }]);
+  expect(causes()).toEqual([
+    expect.stringMatching(
+      /today\. Agents with the highest usage since 2027-03-10T11:00:00Z: large \(50 tokens\), small \(10 tokens\)\.$/,
+    ),
+  ]);
+});
+
+it.each([
+  ['fails', () => Promise.reject(new Error('etcd is unavailable'))],
+  ['hangs', () => new Promise<never>(() => undefined)],
+])('sends a budget notice without agents if the history %s', async (_, query) => {
+  const { add, spend, pass, causes } = await createWorld();
+  add({}, { history: { query } });
+  spend('ann', 60);
+  await pass(15);
+  expect(causes()).toEqual([expect.stringMatching(/60 tokens of 100 tokens for today\.$/)]);
+});
+
+it('a webhook with namespaces gets only their notices, each once', async () => {
+  const { add, pass, state, slack, causes } = await createWorld();
+  const parsed = NOTICE_SETTINGS.noticeSlack.parser.parse(
+    `team-*=${slack.url},\nteam-a=${slack.url}\nops=${slack.url}\n`,
+  );
+  add({ noticeSlack: parsed.kind === 'valid' ? parsed.value : undefined });
+  state.stops = ['team-a', 'other', 'team-?', 'ops', undefined].map((namespace) =>
+    stopOf('coder', { target: { agent: 'coder', ...(namespace && { namespace }) } }),
+  );
+  await pass(6);
+  expect(causes()).toEqual(
+    ['team-a', 'ops'].map((name) => `Stopped by ben: namespace ${name}, agent coder.`),
+  );
 });
 
 it('a failed read is logged and does not stop the sender', async () => {

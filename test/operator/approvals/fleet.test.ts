@@ -7,10 +7,12 @@ import { ApprovalKeeper } from '../../../lib/admin/approval-keeper.ts';
 import { handleApprovalRequest } from '../../../operator/approvals/approval-requests.ts';
 import { EtcdApprovalStore } from '../../../operator/approvals/etcd-approval-store.ts';
 import { BudgetRegister } from '../../../operator/budgets/budget-register.ts';
+import { ActivityBoard } from '../../../operator/page/activity-board.ts';
 import { ApprovalRequestSchema } from '../../../proto/gen/flyball/v1/approval_pb.ts';
+import { requestOf } from '../../core/page/samples.ts';
 import { startControlled, startScripted } from '../../sidecar/control/controlled.ts';
 import { HASTY, pay, payments, startFleet, untilParked } from '../../sidecar/steps/approvals/world.ts';
-import { idle, useVirtualTime } from '../../time/virtual-time.ts';
+import { advance, idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
 
 const clock = useVirtualTime();
@@ -67,6 +69,46 @@ it('one approval releases only one call across two sidecars, and requests surviv
   await person.answer(second.id, false);
   expect((await Promise.all(paying)).sort()).toEqual(['APPROVAL_DENIED', 'paid']);
   expect(sidecars.flatMap(({ bank }) => bank.calls)).toHaveLength(1);
+});
+
+it('every replica says whether a call is waiting for a request, whatever its age', async () => {
+  const { sidecars, replicas, person } = await startFleet(
+    payments(['{name: a, unit: Concurrency, per: [pod], max: 9}']),
+  );
+  const waits = () => Promise.all(replicas.map(async ({ admin }) => (await admin.approvals())[0]?.isWaiting));
+  await settled();
+  const leaving = new AbortController();
+  const paying = pay(sidecars[0], BIG, { signal: leaving.signal });
+  await advance(500);
+  expect(await waits()).toEqual([true, true]);
+  leaving.abort();
+  await expect(paying).rejects.toThrow();
+  await advance(500);
+  expect(await waits()).toEqual([false, false]);
+  await advance(660_000);
+  const again = pay(sidecars[1], BIG);
+  await advance(500);
+  expect(await waits()).toEqual([true, true]);
+  await person.answerNext(true);
+  expect(await again).toBe('paid');
+});
+
+it('does not claim to know whether the open call of an older sidecar waits', () => {
+  const board = new ActivityBoard();
+  const report = (openCalls: number) => {
+    const agents = [{ agent: 'coder', lastAllowedMs: 0, openCalls, heldCalls: 0, decisions: [] }];
+    board.post({ instance: 'old', namespace: 'a' }, board, JSON.stringify(agents));
+    return board.isWaiting(requestOf('coder'));
+  };
+  expect([report(1), report(0)]).toEqual([undefined, false]);
+});
+
+it('a sidecar cannot choose the pod that its request names', async () => {
+  const { keeper } = createKeeper();
+  const question = JSON.stringify({ ...QUESTION, pod: 'forged', workload: 'job/forged' });
+  const request = create(ApprovalRequestSchema, { question, claim: 'c'.repeat(16) });
+  await handleApprovalRequest(keeper, 'a', request, { pod: 'real' });
+  expect(await keeper.list()).toMatchObject([{ pod: 'real', workload: undefined }]);
 });
 
 it('denies the call if the control plane does not support approvals', async () => {

@@ -61,7 +61,7 @@ function eventsOf(shares: readonly KeyLoss[]): [EventObject, EventText][] {
     { kind: 'RateLimitPolicy', namespace: 'team', name: 'money', uid: 'own' },
   ] as const;
   for (const loss of record(shares).losses)
-    recordWriteOff({ record: (...event) => events.push(event) }, policies, loss);
+    recordWriteOff({ record: (object, event) => events.push([object, event]) }, policies, loss);
   return events;
 }
 

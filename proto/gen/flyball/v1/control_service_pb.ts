@@ -407,8 +407,9 @@ export const UsageStoredSchema: GenMessage<UsageStored> = /*@__PURE__*/
  */
 export type Activity = Message<"flyball.v1.Activity"> & {
   /**
-   * JSON, at most 1,000 agents in 256 KiB: `agent`, `lastAllowedMs`, `openCalls`, `heldCalls`, and `decisions` (the
-   * most recent denied or held calls, without their content).
+   * JSON, at most 1,000 agents in 256 KiB: `agent`, `lastAllowedMs`, `openCalls`, `heldCalls`, `waitsFor` (the ids
+   * of the approval requests that calls are waiting for), and `decisions` (the most recent denied or held calls, without
+   * their content).
    *
    * @generated from field: string agents = 1;
    */

@@ -2,8 +2,13 @@
 
 import Anthropic from '@anthropic-ai/sdk';
 import { describe, expect, it } from 'vitest';
+import { describeApproval } from '../../../../cli/approvals/approval-lines.ts';
 import { describeDecision } from '../../../../cli/explain/explain.ts';
+import { parseApprovals } from '../../../../core/approvals/parse-approval.ts';
+import { toApprovalSentence } from '../../../../core/page/sentences.ts';
+import { Secret } from '../../../../lib/runtime/secret.ts';
 import { Verdict } from '../../../../proto/gen/flyball/v1/limits_service_pb.ts';
+import { startSlack } from '../../../lib/notices/mock-slack.ts';
 import { sendCall } from '../../../send-call.ts';
 import { advance, idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { LimitsClient, refused } from '../../front-ends/grpc/limits-client.ts';
@@ -17,6 +22,7 @@ import { HASTY, PATIENT, PERSON, pay, payments, personAt, startAsking, untilPark
 useVirtualTime();
 
 const BIG = { amount: 500, to: 'secret-ann' };
+const UTC = { wallMs: 0, timeZone: 'UTC' };
 const NOW = { headers: HASTY };
 
 it("an approval at the run's prompt does not undo a denial that was made meanwhile", async () => {
@@ -27,6 +33,27 @@ it("an approval at the run's prompt does not undo a denial that was made meanwhi
     outcome: 'unchanged',
   });
   expect(await pay(asking, BIG, NOW)).toBe('APPROVAL_DENIED');
+});
+
+it('a standalone process sends a notice for a request, and knows when its call has stopped waiting', async () => {
+  const slack = await startSlack();
+  const asking = await startAsking({ settings: { noticeSlack: new Secret([slack.url]) } });
+  const described = async () => {
+    const [request] = parseApprovals(await asking.person.list());
+    return request && `${describeApproval(request)} ${toApprovalSentence(request, undefined, UTC)}`;
+  };
+  const leaving = new AbortController();
+  const paying = pay(asking, BIG, { signal: leaving.signal });
+  await advance(2_000);
+  expect(await described()).toMatch(/ {2}a call is waiting.*Its run is waiting for approval/s);
+  leaving.abort();
+  await expect(paying).rejects.toThrow();
+  await idle();
+  expect(await described()).toMatch(/no call is waiting.*Its run stopped waiting/s);
+  expect(slack.texts).toEqual([
+    expect.stringMatching(/needs approval for a call to the tool make_payment.*`flyball approve \w+`/s),
+  ]);
+  expect(slack.texts.join()).not.toMatch(/secret|Namespace/);
 });
 
 describe('over HTTP', () => {

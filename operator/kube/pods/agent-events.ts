@@ -1,0 +1,93 @@
+// Records why an agent is blocked, as events on its pod. They come from the sidecars' reports, so they reach the agent's
+// own namespace even if the cause is a ClusterRateLimitPolicy, which a team cannot read.
+//
+// Events are widely readable, so they never include a user, a session, or the detail of a denial.
+
+import { toKubectlCommand } from '../../../core/notices/notice.ts';
+import { type RunawayReport, toRunawayRemedy } from '../../../core/notices/runaway-notices.ts';
+import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-activity.ts';
+import { describeCause } from '../../../core/page/denial-cause.ts';
+import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { SidecarIdentity } from '../../sidecars/sidecar-hello.ts';
+import type { Events } from '../api/events.ts';
+
+/** A report also lists old denials. Those older than this, which is twice the longest report interval, get no event. */
+const RECENT_MS = 120_000;
+
+/**
+ * The most events with one reason in ten minutes: for one agent and cause, for one namespace, and in total. So one agent
+ * cannot silence its namespace, nor one namespace the cluster, nor frequent denials a spent budget.
+ */
+export const MAX_EVENTS = { cause: 5, namespace: 50, total: 1_000 } as const;
+
+type Pod = Pick<SidecarIdentity, 'namespace' | 'name' | 'podUid'>;
+
+/** `subject` identifies the agent and the cause. */
+type AgentEvent = { readonly reason: string; readonly subject: string; readonly message: string };
+
+export class AgentEvents {
+  readonly #events: Pick<Events, 'record'>;
+  readonly #clock: Pick<Clock, 'wallMs'>;
+
+  constructor(events: Pick<Events, 'record'>, clock: Pick<Clock, 'wallMs'>) {
+    this.#events = events;
+    this.#clock = clock;
+  }
+
+  /** Records the recent denials in a sidecar's report, and the calls that wait for approval. */
+  recordActivity(pod: Pod, agents: readonly AgentActivity[]): void {
+    const sinceMs = this.#clock.wallMs() - RECENT_MS;
+    for (const { agent, decisions, waitsFor = [] } of agents) {
+      const denials = decisions.filter(({ outcome, atMs }) => outcome === 'deny' && atMs > sinceMs);
+      const causes = Map.groupBy(
+        denials,
+        ({ reason, policy, limit }) => `${agent} ${reason} ${policy} ${limit}`,
+      );
+      for (const [subject, [newest]] of causes)
+        if (newest !== undefined)
+          this.#record(pod.namespace, pod, { subject, ...describeDenial(agent, newest) });
+      for (const id of waitsFor) this.#record(pod.namespace, pod, describeWait(pod.namespace, agent, id));
+    }
+  }
+
+  /** Records a runaway that was not stopped. Without a pod, the event is on the namespace. */
+  recordRunaway(namespace: string, { rule, agent, sentences }: RunawayReport, pod?: Pod): void {
+    const message = `${sentences} ${toRunawayRemedy(toKubectlCommand, namespace, agent)}`;
+    this.#record(namespace, pod, { reason: 'RunawayDetected', subject: `${agent} ${rule}`, message });
+  }
+
+  #record(namespace: string, pod: Pod | undefined, { reason, subject, message }: AgentEvent): void {
+    const object = pod
+      ? { kind: 'Pod', name: pod.name, uid: pod.podUid }
+      : { kind: 'Namespace', name: namespace };
+    const quotas = [
+      { key: `${reason} ${namespace} ${subject}`, max: MAX_EVENTS.cause },
+      { key: `${reason} ${namespace}`, max: MAX_EVENTS.namespace },
+      { key: reason, max: MAX_EVENTS.total },
+    ];
+    this.#events.record(
+      { apiVersion: 'v1', namespace, ...object },
+      { type: 'Warning', reason, message },
+      { subject, quotas },
+    );
+  }
+}
+
+function describeDenial(agent: string, denial: LimitedDecision): Omit<AgentEvent, 'subject'> {
+  const { reason = 'BUDGET_EXHAUSTED', violation, policy } = denial;
+  const message = `A call of agent ${agent} was denied (${reason}). ${describeCause({ reason, violation, policy })}`;
+  if (reason !== 'BUDGET_EXHAUSTED') return { reason: 'CallDenied', message };
+  const { per = [], period = 'Total' } = violation ?? {};
+  const each = per.length === 0 ? '' : ` It is counted per ${per.join(' and ')}.`;
+  const end = period === 'Total' ? '' : `when the ${period.toLowerCase()} ends, or `;
+  const who = policy.startsWith('/') ? 'a cluster administrator' : 'an administrator of this namespace';
+  return {
+    reason: 'BudgetExhausted',
+    message: `${message}${each} Calls are allowed again ${end}when ${who} tops it up: see kubectl flyball budget --help`,
+  };
+}
+
+function describeWait(namespace: string, agent: string, id: string): AgentEvent {
+  const message = `A call of agent ${agent} is waiting for a verdict on approval request ${id}: run ${toKubectlCommand('approvals', namespace)}`;
+  return { reason: 'ApprovalPending', subject: id, message };
+}
