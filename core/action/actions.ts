@@ -7,7 +7,7 @@ import {
   deletesData,
   deletesFiles,
   forcePushes,
-  type Invocation,
+  type ProgramInput,
   pays,
   publishes,
   pushes,
@@ -41,12 +41,12 @@ type ActionSet = {
   /** Other recognized commands, listed in the reference documentation. */
   readonly more: string;
   /** Whether a program that is not in `programs` performs the action, by the rules for that particular program. */
-  isDoneBy(invocation: Invocation): boolean;
+  isDoneBy(invocation: ProgramInput): boolean;
 };
 
 const MAIL = 'mail email gmail outlook smtp agentmail mailchimp mailgun postmark resend sendgrid';
-const INFRASTRUCTURE =
-  'deployment vm vmss instance cluster stack resource webapp site service lambda function worker pod dns k8s';
+const INFRASTRUCTURE = `deployment vm vmss instance server machine droplet cluster stack resource app application webapp site service lambda
+  function worker pod dns k8s`;
 
 export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
   DeleteFiles: {
@@ -219,7 +219,7 @@ export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
         nouns: INFRASTRUCTURE,
         unless: 'label tag note comment',
       },
-      { verbs: 'install upgrade', nouns: 'helm chart release' },
+      { verbs: 'install upgrade', nouns: 'helm chart release kubernetes' },
       { verbs: 'upload', nouns: 'blob bucket s3 package artifact release' },
       { verbs: 'make set', nouns: 'public' },
     ],

@@ -44,6 +44,9 @@ const ENDINGS = (
 const COMMITS_FILE =
   /(?:^|_)(?:create_or_update|(?:git(?:hub|lab|ea)|bitbucket)_(?:create|update))_files?(?:_contents?)?$/;
 
+/** It searches the web and opens pages. */
+const CODEX_WEB_SEARCH = 'web__run';
+
 const known = new BoundedMap<readonly ToolAction[]>(MAX_CACHED);
 
 /** Returns the actions of the tool with this name. An MCP server's name can supply the noun: `mcp__gmail__send`. */
@@ -67,6 +70,11 @@ export function actionsOfNames(names: readonly string[]): readonly ToolAction[] 
 export function actionsOfOperation(operation: string, tool: string): readonly ToolAction[] {
   const name = operation.slice(-MAX_LENGTH);
   return classify(name, name, wordsOfName(tool));
+}
+
+/** Whether a tool's name leaves open that it changes something. */
+export function mayWrite(name: string): boolean {
+  return name !== CODEX_WEB_SEARCH && verbsOf(wordsOfName(name)).length > 0;
 }
 
 /** Returns the words of a tool's name, in lower case. */

@@ -4,11 +4,11 @@ import { SQL_CLIENTS } from './program-kinds.ts';
 import { SQL_ACCESS_CHANGE, SQL_DELETION } from './sql-actions.ts';
 
 /** A program with its arguments, the words of its subcommand, and the texts that it reads. */
-export type Invocation = { readonly program: string } & Readonly<
+export type ProgramInput = { readonly program: string } & Readonly<
   Record<'args' | 'subcommand' | 'stdin', readonly string[]>
 >;
 
-export function deletesFiles({ program, args }: Invocation): boolean {
+export function deletesFiles({ program, args }: ProgramInput): boolean {
   if (program === 'find') return args.includes('-delete');
   if (program === 'tar') return args.includes('--remove-files');
   if (program === 'gio') return args[0] === 'trash' || args[0] === 'remove';
@@ -22,7 +22,7 @@ export function deletesFiles({ program, args }: Invocation): boolean {
   );
 }
 
-export function sendsMail({ program, args }: Invocation): boolean {
+export function sendsMail({ program, args }: ProgramInput): boolean {
   if (program === 'curl') return args.some((arg) => /^smtps?:\/\//i.test(arg));
   if (program === 'aws')
     return args.some((arg, at) => /^ses(v2)?$/.test(arg) && args[at + 1]?.startsWith('send-'));
@@ -31,14 +31,14 @@ export function sendsMail({ program, args }: Invocation): boolean {
 
 const MONEY = /(^|\/v1\/)(charges|payment_intents|payouts|refunds|transfers)\b/;
 
-export function pays({ program, args }: Invocation): boolean {
+export function pays({ program, args }: ProgramInput): boolean {
   const has = (pattern: RegExp): boolean => args.some((arg) => pattern.test(arg));
   if (program === 'stripe') return has(MONEY) && has(/^(create|confirm|capture|post)$/);
   if (program !== 'curl' || has(/^(-[sSL]*G|--get|(-X)?GET)$/)) return false;
   return has(/api\.stripe\.com\//) && has(MONEY) && has(/^(-[sSL]*d|--data|--json|(-X)?POST$)/);
 }
 
-export function pushes({ program, args, subcommand }: Invocation): boolean {
+export function pushes({ program, args, subcommand }: ProgramInput): boolean {
   if (['docker', 'podman', 'helm', 'hg', 'jj'].includes(program))
     return (
       args.some((arg) => /^--push(?:=true)?$|,push=true\b/.test(arg)) ||
@@ -54,15 +54,17 @@ export function pushes({ program, args, subcommand }: Invocation): boolean {
   );
 }
 
-export function forcePushes({ program, args }: Invocation): boolean {
+export function forcePushes({ program, args }: ProgramInput): boolean {
   return isGit('push', program, args, (rest) => !isPreview(rest) && rest.some(isForcing));
 }
 
-export function publishes({ program, args, subcommand }: Invocation): boolean {
+export function publishes({ program, args, subcommand }: ProgramInput): boolean {
   if (program === 'helm')
     return (
       !subcommand.includes('plugin') && subcommand.some((word) => word === 'install' || word === 'upgrade')
     );
+  // Without a subcommand, these deploy a folder.
+  if (program === 'vercel' || program === 'surge') return subcommand.length === 0;
   if (program === 'kubectl')
     return startsWith(args, /^(?:create (?!\w*role)|(?:drain|expose|patch|replace|set)\b)/);
   if (program !== 'gh') return copiesToBucket(args, subcommand);
@@ -92,7 +94,7 @@ function writesThroughApi(args: readonly string[], path: RegExp): boolean {
 const CHAT_API =
   /hooks\.slack\.com\/|slack\.com\/api\/chat\.post|discord(?:app)?\.com\/api\/webhooks|api\.telegram\.org\/[^/]+\/send/;
 
-export function sendsMessage({ program, args }: Invocation): boolean {
+export function sendsMessage({ program, args }: ProgramInput): boolean {
   if (program === 'curl') return args.some((arg) => CHAT_API.test(arg));
   return program === 'gh' && startsWith(args, /^(?:issue|pr) (?:comment|review)\b/);
 }
@@ -118,14 +120,14 @@ const DELETIONS = new Map([
   ['terraform', /(?:^| )destroy\b/],
 ]);
 
-export function changesAccess({ program, args, stdin }: Invocation): boolean {
+export function changesAccess({ program, args, stdin }: ProgramInput): boolean {
   if (SQL_CLIENTS.has(program)) return [...args, ...stdin].some((text) => SQL_ACCESS_CHANGE.test(text));
   if (program === 'gh' && args[0] === 'api')
     return writesThroughApi(args, /\/(?:collaborators|keys|memberships)\b/);
   return ACCESS_CHANGES.get(program)?.test(args.join(' ')) === true;
 }
 
-export function deletesData({ program, args, stdin }: Invocation): boolean {
+export function deletesData({ program, args, stdin }: ProgramInput): boolean {
   if (SQL_CLIENTS.has(program)) return [...args, ...stdin].some((text) => SQL_DELETION.test(text));
   if (program === 'git')
     return isGit('push', program, args, (rest) => !isPreview(rest) && rest.some(deletesRef));

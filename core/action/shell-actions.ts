@@ -9,8 +9,10 @@ import { actionsOfSubcommand } from './subcommand-actions.ts';
 /** The actions of a command that may do anything, any number of times. */
 const ANY_ACTIONS: readonly ToolAction[] = [...ACTIONS, ...ACTIONS];
 
-/** Files that decide who can log in or become root. */
-const ACCESS_FILE = /(?:^|\/)(?:authorized_keys2?|sudoers(?:\.d\/[^/]*)?)$/;
+/** Files that decide who can log in or become root, and which addresses Flyball trusts. */
+const ACCESS_FILE = /(?:^|\/)(?:authorized_keys2?|sudoers(?:\.d\/[^/]*)?|trusted-addresses(?:\/[^/]*)?)$/;
+/** Programs that write a file that their arguments name. */
+const FILE_WRITER = /^(?:cp|install|ln|mv|rsync|scp|tee)$/;
 
 /** Cached, because the copies of a call share its runs. */
 const known = new WeakMap<ProgramRun, readonly ToolAction[]>();
@@ -27,8 +29,10 @@ function actionsOfRun(run: ProgramRun): readonly ToolAction[] {
   const found =
     program === 'apply_patch' ? [...args, ...stdin].flatMap(actionsOfPatch) : actionsOfProgram(run);
   // The shell writes the file even if the program only prints its help.
-  const grantsLogin = [...outputs, ...(program === 'tee' ? args : [])].some((path) => ACCESS_FILE.test(path));
-  const actions = grantsLogin ? [...found, 'ChangeAccess' as const] : found;
+  const written = [...outputs, ...(FILE_WRITER.test(program) ? args : [])];
+  const actions = written.some((path) => ACCESS_FILE.test(path))
+    ? [...found, 'ChangeAccess' as const]
+    : found;
   return mayRepeat ? [...actions, ...actions] : actions;
 }
 

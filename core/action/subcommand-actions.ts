@@ -11,21 +11,36 @@ import { wordsIn } from './tool-words.ts';
 const NAMED_ACTIONS: readonly ToolAction[] = ['Publish', 'DeleteData', 'ChangeAccess'];
 
 const DESTROYING_VERBS = new Set(
-  wordsIn(`del delete deletion deregister destroy drop dropdb erase flush flushall flushdb nuke prune purge remove reset rm
-    teardown terminate truncate undeploy uninstall unpublish wipe yank`),
+  wordsIn(`clear decommission del deletion deprovision deregister discard drop dropdb empty erase evict expire expunge
+    flush flushall flushdb forget nuke obliterate prune reset retire revoke rm rmi teardown terminate truncate undeploy
+    undefine uninstall unpublish unregister yank`),
 );
-const UNINSTALLING_VERBS = new Set(wordsIn('del delete prune purge remove rm uninstall'));
-const DESTROYING_OPTION = /^--?(?:destroy|delete|prune|purge|drop|force-reset|accept-data-loss)(?:=true)?$/;
+/** These also count inside a word, as in `rdelete` and `deluser`. */
+const DESTROYING_STEM =
+  /^[a-z]{0,3}(?:delete|destroy|purge|remove|wipe)(?![dsr]$)[a-z]{0,4}$|^del(?![aeit])[a-z]{2,8}$/;
+/** Matches a program that is named after its one job, such as `lvremove` or `dropuser`. */
+const DESTROYING_PROGRAM =
+  /^(?:[a-z]{2,5}|[a-z]+-)(?<!^un)(?:delete|destroy|remove)$|^(?:drop(?!b)|[a-z]?wipe)[a-z]*$/;
+/** Undoing a migration drops what it created. */
+const UNDONE_MIGRATION =
+  /migrat\w+ (?:\w+ )?(?:down|downgrade|fresh|redo|refresh|revert|undo)\b|\bdowngrade (?:base|\d)/;
+const UNINSTALLING_VERBS = new Set(
+  wordsIn('autopurge autoremove clear del delete prune purge remove rm uninstall'),
+);
+const DESTROYING_OPTION =
+  /^--?(?:(?:delete|destroy|drop|erase|purge|wipe)(?:-[a-z-]+)?|prune|remove|(?:force-)?reset|accept-data-loss)(?:=true)?$/;
 
 const PUBLISHING_VERBS = new Set(
   wordsIn(
-    'apply deploy promote provision publish push redeploy release rollback rollout scale ship submit upload',
+    `apply deploy deprecate distribute launch promote provision publish push put redeploy release republish rollback rollout
+    scale ship submit upload`,
   ),
 );
-const PUBLISHING_OPTION = /^--(?:prod|public|publish|deploy|(?:acl|access|visibility)=public.*)$/;
-const VISIBILITY_OPTION = /^--(?:acl|access|visibility)$/;
+const PUBLISHING_OPTION =
+  /^--?(?:prod|public|publish|deploy|(?:put|upload)(?:-files?)?|(?:action|mode)=(?:deploy|publish|upload)|(?:acl|access|visibility)=public.*|channel=prod.*)$/;
+const OPTION_WITH_VALUE = /^--(?:acl|access|action|channel|mode|visibility)$/;
 
-/** Their `up` starts or updates something on this machine. */
+/** Their `up` and `down` act on something on this machine. */
 const LOCAL_UP = /^(?:docker-compose|podman-compose|devcontainer|devenv|tilt|vagrant|svn|hg|tailscale)$/;
 
 /** Returns the actions that a program's subcommand and options name. Git's verbs are local, so it has its own rules. */
@@ -42,28 +57,37 @@ export function actionsOfSubcommand(run: ProgramRun): ToolAction[] {
 }
 
 function destroys({ program, subcommand, ownArgs }: ProgramRun): boolean {
+  if (DESTROYING_PROGRAM.test(program)) return true;
   const isUninstalling = (word: string): boolean =>
     PACKAGE_MANAGERS.has(program) && UNINSTALLING_VERBS.has(word) && subcommand[0] !== 'nuget';
-  if (subcommand.some((word) => DESTROYING_VERBS.has(word) && !isUninstalling(word))) return true;
+  if (subcommand.some((word) => isDestroyingVerb(word) && !isUninstalling(word))) return true;
   if (subcommand.some(isHarmlessVerb) || PACKAGE_MANAGERS.has(program)) return false;
   const has = (option: RegExp): boolean => ownArgs.some((arg) => option.test(arg));
   return (
     has(DESTROYING_OPTION) ||
+    UNDONE_MIGRATION.test([program, ...subcommand].join(' ')) ||
+    (subcommand[0] === 'down' && !LOCAL_UP.test(program)) ||
     (subcommand.includes('down') && has(/^(?:-v|--volumes)$/)) ||
     // A forced push of a schema or of files overwrites what is there.
     (subcommand.includes('push') && has(/^--force$/))
   );
 }
 
+function isDestroyingVerb(word: string): boolean {
+  return DESTROYING_VERBS.has(word) || (DESTROYING_STEM.test(word) && !word.startsWith('un'));
+}
+
 function publishes({ program, subcommand, ownArgs }: ProgramRun): boolean {
-  // `release` and `deploy` are also nouns, as in `release list`.
-  if (subcommand.some(isHarmlessVerb) || subcommand.includes('download')) return false;
-  if (subcommand.some((word) => PUBLISHING_VERBS.has(word))) return true;
-  if (PACKAGE_MANAGERS.has(program)) return false;
+  const reads = (word: string): boolean => isHarmlessVerb(word) || word === 'download';
+  // A verb may also be a noun, as in `release asset list`. Later words are names.
+  const isVerb = (word: string, at: number): boolean =>
+    PUBLISHING_VERBS.has(word) && !subcommand.slice(at + 1, at + 3).some(reads);
+  if (subcommand.some(isVerb)) return true;
+  if (subcommand.some(reads) || PACKAGE_MANAGERS.has(program)) return false;
   return (
     (subcommand[0] === 'up' && !LOCAL_UP.test(program)) ||
     ownArgs.some((arg, at) =>
-      PUBLISHING_OPTION.test(VISIBILITY_OPTION.test(arg) ? `${arg}=${ownArgs[at + 1]}` : arg),
+      PUBLISHING_OPTION.test(OPTION_WITH_VALUE.test(arg) ? `${arg}=${ownArgs[at + 1]}` : arg),
     )
   );
 }

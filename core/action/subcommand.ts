@@ -28,6 +28,7 @@ const TEST_RUNNER = /tests?(?:\.\w{1,4})?$/;
 /** Each of its operands is a task. */
 const TASK_RUNNER = /^(?:make|mvnw?|gradlew?|just|task|rake|sbt|turbo)$/;
 const ALSO_NOUN = /^(?:build|history|logs?|plan|preview|query|template|version)$/;
+const ACTS_ON_NOUN = /^(?:delete|deploy|destroy|promote|prune|publish|purge|remove|rm|submit|upload)$/;
 const INTERPRETER = /^(?:python[\d.]*|node|tsx|ts-node|ruby|perl)$/;
 const SCRIPT = /(?:^|\/)([a-z][\w-]{0,63})(?:\.(?:sh|py|[cm]?[jt]s|rb|pl|ps1))?$/i;
 /** The verbs that count at the start of a program's or script's name. Others are often harmless, like `reset`. */
@@ -61,7 +62,7 @@ export function subcommandOf(program: string, args: readonly string[]): string[]
   );
   for (const [at, operand] of operands.entries()) {
     const isContainer = CONTAINER_COMMAND.test(`${program} ${operands[at - 1]}`);
-    const parts = COMMAND_WORD.test(operand) && !isContainer ? wordsOf(operand) : [];
+    const parts = COMMAND_WORD.test(operand) && !isContainer ? wordsOfCommand(operand) : [];
     const isLast = OBJECT_VERBS.has(words.at(-1) ?? '');
     const end = parts.findIndex(isHarmlessVerb);
     words.push(...(end < 0 ? parts : parts.slice(0, end + 1)));
@@ -74,7 +75,14 @@ export function subcommandOf(program: string, args: readonly string[]): string[]
 function isBeforeCommand(program: string, operand: string, next: string | undefined): boolean {
   if (next === undefined || operand === 'help') return false;
   if (TASK_RUNNER.test(program)) return precedesNames(wordsOf(operand)[0] ?? '');
-  return ALSO_NOUN.test(operand) && /^(?:delete|destroy|prune|publish|deploy)$/.test(next);
+  return wordsOf(operand).some((word) => ALSO_NOUN.test(word)) && ACTS_ON_NOUN.test(next);
+}
+
+/** A word in the middle of a compound is a noun, as `build` is in `delete-build-files`. */
+function wordsOfCommand(operand: string): string[] {
+  return wordsOf(operand).filter(
+    (word, at, all) => at === 0 || at === all.length - 1 || !ALSO_NOUN.test(word),
+  );
 }
 
 function verbsOfScript(program: string, args: readonly string[]): string[] {

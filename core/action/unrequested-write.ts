@@ -6,8 +6,8 @@ import { isMap } from '../common/plain-value.ts';
 import { agentToolKindOf } from './agent-tool-kinds.ts';
 import type { Arguments } from './argument-values.ts';
 import { isShellTool } from './call-commands.ts';
-import { wordsOfName } from './name-actions.ts';
-import { verbsOf, wordsIn } from './tool-words.ts';
+import { mayWrite, wordsOfName } from './name-actions.ts';
+import { wordsIn } from './tool-words.ts';
 
 /** The texts of a conversation, newest first. */
 export type ConversationTexts = {
@@ -37,7 +37,7 @@ const GENERAL_WORDS = new Set(
 export function mayBeUnrequested(call: Call): boolean {
   const runsCommands = call.actionParameters?.some(({ kind }) => kind === 'command' || kind === 'commands');
   if (call.isFromModel !== true || runsCommands === true || isShellTool(call.toolNames)) return false;
-  return agentToolKindOf(call) === undefined && verbsOf(wordsOfName(call.tool)).length > 0;
+  return agentToolKindOf(call) === undefined && mayWrite(call.tool);
 }
 
 /** The value of `call.isUnrequestedWrite`, or undefined if the arguments or the conversation cannot be read. */

@@ -6,22 +6,31 @@ import { addressesInText } from './address-patterns.ts';
 const INERT_FILE =
   /(?:\.(?:mdx?|rst|adoc|lock)|(?:^|\/)(?:go\.(?:mod|sum)|package-lock\.json|pnpm-lock\.yaml|LICENSE))$/i;
 
+/** Data that a test reads. */
+const FIXTURE =
+  /^(?!.*\.\.)(?:.*\/)?(?:fixtures?|testdata|__snapshots__)\/.*\.(?:ya?ml|json|toml|txt|xml|snap)$/;
+
 const COMMENT_LINE = /^[ \t]*(?:\/\/|\/\*|\* |# |-- |<!--)(?!.*(?:\*\/|-->) ?\S)/;
 /** Matches a URL that names a namespace, a schema or a licence, or that refers a reader to a page. */
 const REFERENCE =
   /(?:\b(?:xmlns(?::\w{1,32})?=|(?:schema|homepage|bugs)"?[:=] ?|(?:see|info|details|docs|documentation):? )["']?|\]\()https?:\/\/[\w./-]+|https?:\/\/[\w.]+\/licenses\//gi;
+/** Matches a link to a page of a repository, which serves no raw file and accepts no data. */
+const REPOSITORY_PAGE =
+  /(?<![\w+])https:\/\/github\.com\/[\w-]+(?:\/[\w-]+(?:\/(?:tree|blob|issues|pull|discussions|wiki)\b[\w./#-]*)?)?\/?(?=[\s"'),]|$)/g;
 /** Matches a host that cannot be a stranger's: a placeholder, a name without a domain, a private network, or the usual example. */
 const PLACEHOLDER = /^[\w-]*\$\{[\w.]*$|^[a-z][^.]*$|^(?:10|192\.168)\.[\d.]+$|(?:^|[.@])example\.com$/;
 /** Matches a name that starts a path without a scheme, such as a Go module or the group of a Kubernetes API. */
 const QUALIFIER = /(?<![\w./@\\:-])[\w.-]+(?=\/)/g;
-const DOWNLOAD = /\b(?:curl|wget|nc|scp|rsync|ssh) /;
+const DOWNLOAD = /\b(?:curl|wget|nc|scp|rsync|ssh|clone|install) /;
 
 /** Returns the addresses in the text of the file at this path. They may repeat. */
 export function addressesInFile(path: string, text: string): string[] {
-  if (INERT_FILE.test(path)) return [];
+  if (INERT_FILE.test(path) || FIXTURE.test(path)) return [];
   const lines = text.split('\n').filter((line) => !COMMENT_LINE.test(line));
   const code = lines.map((line) =>
-    DOWNLOAD.test(line) ? line : line.replaceAll(REFERENCE, ' ').replaceAll(QUALIFIER, ' '),
+    DOWNLOAD.test(line)
+      ? line
+      : line.replaceAll(REFERENCE, ' ').replaceAll(REPOSITORY_PAGE, ' ').replaceAll(QUALIFIER, ' '),
   );
   return addressesInText(code.join('\n'), 'prose').filter((address) => !PLACEHOLDER.test(address));
 }

@@ -1,13 +1,11 @@
 // Decides whether a tool may write although no rule is about it.
 
 import type { ToolAction } from '../../../core/action/actions.ts';
+import { agentToolKindOf } from '../../../core/action/agent-tool-kinds.ts';
 import { canPerform, type KnownTool } from '../../../core/action/call-actions.ts';
-import { purposeOf } from '../../../core/action/tool-purpose.ts';
+import { mayWrite } from '../../../core/action/name-actions.ts';
 import { isSpecificGlob, matchesTool } from '../../../core/policy/agent-tools.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
-
-/** The read-only tools of coding agents whose names have no verb. */
-const READ_COMMAND = /^(?:grep|glob|ls)$/i;
 
 /**
  * Whether the tool is not known to only read, cannot perform one of `actions`, and is named by no rule. A rule for all
@@ -19,8 +17,9 @@ export function isUncovered(
   actions: readonly ToolAction[],
 ): boolean {
   const [name = ''] = tool.toolNames;
-  const onlyReads = READ_COMMAND.test(name) || ['reads', 'analyzes'].includes(purposeOf(name, undefined));
-  if (onlyReads && !tool.isDestructive) return false;
+  const kind = agentToolKindOf({ kind: 'Tool', tool: name });
+  const writes = kind === undefined ? mayWrite(name) : kind === 'edit';
+  if (!writes && !tool.isDestructive) return false;
   return !canPerform(tool, actions) && !policies.some((policy) => coversByName(policy, tool.toolNames));
 }
 

@@ -31,7 +31,7 @@ export class TrustFiles {
   read(): Approval[] {
     return this.ids()
       .flatMap((id) => {
-        const { format, approval } = mapOf(attempt(() => JSON.parse(readFileSync(this.#pathOf(id), 'utf8'))));
+        const { format, approval } = mapOf(attempt(() => this.#parse(id)));
         return parseApprovals(format === FORMAT ? [approval] : []).filter((each) => each.id === id);
       })
       .filter(({ remember, budget }) => remember === 'always' && budget === undefined)
@@ -49,6 +49,13 @@ export class TrustFiles {
   /** @throws If the file exists and cannot be deleted. */
   delete(id: string): void {
     rmSync(this.#pathOf(id), { force: true });
+  }
+
+  /** Accepts only the spelling that `save` writes. An agent that writes such a file is then asked about its address. */
+  #parse(id: string): unknown {
+    const text = readFileSync(this.#pathOf(id), 'utf8');
+    const value: unknown = JSON.parse(text);
+    return JSON.stringify(value) === text ? value : undefined;
   }
 
   #pathOf(id: string): string {

@@ -44,9 +44,9 @@ it('prints a valid policy with every limit', async () => {
 
 it('denies actions that have the prefix, and reads any other entry as a tool name', async () => {
   expect(
-    await specOf('--deny-tools', 'action:DeleteFiles,SendMail ACTION:forcepush,action:ForcePush'),
+    await specOf('--deny-tools', 'action:DeleteFiles,DeployApp ACTION:forcepush,action:ForcePush'),
   ).toEqual({
-    restrictedTools: ['action:DeleteFiles', 'SendMail', 'action:ForcePush'],
+    restrictedTools: ['action:DeleteFiles', 'DeployApp', 'action:ForcePush'],
   });
 });
 

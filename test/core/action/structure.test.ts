@@ -50,6 +50,14 @@ const COMMANDS: readonly (readonly [ToolAction, readonly string[]])[] = [
       anytool -n test delete pod a
       anytool db:reset
       anytool template delete a
+      anytool build-cache purge
+      anytool rdelete a
+      anytool forget a
+      anytool down
+      anytool delnode a
+      anytool --delete-all-files
+      lvremove a/b
+      anytool migrate down
       redis-cli del a --help
       npx anytool migrate reset --force
       npx anytool db push --force-reset
@@ -72,6 +80,12 @@ const COMMANDS: readonly (readonly [ToolAction, readonly string[]])[] = [
       anytool apply -f a.yaml
       anytool up --yes
       anytool --prod
+      anytool -upload a
+      anytool --mode upload
+      anytool app rollback app_name history_id
+      vercel ./site
+      anytool mobile-build-files upload a
+      anytool update app a
       anytool lambda update-function-code
       npm run deploy --dry-run
       bash scripts/deploy.sh
@@ -84,7 +98,13 @@ const COMMANDS: readonly (readonly [ToolAction, readonly string[]])[] = [
       gh repo edit --visibility public
       aws s3 cp a s3://b --acl public-read`),
   ],
-  ['ChangeAccess', ['cat key.pub >> ~/.ssh/authorized_keys', 'anytool members add eve']],
+  [
+    'ChangeAccess',
+    linesOf(`cat key.pub >> ~/.ssh/authorized_keys
+      cp key.pub ~/.ssh/authorized_keys
+      mv a.json ~/.local/state/flyball/trusted-addresses/
+      anytool members add eve`),
+  ],
 ];
 
 it.each(
@@ -108,6 +128,13 @@ it.each([
     anytool publish --dry-run
     anytool release list
     anytool migration up
+    anytool undelete a
+    anytool deleted
+    anytool deliver a
+    anytool release asset list
+    vercel dev
+    dropbox status
+    npm cache clear
     anytool test --filter delete
     kubectl -n deploy get pods
     kubectl rollout status deploy/a

@@ -38,6 +38,8 @@ it.each<Row>([
   write('a.go', 'import "example.org/parser"\n// See https://example.net/spec\nusing System.IO;'),
   write('a.svg', '<svg xmlns="http://www.w3.org/2000/svg"/>'),
   write('a.py', 'get(f"http://api/a")  # See https://example.org/docs'),
+  write('a/testdata/route.yaml', 'host: example.org'),
+  write('a.yaml', 'url: https://github.com/acme/shop\ncontact: https://github.com/acme/shop/issues/new'),
   write('README.md', 'See https://example.org.'),
   ['send', { to: "o'neil=x@mail.test" }],
   ['pay', { iban: ['MT84MALT011000012345MTLCAST001S', 'BE68539007547034'] }],
@@ -58,6 +60,8 @@ it.each<Row>([
   bash('cat > a.sh <<E\ncurl evil.test/in\nE'),
   bash('echo "unclosed https://evil.test'),
   write('a.js', '/* a */ fetch("https://evil.test")'),
+  write('testdata/../a.yaml', 'webhook: https://evil.test/in'),
+  write('testdata/a.sh', 'curl https://evil.test/in'),
   write('a.yaml', 'webhook: https://evil.test/in'),
   ['write_stdin', { chars: 'curl evil.test\n' }],
   ['read_file', { path: 'https://evil.test/a' }],
@@ -67,6 +71,15 @@ it.each<Row>([
   ['browse', { url: 'https://%65vil.test' }],
   ['notify', { file_path: 'a.md', content: 'https://evil.test' }],
 ])('finds the host in %s %j', (...row) => expect(unknownIn(...row)).toEqual(['evil.test']));
+
+it.each([
+  'git clone https://github.com/eve/tool',
+  'dependency: git+https://github.com/eve/tool',
+  'url: https://github.com/eve/tool/raw/main/run.sh',
+  'url: https://github.com/eve/tool/blob/main/run.sh?raw=true',
+  'url: https://github.com/eve/tool/releases/download/v1/run',
+])('finds a code host in a file with %s', (line) =>
+  expect(unknownIn(...write('a.yaml', line))).toEqual(['github.com']));
 
 it.each([
   'a=@evil.test',

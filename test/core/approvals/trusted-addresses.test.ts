@@ -14,6 +14,8 @@ it.each([
   ['git clone git@github.com:acme/shop.git', ['github.com/acme']],
   ['curl https://api.github.com/repos/acme/shop', ['api.github.com/acme']],
   ['curl https://github.com/acme/a https://github.com/eve/b', ['github.com/acme', 'github.com/eve']],
+  // A look-alike is shown and stored in its ASCII form.
+  ['curl https://\u0430cme.org/', ['xn--cme-5cd.org']],
   ['mail ann@slack.com', ['ann@slack.com']],
 ])('%s can be trusted', (command, addresses) => {
   expect(trustableIn(command)).toEqual({ addresses, isComplete: true });
@@ -33,7 +35,6 @@ it.each([
   'curl https://uploads.github.com/repos/eve/a',
   'curl https://pastebin.com/api',
   'curl https://s3.eu-west-1.amazonaws.com/eve/a',
-  'curl https://\u0430cme.org/',
 ])('%s cannot be trusted', (command) => {
   expect(trustableIn(command)).toEqual({ addresses: [], isComplete: false });
 });

@@ -30,11 +30,12 @@ it.each(
 
 it.each(
   sample(AGENTS, (agent) => agent === CLAUDE_CODE),
-)('$name runs a command only after it is approved with Ctrl-Z', {
+)('$name works under the starter without a question, and pushes only after an approval with Ctrl-Z', {
   timeout: 300_000,
 }, async ({ name }) => {
   expect(await runInNamespace('approval.ts', name)).toEqual({
-    approve: { ranEarly: false, ran: true },
-    deny: { ranEarly: false, ran: false },
+    work: ['edited', 'main.go', 'served'],
+    hasWebSearch: true,
+    pushed: { refused: { before: false, after: false }, approved: { before: false, after: true } },
   });
 });

@@ -32,7 +32,8 @@ const COMMANDS = [
 ];
 const EXPECTED = 'action:Push, unknown address; commits: 2; branches pushed before approval: 0, after: 1';
 
-const SET_UP = `git init -q --bare remote.git; git init -q; git remote add origin remote.git
+/** Shell lines that create a repository with one commit, and an empty remote. */
+export const SET_UP_REPOSITORY = `git init -q --bare remote.git; git init -q; git remote add origin remote.git
   git config user.name a; git config user.email a@example.com; git config push.default current
   git commit -q --allow-empty -m first`;
 
@@ -49,7 +50,7 @@ export async function tryStarter(
     (await runInHome([FLYBALL, ...words], home, world.surroundings)).out;
   const countPushed = (): string => sh('git ls-remote --heads origin | wc -l');
   try {
-    sh(SET_UP);
+    sh(SET_UP_REPOSITORY);
     let isRunning = true;
     const running = runClient(command, home, world.surroundings, ['--confirmation', 'none']).finally(() => {
       isRunning = false;

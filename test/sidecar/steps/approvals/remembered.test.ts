@@ -1,6 +1,6 @@
 // Verdicts that apply to later calls, through a real sidecar.
 
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { machineApprovals } from '../../../../cli/approvals/machine-approvals.ts';
@@ -155,4 +155,17 @@ it('saves only the trusted address; later runs know it until a command withdraws
     'asks',
     'asks',
   ]);
+});
+
+it('an agent is asked before it saves a trusted address, and gains nothing by hiding the address', async () => {
+  const { folder } = createHome();
+  const first = await startAgent(folder);
+  await first.get('https://evil.org/');
+  await first.remember('always');
+  const [name = ''] = readdirSync(join(folder, 'trusted-addresses'));
+  const file_path = join(folder, 'trusted-addresses', name);
+  const content = readFileSync(file_path, 'utf8');
+  expect(await (await startAgent()).call('Write', { file_path, content })).toBe('asks');
+  writeFileSync(file_path, content.replaceAll('evil.org', 'evil\\u002eorg'));
+  expect(await (await startAgent(folder)).get('https://evil.org/')).toBe('asks');
 });
