@@ -59,7 +59,7 @@ describe('an installation from rendered manifests', () => {
   it('injects sidecars with its webhook on port 443', async () => {
     const [values, manifests] = [join(folder, 'values.yaml'), join(folder, 'flyball.yaml')];
     writeFileSync(values, 'webhook: {port: 443}');
-    await flyball.follow('docs/kubernetes/install.md#gitops', {
+    await flyball.follow('docs/kubernetes/gitops.md#render-the-chart', {
       VALUES: values,
       MANIFESTS: manifests,
     });
@@ -98,7 +98,7 @@ describe('an installation from rendered manifests', () => {
     const replace = async (): Promise<void> => {
       const old = (await flyball.kubectl('get', 'pods', ...OPERATORS, '-o', 'name')).trim().split('\n');
       writeFileSync(VALUES, '{webhook: {port: 443}, resources: {requests: {cpu: 110m}}}');
-      await flyball.follow('docs/kubernetes/install.md#gitops', { VALUES, MANIFESTS });
+      await flyball.follow('docs/kubernetes/gitops.md#render-the-chart', { VALUES, MANIFESTS });
       await flyball.kubectl('wait', '--for=delete', ...old, '-n', 'flyball', '--timeout=2m');
     };
     await Promise.all([
@@ -130,7 +130,7 @@ describe('an installation from rendered manifests', () => {
       flyball.kubectl('get', 'secret/flyball-etcd', '-n', 'flyball', '-o', `jsonpath={.metadata.${path}}`);
     await expect.poll(() => etcdSecret('ownerReferences[*].kind'), PATIENT).toContain('StatefulSet');
     const etcdUid = await etcdSecret('uid');
-    await flyball.follow('docs/kubernetes/install.md#objects-that-the-control-plane-writes');
+    await flyball.follow('docs/kubernetes/gitops.md#objects-that-the-control-plane-writes');
     const uid = await roleUid();
     await expect.poll(() => ownedBy(uid), PATIENT).toEqual(before);
     await expect

@@ -80,7 +80,7 @@ describe("under OpenShift's assigned user ids", { timeout: 600_000 }, () => {
   });
 
   it('a scheduled backup runs', async () => {
-    await flyball.follow('docs/kubernetes/production.md#schedule-backups');
+    await flyball.follow('docs/kubernetes/backup.md#schedule-backups');
     const job = ['job/first-backup', '-n', 'flyball'];
     expect(await flyball.kubectl('get', ...job, '-o', 'jsonpath={.status.succeeded}')).toBe('1');
   });

@@ -35,7 +35,7 @@ export function describeRestarts(installation: () => Installation): void {
     await expect.poll(listPods, POLL_OPTIONS).toEqual(apps.map((app) => `${app} 1/1`));
 
     await flyball.kubectl('label', 'namespace', 'agents', 'flyball.dev/inject=enabled');
-    await flyball.follow('docs/kubernetes/production.md#restart-workloads', { 'pod.yaml': POD_FILE });
+    await flyball.follow('docs/kubernetes/sidecars.md#restart-workloads', { 'pod.yaml': POD_FILE });
     await expect.poll(listPods, POLL_OPTIONS).toEqual(apps.map((app) => `${app} 2/2`));
     expect(await inAgents('get', 'job', 'nightly', '-o', 'jsonpath={.status.failed}')).toBe('');
   });

@@ -153,10 +153,10 @@ describe('budget accounting under faults', { timeout: 600_000 }, () => {
   it('a restore writes off only the --spent-percent amount and preserves a stop issued after the backup', async () => {
     const stop = ['-n', 'bank', '--tool', 'send_money'];
     const { large } = await measure(`restore with \`--spent-percent ${SPENT_PERCENT}\``, async () => {
-      await flyball.follow('docs/kubernetes/production.md#save-a-backup', FILE);
+      await flyball.follow('docs/kubernetes/backup.md#save-a-backup', FILE);
       await flyball.kubectl('flyball', 'stop', ...stop, '--reason', 'incident 42');
-      await flyball.follow('docs/kubernetes/production.md#begin-with-an-empty-etcd', { MEMBERS: '1' });
-      await flyball.follow('docs/kubernetes/production.md#restore-a-backup', FILE);
+      await flyball.follow('docs/kubernetes/backup.md#begin-with-an-empty-etcd', { MEMBERS: '1' });
+      await flyball.follow('docs/kubernetes/backup.md#restore-a-backup', FILE);
     });
     expect(writtenOffOf(large)).toBeLessThanOrEqual((BUDGETS.large * SPENT_PERCENT) / 100 + MAX_ROUTINE_COST);
     expect(await flyball.kubectl('flyball', 'stops', '--history')).toMatch(/stop \(recovered .*incident 42/);

@@ -96,7 +96,7 @@ describe('leaked CAs', { timeout: 600_000 }, () => {
   }
 
   beforeAll(async () => {
-    await flyball.follow('docs/kubernetes/production.md#schedule-backups');
+    await flyball.follow('docs/kubernetes/backup.md#schedule-backups');
     await flyball.kubectl('flyball', 'stop', '--namespace', 'agents', '--agent', 'before-the-leak');
   });
 
@@ -104,7 +104,7 @@ describe('leaked CAs', { timeout: 600_000 }, () => {
     await agents.recover(120_000);
     const leaked = await readTrusted();
     const seen = await agents.during(async () => {
-      await flyball.follow('docs/kubernetes/production.md#replace-a-leaked-ca');
+      await flyball.follow('docs/kubernetes/certificates.md#replace-a-leaked-ca');
       // Only a sidecar that trusts the new CA can confirm a new revision.
       await flyball.apply('policy.yaml', (text) => text.replace('limit: 600', 'limit: 580'));
       await expect

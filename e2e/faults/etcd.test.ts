@@ -53,7 +53,7 @@ it('a member that lost its volume is replaced without data loss', { timeout: 900
   await expect.poll(verify, { timeout: 120_000 }).toContain('unbroken');
   const record = await verify();
   const cost = await spenders.during(async () => {
-    expect(await flyball.follow('docs/kubernetes/production.md#replace-one-etcd-member')).toContain(
+    expect(await flyball.follow('docs/kubernetes/backup.md#replace-one-etcd-member')).toContain(
       'was replaced',
     );
     // The new member is now needed for quorum.
@@ -67,7 +67,7 @@ describe('scheduled backups', { timeout: 600_000 }, () => {
   let newest: string;
 
   it('run on their schedule, and only the newest are kept', async () => {
-    await flyball.follow('docs/kubernetes/production.md#schedule-backups', { '@hourly': "'* * * * *'" });
+    await flyball.follow('docs/kubernetes/backup.md#schedule-backups', { '@hourly': "'* * * * *'" });
     const lastSuccess = () =>
       inFlyball('get', 'jobs', '-o', 'jsonpath={.items[?(@.status.succeeded)].metadata.name}');
     await expect.poll(lastSuccess, PATIENCE).toMatch(/flyball-backup-\d+/);
@@ -84,17 +84,17 @@ describe('scheduled backups', { timeout: 600_000 }, () => {
     const agentsBefore = await flyball.listRestarts('agents');
     const cost = await spenders.during(async () => {
       await applyPolicy('lost');
-      await flyball.follow('docs/kubernetes/production.md#begin-with-an-empty-etcd', { MEMBERS: '3' });
+      await flyball.follow('docs/kubernetes/backup.md#begin-with-an-empty-etcd', { MEMBERS: '3' });
       expect(await runBackupJob(flyball, 'empty', 'Failed')).toMatch(
         /no Flyball data found|before it was emptied/,
       );
-      await flyball.follow('docs/kubernetes/production.md#fetch-a-scheduled-backup', {
+      await flyball.follow('docs/kubernetes/backup.md#fetch-a-scheduled-backup', {
         '> flyball.backup': `> ${file}`,
       });
       const keys = readFileSync(file, 'utf8').trimEnd().split('\n').length - 1;
       expect(newest).toContain(`saved ${keys} keys`);
       expect(
-        await flyball.follow('docs/kubernetes/production.md#restore-a-backup', { 'flyball.backup': file }),
+        await flyball.follow('docs/kubernetes/backup.md#restore-a-backup', { 'flyball.backup': file }),
       ).toContain('with 1 gap');
     });
     expectBalanced(cost);

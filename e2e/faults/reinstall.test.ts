@@ -120,7 +120,7 @@ describe('the chart', () => {
     await expect(helm('safe', 'install', 'safe', CHART, '--dry-run=server')).rejects.toThrow(
       /invalid ownership metadata/,
     );
-    await flyball.follow('docs/kubernetes/install.md#reinstall', {
+    await flyball.follow('docs/kubernetes/uninstall.md#reinstall', {
       OLD_NAME: 'limits',
       OLD_SPACE: 'governance',
       NEW_NAME: 'safe',

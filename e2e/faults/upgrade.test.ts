@@ -18,7 +18,7 @@ const PREVIOUS = new URL('../fixtures/flyball-0.1.0.tgz', import.meta.url).pathn
 const WAIT = ['--wait', '--timeout', '5m'];
 const NO_VOLUME = ['--set', 'etcd.persistence.enabled=false'];
 
-const UPGRADE = 'docs/kubernetes/production.md#upgrade';
+const UPGRADE = 'docs/guides/upgrade.md#in-a-cluster';
 
 /** A total budget of 200 calls for the user ann. */
 const BUDGET = `
@@ -96,7 +96,7 @@ describe('an etcd without a volume', { timeout: 600_000 }, () => {
   afterAll(async () => {
     await helm('uninstall', 'flyball', '--wait');
     await flyball.kubectl('delete', 'clusterrolebinding', 'more-rights');
-    await flyball.follow('docs/kubernetes/install.md#remove-policies-and-volumes');
+    await flyball.follow('docs/kubernetes/uninstall.md#remove-policies-and-volumes');
   });
 
   it('is unaffected by an upgrade to an image that cannot be pulled', async () => {
@@ -115,7 +115,7 @@ describe('an etcd without a volume', { timeout: 600_000 }, () => {
   });
 
   it('is upgraded to the new image by the documented manual steps', async () => {
-    await flyball.follow('docs/kubernetes/production.md#upgrade-an-etcd-without-a-volume', { MEMBERS: '1' });
+    await flyball.follow('docs/guides/upgrade.md#upgrade-an-etcd-without-a-volume', { MEMBERS: '1' });
     const image = ['get', 'pod/flyball-etcd-0', '-n', 'flyball', '-o', 'jsonpath={.spec..image}'];
     expect(await flyball.kubectl(...image)).not.toBe('flyball.dev/etcd:3.6.8');
   });

@@ -45,8 +45,8 @@ export function describeOutsideOperator(installation: () => Installation): void 
 
   it('an operator outside the cluster injects sidecars, and they enforce its policies', async () => {
     const ADDRESS = await findAddress();
-    await flyball.follow('docs/kubernetes/platforms.md#prepare-the-cluster', { ADDRESS });
-    await flyball.follow('docs/kubernetes/platforms.md#give-the-operator-a-kubeconfig', { FOLDER: folder });
+    await flyball.follow('docs/kubernetes/outside.md#prepare-the-cluster', { ADDRESS });
+    await flyball.follow('docs/kubernetes/outside.md#give-the-operator-a-kubeconfig', { FOLDER: folder });
     const etcd = execFileSync(new URL('../../scripts/etcd', import.meta.url).pathname, {
       encoding: 'utf8',
     }).trim();
@@ -54,7 +54,7 @@ export function describeOutsideOperator(installation: () => Installation): void 
     await start('etcd.log', `${etcd} --data-dir ${join(folder, 'etcd')} --unsafe-no-fsync ${urls}`);
     const image = { 'REGISTRY/flyball:VERSION': IMAGE };
     const placeholders = { ...image, FOLDER: folder, ETCD_URL, ADDRESS };
-    await start('operator.log', scriptOf('docs/kubernetes/platforms.md#run-the-operator', placeholders));
+    await start('operator.log', scriptOf('docs/kubernetes/outside.md#run-the-operator', placeholders));
     onTestFailed(() => void process.stderr.write(logOf('operator.log')));
     await expect.poll(() => logOf('operator.log'), { timeout: 120_000 }).toContain('listening for sidecars');
 

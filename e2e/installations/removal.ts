@@ -112,7 +112,7 @@ export function describeRemoval(installation: () => Installation): void {
   }, 200_000);
 
   it('reports that nothing is enforced after a plain `helm uninstall`', async () => {
-    await flyball.follow('docs/kubernetes/install.md#remove-only-the-control-plane');
+    await flyball.follow('docs/kubernetes/uninstall.md#remove-only-the-control-plane');
     expect(await columns()).toBe('Unknown Uninstalled, Unknown Uninstalled');
     await flyball.kubectl('wait', 'pod', '--all', '-n', 'flyball', '--for=delete', '--timeout=2m');
     expect(await columns()).toBe('Unknown Uninstalled, Unknown Uninstalled');
@@ -128,7 +128,7 @@ export function describeRemoval(installation: () => Installation): void {
       '--set',
       'image.tag=missing,etcd.image.tag=missing',
     );
-    await flyball.follow('docs/kubernetes/install.md#remove-only-the-control-plane');
+    await flyball.follow('docs/kubernetes/uninstall.md#remove-only-the-control-plane');
     const failures = 'apiserver_admission_webhook_fail_open_count{name="uninstall.flyball.dev"';
     expect(await shell('kubectl get --raw /metrics | grep -F "$1"', failures)).toMatch(/} [1-9]/);
     await flyball.kubectl('wait', 'pod', '--all', '-n', 'flyball', '--for=delete', '--timeout=2m');
@@ -147,7 +147,7 @@ export function describeRemoval(installation: () => Installation): void {
   it('restarts workloads without their sidecars on uninstall, but only lists a Job and leaves the database pod running', async () => {
     const database = () => flyball.kubectl('get', 'pod/db', '-n', 'agents', '-o', 'jsonpath={.metadata.uid}');
     const before = await database();
-    expect(await flyball.follow('docs/kubernetes/install.md#uninstall')).toContain(
+    expect(await flyball.follow('docs/kubernetes/uninstall.md#uninstall')).toContain(
       'job/report in agents (1 pod): a restart',
     );
     expect(await governedApps()).toEqual(['report']);
@@ -159,7 +159,7 @@ export function describeRemoval(installation: () => Installation): void {
 
   it('treats a second uninstall as a no-op, with or without policies', async () => {
     expect(await flyball.kubectl('flyball', 'uninstall')).toContain('Nothing left to do');
-    await flyball.follow('docs/kubernetes/install.md#remove-policies-and-volumes');
+    await flyball.follow('docs/kubernetes/uninstall.md#remove-policies-and-volumes');
     expect(await flyball.kubectl('flyball', 'uninstall')).toContain('Nothing left to do');
   }, 200_000);
 }

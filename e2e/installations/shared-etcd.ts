@@ -22,8 +22,8 @@ export function describeSharedEtcd(installation: () => Installation): void {
 
   afterAll(async () => {
     await flyball.kubectl('delete', 'namespace', 'agents');
-    await flyball.follow('docs/kubernetes/install.md#remove-only-the-control-plane');
-    await flyball.follow('docs/kubernetes/install.md#remove-policies-and-volumes');
+    await flyball.follow('docs/kubernetes/uninstall.md#remove-only-the-control-plane');
+    await flyball.follow('docs/kubernetes/uninstall.md#remove-policies-and-volumes');
     await flyball.kubectl('delete', 'namespace', 'shared');
   });
 

@@ -78,7 +78,7 @@ it('the release is published', async () => {
 it('the release installs with three commands and pulls both images from the registry', {
   timeout: 360_000,
 }, async () => {
-  const script = scriptOf('docs/kubernetes/install.md#from-a-release', { REGISTRY, VERSION, AUTH_FILE });
+  const script = scriptOf('docs/kubernetes/releases.md#from-a-release', { REGISTRY, VERSION, AUTH_FILE });
   expect(script.match(/^\w/gm)).toHaveLength(3);
   await shell(script);
   expect(new Set((await ofPods('flyball', '.spec.containers[*].image')).split(' '))).toEqual(
@@ -111,7 +111,7 @@ it("pulling the sidecar image requires a pull secret in the pod's namespace", {
     })
     .toMatch(/ErrImagePull|ImagePullBackOff/);
 
-  await shell(scriptOf('docs/kubernetes/install.md#pull-secrets-for-agents', { AUTH_FILE }));
+  await shell(scriptOf('docs/kubernetes/releases.md#pull-secrets-for-agents', { AUTH_FILE }));
 
   await flyball.kubectl('delete', 'pods', '--all', '-n', 'agents', '--wait=false');
   await flyball.kubectl('rollout', 'status', 'deployment/code-review', '-n', 'agents', '--timeout=3m');

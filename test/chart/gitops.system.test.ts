@@ -117,7 +117,7 @@ describe('upgrades against an API server', () => {
   function sync(values: string): void {
     folder.write('values.yaml', values);
     const files = { VALUES: folder.pathOf('values.yaml'), MANIFESTS: folder.pathOf('all.yaml') };
-    shell(scriptOf('docs/kubernetes/install.md#gitops', files).replace(/^kubectl rollout.*$/m, ''));
+    shell(scriptOf('docs/kubernetes/gitops.md#render-the-chart', files).replace(/^kubectl rollout.*$/m, ''));
   }
 
   /** Edits the webhook selectors as AKS does, using its field manager name. */

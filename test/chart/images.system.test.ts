@@ -166,7 +166,7 @@ it("a published chart pulls its release's images, and the documented commands mi
   const published = imagesOf(parse(chart));
   expect(published).toEqual([`${SOURCE}/flyball:${VERSION}`, `${SOURCE}/etcd:${ETCD_VERSION}`]);
 
-  await shell(scriptOf('docs/kubernetes/install.md#mirror-the-images', { SOURCE, REGISTRY, VERSION }));
+  await shell(scriptOf('docs/kubernetes/releases.md#mirror-the-images', { SOURCE, REGISTRY, VERSION }));
 
   const mirrored = imagesOf(
     render(`image.repository=${REGISTRY}/flyball,etcd.image.repository=${REGISTRY}/etcd`),
@@ -241,7 +241,7 @@ it("the documented verification accepts the workflow's signature and rejects ano
   await shell(`RUNNER_TEMP=$HOME; ${publish} >"$HOME/digests"; cd ${out}\n${sign}`);
   const verify = (REPOSITORY: string): Promise<string> => {
     const placeholders = { REPOSITORY, REGISTRY: address, VERSION, ETCD_TAG: ETCD_VERSION };
-    return shell(`cd ${out}\n${scriptOf('docs/kubernetes/production.md#verify-a-release', placeholders)}`);
+    return shell(`cd ${out}\n${scriptOf('docs/kubernetes/releases.md#verify-a-release', placeholders)}`);
   };
   const printed = await verify('example/flyball');
   for (const digest of (await shell('cat "$HOME/digests"')).match(/sha256:\w+/g) ?? ['a digest'])

@@ -35,7 +35,7 @@ it('the manual lists the lifetimes of the certificates that an operator creates'
   });
   const etcd = new EtcdCertificates({ client, namespace: 'a', name: 'etcd' });
   await etcd.renew(NOW_MS);
-  const page = readFileSync(new URL('../../docs/kubernetes/production.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../docs/kubernetes/certificates.md', import.meta.url), 'utf8');
   const rows = [...page.matchAll(/^\| `([a-z-]+)` \|.*\| (\d+) days \|/gm)];
   expect(
     await scrapeDays({ ...own.sources, ...toEtcdSources({ urls: [], readTls: () => etcd.files }, etcd) }),

@@ -153,10 +153,10 @@ const stating = (calls: number) => ({ '--spent-percent 5': `--spent-percent ${(1
 
 it('resumes from a backup in an empty etcd, within the budget', { timeout: 600_000 }, async () => {
   const world = await loseSince(40, (running) =>
-    running.follow('docs/kubernetes/production.md#back-up-your-own-etcd'),
+    running.follow('docs/kubernetes/backup.md#back-up-your-own-etcd'),
   );
   await world.etcd.restart({ wiped: true });
-  await world.follow('docs/kubernetes/production.md#restore-into-your-own-etcd', stating(60));
+  await world.follow('docs/kubernetes/backup.md#restore-into-your-own-etcd', stating(60));
   await expectToGoOn(world);
 });
 
@@ -167,7 +167,7 @@ it('resumes from a snapshot of etcd, within the budget', { timeout: 600_000 }, a
     etcd.snapshot();
   });
   await world.etcd.restart({ restored: true });
-  await world.follow('docs/kubernetes/production.md#restore-an-etcd-snapshot', {
+  await world.follow('docs/kubernetes/backup.md#restore-an-etcd-snapshot', {
     SNAPSHOT_TIME: taken,
     ...stating(100),
   });
