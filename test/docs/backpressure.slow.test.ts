@@ -1,7 +1,7 @@
-// The policies of docs/guides/backpressure.md, in virtual time.
+// The policies of docs/guides/backpressure.md and docs/guides/priorities.md, in virtual time.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { readSection } from '../../e2e/manual.ts';
+import { readSection, type Section } from '../../e2e/manual.ts';
 import { startControlled, startScripted } from '../sidecar/control/controlled.ts';
 import { type Governed, startGoverned } from '../sidecar/governed.ts';
 import { idle, useVirtualTime } from '../time/virtual-time.ts';
@@ -10,8 +10,7 @@ useVirtualTime();
 
 const DATABASE = { upstreams: { db: '/tools' }, provider: { behaviour: { thinkMs: 100 } } };
 
-const readPolicies = (anchor: string): string =>
-  readSection(`docs/guides/backpressure.md#${anchor}`, 'yaml').join('');
+const readPolicies = (section: Section): string => readSection(section, 'yaml').join('');
 
 /** Sends `count` queries at once, and returns their distinct statuses. */
 async function flood({ url }: Governed, count: number): Promise<Set<number>> {
@@ -24,7 +23,7 @@ async function flood({ url }: Governed, count: number): Promise<Set<number>> {
 }
 
 it('the bucket allows 1,000 calls and denies the next ten', async () => {
-  const policies = readPolicies('a-thousand-agents-call-at-once');
+  const policies = readPolicies('docs/guides/backpressure.md#absorb-a-burst');
   const sidecar = await startGoverned({ ...DATABASE, policies });
   onTestFinished(() => sidecar.close());
   // Batches stay below the listen backlog, whose overflow would delay connections in real time.
@@ -33,7 +32,9 @@ it('the bucket allows 1,000 calls and denies the next ten', async () => {
 });
 
 it('the Critical agent is served while Background queries are denied', async () => {
-  const control = await startScripted(readPolicies('background-agents-flood-a-database'));
+  const control = await startScripted(
+    readPolicies('docs/guides/priorities.md#give-important-agents-priority'),
+  );
   const start = (app: string, thinkMs: number) =>
     startControlled([control.address], {
       ...DATABASE,

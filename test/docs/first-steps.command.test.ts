@@ -51,7 +51,7 @@ it.each(['openclaw', 'litellm'])('an imported %s configuration passes flyball ch
   });
   const { stdout } = await run(
     folder,
-    scriptOf('docs/guides/simulate-and-import.md#import-from-litellm-or-openclaw'),
+    scriptOf('docs/guides/import.md#import-limits-from-litellm-or-openclaw'),
   );
   // A gateway's model aliases are unknown until a call has used them.
   expect(stdout).toMatch(

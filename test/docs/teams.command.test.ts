@@ -1,4 +1,4 @@
-// The policy and the commands for one machine in docs/guides/teams-and-clusters.md.
+// The policy and the commands for one machine in docs/guides/team-budgets.md.
 
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -10,10 +10,9 @@ import { createProvider } from '../../examples/provider/provider.ts';
 import { FLYBALL } from '../cli/flyball.ts';
 import { folderOf } from '../temporary-folder.ts';
 
-const PAGE = readFileSync(new URL('../../docs/guides/teams-and-clusters.md', import.meta.url), 'utf8');
+const PAGE = readFileSync(new URL('../../docs/guides/team-budgets.md', import.meta.url), 'utf8');
 
-/** Extend the override so that it does not expire during this test. */
-const POLICY = /```yaml\n(.*?)```/s.exec(PAGE)?.[1]?.replace('2027-', '2127-') ?? '';
+const POLICY = /```yaml\n(.*?)```/s.exec(PAGE)?.[1] ?? '';
 
 it('each team has a separate limit and spend total, and can be topped up and stopped', async () => {
   const provider = await createProvider();
@@ -21,7 +20,7 @@ it('each team has a separate limit and spend total, and can be topped up and sto
   const { path } = folderOf({ 'company.yaml': POLICY });
   const script = [
     scriptOf('docs/start/quick-start.md#write-an-agent'),
-    scriptOf('docs/guides/teams-and-clusters.md#try-it-on-one-machine'),
+    scriptOf('docs/guides/team-budgets.md#try-it-on-one-machine'),
   ].join('');
   const env = {
     PATH: `${dirname(FLYBALL)}${delimiter}${process.env.PATH}`,
