@@ -88,6 +88,10 @@ const BARRIER =
 const NO_CAUSE =
   /error|command|process|failed|exit(?:ed)?|with|return|code|status|std(?:out|err)|output|\d/gi;
 
+/**
+ * Times and request ids are recognized only within this many characters of either end of a successful result. So a
+ * timestamp that changes in the middle of a long log makes the result count as new.
+ */
 const END_LENGTH = 400;
 /**
  * Text up to this length may repeat across unrelated calls or results. Examples are "ok" and the arguments of a poll.
