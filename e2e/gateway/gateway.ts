@@ -28,7 +28,7 @@ const PREPARE = `
 `;
 
 /** The guide's commands. The token is issued later, once there is a policy for it to print. */
-const [INSTALL = '', ISSUE = ''] = scriptOf('docs/guides/team-server.md#in-a-cluster', {
+const [INSTALL = '', ISSUE = ''] = scriptOf('docs/guides/gateway-kubernetes.md#add-the-gateway', {
   agents: 'functions',
   'helm/flyball': `'${CHART}' '--set-json=gateways=${JSON.stringify({ functions: VALUES })}'`,
   '> invoices.token': '2>&1',

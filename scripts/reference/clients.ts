@@ -86,7 +86,7 @@ export const CLIENT_SECTIONS: Sections = {
   ),
 };
 
-/** The table of docs/reference/capture.md. */
+/** The table of test/real-agents/pods/README.md. */
 export const CAPTURE_SECTIONS: Sections = { 'seen-in-pods': renderSeen(POD_SITUATIONS, 'real-agents/pods') };
 
 function renderClients(): string {

@@ -14,7 +14,7 @@ import { SDK_SECTIONS } from './sdks.ts';
 import { TOOL_TYPE_SECTIONS } from './tool-types.ts';
 
 export const PAGES: Readonly<Record<string, Sections>> = {
-  'capture.md': CAPTURE_SECTIONS,
+  '../../test/real-agents/pods/README.md': CAPTURE_SECTIONS,
   'command-line.md': COMMAND_LINE_SECTIONS,
   'errors.md': { ...ERROR_SECTIONS, ...CLIENT_SECTIONS, ...SDK_SECTIONS },
   'metrics.md': METRIC_SECTIONS,

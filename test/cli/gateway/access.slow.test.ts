@@ -351,7 +351,7 @@ describe('a gateway with an identity provider behind a private CA', () => {
 });
 
 it("the guide's settings for Google admit a verified user of the domain, under either spelling of the issuer", async () => {
-  const guide = readFileSync(new URL('../../../docs/guides/team-server.md', import.meta.url), 'utf8');
+  const guide = readFileSync(new URL('../../../docs/guides/gateway-sign-in.md', import.meta.url), 'utf8');
   const variables = new Map(
     [...guide.matchAll(/^(FLYBALL_USER_\w+)=(.*)$/gm)].map(([, name, value]) => [name, value]),
   );

@@ -1,4 +1,4 @@
-// Runs docs/guides/team-server.md and the files of deploy/, as root in namespaces that have their own /etc and only
+// Runs docs/guides/gateway-linux.md and the files of deploy/, as root in namespaces that have their own /etc and only
 // loopback.
 
 import { execFile } from 'node:child_process';
@@ -52,9 +52,9 @@ until curl -so /dev/null $OPENAI_BASE_URL/models; do sleep 0.05; done
 const UNDER_LOAD = `flyball run -- sh -c 'for each in 1 2 3; do python agent.py on & all="$all $!"; done
   for each in $all; do wait $each || exit 1; done' & load=$!
 for round in 1 2 3; do more_calls; until [ -s /var/log/flyball/decisions.jsonl ]; do more_calls; done
-${scriptOf('docs/guides/team-server.md#rotate-the-log')} done
+${scriptOf('docs/guides/gateway-linux.md#rotate-the-log')} done
 more_calls
-${scriptOf('docs/guides/team-server.md#restart')}
+${scriptOf('docs/guides/gateway-linux.md#restart')}
 more_calls; touch enough; wait $load
 `;
 
@@ -88,24 +88,24 @@ it('a server set up by following the guide loses no calls or log lines, as a ser
   onTestFinished(folder.remove);
   const script = [
     MACHINE,
-    scriptOf('docs/guides/team-server.md#install', {
+    scriptOf('docs/guides/gateway-linux.md#install', {
       '$(npm pack --loglevel=error --allow-git=all git+REPOSITORY)': 'flyball.tgz',
       'flyball --version': `${NODE}; flyball --version`,
     }),
-    scriptOf('docs/guides/team-server.md#set-up-the-service'),
+    scriptOf('docs/guides/gateway-linux.md#set-up-the-service'),
     MOCK_PROVIDER,
-    scriptOf('docs/guides/team-server.md#make-the-certificate'),
-    scriptOf('docs/guides/team-server.md#give-tokens'),
-    scriptOf('docs/guides/team-server.md#start'),
+    scriptOf('docs/guides/gateway-linux.md#make-the-certificate'),
+    scriptOf('docs/guides/gateway-linux.md#give-tokens'),
+    scriptOf('docs/guides/gateway-linux.md#start'),
     'stat -c "runs as %U" /proc/$(cat /run/flyball.pid)\n',
-    scriptOf('docs/guides/team-server.md#join'),
-    scriptOf('docs/guides/team-server.md#see-your-limits'),
+    scriptOf('docs/guides/gateway-agents.md#join'),
+    scriptOf('docs/guides/gateway-agents.md#see-your-limits'),
     UNDER_LOAD,
-    scriptOf('docs/guides/team-server.md#watch-and-stop'),
-    scriptOf('docs/guides/team-server.md#revoke-with-a-file'),
+    scriptOf('docs/guides/gateway-linux.md#watch-and-stop'),
+    scriptOf('docs/guides/gateway-linux.md#revoke-with-a-file'),
     // The first run that fails may be one that the revocation aborted.
     'while flyball run -- true; do :; done; ! flyball run -- true; systemctl stop flyball; : > /etc/flyball/revoked\n',
-    scriptOf('docs/guides/team-server.md#in-a-container'),
+    scriptOf('docs/guides/gateway-linux.md#in-a-container'),
     containerScript(),
     'ls /var/log/flyball; zcat -f /var/log/flyball/* > lines',
   ].join('');

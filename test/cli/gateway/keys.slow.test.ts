@@ -24,7 +24,7 @@ import { createSigner } from '../../sidecar/front-ends/gateway/callers.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
 import { testClock } from '../../time/test-clock.ts';
-import { FLYBALL, flyball, startServe } from '../flyball.ts';
+import { FLYBALL, flyball, startFlyball, startServe } from '../flyball.ts';
 import { createKubectl } from '../kubectl.ts';
 import { CHAT, chat } from './gateway.ts';
 
@@ -369,17 +369,45 @@ it("the guide's commands cap, top up, list and revoke a key", async () => {
     return finished.out;
   };
   const readToken = () => readFileSync(gateway.folder.pathOf('carol.token'), 'utf8').trim();
-  const [issue = '', topUp = ''] = scriptOf('docs/guides/team-server.md#cap-a-user').split('\n');
+  const [issue = '', topUp = ''] = scriptOf('docs/guides/api-key-with-a-cap.md#cap-a-user').split('\n');
   await run(issue);
   const first = readToken();
   expect(await gateway.statusOf(first)).toBe(200);
   await run(topUp);
-  await run(scriptOf('docs/guides/team-server.md#put-keys-into-teams-or-tiers'));
+  await run(scriptOf('docs/guides/api-key-with-a-cap.md#put-keys-into-teams-or-tiers'));
   const places = { '0b9d6c1e-7f0a-4c55-9a3e-2f6d8e41c7b2': String(decodeJwt(first).jti) };
-  expect(await run(scriptOf('docs/guides/team-server.md#list-and-revoke-tokens', places))).toContain(
+  expect(await run(scriptOf('docs/guides/api-key-with-a-cap.md#list-and-revoke-tokens', places))).toContain(
     'tier=standard',
   );
   for (const token of [first, readToken()]) await gateway.untilRejected(token);
+});
+
+it("the guide's gateway for one machine enforces a cap", async () => {
+  const folder = createFolder({ 'openai.key': PROVIDER_KEY });
+  onTestFinished(folder.remove);
+  const env = {
+    PATH: `${dirname(FLYBALL)}:${process.env.PATH}`,
+    XDG_STATE_HOME: folder.pathOf('home'),
+    XDG_RUNTIME_DIR: folder.path,
+    FLYBALL_CONFIRMATION: 'none',
+    OPENAI_BASE_URL: providerUrl,
+  };
+  const options = { file: 'sh', env, cwd: folder.path };
+  const start = scriptOf('docs/guides/api-key-with-a-cap.md#start-a-gateway', {
+    'flyball serve': 'exec flyball serve --port 0 --health-port 0 --page-port off',
+    ':15443': ':0',
+  });
+  const server = startFlyball(['-ec', start], options);
+  onTestFinished(() => server.stop());
+  const url = /can connect at (\S+)/.exec(await server.said('TOKEN COMMAND'))?.[1] ?? '';
+  const cap = scriptOf('docs/guides/api-key-with-a-cap.md#cap-a-user', { '--budget 20': '--budget 0.25' });
+  const [issue = '', topUp = ''] = cap.split('\n');
+  expect(await flyball(['-ec', issue], options)).toMatchObject({ code: 0 });
+  const headers = { authorization: `Bearer ${readFileSync(folder.pathOf('carol.token'), 'utf8').trim()}` };
+  expect(await readStatus(chat(url, headers))).toBe(200);
+  expect(await readStatus(chat(url, headers))).toBe(429);
+  expect(await flyball(['-ec', topUp], options)).toMatchObject({ code: 0 });
+  expect(await readStatus(chat(url, headers))).toBe(200);
 });
 
 it('kubectl flyball lists and revokes the tokens of a namespace', async () => {

@@ -42,7 +42,7 @@ it("the guide's command revokes a user at every replica", async () => {
     (await sendToAll('alice', '/v1/usage', headers)).map(({ status }) => status).join();
   expect(await statuses()).toBe('200,200');
   const places = { 'http://127.0.0.1:15592': control, flyball: FLYBALL };
-  const script = scriptOf('docs/guides/team-server.md#revoke-at-all-replicas', places);
+  const script = scriptOf('docs/guides/gateway-replicas.md#revoke-at-all-replicas', places);
   const { code, err } = await flyball(['-ec', script], { file: 'sh' });
   expect(code, err).toBe(0);
   await expect.poll(() => statuses().catch(String)).toBe('401,401');

@@ -77,7 +77,8 @@ describe.each(sample(NPM_MAJORS, (major) => major === NPM_MAJORS.at(-1)))('with 
       await release(name);
       expect(await shell(install)).toEqual(printing(name));
     }
-    const [uninstall] = /^npm uninstall .*/m.exec(scriptOf('docs/guides/recipes.md#uninstall')) ?? [];
+    const [uninstall] =
+      /^npm uninstall .*/m.exec(scriptOf('docs/guides/uninstall.md#remove-the-files')) ?? [];
     const { stdout } = await shell(`test -f .local/lib/node_modules/flyball/deploy/user/flyball.service
       ${uninstall} >/dev/null; find .local ! -type d`);
     expect(stdout).toBe('');
@@ -100,7 +101,7 @@ describe.each(sample(NPM_MAJORS, (major) => major === NPM_MAJORS.at(-1)))('with 
   it('the gateway guide replaces version 0.4 and upgrades without warnings', async () => {
     const { shell, release, url } = setUp();
     const places = { REPOSITORY: url, '/opt/flyball': '~/server', '/usr/local/bin': '~/bin' };
-    const install = `PATH=~/bin:$PATH\n${scriptOf('docs/guides/team-server.md#install', places)}`;
+    const install = `PATH=~/bin:$PATH\n${scriptOf('docs/guides/gateway-linux.md#install', places)}`;
     await release('old', MANIFEST_0_4);
     await shell(`mkdir bin; npm install --allow-git=all --prefix ~/server git+${url}`);
     for (const name of ['first', 'second']) {

@@ -4,18 +4,18 @@ import { expect, it } from 'vitest';
 import { readSection, scriptOf } from '../../../e2e/manual.ts';
 import { LOG_IN, MOCK_URL, runOnLaptop } from './laptop.ts';
 
-const ALWAYS_ON = scriptOf('docs/guides/recipes.md#always-on', { '--daily-usd 5': '--daily-usd 0.04' });
-const BASE_URLS = scriptOf('docs/guides/recipes.md#base-urls-for-an-editor', {
+const ALWAYS_ON = scriptOf('docs/guides/always-on.md#turn-it-on', { '--daily-usd 5': '--daily-usd 0.04' });
+const BASE_URLS = scriptOf('docs/guides/user-service.md#base-urls-for-an-editor', {
   'add-base-urls': 'add-base-urls >&2',
 });
-const ON_LINUX = scriptOf('docs/guides/recipes.md#on-linux') + BASE_URLS;
+const ON_LINUX = scriptOf('docs/guides/user-service.md#on-linux') + BASE_URLS;
 
 /**
  * The mock is the user's gateway. The confirmation code is stored outside the home folder, as a user would store it.
  */
 const CONFIGURE = `start_mock; wait_for ${MOCK_URL}
 (export OPENAI_BASE_URL=${MOCK_URL}
-${ALWAYS_ON}${scriptOf('docs/guides/recipes.md#a-user-service')}) | sed -n 's/^Your confirmation code: //p' > /run/code
+${ALWAYS_ON}${scriptOf('docs/guides/user-service.md#write-the-settings')}) | sed -n 's/^Your confirmation code: //p' > /run/code
 `;
 
 const READY = 'wait_for http://127.0.0.1:15584';
@@ -63,7 +63,7 @@ it.each([
       `${INSTALL_AGENT}; install_agent ~/.local/bin claude; install_agent later codex`,
       `${shell} -e recipe > /dev/null; ${shell} -i < typed`,
       CALLS_BY_AGENT,
-      `(${scriptOf('docs/guides/recipes.md#uninstall')}) > /dev/null; ${shell} -ic 'claude uninstalled'`,
+      `(${scriptOf('docs/guides/uninstall.md#remove-the-files')}) > /dev/null; ${shell} -ic 'claude uninstalled'`,
     ],
     { files: { recipe: ALWAYS_ON, typed: `${typed.join('\n')}\n` } },
   );
@@ -74,7 +74,7 @@ it.each([
 });
 
 it('the recipe works in fish, and so does uninstalling', async () => {
-  const recipe = readSection('docs/guides/recipes.md#always-on', 'fish')
+  const recipe = readSection('docs/guides/always-on.md#turn-it-on', 'fish')
     .join('')
     .replace('usd 5', 'usd 0.04');
   const { stdout } = await runOnLaptop(
@@ -83,7 +83,12 @@ it('the recipe works in fish, and so does uninstalling', async () => {
       `${INSTALL_AGENT}; install_agent ~/.local/bin claude`,
       `fish recipe | tail -n 1; fish -c 'claude later'; fish uninstall >&2; find ~ -iname '*flyball*'`,
     ],
-    { files: { recipe: `${recipe}claude first`, uninstall: scriptOf('docs/guides/recipes.md#uninstall') } },
+    {
+      files: {
+        recipe: `${recipe}claude first`,
+        uninstall: scriptOf('docs/guides/uninstall.md#remove-the-files'),
+      },
+    },
   );
   expect(stdout).toBe('first 200\nlater 429\n');
 });
@@ -92,7 +97,7 @@ it('a shell that was set up for 0.4 keeps its base URLs, and its agents share th
   const { stdout } = await runOnLaptop([
     LOG_IN,
     CONFIGURE.replace('0.04', '0.08'),
-    scriptOf('docs/guides/recipes.md#on-linux'),
+    scriptOf('docs/guides/user-service.md#on-linux'),
     `${INSTALL_AGENT}; install_agent ~/.local/bin claude`,
     'set -a; . ~/.local/lib/node_modules/flyball/deploy/user/flyball.conf; set +a',
     'env | grep _flyball || python agent.py script; claude first second',
@@ -118,13 +123,13 @@ it('a user service governs terminals and an editor, accepts only the saved confi
       `for guess in '' - "$(sed -n 's/^FLYBALL_CONFIRMATION=sha256://p' ~/.config/flyball/service.env)"; do
         echo "$guess" | flyball budget add daily-budget 2 || echo 'no top-up'; done`,
       'grep -rlF "$(cat /run/code)" ~/.config ~/.local/state /run/journal || echo "the code is in no file"',
-      `(${scriptOf('docs/guides/recipes.md#use-the-service', { 'budget 2': 'budget 2 < /run/code' })})`,
+      `(${scriptOf('docs/guides/user-service.md#use-the-service', { 'budget 2': 'budget 2 < /run/code' })})`,
       'in_terminal flyball run --join http://127.0.0.1:15580 -- python agent.py joined',
       'in_terminal flyball run --budget 0.04 -- python agent.py nested nested',
       APPROVE_A_PAYMENT,
       'systemctl --user restart flyball',
       'flyball usage --since today --by model --json | tr -d " \\n"; echo',
-      scriptOf('docs/guides/recipes.md#uninstall'),
+      scriptOf('docs/guides/uninstall.md#remove-the-files'),
       'curl -s http://127.0.0.1:15580 || echo "nothing listens"',
       'log_out; log_in; in_terminal env | grep _BASE_URL || systemctl --user show-environment | grep _BASE_URL || echo "no variables"',
       'echo "left: $(find ~ /tmp -iname "*flyball*"; cat ~/.bashrc ~/.profile)."',
@@ -187,7 +192,7 @@ it("the launchd agent's command starts the same service", async () => {
   const { stdout } = await runOnLaptop([
     CONFIGURE,
     LAUNCHCTL,
-    scriptOf('docs/guides/recipes.md#on-macos'),
+    scriptOf('docs/guides/user-service.md#on-macos'),
     `SHELL=/bin/zsh; ${BASE_URLS}`,
     `zsh -c '. ~/.zshrc; python agent.py first second'`,
     'flyball budget add daily-budget 2 < /run/code',

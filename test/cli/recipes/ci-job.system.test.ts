@@ -5,7 +5,7 @@ import { parse } from 'yaml';
 import { readCommands, scriptOf } from '../../../e2e/manual.ts';
 import { CHECKOUT, MOCK_URL, runOnLaptop } from './laptop.ts';
 
-const [WORKFLOW = ''] = readCommands('docs/guides/recipes.md', 'yaml').get('a-ci-job') ?? [];
+const [WORKFLOW = ''] = readCommands('docs/guides/ci.md', 'yaml').get('a-ci-job') ?? [];
 const [, install, agent] = parse(WORKFLOW).jobs.agent.steps;
 
 it('the CI job, the quick start and the README use the same install command', () => {

@@ -41,7 +41,10 @@ it("an agent's container is governed, and its budget persists after the containe
       BUILD_IMAGES,
       'cd project; export OPENAI_API_KEY=my-key',
       `export FLYBALL_CONFIRMATION=sha256:$(printf %s my-code | openssl sha256 -r | cut -c1-64)`,
-      scriptOf('docs/guides/recipes.md#docker-compose', { YOUR_IMAGE: 'my-agent', 'usd 5': 'usd 0.04' }),
+      scriptOf('docs/guides/docker-compose.md#start-the-agent', {
+        YOUR_IMAGE: 'my-agent',
+        'usd 5': 'usd 0.04',
+      }),
       'docker compose down; docker compose run --rm agent',
       'echo my-code | docker compose exec -T flyball flyball budget add daily-budget 1',
       'docker compose run --rm agent; docker compose down',

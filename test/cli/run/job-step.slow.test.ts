@@ -12,7 +12,7 @@ import { ASK, provider, useProvider } from './run-script.ts';
 
 useProvider();
 
-const [WORKFLOW = ''] = readCommands('docs/guides/recipes.md', 'yaml').get('a-ci-job') ?? [];
+const [WORKFLOW = ''] = readCommands('docs/guides/ci.md', 'yaml').get('a-ci-job') ?? [];
 const RECIPE: string = parse(WORKFLOW).jobs.agent.steps.at(-1).run;
 const RUN = 'flyball run --budget 2 --summary github --';
 

@@ -183,7 +183,7 @@ describe.each([
 });
 
 it.each([
-  'docs/guides/tools-and-approvals.md',
+  'docs/guides/deny-tools.md',
   'examples/policies/mail.yaml',
 ])('the policy in %s denies an external address that is hidden before an allowed address', (file) => {
   const text = readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8');

@@ -1,4 +1,4 @@
-// Follows docs/guides/agents-and-providers.md#openclaw: runs each of its commands, and looks for the text that the page
+// Follows docs/guides/openclaw.md#try-a-policy: runs each of its commands, and looks for the text that the page
 // shows after it.
 
 import { readFileSync } from 'node:fs';
@@ -17,9 +17,9 @@ const read = (path: string): string => readFileSync(new URL(path, import.meta.ur
  * commands.
  */
 function readSection(): string {
-  const sections = read('../../../docs/guides/agents-and-providers.md').split(/^## /m);
-  const section = sections.find((text) => text.startsWith('OpenClaw\n'));
-  if (section === undefined) throw new Error('the guide has no section "OpenClaw"');
+  const sections = read('../../../docs/guides/openclaw.md').split(/^## /m);
+  const section = sections.find((text) => text.startsWith('Try a policy\n'));
+  if (section === undefined) throw new Error('the guide has no section "Try a policy"');
   return section;
 }
 

@@ -24,7 +24,7 @@ export type BalancedGateway = Awaited<ReturnType<typeof startBalancedGateway>>;
 export async function startGuideReplicas(host: string, options: ProviderOptions = {}) {
   const etc = createFolder({ 'provider.key': PROVIDER_KEY });
   const places = { '/etc/flyball': etc.path, [HOST]: host, 'chgrp flyball': 'ls' };
-  const script = scriptOf('docs/guides/team-server.md#make-the-certificate', places);
+  const script = scriptOf('docs/guides/gateway-linux.md#make-the-certificate', places);
   execFileSync('sh', ['-ec', script], { cwd: etc.path, stdio: 'pipe' });
   const words = ['--tls-cert', etc.pathOf('tls.crt'), '--tls-key', etc.pathOf('tls.key'), '--grace', '130s'];
   const keys = ['openai', 'anthropic'].map((name) => `${name}=${etc.pathOf('provider.key')}`).join();
