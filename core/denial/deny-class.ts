@@ -16,7 +16,7 @@ type RetryAfterRule =
   | { readonly kind: 'wait'; readonly minMs: number; readonly maxMs: number; readonly inMs: boolean };
 
 export type DenyClassRule = {
-  /** The HTTP status for the OpenAI API format and for plain HTTP. */
+  /** The HTTP status for the OpenAI API format and for plain HTTP. It is never 409, because SDKs retry that status. */
   readonly httpStatus: number;
   /** Name of the gRPC status code. */
   readonly grpcCode:

@@ -1,5 +1,5 @@
 // The allowed differences between running a program directly and under `flyball run`. The differential test of `make
-// clients` fails on any other difference, and docs/reference/errors.md lists these.
+// clients` fails on any other difference, and test/real-agents/README.md lists these.
 
 /** An allowed difference. `pattern` matches its description: see test/real-agents/differential/differences.ts. */
 export type AllowedDifference = { readonly name: string; readonly pattern: RegExp; readonly reason: string };
@@ -32,14 +32,14 @@ export const ALLOWED_DIFFERENCES: readonly AllowedDifference[] = [
     pattern:
       /: -- claude: Catch-all for any task|^file \.claude\/projects\/\S+(?:Types\[\]: -claude$|\.(?:input_tokens|inputTokens|costUSD|totalCostUSD):)/,
     reason:
-      "With its [background sessions](capture.md#background-servers) off, Claude Code's prompt omits their default subagent.",
+      "With its [background sessions](../../docs/explanation/capture.md#background-servers) off, Claude Code's prompt omits their default subagent.",
   },
   {
     name: 'no hub',
     pattern:
       /^file \.cline\/data\/logs\/cline\.log\.(?:(?:level|time|pid|hostname|name|component): -|msg: -Falling back to local|reason: -compatible_hub)|^file: -\.cline\/data\/(?:locks\/hub\/|logs\/hub-daemon)|^file \.cline\/data\/locks\/hub\/\S+: -/,
     reason:
-      'With its [hub](capture.md#background-servers) off, Cline neither starts one nor logs that it found none.',
+      'With its [hub](../../docs/explanation/capture.md#background-servers) off, Cline neither starts one nor logs that it found none.',
   },
   {
     name: 'logged proxy',

@@ -1,4 +1,4 @@
-// The tables of docs/reference/errors.md about clients: what differs from the default, and what real packages did.
+// The tables about clients: what differs from the default, and what real packages did.
 
 import { readFileSync } from 'node:fs';
 import { CLIENTS, type Client } from '../../lib/agent-env/clients.ts';
@@ -73,8 +73,11 @@ export type SeenClient = {
   readonly cells: Readonly<Record<string, string | undefined>>;
 };
 
-export const CLIENT_SECTIONS: Sections = {
-  clients: renderClients(),
+/** The table of docs/reference/errors.md. */
+export const CLIENT_SECTIONS: Sections = { clients: renderClients() };
+
+/** The tables of test/real-agents/README.md. */
+export const TRIAL_SECTIONS: Sections = {
   'seen-clients': renderSeen(CLIENT_SITUATIONS, 'real-agents'),
   'seen-tools': renderSeen(TOOL_SITUATIONS, 'real-agents/tools'),
   'seen-captured': renderSeen(CAPTURE_SITUATIONS, 'real-agents/capture'),

@@ -1,6 +1,6 @@
 // The pages of docs/reference/ that have generated sections. Their other text is edited in the page.
 
-import { CAPTURE_SECTIONS, CLIENT_SECTIONS } from './clients.ts';
+import { CAPTURE_SECTIONS, CLIENT_SECTIONS, TRIAL_SECTIONS } from './clients.ts';
 import { COMMAND_LINE_SECTIONS } from './command-line.ts';
 import { ERROR_SECTIONS } from './errors.ts';
 import type { Sections } from './markdown.ts';
@@ -15,8 +15,10 @@ import { TOOL_TYPE_SECTIONS } from './tool-types.ts';
 
 export const PAGES: Readonly<Record<string, Sections>> = {
   '../../test/real-agents/pods/README.md': CAPTURE_SECTIONS,
+  '../../test/real-agents/README.md': TRIAL_SECTIONS,
+  '../../test/sdk/README.md': SDK_SECTIONS,
   'command-line.md': COMMAND_LINE_SECTIONS,
-  'errors.md': { ...ERROR_SECTIONS, ...CLIENT_SECTIONS, ...SDK_SECTIONS },
+  'errors.md': { ...ERROR_SECTIONS, ...CLIENT_SECTIONS },
   'metrics.md': METRIC_SECTIONS,
   'modes.md': MODE_SECTIONS,
   'pods.md': POD_SECTIONS,

@@ -1,4 +1,4 @@
-// The table of docs/reference/errors.md about what SDKs do, from test/sdk/results.json.
+// The table of test/sdk/README.md about what SDKs do, from test/sdk/results.json.
 
 import { readFileSync } from 'node:fs';
 import { code, type Sections, table, unique } from './markdown.ts';

@@ -6,9 +6,16 @@ import { expect, it } from 'vitest';
 
 const ROOT = join(import.meta.dirname, '../..');
 const INDEX = 'docs/README.md';
-const PAGES = globSync(['*.md', 'docs/**/*.md', '{bench,examples,test/models,helm/flyball}/*.md'], {
-  cwd: ROOT,
-}).sort();
+const PAGES = globSync(
+  [
+    '*.md',
+    '{docs,design}/**/*.md',
+    '{bench,examples,test/models,test/real-agents,test/sdk,helm/flyball}/*.md',
+  ],
+  {
+    cwd: ROOT,
+  },
+).sort();
 
 /**
  * Product files that may link to the manual: messages, help, the doctor, alerts, chart notes, CRDs, examples and
@@ -59,8 +66,8 @@ it('every link from the product to the manual resolves', () => {
 });
 
 it('the indexes link to each page and each decision record', () => {
-  const linked = new Set([INDEX, 'docs/adr/README.md'].flatMap(linksOf).map(({ path }) => path));
-  const unlinked = PAGES.filter((page) => page.startsWith('docs/') && !linked.has(page));
+  const linked = new Set([INDEX, 'design/adr/README.md'].flatMap(linksOf).map(({ path }) => path));
+  const unlinked = PAGES.filter((page) => /^(?:docs\/|design\/adr\/\d)/.test(page) && !linked.has(page));
   expect(unlinked).toEqual([INDEX, RUNBOOK_ALIAS]);
 });
 

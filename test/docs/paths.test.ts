@@ -14,7 +14,9 @@ const fileNames = new Set(
 );
 
 it.each(
-  globSync(['README.md', 'CONTRIBUTING.md', 'docs/**/*.md', '{bench,test/models}/README.md'], { cwd: ROOT }),
+  globSync(['README.md', 'CONTRIBUTING.md', '{docs,design}/**/*.md', '{bench,test/models}/README.md'], {
+    cwd: ROOT,
+  }),
 )('every file and folder mentioned in %s exists', (page) => {
   const text = readFileSync(join(ROOT, page), 'utf8');
   const missing = [

@@ -1,5 +1,5 @@
 // `make clients`: runs real packages under `flyball run` and writes the results.json files for
-// docs/reference/errors.md. CLIENT selects packages by name prefix, and TABLE selects one of `TABLES`. Other results
+// test/real-agents/README.md. CLIENT selects packages by name prefix, and TABLE selects one of `TABLES`. Other results
 // are kept. With LATEST, the terminal table uses the newest agents, and saves nothing. The tools and differences tables
 // also record the tools that the agents offer. Exits with 1 if a trial fails.
 

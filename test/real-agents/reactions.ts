@@ -21,7 +21,7 @@ const USUAL: Reactions = {
   forbidden: stops(1),
 };
 
-/** The accepted deviations, by the client's name. docs/reference/errors.md shows them to users. */
+/** The accepted deviations, by the client's name. README.md shows them. */
 const DEVIATIONS: Readonly<Record<string, Partial<Reactions>>> = {
   'Claude Code': { forbidden: stops(3) },
   'Vercel AI SDK': { long: stops(3), budget: stops(3) },

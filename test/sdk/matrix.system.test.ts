@@ -1,6 +1,6 @@
 // Runs every SDK in every situation, plain and streamed, through the real sidecar. Checks what went over the wire, what
 // the SDK's caller got, and that no denied call reached the provider. `REWRITE=1` writes results.json, which
-// docs/reference/errors.md shows.
+// test/sdk/README.md shows.
 
 import { describe, expect, it, vi } from 'vitest';
 import type { SdkResult, SdkResults } from '../../scripts/reference/sdks.ts';

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { measureGrowth } from './seeded-growth.ts';
 
-const PAGE = readFileSync(new URL('../../../docs/project/performance.md', import.meta.url), 'utf8');
+const PAGE = readFileSync(new URL('../../../docs/explanation/performance.md', import.meta.url), 'utf8');
 
 it.each([10, 20, 30, 50, 100])('finds growth as documented, with noise of %d percent', (percent) => {
   const { inTwoWeeks, inFourWeeks, falseIn100Weeks } = measureGrowth(percent / 100);

@@ -131,7 +131,7 @@ describe.each([
       (act) => loops.filter(({ acts }) => acts.includes(act)).length,
     );
     const missed = loops.filter(({ acts }) => !acts.includes('note')).map(({ name }) => name);
-    const page = readFileSync(new URL('../../../../docs/project/performance.md', import.meta.url), 'utf8');
+    const page = readFileSync(new URL('../../../../bench/README.md', import.meta.url), 'utf8');
     expect(page.split('\n').find((line) => line.startsWith(`| ${set} set, tuned`))).toBe(
       `| ${set} set, tuned | 0 / 0 / 0 | ${counts.join(' / ')} | ${missed.join('; ')} |`,
     );
