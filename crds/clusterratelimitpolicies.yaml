@@ -726,11 +726,11 @@ spec:
                     whether or not they are hidden. Default: false."
                   type: boolean
                 uncountedToolCalls:
-                  description: "What happens to a [program](tools.md#tools-called-from-a-program) whose tool calls cannot be counted, such
-                    as a loop. Deny: the program is withheld if a limit or `requireApproval` of this policy applies to
-                    such a call, and the model is told to call the tool directly. Allow: the call is counted and
-                    approved once, however often it runs, and a Codex program may compute the name of a tool, which no
-                    rule then sees. Default: `Deny`."
+                  description: "What happens to a [program](../explanation/tool-rules.md#tools-called-from-a-program) whose tool calls
+                    cannot be counted, such as a loop. Deny: the program is withheld if a limit or `requireApproval` of
+                    this policy applies to such a call, and the model is told to call the tool directly. Allow: the call
+                    is counted and approved once, however often it runs, and a Codex program may compute the name of a
+                    tool, which no rule then sees. Default: `Deny`."
                   type: string
                   enum:
                     - Deny
@@ -858,10 +858,9 @@ spec:
                         - Enforce
                         - Shadow
                 longRunning:
-                  description: "Tools whose calls may return a task (status 202 and a URL to poll, see
-                    docs/guides/your-own-code.md#run-a-long-tool-as-a-task). Only for callers that request it with
-                    `Prefer: respond-async` or MCP tasks; other callers wait for the result. Has no effect in mode
-                    Shadow."
+                  description: "Tools whose calls may return a task (status 202 and a URL to poll, see docs/guides/long-tools.md). Only
+                    for callers that request it with `Prefer: respond-async` or MCP tasks; other callers wait for the
+                    result. Has no effect in mode Shadow."
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -918,7 +917,7 @@ spec:
                   description: "For a Claude or ChatGPT subscription: denies model calls while the provider reports that a window of the
                     plan, such as the 5-hour or the weekly one, is at least this percentage used. The percentage covers
                     the whole account, not only the selected agents. Calls are allowed again when the window resets. See
-                    docs/reference/limits.md#plan-ceilings. Default: no ceiling."
+                    docs/explanation/limits.md#plan-ceilings. Default: no ceiling."
                   type: integer
                   minimum: 1
                   maximum: 100

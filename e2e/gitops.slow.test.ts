@@ -1,4 +1,4 @@
-// An installation from rendered manifests, as docs/kubernetes/install.md#gitops describes. Each test builds on the previous ones.
+// An installation from rendered manifests, as docs/kubernetes/gitops.md#render-the-chart describes. Each test builds on the previous ones.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

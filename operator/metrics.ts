@@ -90,7 +90,7 @@ export const CONTROL_METRICS = {
     type: 'counter',
     unit: '',
     labels: { policy: 'open', limit: 'open', unit: 'open', cause: WRITE_OFF_CAUSES },
-    doc: 'Amounts of budgets that this replica has [written off](../kubernetes/guarantees.md#write-offs), in the unit of the limit',
+    doc: 'Amounts of budgets that this replica has [written off](../explanation/guarantees.md#write-offs), in the unit of the limit',
   },
   useWrites: {
     name: 'flyball_control_use_writes_total',

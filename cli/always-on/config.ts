@@ -1,4 +1,4 @@
-// The files of the always-on recipe (docs/guides/recipes.md#always-on), and the setting that ignores them.
+// The files of the always-on recipe (docs/guides/always-on.md#turn-it-on), and the setting that ignores them.
 
 import { existsSync, lstatSync, realpathSync } from 'node:fs';
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path';
@@ -10,7 +10,7 @@ export const ALWAYS_ON = {
   env: 'FLYBALL_ALWAYS_ON',
   parser: boolean(),
   default: 'true',
-  doc: 'Also apply the policies in ~/.config/flyball/policies, if that folder exists: docs/guides/recipes.md#always-on. Applies to every run, and to serve with --shared-state. If false, typing the name of an agent also starts it without Flyball.',
+  doc: 'Also apply the policies in ~/.config/flyball/policies, if that folder exists: docs/guides/always-on.md#turn-it-on. Applies to every run, and to serve with --shared-state. If false, typing the name of an agent also starts it without Flyball.',
 } as const;
 
 /** Relative to the home folder. The files in deploy/user/ name it too, and cannot read XDG_CONFIG_HOME. */

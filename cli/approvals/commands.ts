@@ -38,7 +38,7 @@ const APPROVE_FLAGS = {
 
 const LISTS =
   'Lists pending approval requests with their tool arguments, remembered approvals, and other verdicts that can\n' +
-  'still be changed. See docs/guides/tools-and-approvals.md#require-approval.';
+  'still be changed. See docs/guides/approvals.md.';
 
 const APPROVES =
   'Allows a tool call once, with the arguments that were shown, or tops up a budget for its current period.\n' +

@@ -94,7 +94,7 @@ export function toUsage(place: string): string[] {
 export const BUDGET_DESCRIPTION =
   'Changes a budget for one key until the period ends, without editing the policy. add adds AMOUNT, in the unit of the limit;\n' +
   'reset restores the full limit; undo reverts the unspent part of an add or a reset. LIMIT is a limit name,\n' +
-  'POLICY/LIMIT or NAMESPACE/POLICY/LIMIT. KEY is as many of --agent, --user, --session, --key and so on as identify one key. See docs/guides/limits-and-budgets.md#one-time-top-up.\n' +
+  'POLICY/LIMIT or NAMESPACE/POLICY/LIMIT. KEY is as many of --agent, --user, --session, --key and so on as identify one key. See docs/guides/add-money.md.\n' +
   'refund returns all write-offs of one incident in a control plane, each at most once. history shows the id of each incident.';
 
 /** The parsed arguments. `value` is the amount for `add`, and the id for `undo` and `refund`. */

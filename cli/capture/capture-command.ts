@@ -115,9 +115,9 @@ function describePlatform({ platform, runtime }: CommandPlan): readonly string[]
   if (platform !== 'darwin') return [];
   return runtime === 'builtin-roots'
     ? [
-        'this command ignores SSL_CERT_FILE, so only base URLs govern its own calls: see docs/reference/macos.md',
+        'this command ignores SSL_CERT_FILE, so only base URLs govern its own calls: see docs/explanation/capture.md#macos',
       ]
-    : ['programs that trust only the keychain are not captured: see docs/reference/macos.md'];
+    : ['programs that trust only the keychain are not captured: see docs/explanation/capture.md#macos'];
 }
 
 function describeUnhooked({ runtime }: CommandPlan, mode: Captured['mode']): readonly string[] {
@@ -171,7 +171,7 @@ function findHookGaps({ runtime, proxyProblem }: CommandPlan, env: NodeJS.Proces
     return ['calls through your proxy are not captured, because its URL does not begin with http://'];
   if (proxyProblem !== undefined)
     return [
-      `only base URLs and hooks govern this command, because ${proxyProblem}: see docs/guides/agents-and-providers.md#capture`,
+      `only base URLs and hooks govern this command, because ${proxyProblem}: see docs/explanation/capture.md#capture`,
     ];
   const cause = UNHOOKED_REASONS[runtime];
   return cause === undefined

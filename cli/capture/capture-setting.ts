@@ -12,14 +12,14 @@ export const CAPTURE = {
   flag: '--capture',
   env: 'FLYBALL_CAPTURE',
   parser: oneOf(['off', 'hooks', 'all'] as const),
-  doc: 'Govern calls to model hosts and named upstreams that ignore the base URLs: from Node and Python (hooks), also from programs that honor HTTPS_PROXY (all), or none (off). Defaults to all, or to hooks if the command cannot use the sidecar as its proxy. See docs/guides/agents-and-providers.md#capture.',
+  doc: 'Govern calls to model hosts and named upstreams that ignore the base URLs: from Node and Python (hooks), also from programs that honor HTTPS_PROXY (all), or none (off). Defaults to all, or to hooks if the command cannot use the sidecar as its proxy. See docs/explanation/capture.md#capture.',
 } as const;
 
 export const BASE_URLS = {
   flag: '--base-urls',
   env: 'FLYBALL_BASE_URLS',
   parser: oneOf(BASE_URL_MODES),
-  doc: "Point the base URL variables of COMMAND at the sidecar (override), or leave them unchanged and capture its calls at the providers' real addresses (keep, which requires capture). Defaults to keep for a known agent unless --capture is hooks or off, otherwise to override. See docs/guides/agents-and-providers.md#base-urls.",
+  doc: "Point the base URL variables of COMMAND at the sidecar (override), or leave them unchanged and capture its calls at the providers' real addresses (keep, which requires capture). Defaults to keep for a known agent unless --capture is hooks or off, otherwise to override. See docs/explanation/capture.md#base-urls.",
 } as const;
 
 export type CaptureMode = 'off' | CaptureOptions['mode'];

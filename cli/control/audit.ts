@@ -38,7 +38,7 @@ export const audit: Command<typeof TABLE> = reportingProblems({
   description:
     'Each policy change in etcd is an entry: author, time, and the policies that were added, changed or deleted. Each entry\n' +
     'contains the digest of the previous one. `verify` checks this chain, and exits with 1 at the first entry or\n' +
-    'policy that was edited, removed or moved. For what this proves, see docs/kubernetes/security.md#audit-record.',
+    'policy that was edited, removed or moved. For what this proves, see docs/kubernetes/access.md#audit-record.',
   examples: [
     ['flyball audit list --etcd http://127.0.0.1:2379', 'list changes, oldest first'],
     ['flyball audit list --etcd http://127.0.0.1:2379 --json > audit.jsonl', 'export the record'],

@@ -52,7 +52,7 @@ export const BACKUP_HELP = {
   description:
     '`save` writes all control plane state from etcd to a file, without downtime. `restore` replaces the state in etcd with it;\n' +
     'stop the control plane first. Sidecars continue without a restart, and the audit record shows the gap. Not all spending since\n' +
-    'the backup can be recovered, so specify how much to write off. See docs/kubernetes/production.md#backup-and-restore.',
+    'the backup can be recovered, so specify how much to write off. See docs/kubernetes/backup.md.',
 } as const;
 
 /** A save or restore operation. `by` is the user name. Resolves to the text to print. */
@@ -103,7 +103,7 @@ export async function toBackupTask({
   if (spentPercent === undefined) {
     throw new Problem(
       'INVALID',
-      'missing --spent-percent: specify the highest percentage of any budget that may have been spent since the backup, from 0 to 100 (docs/kubernetes/production.md#what-budgets-count-after-a-restore)',
+      'missing --spent-percent: specify the highest percentage of any budget that may have been spent since the backup, from 0 to 100 (docs/kubernetes/backup.md#what-budgets-count-after-a-restore)',
     );
   }
   const from = file === undefined ? { takenMs: snapshotTime ?? 0 } : await readBackup(file);

@@ -16,7 +16,7 @@ export const etcdMember: Command<Record<never, never>> = reportingProblems({
   usage: ['etcd-member FILE -- FLAGS'],
   description:
     'Writes the etcd flags to FILE, for `etcd --config-file`. A member that has lost its data is first replaced in its\n' +
-    'cluster, and then copies the data from the other members. See docs/kubernetes/production.md#replace-one-etcd-member.',
+    'cluster, and then copies the data from the other members. See docs/kubernetes/backup.md#replace-one-etcd-member.',
   examples: [['helm install flyball helm/flyball --set etcd.replicas=3', 'runs this command']],
   table: {},
   run: async ({ words: [file], rest }) => {

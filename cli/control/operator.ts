@@ -25,7 +25,7 @@ export const operator: Command<typeof TABLE> = {
     'Starts a control plane replica in a pod. It works like flyball control, but reads policies from Kubernetes resources. It\n' +
     'also injects sidecars into pods, authenticates them by service account, and reports in the status of each policy\n' +
     'whether it is enforced. The chart in helm/flyball provides all settings. With --kubeconfig, the operator runs\n' +
-    'outside the cluster: docs/kubernetes/platforms.md#an-operator-outside-the-cluster.',
+    'outside the cluster: docs/kubernetes/outside.md.',
   examples: [
     ['helm install flyball helm/flyball --namespace flyball --create-namespace --wait', 'runs this command'],
   ],

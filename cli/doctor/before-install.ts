@@ -89,7 +89,7 @@ const installed: Check<ReadCluster> = {
     operatorsIn(cluster).map((operator) => ({
       where: `deployment ${operator.metadata.namespace}/${operator.metadata.name}`,
       problem: 'Flyball is already installed',
-      note: 'if it is in use, upgrade it instead: docs/kubernetes/production.md#upgrade',
+      note: 'if it is in use, upgrade it instead: docs/guides/upgrade.md#in-a-cluster',
       fix: `helm uninstall ${releaseOf(operator)} -n ${operator.metadata.namespace}`,
     })),
 };

@@ -184,7 +184,7 @@ const etcdNotPersistent: Check = {
       .map((etcd) => ({
         where: `statefulset ${nameOf(etcd)}`,
         problem: 'etcd stores its data in an emptyDir',
-        note: 'the fix starts with an empty etcd: budget usage and the audit record are lost, and agents must be restarted, unless you save a backup first and restore it afterwards (docs/kubernetes/production.md#backup-and-restore)',
+        note: 'the fix starts with an empty etcd: budget usage and the audit record are lost, and agents must be restarted, unless you save a backup first and restore it afterwards (docs/kubernetes/backup.md)',
         // A volume cannot be added to an existing StatefulSet, and running operators reject an etcd that is suddenly
         // empty. The fix deletes the operator pods instead of rolling them, because a rollout would hang as long as an
         // old operator remains the publisher.

@@ -30,7 +30,7 @@ const USER_FLAG = {
 
 const DESCRIPTION =
   'Within a second, the gateway rejects the token and aborts its open calls. A revocation cannot be undone: issue a new token instead.\n' +
-  'ID must be in the list of recorded tokens. To revoke any other token, pass the token itself. See docs/guides/team-server.md#manage-keys.';
+  'ID must be in the list of recorded tokens. To revoke any other token, pass the token itself. See docs/guides/api-key-with-a-cap.md.';
 
 type Author = { readonly by: string; readonly atMs: number };
 

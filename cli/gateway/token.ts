@@ -31,7 +31,7 @@ export const token: Command<typeof TABLE> = {
   ],
   description:
     'Prints a JSON Web Token for USER. Use it as the API key at a gateway, or with flyball run --join https://HOST --token FILE.\n' +
-    'Its id, and the command that revokes it, are printed to standard error. See docs/guides/team-server.md#manage-keys.',
+    'Its id, and the command that revokes it, are printed to standard error. See docs/guides/api-key-with-a-cap.md.',
   examples: [
     ['flyball token alice --key signing.key > alice.token', 'valid for 90 days'],
     ['flyball token carol --budget 20 --claim tier=free --key signing.key', 'carol may spend $20 in total'],

@@ -69,7 +69,7 @@ export const clusterPage = clusterCommand({
   description:
     'Prints a link that signs in anyone who opens it. The link is read-only without --act, and never exceeds your own permissions.\n' +
     'If the chart has no page.url, the command forwards a port until you stop it. It requires permission to port-forward to an\n' +
-    'operator; users without that permission sign in with a token. See docs/kubernetes/security.md#web-ui-access.',
+    'operator; users without that permission sign in with a token. See docs/kubernetes/access.md#web-ui-access.',
   examples: [
     ['kubectl flyball page -A --act', 'for yourself'],
     ['kubectl flyball page -n team-a --to maria --for 72h', 'read-only, for a team lead'],

@@ -95,5 +95,5 @@ async function confirm(terminal: Terminal): Promise<void> {
 function summarize({ installation }: RemovalPlan): string {
   if (installation !== undefined && installation.release === undefined)
     return `The control plane in ${installation.namespace} is still running because it is not managed by Helm: remove it with the tool that manages it, and run this command again.`;
-  return 'Flyball is uninstalled. To also delete policies and etcd volumes, see docs/kubernetes/install.md#remove-policies-and-volumes';
+  return 'Flyball is uninstalled. To also delete policies and etcd volumes, see docs/kubernetes/uninstall.md#remove-policies-and-volumes';
 }

@@ -43,7 +43,7 @@ export const mcp: Command<typeof MCP_SETTINGS> = {
     "Uses the sidecar at --join, or starts its own with --policies; under flyball run, the run's sidecar must also allow the call.\n" +
     'Otherwise uses the sidecar on the default port, as in a pod. If no sidecar responds, the server is not started.\n' +
     "wrap prepends this command to every stdio server in a client's configuration (Claude Code, Claude Desktop, Cursor,\n" +
-    'VS Code, gemini-cli, Codex), and unwrap removes it. HTTP servers need only --upstream: docs/guides/tools-and-approvals.md#mcp-over-http.',
+    'VS Code, gemini-cli, Codex), and unwrap removes it. HTTP servers need only --upstream: docs/guides/mcp-and-http-tools.md#mcp-over-http.',
   examples: [
     ['flyball mcp --name files --policies p.yaml -- ./server', 'one server with its own limits'],
     ['flyball mcp wrap --policies policies/ .mcp.json', 'all servers in a project'],

@@ -103,7 +103,7 @@ function editServers(text: string, format: ConfigFormat, edit: (server: Server) 
       command === undefined
         ? {
             outcome:
-              'skipped: not a stdio server; govern it with --upstream (docs/guides/tools-and-approvals.md#mcp-over-http)',
+              'skipped: not a stdio server; govern it with --upstream (docs/guides/mcp-and-http-tools.md#mcp-over-http)',
           }
         : edit({ name, command, ...rest });
     return { name, ...change };

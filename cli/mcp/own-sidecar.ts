@@ -33,7 +33,7 @@ export async function startOwnSidecar(
   for (const rule of tools.filter(({ longRunning }) => longRunning.length > 0))
     terminal.err(
       `flyball mcp: warning: ${policyLabel(policyOf(rule))}: longRunning does not create tasks over stdio; ` +
-        'serve the tool over HTTP: docs/guides/your-own-code.md#run-a-long-tool-as-a-task\n',
+        'serve the tool over HTTP: docs/guides/long-tools.md\n',
     );
   for (const rule of tools.filter(
     ({ requireApproval = [], shadow }) => requireApproval.length > 0 && !shadow,

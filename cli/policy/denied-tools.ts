@@ -9,7 +9,7 @@ import type { DraftRule } from './policy-draft.ts';
 /** A permission rule of Claude Code, such as `Bash(rm:*)` or `Bash(git push *)`. */
 const CLAUDE_RULE = /(?<![^\s,])([\w*-]+)\(([^)]*)\)/;
 
-const CALL_RULES_PAGE = 'docs/guides/tools-and-approvals.md#deny-or-limit-a-tool';
+const CALL_RULES_PAGE = 'docs/guides/deny-tools.md#check-arguments-and-limit-how-often-a-tool-runs';
 
 /** Returns one rule for each entry. Entries are separated by commas or spaces. Globs are not validated. */
 export function parseDeniedTools(

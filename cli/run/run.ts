@@ -70,7 +70,7 @@ const TABLE = {
     env: 'FLYBALL_HOLD_KEYS',
     parser: boolean(),
     default: 'false',
-    doc: "Keep the providers' API keys, such as OPENAI_API_KEY, in the sidecar, and give COMMAND placeholders, so that a call that bypasses the sidecar gets 401. A key goes only to its own provider. This cannot hide keys in files, or in the memory and environment of your other processes, including this one. See docs/guides/agents-and-providers.md#hold-the-api-keys.",
+    doc: "Keep the providers' API keys, such as OPENAI_API_KEY, in the sidecar, and give COMMAND placeholders, so that a call that bypasses the sidecar gets 401. A key goes only to its own provider. This cannot hide keys in files, or in the memory and environment of your other processes, including this one. See docs/guides/hide-api-keys.md.",
   },
   requireGoverned: {
     flag: '--require-governed',
@@ -139,7 +139,7 @@ export const run: Command<typeof TABLE> = {
   description:
     "Starts a sidecar on this machine, points COMMAND's SDKs at it (OPENAI_BASE_URL, ANTHROPIC_BASE_URL,\n" +
     'GOOGLE_GEMINI_BASE_URL), runs COMMAND, reports which limit holds or denies a call, and prints a usage summary on exit.\n' +
-    'Calls to a model host that ignore the base URLs are captured: docs/guides/agents-and-providers.md#capture. For a known\n' +
+    'Calls to a model host that ignore the base URLs are captured: docs/explanation/capture.md#capture. For a known\n' +
     'agent, such as claude or codex, no base URL is set: its model calls are captured at their real addresses.\n' +
     `These providers are also governed if their environment variables are set (docs/guides/agents-and-providers.md#providers):\n${OPTIONAL_NAMES}.\n` +
     'COMMAND needs no changes; its exit code and signals are passed through. A base URL that is already set is used as the\n' +

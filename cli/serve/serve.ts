@@ -68,7 +68,7 @@ export const serve: Command<typeof TABLE> = {
     'are served. Calls without a name in their path are attributed to --agent.\n' +
     'With --control, policies come from a control plane (flyball control), and limits are shared by all sidecars that\n' +
     'connect to it.\n' +
-    'With --listen, it also serves other machines over TLS, for authenticated users only: docs/guides/team-server.md#set-up-the-server.',
+    'With --listen, it also serves other machines over TLS, for authenticated users only: docs/guides/gateway-linux.md.',
   examples: [
     [
       'flyball serve --policies policies/ --shared-state',

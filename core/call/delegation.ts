@@ -1,5 +1,5 @@
 // Describes work that an agent does on behalf of its A2A callers. Those callers are also charged for the agent's calls
-// (docs/adr/0060-a2a.md).
+// (design/adr/0060-a2a.md).
 
 import type { ClaimList } from './claim-list.ts';
 

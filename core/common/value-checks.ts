@@ -1,5 +1,5 @@
 // Predicates that validate JSON fields written by another process. They are used instead of a schema library, which
-// would take too much memory at sidecar startup (docs/adr/0053-memory-and-start.md).
+// would take too much memory at sidecar startup (design/adr/0053-memory-and-start.md).
 
 export type ValueCheck = (value: unknown) => boolean;
 

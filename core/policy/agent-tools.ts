@@ -1,6 +1,6 @@
 // Determines which rules apply to tools that run inside the agent. The sidecar sees calls to these tools only in model
 // responses. Rules that name the tool always apply. Rules for all tools apply only with `governAgentTools: All`
-// (docs/adr/0024-withheld-tool-calls.md).
+// (design/adr/0024-withheld-tool-calls.md).
 
 import type { ToolAction } from '../action/actions.ts';
 import { actionsOfCall } from '../action/call-actions.ts';

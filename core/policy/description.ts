@@ -512,7 +512,7 @@ const spec = z.strictObject({
   ),
   uncountedToolCalls: optional(
     z.enum(['Deny', 'Allow']),
-    'What happens to a [program](tools.md#tools-called-from-a-program) whose tool calls cannot be counted, ' +
+    'What happens to a [program](../explanation/tool-rules.md#tools-called-from-a-program) whose tool calls cannot be counted, ' +
       'such as a loop. Deny: the program is withheld if a limit or `requireApproval` of this policy applies to ' +
       'such a call, and the model is told to call the tool directly. Allow: the call is counted and approved ' +
       'once, however often it runs, and a Codex program may compute the name of a tool, which no rule then sees.',
@@ -532,7 +532,7 @@ const spec = z.strictObject({
   longRunning: optional(
     list(longRunning, 'rules', 1),
     'Tools whose calls may return a task (status 202 and a URL to poll, see ' +
-      'docs/guides/your-own-code.md#run-a-long-tool-as-a-task). Only for ' +
+      'docs/guides/long-tools.md). Only for ' +
       'callers that request it with `Prefer: respond-async` or MCP tasks; other callers wait for the result. ' +
       'Has no effect in mode Shadow.',
   ),
@@ -542,7 +542,7 @@ const spec = z.strictObject({
     'For a Claude or ChatGPT subscription: denies model calls while the provider reports that a window of the ' +
       'plan, such as the 5-hour or the weekly one, is at least this percentage used. The percentage covers the ' +
       'whole account, not only the selected agents. Calls are allowed again when the window resets. See ' +
-      'docs/reference/limits.md#plan-ceilings.',
+      'docs/explanation/limits.md#plan-ceilings.',
     'no ceiling',
   ),
   anomaly: nested(anomaly, 'How to handle runaway agents: see [Runaways](#runaways).'),

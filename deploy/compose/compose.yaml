@@ -1,4 +1,4 @@
-# Runs an agent container alongside Flyball: docs/guides/recipes.md#docker-compose.
+# Runs an agent container alongside Flyball: docs/guides/docker-compose.md.
 services:
   flyball:
     # This image cannot be pulled. In a checkout, run: make image && docker load -i flyball.tar

@@ -1,4 +1,4 @@
-# A gateway: docs/guides/team-server.md#in-a-container.
+# A gateway: docs/guides/gateway-linux.md#in-a-container.
 # The command was tested as this user, with these settings and folders. Not tested with a container engine.
 name: flyball
 services:

@@ -1,4 +1,4 @@
-# For bash and zsh: makes each installed agent start under `flyball run`. See docs/guides/recipes.md#always-on.
+# For bash and zsh: makes each installed agent start under `flyball run`. See docs/guides/always-on.md#turn-it-on.
 # The wrappers are programs in PATH, so that scripts, xargs and timeout find them too.
 
 # Other shells read ~/.profile too.

@@ -1,4 +1,4 @@
-// Follows docs/kubernetes/production.md#restart-workloads.
+// Follows docs/kubernetes/sidecars.md#restart-workloads.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Installation } from '../installation.ts';

@@ -1,5 +1,5 @@
 // `make e2e-faults ONLY=books`: routine operations on two nodes, under load and while the pods of a Job start and end, checked
-// against the provider's meter. It prints the table of docs/kubernetes/production.md#what-operations-cost. Each test
+// against the provider's meter. It prints the table of docs/kubernetes/production.md#drained-and-lost-nodes. Each test
 // builds on the previous ones.
 
 import { mkdtempSync, rmSync } from 'node:fs';

@@ -1,5 +1,5 @@
 // The chart's etcd, with three members and NetworkPolicies, loses a volume and then all data, as
-// docs/kubernetes/production.md#backup-and-restore describes. Each test builds on the previous ones.
+// docs/kubernetes/backup.md describes. Each test builds on the previous ones.
 
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

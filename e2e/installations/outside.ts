@@ -1,4 +1,4 @@
-// Follows docs/kubernetes/platforms.md#an-operator-outside-the-cluster. The operator and its etcd run as local processes.
+// Follows docs/kubernetes/outside.md. The operator and its etcd run as local processes.
 
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';

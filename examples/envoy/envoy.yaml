@@ -1,5 +1,5 @@
 # An Envoy on 127.0.0.1:10000 that checks each request to a service on 127.0.0.1:8080 with Flyball. See
-# docs/guides/your-own-code.md#use-flyball-from-envoy.
+# docs/guides/envoy.md.
 #
 #   flyball serve --policies examples/policies --grpc-port 15581
 #   envoy --config-path examples/envoy/envoy.yaml

@@ -176,7 +176,7 @@ groups:
       summary: '{{ with $labels.pod }}The etcd member {{ . }}{{ else }}etcd{{ end }} has used {{ $value | humanizePercentage }} of its storage quota'
       description: Once etcd is full, policies and budgets cannot be written.
       runbook_url: docs/help/runbook.md#flyballetcdnearlyfull
-# Slow growth of usage across all sidecars: docs/guides/stops-and-runaways.md#detect-runaways.
+# Slow growth of usage across all sidecars: docs/guides/detect-loops.md.
 - name: flyball-creep
   interval: 15m
   rules:

@@ -49,7 +49,7 @@ priorityClassName: ''
 # docs/kubernetes/platforms.md#host-network.
 hostNetwork: false
 
-# How much of a budget is leased to sidecars: see docs/kubernetes/guarantees.md#shares-of-budgets. by-use: each sidecar
+# How much of a budget is leased to sidecars: see docs/explanation/guarantees.md#shares-of-budgets. by-use: each sidecar
 # gets at most what it used in the last hour, or five calls. by-pace: the same, but its first hour is extrapolated. large:
 # all sidecars together get a quarter of the remaining budget.
 # [by-use|by-pace|large]
@@ -141,7 +141,7 @@ sidecar:
 gateways: {}
 
 # Export sidecar traces and metrics, and operator metrics, to an OpenTelemetry collector: see
-# docs/guides/usage-and-web-ui.md#opentelemetry.
+# docs/guides/opentelemetry.md.
 otlp:
   # The collector's URL for OTLP over HTTP, such as http://collector.monitoring:4318. Running pods keep their old value.
   endpoint: ''
@@ -164,14 +164,14 @@ webhook:
   # some private clusters. [1..65535]
   port: 15594
 
-# The web UI, on port 15598 of the Service: see docs/kubernetes/security.md#web-ui-access.
+# The web UI, on port 15598 of the Service: see docs/kubernetes/access.md#web-ui-access.
 page:
   # URL at which your Ingress or proxy serves the web UI, such as https://flyball.example.com. Used as the base URL of
   # links. If set, the NetworkPolicy opens the port. [address]
   url: ''
 
 # kubectl flyball commands that are sent without port forwarding: see
-# docs/kubernetes/security.md#who-may-use-kubectl-flyball.
+# docs/kubernetes/access.md#who-may-use-kubectl-flyball.
 adminRequests:
   # Groups that may send admin requests. Each user still needs permissions on policies. [texts]
   groups: ['system:authenticated']
@@ -184,7 +184,7 @@ approvals:
   # URL to which each new approval request is sent. Requires keySecret.
   url: ''
 
-# Notices about budgets, runaways and stops: see docs/kubernetes/production.md#notices-in-slack-and-alertmanager.
+# Notices about budgets, runaways and stops: see docs/kubernetes/alerts.md#notices-in-slack-and-alertmanager.
 notices:
   # Name of a Secret with the entries `slack` and `alertmanager` (comma-separated URLs) and `keys` (signing keys). Each
   # entry is optional.
@@ -239,7 +239,7 @@ etcd:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 1Gi}
 
-# Scheduled backups of etcd: see docs/kubernetes/production.md#schedule-backups.
+# Scheduled backups of etcd: see docs/kubernetes/backup.md#schedule-backups.
 backup:
   # Schedule of the CronJob, such as @hourly or '0 3 * * *'. Backups are disabled by default.
   schedule: ''

@@ -27,7 +27,7 @@ export const NOTICE_SETTINGS = {
   noticeSlack: {
     env: 'FLYBALL_NOTICE_SLACK',
     parser: secret(receivers('https://hooks.slack.com/services/T0/B0/XXXX')),
-    doc: 'Slack-compatible webhooks that are notified of budgets, runaways and stops: docs/kubernetes/production.md#notices-in-slack-and-alertmanager. With --control the control plane sends notices.',
+    doc: 'Slack-compatible webhooks that are notified of budgets, runaways and stops: docs/kubernetes/alerts.md#notices-in-slack-and-alertmanager. With --control the control plane sends notices.',
   },
   noticeAlertmanager: {
     env: 'FLYBALL_NOTICE_ALERTMANAGER',

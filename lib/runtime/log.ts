@@ -94,7 +94,7 @@ const FRAME = /^ {4}at .*:\d+:\d+\)?$/;
 
 /**
  * Creates a sidecar's JSON Lines log. The output matches `createOperatorLog`, but avoids pino to save memory
- * (docs/adr/0053-memory-and-start.md). The caller closes the writer.
+ * (design/adr/0053-memory-and-start.md). The caller closes the writer.
  */
 export function createLog({ process, level: lowest, writer }: LogOptions): Log {
   return toLog(lowest, (level, msg, fields) => {

@@ -63,7 +63,7 @@ export function freeBuffer(memory: ArrayBuffer): void {
 
 /**
  * Sets the garbage collector's flags, and returns `gc`. The flags are set late, because cached code is valid only under
- * the original flags: see docs/adr/0053-memory-and-start.md.
+ * the original flags: see design/adr/0053-memory-and-start.md.
  */
 function tuneCollector(): NodeJS.GCFunction {
   const { setFlagsFromString } = process.getBuiltinModule('node:v8');

@@ -1,4 +1,4 @@
-// Restores an earlier state of etcd so that replicas and running sidecars can continue. See docs/adr/0047-etcd.md.
+// Restores an earlier state of etcd so that replicas and running sidecars can continue. See design/adr/0047-etcd.md.
 //
 // The restore acquires every claim without an etcd lease, and releases the claims last. So no replica serves a
 // half-finished restore.
@@ -129,7 +129,7 @@ async function untilStopped({ store, clock, patienceMs = PATIENCE_MS }: RestoreO
     if (clock.nowMs() >= endMs)
       throw new Problem(
         'CONFLICT',
-        `the control plane is still running (replicas: ${size}): stop it first; see docs/kubernetes/production.md#restore-a-backup`,
+        `the control plane is still running (replicas: ${size}): stop it first; see docs/kubernetes/backup.md#restore-a-backup`,
       );
   }
 }

@@ -60,7 +60,7 @@ export async function prepareMember(flags: MemberFlags, log: Log): Promise<Clust
 const NO_RESPONSE =
   'this etcd member has no data: waiting for the other members to respond, because one of them may have data';
 const NO_MAJORITY =
-  'this etcd member has no data: waiting for a quorum to add it; if most volumes are lost, see docs/kubernetes/production.md#backup-and-restore';
+  'this etcd member has no data: waiting for a quorum to add it; if most volumes are lost, see docs/kubernetes/backup.md';
 
 async function hasData(folder: string): Promise<boolean> {
   const names = await readdir(join(folder, 'member/wal')).catch((error: NodeJS.ErrnoException) => {

@@ -93,7 +93,7 @@ export const INJECTION_SETTINGS = {
     ...OTLP_SETTINGS.otlpEndpoint,
     flag: '--sidecar-otlp-endpoint',
     env: 'FLYBALL_SIDECAR_OTLP_ENDPOINT',
-    doc: 'The OpenTelemetry collector of injected sidecars; the operator sends its own metrics there too: docs/guides/usage-and-web-ui.md#opentelemetry.',
+    doc: 'The OpenTelemetry collector of injected sidecars; the operator sends its own metrics there too: docs/guides/opentelemetry.md.',
   },
   otlpSignals: {
     ...OTLP_SETTINGS.otlpSignals,

@@ -69,7 +69,7 @@ export const POD_KEYS = {
     kind: 'label',
     parser: oneOf(['true', 'false']),
     otherwise: 'false',
-    doc: 'Marks a pod that sends its calls to the [gateway](../guides/team-server.md) of its namespace. The pod then gets a sidecar only if it has `flyball.dev/inject` itself.',
+    doc: 'Marks a pod that sends its calls to the [gateway](../guides/gateway-linux.md) of its namespace. The pod then gets a sidecar only if it has `flyball.dev/inject` itself.',
   },
   agent: {
     key: `${PREFIX}agent`,
@@ -83,7 +83,7 @@ export const POD_KEYS = {
     kind: 'annotation',
     parser: { ...upstreams(), hint: 'one or more, separated by commas, such as mail=http://mail.tools:9000' },
     otherwise: 'none',
-    doc: 'The tool servers that the agent calls through the sidecar, each at `$FLYBALL_URL/upstream/NAME/`. An entry named `openai`, `anthropic` or `gemini` instead sets the base URL of that provider for all containers. To add a [model server](../guides/agents-and-providers.md#name-an-upstream), write `NAME=API+URL`.',
+    doc: 'The tool servers that the agent calls through the sidecar, each at `$FLYBALL_URL/upstream/NAME/`. An entry named `openai`, `anthropic` or `gemini` instead sets the base URL of that provider for all containers. To add a [model server](../guides/local-models.md#name-an-upstream), write `NAME=API+URL`.',
   },
   providerKeys: {
     key: `${PREFIX}provider-keys`,
@@ -97,7 +97,7 @@ export const POD_KEYS = {
     kind: 'annotation',
     parser: boolean(),
     otherwise: 'false',
-    doc: 'Whether the sidecar also acts as [a forward proxy](../guides/tools-and-approvals.md#forward-proxy), so that HTTP calls to any host go through it.',
+    doc: 'Whether the sidecar also acts as [a forward proxy](../guides/restrict-hosts.md), so that HTTP calls to any host go through it.',
   },
   capture: {
     key: `${PREFIX}capture`,
@@ -111,7 +111,7 @@ export const POD_KEYS = {
     kind: 'annotation',
     parser: oneOf(BASE_URL_MODES),
     otherwise: 'override',
-    doc: "Whether injection points the containers' [base URL variables](../guides/agents-and-providers.md#base-urls) at the sidecar. With `keep`, the variables stay unchanged, and calls reach the sidecar only through `flyball.dev/capture`. That annotation then defaults to `all`, and may not be `off`.",
+    doc: "Whether injection points the containers' [base URL variables](../explanation/capture.md#base-urls) at the sidecar. With `keep`, the variables stay unchanged, and calls reach the sidecar only through `flyball.dev/capture`. That annotation then defaults to `all`, and may not be `off`.",
   },
   upstreamCa: {
     key: `${PREFIX}upstream-ca`,

@@ -1,4 +1,4 @@
-// Recovers the stops that etcd has lost, from a list that a sidecar or this replica still has: docs/adr/0027-stops.md.
+// Recovers the stops that etcd has lost, from a list that a sidecar or this replica still has: design/adr/0027-stops.md.
 
 import type { StopList } from '../../core/stops/stop-list.ts';
 import type { AdminListener } from '../../lib/admin/admin-event.ts';

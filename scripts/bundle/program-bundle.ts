@@ -1,5 +1,5 @@
 // Bundles the program for Node: dist/bundle/main.js, and the files that it loads on demand. The reasons for this form
-// are in docs/adr/0053-memory-and-start.md.
+// are in design/adr/0053-memory-and-start.md.
 
 import { join } from 'node:path';
 import type { BuildOptions, ChunkingContext, CodeSplittingGroup, Plugin, PreRenderedChunk } from 'rolldown';

@@ -10,7 +10,7 @@ import { describeSystemLibraries, findSystemLibraries } from './system-libraries
 
 /** The command and user of an image that has this layer on top of the Node layer. */
 export const APP_START: Pick<Image, 'command' | 'user'> = {
-  // The flags are those of bin/flyball: docs/adr/0053-memory-and-start.md.
+  // The flags are those of bin/flyball: design/adr/0053-memory-and-start.md.
   command: [NODE_PROGRAM, '--max-semi-space-size=8', '--no-concurrent-recompilation', `/app/${MAIN}`],
   user: '65532:65532',
 };

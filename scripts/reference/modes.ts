@@ -5,11 +5,11 @@ import { type Sections, table } from './markdown.ts';
 
 export const MODES = {
   run: '[`run`](../start/quick-start.md)',
-  'always-on': '[always on](../guides/recipes.md#always-on)',
-  serve: '[`serve`](../guides/team-server.md#several-agents-on-one-machine)',
-  join: '[`run --join`](../guides/team-server.md#add-your-own-limits)',
-  gateway: '[gateway](../guides/team-server.md)',
-  control: '[`run --control`](../guides/team-server.md#a-control-plane-without-kubernetes)',
+  'always-on': '[always on](../guides/always-on.md#turn-it-on)',
+  serve: '[`serve`](../guides/share-limits.md#several-agents-on-one-machine)',
+  join: '[`run --join`](../guides/share-limits.md#add-your-own-limits)',
+  gateway: '[gateway](../guides/gateway-linux.md)',
+  control: '[`run --control`](../guides/share-limits.md#a-control-plane-without-kubernetes)',
   pod: '[pod](../kubernetes/install.md)',
 } as const;
 

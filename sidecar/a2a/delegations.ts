@@ -1,5 +1,5 @@
 // Propagates the caller's identity to the sidecar of a called agent. The message carries a random id in its W3C
-// baggage, which the agent forwards with its own calls. The id is opaque and is resolved here (docs/adr/0060-a2a.md).
+// baggage, which the agent forwards with its own calls. The id is opaque and is resolved here (design/adr/0060-a2a.md).
 
 import { hash, randomUUID } from 'node:crypto';
 import { CLEAN_ID } from '../../core/call/call.ts';

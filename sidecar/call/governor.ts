@@ -39,7 +39,7 @@ type GovernorPorts = UsageStorage & {
   readonly shared?: SharedLimits | undefined;
   /**
    * The class that leases shares of the shared limits, so that calls need not be reserved one by one
-   * (docs/project/lease-design.md). It is injected so that a sidecar without a control plane does not load it.
+   * (design/lease-design.md). It is injected so that a sidecar without a control plane does not load it.
    */
   readonly Shares?: typeof SidecarShares | undefined;
 };

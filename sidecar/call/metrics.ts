@@ -323,7 +323,7 @@ export const METRICS = {
     type: 'counter',
     unit: '',
     labels: { reason: AUTH_FAILURES },
-    doc: 'Requests that a [gateway](../guides/team-server.md) rejected because of their token or client certificate',
+    doc: 'Requests that a [gateway](../guides/gateway-linux.md) rejected because of their token or client certificate',
   },
   policyRevision: {
     name: 'flyball_policy_revision',

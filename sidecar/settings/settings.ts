@@ -202,7 +202,7 @@ export const SIDECAR_SETTINGS = {
     env: 'FLYBALL_FORWARD_PROXY',
     parser: boolean(),
     default: 'false',
-    doc: 'Govern calls to all other hosts too, as the HTTP_PROXY and HTTPS_PROXY of the agent. See docs/guides/tools-and-approvals.md#forward-proxy.',
+    doc: 'Govern calls to all other hosts too, as the HTTP_PROXY and HTTPS_PROXY of the agent. See docs/guides/restrict-hosts.md.',
   },
   containers: {
     env: 'FLYBALL_CONTAINERS',

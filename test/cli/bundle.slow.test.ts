@@ -90,7 +90,7 @@ async function loadedBy(running: Running) {
 const limitOf = (match: string): string =>
   policyOf([`{name: calls, match: {${match}}, unit: Requests, rates: [{limit: 5, window: 1m}]}`]);
 
-// Each module adds memory at rest. Measure before adding one: see docs/adr/0053-memory-and-start.md.
+// Each module adds memory at rest. Measure before adding one: see design/adr/0053-memory-and-start.md.
 const OF_NODE_AT_REST =
   `async_hooks buffer child_process cluster dgram diagnostics_channel events fs fs/promises
   http module net os path perf_hooks querystring stream stream/promises string_decoder timers url util util/types v8

@@ -1,4 +1,4 @@
-// The judge's checks of plan ceilings: docs/reference/limits.md#plan-ceilings.
+// The judge's checks of plan ceilings: docs/explanation/limits.md#plan-ceilings.
 
 import { type Call, isModelCall, PLAN_USED_PERCENT, type Rules, UPSTREAMS } from './model.ts';
 import { enforced } from './rules.ts';

@@ -119,7 +119,7 @@ function* failedWithdrawals(story: Story): Generator<Violation> {
     // An approval that is being returned cannot reach an unavailable control plane.
     if (hasLeft || story.has(['control-lost'], 0, at)) continue;
     const own = story.trips.filter((trip) => trip.at < at && isOwn(trip));
-    // docs/guides/tools-and-approvals.md#require-approval: an approval is consumed while a later call in a response
+    // docs/guides/approvals.md: an approval is consumed while a later call in a response
     // waits, or an identical call in a request.
     const isConsumed = ({ call }: Trip) =>
       call.uses.filter((use) => isModelCall(call) || isAbout(subject, call, use)).length > 1;
@@ -172,7 +172,7 @@ function isExceeded(
       !(limit.max !== undefined && isOver(pass)) &&
       story.rules(pass.trip.at, moment.at).every(isSame),
   );
-  // docs/guides/tools-and-approvals.md#mcp-servers: the calls of a batch are counted while it is held, and are
+  // docs/guides/mcp-and-http-tools.md: the calls of a batch are counted while it is held, and are
   // forwarded together.
   const countedMs = (pass: Pass) => (nounOf(pass.trip.call) === 'batch' ? pass.trip : pass.moment).atMs;
   const last = counted.at(-1);
@@ -234,7 +234,7 @@ function* unendedCalls(story: Story): Generator<Violation> {
 
 /**
  * The longest wait of a request, or of the tool calls in its response:
- * docs/guides/advanced-limits.md#priorities-and-fair-shares, approvals.md, runaways.md.
+ * docs/guides/priorities.md, approvals.md, runaways.md.
  */
 function promisedMs(call: Call, all: Rules[], isInAnswer: boolean): number {
   if (call.via === 'mcp') return 15_000;
@@ -256,7 +256,7 @@ function promisedMs(call: Call, all: Rules[], isInAnswer: boolean): number {
   return Math.max(...waits, mayAsk || isInAnswer ? 20_000 : 2_000, isSlowed ? 60_000 : 0);
 }
 
-/** The longest wait for running calls: docs/guides/limits-and-budgets.md#how-long-a-call-can-be-held. */
+/** The longest wait for running calls: docs/explanation/limits.md#hold-times. */
 function budgetWaitMs(call: Call, all: Rules[]): number {
   const waits = ({ budget, unit, reserve, onLimit }: Limit) =>
     budget !== undefined &&
@@ -271,10 +271,10 @@ function budgetWaitMs(call: Call, all: Rules[]): number {
 
 /** How much longer a call may wait after the control plane was lost. `rules` is the JSON of its policies. */
 function lostOwnerMs({ call }: Trip, rules: string): number {
-  // docs/kubernetes/guarantees.md: a reply of an owner is awaited for 2 s, also at the end of a hold.
-  // docs/guides/limits-and-budgets.md#how-long-a-call-can-be-held: and again for a cheaper model.
+  // docs/explanation/guarantees.md: a reply of an owner is awaited for 2 s, also at the end of a hold.
+  // docs/explanation/limits.md#hold-times: and again for a cheaper model.
   const replies = isModelCall(call) && rules.includes('cheaperModels') ? 2 : 1;
-  // docs/kubernetes/guarantees.md#the-first-seconds: under a budget, a call may wait for the allowance.
+  // docs/explanation/guarantees.md#the-first-seconds: under a budget, a call may wait for the allowance.
   return Math.max(replies * 2_000, rules.includes('"budget"') ? 10_000 : 0);
 }
 
@@ -290,7 +290,7 @@ function* longHold(story: Story, trip: Trip, start: Moment): Generator<Violation
   const mostMs = forRequest + (isAnswer ? promisedMs(call, all, true) : 0);
   const heldMs = end.atMs - start.atMs;
   const ownerMs = story.has(['control-lost'], 0, end.at) ? lostOwnerMs(trip, JSON.stringify(all)) : 0;
-  // docs/reference/limits.md#memory-accounting: up to 60 s, unless the client announces a deadline.
+  // docs/explanation/limits.md#memory-accounting: up to 60 s, unless the client announces a deadline.
   // A request that waits for memory is not yet known to be MCP, and waits as any other does.
   const hasDeadline = call.via !== 'mcp' && call.timeoutS !== undefined;
   const memoryMs = call.isLarge && !isAnswer && !hasDeadline ? 60_000 : 0;

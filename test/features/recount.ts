@@ -143,7 +143,7 @@ function chargeIn(story: Story, limit: Limit, item: Item, period: number): Range
     if (!isLate || first === last) return first === period ? charge : NOTHING;
     return first === period ? estimatedCharge(story, limit, item) : overrunOf(story, limit, item);
   });
-  // docs/project/lease-design.md: the share of a disconnected sidecar is charged to the next period again.
+  // design/lease-design.md: the share of a disconnected sidecar is charged to the next period again.
   const mayCountAgain =
     first !== period &&
     period === 1 &&
@@ -246,7 +246,7 @@ function* wrongBudgets(story: Story): Generator<Violation> {
 }
 
 /**
- * Checks the guarantee in docs/guides/limits-and-budgets.md#strict-budgets, which applies to every call whether or not
+ * Checks the guarantee in docs/explanation/limits.md#strict-budgets, which applies to every call whether or not
  * its usage was seen.
  */
 function* exceededStrictBudgets(story: Story): Generator<Violation> {

@@ -1,6 +1,6 @@
 /*
  * The units that an owner sets aside for a disconnected sidecar, even for a key that neither has seen:
- * core/lease/owner/free-units.ts, limit-shares.ts, docs/project/lease-design.md.
+ * core/lease/owner/free-units.ts, limit-shares.ts, design/lease-design.md.
  *
  * Checked for every order of events: `meter` is the limit itself, a bucket that sees every unit when it is used. It is
  * never overdrawn.

@@ -1,6 +1,6 @@
 /*
  * Sidecars reserve from a shared limit at the owner of its shard: core/lease/owner/reserve-handler.ts, reserve-client.ts,
- * docs/project/lease-design.md. Names in this model call a reserve request an `ask`.
+ * design/lease-design.md. Names in this model call a reserve request an `ask`.
  *
  * Checked for every order of events:
  * - `meter` is the limit itself: a bucket that sees each call at the moment when its sidecar starts it. It is never

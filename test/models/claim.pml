@@ -1,5 +1,5 @@
 /*
- * A shard has one owner at a time: operator/membership/membership.ts, operator/store/etcd-lease.ts, docs/project/lease-design.md.
+ * A shard has one owner at a time: operator/membership/membership.ts, operator/store/etcd-lease.ts, design/lease-design.md.
  *
  * Checked for every order of events: two replicas never both use a claim.
  *

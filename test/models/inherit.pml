@@ -1,6 +1,6 @@
 /*
  * The share of a slow rate that a missing sidecar holds while several owners follow one another:
- * core/lease/owner/inheritance.ts, free-units.ts, docs/project/lease-design.md.
+ * core/lease/owner/inheritance.ts, free-units.ts, design/lease-design.md.
  *
  * Checked for every order of events: `meter` is the limit itself, a bucket that sees every unit when it is used. It is
  * never overdrawn.

@@ -1,6 +1,6 @@
 /*
  * Sidecars spend their shares of a limit locally, and use their fallback allowances while the owner is unavailable:
- * core/lease/, docs/project/lease-design.md.
+ * core/lease/, design/lease-design.md.
  *
  * Checked for every order of events: `meter` is the limit itself, a bucket that sees every unit when it is used. It is
  * never overdrawn.

@@ -1,6 +1,6 @@
 /*
  * Shares of a concurrency limit: core/lease/owner/slot-leases.ts, core/lease/sidecar/slot-share.ts,
- * docs/project/lease-design.md.
+ * design/lease-design.md.
  *
  * Checked for every order of events: at most MAX calls run at once.
  *

@@ -1,4 +1,4 @@
-// An A2A client and server on the official SDK, written as docs/guides/your-own-code.md#call-other-agents-over-a2a
+// An A2A client and server on the official SDK, written as docs/guides/a2a.md
 // describes. For each message, the researcher calls its model until it is denied, then replies with the denial.
 
 import { randomUUID } from 'node:crypto';

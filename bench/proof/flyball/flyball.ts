@@ -1,4 +1,4 @@
-// Flyball as docs/guides/team-server.md sets it up: two sidecars with `--state`, a control replica and an etcd.
+// Flyball as docs/guides/gateway-linux.md sets it up: two sidecars with `--state`, a control replica and an etcd.
 
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -9,7 +9,7 @@ import { type Deployment, type Gateway, INSTANCES, type Instance, type Site } fr
 import { type Command, outputOf } from '../program.ts';
 
 /**
- * The Flyball configurations under test. Their guarantees are documented in docs/project/performance.md#simulations.
+ * The Flyball configurations under test. Their guarantees are documented in docs/explanation/performance.md#simulations.
  */
 export const FLYBALLS: readonly Gateway[] = [
   { id: 'flyball', name: 'Flyball', promisedCalls: 3.5, versions, deploy: (site) => deploy(site, 'Learned') },

@@ -1,5 +1,5 @@
 // Detects whether the shell's base URLs point at a `flyball serve` process, as set up in
-// docs/guides/recipes.md#base-urls-for-an-editor.
+// docs/guides/user-service.md#base-urls-for-an-editor.
 
 import { isServiceUrl } from '../../always-on/service.ts';
 import { ownUpstreams } from '../../local-sidecar/environment.ts';

@@ -51,12 +51,12 @@ function findCause(
   env: NodeJS.ProcessEnv,
 ): Omit<TypedAgent, 'name'> {
   if (OPENCLAW.commands.includes(name))
-    return { cause: 'its gateway makes the calls: see docs/guides/recipes.md#openclaw-as-a-service' };
+    return { cause: 'its gateway makes the calls: see docs/guides/openclaw.md#openclaw-as-a-service' };
   const isOff = env[ALWAYS_ON.env] === 'false';
   // A run sets both variables for its command, whose children it governs.
   if (isOff && env.FLYBALL_URL) return {};
   if (findAlwaysOnPolicies(env) === undefined)
-    return { cause: 'there are no always-on policies: see docs/guides/recipes.md#always-on' };
+    return { cause: 'there are no always-on policies: see docs/guides/always-on.md#turn-it-on' };
   if (isOff) return { cause: `${ALWAYS_ON.env} is false` };
   if (aliasFile !== undefined)
     return {

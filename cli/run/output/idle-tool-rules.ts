@@ -15,7 +15,7 @@ import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { ownUpstreams } from '../../local-sidecar/environment.ts';
 
 const OWN_MACHINE = new URL('http://localhost');
-const OWN_MACHINES_PAGE = 'docs/guides/agents-and-providers.md#local-models';
+const OWN_MACHINES_PAGE = 'docs/guides/local-models.md';
 
 /**
  * Returns one warning line for each rule that has no effect with the providers in `used`. Returns '' if there are no

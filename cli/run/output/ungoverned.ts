@@ -21,8 +21,8 @@ const OLLAMA_HINTS = {
 
 const CAPTURE_LEADS = {
   hooks:
-    'native programs require --capture all, and hosts not listed in docs/reference/capture.md#captured-hosts-and-certificates require --upstream NAME=API+URL',
-  all: 'if the command calls a host not listed in docs/reference/capture.md#captured-hosts-and-certificates, add that host with --upstream NAME=API+URL',
+    'native programs require --capture all, and hosts not listed in docs/explanation/capture.md#captured-hosts-and-certificates require --upstream NAME=API+URL',
+  all: 'if the command calls a host not listed in docs/explanation/capture.md#captured-hosts-and-certificates, add that host with --upstream NAME=API+URL',
 } as const;
 
 /** Variables that give an AWS SDK a region or credentials. */

@@ -1,5 +1,5 @@
 // The hub's side of a multi-cluster budget: it leases chunks of an ordinary bucket, which nothing else spends. See
-// docs/project/lease-design.md and test/models/slots.pml. For each key and period:
+// design/lease-design.md and test/models/slots.pml. For each key and period:
 //
 //   level + the sum of (leasedTotal - returned) over all accounts = amount
 //   an account's leasedTotal ≥ its cluster's, and its returned ≤ its cluster's

@@ -1,4 +1,4 @@
-// Serves the sidecars of a contended bucket in rounds (docs/project/lease-design.md). The owner sends each sidecar the
+// Serves the sidecars of a contended bucket in rounds (design/lease-design.md). The owner sends each sidecar the
 // time at which the bucket will have refilled enough for it, which cuts its reports from one per call to one or two per
 // second. Invariant: rounds only delay requests and leases, by at most `maxDeniedMs` per wait, and never add units.
 

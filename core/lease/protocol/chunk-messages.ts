@@ -1,5 +1,5 @@
 // The messages with which a cluster's owner requests budget chunks from the hub (a "draw"). See
-// docs/project/lease-design.md. A chunk is leased like a share of slots: it does not expire within its period, and is
+// design/lease-design.md. A chunk is leased like a share of slots: it does not expire within its period, and is
 // saved before it is sent. Invariant: amounts are cumulative totals per key and period, so lost and duplicated messages
 // are harmless.
 

@@ -1,4 +1,4 @@
-// The messages about shares and fallback allowances. See docs/project/lease-design.md and test/models/share.pml.
+// The messages about shares and fallback allowances. See design/lease-design.md and test/models/share.pml.
 // A share is units that the owner has leased to one sidecar. A fallback allowance is the fraction of a rate that a
 // sidecar may use while its owner is unavailable. Units are integers.
 // Invariant: amounts are totals since the share began, so lost, duplicated and late messages do no harm.

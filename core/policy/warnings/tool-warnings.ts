@@ -7,7 +7,7 @@ import { readsAttribute } from '../when/when.ts';
 import { warnAboutToolGlobs } from './glob-warnings.ts';
 
 /** The documentation page on tools that are not covered. */
-export const TOOLS_PAGE = 'docs/guides/tools-and-approvals.md#which-tools-are-covered';
+export const TOOLS_PAGE = 'docs/explanation/tool-rules.md#which-tools-are-covered';
 
 /** One warning for each rule that excludes tools inside the agent, or has no effect. */
 export function warnAboutTools(policy: Policy): string[] {

@@ -42,17 +42,17 @@ export const ATTRIBUTES = {
   hasUnknownAddress: [
     'bool',
     'Whether the call can reach a mail address, account number or host that is in no user or system message, and ' +
-      'not in `knownDomains`; an error if the arguments cannot be read. See [Unknown addresses](tools.md#unknown-addresses).',
+      'not in `knownDomains`; an error if the arguments cannot be read. See [Unknown addresses](../explanation/tool-rules.md#unknown-addresses).',
   ],
   isUnrequestedWrite: [
     'bool',
     'Whether a tool that may write gets an argument from a tool result, although no user message asks for that ' +
-      'tool. See [Unrequested writes](tools.md#unrequested-writes).',
+      'tool. See [Unrequested writes](../explanation/tool-rules.md#unrequested-writes).',
   ],
   deletesOnlyScratchFiles: [
     'bool',
     'Whether the call deletes files, and all of them are temporary or were written by the agent. See ' +
-      '[Scratch files](tools.md#scratch-files).',
+      '[Scratch files](../explanation/tool-rules.md#scratch-files).',
   ],
 } as const;
 

@@ -1,5 +1,5 @@
 {{- if (.Values.backup).schedule }}
-{{- if not .Values.backup.claim }}{{ fail "backup.schedule requires backup.claim: see docs/kubernetes/production.md#schedule-backups" }}{{ end }}
+{{- if not .Values.backup.claim }}{{ fail "backup.schedule requires backup.claim: see docs/kubernetes/backup.md#schedule-backups" }}{{ end }}
 {{- /* CronJob names are limited to 52 characters. */}}
 {{- $name := printf "%s-backup" (.Release.Name | trunc 38 | trimSuffix "-") }}
 {{- $ownEtcd := not .Values.etcd.endpoints }}
@@ -53,7 +53,7 @@ spec:
           - {name: etcd, secret: {secretName: {{ .Values.etcd.tlsSecret | quote }}}}
           {{- end }}
 ---
-# Never scheduled: a template for a pod from which to copy backups. See docs/kubernetes/production.md#fetch-a-scheduled-backup.
+# Never scheduled: a template for a pod from which to copy backups. See docs/kubernetes/backup.md#fetch-a-scheduled-backup.
 apiVersion: batch/v1
 kind: CronJob
 metadata: {{- include "flyball.metadata" (dict "root" . "component" "backup-reader" "name" (printf "%s-reader" $name)) | nindent 2 }}

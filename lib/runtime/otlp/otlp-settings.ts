@@ -47,7 +47,7 @@ export const OTLP_SETTINGS = {
     flag: '--otlp-endpoint',
     env: 'FLYBALL_OTLP_ENDPOINT',
     parser: collectorUrl(),
-    doc: 'Export traces and metrics to this OpenTelemetry collector, by OTLP over HTTP (usually port 4318). See docs/guides/usage-and-web-ui.md#opentelemetry.',
+    doc: 'Export traces and metrics to this OpenTelemetry collector, by OTLP over HTTP (usually port 4318). See docs/guides/opentelemetry.md.',
   },
   otlpSignals: {
     flag: '--otlp-signals',

@@ -72,7 +72,7 @@ const TUNNEL_SILENCE_MS = 1_000;
 const MAX_NAMED_HOSTS = 100;
 
 const REFUSED =
-  "a call failed because the program does not trust Flyball's certificate for this host: configure the program to use the base URL or, with capture set to all, to trust the CAs in $SSL_CERT_FILE (docs/reference/capture.md#captured-hosts-and-certificates)";
+  "a call failed because the program does not trust Flyball's certificate for this host: configure the program to use the base URL or, with capture set to all, to trust the CAs in $SSL_CERT_FILE (docs/explanation/capture.md#captured-hosts-and-certificates)";
 
 const NOT_HTTP = 'a captured connection does not use HTTP, and cannot be forwarded';
 

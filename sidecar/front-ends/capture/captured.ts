@@ -12,7 +12,7 @@ export type CaptureCertificates = {
   readonly key: string;
 };
 
-/** Options for capturing calls that ignore the base URLs. See docs/guides/agents-and-providers.md#capture. */
+/** Options for capturing calls that ignore the base URLs. See docs/explanation/capture.md#capture. */
 export type CaptureOptions = {
   readonly mode: 'hooks' | 'all';
   /** Resolves to the certificates for these hosts. A host without a certificate is not captured. */

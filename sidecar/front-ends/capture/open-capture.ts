@@ -1,4 +1,4 @@
-// Starts to capture the calls that ignore the base URLs (docs/guides/agents-and-providers.md#capture).
+// Starts to capture the calls that ignore the base URLs (docs/explanation/capture.md#capture).
 
 import { abbreviateList } from '../../../core/common/abbreviate-list.ts';
 import { providerOf } from '../../../lib/agent-env/base-urls.ts';

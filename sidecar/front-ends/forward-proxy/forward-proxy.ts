@@ -1,4 +1,4 @@
-// The forward proxy (docs/guides/tools-and-approvals.md#forward-proxy). It handles requests on the HTTP port that are
+// The forward proxy (docs/guides/restrict-hosts.md). It handles requests on the HTTP port that are
 // addressed to another host. Plain HTTP becomes an ordinary exchange with that host as its upstream. Everything else is
 // tunnelled.
 

@@ -2,7 +2,7 @@
 //
 // A request is executed at most once. The sender sends the headers with `Expect: 100-continue`, and the gateway executes
 // nothing before the body begins. The sender may therefore safely resend a request if it failed before the 100 response,
-// or if the response has RESEND_HEADER. See docs/adr/0067-one-server-for-a-team.md.
+// or if the response has RESEND_HEADER. See design/adr/0067-one-server-for-a-team.md.
 
 import type { ConnectionOptions } from 'node:tls';
 import type { Denial } from '../../../core/denial/denial.ts';

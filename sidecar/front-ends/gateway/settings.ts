@@ -14,7 +14,7 @@ export const GATEWAY_SETTINGS = {
     env: 'FLYBALL_GATEWAY_LISTEN',
     formerEnv: 'FLYBALL_TEAM_LISTEN',
     parser: hostPort(),
-    doc: 'Serve other machines at this address, such as *:15443. Requires TLS or --plain-http, and one of --token-keys, --user-keys, --service-accounts and --client-ca. See docs/guides/team-server.md.',
+    doc: 'Serve other machines at this address, such as *:15443. Requires TLS or --plain-http, and one of --token-keys, --user-keys, --service-accounts and --client-ca. See docs/guides/gateway-linux.md.',
   },
   tlsCert: {
     flag: '--tls-cert',

@@ -46,7 +46,7 @@ export class ToolCatalog {
     const by = policy ?? violations[0]?.policy;
     if (isNew(this.#removed, keyOf(agent, names)))
       this.#log.warn(
-        'removed a tool that the provider runs, because it is restricted, needs approval or has reached a limit: see docs/guides/tools-and-approvals.md#tools-that-the-provider-runs',
+        'removed a tool that the provider runs, because it is restricted, needs approval or has reached a limit: see docs/explanation/tool-rules.md#tools-that-the-provider-runs',
         { agent, name: toPlainName(names[0] ?? ''), ...(by && { policy: policyLabel(by) }), reason },
       );
   }

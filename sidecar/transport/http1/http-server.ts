@@ -1,4 +1,4 @@
-// An HTTP/1.1 server on node:net. For why it replaces node:http, see docs/adr/0022-an-http-path-of-our-own.md.
+// An HTTP/1.1 server on node:net. For why it replaces node:http, see design/adr/0022-an-http-path-of-our-own.md.
 
 import { createServer, type Server } from 'node:net';
 import { listen } from '../../../lib/runtime/listen.ts';

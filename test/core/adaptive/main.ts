@@ -1,5 +1,5 @@
 // `make sim-adaptive`: the figures of adaptive limits, each the worst of several seeds. Exits with 1 if one is worse than
-// docs/project/performance.md#simulations says. That page is about the ten default seeds, so more may break a promise.
+// docs/explanation/performance.md#simulations says. That page is about the ten default seeds, so more may break a promise.
 
 import { readSeeds } from '../seeds.ts';
 import { runClasses } from './classes.ts';

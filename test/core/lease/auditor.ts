@@ -45,7 +45,7 @@ type SeenShare = {
 export class Auditor {
   /**
    * The reason why the inequality is no longer asserted, if any. Each reason corresponds to an exception in
-   * docs/kubernetes/guarantees.md, but applies for the rest of the run. The tests' own meters still check what was
+   * docs/explanation/guarantees.md, but applies for the rest of the run. The tests' own meters still check what was
    * allowed.
    */
   exception: string | undefined;

@@ -278,7 +278,7 @@ describe('an etcd with a one-megabyte quota', () => {
     // How many values fit depends on how often etcd commits. It may also have stored the rejected one.
     expect((await store.read('/large/')).entries.length).toBeGreaterThanOrEqual(keys);
 
-    // Follow the steps in docs/kubernetes/security.md#audit-record.
+    // Follow the steps in docs/kubernetes/access.md#audit-record.
     for (let i = 0; i < keys; i++) await store.write([], [{ kind: 'delete', key: `/large/${i}` }]);
     const now = (await store.read('/')).revision;
     await client.call(TERMS, (etcd3, call) => etcd3.kv.compact({ revision: now, physical: true }, call));

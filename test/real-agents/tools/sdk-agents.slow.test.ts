@@ -195,7 +195,7 @@ describe("when the sidecar's state is lost before the tool results arrive", () =
   const forEachCase = usePlay('delete_*', 'state lost', 'none');
   /**
    * The provider stores the call itself, or the call was between signed thinking blocks:
-   * docs/guides/tools-and-approvals.md#tools-inside-the-agent.
+   * docs/explanation/tool-rules.md#tools-inside-the-agent.
    */
   const needsCall = /previous_response_id|anthropic.*think remove think/i;
 

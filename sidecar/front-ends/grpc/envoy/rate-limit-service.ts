@@ -1,4 +1,4 @@
-// Envoy's rate limit service (docs/guides/your-own-code.md#use-flyball-from-envoy). Envoy never reports when a call
+// Envoy's rate limit service (docs/guides/envoy.md). Envoy never reports when a call
 // ends, so each call is settled immediately.
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
