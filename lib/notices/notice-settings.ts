@@ -47,7 +47,7 @@ export const NOTICE_SETTINGS = {
   noticeSlack: {
     env: 'FLYBALL_NOTICE_SLACK',
     parser: secret(receivers('https://hooks.slack.com/services/T0/B0/XXXX', parseWebhook)),
-    doc: 'Slack-compatible webhooks that are notified of approval requests, budgets, runaways and stops: docs/kubernetes/production.md#notices-in-slack-and-alertmanager. NAMESPACE=URL gets only the notices of that namespace, which may be a glob. With --control the control plane sends notices.',
+    doc: 'Slack-compatible webhooks that are notified of approval requests, budgets, runaways and stops: docs/kubernetes/alerts.md#notices-in-slack-and-alertmanager. NAMESPACE=URL gets only the notices of that namespace, which may be a glob. With --control the control plane sends notices.',
   },
   noticeAlertmanager: {
     env: 'FLYBALL_NOTICE_ALERTMANAGER',
