@@ -2,7 +2,6 @@
 
 import type { BudgetShares } from '../core/lease/owner/hourly-usage.ts';
 import type { ToCommand } from '../core/notices/notice.ts';
-import type { RunawayReport } from '../core/notices/runaway-notices.ts';
 import type { BudgetLoss } from '../core/notices/write-off-notices.ts';
 import type { AgentActivity } from '../core/page/agent-activity.ts';
 import type { PolicySource } from '../core/policy/policy-source.ts';
@@ -12,9 +11,11 @@ import type { Log } from '../lib/runtime/log.ts';
 import type { RecordedPod } from './agent-records.ts';
 import type { HubLink } from './clusters/hub-link.ts';
 import type { ControlMetrics } from './metrics.ts';
+import type { NoticeParts } from './notices/replica-notices.ts';
 import type { HubPlace } from './shards/shard-draws.ts';
 import type { LabelSource } from './sidecars/label-push.ts';
 import type { SidecarIdentity } from './sidecars/sidecar-hello.ts';
+import type { SidecarServerOptions } from './sidecars/sidecar-server.ts';
 import type { Store } from './store/store.ts';
 
 export type ControlReplicaOptions = AdminListener & {
@@ -42,10 +43,6 @@ export type ControlReplicaOptions = AdminListener & {
   readonly onBudgetLoss?: ((loss: BudgetLoss) => void) | undefined;
   /** Called with each activity report, while this replica is the publisher. */
   readonly onActivity?: ((sidecar: SidecarIdentity, agents: readonly AgentActivity[]) => void) | undefined;
-  /** Called at one replica for each runaway. `sidecar` is absent if it was found in the history of the namespace. */
-  readonly onRunaway?:
-    | ((namespace: string, report: RunawayReport, sidecar?: SidecarIdentity) => void)
-    | undefined;
-  /** Returns the owner of a sidecar's pod as TYPE/NAME. Set only for an operator. */
-  readonly workloadOf?: ((sidecar: SidecarIdentity) => string | undefined) | undefined;
+  readonly onRunaway?: NoticeParts['onRunaway'];
+  readonly workloadOf?: SidecarServerOptions['workloadOf'];
 };

@@ -137,6 +137,7 @@ const PROMISES = {
     'test/sidecar/steps/model-tools/model-turn.slow.test.ts',
     'test/sidecar/steps/model-tools/provider-tools.slow.test.ts',
   ],
+  'a team is told why its agent is blocked': ['test/operator/kube/api-server/teams.system.test.ts'],
   "a gateway's callers stay apart": [
     'test/cli/gateway/boundary.slow.test.ts',
     'test/cli/gateway/objects/callers-apart.slow.test.ts',

@@ -42,14 +42,20 @@ export function* toBudgetNotices(
   const read: Level[][] = [];
   const keys = yield* walkBudgets(source, (rule) => {
     const percents = [...new Set([...rule.warnAt, USED_UP])].reverse();
-    const levels = percents.map((percent): Level => ({ rule, percent, count: 0, first: [] }));
-    read.push(levels);
-    return (entry) => countAt(levels, entry, context.wallMs);
+    const createLevels = (): Level[] => {
+      const levels = percents.map((percent): Level => ({ rule, percent, count: 0, first: [] }));
+      read.push(levels);
+      return levels;
+    };
+    // Count each namespace of a cluster-wide budget separately, so that a summary does not keep a team from being told.
+    const byNamespace = new Map<string | undefined, Level[]>();
+    return (entry) =>
+      countAt(byNamespace.getOrInsertComputed(namespaceOf(entry), createLevels), entry, context.wallMs);
   });
   return { notices: read.flatMap((levels) => toNotices(levels, context)), keys };
 }
 
-/** If more than MAX_SINGLE keys have reached a threshold, they share one summary notice. */
+/** If more than MAX_SINGLE keys of a namespace have reached a threshold, they share one summary notice. */
 function toNotices(levels: readonly Level[], context: BudgetContext): Notice[] {
   // Include keys at higher levels. Otherwise keys that reach this level later would trigger a new flood of individual
   // notices.
@@ -83,15 +89,13 @@ function toNotice(entry: KeyStatus, percent: number, context: BudgetContext): No
   const usedUp = remaining > whole / 10 ? 'has too little left for the next call' : 'is exhausted';
   const state = percent === USED_UP ? usedUp : `has reached ${percent} %`;
   const key = toKeyByPart(rule, entry.key);
-  const namespace = rule.namespace ?? key.tenant;
-  const place = namespace === undefined ? {} : { namespace };
+  const namespace = namespaceOf(entry);
   const isShared = key.agent === undefined && key.pod === undefined && !entry.isOverflow;
   return {
     ...common,
-    ...(isShared && { spending: { rule, key: { ...key, ...place } } }),
+    ...(isShared && { spending: { rule, key: { ...key, ...(namespace !== undefined && { namespace }) } } }),
     labels: {
       ...common.labels,
-      ...place,
       ...key,
       ...(verifiedUser && { verified_user: verifiedUser }),
     },
@@ -122,7 +126,7 @@ function toCommon(
   { keeper, toCommand }: BudgetContext,
 ): Omit<Notice, 'cause'> {
   const { rule } = entry.status;
-  const untilMs = untilOf(entry);
+  const [namespace, untilMs] = [namespaceOf(entry), untilOf(entry)];
   const isUsedUp = percent === USED_UP;
   const consequence = rule.needsApproval ? 'wait for approval' : 'are denied';
   const end = Number.isFinite(untilMs)
@@ -131,7 +135,7 @@ function toCommon(
   return {
     kind: isUsedUp ? 'FlyballBudgetUsedUp' : 'FlyballBudgetWarning',
     labels: {
-      ...(rule.namespace !== undefined && { namespace: rule.namespace }),
+      ...(namespace !== undefined && { namespace }),
       policy: policyLabel(policyOf(rule)),
       limit: rule.limit,
       ...(!isUsedUp && { band: String(percent) }),
@@ -159,6 +163,11 @@ function toRemedy(
     ? `\`flyball ${words} --control URL\` at the hub`
     : `\`${toCommand(words)}\``;
   return `if you top up the budget, for example with ${command}`;
+}
+
+/** The namespace whose usage this key counts; undefined if it may span several. */
+function namespaceOf({ key, isOverflow, status: { rule } }: KeyStatus): string | undefined {
+  return rule.namespace ?? (isOverflow ? undefined : key[rule.per.indexOf('tenant')]);
 }
 
 function untilOf({ budget }: KeyStatus): number {

@@ -1,9 +1,9 @@
 // A notice: a condition that people should know about while it lasts. Notices are derived from the state of budgets and
 // stops, so every process that sees the same state creates the same notices.
 
+import type { LimitRule } from '../policy/plan.ts';
 import { hasWildcard } from '../policy/value/glob.ts';
 import { quoted } from '../stops/target-words.ts';
-import type { Spending } from './top-agents.ts';
 
 /** The severity of each notice kind. The kind is also used as the alert name and as the section name in the runbook. */
 export const NOTICE_KINDS = {
@@ -38,7 +38,13 @@ export type Notice = {
   /** The text to send when the notice ends; absent if its end is not announced. */
   readonly ending?: string;
   /** Set if the notice is about a budget that several agents may share. */
-  readonly spending?: Spending;
+  readonly spending?: KeyUsage;
+};
+
+/** The usage that counts against one key of a budget. `key` has the values of its parts, and `namespace` if it has one. */
+export type KeyUsage = {
+  readonly rule: Pick<LimitRule, 'unit' | 'match'>;
+  readonly key: Readonly<Record<string, string>>;
 };
 
 /** The `scope` of a command that covers every namespace. */

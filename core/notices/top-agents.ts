@@ -9,15 +9,9 @@ import { columnOf, valueIn } from '../history/custom-columns.ts';
 import { HOUR_MS, NAME_COLUMNS, sumAmounts, type UsageAmounts } from '../history/hour-sum.ts';
 import type { HistoryQuery, HistoryRow } from '../history/usage-history.ts';
 import { describeAmount } from '../page/amount-words.ts';
-import type { LimitRule } from '../policy/plan.ts';
 import { matchesAny } from '../policy/value/glob.ts';
+import type { KeyUsage } from './notice.ts';
 import { hourOf } from './storm.ts';
-
-/** The usage that counts against one key of a budget. `key` has the values of its parts, and `namespace` if it has one. */
-export type Spending = {
-  readonly rule: Pick<LimitRule, 'unit' | 'match'>;
-  readonly key: Readonly<Record<string, string>>;
-};
 
 const MAX_NAMED = 3;
 
@@ -31,7 +25,7 @@ const MEASURES: Readonly<Partial<Record<Unit, (amounts: UsageAmounts) => number>
 };
 
 /** The query for `describeTopAgents`. It covers the previous and the current hour. */
-export function toTopAgentsQuery({ key }: Spending, wallMs: number): HistoryQuery {
+export function toTopAgentsQuery({ key }: KeyUsage, wallMs: number): HistoryQuery {
   const named = NAME_COLUMNS.flatMap((part) => (key[part] === undefined ? [] : [[part, [key[part]]]]));
   const columns = new Set(Object.keys(key).filter(isCustomPart).map(columnOf));
   const fromMs = (hourOf(wallMs) - 1) * HOUR_MS;
@@ -45,7 +39,7 @@ export function toTopAgentsQuery({ key }: Spending, wallMs: number): HistoryQuer
 
 /** Returns a sentence about the agents with the highest usage in the query's rows, or undefined if there is none. */
 export function describeTopAgents(
-  { rule, key }: Spending,
+  { rule, key }: KeyUsage,
   { fromMs }: HistoryQuery,
   rows: readonly HistoryRow[],
 ): string | undefined {

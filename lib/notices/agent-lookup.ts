@@ -1,8 +1,8 @@
 // Adds the agents with the highest usage to the notices about shared budgets.
 
 import type { HistoryReader } from '../../core/history/usage-history.ts';
-import { type Notice, subjectOf } from '../../core/notices/notice.ts';
-import { describeTopAgents, type Spending, toTopAgentsQuery } from '../../core/notices/top-agents.ts';
+import { type KeyUsage, type Notice, subjectOf } from '../../core/notices/notice.ts';
+import { describeTopAgents, toTopAgentsQuery } from '../../core/notices/top-agents.ts';
 import type { Clock } from '../runtime/clock.ts';
 import { within } from '../runtime/wait.ts';
 
@@ -55,7 +55,7 @@ export class AgentLookup {
     });
   }
 
-  async #runIfDue(lookup: Lookup, spending: Spending): Promise<void> {
+  async #runIfDue(lookup: Lookup, spending: KeyUsage): Promise<void> {
     const clock = this.#clock;
     if (lookup.isStarted || clock.nowMs() < lookup.dueMs || this.#running === MAX_RUNNING) return;
     lookup.isStarted = true;

@@ -13,19 +13,21 @@ import type { Lifecycle } from '../../lib/runtime/lifecycle.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { egressFromEnv } from '../../lib/runtime/outbound/egress.ts';
 import type { ControlMetrics } from '../metrics.ts';
-import type { ControlReplicaOptions } from '../replica-options.ts';
 import type { OwnedShards } from '../shards/owned-shards.ts';
-import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 import { StopRegister } from '../stops/stop-register.ts';
 import type { Store } from '../store/store.ts';
 import { StoredSent } from './stored-sent.ts';
+
+/** The pod of the sidecar that sent a report. */
+export type SidecarPod = { readonly name: string; readonly podUid: string };
 
 export type NoticeParts = {
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: ControlMetrics;
-  readonly onRunaway?: ControlReplicaOptions['onRunaway'];
+  /** Called at one replica for each runaway. `sidecar` is absent if it was found in the history of the namespace. */
+  readonly onRunaway?: ((namespace: string, report: RunawayReport, sidecar?: SidecarPod) => void) | undefined;
 };
 
 type Sources = Pick<SenderParts, 'history' | 'approvals'>;
@@ -70,7 +72,7 @@ export class ReplicaNotices {
     this.#sender.start(lifecycle);
   }
 
-  runaway(namespace: string, report: RunawayReport, sidecar?: SidecarIdentity): void {
+  runaway(namespace: string, report: RunawayReport, sidecar?: SidecarPod): void {
     this.#sender?.runaway(namespace, report);
     this.#parts.onRunaway?.(namespace, report, sidecar);
   }

@@ -30,7 +30,6 @@ import { type Cluster, isFullyOwned } from '../membership/cluster-layout.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import type { ReplicaNotices } from '../notices/replica-notices.ts';
 import type { PublishedPolicies } from '../registry/registry-reader.ts';
-import type { ControlReplicaOptions } from '../replica-options.ts';
 import type { QuarantineRecorder } from '../stops/quarantine-recorder.ts';
 import type { ReplicaStops } from '../stops/replica-stops.ts';
 import type { SharedTasks } from '../tasks/shared-tasks.ts';
@@ -75,7 +74,8 @@ export type SidecarServerOptions = {
   readonly jobs: SharedJobs;
   readonly gateways: GatewayStores;
   readonly approvals: ApprovalService;
-  readonly workloadOf?: ControlReplicaOptions['workloadOf'];
+  /** Returns the owner of a sidecar's pod as TYPE/NAME. Set only for an operator. */
+  readonly workloadOf?: ((sidecar: SidecarIdentity) => string | undefined) | undefined;
   readonly notices: Pick<ReplicaNotices, 'runaway'>;
   readonly stops: Pick<ReplicaStops, 'acceptReport'>;
   readonly quarantines: Pick<QuarantineRecorder, 'record'>;

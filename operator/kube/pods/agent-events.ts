@@ -8,7 +8,7 @@ import { type RunawayReport, toRunawayRemedy } from '../../../core/notices/runaw
 import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-activity.ts';
 import { describeCause } from '../../../core/page/denial-cause.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
-import type { SidecarIdentity } from '../../sidecars/sidecar-hello.ts';
+import type { SidecarPod } from '../../notices/replica-notices.ts';
 import type { Events } from '../api/events.ts';
 
 /** A report also lists old denials. Those older than this, which is twice the longest report interval, get no event. */
@@ -19,8 +19,6 @@ const RECENT_MS = 120_000;
  * cannot silence its namespace, nor one namespace the cluster, nor frequent denials a spent budget.
  */
 export const MAX_EVENTS = { cause: 5, namespace: 50, total: 1_000 } as const;
-
-type Pod = Pick<SidecarIdentity, 'namespace' | 'name' | 'podUid'>;
 
 /** `subject` identifies the agent and the cause. */
 type AgentEvent = { readonly reason: string; readonly subject: string; readonly message: string };
@@ -35,28 +33,27 @@ export class AgentEvents {
   }
 
   /** Records the recent denials in a sidecar's report, and the calls that wait for approval. */
-  recordActivity(pod: Pod, agents: readonly AgentActivity[]): void {
+  recordActivity(pod: SidecarPod, agents: readonly AgentActivity[]): void {
     const sinceMs = this.#clock.wallMs() - RECENT_MS;
-    for (const { agent, decisions, waitsFor = [] } of agents) {
+    for (const { namespace, agent, decisions, waitsFor = [] } of agents) {
       const denials = decisions.filter(({ outcome, atMs }) => outcome === 'deny' && atMs > sinceMs);
       const causes = Map.groupBy(
         denials,
         ({ reason, policy, limit }) => `${agent} ${reason} ${policy} ${limit}`,
       );
       for (const [subject, [newest]] of causes)
-        if (newest !== undefined)
-          this.#record(pod.namespace, pod, { subject, ...describeDenial(agent, newest) });
-      for (const id of waitsFor) this.#record(pod.namespace, pod, describeWait(pod.namespace, agent, id));
+        if (newest !== undefined) this.#record(namespace, pod, { subject, ...describeDenial(agent, newest) });
+      for (const id of waitsFor) this.#record(namespace, pod, describeWait(namespace, agent, id));
     }
   }
 
   /** Records a runaway that was not stopped. Without a pod, the event is on the namespace. */
-  recordRunaway(namespace: string, { rule, agent, sentences }: RunawayReport, pod?: Pod): void {
+  recordRunaway(namespace: string, { rule, agent, sentences }: RunawayReport, pod?: SidecarPod): void {
     const message = `${sentences} ${toRunawayRemedy(toKubectlCommand, namespace, agent)}`;
     this.#record(namespace, pod, { reason: 'RunawayDetected', subject: `${agent} ${rule}`, message });
   }
 
-  #record(namespace: string, pod: Pod | undefined, { reason, subject, message }: AgentEvent): void {
+  #record(namespace: string, pod: SidecarPod | undefined, { reason, subject, message }: AgentEvent): void {
     const object = pod
       ? { kind: 'Pod', name: pod.name, uid: pod.podUid }
       : { kind: 'Namespace', name: namespace };

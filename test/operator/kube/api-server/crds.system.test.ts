@@ -3,15 +3,17 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { isMap, mapOf } from '../../../../core/common/plain-value.ts';
+import { crdOf } from '../../../../core/policy/crd/crd.ts';
 import { parsePolicy } from '../../../../core/policy/parse.ts';
 import type { AdmissionServer } from '../../../../operator/kube/admission/admission-server.ts';
 import { BAD_POLICIES } from '../../../core/policy/bad-policies.ts';
 import { toJson } from '../../../core/policy/mutated-policies.ts';
 import { problemsOf, withLimit, withSpec, withTop, writtenLimit } from '../../../core/policy/policies.ts';
 import { writtenPolicies } from '../../../core/policy/written-policies.ts';
+import { createFolder } from '../../../folder.ts';
 import { until } from '../../../sidecar/until.ts';
 import { type ApiAnswer, type ApiServer, startApiServer, untilCrdsEstablished } from './api-server.ts';
 import { startWebhook } from './webhooks.ts';
@@ -128,6 +130,38 @@ describe('an API server', () => {
     expect(status).toBe(422);
     expect(body.message).toContain(`${path}: Invalid value`);
     expect(body.message).toContain('has an unknown field: valid fields are');
+  });
+
+  it('keeps a policy whose unknown field an earlier CRD dropped', async () => {
+    const isNew = (key: string, value: unknown): boolean =>
+      key === 'x-kubernetes-validations' ||
+      (key === 'x-kubernetes-preserve-unknown-fields' && value === true);
+    const earlier = JSON.stringify(
+      crdOf('RateLimitPolicy'),
+      function (this: Record<string, unknown>, key, value) {
+        return this.type === 'object' && isNew(key, value) ? undefined : value;
+      },
+    );
+    const folder = createFolder({ 'earlier.json': earlier });
+    onTestFinished(folder.remove);
+    const body = { ...mapOf(withSpec({ restrictedTool: ['delete_*'] })), metadata: { name: 'pruned' } };
+    const install = (file: string, wanted: number) => {
+      server.kubectl('apply', '--server-side', '-f', file);
+      return until(
+        () => submitAsHelm(body),
+        ({ status }) => status === wanted,
+      );
+    };
+    await install(folder.pathOf('earlier.json'), 201);
+    await server.call({ method: 'POST', path: POLICIES, body });
+    await install(CRDS, 422);
+    const { status, body: stored } = await server.call({
+      method: 'PATCH',
+      path: `${POLICIES}/pruned`,
+      body: { spec: { mode: 'Shadow' } },
+      contentType: 'application/merge-patch+json',
+    });
+    expect([status, parsePolicy(stored, 'stored').kind]).toEqual([200, 'valid']);
   });
 
   it('gives a new policy a status that kstatus does not treat as ready', async () => {

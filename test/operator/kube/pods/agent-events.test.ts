@@ -27,7 +27,7 @@ function createWorld() {
     } as const;
     const decisions = [{ ...decision, ...people, reason: 'STOPPED' as const, ...given }];
     const activity = { namespace, agent, lastAllowedMs: 0, openCalls: 0, heldCalls: 0, decisions };
-    events.recordActivity({ namespace, name, podUid: name }, [activity]);
+    events.recordActivity({ name, podUid: name }, [activity]);
   };
   const reasons = () => api.requests.map(({ body }) => mapOf(body).reason);
   return { api, clock, events, deny, reasons };
