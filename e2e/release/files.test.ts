@@ -67,7 +67,6 @@ it('the arm64 etcd image starts and includes the licence of every module', async
 it.each([
   ['linux', 'amd64'],
   ['linux', 'arm64'],
-  ['darwin', 'amd64'],
   ['darwin', 'arm64'],
 ] as const)('krew installs the plugin for %s/%s with an unmodified Node binary', async (os, arch) => {
   const { path, shell } = openFolder();
@@ -80,6 +79,17 @@ it.each([
   expect(await hashFile(node)).toBe(await hashFile(fetchNode({ os, arch }).program));
   if (os === 'linux' && arch === 'amd64')
     expect(await shell('PATH=$PWD/bin kubectl-flyball --version')).toBe(`${VERSION}\n`);
+});
+
+it('the plugin for an Intel Mac has no Node, but the script that finds one', async () => {
+  const files = await openFolder().shell(
+    `tar -tzf ${RELEASE}/kubectl-flyball-${VERSION}-darwin-amd64.tar.gz`,
+  );
+  expect(files.match(/\b(?:bin\/.+|dist\/node)$/gm)?.sort()).toEqual([
+    'bin/install-node',
+    'bin/kubectl-flyball',
+    'bin/node.sha256',
+  ]);
 });
 
 it('the npm package installs and runs', async () => {

@@ -7,13 +7,15 @@ import { stringify } from 'yaml';
 import { COMPILED_FOLDER } from '../../cli/launcher/bundle-loader.ts';
 import { hashFile, OWN_ARCHITECTURE } from '../image/oci-image.ts';
 import { writeTar } from '../image/tar.ts';
-import { ARCHITECTURES, fetchNode, type Platform, SYSTEMS } from './platforms.ts';
+import { ARCHITECTURES, fetchNode, type Platform, SYSTEMS, shipsNode } from './platforms.ts';
 import type { ReleaseBuild } from './release-build.ts';
 import { VERSION } from './version.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 const PROGRAM = 'bin/kubectl-flyball';
 const FILES = [PROGRAM, 'dist/bundle', 'dist/dashboard', 'package.json', 'LICENSE'];
+/** An archive without Node has these, which find the user's own. */
+const NODE_INSTALLER = ['bin/install-node', 'bin/node.sha256'];
 
 /**
  * Writes the archives, and their manifest for krew (https://krew.sigs.k8s.io/docs/developer-guide/plugin-manifest/).
@@ -52,11 +54,14 @@ function writePluginArchive({ out, work }: ReleaseBuild, { os, arch }: Platform)
   // The code cache is valid only on the platform that created it.
   const isOwn = os === process.platform && arch === OWN_ARCHITECTURE;
   const filter = (path: string): boolean => isOwn || basename(path) !== COMPILED_FOLDER;
-  for (const file of FILES)
+  const hasNode = shipsNode({ os, arch });
+  for (const file of hasNode ? FILES : [...FILES, ...NODE_INSTALLER])
     cpSync(join(ROOT, file), join(folder, file), { recursive: true, dereference: true, filter });
-  const node = fetchNode({ os, arch });
-  cpSync(node.program, join(folder, 'dist/node'));
-  cpSync(node.license, join(folder, 'dist/node.LICENSE'));
+  if (hasNode) {
+    const node = fetchNode({ os, arch });
+    cpSync(node.program, join(folder, 'dist/node'));
+    cpSync(node.license, join(folder, 'dist/node.LICENSE'));
+  }
   writeTar(join(out, `${name}.tar.gz`), folder, readdirSync(folder).sort());
   return `${name}.tar.gz`;
 }
