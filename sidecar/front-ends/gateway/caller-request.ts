@@ -35,6 +35,7 @@ export type CallerRoute =
 
 /** A new sidecar route stays local-only until it is added here. */
 const PASSED = /^\/v1\/(?:about$|captured$|limits$|(?:tasks|reservations)(?:\/|$)|mcp\/|redirects\/)/;
+const RUN_SEGMENT = new RegExp(`^${RUN_PREFIX}[^/?]+`);
 const DECISION = /^\/v1\/decisions\/(.*)/;
 
 const KNOWN_PATHS =
@@ -74,7 +75,7 @@ export function callerRouteOf(
   if (caller.certificate !== undefined && isCrossSite(way.fields, address?.origin)) return denied(CROSS_SITE);
   const passed = {
     ...request,
-    target: withAgent(url, target, agent),
+    target: agent === target.agent ? url : withAgent(url, agent),
     fields: way.fields,
     upgrade: opensSocket(request) ? request.upgrade : undefined,
     authenticated,
@@ -106,10 +107,11 @@ function viewOf(request: RequestHead, target: OwnTarget, agent: string | undefin
   return denied(unknownRoute(describeOwnNearMiss(request, target) ?? KNOWN_PATHS));
 }
 
-function withAgent(url: string, target: OwnTarget | UpstreamTarget, agent: string | undefined): string {
-  if (agent === target.agent) return url;
-  const run = target.run === undefined ? '' : RUN_PREFIX + target.run;
-  return `${run}/@${agent}${url.slice(run.length)}`;
+/** Puts the agent into a request target that names none, after its run. */
+export function withAgent(url: string, agent: string | undefined): string {
+  const [run = ''] = RUN_SEGMENT.exec(url) ?? [];
+  const rest = url.slice(run.length);
+  return agent === undefined || rest.startsWith('/@') ? url : `${run}/@${agent}${rest}`;
 }
 
 function otherAgent(agent: string): Denial {

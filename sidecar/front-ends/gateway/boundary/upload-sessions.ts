@@ -11,6 +11,7 @@ import { type Fields, fieldValue, withoutFields } from '../../../transport/http1
 import type { RequestHead } from '../../../transport/http1/head.ts';
 import type { Messages } from '../../../transport/http1/request-handler.ts';
 import { editUploadUrls, UPLOAD_PATH } from '../../http/upload-urls.ts';
+import { withAgent } from '../caller-request.ts';
 import { CallerResponse } from '../caller-response.ts';
 import type { Caller, CallerAccess } from '../callers/caller-access.ts';
 import { stripToken } from '../callers/caller-token.ts';
@@ -76,7 +77,8 @@ export class UploadSessions {
     }
     const serveWith = (tickets: UploadTickets): void => {
       const { ticket } = upload;
-      const path = withTokenAgent(upload.path, caller);
+      // The gateway adds a token's agent to the path, so the URL of the session has it too.
+      const path = withAgent(upload.path, caller.agent);
       const session = ticket === undefined ? undefined : tickets.open(ticket, path);
       if (ticket !== undefined && session?.user !== caller.user) denyHop(messages, NOT_OWNED);
       else if (messages.connection.isOpen) {
@@ -119,12 +121,6 @@ function uploadOf({ target }: RequestHead): UploadRequest | undefined {
   const [path = '', query] = target.split(/\?(.*)/s);
   const ticket = new URLSearchParams(query).get(TICKET_PARAMETER) ?? undefined;
   return UPLOAD_PATH.test(path) ? { path, ticket } : undefined;
-}
-
-/** The gateway adds a token's agent to the path, so the URL of the session has it too. */
-function withTokenAgent(path: string, { agent }: Caller): string {
-  const [, run = '', rest = ''] = /^(\/run\/[^/]+)?(.*)/s.exec(path) ?? [];
-  return agent === undefined || rest.startsWith('/@') ? path : `${run}/@${agent}${rest}`;
 }
 
 function toSession({ target, fields }: RequestHead, { user, token }: Caller, query: string): UploadSession {
