@@ -12,6 +12,7 @@ import { createLayers, IMAGES } from './images.ts';
 import { readFlyballLabels } from './labels.ts';
 import { OWN_ARCHITECTURE, writeImage } from './oci-image.ts';
 import type { ImageOptions } from './options.ts';
+import { startLayers } from './start-layers.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 
@@ -23,7 +24,7 @@ type Planned = Archive & (typeof IMAGES)[number];
 /**
  * Writes an archive of each image to the current folder.
  *
- * @throws Error if the build fails, or needs a container engine and none is running.
+ * @throws Error if the build fails, needs a container engine and none is running, or gives an image that does not start.
  */
 export async function writeArchives({ registry, architecture }: ImageOptions): Promise<readonly Archive[]> {
   const images = IMAGES.map((image) => ({
@@ -43,11 +44,11 @@ async function buildOnThisMachine(images: readonly Planned[]): Promise<void> {
   const labels = readFlyballLabels();
   try {
     await createLayers(layerOf());
-    for (const { name, file, layer, command } of images)
-      await writeImage(
-        { name, layers: ['node', layer].map(layerOf), command, user: APP_START.user, labels },
-        file,
-      );
+    for (const { name, file, layer, command } of images) {
+      const image = { name, layers: ['node', layer].map(layerOf), command, user: APP_START.user, labels };
+      console.log(startLayers(image, join(folder, layer)));
+      await writeImage(image, file);
+    }
   } finally {
     rmSync(folder, { recursive: true });
   }
@@ -61,6 +62,7 @@ async function buildInContainer(images: readonly Planned[], platform: string): P
   ]);
   for (const { name, file, layer } of images) {
     runVisibly(engine, ['build', '--platform', platform, '--target', layer, '--tag', name, ...labels, ROOT]);
+    runVisibly(engine, ['run', '--rm', '--network=none', '--platform', platform, name, '--version']);
     // Podman does not overwrite an archive.
     rmSync(file, { force: true });
     runVisibly(engine, ['save', '--output', file, name]);

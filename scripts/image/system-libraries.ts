@@ -53,9 +53,23 @@ export function toOwner(shown: string, root: string): NonNullable<SystemLibrary[
   };
 }
 
-/** The libraries of the Node that runs this script. */
+/**
+ * The libraries of the Node that runs this script, where the loader finds them by default.
+ *
+ * @throws Error if a library is not installed on the system.
+ */
 export function findSystemLibraries(): SystemLibrary[] {
-  const paths = execFileSync('ldd', [process.execPath], { encoding: 'utf8' }).match(/\/\S+/g) ?? [];
+  // The image has neither LD_LIBRARY_PATH nor LD_PRELOAD, so its loader would not find what they select.
+  const listed = execFileSync('ldd', [process.execPath], {
+    encoding: 'utf8',
+    env: { PATH: process.env.PATH },
+  });
+  const [missing] = /\S+(?= => not found)/.exec(listed) ?? [];
+  if (missing !== undefined)
+    throw new Error(
+      `Node finds ${missing} only through LD_LIBRARY_PATH, which the image does not have\nhint: install the system's package of that library`,
+    );
+  const paths = listed.match(/\/\S+/g) ?? [];
   return paths.map((path) => {
     const file = realpathSync(path);
     // Where /lib is a link to /usr/lib, dpkg may know the file under either path.

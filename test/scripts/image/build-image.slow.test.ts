@@ -43,6 +43,12 @@ it.each([
   expect(calls).not.toContain('build');
 });
 
+it('delivers no image that does not start', () => {
+  const { status, stderr, calls } = makeImage({ podman: '[ "$1" != run ]', kind: '' }, '', 'kind');
+  expect([status, stderr]).toEqual([1, expect.stringContaining('podman run failed')]);
+  expect(calls).not.toContain('kind load');
+});
+
 it('fails if the images were not loaded', () => {
   const { status, stdout, stderr } = makeImage({ podman, kind: 'exit 1' }, '', 'kind:missing');
   expect([status, stderr]).toEqual([1, expect.stringContaining('"kind get clusters" lists your clusters')]);
