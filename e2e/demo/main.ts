@@ -38,7 +38,10 @@ async function demonstrate(cluster: DemoCluster): Promise<void> {
   begin('Step 3: Apply a policy');
   await follow(cluster, 'docs/start/kubernetes.md#step-3-apply-a-policy');
   begin(`Watch the agents for ${WATCH_MS / 1_000} s`);
-  const observation = await withProgress(watchAgents(cluster, interruption.signal));
+  const observation = await withProgress(
+    'counting the calls of the agents',
+    watchAgents(cluster, interruption.signal),
+  );
   await follow(cluster, 'docs/start/kubernetes.md#see-the-limit-at-work');
   console.log(`\n${renderObservation(observation)}`);
   const failures = findFailures(observation);

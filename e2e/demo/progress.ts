@@ -2,11 +2,11 @@
 
 const INTERVAL_MS = 15_000;
 
-/** Prints the elapsed time at intervals until `work` settles, and returns its result. */
-export async function withProgress<T>(work: Promise<T>): Promise<T> {
+/** Prints `activity` and the elapsed time at intervals until `work` settles, and returns its result. */
+export async function withProgress<T>(activity: string, work: Promise<T>): Promise<T> {
   const startMs = performance.now();
   const timer = setInterval(
-    () => console.log(`  ... ${Math.round((performance.now() - startMs) / 1_000)} s`),
+    () => console.log(`  ... ${activity} (${Math.round((performance.now() - startMs) / 1_000)} s)`),
     INTERVAL_MS,
   );
   try {

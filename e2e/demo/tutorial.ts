@@ -2,7 +2,7 @@
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { IMAGES } from '../../scripts/image/images.ts';
 import { runProgram } from '../cluster/program.ts';
 import { writeEtcdStandIn } from '../images.ts';
@@ -21,7 +21,8 @@ export async function follow(
   for (const yaml of readSection(section, 'yaml')) console.log(yaml);
   for (const command of scriptOf(section, placeholders).trim().split('\n')) {
     console.log(`$ ${command}`);
-    process.stdout.write(await withProgress(cluster.run('sh', ['-ec', `cd "$0"\n${command}`, ROOT])));
+    const running = cluster.run('sh', ['-ec', `cd "$0"\n${command}`, ROOT]);
+    process.stdout.write(await withProgress(`waiting for ${command.split(' ', 2).join(' ')}`, running));
   }
 }
 
@@ -32,7 +33,7 @@ export async function provideImages(cluster: DemoCluster): Promise<void> {
       'kind:flyball': `kind:${cluster.name}`,
     });
   console.log('$ make image');
-  await withProgress(runProgram('make', ['-C', ROOT, 'image']));
+  await withProgress('building the images', runProgram('make', ['-C', ROOT, 'image']));
   console.log(
     'Loading the images onto the node, with a local build of etcd, because the testbed cannot pull images.',
   );
@@ -42,7 +43,7 @@ export async function provideImages(cluster: DemoCluster): Promise<void> {
       ...IMAGES.map(({ repository }) => join(ROOT, `${repository}.tar`)),
       await writeEtcdStandIn(folder),
     ];
-    for (const archive of archives) await withProgress(cluster.load(archive));
+    for (const archive of archives) await withProgress(`loading ${basename(archive)}`, cluster.load(archive));
   } finally {
     rmSync(folder, { recursive: true });
   }
