@@ -52,7 +52,7 @@ export function findPods({ path: base, fields }: DocumentResource): (FoundPod | 
   const resource = `${kind} ${name}`.trimEnd();
   const skip = (reason: string): SkippedResource => ({ kind: 'skipped', resource, reason });
   if (apiVersion === 'v1' && kind === 'Pod' && isPod(fields))
-    return [{ kind: 'pod', path: base, pod: fields, resource, namespace }];
+    return [{ kind: 'pod', path: base, pod: withoutNulls(fields), resource, namespace }];
   const lists = findContainerLists(body, [], []);
   if (lists.length === 0)
     return [skip(`no pod template found${KNOWN_API.test(String(apiVersion)) ? '' : `; ${USE_WEBHOOK}`}`)];
@@ -67,11 +67,30 @@ export function findPods({ path: base, fields }: DocumentResource): (FoundPod | 
     return {
       kind: 'pod',
       path: [...base, ...path],
-      pod: { ...template, metadata: { ...template.metadata, ownerReferences } },
+      pod: withoutNulls({ ...template, metadata: { ...template.metadata, ownerReferences } }),
       resource: lists.length === 1 ? resource : `${resource} (${formatPath(path)})`,
       namespace,
     };
   });
+}
+
+/** Drops the keys that have no value, as Kubernetes does. A label or an annotation without a value is empty instead. */
+function withoutNulls(pod: Pod): Pod {
+  const copy = (value: unknown, key: string, parents: readonly unknown[]): unknown => {
+    // A YAML alias may refer to one of its own parents.
+    if (parents.includes(value)) return undefined;
+    if (Array.isArray(value)) return value.map((item) => copy(item, '', [...parents, value]));
+    // Every amount that injection reads fits into a number.
+    if (!isMap(value)) return typeof value === 'bigint' ? Number(value) : value;
+    const empty = key === 'labels' || key === 'annotations' ? '' : undefined;
+    const fields = Object.entries(value).map(([name, field]) => [
+      name,
+      copy(field, name, [...parents, value]) ?? empty,
+    ]);
+    return Object.fromEntries(fields.filter(([, field]) => field !== undefined));
+  };
+  // The cast is safe: only optional fields can be null.
+  return copy(pod, '', []) as Pod;
 }
 
 /** A list named `containers`. `template` is the value two levels above it. */

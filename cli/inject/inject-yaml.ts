@@ -121,8 +121,16 @@ function apply(
   { op, path: pointer, value }: JsonPatchOperation,
 ): void {
   const steps = [...path, ...stepsOf(pointer)];
+  // A key without a value counts as absent, but nothing can be set below it.
+  for (let length = path.length + 1; length < steps.length; length++) {
+    const above = document.getIn(steps.slice(0, length), true);
+    if (isScalar(above) && above.value === null)
+      document.setIn(steps.slice(0, length), document.createNode({}));
+  }
   const parent = document.getIn(steps.slice(0, -1), true);
-  if (op === 'add' && isSeq(parent)) parent.items.splice(Number(steps.at(-1)), 0, document.createNode(value));
+  if (op === 'remove') document.deleteIn(steps);
+  else if (op === 'add' && isSeq(parent))
+    parent.items.splice(Number(steps.at(-1)), 0, document.createNode(value));
   else document.setIn(steps, document.createNode(value));
 }
 

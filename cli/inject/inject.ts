@@ -9,13 +9,15 @@ import { toPrintable } from '../../lib/runtime/printable.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { string } from '../../lib/runtime/setting-parsers.ts';
 import { decodeText, toPlainLines } from '../../lib/runtime/text-file.ts';
-import { type InjectionPlace, injectSidecar } from '../../operator/inject/injection.ts';
+import type { InjectionPlace } from '../../operator/inject/injection.ts';
 import {
   INJECTION_SETTINGS,
   type InjectionSettings,
   toInjectionSettings,
 } from '../../operator/inject/injection-settings.ts';
 import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
+import { injectOrUpdate } from '../../operator/inject/reinjection.ts';
+import { findSidecar } from '../../operator/inject/sidecar-container.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
@@ -53,6 +55,7 @@ export const inject: Command<typeof TABLE> = reportingProblems({
   description:
     'Reads workloads and prints them with the sidecar injected, as the webhook does in a namespace with the label\n' +
     `${POD_KEYS.injectLabel.key}=enabled. Everything else is printed unchanged. A report is written to standard error.\n` +
+    'A sidecar from an earlier injection is replaced with one for the current settings and annotations.\n' +
     "`kubectl flyball inject` does the same with the cluster's settings.\n" +
     'These pod labels and annotations configure the sidecar:\n' +
     Object.values(POD_KEYS)
@@ -106,7 +109,7 @@ export async function injectFile(
     // The admission policy compares these with the labels that the namespace has once the file is applied.
     const namespaceLabels = { ...place.namespaceLabels, ...declared.get(place.namespace) };
     const injectsByDefault = !(POD_KEYS.injectLabel.key in place.namespaceLabels);
-    return injectSidecar(pod, { ...place, namespaceLabels, injectsByDefault }, settings);
+    return injectOrUpdate(pod, { ...place, namespaceLabels, injectsByDefault }, settings);
   });
   const messages =
     injected.kind === 'invalid'
@@ -140,10 +143,11 @@ function isRejected({ injection }: InjectedPod): boolean {
   return injection.kind === 'refused';
 }
 
-function describe({ found: { resource }, injection }: InjectedPod): string[] {
+function describe({ found: { resource, pod }, injection }: InjectedPod): string[] {
+  const action = findSidecar(pod) < 0 ? 'injected' : 'updated';
   switch (injection.kind) {
     case 'injected':
-      return [`${resource}: injected`, ...injection.warnings.map((each) => `${resource}: warning: ${each}`)];
+      return [`${resource}: ${action}`, ...injection.warnings.map((each) => `${resource}: warning: ${each}`)];
     case 'skipped':
       return [`${resource}: unchanged: ${injection.reason}`];
     case 'refused':

@@ -20,7 +20,7 @@ export const SIDECAR_ORIGIN = `http://127.0.0.1:${CALL_PORT}`;
  * The variable that supplies the run id in base URLs. The pod has no name yet at injection, so the URLs reference this
  * variable and kubelet expands it.
  */
-const RUN = { name: 'FLYBALL_RUN', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } } as const;
+export const RUN = { name: 'FLYBALL_RUN', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } } as const;
 
 /** The agent name and the sidecar addresses that a container's base URLs use. */
 export type SidecarTarget = {

@@ -35,6 +35,7 @@ import {
 } from './own-variables.ts';
 import type { Container, EnvVariable } from './pod.ts';
 import { POD_KEYS, type PodKeyValues } from './pod-keys.ts';
+import { describeProviderUrls } from './provider-urls.ts';
 
 const COUNT = 'FLYBALL_CONTAINERS';
 
@@ -107,6 +108,7 @@ export function patchContainers(
         ...governed.warnings,
         ...describeNeededSettings(container, governed.variables),
         ...direct.filter((each) => !bypasses.includes(each)),
+        ...(capture ? [] : describeProviderUrls(container, usedBy(container, providers, podKeys))),
       ],
     };
   });

@@ -14,6 +14,7 @@ import { agentNamesOf } from './agent-name.ts';
 import { captureAdditions, planCapture } from './capture.ts';
 import { ContainerVariables, type PodChoices, patchContainers, placesOf } from './container-patches.ts';
 import { warnOfGateway } from './gateway-caller.ts';
+import { warnOfIgnoredKeys } from './ignored-keys.ts';
 import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
 import { mountKeys } from './key-custody.ts';
@@ -31,8 +32,15 @@ import {
   settingVariables,
 } from './pod-keys.ts';
 import { mountCas } from './private-cas.ts';
+import { warnOfRunName } from './run-names.ts';
 import { joinAdditions, NO_ADDITIONS } from './sidecar-additions.ts';
-import { SIDECAR, sidecarContainer, sidecarVolumes, webhookVariables } from './sidecar-container.ts';
+import {
+  findSidecar,
+  SIDECAR,
+  sidecarContainer,
+  sidecarVolumes,
+  webhookVariables,
+} from './sidecar-container.ts';
 import { fitSidecar } from './sidecar-resources.ts';
 import { chooseSidecarUid, type UidRange } from './sidecar-uid.ts';
 
@@ -42,7 +50,7 @@ export const UNGOVERNED = 'flyball.dev/ungoverned';
 /**
  * The annotation that lists the volumes for the cluster autoscaler to ignore when it decides whether to evict the pod.
  */
-const EVICTABLE = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes';
+export const EVICTABLE = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes';
 
 /** The namespace in which a pod is created. */
 export type InjectionPlace = {
@@ -70,9 +78,14 @@ export type Injection =
 
 /**
  * Decides whether to inject the sidecar into a pod. The patch preserves all of the pod's fields and never adds a second
- * sidecar.
+ * sidecar. `formerNames` replace the names that would be derived from the pod.
  */
-export function injectSidecar(pod: Pod, place: InjectionPlace, settings: InjectionSettings): Injection {
+export function injectSidecar(
+  pod: Pod,
+  place: InjectionPlace,
+  settings: InjectionSettings,
+  formerNames?: AgentNames,
+): Injection {
   const podKeys = readPodKeys(pod);
   if (podKeys.kind === 'invalid') return { kind: 'refused', problem: podKeys.problem };
   const requested = isRequested(podKeys.values, place);
@@ -87,7 +100,7 @@ export function injectSidecar(pod: Pod, place: InjectionPlace, settings: Injecti
       podKeys.values.providerKeys,
       providersBeside(settings.providers, podKeys.values.upstreams),
     ) ??
-    inject(pod, place, settings, podKeys)
+    inject(pod, place, settings, { ...podKeys, formerNames })
   );
 }
 
@@ -120,16 +133,18 @@ function completeInjection(
   podKeys: PodKeyValues,
   settings: InjectionSettings,
 ): Injection | undefined {
-  const inits = pod.spec.initContainers ?? [];
-  const position = inits.findIndex(
-    ({ name, restartPolicy }) => name === SIDECAR && restartPolicy === 'Always',
-  );
-  if (position < 0) return undefined;
+  const position = findSidecar(pod);
+  const sidecar = pod.spec.initContainers?.[position];
+  if (sidecar === undefined) return undefined;
+  const ignored = warnOfIgnoredKeys(pod, sidecar, podKeys);
   const late =
     settings.lateContainers === 'govern'
       ? patchLateContainers(pod, position, podKeys, settings.providers)
       : undefined;
-  if (late === undefined) return { kind: 'skipped', reason: 'the pod already has a sidecar', warnings: [] };
+  if (late === undefined)
+    return ignored.length === 0
+      ? { kind: 'skipped', reason: 'the pod already has a sidecar', warnings: [] }
+      : { kind: 'injected', patch: [], warnings: ignored };
   const ungoverned = [pod.metadata?.annotations?.[UNGOVERNED], ...late.ungoverned].filter(Boolean).join('; ');
   return {
     kind: 'injected',
@@ -137,7 +152,7 @@ function completeInjection(
       ...(late.ungoverned.length > 0 ? annotate(pod, { [UNGOVERNED]: ungoverned }) : []),
       ...late.patch,
     ],
-    warnings: [...late.ungoverned, ...late.warnings],
+    warnings: [...late.ungoverned, ...late.warnings, ...ignored],
   };
 }
 
@@ -191,12 +206,10 @@ function inject(
   pod: Pod,
   place: InjectionPlace,
   settings: InjectionSettings,
-  podKeys: ValidPodKeys,
+  podKeys: ValidPodKeys & { readonly formerNames: AgentNames | undefined },
 ): Injection {
   const { spec, metadata } = pod;
-  const { agent: named } = podKeys.values;
-  const names =
-    named === undefined ? agentNamesOf(pod, settings.agentNames) : { agent: named, alias: undefined };
+  const { names, warnings } = chooseNames(pod, podKeys.values.agent, podKeys.formerNames, settings);
   const { baseUrls, cpuLimit = settings.cpuLimit, upstreamCa } = podKeys.values;
   const mode = podKeys.values.capture ?? defaultCapture(podKeys.values, settings);
   if (mode === 'off' && baseUrls === 'keep') {
@@ -239,8 +252,26 @@ function inject(
         { ...sidecar, volumeMounts, resources: resources.sidecar },
       ]),
     ],
-    warnings: [...podKeys.warnings, ...ungoverned, ...led.warnings, ...additions.warnings, ...warnOfPod(pod)],
+    warnings: [
+      podKeys.warnings,
+      ungoverned,
+      led.warnings,
+      additions.warnings,
+      warnOfPod(pod),
+      warnings,
+    ].flat(),
   };
+}
+
+function chooseNames(
+  pod: Pod,
+  named: string | undefined,
+  former: AgentNames | undefined,
+  { agentNames }: InjectionSettings,
+): { readonly names: AgentNames; readonly warnings: readonly string[] } {
+  if (named !== undefined) return { names: { agent: named }, warnings: [] };
+  const names = former ?? agentNamesOf(pod, agentNames);
+  return { names, warnings: agentNames === 'stable' ? warnOfRunName(pod, names.agent) : [] };
 }
 
 function warnOfPod(pod: Pod): readonly string[] {

@@ -1,6 +1,7 @@
 // Mounts provider keys only into the sidecar. The other containers get a placeholder.
 
 import type { ProviderAddress } from '../../lib/agent-env/base-urls.ts';
+import { KEY_PLACEHOLDER } from '../../lib/agent-env/key-placeholder.ts';
 import type { EntryReference } from './entry-reference.ts';
 import type { Container, Volume } from './pod.ts';
 import { NO_ADDITIONS, type SidecarAdditions } from './sidecar-additions.ts';
@@ -117,11 +118,15 @@ function pathOf({ secret, entry }: Key): string {
  * sent to the provider, or a provider's key to the gateway.
  */
 function routeOf(key: Omit<Key, 'route'>, containers: readonly RoutedContainer[]): ProviderRoute | undefined {
-  const { name } = key.provider;
+  const { name, keyVariable } = key.provider;
   const routed = containers.filter(({ routes }) => routes[name] !== undefined);
   const referring = routed.find(({ container }) => variablesOf(key, container).length > 0);
   const isClear = new Set(routed.map(({ routes }) => routes[name]?.baseUrl)).size === 1;
-  return (referring ?? (isClear ? routed[0] : undefined))?.routes[name];
+  // After an earlier injection, a placeholder has replaced the reference.
+  const replaced = routed.find(({ container }) =>
+    container.env?.some((each) => each.name === keyVariable && each.value === KEY_PLACEHOLDER),
+  );
+  return (referring ?? (isClear ? routed[0] : replaced))?.routes[name];
 }
 
 function describeUnused({ provider: { name }, route }: Key): string[] {

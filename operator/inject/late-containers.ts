@@ -37,8 +37,8 @@ export function patchLateContainers(
   );
   if (sidecar === undefined || places.length === 0) return undefined;
   const own = namedVariables(sidecar.container);
-  const agent = own.FLYBALL_AGENT;
-  if (!agent || own.FLYBALL_AGENTS !== agent || own.FLYBALL_POD_STATE === undefined) return undefined;
+  const agent = injectedAgentOf(sidecar.container);
+  if (agent === undefined) return undefined;
   const providers = providersBeside(known, podKeys.upstreams);
   const hasNamedCas = podKeys.upstreamCa !== undefined;
   const capture = captureOf(sidecar.container, hasNamedCas);
@@ -66,6 +66,12 @@ export function patchLateContainers(
     ungoverned,
     warnings: [...warnings, ...keys.warnings, ...(hasNamedCas ? [] : cas.warnings)],
   };
+}
+
+/** The agent of a sidecar that injection has added; undefined for a sidecar that was added by hand. */
+export function injectedAgentOf(sidecar: Container): string | undefined {
+  const { FLYBALL_AGENT: agent, FLYBALL_AGENTS, FLYBALL_POD_STATE } = namedVariables(sidecar);
+  return agent && FLYBALL_AGENTS === agent && FLYBALL_POD_STATE !== undefined ? agent : undefined;
 }
 
 /**

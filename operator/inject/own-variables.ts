@@ -118,7 +118,7 @@ function variablesOf(container: Container, names: readonly string[]): OwnVariabl
  * Returns the candidate definitions of a variable in kubelet's order of precedence: `env`, then the last `envFrom`
  * source that has the key.
  */
-function definitionsOf({ env, envFrom }: Container, name: string): Definition[] {
+export function definitionsOf({ env, envFrom }: Container, name: string): Definition[] {
   const own = env?.findLast((variable) => variable.name === name);
   const sources = (envFrom ?? []).toReversed().flatMap((source) => keyOf(source, name));
   if (own === undefined) return sources;

@@ -2,10 +2,17 @@
 
 import { CALL_PORT, GRPC_PORT, HEALTH_PORT } from '../../lib/agent-env/ports.ts';
 import type { InjectionSettings } from './injection-settings.ts';
-import type { EnvVariable } from './pod.ts';
+import type { EnvVariable, Pod } from './pod.ts';
 
 /** The sidecar container's name. A pod with such a container counts as injected. */
 export const SIDECAR = 'flyball';
+
+/** The index of the sidecar among the pod's init containers; -1 if it has none. */
+export function findSidecar({ spec }: Pod): number {
+  return (spec.initContainers ?? []).findIndex(
+    ({ name, restartPolicy }) => name === SIDECAR && restartPolicy === 'Always',
+  );
+}
 
 /** The audience of the sidecar's service account token. */
 export const TOKEN_AUDIENCE = 'flyball.dev/control-plane';

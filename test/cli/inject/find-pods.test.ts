@@ -45,6 +45,24 @@ it.each<[string, object, string[]]>([
   expect(inject(text).text).toBe(text);
 });
 
+it.each([
+  ['metadata', { metadata: null, spec }],
+  ['annotations and labels', { metadata: { annotations: null, labels: { team: null } }, spec }],
+  [
+    'a prefix',
+    { spec: { containers: [{ name: 'a', envFrom: [{ prefix: null, secretRef: { name: 'b' } }] }] } },
+  ],
+  [
+    'valueFrom',
+    { spec: { containers: [{ name: 'a', env: [{ name: 'NO_PROXY', value: 'b', valueFrom: null }] }] } },
+  ],
+])('treats %s without a value as absent', (_, template) => {
+  const { text, pods } = inject(resourceOf('apps/v1 Deployment', { template }));
+  expect(pods).toMatchObject([{ injection: { kind: 'injected', warnings: [] } }]);
+  expect(parse(text).spec.template.spec.initContainers).toMatchObject([{ name: 'flyball' }]);
+  expect(text).not.toContain('=null');
+});
+
 it.each<[string, object, RegExp]>([
   ['v1 Service', { ports: [] }, /^no pod template found$/],
   ['apps/v1 Deployment', { template: spec }, /^spec.template.containers is not in a standard pod template/],

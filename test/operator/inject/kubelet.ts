@@ -12,10 +12,17 @@ export function patched(pod: Pod, patch: readonly JsonPatchOperation[]): Pod {
     // biome-ignore lint/suspicious/noExplicitAny: a pointer leads anywhere.
     const parent = steps.reduce<any>((value, step) => value[step], copy);
     if (op === 'replace' && !(last in parent)) throw new Error(`nothing to replace at ${path}`);
-    if (op === 'add' && Array.isArray(parent)) parent.splice(Number(last), 0, value);
+    if (op === 'remove') remove(parent, last);
+    else if (op === 'add' && Array.isArray(parent)) parent.splice(Number(last), 0, value);
     else parent[last] = value;
   }
   return copy;
+}
+
+function remove(parent: Record<string, unknown>, step: string): void {
+  if (!(step in parent)) throw new Error(`nothing to remove at ${step}`);
+  if (Array.isArray(parent)) parent.splice(Number(step), 1);
+  else delete parent[step];
 }
 
 /** The data of ConfigMaps and Secrets, by `configMap/NAME` and `secret/NAME`. `fields` has the pod's own fields. */

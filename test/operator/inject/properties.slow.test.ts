@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { allUpstreams } from '../../../cli/local-sidecar/environment.ts';
 import { injectSidecar, UNGOVERNED } from '../../../operator/inject/injection.ts';
 import type { Container, EnvVariable, Pod } from '../../../operator/inject/pod.ts';
+import { injectOrUpdate } from '../../../operator/inject/reinjection.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { type ClusterData, environmentOf, patched } from './kubelet.ts';
 import { injectionSettings, PLACE } from './settings.ts';
@@ -88,6 +89,12 @@ function injected(pod: Pod): Pod {
   return patched(pod, injection.patch);
 }
 
+function updated(pod: Pod): Pod {
+  const injection = injectOrUpdate(injected(pod), PLACE, { ...SETTINGS, image: 'example.com/flyball:2' });
+  if (injection.kind !== 'injected') throw new Error(JSON.stringify(injection));
+  return patched(injected(pod), injection.patch);
+}
+
 function containersOf({ spec }: Pod): Container[] {
   return [...(spec.initContainers ?? []), ...spec.containers].filter(({ name }) => name !== 'flyball');
 }
@@ -142,11 +149,14 @@ describe('for every pod', () => {
     );
   });
 
-  it('calls reach their original upstream, regardless of ConfigMaps and Secrets', () => {
+  it.each([
+    ['an injection', injected],
+    ['an update', updated],
+  ])('after %s, calls reach their original upstream, regardless of ConfigMaps and Secrets', (_, change) => {
     let led = 0;
     fc.assert(
       fc.property(pods, data, (pod, cluster) => {
-        const after = injected(pod);
+        const after = change(pod);
         const sidecar = environmentOf(after.spec.initContainers?.[0] as Container, cluster);
         const upstreams = allUpstreams(sidecar, Number(sidecar.FLYBALL_CONTAINERS ?? 0));
         if (upstreams.kind === 'invalid') return; // Such a sidecar does not start, so it forwards nothing.
