@@ -89,7 +89,7 @@ function connect(address: string, i: number, arrivals: Arrivals): ControlLink {
         revision = received.revision;
         return { revision, problem: '' };
       },
-      stops: () => undefined,
+      stops: () => 0,
       usedShards: () => [],
       reply: () => undefined,
       taskReply: () => undefined,

@@ -22,6 +22,10 @@ export type RecordedPod = Selectable &
     readonly claim?: { readonly names: AgentNames } | undefined;
     readonly owner: string;
     readonly isInjected: boolean;
+    /** See `AgentPod.isGateway`. */
+    readonly isGateway?: true;
+    /** True if the pod is running, and any sidecar in it has had time to connect. */
+    readonly isActive: boolean;
     readonly hasEnded: boolean;
   };
 

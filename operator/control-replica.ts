@@ -43,6 +43,8 @@ import { SidecarRegister } from './sidecars/sidecar-register.ts';
 import { SidecarServer } from './sidecars/sidecar-server.ts';
 import { QuarantineRecorder } from './stops/quarantine-recorder.ts';
 import { ReplicaStops } from './stops/replica-stops.ts';
+import { StopAcknowledgements } from './stops/stop-acknowledgements.ts';
+import { listEnforcers } from './stops/stop-enforcers.ts';
 import { StopRegister } from './stops/stop-register.ts';
 import { deleteUnchanged, type Store, type StoreHealth } from './store/store.ts';
 import { SharedTasks } from './tasks/shared-tasks.ts';
@@ -88,6 +90,7 @@ export class ControlReplica implements ClaimUser {
   readonly approvals: ReplicaApprovals;
   readonly notices: ReplicaNotices;
   readonly stops: ReplicaStops;
+  readonly stopAcknowledgements: StopAcknowledgements;
   /** Sends stops to clusters; undefined unless this is a hub. */
   readonly hubStops: HubStops | undefined;
   #membership: Membership | undefined;
@@ -117,6 +120,7 @@ export class ControlReplica implements ClaimUser {
     this.#shards = this.#createShards();
     this.notices = new ReplicaNotices(options, this.#shards);
     this.stops = new ReplicaStops(store, clock, options);
+    this.stopAcknowledgements = this.#createStopAcknowledgements();
     this.hubStops = options.clusters && new HubStops(options.clusters, this.stops, options);
     this.#tasks = new SharedTasks(store, clock);
     this.jobs = new SharedJobs(store, clock, log);
@@ -300,6 +304,7 @@ export class ControlReplica implements ClaimUser {
       approvals: this.approvals.keeper,
       notices: this.notices,
       stops: this.stops,
+      stopAcknowledgements: this.stopAcknowledgements,
       quarantines: new QuarantineRecorder(new StopRegister(store, clock), clock, log, options),
       fleetSize: () => this.registers.fleetSize,
       handleReport: (sidecar, report) => this.#shards.handleReport(sidecar, report),
@@ -307,6 +312,18 @@ export class ControlReplica implements ClaimUser {
       removeSidecar: (sidecar, death, successor) => {
         this.#reconciler.ended(sidecar);
         this.#shards.removeSidecar(sidecar, death, successor);
+      },
+    });
+  }
+
+  #createStopAcknowledgements(): StopAcknowledgements {
+    const { clock, agentPods } = this.#options;
+    return new StopAcknowledgements({
+      clock,
+      unit: agentPods === undefined ? 'sidecar' : 'pod',
+      enforcers: () => {
+        const { connected, missing } = this.#register;
+        return listEnforcers({ pods: agentPods?.() ?? [], connected, missing });
       },
     });
   }
@@ -405,6 +422,7 @@ export class ControlReplica implements ClaimUser {
     this.sidecarServer.announceFleetSizeIfChanged();
     this.#growth.poll();
     this.keys.forgetObsolete();
+    this.stopAcknowledgements.sweep((instance) => this.#register.has(instance));
     this.#tasks.sweep().catch((error: unknown) => log.debug('failed to delete expired tasks', { error }));
     this.jobs.refresh().catch((error: unknown) => log.debug('failed to read the open jobs', { error }));
     if (this.policyFlow.publisher.isActive && clock.nowMs() >= this.#pruneAtMs) {

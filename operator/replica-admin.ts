@@ -3,10 +3,13 @@
 import { findBudgets, isNamed } from '../core/budgets/budget-search.ts';
 import type { HistoryReader } from '../core/history/usage-history.ts';
 import { shardOf } from '../core/lease/protocol/shard.ts';
+import { reaches } from '../core/page/viewer-context.ts';
 import type { LimitRule } from '../core/policy/plan.ts';
-import type { ReplicaAdmin } from '../lib/admin/admin.ts';
+import { activeAt, type StopAction } from '../core/stops/stop-action.ts';
+import type { ReplicaAdmin, StopResult } from '../lib/admin/admin.ts';
 import type { ApprovalKeeper } from '../lib/admin/approval-keeper.ts';
 import type { KeyChange, KeyResult } from '../lib/admin/key-requests.ts';
+import { readClock } from '../lib/runtime/clock.ts';
 import { Problem } from '../lib/runtime/problem.ts';
 import type { BudgetRegister } from './budgets/budget-register.ts';
 import { refundIncident } from './budgets/incident-refund.ts';
@@ -19,10 +22,12 @@ import type { ControlReplicaOptions } from './replica-options.ts';
 import { readSavedUsage } from './shards/usage-table.ts';
 import type { SidecarServer } from './sidecars/sidecar-server.ts';
 import type { ReplicaStops } from './stops/replica-stops.ts';
+import type { StopAcknowledgements } from './stops/stop-acknowledgements.ts';
 import { announceStop } from './stops/stop-announcement.ts';
 
 type Stores = {
   readonly stops: ReplicaStops;
+  readonly stopAcknowledgements: Pick<StopAcknowledgements, 'confirm' | 'measure'>;
   readonly hubStops: HubStops | undefined;
   readonly approvals: { readonly keeper: ApprovalKeeper };
   readonly budgets: BudgetRegister;
@@ -33,38 +38,28 @@ type Stores = {
   readonly pageData: Pick<PageData, 'agents' | 'matchesRunningAgent'>;
 };
 
+type Options = Pick<ControlReplicaOptions, 'store' | 'clock' | 'log' | 'onAdminEvent' | 'hubLink'>;
+
 /**
  * Creates the admin operations. `budgetRules` is read again for each search.
  *
  * @throws From any method, if the store operation fails.
  */
-export function createReplicaAdmin(
-  replica: Stores,
-  history: HistoryReader,
-  options: Pick<ControlReplicaOptions, 'store' | 'clock' | 'log' | 'onAdminEvent' | 'hubLink'>,
-): ReplicaAdmin {
-  const { store, clock, log, hubLink } = options;
+export function createReplicaAdmin(replica: Stores, history: HistoryReader, options: Options): ReplicaAdmin {
+  const { store, clock } = options;
   const { stops, hubStops, budgets } = replica;
   const { keeper } = replica.approvals;
   return {
     stops: () => stops.stops(),
     stopHistory: () => stops.history(),
     // A user cannot claim that an action comes from the hub.
-    stop: async ({ origin: _origin, hubRevision: _revision, ...action }) => {
-      const result = (await hubStops?.act(action)) ?? {
-        outcome: await actInCluster(stops, action, hubLink !== undefined),
-      };
-      if (result.outcome === 'done') announceStop(action, log, options);
-      // A hub does not know which agents are running.
-      const isUnmatched =
-        action.kind === 'stop' &&
-        hubStops === undefined &&
-        !replica.pageData.matchesRunningAgent(action.target);
-      return {
-        ...result,
-        ...(stops.isUnsaved(action) && { unsaved: true }),
-        ...(isUnmatched && { unmatched: true }),
-      };
+    stop: ({ origin: _origin, hubRevision: _revision, ...action }) => act(replica, action, options),
+    stopReach: async (namespace, reads = 'all') => {
+      const active = activeAt(await stops.stops(), clock.wallMs());
+      const scope =
+        namespace === undefined ? reads : new Set([namespace].filter((each) => reaches(reads, each)));
+      const reachOf = (await hubStops?.measure()) ?? replica.stopAcknowledgements.measure(scope);
+      return active.map((stop) => ({ stop, reach: reachOf(stop) }));
     },
     approvals: () => keeper.list(),
     approvalHistory: () => keeper.history(),
@@ -86,6 +81,23 @@ export function createReplicaAdmin(
     agents: (namespace) => replica.pageData.agents(namespace),
     keyRecords: (query) => replica.keys.read(query),
     recordKeys: (change) => recordKeys(replica, change),
+  };
+}
+
+async function act(replica: Stores, action: StopAction, options: Options): Promise<StopResult> {
+  const { stops, hubStops } = replica;
+  const started = readClock(options.clock);
+  const stored = (await hubStops?.act(action)) ?? {
+    outcome: await actInCluster(stops, action, options.hubLink !== undefined),
+  };
+  if (stored.outcome === 'done') announceStop(action, options.log, options);
+  const result: StopResult = { ...stored, ...(stops.isUnsaved(action) && { unsaved: true }) };
+  // A hub does not know which agents are running.
+  if (action.kind !== 'stop' || hubStops !== undefined) return result;
+  return {
+    ...result,
+    ...(!replica.pageData.matchesRunningAgent(action.target) && { unmatched: true }),
+    ...(stored.outcome === 'done' && { reach: await replica.stopAcknowledgements.confirm(action, started) }),
   };
 }
 

@@ -2,6 +2,7 @@
 
 import type { BudgetShares } from '../core/lease/owner/hourly-usage.ts';
 import type { ToCommand } from '../core/notices/notice.ts';
+import type { MissedPod } from '../core/notices/sidecar-notices.ts';
 import type { BudgetLoss } from '../core/notices/write-off-notices.ts';
 import type { PolicySource } from '../core/policy/policy-source.ts';
 import type { AdminListener } from '../lib/admin/admin-event.ts';
@@ -30,6 +31,8 @@ export type ControlReplicaOptions = AdminListener & {
   readonly budgetShares?: BudgetShares;
   /** Lists agent pods. Set only for an operator. */
   readonly agentPods?: (() => readonly RecordedPod[]) | undefined;
+  /** Lists the running pods that lack a requested sidecar. Set only for an operator. */
+  readonly missedPods?: (() => readonly MissedPod[]) | undefined;
   /** The labels of the sidecars' pods. Without it, sidecars keep their own labels. */
   readonly podLabels?: LabelSource | undefined;
   /** Whether concurrency slots are leased to sidecars as shares. Defaults to `on`. */

@@ -53,6 +53,7 @@ export type ReplicaParts = Pick<ControlReplicaOptions, 'onBudgetLoss' | 'onAdmin
   /** The clock of `/metrics`, for its cache and the age of usage series; `clock` by default. */
   readonly scrapeClock?: Clock | undefined;
   readonly agentPods?: ControlReplicaOptions['agentPods'];
+  readonly missedPods?: ControlReplicaOptions['missedPods'];
   /** The certificates of `access` and `store`, for the metrics of their expiry. */
   readonly certificates?: CertificateSources;
   /** Returns the checks of `/readyz`; by default `toReadiness`. */

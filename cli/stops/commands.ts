@@ -3,6 +3,7 @@
 import { namespaceOfStop } from '../../core/page/causes.ts';
 import type { StopTarget } from '../../core/policy/stop-rule.ts';
 import { findUnknownAction } from '../../core/policy/tool-list.ts';
+import { reachInWords } from '../../core/stops/reach-words.ts';
 import { activeAt, hasEffect, type StopAction, toActionData } from '../../core/stops/stop-action.ts';
 import type { StopResult } from '../../lib/admin/admin.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -16,6 +17,7 @@ import { adminCommand, controlFlag, type Target } from '../command/target.ts';
 import { toLocalEnd, toLocalTime } from '../terminal/local-time.ts';
 import { tableLines } from '../terminal/table.ts';
 import { machineStops, type StopAdmin } from './machine-stops.ts';
+import { type ListedStop, toListWarnings, toReachCell, toReachWarnings } from './reach-lines.ts';
 import {
   checkTyping,
   END_FLAGS,
@@ -72,7 +74,8 @@ export const stop = adminCommand({
     description:
       'Within a second after the operator receives the stop, open responses are aborted, and held and new calls are denied with the reason.\n' +
       'TARGET is --everything, or one or more of --agent, --user, --session, --tool, --key and -n. Requires the admin role in the\n' +
-      'namespace; -A and --everything require cluster-wide permissions. See docs/guides/stops-and-runaways.md.',
+      'namespace; -A and --everything require cluster-wide permissions. Waits up to 3 s for the sidecars, and names the pods\n' +
+      'that have not confirmed the stop; the exit code is 0 even then. See docs/guides/stops-and-runaways.md.',
     examples: [
       ['kubectl flyball stop --agent researcher -n team-a --reason "it loops"', 'until it is resumed'],
       [
@@ -97,17 +100,12 @@ export const stop = adminCommand({
       () => machineStops(terminal),
       async (admin) => {
         const action: StopAction = { target, ...end, kind: 'stop', by, atMs: Date.now() };
-        const { unmatched, unconfirmed } = await applyStop(admin, action, terminal);
-        const reach =
-          at.kind === 'machine'
-            ? 'flyball run, serve and mcp of this user on this machine'
-            : unconfirmed === undefined
-              ? 'sidecar of the control plane'
-              : 'cluster of the hub';
+        const result = await applyStop(admin, action, terminal);
         terminal.out(
-          `${describeStop(action)}\nThis applies to every ${reach}. To undo it: ${toResume(target, program, at)}\n`,
+          `${describeStop(action)}\n${describeReach(result, at)} To undo it: ${toResume(target, program, at)}\n`,
         );
-        if (unmatched) terminal.err(describeUnmatched(at));
+        if (result.reach !== undefined) terminal.err(toReachWarnings(result.reach));
+        if (result.unmatched) terminal.err(describeUnmatched(at));
         return EXIT.ok;
       },
       namespaceOfStop({ target, by }),
@@ -184,7 +182,8 @@ export const stops = adminCommand({
   kubectl: {
     usage: ['stops [-n NAMESPACE | -A] [--history] [--json]'],
     description:
-      'Lists the stops created by commands, in all namespaces that you can access. Stops defined by a policy are in its `stops` field.',
+      'Lists the stops created by commands, in all namespaces that you can access, and the pods that have not confirmed them.\n' +
+      'Stops defined by a policy are in its `stops` field.',
     examples: [['kubectl flyball stops --history', 'every stop and resume, newest last']],
     table: { ...NARROWING_FLAGS, ...LIST_FLAGS },
   },
@@ -194,14 +193,16 @@ export const stops = adminCommand({
     return at.withAdmin(
       () => machineStops(terminal),
       async (admin) => {
-        const actions = history ? await admin.stopHistory() : activeAt(await admin.stops(), Date.now());
-        const head = ['at', 'by', 'act', 'target', 'until', 'reason'];
+        const listed: readonly ListedStop[] = history
+          ? (await admin.stopHistory()).map((stop) => ({ stop }))
+          : await listActive(admin, namespaceOf(settings));
         const lines = json
-          ? actions.map((action) => JSON.stringify(toActionData(action)))
-          : tableLines({ head, words: head.length }, actions.map(toRow), outStyle(terminal));
-        if (actions.length > 0) terminal.out(`${lines.join('\n')}\n`);
+          ? listed.map(({ stop, reach }) => JSON.stringify({ ...toActionData(stop), reach }))
+          : toTable(listed, terminal);
+        if (listed.length > 0) terminal.out(`${lines.join('\n')}\n`);
         else
           terminal.err(`no ${history ? 'stops' : 'active stops'} created by commands found ${placeOf(at)}\n`);
+        if (!history) terminal.err(listed.map(toListWarnings).join(''));
         return EXIT.ok;
       },
       namespaceOf(settings),
@@ -231,6 +232,21 @@ export async function applyStop(
     );
   if (result.unconfirmed?.length) err(describeUnconfirmed(result.unconfirmed, action));
   return result;
+}
+
+function describeReach({ reach, unconfirmed }: StopResult, { kind }: Target): string {
+  if (kind === 'machine')
+    return 'This applies to every flyball run, serve and mcp of this user on this machine.';
+  if (unconfirmed !== undefined) return 'This applies to every cluster of the hub.';
+  return reach === undefined || reach.total === 0
+    ? 'This applies to every sidecar that is connected to the control plane.'
+    : `The stop reached ${reachInWords(reach)}.`;
+}
+
+async function listActive(admin: StopAdmin, namespace: string | undefined): Promise<readonly ListedStop[]> {
+  // A replica of an earlier version lacks this route. Any other failure recurs below.
+  const measured = await admin.stopReach?.(namespace).catch(() => undefined);
+  return measured ?? activeAt(await admin.stops(), Date.now()).map((stop) => ({ stop }));
 }
 
 function describeUnmatched({ kind, control }: Target): string {
@@ -267,8 +283,19 @@ function placeOf({ kind }: Target): string {
     : 'in the control plane';
 }
 
-function toRow({ atMs, by, kind, target, untilMs, reason, recoveredAtMs }: StopAction): string[] {
+function toTable(listed: readonly ListedStop[], terminal: Terminal): string[] {
+  const hasReach = listed.some(({ reach }) => reach !== undefined);
+  const head = ['at', 'by', 'act', 'target', 'until', ...(hasReach ? ['reached'] : []), 'reason'];
+  const rows = listed.map((each) => [
+    ...toCells(each.stop),
+    ...(hasReach ? [toReachCell(each)] : []),
+    each.stop.reason,
+  ]);
+  return tableLines({ head, words: head.length }, rows, outStyle(terminal));
+}
+
+function toCells({ atMs, by, kind, target, untilMs, recoveredAtMs }: StopAction): string[] {
   const until = Number.isFinite(untilMs) ? toLocalEnd(untilMs) : '-';
   const act = recoveredAtMs === undefined ? kind : `${kind} (recovered ${toLocalTime(recoveredAtMs)})`;
-  return [toLocalTime(atMs), by, act, describeTarget(target), until, reason];
+  return [toLocalTime(atMs), by, act, describeTarget(target), until];
 }

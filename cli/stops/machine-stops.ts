@@ -14,7 +14,8 @@ import { postConfirmed } from '../confirm/confirmed-action.ts';
 import { askAll, checkResponded, findMachine } from '../machine/machine.ts';
 import { findLocalSidecars, type LocalSidecar } from '../machine/registry.ts';
 
-export type StopAdmin = Pick<Admin, 'stops' | 'stopHistory' | 'stop'>;
+/** Only a control plane knows the reach of its stops. */
+export type StopAdmin = Pick<Admin, 'stops' | 'stopHistory' | 'stop'> & Partial<Pick<Admin, 'stopReach'>>;
 
 /**
  * Creates the admin client for local stops.

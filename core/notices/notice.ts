@@ -8,6 +8,7 @@ export const NOTICE_KINDS = {
   FlyballBudgetWrittenOff: 'warning',
   FlyballRunaway: 'warning',
   FlyballRunawayStopped: 'warning',
+  FlyballSidecarMissing: 'warning',
   FlyballStop: 'info',
 } as const;
 

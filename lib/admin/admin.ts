@@ -31,7 +31,14 @@ import { MEASURES } from '../../core/history/hour-sum.ts';
 import { parseHistoryQuery } from '../../core/history/parse-query.ts';
 import type { HistoryQuery, HistoryRow } from '../../core/history/usage-history.ts';
 import { type OpenJob, parseOpenJobs } from '../../core/late/open-job.ts';
-import type { ViewerContext } from '../../core/page/viewer-context.ts';
+import type { NamespaceScope, ViewerContext } from '../../core/page/viewer-context.ts';
+import {
+  parseReach,
+  parseStopReaches,
+  type Reach,
+  type StopReach,
+  toStopReachData,
+} from '../../core/stops/reach.ts';
 import {
   parseAction,
   parseActions,
@@ -69,7 +76,12 @@ export interface Admin {
   stops(): Promise<readonly StopAction[]>;
   /** Lists every stop and resume. */
   stopHistory(): Promise<readonly StopAction[]>;
-  /** Applies and stores a stop or a resume. */
+  /**
+   * Lists the active stops with their reach in one or all namespaces. `reads` (not available over HTTP) restricts the
+   * reach to a user's namespaces. Only replicas implement this.
+   */
+  stopReach(namespace: string | undefined, reads?: NamespaceScope): Promise<readonly StopReach[]>;
+  /** Applies and stores a stop or a resume. A replica waits a few seconds for sidecars to acknowledge a stop. */
   stop(action: StopAction): Promise<StopResult>;
   /**
    * Lifts a stop in a running sidecar, without storing the resume. Needed when the sidecar does not trust a resume that
@@ -126,13 +138,15 @@ export type StopResult = {
   readonly unmatched?: true;
   /** The clusters that have not confirmed the action yet. Only a hub sets it. */
   readonly unconfirmed?: readonly string[];
+  /** Where a stop is confirmed. Only a replica that is not a hub sets it, and earlier versions do not. */
+  readonly reach?: Reach;
 };
 
 /** The admin interface of a replica. It needs no confirmation code, so its `stop` method also lifts stops. */
 export type ReplicaAdmin = Omit<Admin, 'resume'>;
 
 /** The admin interface of `flyball run` and `flyball serve`. */
-export type SidecarAdmin = Omit<Admin, 'agents' | 'refund' | 'keyRecords' | 'recordKeys'>;
+export type SidecarAdmin = Omit<Admin, 'agents' | 'refund' | 'keyRecords' | 'recordKeys' | 'stopReach'>;
 
 export type AdminAction = keyof Admin;
 export type InputOf<Action extends AdminAction> = Parameters<Admin[Action]>[0];
@@ -177,6 +191,11 @@ export const ROUTES: { readonly [Action in AdminAction]: Route<InputOf<Action>, 
     ...getWithoutInput('/v1/stops/history', 'stops'),
     toBody: (actions) => actions.map(toActionData),
     parseBody: parseHistory,
+  },
+  stopReach: {
+    ...getInNamespace('/v1/stops/reach', 'reach of stops'),
+    toBody: (stops) => stops.map(toStopReachData),
+    parseBody: parseStopReaches,
   },
   stop: postStop('/v1/stop'),
   resume: postStop('/v1/resume'),
@@ -255,12 +274,7 @@ export const ROUTES: { readonly [Action in AdminAction]: Route<InputOf<Action>, 
     parseBody: parseUsageRows,
   },
   openJobs: { ...getWithoutInput('/v1/open-jobs', 'open jobs'), parseBody: parseOpenJobs },
-  agents: {
-    ...getWithoutInput('/v1/agents', 'agents'),
-    toPath: (namespace) => `/v1/agents?${new URLSearchParams(namespace === undefined ? {} : { namespace })}`,
-    parseRequest: (query) => ({ input: query.get('namespace') ?? undefined }),
-    parseBody: parseAgentRecords,
-  },
+  agents: { ...getInNamespace('/v1/agents', 'agents'), parseBody: parseAgentRecords },
   keyRecords: {
     ...jsonInQuery('/v1/keys', 'query', parseKeyQuery),
     method: 'GET',
@@ -329,6 +343,18 @@ function getWithoutInput(
   };
 }
 
+/** Defines the request for a route whose only input is an optional namespace. */
+function getInNamespace(
+  path: string,
+  topic: string,
+): Omit<Route<string | undefined, unknown>, 'toBody' | 'parseBody'> {
+  return {
+    ...getWithoutInput(path, topic),
+    toPath: (namespace) => `${path}?${new URLSearchParams(namespace === undefined ? {} : { namespace })}`,
+    parseRequest: (query) => ({ input: query.get('namespace') ?? undefined }),
+  };
+}
+
 /** Defines the request for a route that passes its input as JSON in one query parameter: `PATH?NAME=JSON`. */
 function jsonInQuery<Input>(
   path: string,
@@ -353,12 +379,14 @@ function postStop(path: string): Route<StopAction, StopResult> {
     topic: 'stops',
     parseBody: (body) => {
       const { outcome, unsaved, unmatched, unconfirmed } = mapOf(body);
+      const reach = parseReach(mapOf(body).reach);
       return outcome === 'done' || outcome === 'unchanged' || outcome === 'full'
         ? {
             outcome,
             ...(unsaved === true && { unsaved }),
             ...(unmatched === true && { unmatched }),
             ...(Array.isArray(unconfirmed) && { unconfirmed: unconfirmed.map(String) }),
+            ...(reach !== undefined && { reach }),
           }
         : fail('the replica did not recognize the request: use the same version of flyball as the replica');
     },

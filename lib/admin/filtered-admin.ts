@@ -23,6 +23,8 @@ export function filteredAdmin<Whole extends ReplicaAdmin>(admin: Whole, context:
   const narrowed: Partial<ReplicaAdmin> = {
     stops: async () => (await admin.stops()).filter(isStopShown),
     stopHistory: async () => (await admin.stopHistory()).filter(isStopShown),
+    stopReach: async (namespace) =>
+      (await admin.stopReach(namespace, context.reads)).filter(({ stop }) => isStopShown(stop)),
     approvals,
     approvalHistory: async () => (await admin.approvalHistory()).filter(isRequestShown),
     answer: async (verdict, isOnlyFirst) =>

@@ -4,6 +4,7 @@ import { ActiveNotices } from '../../core/notices/active-notices.ts';
 import { type BudgetContext, toBudgetNotices } from '../../core/notices/budget-notices.ts';
 import type { Notice } from '../../core/notices/notice.ts';
 import { RunawayNotices, type RunawayReport } from '../../core/notices/runaway-notices.ts';
+import { type MissedPod, toSidecarNotices } from '../../core/notices/sidecar-notices.ts';
 import { toStopNotices } from '../../core/notices/stop-notices.ts';
 import { type BudgetLoss, WriteOffNotices } from '../../core/notices/write-off-notices.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
@@ -28,6 +29,8 @@ export type SenderParts = Pick<ReceiverParts, 'egress' | 'clock' | 'log' | 'metr
     /** Ids of the budgets that other processes track. */
     elsewhere(): ReadonlySet<string>;
     stops(): readonly StopAction[];
+    /** Set only for an operator. */
+    readonly missedPods?: (() => readonly MissedPod[]) | undefined;
   };
 
 /** The result of the last budget check. `dueMs` is the time of the next check. */
@@ -160,6 +163,7 @@ export class NoticeSender {
     const wallMs = clock.wallMs();
     const all = [
       ...toStopNotices(stops(), toCommand, wallMs),
+      ...toSidecarNotices(this.#parts.missedPods?.() ?? [], toCommand, wallMs),
       ...this.#runaways.at(wallMs),
       ...this.#writeOffs.at(wallMs),
       ...this.#budgets.notices,

@@ -2,7 +2,8 @@
 // has confirmed to /flyball/v1/clusters/stops/NAME, where every replica of the hub can see it.
 
 import { planHubActions } from '../../core/stops/hub-stops.ts';
-import { activeAt, hasEffect, type StopAction } from '../../core/stops/stop-action.ts';
+import { type Reach, toReach } from '../../core/stops/reach.ts';
+import { activeAt, hasEffect, isSameTarget, type StopAction } from '../../core/stops/stop-action.ts';
 import { formatStopList, NO_STOPS, parseStopList, type StopList } from '../../core/stops/stop-list.ts';
 import type { StopResult } from '../../lib/admin/admin.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
@@ -74,6 +75,29 @@ export class HubStops {
           log.debug("failed to save a cluster's confirmation of stops", { name: cluster, error }),
       );
     return actions;
+  }
+
+  /**
+   * Resolves to a function that gives the clusters' confirmations of a stop. A stop of an earlier version is sent to no
+   * cluster.
+   *
+   * @throws If the store operation fails.
+   */
+  async measure(): Promise<(stop: StopAction) => Reach> {
+    const reading = await this.#options.store.read(CONFIRMED_PREFIX);
+    const clusters = this.#clusters.map((name) => ({ name, copies: confirmedBy(name, reading).stops }));
+    return ({ target, hubRevision }) => {
+      if (hubRevision === undefined) return toReach('cluster', []);
+      const isCopy = (copy: StopAction): boolean =>
+        isSameTarget(copy.target, target) && (copy.hubRevision ?? 0) >= hubRevision;
+      return toReach(
+        'cluster',
+        clusters.map(({ name, copies }) => ({
+          name,
+          cause: copies.some(isCopy) ? undefined : 'unresponsive',
+        })),
+      );
+    };
   }
 
   async #confirm(cluster: string, list: StopList): Promise<void> {

@@ -129,7 +129,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
       source: policies,
       podLabels: watch,
       policiesRead: () => undefined,
-      agentPods: () => watch.agentPods(),
+      ...toPodLists(watch, settings),
       checks: (state) => [...readiness.checksOf(state), checkCluster([watch, policies])],
       onBudgetLoss: (loss) => recordWriteOff(events, policies.resources, loss),
       onAdminEvent: (event) => recordAdminEvent(events, settings.namespace, event),
@@ -172,6 +172,17 @@ function openWatches(
   lifecycle.onStop('cluster policies', () => policies.close(), 0);
   lifecycle.onStop('cluster watch', () => watch.close(), 0);
   return { deletions, policies, watch };
+}
+
+function toPodLists(
+  watch: ClusterWatch,
+  settings: OperatorSettings,
+): Pick<ReplicaParts, 'agentPods' | 'missedPods'> {
+  return {
+    agentPods: () => watch.agentPods(),
+    // The chart's webhooks exclude the operators' own namespace.
+    missedPods: () => watch.missedPods().filter(({ namespace }) => namespace !== settings.namespace),
+  };
 }
 
 function toPage(

@@ -6,7 +6,7 @@ import type { RunawayReport } from '../../core/notices/runaway-notices.ts';
 import type { BudgetLoss } from '../../core/notices/write-off-notices.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
 import { observeBudgetUsage } from '../../lib/notices/notice-metrics.ts';
-import { NoticeSender } from '../../lib/notices/notice-sender.ts';
+import { NoticeSender, type SenderParts } from '../../lib/notices/notice-sender.ts';
 import { hasReceivers, type NoticeSettings } from '../../lib/notices/notice-settings.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Lifecycle } from '../../lib/runtime/lifecycle.ts';
@@ -18,7 +18,7 @@ import { StopRegister } from '../stops/stop-register.ts';
 import type { Store } from '../store/store.ts';
 import { StoredSent } from './stored-sent.ts';
 
-export type NoticeParts = {
+export type NoticeParts = Pick<SenderParts, 'missedPods'> & {
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Log;
@@ -57,6 +57,7 @@ export class ReplicaNotices {
       sent: new StoredSent(store, clock),
       elsewhere: () => toElsewhere(limits),
       stops: () => stops,
+      missedPods: this.#parts.missedPods,
       toCommand,
     });
     this.#sender.start(lifecycle);

@@ -32,6 +32,7 @@ import type { ReplicaNotices } from '../notices/replica-notices.ts';
 import type { PublishedPolicies } from '../registry/registry-reader.ts';
 import type { QuarantineRecorder } from '../stops/quarantine-recorder.ts';
 import type { ReplicaStops } from '../stops/replica-stops.ts';
+import type { StopAcknowledgements } from '../stops/stop-acknowledgements.ts';
 import type { SharedTasks } from '../tasks/shared-tasks.ts';
 import { handleTaskRequest } from '../tasks/task-requests.ts';
 import { KeyPush } from './key-push.ts';
@@ -76,6 +77,7 @@ export type SidecarServerOptions = {
   readonly approvals: ApprovalService;
   readonly notices: Pick<ReplicaNotices, 'runaway'>;
   readonly stops: Pick<ReplicaStops, 'acceptReport'>;
+  readonly stopAcknowledgements: Pick<StopAcknowledgements, 'expect' | 'record' | 'setList'>;
   readonly quarantines: Pick<QuarantineRecorder, 'record'>;
   readonly page: UsageReceiver;
   /** The source of pod labels; undefined outside Kubernetes. */
@@ -202,6 +204,7 @@ export class SidecarServer implements SidecarStreamListener {
   /** Sends the active stops to all sidecars. */
   setStops(list: StopList): void {
     const isFirst = !this.#stops.isKnown;
+    this.#options.stopAcknowledgements.setList(list);
     this.#stops.set(list);
     if (isFirst) this.#welcomeAll();
   }
@@ -274,12 +277,17 @@ export class SidecarServer implements SidecarStreamListener {
     if (register.namesakesOf(sidecar).some((other) => this.#connected.has(other)))
       this.#logNamesakes(sidecar);
     this.#reportedStops.set(stream, stops);
+    if (stream.acknowledgesStops) this.#options.stopAcknowledgements.expect(instance);
     this.#welcome(stream, sidecar);
     register.add(sidecar);
   }
 
   applied({ instance }: SidecarIdentity, revision: number, problem: string): void {
     this.#options.register.applied(instance, revision, toPrintable(problem, MAX_PROBLEM));
+  }
+
+  stopsApplied({ instance }: SidecarIdentity, revision: number): void {
+    this.#options.stopAcknowledgements.record(instance, revision);
   }
 
   reported(stream: SidecarStream, { instance }: SidecarIdentity, report: SidecarReport): void {

@@ -74,6 +74,7 @@ export interface SidecarStreamListener {
   /** Called once, after the hello. The stream is not read again before `resume`. `stops` is `Hello.stops`. */
   greeted(stream: SidecarStream, sidecar: SidecarIdentity, stops: string): void;
   applied(sidecar: SidecarIdentity, revision: number, problem: string): void;
+  stopsApplied(sidecar: SidecarIdentity, revision: number): void;
   /**
    * Called when the sidecar acknowledges the shard owners at this revision. It has sent reserve requests only to the
    * shards in `asked`.
@@ -122,6 +123,8 @@ const MAX_SENTENCES = 512;
 export class SidecarStream implements Worker {
   /** `Hello.is_gateway`. */
   isGateway = false;
+  /** `Hello.acknowledges_stops`. */
+  acknowledgesStops = false;
   readonly #clock: Clock;
   readonly #call: ConnectCall;
   readonly #verified: VerifiedIdentity | 'anybody';
@@ -239,6 +242,9 @@ export class SidecarStream implements Worker {
         this.#listener.applied(sidecar, readInteger('policies_applied.revision', revision), problem);
         return;
       }
+      case 'stopsApplied':
+        this.#listener.stopsApplied(sidecar, readInteger('stops_applied.revision', message.value.revision));
+        return;
       case 'ownersTaken': {
         const { revision, asked } = message.value;
         const shards = new Set(readList('owners_taken.asked', asked, SHARDS));
@@ -344,6 +350,7 @@ export class SidecarStream implements Worker {
     checkCertificate(this.#call.getAuthContext().sslPeerCertificate, sidecar);
     this.#sidecar = sidecar;
     this.isGateway = hello.isGateway;
+    this.acknowledgesStops = hello.acknowledgesStops;
     this.#helloTimer.cancel();
     this.#isReading = false;
     this.#listener.greeted(this, sidecar, hello.stops);

@@ -405,6 +405,7 @@ export class ControlPlane {
       followsLabels: true,
       isGateway: this.#keys !== undefined,
       stops: this.#stops.report,
+      acknowledgesStops: true,
     };
   }
 

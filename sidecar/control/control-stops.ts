@@ -38,11 +38,12 @@ export class ControlStops {
   }
 
   /**
-   * Applies and saves a replica's list of stops, if it is newer.
+   * Applies and saves a replica's list of stops, if it is newer. Returns the revision of the active list.
    * @throws Problem (INVALID) if the text is not a list of stops.
    */
-  applyUpdate(text: string): void {
+  applyUpdate(text: string): number {
     if (this.#apply(text)) this.#file?.keep(text);
+    return this.#revision;
   }
 
   /** Resolves once all pending writes have finished. Never rejects. */

@@ -36,6 +36,7 @@ export type StartOptions = {
   /** Overrides the sidecar access rules in `settings`. */
   readonly access?: SidecarAccess;
   readonly podLabels?: LabelSource;
+  readonly agentPods?: ReplicaParts['agentPods'];
   readonly scrapeClock?: ReplicaParts['scrapeClock'];
   readonly log?: Log;
   readonly settings?: Partial<ReplicaSettings & AccessSettings>;
@@ -62,7 +63,7 @@ export class ControlWorld {
   /** Starts another replica, with either a folder of these policies (YAML documents) or another policy source. */
   async start(
     policies: string | PolicySource,
-    { store, access, podLabels, scrapeClock, log = SILENT, settings }: StartOptions = {},
+    { store, access, podLabels, scrapeClock, log = SILENT, settings, agentPods }: StartOptions = {},
   ): Promise<WorldReplica> {
     const directory = createTextSource(typeof policies === 'string' ? policies : '');
     const name = `replica-${this.#replicas.length + 1}`;
@@ -73,6 +74,7 @@ export class ControlWorld {
       store: store ?? createMemoryStore(clock, this.keys),
       source: typeof policies === 'string' ? directory : policies,
       podLabels,
+      agentPods,
       clock,
       scrapeClock,
       log,

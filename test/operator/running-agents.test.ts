@@ -20,6 +20,7 @@ const POD: RecordedPod = {
   labels: {},
   namespaceLabels: {},
   isInjected: true,
+  isActive: true,
   hasEnded: false,
 };
 

@@ -5,6 +5,8 @@ import type { ActionReply } from '../../core/page/page-api.ts';
 import { describeTarget } from '../../core/page/sentences.ts';
 import { sees } from '../../core/page/viewer-context.ts';
 import type { Stop } from '../../core/policy/stop-rule.ts';
+import type { Reach } from '../../core/stops/reach.ts';
+import { describeMissed, reachInWords } from '../../core/stops/reach-words.ts';
 import { activeAt, type StopAction } from '../../core/stops/stop-action.ts';
 import { authorizeStop, checkRight } from '../../lib/admin/rights.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -20,12 +22,14 @@ export async function stop(acting: ActionContext, wanted: Omit<Stop, 'by'>): Pro
   const active = await activeStops(acting);
   const before = active.find(({ target }) => idOfTarget(target, context) === id);
   if (before !== undefined) throw toConflict(acting, before.by, 'stopped it', before.atMs);
-  const { outcome, unmatched, unconfirmed } = await source.stop(authorizeStop(context.acts, action, active));
+  const { outcome, unmatched, unconfirmed, reach } = await source.stop(
+    authorizeStop(context.acts, action, active),
+  );
   if (outcome === 'full') throw new Problem('EXHAUSTED', 'Too many stops are active: lift one first.');
   const undo = toUndoToken({ of: 'stop', id, second: toSecond(action.atMs) });
   const note = unmatched ? ' No running agent matches this stop.' : '';
   return {
-    message: `Stopped ${describeTarget(action.target)}.${note}${describeUnconfirmed(unconfirmed)}`,
+    message: `Stopped ${describeTarget(action.target)}.${note}${describeReach(reach)}${describeUnconfirmed(unconfirmed)}`,
     undo,
   };
 }
@@ -85,6 +89,12 @@ async function toInactiveProblem(acting: ActionContext, id: string): Promise<Pro
         'NOT_FOUND',
         'Stop not found. To lift a stop that is defined in a policy, edit the policy.',
       );
+}
+
+function describeReach(reach: Reach | undefined): string {
+  if (reach === undefined || reach.total === 0) return '';
+  const missed = describeMissed(reach).map(({ problem, fix }) => ` ${problem} (${fix}).`);
+  return ` The stop reached ${reachInWords(reach)}.${missed.join('')}`;
 }
 
 function describeUnconfirmed(clusters: readonly string[] = []): string {

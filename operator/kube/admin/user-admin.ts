@@ -39,6 +39,7 @@ export function userAdmin(whole: ReplicaAdmin, user: Viewer, clock: Pick<Clock, 
   return {
     stops: admin.stops,
     stopHistory: admin.stopHistory,
+    stopReach: admin.stopReach,
     stop: async (action) => {
       checkText('the reason', action.reason, MAX_REASON_LENGTH);
       for (const [part, glob] of partsOf(action.target)) checkText(`the ${part}`, glob, MAX_ID_LENGTH);

@@ -13,7 +13,7 @@ import type { Resource } from '../api/resource.ts';
 import { enforcerOf, enforcerStatusOf, isGateway } from './gateway-pod.ts';
 import { type PodClaim, readPodClaim } from './pod-claim.ts';
 import { type PodRole, readPodRole } from './pod-role.ts';
-import { type PodWorkload, readWorkload } from './pod-workload.ts';
+import { type PodWorkload, readInjectable, readWorkload } from './pod-workload.ts';
 import { isFinishing, readStartupPeriod, type StartupPeriod } from './sidecar-phase.ts';
 
 export type AgentPod = {
@@ -35,6 +35,8 @@ export type AgentPod = {
   readonly role?: PodRole;
   /** The pod's agent and owner. Set only for a pod that has a sidecar, or appears to need one. */
   readonly workload?: PodWorkload | undefined;
+  /** Like `workload`. Set only for a pod without a sidecar that would get one in a namespace that requests it. */
+  readonly injectable?: PodWorkload | undefined;
   /** Set only for a pod with a sidecar that was claimed from a warm pool. */
   readonly claim?: PodClaim | undefined;
   /**
@@ -77,9 +79,11 @@ export function readAgentPod(resource: Resource): AgentPod {
   };
 }
 
-function readUninjected(pod: Partial<Pod>): Pick<AgentPod, 'role' | 'calledGateway'> {
+function readUninjected(pod: Partial<Pod>): Pick<AgentPod, 'role' | 'calledGateway' | 'injectable'> {
   const role = readPodRole(pod);
-  return role === 'gateway-caller' ? { role, calledGateway: calledGatewayOf(pod) } : { role };
+  return role === 'gateway-caller'
+    ? { role, calledGateway: calledGatewayOf(pod) }
+    : { role, injectable: readInjectable(pod, role) };
 }
 
 /** Reads the fields that only a pod with a sidecar has. */

@@ -1,6 +1,7 @@
 // Watches the pods and namespaces of the cluster.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
+import type { MissedPod } from '../../../core/notices/sidecar-notices.ts';
 import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../../core/policy/value/selector.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
@@ -14,6 +15,8 @@ import { ADMISSION_WAIT_MS, type ApiClient } from '../api/api-client.ts';
 import type { Resource } from '../api/resource.ts';
 import { ResourceWatcher } from '../api/resource-watcher.ts';
 import { type AgentPod, readAgentPod } from './agent-pod.ts';
+import type { PodWorkload } from './pod-workload.ts';
+import { isStarting } from './sidecar-phase.ts';
 
 const UNREAD =
   'injected a sidecar without its namespace labels, because the API server did not send them in time: the sidecar will receive them when it connects';
@@ -88,13 +91,33 @@ export class ClusterWatch implements LabelSource {
 
   /** The pods that have a sidecar, or appear to need one. */
   agentPods(): readonly RecordedPod[] {
-    return [...this.pods.values()].flatMap(({ workload, ...pod }) => {
+    const wallMs = this.#clock.wallMs();
+    return [...this.pods.values()].flatMap((pod) => {
+      const workload = pod.workload ?? this.#missedWorkloadOf(pod);
+      if (workload === undefined) return [];
       const namespaceLabels = {
         ...this.namespaceLabels.get(pod.namespace),
         [NAMESPACE_NAME_LABEL]: pod.namespace,
       };
-      return workload === undefined ? [] : [{ ...pod, ...workload, namespaceLabels }];
+      const isActive = pod.isRunning && !isStarting(pod.startup, wallMs);
+      return [{ ...pod, ...workload, namespaceLabels, isActive }];
     });
+  }
+
+  /** The running pods that have no sidecar, and would get one if they were created now. */
+  missedPods(): MissedPod[] {
+    return [...this.pods.values()].flatMap((pod) => {
+      const workload = this.#missedWorkloadOf(pod);
+      const { namespace, name, uid } = pod;
+      return workload === undefined ? [] : { namespace, name, uid, ...workload };
+    });
+  }
+
+  #missedWorkloadOf({ injectable, isRunning, role, namespace }: AgentPod): PodWorkload | undefined {
+    if (injectable === undefined || !isRunning) return undefined;
+    return role === 'opted-in' || readInjectLabel(this.namespaceLabels.get(namespace))
+      ? injectable
+      : undefined;
   }
 
   /** Labels keyed by namespace name. */

@@ -2,10 +2,10 @@
 
 import { agentNamesOf, claimOf } from '../../inject/agent-name.ts';
 import { namedVariables } from '../../inject/own-variables.ts';
-import type { Pod } from '../../inject/pod.ts';
+import type { Container, Pod } from '../../inject/pod.ts';
 import { POD_KEYS } from '../../inject/pod-keys.ts';
 import { enforcerOf } from './gateway-pod.ts';
-import { readPodRole } from './pod-role.ts';
+import { type PodRole, readPodRole } from './pod-role.ts';
 
 /** The agent and workload of a pod. `owner` is TYPE/NAME. For `alias`, see `AgentNames`. */
 export type PodWorkload = { readonly agent: string; readonly owner: string; readonly alias?: string };
@@ -18,6 +18,18 @@ export function readWorkload(pod: Partial<Pod>): PodWorkload | undefined {
   const sidecar = enforcerOf(pod);
   if (sidecar === undefined && !['agent', 'opted-out-agent', 'opted-in'].includes(readPodRole(pod)))
     return undefined;
+  return toWorkload(pod, sidecar);
+}
+
+/** Returns the workload of a pod without a sidecar, or undefined if injection would skip the pod or it needs none. */
+export function readInjectable(pod: Partial<Pod>, role: PodRole): PodWorkload | undefined {
+  const isSupported = pod.spec?.hostNetwork !== true && pod.spec?.os?.name !== 'windows';
+  return isSupported && ['agent', 'opted-in', 'unknown'].includes(role)
+    ? toWorkload(pod, undefined)
+    : undefined;
+}
+
+function toWorkload(pod: Partial<Pod>, sidecar: Container | undefined): PodWorkload {
   // Use the agent name from the injected sidecar, because it may have been injected under a different naming scheme.
   const { FLYBALL_AGENT: given, FLYBALL_AGENT_ALIAS: alias } = sidecar ? namedVariables(sidecar) : {};
   const agent = given ?? pod.metadata?.annotations?.[POD_KEYS.agent.key] ?? agentNamesOf(pod, 'stable').agent;

@@ -24,6 +24,8 @@ export type RunningPod = AgentPod & {
   readonly isOutdated?: boolean;
   /** True if its sidecar has just started and has not reported yet. Such a pod does not count. */
   readonly isStarting?: boolean;
+  /** True if its sidecar has been connected to no replica for a long time. */
+  readonly isDisconnected?: boolean;
   /** Set if the pod is known to bypass its sidecar. */
   readonly past?: BypassConnection | undefined;
   /** Set if the sidecar's labels may differ from the pod's current labels. */
@@ -109,7 +111,7 @@ export function toPolicyStatus(resource: PolicyResource, view: ClusterView, wall
     targets: {
       pods: countPods(selection),
       injected: injected.length,
-      enforcing: injected.length - late.length,
+      enforcing: injected.length - new Set([...late, ...injected.filter(isDisconnected)]).size,
     },
     conditions,
   };
@@ -199,6 +201,11 @@ function toEnforced(
       reason: 'WaitingForSidecars',
       message: `${enforcing}; waiting for ${namesOf(late)}`,
     };
+  const disconnected = pods.filter(isDisconnected);
+  if (disconnected.length > 0) {
+    const message = `${disconnected.length} of ${pods.length} sidecars are not connected to the control plane: ${namesOf(disconnected)}. ${RECONNECT}`;
+    return { status: 'False', reason: 'SidecarsDisconnected', message };
+  }
   return parsed.policy.mode === 'Shadow'
     ? {
         status: 'False',
@@ -231,6 +238,10 @@ function toOutdatedVerdict(
   if (cause === undefined) return undefined;
   const message = `${cause.what}: ${namesOf(cause.pods)}. Run kubectl flyball upgrade -n NAMESPACE`;
   return { status: 'False', reason: 'SidecarsOutdated', message };
+}
+
+function isDisconnected(pod: RunningPod): boolean {
+  return pod.isDisconnected === true;
 }
 
 /** Counts the pods in which the policy must be enforced. */
@@ -283,6 +294,9 @@ const INJECT =
 
 const RESTART =
   'Restart the pods that request a sidecar: they may have started before the label was set, or while no operator was running or responding in time. If they still get no sidecar, run kubectl flyball doctor';
+
+const RECONNECT =
+  'They keep their last policies, but receive no stops or changes. Check that no NetworkPolicy blocks their way to the operators, or delete the pods';
 
 const SELECT_GATEWAY =
   "A gateway applies the policies that select its own pods: add this policy's labels to the chart value gateways.NAMESPACE.labels";

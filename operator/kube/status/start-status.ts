@@ -18,6 +18,7 @@ import type { ClusterWatch } from '../pods/cluster-watch.ts';
 import { isStarting } from '../pods/sidecar-phase.ts';
 import type { ClusterPolicies } from '../policies/cluster-policies.ts';
 import { ROUND_MS } from './confirmation.ts';
+import { findDisconnected } from './disconnected-pods.ts';
 import type { HubView } from './hub-verdict.ts';
 import type { ClusterView, RunningPod } from './policy-status.ts';
 import type { PolicyWarnings } from './policy-warnings.ts';
@@ -100,6 +101,8 @@ export class ClusterViewer {
   readonly #labels = new SidecarLabels();
   /** The pods that are starting in the last view. */
   #starting: readonly RunningPod[] = [];
+  /** The wall-clock time at which another sidecar will have been disconnected for too long. */
+  #outdatedAtMs = Number.POSITIVE_INFINITY;
   #last: { readonly version: string; readonly view: ClusterView } | undefined;
 
   constructor(options: ClusterViewerOptions) {
@@ -118,6 +121,7 @@ export class ClusterViewer {
     if (!isPublisher || !isKnown || registry === undefined || registers.revision === 0) return undefined;
     this.#revisions.record(registry);
     const hub = this.#options.hub?.();
+    const members = new Set(ownerships.cluster?.members.keys());
     const version = [
       policies.version,
       watch.version,
@@ -125,11 +129,14 @@ export class ClusterViewer {
       registers.revision,
       this.#revisions.newest,
       ...ownerless,
+      ...members,
       ...(hub?.problems ?? []),
     ].join();
     const wallMs = this.#options.clock.wallMs();
-    if (this.#last?.version !== version || this.#starting.some(({ startup }) => !isStarting(startup, wallMs)))
-      this.#last = { version, view: { ...this.#build(ownerless), hub } };
+    const isOutdated =
+      wallMs >= this.#outdatedAtMs || this.#starting.some(({ startup }) => !isStarting(startup, wallMs));
+    if (this.#last?.version !== version || isOutdated)
+      this.#last = { version, view: { ...this.#build(ownerless, members), hub } };
     return this.#last.view;
   }
 
@@ -139,10 +146,11 @@ export class ClusterViewer {
     return policies.isWatching && watch.isWatching && state().isMember ? this.view : undefined;
   }
 
-  #build(ownerless: ReadonlySet<number>): ClusterView {
+  #build(ownerless: ReadonlySet<number>, members: ReadonlySet<string>): ClusterView {
     const { policies, watch, warnings, registers } = this.#options;
     const enforced = new Map<string, number>();
-    const sidecars = toRegisters([...registers.entries.values()]).flatMap(([, listed]) => listed);
+    const listings = toRegisters([...registers.entries.values()]);
+    const sidecars = listings.flatMap(([, listed]) => listed);
     const traffic = newestTraffic(sidecars, ({ podUid }) => podUid);
     const lags = this.#labels.findLags(sidecars, watch.pods.values(), watch.namespaceLabels);
     // Use the highest revision, because a dead replica's entry may be outdated and sidecars never return to older
@@ -151,6 +159,8 @@ export class ClusterViewer {
       enforced.set(`${namespace}/${name}`, Math.max(revision, enforced.get(`${namespace}/${name}`) ?? 0));
     const outdated = new Set(sidecars.filter(({ problem }) => problem).map(({ podUid }) => podUid));
     const wallMs = this.#options.clock.wallMs();
+    const disconnected = findDisconnected(listings, members, wallMs);
+    this.#outdatedAtMs = disconnected.nextAtMs;
     const hasReported = (name: string, { uid }: AgentPod): boolean => {
       const lag = lags.get(uid);
       return (
@@ -165,6 +175,7 @@ export class ClusterViewer {
           enforced: enforced.get(name) ?? 0,
           isOutdated: outdated.has(pod.uid),
           isStarting: isStarting(pod.startup, wallMs) && !hasReported(name, pod),
+          isDisconnected: disconnected.podUids.has(pod.uid),
           past: traffic.get(pod.uid)?.past,
           labelLag: lags.get(pod.uid),
         }),

@@ -41,10 +41,10 @@ export type ControlListener = {
    */
   policies(received: PolicyRevision, lineage: string): Promise<AppliedPolicies>;
   /**
-   * Receives `Stops.list` (see control_service.proto).
+   * Receives `Stops.list` (see control_service.proto), and returns the revision of the active list.
    * @throws Problem to close the stream.
    */
-  stops(list: string): void;
+  stops(list: string): number;
   reply(reply: OwnerReply): void;
   taskReply(reply: TaskStoreReply): void;
   lateReply(reply: LateStoreReply): void;
@@ -258,7 +258,7 @@ export class ControlLink {
         this.#acknowledgeOwners(stream);
         return;
       case 'stops':
-        listener.stops(message.value.list);
+        this.#applyStops(message.value.list, stream);
         return;
       case 'prices':
         listener.prices?.(message.value.compressed);
@@ -288,6 +288,11 @@ export class ControlLink {
         listener.reply(readReply(message.value));
         return;
     }
+  }
+
+  #applyStops(list: string, stream: ReplicaStream): void {
+    const revision = BigInt(this.#options.listener.stops(list));
+    stream.send({ message: { case: 'stopsApplied', value: { revision } } });
   }
 
   #acknowledgeOwners(stream: ReplicaStream): void {

@@ -394,3 +394,23 @@ it('flushes on exit and waits only briefly for a hanging receiver', async () => 
   await closed;
   expect(causes()).toHaveLength(2);
 });
+
+it('reports each pod without its sidecar once, with the command that replaces it, and summarizes many', async () => {
+  const { slack, clock, add, pass, causes } = await createWorld();
+  const podOf = (name: string, owner: string) => ({ namespace: 'a', name, uid: name, agent: 'coder', owner });
+  const pods = [podOf('coder-x', 'deployment/coder'), podOf('bare', 'pod/bare')];
+  const parts = { sent: new StoredSent(createMemoryStore(clock), clock), missedPods: () => pods };
+  add({}, parts);
+  add({}, parts);
+  await pass(5);
+  expect(slack.texts).toEqual([
+    expect.stringMatching(
+      /coder-x of the agent coder in the namespace a .*`kubectl delete pod coder-x -n a`.*webhook.failurePolicy=Fail/s,
+    ),
+    expect.stringContaining('`kubectl get pod bare -n a -o yaml | kubectl replace --force -f -`'),
+  ]);
+  pods.push(...Array.from({ length: 50 }, (_, at) => podOf(`job-${at}`, 'job/job')));
+  await pass(5);
+  expect(causes().slice(2)).toEqual([expect.stringMatching(/^52 pods run without a sidecar in a\./)]);
+  expect(slack.texts.at(-1)).toContain('`flyball agents -n a`');
+});

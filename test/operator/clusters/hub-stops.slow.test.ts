@@ -214,3 +214,14 @@ it('a cluster that the hub does not list gets no stops', async () => {
   await (await start('hub')).admin.stop(STOP);
   expect(await authorsAt(await start('us'))).toEqual([]);
 });
+
+it('lists the clusters that have confirmed each stop, and that a stop of 0.5 applies nowhere', async () => {
+  const hub = await start('hub', { settings: { clusters: ['eu', 'us'] } });
+  await start('eu');
+  await new StopRegister(hub.store, clock).act(actionOf({ agent: 'old' }));
+  await hub.admin.stop(STOP);
+  const { out, err } = await flyball(['stops', '--control', `http://127.0.0.1:${hub.healthPort}`]);
+  expect(out).toMatch(/agent old +- +applies nowhere *\n.*everything +- +1 of 2 clusters +incident 42\n$/);
+  expect(err).toContain('the stop on agent old applies nowhere: it was created by a hub of version 0.5');
+  expect(err).toContain('1 cluster did not confirm the stop in time, and may still make calls: us\n');
+});

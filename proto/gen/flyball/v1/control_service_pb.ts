@@ -23,7 +23,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file flyball/v1/control_service.proto.
  */
 export const file_flyball_v1_control_service: GenFile = /*@__PURE__*/
-  fileDesc("CiBmbHliYWxsL3YxL2NvbnRyb2xfc2VydmljZS5wcm90bxIKZmx5YmFsbC52MSL6BQoOQ29ubmVjdFJlcXVlc3QSIgoFaGVsbG8YASABKAsyES5mbHliYWxsLnYxLkhlbGxvSAASNwoQcG9saWNpZXNfYXBwbGllZBgCIAEoCzIbLmZseWJhbGwudjEuUG9saWNpZXNBcHBsaWVkSAASKQoGcmVwb3J0GAMgASgLMhcuZmx5YmFsbC52MS5TaGFyZFJlcG9ydEgAEi8KDG93bmVyc190YWtlbhgEIAEoCzIXLmZseWJhbGwudjEuT3duZXJzVGFrZW5IABI0Cgx0YXNrX3JlcXVlc3QYBSABKAsyHC5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcXVlc3RIABIsCgpxdWFyYW50aW5lGDwgASgLMhYuZmx5YmFsbC52MS5RdWFyYW50aW5lSAASJwoHcnVuYXdheRiMASABKAsyEy5mbHliYWxsLnYxLlJ1bmF3YXlIABI3ChBhcHByb3ZhbF9yZXF1ZXN0GFAgASgLMhsuZmx5YmFsbC52MS5BcHByb3ZhbFJlcXVlc3RIABIoCgV1c2FnZRh4IAEoCzIXLmZseWJhbGwudjEuVXNhZ2VSZXBvcnRIABIoCghhY3Rpdml0eRh5IAEoCzIULmZseWJhbGwudjEuQWN0aXZpdHlIABIuCgtwb2RfdHJhZmZpYxi0ASABKAsyFi5mbHliYWxsLnYxLlBvZFRyYWZmaWNIABI0Cg5sYWJlbHNfYXBwbGllZBjwASABKAsyGS5mbHliYWxsLnYxLkxhYmVsc0FwcGxpZWRIABI1CgxsYXRlX3JlcXVlc3QYrAIgASgLMhwuZmx5YmFsbC52MS5MYXRlU3RvcmVSZXF1ZXN0SAASMAoMZ2F0ZXdheV9wZWVyGOgCIAEoCzIXLmZseWJhbGwudjEuR2F0ZXdheVBlZXJIABI7Cg9nYXRld2F5X3JlcXVlc3QYpAMgASgLMh8uZmx5YmFsbC52MS5HYXRld2F5U3RvcmVSZXF1ZXN0SABCCQoHbWVzc2FnZSJUCgtHYXRld2F5UGVlchINCgVncm91cBgBIAEoCRIPCgdhZGRyZXNzGAIgASgJEgsKA2tleRgDIAEoCRIYChBwcm90b2NvbF92ZXJzaW9uGAQgASgNIjYKDEdhdGV3YXlQZWVycxImCgVwZWVycxgBIAMoCzIXLmZseWJhbGwudjEuR2F0ZXdheVBlZXIiiwEKClBvZFRyYWZmaWMSFQoNY2hhbmdlZF9hdF9tcxgBIAEoAxIiCgRwYXN0GAIgASgLMhQuZmx5YmFsbC52MS5TaWdodGluZxIpCgttYXlfZ29fcGFzdBgDIAEoCzIULmZseWJhbGwudjEuU2lnaHRpbmcSFwoPdW51c2VkX3NpbmNlX21zGAQgASgDIi0KCFNpZ2h0aW5nEhAKCHVwc3RyZWFtGAEgASgJEg8KB2FkZHJlc3MYAiABKAkiOQoHUnVuYXdheRIMCgRydWxlGAEgASgJEg0KBWFnZW50GAIgASgJEhEKCXNlbnRlbmNlcxgDIAEoCSIoCgtVc2FnZVJlcG9ydBILCgNzZXEYASABKAMSDAoEc3VtcxgCIAEoCSIzCgtVc2FnZVN0b3JlZBILCgNzZXEYASABKAMSFwoPcmVwb3J0X2V2ZXJ5X21zGAIgASgNIhoKCEFjdGl2aXR5Eg4KBmFnZW50cxgBIAEoCSI9CgpRdWFyYW50aW5lEg8KB3J1bmF3YXkYASABKAkSDgoGcG9saWN5GAIgASgJEg4KBnJlYXNvbhgDIAEoCSKbBQoPQ29ubmVjdFJlc3BvbnNlEiYKB3dlbGNvbWUYASABKAsyEy5mbHliYWxsLnYxLldlbGNvbWVIABIoCghwb2xpY2llcxgCIAEoCzIULmZseWJhbGwudjEuUG9saWNpZXNIABIkCgZvd25lcnMYAyABKAsyEi5mbHliYWxsLnYxLk93bmVyc0gAEicKBXJlcGx5GAQgASgLMhYuZmx5YmFsbC52MS5TaGFyZFJlcGx5SAASMAoKdGFza19yZXBseRgFIAEoCzIaLmZseWJhbGwudjEuVGFza1N0b3JlUmVwbHlIABIiCgVzdG9wcxgGIAEoCzIRLmZseWJhbGwudjEuU3RvcHNIABIzCg5hcHByb3ZhbF9yZXBseRhQIAEoCzIZLmZseWJhbGwudjEuQXBwcm92YWxSZXBseUgAEi8KDHVzYWdlX3N0b3JlZBh4IAEoCzIXLmZseWJhbGwudjEuVXNhZ2VTdG9yZWRIABIpCgZwcmljZXMYtAEgASgLMhYuZmx5YmFsbC52MS5MaXN0UHJpY2VzSAASJQoGbGFiZWxzGPABIAEoCzISLmZseWJhbGwudjEuTGFiZWxzSAASMQoKbGF0ZV9yZXBseRisAiABKAsyGi5mbHliYWxsLnYxLkxhdGVTdG9yZVJlcGx5SAASMgoNZ2F0ZXdheV9wZWVycxjoAiABKAsyGC5mbHliYWxsLnYxLkdhdGV3YXlQZWVyc0gAEjcKDWdhdGV3YXlfcmVwbHkYpAMgASgLMh0uZmx5YmFsbC52MS5HYXRld2F5U3RvcmVSZXBseUgAEi4KC2tleV9yZWNvcmRzGKUDIAEoCzIWLmZseWJhbGwudjEuS2V5UmVjb3Jkc0gAQgkKB21lc3NhZ2UiiwEKBkxhYmVscxIoCgNwb2QYASABKAsyGy5mbHliYWxsLnYxLlZlcnNpb25lZExhYmVscxIuCgluYW1lc3BhY2UYAiABKAsyGy5mbHliYWxsLnYxLlZlcnNpb25lZExhYmVscxInCgdjbGFpbWVkGAMgASgLMhYuZmx5YmFsbC52MS5BZ2VudE5hbWVzIioKCkFnZW50TmFtZXMSDQoFYWdlbnQYASABKAkSDQoFYWxpYXMYAiABKAkiigEKD1ZlcnNpb25lZExhYmVscxI3CgZsYWJlbHMYASADKAsyJy5mbHliYWxsLnYxLlZlcnNpb25lZExhYmVscy5MYWJlbHNFbnRyeRIPCgd2ZXJzaW9uGAIgASgEGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiXwoNTGFiZWxzQXBwbGllZBIOCgZkaWdlc3QYASABKAkSFQoNY2hhbmdlZF9hdF9tcxgCIAEoAxInCgdjbGFpbWVkGAMgASgLMhYuZmx5YmFsbC52MS5BZ2VudE5hbWVzIiAKCkxpc3RQcmljZXMSEgoKY29tcHJlc3NlZBgBIAEoDCLiAQoFSGVsbG8SEAoIaW5zdGFuY2UYASABKAkSDAoEbmFtZRgCIAEoCRIRCgluYW1lc3BhY2UYAyABKAkSDQoFYWdlbnQYBCABKAkSDwoHdmVyc2lvbhgFIAEoCRIPCgdsaW5lYWdlGAYgASgJEhAKCHJldmlzaW9uGAcgASgDEg0KBXBsYWNlGAggASgJEhYKDXByaWNlc19kaWdlc3QYtAEgASgJEhcKDmZvbGxvd3NfbGFiZWxzGPABIAEoCBIOCgVzdG9wcxisAiABKAkSEwoKaXNfZ2F0ZXdheRikAyABKAgilAIKB1dlbGNvbWUSDwoHcmVwbGljYRgBIAEoCRIPCgdsaW5lYWdlGAIgASgJEhQKDHN0b3Jlc190YXNrcxgDIAEoCBIZChBzaWRlY2FyX3NldHRpbmdzGKoBIAEoCRIXCg9rZWVwc19hcHByb3ZhbHMYUCABKAgSEwoLaGVhbHRoX3BvcnQYbiABKA0SFQoNaXNfb25fY2x1c3RlchhvIAEoCBIXCg9yZXBvcnRfZXZlcnlfbXMYeCABKA0SGQoQc3RvcmVzX29wZW5fam9icxisAiABKAgSHAoTbGlzdHNfZ2F0ZXdheV9wZWVycxjoAiABKAgSHwoWc3RvcmVzX2dhdGV3YXlfcmVjb3JkcxikAyABKAgiPwoIUG9saWNpZXMSEAoIcmV2aXNpb24YASABKAMSDgoGZGlnZXN0GAIgASgJEhEKCWRvY3VtZW50cxgDIAMoCSIVCgVTdG9wcxIMCgRsaXN0GAEgASgJIjQKD1BvbGljaWVzQXBwbGllZBIQCghyZXZpc2lvbhgBIAEoAxIPCgdwcm9ibGVtGAIgASgJInoKBk93bmVycxIQCghyZXZpc2lvbhgBIAEoAxIlCghyZXBsaWNhcxgCIAMoCzITLmZseWJhbGwudjEuUmVwbGljYRIlCgZzaGFyZHMYAyADKAsyFS5mbHliYWxsLnYxLk93bmVyc2hpcBIQCghzaWRlY2FycxgEIAEoDSIuCgtPd25lcnNUYWtlbhIQCghyZXZpc2lvbhgBIAEoAxINCgVhc2tlZBgCIAMoDSIoCgdSZXBsaWNhEgwKBG5hbWUYASABKAkSDwoHYWRkcmVzcxgCIAEoCSI6CglPd25lcnNoaXASDQoFc2hhcmQYASABKA0SDwoHcmVwbGljYRgCIAEoCRINCgVlcG9jaBgDIAEoAyKABAoLU2hhcmRSZXBvcnQSDQoFc2hhcmQYASABKA0SDQoFZXBvY2gYAiABKAMSDwoHc2Vzc2lvbhgDIAEoDRILCgNzZXEYBCABKAMSDwoHZGVjaWRlZBgFIAMoAxITCgtlbmRlZF9iZWxvdxgGIAEoAxIdCgRhc2tzGAcgAygLMg8uZmx5YmFsbC52MS5Bc2sSIAoEZW5kcxgIIAMoCzISLmZseWJhbGwudjEuQXNrRW5kEiUKB3RvcF91cHMYCSADKAsyFC5mbHliYWxsLnYxLkFza1RvcFVwEicKBmxlYXNlcxgKIAMoCzIXLmZseWJhbGwudjEuTGVhc2VSZXBvcnQSDwoHbGVhdmluZxgLIAEoCBIQCghyZXZpc2lvbhgMIAEoAxIUCgx0b2xkX3J1bm5pbmcYDSABKAgSJwoGc2hhcmVzGA4gAygLMhcuZmx5YmFsbC52MS5TaGFyZVJlcG9ydBIwCgtlcXVhbF9wYXJ0cxgPIAMoCzIbLmZseWJhbGwudjEuRXF1YWxQYXJ0UmVwb3J0EhAKCHByaW9yaXR5GCggASgJEhgKEGNsdXN0ZXJfcHJpb3JpdHkYKSABKAkSLAoLc2xvdF9zaGFyZXMYKiADKAsyFy5mbHliYWxsLnYxLlNoYXJlUmVwb3J0EhAKCGRlbGF5X21zGCsgASgNIoQBCg9FcXVhbFBhcnRSZXBvcnQSDAoEcnVsZRgBIAEoCRIPCgdzZXNzaW9uGAIgASgDEg0KBWFja2VkGAMgASgDEgwKBHBhcnQYBCABKAESDAoEaWRsZRgFIAEoCBIRCglzaWxlbnRfbXMYBiABKAMSFAoMc3BlbnRfYmVmb3JlGAcgASgDIuMDCgtTaGFyZVJlcG9ydBIOCgZidWNrZXQYASABKAMSHQoEY2FsbBgCIAEoCzIPLmZseWJhbGwudjEuQXNrEg8KB3Nlc3Npb24YAyABKAMSDQoFYWNrZWQYBCABKAMSFAoMbGVhc2VkX3RvdGFsGAUgASgDEhAKCHJldHVybmVkGAYgASgDEg0KBWxldmVsGAcgASgDEhAKCHJlZnVuZGVkGAggASgDEhUKDXJlZnVuZF9hZ2VfbXMYCSABKAMSDAoEcGFydBgKIAEoARIPCgd0eXBpY2FsGAsgASgBEgwKBGlkbGUYDCABKAgSDAoEb3ZlchgNIAEoCBIPCgdsYXJnZXN0GA4gASgBEhUKDXBlcmlvZF9lbmRfbXMYDyABKAMSCwoDc2VxGBEgASgDEhAKCHJlZmlsbGVkGBIgASgDEhYKDnJlZmlsbGVkX2tub3duGBMgASgDEhUKDXNwZW50X3Vua25vd24YFCABKAMSEAoIcGVyc2lzdHMYFSABKAgSFAoHc2V0dGxlZBgWIAEoA0gAiAEBEgwKBG9wZW4YFyABKAMSFQoIcmVsZWFzZWQYGCABKANIAYgBAUIKCghfc2V0dGxlZEILCglfcmVsZWFzZWRKBAgQEBFSCGFsb25lX21zIoIECgNBc2sSCgoCaWQYASABKAMSDQoFcnVsZXMYAiADKAkSDgoGdGVuYW50GAMgASgJEg0KBWFnZW50GAQgASgJEhQKDGFnZW50X2xpc3RlZBgFIAEoCBIMCgR1c2VyGAYgASgJEhUKDXVzZXJfdmVyaWZpZWQYByABKAgSDwoHc2Vzc2lvbhgIIAEoCRIMCgR0b29sGAkgASgJEg0KBW1vZGVsGAogASgJEhAKCHVwc3RyZWFtGAsgASgJEgsKA3BvZBgMIAEoCRIUCgtwb2Rfc2Vzc2lvbhjcASABKAgSDwoHY29zdF9hdBgNIAMoDRIUCgxjb3N0X2Ftb3VudHMYDiADKAESEAoIbWV0ZXJpbmcYDyABKAkSEwoLbWF4X2hvbGRfbXMYECABKA0SEwoLY2FsbGVyX2hhc2gYESABKAcSDwoHcnVubmluZxgSIAEoCBIPCgdwYXRpZW50GBMgASgIEiUKBm91dHB1dBgUIAEoCzIVLmZseWJhbGwudjEuT3V0cHV0Q2FwEhIKCmhlbGRfZmlyc3QYFSABKAgSDAoEc3VtcxhaIAMoARIoCgRrZXlzGPoBIAMoCzIZLmZseWJhbGwudjEuQXNrLktleXNFbnRyeRorCglLZXlzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASKEAQoJT3V0cHV0Q2FwEg4KBnRva2VucxgBIAEoARINCgVsZWFzdBgCIAEoARIUCgxsZWFzdF9iZXNpZGUYAyABKAESDAoEa2VwdBgEIAEoCBIUCgxpbnB1dF9taWNyb3MYBSABKAESHgoWb3V0cHV0X21pY3Jvc19wZXJfbXRvaxgGIAEoASIiCgZBc2tFbmQSCgoCaWQYASABKAMSDAoEdXNlZBgCIAMoASI5CghBc2tUb3BVcBIKCgJpZBgBIAEoAxITCgt1c2VkX3NvX2ZhchgCIAMoARIMCgRoZWxkGAMgAygBIjAKCkJ1Y2tldFBhcnQSEwoLbWlsbGlfcGVyX3MYASABKAMSDQoFYnVyc3QYAiABKAMidwoJSGVsZExlYXNlEh0KBGNhbGwYASABKAsyDy5mbHliYWxsLnYxLkFzaxIkCgRwYXJ0GAIgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EiUKBWZsb29yGAMgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0IsEBCgtMZWFzZVJlcG9ydBIOCgZidWNrZXQYASABKAMSJQoGYmVmb3JlGAIgASgLMhUuZmx5YmFsbC52MS5IZWxkTGVhc2USEQoJbGVhc2Vfc2VxGAMgASgDEhAKCHJldHVybmVkGAQgASgDEhoKEmRlbWFuZF9taWxsaV9wZXJfcxgFIAEoAxIYChBzdXJlX21pbGxpX3Blcl9zGAYgASgDEhEKCWNhbGxfc2l6ZRgHIAEoAxINCgVsZXZlbBgIIAEoAyLrAgoKU2hhcmRSZXBseRINCgVzaGFyZBgBIAEoDRINCgVlcG9jaBgCIAEoAxIPCgdzZXNzaW9uGAMgASgNEhMKC2luX3JlcGx5X3RvGAQgASgDEiYKB2Fuc3dlcnMYBSADKAsyFS5mbHliYWxsLnYxLkFza0Fuc3dlchINCgVlbmRlZBgGIAMoAxIhCgZsZWFzZXMYByADKAsyES5mbHliYWxsLnYxLkxlYXNlEiEKBnNoYXJlcxgIIAMoCzIRLmZseWJhbGwudjEuU2hhcmUSDwoHc3ByZWFkcxgJIAEoCBIqCgtlcXVhbF9wYXJ0cxgKIAMoCzIVLmZseWJhbGwudjEuRXF1YWxQYXJ0Eg4KBmNsb3NlZBgLIAMoAxIRCghob2xkc19tcxibASABKA0SFAoMbGVhc2VzX3Nsb3RzGAwgASgIEiYKC3Nsb3Rfc2hhcmVzGA0gAygLMhEuZmx5YmFsbC52MS5TaGFyZSJ6CglFcXVhbFBhcnQSDAoEcnVsZRgBIAEoCRIPCgdzZXNzaW9uGAIgASgDEg4KBm51bWJlchgDIAEoAxIMCgRwYXJ0GAQgASgBEg8KB2dvb2RfbXMYBSABKAMSDAoEY2FsbRgGIAEoCBIRCglzaWxlbnRfbXMYByABKAMi+wEKBVNoYXJlEg4KBmJ1Y2tldBgBIAEoAxIPCgdzZXNzaW9uGAIgASgDEg4KBm51bWJlchgDIAEoAxIUCgxsZWFzZWRfdG90YWwYBCABKAMSDAoEcGFydBgFIAEoARINCgVzaGFyZRgGIAEoAxIMCgRjYWxtGAcgASgIEg8KB2dvb2RfbXMYCCABKAMSEQoJZWxzZXdoZXJlGAkgASgDEhQKDGRlbmllZF91bml0cxgKIAEoAxIPCgdkZW55X21zGAsgASgDEhUKDXBlcmlvZF9lbmRfbXMYDCABKAMSDQoFYXNfb2YYDSABKAMSDwoHdHVybl9tcxgOIAEoAyKLAgoJQXNrQW5zd2VyEgoKAmlkGAEgASgDEhUKDXJlZnVzZWRfY2xhc3MYAiABKAkSDgoGcmVhc29uGAMgASgJEg8KB3dhaXRfbXMYBCABKAMSJQoGbGltaXRzGAUgAygLMhUuZmx5YmFsbC52MS5MaW1pdExlZnQSDwoHaGVsZF9tcxgGIAEoAxINCgVhc19vZhgHIAEoAxIXCgpvdXRwdXRfY2FwGAggASgBSACIAQESEAoIb3ZlcmZsb3cYCSABKAgSKAoGc2hhZG93GAogASgLMhguZmx5YmFsbC52MS5TaGFkb3dEZW5pYWwSDwoHc3RhbGxlZBgLIAEoCEINCgtfb3V0cHV0X2NhcCKQAQoMU2hhZG93RGVuaWFsEhUKDXJlZnVzZWRfY2xhc3MYASABKAkSDgoGcmVhc29uGAIgASgJEg8KB3dhaXRfbXMYAyABKAMSJQoGbGltaXRzGAQgAygLMhUuZmx5YmFsbC52MS5MaW1pdExlZnQSEAoIb3ZlcmZsb3cYBSABKAgSDwoHc3RhbGxlZBgGIAEoCCK2AQoJTGltaXRMZWZ0EgwKBHJ1bGUYASABKAkSEQoJcmVtYWluaW5nGAIgASgBEhEKCXJlcXVlc3RlZBgDIAEoARINCgVhaGVhZBgEIAEoARIMCgRkZWJ0GAUgASgBEhAKCHJlc2VydmVkGAYgASgBEhQKB2NoYXJnZWQYByABKAFIAIgBARIVCg1wZXJpb2RfZW5kX21zGAggASgBEg0KBWV4dHJhGAkgASgBQgoKCF9jaGFyZ2VkIqMBCgVMZWFzZRIOCgZidWNrZXQYASABKAMSEQoJbGVhc2Vfc2VxGAIgASgDEiQKBHBhcnQYAyABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSJQoFZmxvb3IYBCABKAsyFi5mbHliYWxsLnYxLkJ1Y2tldFBhcnQSFwoPYXNrX21pbGxpX3Blcl9zGAUgASgDEhEKCWVsc2V3aGVyZRgGIAEoAyJrCgtEcmF3UmVxdWVzdBINCgVzaGFyZBgBIAEoDRIPCgdzZXNzaW9uGAIgASgJEhMKC2lzX2NvbXBsZXRlGAMgASgIEicKBmNodW5rcxgEIAMoCzIXLmZseWJhbGwudjEuQ2h1bmtSZXBvcnQiVwoMRHJhd1Jlc3BvbnNlEg8KB3Nlc3Npb24YASABKAkSJwoGY2h1bmtzGAIgAygLMhcuZmx5YmFsbC52MS5DaHVua0Fuc3dlchINCgVvd25lchgDIAEoCSJGCglDaHVua05hbWUSDwoHcnVsZV9pZBgBIAEoCRIMCgRraW5kGAIgASgJEgsKA2tleRgDIAMoCRINCgVwYXllchgEIAEoCSLNAQoLQ2h1bmtSZXBvcnQSIwoEbmFtZRgBIAEoCzIVLmZseWJhbGwudjEuQ2h1bmtOYW1lEg4KBmhvbGRlchgCIAEoCRIVCg1wZXJpb2RfZW5kX21zGAMgASgBEhQKDGxlYXNlZF90b3RhbBgEIAEoARIQCghyZXR1cm5lZBgFIAEoARIMCgRtb3N0GAYgASgBEg0KBWxldmVsGAcgASgBEgwKBGRlYnQYCCABKAESDgoGd2FudGVkGAkgASgBEg8KB2xhY2tpbmcYCiABKAEi/QEKC0NodW5rQW5zd2VyEiMKBG5hbWUYASABKAsyFS5mbHliYWxsLnYxLkNodW5rTmFtZRIOCgZob2xkZXIYAiABKAkSFQoNcGVyaW9kX2VuZF9tcxgDIAEoARIUCgxsZWFzZWRfdG90YWwYBCABKAESEAoIcmV0dXJuZWQYBSABKAESDAoEbW9zdBgGIAEoARIVCg1sZWFzZWRfYmVmb3JlGAcgASgBEg0KBXNoYXJlGAggASgBEhEKCWVsc2V3aGVyZRgJIAEoARIVCgh1bnRpbF9tcxgKIAEoAUgAiAEBEg8KB3JlZnVzYWwYCyABKAlCCwoJX3VudGlsX21zIjQKEFN5bmNTdG9wc1JlcXVlc3QSDgoGY29waWVzGAEgASgJEhAKCGlzX3NhdmVkGAIgASgIIiQKEVN5bmNTdG9wc1Jlc3BvbnNlEg8KB2FjdGlvbnMYASABKAky3QEKDkNvbnRyb2xTZXJ2aWNlEkYKB0Nvbm5lY3QSGi5mbHliYWxsLnYxLkNvbm5lY3RSZXF1ZXN0GhsuZmx5YmFsbC52MS5Db25uZWN0UmVzcG9uc2UoATABEjkKBERyYXcSFy5mbHliYWxsLnYxLkRyYXdSZXF1ZXN0GhguZmx5YmFsbC52MS5EcmF3UmVzcG9uc2USSAoJU3luY1N0b3BzEhwuZmx5YmFsbC52MS5TeW5jU3RvcHNSZXF1ZXN0Gh0uZmx5YmFsbC52MS5TeW5jU3RvcHNSZXNwb25zZWIGcHJvdG8z", [file_flyball_v1_approval, file_flyball_v1_gateway_store, file_flyball_v1_late_store, file_flyball_v1_task_store]);
+  fileDesc("CiBmbHliYWxsL3YxL2NvbnRyb2xfc2VydmljZS5wcm90bxIKZmx5YmFsbC52MSKuBgoOQ29ubmVjdFJlcXVlc3QSIgoFaGVsbG8YASABKAsyES5mbHliYWxsLnYxLkhlbGxvSAASNwoQcG9saWNpZXNfYXBwbGllZBgCIAEoCzIbLmZseWJhbGwudjEuUG9saWNpZXNBcHBsaWVkSAASKQoGcmVwb3J0GAMgASgLMhcuZmx5YmFsbC52MS5TaGFyZFJlcG9ydEgAEi8KDG93bmVyc190YWtlbhgEIAEoCzIXLmZseWJhbGwudjEuT3duZXJzVGFrZW5IABI0Cgx0YXNrX3JlcXVlc3QYBSABKAsyHC5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcXVlc3RIABIsCgpxdWFyYW50aW5lGDwgASgLMhYuZmx5YmFsbC52MS5RdWFyYW50aW5lSAASJwoHcnVuYXdheRiMASABKAsyEy5mbHliYWxsLnYxLlJ1bmF3YXlIABI3ChBhcHByb3ZhbF9yZXF1ZXN0GFAgASgLMhsuZmx5YmFsbC52MS5BcHByb3ZhbFJlcXVlc3RIABIoCgV1c2FnZRh4IAEoCzIXLmZseWJhbGwudjEuVXNhZ2VSZXBvcnRIABIoCghhY3Rpdml0eRh5IAEoCzIULmZseWJhbGwudjEuQWN0aXZpdHlIABIuCgtwb2RfdHJhZmZpYxi0ASABKAsyFi5mbHliYWxsLnYxLlBvZFRyYWZmaWNIABI0Cg5sYWJlbHNfYXBwbGllZBjwASABKAsyGS5mbHliYWxsLnYxLkxhYmVsc0FwcGxpZWRIABI1CgxsYXRlX3JlcXVlc3QYrAIgASgLMhwuZmx5YmFsbC52MS5MYXRlU3RvcmVSZXF1ZXN0SAASMAoMZ2F0ZXdheV9wZWVyGOgCIAEoCzIXLmZseWJhbGwudjEuR2F0ZXdheVBlZXJIABI7Cg9nYXRld2F5X3JlcXVlc3QYpAMgASgLMh8uZmx5YmFsbC52MS5HYXRld2F5U3RvcmVSZXF1ZXN0SAASMgoNc3RvcHNfYXBwbGllZBjgAyABKAsyGC5mbHliYWxsLnYxLlN0b3BzQXBwbGllZEgAQgkKB21lc3NhZ2UiVAoLR2F0ZXdheVBlZXISDQoFZ3JvdXAYASABKAkSDwoHYWRkcmVzcxgCIAEoCRILCgNrZXkYAyABKAkSGAoQcHJvdG9jb2xfdmVyc2lvbhgEIAEoDSI2CgxHYXRld2F5UGVlcnMSJgoFcGVlcnMYASADKAsyFy5mbHliYWxsLnYxLkdhdGV3YXlQZWVyIosBCgpQb2RUcmFmZmljEhUKDWNoYW5nZWRfYXRfbXMYASABKAMSIgoEcGFzdBgCIAEoCzIULmZseWJhbGwudjEuU2lnaHRpbmcSKQoLbWF5X2dvX3Bhc3QYAyABKAsyFC5mbHliYWxsLnYxLlNpZ2h0aW5nEhcKD3VudXNlZF9zaW5jZV9tcxgEIAEoAyItCghTaWdodGluZxIQCgh1cHN0cmVhbRgBIAEoCRIPCgdhZGRyZXNzGAIgASgJIjkKB1J1bmF3YXkSDAoEcnVsZRgBIAEoCRINCgVhZ2VudBgCIAEoCRIRCglzZW50ZW5jZXMYAyABKAkiKAoLVXNhZ2VSZXBvcnQSCwoDc2VxGAEgASgDEgwKBHN1bXMYAiABKAkiMwoLVXNhZ2VTdG9yZWQSCwoDc2VxGAEgASgDEhcKD3JlcG9ydF9ldmVyeV9tcxgCIAEoDSIaCghBY3Rpdml0eRIOCgZhZ2VudHMYASABKAkiPQoKUXVhcmFudGluZRIPCgdydW5hd2F5GAEgASgJEg4KBnBvbGljeRgCIAEoCRIOCgZyZWFzb24YAyABKAkimwUKD0Nvbm5lY3RSZXNwb25zZRImCgd3ZWxjb21lGAEgASgLMhMuZmx5YmFsbC52MS5XZWxjb21lSAASKAoIcG9saWNpZXMYAiABKAsyFC5mbHliYWxsLnYxLlBvbGljaWVzSAASJAoGb3duZXJzGAMgASgLMhIuZmx5YmFsbC52MS5Pd25lcnNIABInCgVyZXBseRgEIAEoCzIWLmZseWJhbGwudjEuU2hhcmRSZXBseUgAEjAKCnRhc2tfcmVwbHkYBSABKAsyGi5mbHliYWxsLnYxLlRhc2tTdG9yZVJlcGx5SAASIgoFc3RvcHMYBiABKAsyES5mbHliYWxsLnYxLlN0b3BzSAASMwoOYXBwcm92YWxfcmVwbHkYUCABKAsyGS5mbHliYWxsLnYxLkFwcHJvdmFsUmVwbHlIABIvCgx1c2FnZV9zdG9yZWQYeCABKAsyFy5mbHliYWxsLnYxLlVzYWdlU3RvcmVkSAASKQoGcHJpY2VzGLQBIAEoCzIWLmZseWJhbGwudjEuTGlzdFByaWNlc0gAEiUKBmxhYmVscxjwASABKAsyEi5mbHliYWxsLnYxLkxhYmVsc0gAEjEKCmxhdGVfcmVwbHkYrAIgASgLMhouZmx5YmFsbC52MS5MYXRlU3RvcmVSZXBseUgAEjIKDWdhdGV3YXlfcGVlcnMY6AIgASgLMhguZmx5YmFsbC52MS5HYXRld2F5UGVlcnNIABI3Cg1nYXRld2F5X3JlcGx5GKQDIAEoCzIdLmZseWJhbGwudjEuR2F0ZXdheVN0b3JlUmVwbHlIABIuCgtrZXlfcmVjb3JkcxilAyABKAsyFi5mbHliYWxsLnYxLktleVJlY29yZHNIAEIJCgdtZXNzYWdlIosBCgZMYWJlbHMSKAoDcG9kGAEgASgLMhsuZmx5YmFsbC52MS5WZXJzaW9uZWRMYWJlbHMSLgoJbmFtZXNwYWNlGAIgASgLMhsuZmx5YmFsbC52MS5WZXJzaW9uZWRMYWJlbHMSJwoHY2xhaW1lZBgDIAEoCzIWLmZseWJhbGwudjEuQWdlbnROYW1lcyIqCgpBZ2VudE5hbWVzEg0KBWFnZW50GAEgASgJEg0KBWFsaWFzGAIgASgJIooBCg9WZXJzaW9uZWRMYWJlbHMSNwoGbGFiZWxzGAEgAygLMicuZmx5YmFsbC52MS5WZXJzaW9uZWRMYWJlbHMuTGFiZWxzRW50cnkSDwoHdmVyc2lvbhgCIAEoBBotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIl8KDUxhYmVsc0FwcGxpZWQSDgoGZGlnZXN0GAEgASgJEhUKDWNoYW5nZWRfYXRfbXMYAiABKAMSJwoHY2xhaW1lZBgDIAEoCzIWLmZseWJhbGwudjEuQWdlbnROYW1lcyIgCgpMaXN0UHJpY2VzEhIKCmNvbXByZXNzZWQYASABKAwi/wEKBUhlbGxvEhAKCGluc3RhbmNlGAEgASgJEgwKBG5hbWUYAiABKAkSEQoJbmFtZXNwYWNlGAMgASgJEg0KBWFnZW50GAQgASgJEg8KB3ZlcnNpb24YBSABKAkSDwoHbGluZWFnZRgGIAEoCRIQCghyZXZpc2lvbhgHIAEoAxINCgVwbGFjZRgIIAEoCRIWCg1wcmljZXNfZGlnZXN0GLQBIAEoCRIXCg5mb2xsb3dzX2xhYmVscxjwASABKAgSDgoFc3RvcHMYrAIgASgJEhMKCmlzX2dhdGV3YXkYpAMgASgIEhsKEmFja25vd2xlZGdlc19zdG9wcxjgAyABKAgilAIKB1dlbGNvbWUSDwoHcmVwbGljYRgBIAEoCRIPCgdsaW5lYWdlGAIgASgJEhQKDHN0b3Jlc190YXNrcxgDIAEoCBIZChBzaWRlY2FyX3NldHRpbmdzGKoBIAEoCRIXCg9rZWVwc19hcHByb3ZhbHMYUCABKAgSEwoLaGVhbHRoX3BvcnQYbiABKA0SFQoNaXNfb25fY2x1c3RlchhvIAEoCBIXCg9yZXBvcnRfZXZlcnlfbXMYeCABKA0SGQoQc3RvcmVzX29wZW5fam9icxisAiABKAgSHAoTbGlzdHNfZ2F0ZXdheV9wZWVycxjoAiABKAgSHwoWc3RvcmVzX2dhdGV3YXlfcmVjb3JkcxikAyABKAgiPwoIUG9saWNpZXMSEAoIcmV2aXNpb24YASABKAMSDgoGZGlnZXN0GAIgASgJEhEKCWRvY3VtZW50cxgDIAMoCSIVCgVTdG9wcxIMCgRsaXN0GAEgASgJIiAKDFN0b3BzQXBwbGllZBIQCghyZXZpc2lvbhgBIAEoAyI0Cg9Qb2xpY2llc0FwcGxpZWQSEAoIcmV2aXNpb24YASABKAMSDwoHcHJvYmxlbRgCIAEoCSJ6CgZPd25lcnMSEAoIcmV2aXNpb24YASABKAMSJQoIcmVwbGljYXMYAiADKAsyEy5mbHliYWxsLnYxLlJlcGxpY2ESJQoGc2hhcmRzGAMgAygLMhUuZmx5YmFsbC52MS5Pd25lcnNoaXASEAoIc2lkZWNhcnMYBCABKA0iLgoLT3duZXJzVGFrZW4SEAoIcmV2aXNpb24YASABKAMSDQoFYXNrZWQYAiADKA0iKAoHUmVwbGljYRIMCgRuYW1lGAEgASgJEg8KB2FkZHJlc3MYAiABKAkiOgoJT3duZXJzaGlwEg0KBXNoYXJkGAEgASgNEg8KB3JlcGxpY2EYAiABKAkSDQoFZXBvY2gYAyABKAMigAQKC1NoYXJkUmVwb3J0Eg0KBXNoYXJkGAEgASgNEg0KBWVwb2NoGAIgASgDEg8KB3Nlc3Npb24YAyABKA0SCwoDc2VxGAQgASgDEg8KB2RlY2lkZWQYBSADKAMSEwoLZW5kZWRfYmVsb3cYBiABKAMSHQoEYXNrcxgHIAMoCzIPLmZseWJhbGwudjEuQXNrEiAKBGVuZHMYCCADKAsyEi5mbHliYWxsLnYxLkFza0VuZBIlCgd0b3BfdXBzGAkgAygLMhQuZmx5YmFsbC52MS5Bc2tUb3BVcBInCgZsZWFzZXMYCiADKAsyFy5mbHliYWxsLnYxLkxlYXNlUmVwb3J0Eg8KB2xlYXZpbmcYCyABKAgSEAoIcmV2aXNpb24YDCABKAMSFAoMdG9sZF9ydW5uaW5nGA0gASgIEicKBnNoYXJlcxgOIAMoCzIXLmZseWJhbGwudjEuU2hhcmVSZXBvcnQSMAoLZXF1YWxfcGFydHMYDyADKAsyGy5mbHliYWxsLnYxLkVxdWFsUGFydFJlcG9ydBIQCghwcmlvcml0eRgoIAEoCRIYChBjbHVzdGVyX3ByaW9yaXR5GCkgASgJEiwKC3Nsb3Rfc2hhcmVzGCogAygLMhcuZmx5YmFsbC52MS5TaGFyZVJlcG9ydBIQCghkZWxheV9tcxgrIAEoDSKEAQoPRXF1YWxQYXJ0UmVwb3J0EgwKBHJ1bGUYASABKAkSDwoHc2Vzc2lvbhgCIAEoAxINCgVhY2tlZBgDIAEoAxIMCgRwYXJ0GAQgASgBEgwKBGlkbGUYBSABKAgSEQoJc2lsZW50X21zGAYgASgDEhQKDHNwZW50X2JlZm9yZRgHIAEoAyLjAwoLU2hhcmVSZXBvcnQSDgoGYnVja2V0GAEgASgDEh0KBGNhbGwYAiABKAsyDy5mbHliYWxsLnYxLkFzaxIPCgdzZXNzaW9uGAMgASgDEg0KBWFja2VkGAQgASgDEhQKDGxlYXNlZF90b3RhbBgFIAEoAxIQCghyZXR1cm5lZBgGIAEoAxINCgVsZXZlbBgHIAEoAxIQCghyZWZ1bmRlZBgIIAEoAxIVCg1yZWZ1bmRfYWdlX21zGAkgASgDEgwKBHBhcnQYCiABKAESDwoHdHlwaWNhbBgLIAEoARIMCgRpZGxlGAwgASgIEgwKBG92ZXIYDSABKAgSDwoHbGFyZ2VzdBgOIAEoARIVCg1wZXJpb2RfZW5kX21zGA8gASgDEgsKA3NlcRgRIAEoAxIQCghyZWZpbGxlZBgSIAEoAxIWCg5yZWZpbGxlZF9rbm93bhgTIAEoAxIVCg1zcGVudF91bmtub3duGBQgASgDEhAKCHBlcnNpc3RzGBUgASgIEhQKB3NldHRsZWQYFiABKANIAIgBARIMCgRvcGVuGBcgASgDEhUKCHJlbGVhc2VkGBggASgDSAGIAQFCCgoIX3NldHRsZWRCCwoJX3JlbGVhc2VkSgQIEBARUghhbG9uZV9tcyKCBAoDQXNrEgoKAmlkGAEgASgDEg0KBXJ1bGVzGAIgAygJEg4KBnRlbmFudBgDIAEoCRINCgVhZ2VudBgEIAEoCRIUCgxhZ2VudF9saXN0ZWQYBSABKAgSDAoEdXNlchgGIAEoCRIVCg11c2VyX3ZlcmlmaWVkGAcgASgIEg8KB3Nlc3Npb24YCCABKAkSDAoEdG9vbBgJIAEoCRINCgVtb2RlbBgKIAEoCRIQCgh1cHN0cmVhbRgLIAEoCRILCgNwb2QYDCABKAkSFAoLcG9kX3Nlc3Npb24Y3AEgASgIEg8KB2Nvc3RfYXQYDSADKA0SFAoMY29zdF9hbW91bnRzGA4gAygBEhAKCG1ldGVyaW5nGA8gASgJEhMKC21heF9ob2xkX21zGBAgASgNEhMKC2NhbGxlcl9oYXNoGBEgASgHEg8KB3J1bm5pbmcYEiABKAgSDwoHcGF0aWVudBgTIAEoCBIlCgZvdXRwdXQYFCABKAsyFS5mbHliYWxsLnYxLk91dHB1dENhcBISCgpoZWxkX2ZpcnN0GBUgASgIEgwKBHN1bXMYWiADKAESKAoEa2V5cxj6ASADKAsyGS5mbHliYWxsLnYxLkFzay5LZXlzRW50cnkaKwoJS2V5c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEihAEKCU91dHB1dENhcBIOCgZ0b2tlbnMYASABKAESDQoFbGVhc3QYAiABKAESFAoMbGVhc3RfYmVzaWRlGAMgASgBEgwKBGtlcHQYBCABKAgSFAoMaW5wdXRfbWljcm9zGAUgASgBEh4KFm91dHB1dF9taWNyb3NfcGVyX210b2sYBiABKAEiIgoGQXNrRW5kEgoKAmlkGAEgASgDEgwKBHVzZWQYAiADKAEiOQoIQXNrVG9wVXASCgoCaWQYASABKAMSEwoLdXNlZF9zb19mYXIYAiADKAESDAoEaGVsZBgDIAMoASIwCgpCdWNrZXRQYXJ0EhMKC21pbGxpX3Blcl9zGAEgASgDEg0KBWJ1cnN0GAIgASgDIncKCUhlbGRMZWFzZRIdCgRjYWxsGAEgASgLMg8uZmx5YmFsbC52MS5Bc2sSJAoEcGFydBgCIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydBIlCgVmbG9vchgDIAEoCzIWLmZseWJhbGwudjEuQnVja2V0UGFydCLBAQoLTGVhc2VSZXBvcnQSDgoGYnVja2V0GAEgASgDEiUKBmJlZm9yZRgCIAEoCzIVLmZseWJhbGwudjEuSGVsZExlYXNlEhEKCWxlYXNlX3NlcRgDIAEoAxIQCghyZXR1cm5lZBgEIAEoAxIaChJkZW1hbmRfbWlsbGlfcGVyX3MYBSABKAMSGAoQc3VyZV9taWxsaV9wZXJfcxgGIAEoAxIRCgljYWxsX3NpemUYByABKAMSDQoFbGV2ZWwYCCABKAMi6wIKClNoYXJkUmVwbHkSDQoFc2hhcmQYASABKA0SDQoFZXBvY2gYAiABKAMSDwoHc2Vzc2lvbhgDIAEoDRITCgtpbl9yZXBseV90bxgEIAEoAxImCgdhbnN3ZXJzGAUgAygLMhUuZmx5YmFsbC52MS5Bc2tBbnN3ZXISDQoFZW5kZWQYBiADKAMSIQoGbGVhc2VzGAcgAygLMhEuZmx5YmFsbC52MS5MZWFzZRIhCgZzaGFyZXMYCCADKAsyES5mbHliYWxsLnYxLlNoYXJlEg8KB3NwcmVhZHMYCSABKAgSKgoLZXF1YWxfcGFydHMYCiADKAsyFS5mbHliYWxsLnYxLkVxdWFsUGFydBIOCgZjbG9zZWQYCyADKAMSEQoIaG9sZHNfbXMYmwEgASgNEhQKDGxlYXNlc19zbG90cxgMIAEoCBImCgtzbG90X3NoYXJlcxgNIAMoCzIRLmZseWJhbGwudjEuU2hhcmUiegoJRXF1YWxQYXJ0EgwKBHJ1bGUYASABKAkSDwoHc2Vzc2lvbhgCIAEoAxIOCgZudW1iZXIYAyABKAMSDAoEcGFydBgEIAEoARIPCgdnb29kX21zGAUgASgDEgwKBGNhbG0YBiABKAgSEQoJc2lsZW50X21zGAcgASgDIvsBCgVTaGFyZRIOCgZidWNrZXQYASABKAMSDwoHc2Vzc2lvbhgCIAEoAxIOCgZudW1iZXIYAyABKAMSFAoMbGVhc2VkX3RvdGFsGAQgASgDEgwKBHBhcnQYBSABKAESDQoFc2hhcmUYBiABKAMSDAoEY2FsbRgHIAEoCBIPCgdnb29kX21zGAggASgDEhEKCWVsc2V3aGVyZRgJIAEoAxIUCgxkZW5pZWRfdW5pdHMYCiABKAMSDwoHZGVueV9tcxgLIAEoAxIVCg1wZXJpb2RfZW5kX21zGAwgASgDEg0KBWFzX29mGA0gASgDEg8KB3R1cm5fbXMYDiABKAMiiwIKCUFza0Fuc3dlchIKCgJpZBgBIAEoAxIVCg1yZWZ1c2VkX2NsYXNzGAIgASgJEg4KBnJlYXNvbhgDIAEoCRIPCgd3YWl0X21zGAQgASgDEiUKBmxpbWl0cxgFIAMoCzIVLmZseWJhbGwudjEuTGltaXRMZWZ0Eg8KB2hlbGRfbXMYBiABKAMSDQoFYXNfb2YYByABKAMSFwoKb3V0cHV0X2NhcBgIIAEoAUgAiAEBEhAKCG92ZXJmbG93GAkgASgIEigKBnNoYWRvdxgKIAEoCzIYLmZseWJhbGwudjEuU2hhZG93RGVuaWFsEg8KB3N0YWxsZWQYCyABKAhCDQoLX291dHB1dF9jYXAikAEKDFNoYWRvd0RlbmlhbBIVCg1yZWZ1c2VkX2NsYXNzGAEgASgJEg4KBnJlYXNvbhgCIAEoCRIPCgd3YWl0X21zGAMgASgDEiUKBmxpbWl0cxgEIAMoCzIVLmZseWJhbGwudjEuTGltaXRMZWZ0EhAKCG92ZXJmbG93GAUgASgIEg8KB3N0YWxsZWQYBiABKAgitgEKCUxpbWl0TGVmdBIMCgRydWxlGAEgASgJEhEKCXJlbWFpbmluZxgCIAEoARIRCglyZXF1ZXN0ZWQYAyABKAESDQoFYWhlYWQYBCABKAESDAoEZGVidBgFIAEoARIQCghyZXNlcnZlZBgGIAEoARIUCgdjaGFyZ2VkGAcgASgBSACIAQESFQoNcGVyaW9kX2VuZF9tcxgIIAEoARINCgVleHRyYRgJIAEoAUIKCghfY2hhcmdlZCKjAQoFTGVhc2USDgoGYnVja2V0GAEgASgDEhEKCWxlYXNlX3NlcRgCIAEoAxIkCgRwYXJ0GAMgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EiUKBWZsb29yGAQgASgLMhYuZmx5YmFsbC52MS5CdWNrZXRQYXJ0EhcKD2Fza19taWxsaV9wZXJfcxgFIAEoAxIRCgllbHNld2hlcmUYBiABKAMiawoLRHJhd1JlcXVlc3QSDQoFc2hhcmQYASABKA0SDwoHc2Vzc2lvbhgCIAEoCRITCgtpc19jb21wbGV0ZRgDIAEoCBInCgZjaHVua3MYBCADKAsyFy5mbHliYWxsLnYxLkNodW5rUmVwb3J0IlcKDERyYXdSZXNwb25zZRIPCgdzZXNzaW9uGAEgASgJEicKBmNodW5rcxgCIAMoCzIXLmZseWJhbGwudjEuQ2h1bmtBbnN3ZXISDQoFb3duZXIYAyABKAkiRgoJQ2h1bmtOYW1lEg8KB3J1bGVfaWQYASABKAkSDAoEa2luZBgCIAEoCRILCgNrZXkYAyADKAkSDQoFcGF5ZXIYBCABKAkizQEKC0NodW5rUmVwb3J0EiMKBG5hbWUYASABKAsyFS5mbHliYWxsLnYxLkNodW5rTmFtZRIOCgZob2xkZXIYAiABKAkSFQoNcGVyaW9kX2VuZF9tcxgDIAEoARIUCgxsZWFzZWRfdG90YWwYBCABKAESEAoIcmV0dXJuZWQYBSABKAESDAoEbW9zdBgGIAEoARINCgVsZXZlbBgHIAEoARIMCgRkZWJ0GAggASgBEg4KBndhbnRlZBgJIAEoARIPCgdsYWNraW5nGAogASgBIv0BCgtDaHVua0Fuc3dlchIjCgRuYW1lGAEgASgLMhUuZmx5YmFsbC52MS5DaHVua05hbWUSDgoGaG9sZGVyGAIgASgJEhUKDXBlcmlvZF9lbmRfbXMYAyABKAESFAoMbGVhc2VkX3RvdGFsGAQgASgBEhAKCHJldHVybmVkGAUgASgBEgwKBG1vc3QYBiABKAESFQoNbGVhc2VkX2JlZm9yZRgHIAEoARINCgVzaGFyZRgIIAEoARIRCgllbHNld2hlcmUYCSABKAESFQoIdW50aWxfbXMYCiABKAFIAIgBARIPCgdyZWZ1c2FsGAsgASgJQgsKCV91bnRpbF9tcyI0ChBTeW5jU3RvcHNSZXF1ZXN0Eg4KBmNvcGllcxgBIAEoCRIQCghpc19zYXZlZBgCIAEoCCIkChFTeW5jU3RvcHNSZXNwb25zZRIPCgdhY3Rpb25zGAEgASgJMt0BCg5Db250cm9sU2VydmljZRJGCgdDb25uZWN0EhouZmx5YmFsbC52MS5Db25uZWN0UmVxdWVzdBobLmZseWJhbGwudjEuQ29ubmVjdFJlc3BvbnNlKAEwARI5CgREcmF3EhcuZmx5YmFsbC52MS5EcmF3UmVxdWVzdBoYLmZseWJhbGwudjEuRHJhd1Jlc3BvbnNlEkgKCVN5bmNTdG9wcxIcLmZseWJhbGwudjEuU3luY1N0b3BzUmVxdWVzdBodLmZseWJhbGwudjEuU3luY1N0b3BzUmVzcG9uc2ViBnByb3RvMw", [file_flyball_v1_approval, file_flyball_v1_gateway_store, file_flyball_v1_late_store, file_flyball_v1_task_store]);
 
 /**
  * A message from a sidecar to a replica.
@@ -156,6 +156,14 @@ export type ConnectRequest = Message<"flyball.v1.ConnectRequest"> & {
      */
     value: GatewayStoreRequest;
     case: "gatewayRequest";
+  } | {
+    /**
+     * Sent after each `stops`, once they are enforced.
+     *
+     * @generated from field: flyball.v1.StopsApplied stops_applied = 480;
+     */
+    value: StopsApplied;
+    case: "stopsApplied";
   } | { case: undefined; value?: undefined };
 };
 
@@ -833,6 +841,13 @@ export type Hello = Message<"flyball.v1.Hello"> & {
    * @generated from field: bool is_gateway = 420;
    */
   isGateway: boolean;
+
+  /**
+   * Whether the sidecar sends `stops_applied`. Earlier versions do not.
+   *
+   * @generated from field: bool acknowledges_stops = 480;
+   */
+  acknowledgesStops: boolean;
 };
 
 /**
@@ -994,6 +1009,27 @@ export const StopsSchema: GenMessage<Stops> = /*@__PURE__*/
   messageDesc(file_flyball_v1_control_service, 19);
 
 /**
+ * Acknowledges Stops. It affects only what the control plane reports about the reach of a stop, and is not stored.
+ *
+ * @generated from message flyball.v1.StopsApplied
+ */
+export type StopsApplied = Message<"flyball.v1.StopsApplied"> & {
+  /**
+   * The `revision` of the list that the sidecar enforces. It is higher than that of `stops` if another replica was faster.
+   *
+   * @generated from field: int64 revision = 1;
+   */
+  revision: bigint;
+};
+
+/**
+ * Describes the message flyball.v1.StopsApplied.
+ * Use `create(StopsAppliedSchema)` to create a new message.
+ */
+export const StopsAppliedSchema: GenMessage<StopsApplied> = /*@__PURE__*/
+  messageDesc(file_flyball_v1_control_service, 20);
+
+/**
  * Reports whether the sidecar has loaded a revision of the policies.
  *
  * @generated from message flyball.v1.PoliciesApplied
@@ -1019,7 +1055,7 @@ export type PoliciesApplied = Message<"flyball.v1.PoliciesApplied"> & {
  * Use `create(PoliciesAppliedSchema)` to create a new message.
  */
 export const PoliciesAppliedSchema: GenMessage<PoliciesApplied> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 20);
+  messageDesc(file_flyball_v1_control_service, 21);
 
 /**
  * A full snapshot of the replicas and the owners of shards.
@@ -1062,7 +1098,7 @@ export type Owners = Message<"flyball.v1.Owners"> & {
  * Use `create(OwnersSchema)` to create a new message.
  */
 export const OwnersSchema: GenMessage<Owners> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 21);
+  messageDesc(file_flyball_v1_control_service, 22);
 
 /**
  * Acknowledges Owners. A new owner uses it to determine which sidecars have no leases from an earlier owner.
@@ -1090,7 +1126,7 @@ export type OwnersTaken = Message<"flyball.v1.OwnersTaken"> & {
  * Use `create(OwnersTakenSchema)` to create a new message.
  */
 export const OwnersTakenSchema: GenMessage<OwnersTaken> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 22);
+  messageDesc(file_flyball_v1_control_service, 23);
 
 /**
  * One control plane replica.
@@ -1118,7 +1154,7 @@ export type Replica = Message<"flyball.v1.Replica"> & {
  * Use `create(ReplicaSchema)` to create a new message.
  */
 export const ReplicaSchema: GenMessage<Replica> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 23);
+  messageDesc(file_flyball_v1_control_service, 24);
 
 /**
  * A shard and its owner.
@@ -1153,7 +1189,7 @@ export type Ownership = Message<"flyball.v1.Ownership"> & {
  * Use `create(OwnershipSchema)` to create a new message.
  */
 export const OwnershipSchema: GenMessage<Ownership> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 24);
+  messageDesc(file_flyball_v1_control_service, 25);
 
 /**
  * From a sidecar to the owner of a shard. Sent when there is something to report, and at least once a second while
@@ -1308,7 +1344,7 @@ export type ShardReport = Message<"flyball.v1.ShardReport"> & {
  * Use `create(ShardReportSchema)` to create a new message.
  */
 export const ShardReportSchema: GenMessage<ShardReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 25);
+  messageDesc(file_flyball_v1_control_service, 26);
 
 /**
  * A sidecar's equal allowance under one rate. It applies to every bucket of the rate, even to those that the sidecar
@@ -1373,7 +1409,7 @@ export type EqualPartReport = Message<"flyball.v1.EqualPartReport"> & {
  * Use `create(EqualPartReportSchema)` to create a new message.
  */
 export const EqualPartReportSchema: GenMessage<EqualPartReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 26);
+  messageDesc(file_flyball_v1_control_service, 27);
 
 /**
  * A sidecar's share of one token bucket. Units are whole numbers, and amounts are totals since the share began.
@@ -1551,7 +1587,7 @@ export type ShareReport = Message<"flyball.v1.ShareReport"> & {
  * Use `create(ShareReportSchema)` to create a new message.
  */
 export const ShareReportSchema: GenMessage<ShareReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 27);
+  messageDesc(file_flyball_v1_control_service, 28);
 
 /**
  * A reserve request: one call reserves from limits of one shard, either from all of them or from none.
@@ -1739,7 +1775,7 @@ export type Ask = Message<"flyball.v1.Ask"> & {
  * Use `create(AskSchema)` to create a new message.
  */
 export const AskSchema: GenMessage<Ask> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 28);
+  messageDesc(file_flyball_v1_control_service, 29);
 
 /**
  * The cap on the length of a call's response. Lengths are output tokens, summed over all of its responses.
@@ -1795,7 +1831,7 @@ export type OutputCap = Message<"flyball.v1.OutputCap"> & {
  * Use `create(OutputCapSchema)` to create a new message.
  */
 export const OutputCapSchema: GenMessage<OutputCap> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 29);
+  messageDesc(file_flyball_v1_control_service, 30);
 
 /**
  * Reports that a call has ended. Resent until acknowledged.
@@ -1823,7 +1859,7 @@ export type AskEnd = Message<"flyball.v1.AskEnd"> & {
  * Use `create(AskEndSchema)` to create a new message.
  */
 export const AskEndSchema: GenMessage<AskEnd> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 30);
+  messageDesc(file_flyball_v1_control_service, 31);
 
 /**
  * Reports the usage of a call that is still running.
@@ -1858,7 +1894,7 @@ export type AskTopUp = Message<"flyball.v1.AskTopUp"> & {
  * Use `create(AskTopUpSchema)` to create a new message.
  */
 export const AskTopUpSchema: GenMessage<AskTopUp> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 31);
+  messageDesc(file_flyball_v1_control_service, 32);
 
 /**
  * A portion of a token bucket.
@@ -1886,7 +1922,7 @@ export type BucketPart = Message<"flyball.v1.BucketPart"> & {
  * Use `create(BucketPartSchema)` to create a new message.
  */
 export const BucketPartSchema: GenMessage<BucketPart> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 32);
+  messageDesc(file_flyball_v1_control_service, 33);
 
 /**
  * The sidecar's lease on a bucket, as granted by an earlier owner.
@@ -1921,7 +1957,7 @@ export type HeldLease = Message<"flyball.v1.HeldLease"> & {
  * Use `create(HeldLeaseSchema)` to create a new message.
  */
 export const HeldLeaseSchema: GenMessage<HeldLease> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 33);
+  messageDesc(file_flyball_v1_control_service, 34);
 
 /**
  * The status of a bucket at a sidecar that has a lease on it, or has enough calls to need one. Only sidecars of earlier
@@ -1992,7 +2028,7 @@ export type LeaseReport = Message<"flyball.v1.LeaseReport"> & {
  * Use `create(LeaseReportSchema)` to create a new message.
  */
 export const LeaseReportSchema: GenMessage<LeaseReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 34);
+  messageDesc(file_flyball_v1_control_service, 35);
 
 /**
  * From the owner of a shard to a sidecar.
@@ -2110,7 +2146,7 @@ export type ShardReply = Message<"flyball.v1.ShardReply"> & {
  * Use `create(ShardReplySchema)` to create a new message.
  */
 export const ShardReplySchema: GenMessage<ShardReply> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 35);
+  messageDesc(file_flyball_v1_control_service, 36);
 
 /**
  * The equal allowance that the owner assigns to a sidecar, for every bucket of a rate. The equal allowances of all
@@ -2174,7 +2210,7 @@ export type EqualPart = Message<"flyball.v1.EqualPart"> & {
  * Use `create(EqualPartSchema)` to create a new message.
  */
 export const EqualPartSchema: GenMessage<EqualPart> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 36);
+  messageDesc(file_flyball_v1_control_service, 37);
 
 /**
  * The owner's reply about a sidecar's share of one token bucket.
@@ -2290,7 +2326,7 @@ export type Share = Message<"flyball.v1.Share"> & {
  * Use `create(ShareSchema)` to create a new message.
  */
 export const ShareSchema: GenMessage<Share> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 37);
+  messageDesc(file_flyball_v1_control_service, 38);
 
 /**
  * The reply to a reserve request.
@@ -2384,7 +2420,7 @@ export type AskAnswer = Message<"flyball.v1.AskAnswer"> & {
  * Use `create(AskAnswerSchema)` to create a new message.
  */
 export const AskAnswerSchema: GenMessage<AskAnswer> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 38);
+  messageDesc(file_flyball_v1_control_service, 39);
 
 /**
  * A denial that is recorded and not enforced.
@@ -2440,7 +2476,7 @@ export type ShadowDenial = Message<"flyball.v1.ShadowDenial"> & {
  * Use `create(ShadowDenialSchema)` to create a new message.
  */
 export const ShadowDenialSchema: GenMessage<ShadowDenial> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 39);
+  messageDesc(file_flyball_v1_control_service, 40);
 
 /**
  * The level of one limit at its owner.
@@ -2517,7 +2553,7 @@ export type LimitLeft = Message<"flyball.v1.LimitLeft"> & {
  * Use `create(LimitLeftSchema)` to create a new message.
  */
 export const LimitLeftSchema: GenMessage<LimitLeft> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 40);
+  messageDesc(file_flyball_v1_control_service, 41);
 
 /**
  * A portion of a bucket, leased for a fixed time after the corresponding report was sent. Only replicas of earlier
@@ -2574,7 +2610,7 @@ export type Lease = Message<"flyball.v1.Lease"> & {
  * Use `create(LeaseSchema)` to create a new message.
  */
 export const LeaseSchema: GenMessage<Lease> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 41);
+  messageDesc(file_flyball_v1_control_service, 42);
 
 /**
  * Reports the budget chunks that a cluster has leased in one shard.
@@ -2616,7 +2652,7 @@ export type DrawRequest = Message<"flyball.v1.DrawRequest"> & {
  * Use `create(DrawRequestSchema)` to create a new message.
  */
 export const DrawRequestSchema: GenMessage<DrawRequest> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 42);
+  messageDesc(file_flyball_v1_control_service, 43);
 
 /**
  * The hub's response. Every lease in it has been persisted.
@@ -2651,7 +2687,7 @@ export type DrawResponse = Message<"flyball.v1.DrawResponse"> & {
  * Use `create(DrawResponseSchema)` to create a new message.
  */
 export const DrawResponseSchema: GenMessage<DrawResponse> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 43);
+  messageDesc(file_flyball_v1_control_service, 44);
 
 /**
  * One key of a budget.
@@ -2693,7 +2729,7 @@ export type ChunkName = Message<"flyball.v1.ChunkName"> & {
  * Use `create(ChunkNameSchema)` to create a new message.
  */
 export const ChunkNameSchema: GenMessage<ChunkName> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 44);
+  messageDesc(file_flyball_v1_control_service, 45);
 
 /**
  * A cluster's totals for one key and period. All numbers are integers below 2^53.
@@ -2777,7 +2813,7 @@ export type ChunkReport = Message<"flyball.v1.ChunkReport"> & {
  * Use `create(ChunkReportSchema)` to create a new message.
  */
 export const ChunkReportSchema: GenMessage<ChunkReport> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 45);
+  messageDesc(file_flyball_v1_control_service, 46);
 
 /**
  * The hub's totals for one cluster, key and period. All numbers are integers below 2^53.
@@ -2868,7 +2904,7 @@ export type ChunkAnswer = Message<"flyball.v1.ChunkAnswer"> & {
  * Use `create(ChunkAnswerSchema)` to create a new message.
  */
 export const ChunkAnswerSchema: GenMessage<ChunkAnswer> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 46);
+  messageDesc(file_flyball_v1_control_service, 47);
 
 /**
  * The stops that a cluster has received from its hub. The cluster's own stops are never sent.
@@ -2896,7 +2932,7 @@ export type SyncStopsRequest = Message<"flyball.v1.SyncStopsRequest"> & {
  * Use `create(SyncStopsRequestSchema)` to create a new message.
  */
 export const SyncStopsRequestSchema: GenMessage<SyncStopsRequest> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 47);
+  messageDesc(file_flyball_v1_control_service, 48);
 
 /**
  * The changes that bring a cluster up to date. A stop that is not mentioned stays.
@@ -2917,7 +2953,7 @@ export type SyncStopsResponse = Message<"flyball.v1.SyncStopsResponse"> & {
  * Use `create(SyncStopsResponseSchema)` to create a new message.
  */
 export const SyncStopsResponseSchema: GenMessage<SyncStopsResponse> = /*@__PURE__*/
-  messageDesc(file_flyball_v1_control_service, 48);
+  messageDesc(file_flyball_v1_control_service, 49);
 
 /**
  * The service that each control plane replica provides to sidecars.

@@ -66,3 +66,27 @@ it('the namespace of a gateway gets the CA bundle before the gateway has started
   });
   expect((await lagBehind(api, {})).governedNamespaces()).toEqual(['agents']);
 });
+
+const OPTED_IN = { annotations: { 'flyball.dev/inject': 'enabled' } };
+
+it.each<[string, object, { metadata?: object; spec?: object; status?: object }, boolean]>([
+  ['in a labelled namespace', LABELLED, {}, true],
+  ['that requests one itself', {}, { metadata: OPTED_IN }, true],
+  ['that nothing requests one for', {}, {}, false],
+  ['that opted out', LABELLED, { metadata: { labels: { 'flyball.dev/inject': 'disabled' } } }, false],
+  [
+    'that calls a gateway',
+    LABELLED,
+    { metadata: { labels: { 'flyball.dev/gateway-caller': 'true' } } },
+    false,
+  ],
+  ['that can never get one', LABELLED, { spec: { hostNetwork: true } }, false],
+  ['that has ended', LABELLED, { status: { phase: 'Succeeded' } }, false],
+])('tells whether a pod without a sidecar %s has missed it', async (_, labels, pod, isMissed) => {
+  const api = new FakeApi();
+  api.put(`${AGENTS}/pods/one`, { status: { phase: 'Running' }, ...pod });
+  const watch = await lagBehind(api, labels);
+  const missed = isMissed ? [{ namespace: 'agents', name: 'one', agent: 'one', owner: 'pod/one' }] : [];
+  expect(watch.missedPods()).toMatchObject(missed);
+  expect(watch.agentPods()).toMatchObject(missed.map((each) => ({ ...each, isActive: true })));
+});

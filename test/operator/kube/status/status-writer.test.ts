@@ -5,14 +5,17 @@ import type { EventText } from '../../../../operator/kube/api/events.ts';
 import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import { ClusterWatch } from '../../../../operator/kube/pods/cluster-watch.ts';
 import { ClusterPolicies } from '../../../../operator/kube/policies/cluster-policies.ts';
+import { DISCONNECTED_AFTER_MS } from '../../../../operator/kube/status/disconnected-pods.ts';
 import { ClusterViewer } from '../../../../operator/kube/status/start-status.ts';
 import { StatusWriter } from '../../../../operator/kube/status/status-writer.ts';
 import { toUninstalledStatus } from '../../../../operator/kube/status/uninstalled-status.ts';
 import type { RegistryState } from '../../../../operator/registry/registry.ts';
+import { registerPrefix } from '../../../../operator/sidecars/register-layout.ts';
 import { RegisterMirror } from '../../../../operator/sidecars/register-mirror.ts';
 import type { Store } from '../../../../operator/store/store.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { advance, idle, settled, useVirtualTime } from '../../../time/virtual-time.ts';
+import { sidecarOf } from '../../sidecars/sample-sidecar.ts';
 import { createMemoryStore } from '../../store/memory-store.ts';
 import { FakeApi } from '../fake-api.ts';
 import { ownedBut } from '../sample-ownerships.ts';
@@ -116,6 +119,34 @@ describe('policy status', () => {
     startWriter();
     await advance(PASS_MS);
     expect([reasonOf('a'), reasonOf('b')]).toEqual(['Enforced', 'Enforced']);
+  });
+
+  it('is not Enforced while a sidecar has been connected to no replica for 30 s', async () => {
+    const pod = {
+      spec: { initContainers: [{ name: 'flyball' }] },
+      status: RUNNING,
+    };
+    api.put('/api/v1/namespaces/agents/pods/one', pod);
+    api.put(policyAt('a'), allow(1));
+    const podUid = mapOf(api.at('/api/v1/namespaces/agents/pods/one')?.metadata).uid;
+    const register = (lastSeenAtMs?: number) => {
+      const sidecar = { ...sidecarOf('one'), namespace: 'agents', podUid, revision: 1, lastSeenAtMs };
+      return store.write(
+        [],
+        [{ kind: 'put', key: `${registerPrefix('a')}100`, value: JSON.stringify([sidecar]) }],
+      );
+    };
+    await register(clock.wallMs());
+    startWriter();
+    await advance(DISCONNECTED_AFTER_MS - 1_000);
+    expect(reasonOf('a')).toBe('Enforced');
+    await advance(2_000);
+    expect(reasonOf('a')).toBe('SidecarsDisconnected');
+    expect(api.at(policyAt('a'))?.status).toMatchObject({ targets: { injected: 1, enforcing: 0 } });
+    expect(said.at(-1)).toMatchObject({ type: 'Warning', message: expect.stringContaining('agents/one') });
+    await register();
+    await settled();
+    expect(reasonOf('a')).toBe('Enforced');
   });
 
   /** Creates a Job's pod whose sidecar has just started and is not registered, and a policy that selects it. */

@@ -1,0 +1,58 @@
+// Describes the reach of a stop, for the commands and the web UI.
+
+import { withCommas } from '../common/with-commas.ts';
+import { countReached, type MissCause, type Missed, type Reach } from './reach.ts';
+import { quoted } from './target-words.ts';
+
+/** What is wrong with those that a stop has not reached, and what to do. Neither ends with a period. */
+export type MissWords = { readonly problem: string; readonly fix: string };
+
+/** Formats the count of confirmations, such as `4 of 5 pods`. */
+export function reachInWords(reach: Reach): string {
+  return `${withCommas(String(countReached(reach)))} of ${countOf(reach.total, reach.unit)}`;
+}
+
+/** One entry for each cause for which the stop is not confirmed. */
+export function describeMissed({ unit, missed }: Reach): MissWords[] {
+  return missed.map((each) => {
+    const { cause, count, names } = each;
+    const more = count > names.length ? ` and ${withCommas(String(count - names.length))} more` : '';
+    const problem = `${countOf(count, unit)} ${PROBLEMS[cause]}: ${names.join(', ')}${more}`;
+    return { problem, fix: unit === 'pod' ? toPodFix(each) : FIXES[unit](cause) };
+  });
+}
+
+const PROBLEMS: Readonly<Record<MissCause, string>> = {
+  'no-sidecar': 'without a sidecar can still make calls',
+  disconnected: 'without a connection to the control plane may still make calls',
+  unresponsive: 'did not confirm the stop in time, and may still make calls',
+  outdated: 'probably applied the stop, but versions up to 0.6 cannot confirm it',
+};
+
+const FIXES = {
+  sidecar: (cause: MissCause): string =>
+    cause === 'outdated'
+      ? 'upgrade these sidecars'
+      : 'a sidecar applies the stop once it is connected; to end its calls now, terminate its process',
+  cluster: (): string =>
+    'a cluster applies the stop once it can reach the hub and runs a version later than 0.5',
+} as const;
+
+function toPodFix({ cause, names }: Missed): string {
+  const pods = names.map((name) => name.split('/').map(quoted));
+  const namespaces = [...Map.groupBy(pods, ([namespace]) => namespace)];
+  if (cause === 'outdated')
+    return `to upgrade the sidecars, run: ${namespaces.map(([each]) => `kubectl flyball upgrade -n ${each}`).join('; ')}`;
+  const commands = namespaces.map(
+    ([namespace, own]) => `kubectl delete pod -n ${namespace} ${own.map(([, name]) => name).join(' ')}`,
+  );
+  const condition =
+    cause === 'no-sidecar'
+      ? 'a new pod gets a sidecar only if it or its namespace has the label flyball.dev/inject=enabled; '
+      : '';
+  return `${condition}to end these calls now, run: ${commands.join('; ')}`;
+}
+
+function countOf(count: number, unit: Reach['unit']): string {
+  return `${withCommas(String(count))} ${unit}${count === 1 ? '' : 's'}`;
+}

@@ -1,0 +1,56 @@
+// Lists the pods and sidecars whose calls a stop must end.
+
+import type { Enforcer } from '../../core/stops/reach.ts';
+import type { RecordedPod } from '../agent-records.ts';
+import { withActiveNames } from '../running-agents.ts';
+import type { RegisteredSidecar } from '../sidecars/register-layout.ts';
+
+/** `instance` is undefined for a pod whose sidecar is not registered, or that has none. */
+export type StopEnforcer = Enforcer & {
+  readonly instance: string | undefined;
+  readonly link: 'connected' | 'disconnected' | 'no-sidecar';
+};
+
+/** What one replica knows. */
+export type Fleet = {
+  readonly pods: readonly RecordedPod[];
+  readonly connected: readonly RegisteredSidecar[];
+  readonly missing: readonly RegisteredSidecar[];
+};
+
+/**
+ * Returns every registered sidecar, and every other pod that can make calls. A sidecar that has just started is
+ * omitted until it connects, because it receives the stops before it allows a call.
+ */
+export function listEnforcers({ connected, missing, ...fleet }: Fleet): StopEnforcer[] {
+  const pods = withActiveNames(fleet.pods, [...missing, ...connected]);
+  const byUid = new Map(pods.map((pod) => [pod.uid, pod]));
+  const ofSidecar = (sidecar: RegisteredSidecar, link: StopEnforcer['link']): StopEnforcer[] => {
+    const { namespace, name, instance, podUid, agent } = sidecar;
+    const pod = byUid.get(podUid);
+    if (pod?.hasEnded) return [];
+    // A sidecar outside Kubernetes can govern several agents.
+    const own = podUid === '' ? undefined : { agent, alias: undefined };
+    return [{ namespace, name, instance, link, names: pod === undefined ? own : namesOf(pod) }];
+  };
+  const registered = new Set([...connected, ...missing].map(({ podUid }) => podUid));
+  return [
+    ...connected.flatMap((sidecar) => ofSidecar(sidecar, 'connected')),
+    ...missing.flatMap((sidecar) => ofSidecar(sidecar, 'disconnected')),
+    ...pods
+      .filter(({ uid, isActive }) => isActive && !registered.has(uid))
+      .map(
+        (pod): StopEnforcer => ({
+          namespace: pod.namespace,
+          name: pod.name,
+          names: namesOf(pod),
+          instance: undefined,
+          link: pod.isInjected ? 'disconnected' : 'no-sidecar',
+        }),
+      ),
+  ];
+}
+
+function namesOf({ agent, alias, isGateway }: RecordedPod): Enforcer['names'] {
+  return isGateway ? undefined : { agent, alias };
+}
