@@ -36,15 +36,15 @@ import { OwnedShards } from './shards/owned-shards.ts';
 import { WriteOffRecorder } from './shards/write-off-recorder.ts';
 import { type SharesView, toSharesView } from './shares-view.ts';
 import { type ForgetReply, type ForgetRequest, forgetSidecar } from './sidecars/forget-sidecar.ts';
-import { FORGOTTEN_PREFIX, toForgotten } from './sidecars/register-layout.ts';
+import { FORGOTTEN_PREFIX, toForgotten, toRegisters } from './sidecars/register-layout.ts';
 import { RegisterMirror } from './sidecars/register-mirror.ts';
 import { RegisterReconciler } from './sidecars/register-reconciler.ts';
 import { SidecarRegister } from './sidecars/sidecar-register.ts';
 import { SidecarServer } from './sidecars/sidecar-server.ts';
+import { StopAcknowledgements } from './sidecars/stop-acknowledgements.ts';
+import { listEnforcers } from './stop-enforcers.ts';
 import { QuarantineRecorder } from './stops/quarantine-recorder.ts';
 import { ReplicaStops } from './stops/replica-stops.ts';
-import { StopAcknowledgements } from './stops/stop-acknowledgements.ts';
-import { listEnforcers } from './stops/stop-enforcers.ts';
 import { StopRegister } from './stops/stop-register.ts';
 import { deleteUnchanged, type Store, type StoreHealth } from './store/store.ts';
 import { SharedTasks } from './tasks/shared-tasks.ts';
@@ -317,13 +317,16 @@ export class ControlReplica implements ClaimUser {
   }
 
   #createStopAcknowledgements(): StopAcknowledgements {
-    const { clock, agentPods } = this.#options;
+    const { name, clock, agentPods } = this.#options;
     return new StopAcknowledgements({
       clock,
       unit: agentPods === undefined ? 'sidecar' : 'pod',
       enforcers: () => {
         const { connected, missing } = this.#register;
-        return listEnforcers({ pods: agentPods?.() ?? [], connected, missing });
+        const elsewhere = toRegisters([...this.registers.entries.values()])
+          .filter(([replica]) => replica !== name && this.#isMember(replica))
+          .flatMap(([, sidecars]) => sidecars.filter(({ lastSeenAtMs }) => lastSeenAtMs === undefined));
+        return listEnforcers({ pods: agentPods?.() ?? [], connected, missing, elsewhere });
       },
     });
   }

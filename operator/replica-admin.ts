@@ -21,8 +21,8 @@ import type { PageData } from './page/page-data.ts';
 import type { ControlReplicaOptions } from './replica-options.ts';
 import { readSavedUsage } from './shards/usage-table.ts';
 import type { SidecarServer } from './sidecars/sidecar-server.ts';
+import type { StopAcknowledgements } from './sidecars/stop-acknowledgements.ts';
 import type { ReplicaStops } from './stops/replica-stops.ts';
-import type { StopAcknowledgements } from './stops/stop-acknowledgements.ts';
 import { announceStop } from './stops/stop-announcement.ts';
 
 type Stores = {

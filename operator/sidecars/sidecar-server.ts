@@ -32,7 +32,6 @@ import type { ReplicaNotices } from '../notices/replica-notices.ts';
 import type { PublishedPolicies } from '../registry/registry-reader.ts';
 import type { QuarantineRecorder } from '../stops/quarantine-recorder.ts';
 import type { ReplicaStops } from '../stops/replica-stops.ts';
-import type { StopAcknowledgements } from '../stops/stop-acknowledgements.ts';
 import type { SharedTasks } from '../tasks/shared-tasks.ts';
 import { handleTaskRequest } from '../tasks/task-requests.ts';
 import { KeyPush } from './key-push.ts';
@@ -54,6 +53,7 @@ import {
   toSharedResponse,
   type UsageOrActivity,
 } from './sidecar-stream.ts';
+import type { StopAcknowledgements } from './stop-acknowledgements.ts';
 import { StopPush } from './stop-push.ts';
 
 /** Receives the usage and activity that sidecars report. */

@@ -2,16 +2,24 @@
 // knows this for the whole fleet, and nothing is stored in etcd.
 
 import { type NamespaceScope, reaches } from '../../core/page/viewer-context.ts';
-import { type MissCause, mustEnforce, type Reach, toReach } from '../../core/stops/reach.ts';
+import { type Enforcer, type MissCause, mustEnforce, type Reach, toReach } from '../../core/stops/reach.ts';
 import { isSameStop, type StopAction, toActionData } from '../../core/stops/stop-action.ts';
 import { NO_STOPS, type StopList } from '../../core/stops/stop-list.ts';
 import type { Clock, ClockReading } from '../../lib/runtime/clock.ts';
 import { within } from '../../lib/runtime/wait.ts';
-import { nameOf } from '../sidecars/sidecar-hello.ts';
-import type { StopEnforcer } from './stop-enforcers.ts';
+import { nameOf } from './sidecar-hello.ts';
 
 /** How long after its start a stop waits for acknowledgements. It ends before the command's timeout. */
 export const ACKNOWLEDGE_MS = 3_000;
+
+/**
+ * `instance` is undefined for a pod whose sidecar is not registered, or that has none. `elsewhere` means that the sidecar
+ * is connected only to other replicas, as it is for a moment after this one has started.
+ */
+export type StopEnforcer = Enforcer & {
+  readonly instance: string | undefined;
+  readonly link: 'connected' | 'elsewhere' | 'disconnected' | 'no-sidecar';
+};
 
 type Options = {
   readonly clock: Clock;
@@ -109,8 +117,8 @@ export class StopAcknowledgements {
   /** Why the stop is not confirmed; undefined if it is. A sidecar keeps its stops when it loses its connection. */
   #causeOf({ instance, link }: StopEnforcer, since: number | undefined): MissCause | undefined {
     if (this.#hasApplied(instance, since)) return undefined;
-    if (link !== 'connected') return link;
-    return this.#applied.has(instance ?? '') ? 'unresponsive' : 'outdated';
+    if (link === 'disconnected' || link === 'no-sidecar') return link;
+    return link === 'elsewhere' || this.#applied.has(instance ?? '') ? 'unresponsive' : 'outdated';
   }
 
   #hasApplied(instance: string | undefined, since = Number.POSITIVE_INFINITY): boolean {

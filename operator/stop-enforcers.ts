@@ -1,29 +1,37 @@
 // Lists the pods and sidecars whose calls a stop must end.
 
-import type { Enforcer } from '../../core/stops/reach.ts';
-import type { RecordedPod } from '../agent-records.ts';
-import { withActiveNames } from '../running-agents.ts';
-import type { RegisteredSidecar } from '../sidecars/register-layout.ts';
-
-/** `instance` is undefined for a pod whose sidecar is not registered, or that has none. */
-export type StopEnforcer = Enforcer & {
-  readonly instance: string | undefined;
-  readonly link: 'connected' | 'disconnected' | 'no-sidecar';
-};
+import type { Enforcer } from '../core/stops/reach.ts';
+import type { RecordedPod } from './agent-records.ts';
+import { withActiveNames } from './running-agents.ts';
+import type { RegisteredSidecar } from './sidecars/register-layout.ts';
+import type { StopEnforcer } from './sidecars/stop-acknowledgements.ts';
 
 /** What one replica knows. */
 export type Fleet = {
   readonly pods: readonly RecordedPod[];
   readonly connected: readonly RegisteredSidecar[];
   readonly missing: readonly RegisteredSidecar[];
+  /** The sidecars that are connected to another replica. Most are also in `connected`. */
+  readonly elsewhere: readonly RegisteredSidecar[];
 };
 
 /**
  * Returns every registered sidecar, and every other pod that can make calls. A sidecar that has just started is
  * omitted until it connects, because it receives the stops before it allows a call.
  */
-export function listEnforcers({ connected, missing, ...fleet }: Fleet): StopEnforcer[] {
-  const pods = withActiveNames(fleet.pods, [...missing, ...connected]);
+export function listEnforcers({ connected, missing, elsewhere, ...fleet }: Fleet): StopEnforcer[] {
+  const links = new Map<
+    string,
+    { readonly sidecar: RegisteredSidecar; readonly link: StopEnforcer['link'] }
+  >();
+  for (const sidecar of missing) links.set(sidecar.instance, { sidecar, link: 'disconnected' });
+  for (const sidecar of elsewhere) links.set(sidecar.instance, { sidecar, link: 'elsewhere' });
+  for (const sidecar of connected) links.set(sidecar.instance, { sidecar, link: 'connected' });
+  const sidecars = [...links.values()];
+  const pods = withActiveNames(
+    fleet.pods,
+    sidecars.map(({ sidecar }) => sidecar),
+  );
   const byUid = new Map(pods.map((pod) => [pod.uid, pod]));
   const ofSidecar = (sidecar: RegisteredSidecar, link: StopEnforcer['link']): StopEnforcer[] => {
     const { namespace, name, instance, podUid, agent } = sidecar;
@@ -33,10 +41,9 @@ export function listEnforcers({ connected, missing, ...fleet }: Fleet): StopEnfo
     const own = podUid === '' ? undefined : { agent, alias: undefined };
     return [{ namespace, name, instance, link, names: pod === undefined ? own : namesOf(pod) }];
   };
-  const registered = new Set([...connected, ...missing].map(({ podUid }) => podUid));
+  const registered = new Set(sidecars.map(({ sidecar }) => sidecar.podUid));
   return [
-    ...connected.flatMap((sidecar) => ofSidecar(sidecar, 'connected')),
-    ...missing.flatMap((sidecar) => ofSidecar(sidecar, 'disconnected')),
+    ...sidecars.flatMap(({ sidecar, link }) => ofSidecar(sidecar, link)),
     ...pods
       .filter(({ uid, isActive }) => isActive && !registered.has(uid))
       .map(

@@ -6,13 +6,13 @@ import type { StopTarget } from '../../../core/policy/stop-rule.ts';
 import { adminClient } from '../../../lib/admin/client.ts';
 import type { RecordedPod } from '../../../operator/agent-records.ts';
 import { userAdmin } from '../../../operator/kube/admin/user-admin.ts';
-import { ACKNOWLEDGE_MS } from '../../../operator/stops/stop-acknowledgements.ts';
+import { ACKNOWLEDGE_MS } from '../../../operator/sidecars/stop-acknowledgements.ts';
 import { actionOf } from '../../core/stops/actions.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';
-import { ControlClient } from '../sidecars/control-client.ts';
+import { ControlClient } from './control-client.ts';
 
 const clock = useVirtualTime();
 
@@ -94,6 +94,12 @@ it('a sidecar that disconnects keeps the stops that it has confirmed, and misses
   await settled();
   const missed = (await replica.admin.stopReach(undefined)).map(({ reach }) => reach.missed.length);
   expect(missed).toEqual([0, 1]);
+});
+
+it('a sidecar that only another replica reaches is unconfirmed, not disconnected', async () => {
+  const [first, second] = [await world.start(POLICY), await world.start(POLICY)];
+  await connect(second, 'one');
+  expect((await first.admin.stop(actionOf({}))).reach?.missed).toMatchObject([{ cause: 'unresponsive' }]);
 });
 
 it('a list that the replica does not know confirms no stop', async () => {
