@@ -93,12 +93,12 @@ async function act(replica: Stores, action: StopAction, options: Options): Promi
   if (stored.outcome === 'done') announceStop(action, options.log, options);
   const result: StopResult = { ...stored, ...(stops.isUnsaved(action) && { unsaved: true }) };
   // A hub does not know which agents are running.
-  if (action.kind !== 'stop' || hubStops !== undefined) return result;
-  return {
-    ...result,
-    ...(!replica.pageData.matchesRunningAgent(action.target) && { unmatched: true }),
-    ...(stored.outcome === 'done' && { reach: await replica.stopAcknowledgements.confirm(action, started) }),
-  };
+  if (action.kind !== 'stop' || hubStops !== undefined || stored.outcome !== 'done') return result;
+  const reach = await replica.stopAcknowledgements.confirm(action, started);
+  const isMatched =
+    reach.missed.some(({ cause }) => cause === 'no-sidecar') ||
+    replica.pageData.matchesRunningAgent(action.target);
+  return { ...result, reach, ...(!isMatched && { unmatched: true }) };
 }
 
 async function recordKeys(

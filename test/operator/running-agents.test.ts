@@ -57,8 +57,9 @@ it('a replica says whether a stop matches a connected sidecar that has made no c
   const admin = adminClient(new URL(`http://127.0.0.1:${replica.healthPort}`));
   const stop = (agent: string) =>
     admin.stop({ kind: 'stop', target: { agent }, by: 'ann', atMs: 1, untilMs: Infinity, reason: '' });
+  const reach = { unit: 'sidecar', total: 1, missed: [] };
   expect([await stop('coder'), await stop('codr')]).toEqual([
-    { outcome: 'done' },
-    { outcome: 'done', unmatched: true },
+    { outcome: 'done', reach },
+    { outcome: 'done', reach, unmatched: true },
   ]);
 });

@@ -113,6 +113,7 @@ describe('the web UI state', () => {
     expect(await replica.pageSource.stop({ ...act, target: { agent: 'other' } })).toEqual({
       outcome: 'done',
       unmatched: true,
+      reach: { unit: 'sidecar', total: 0, missed: [] },
     });
     await call(await startControlled([replica.address], { settings: { labels: new Map([['team', 'a']]) } }));
     await settled();

@@ -7,6 +7,7 @@ import { adminClient } from '../../../lib/admin/client.ts';
 import type { RecordedPod } from '../../../operator/agent-records.ts';
 import { userAdmin } from '../../../operator/kube/admin/user-admin.ts';
 import { ACKNOWLEDGE_MS } from '../../../operator/sidecars/stop-acknowledgements.ts';
+import { stop } from '../../../web/server/stop-actions.ts';
 import { actionOf } from '../../core/stops/actions.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { policyOf } from '../../sidecar/governed.ts';
@@ -123,6 +124,11 @@ it.each<[StopTarget, Partial<RecordedPod>, string | undefined]>([
   expect(reach?.missed).toEqual(cause === undefined ? [] : [{ cause, count: 1, names: ['a/one'] }]);
 });
 
+it('a stop on a pod without a sidecar is not reported as matching no agent', async () => {
+  const replica = await world.start(POLICY, { agentPods: () => [podOf('one', { isInjected: false })] });
+  expect(await replica.admin.stop(actionOf({ agent: 'coder' }))).not.toHaveProperty('unmatched');
+});
+
 it('gives a command for the pods that a stop has not reached, and names at most ten', async () => {
   const cut = Array.from({ length: 12 }, (_, at) => podOf(at.toString(16)));
   const bare = [podOf('x', { isInjected: false }), podOf('y', { isInjected: false, namespace: 'b' })];
@@ -135,6 +141,20 @@ it('gives a command for the pods that a stop has not reached, and names at most 
     'hint: to end these calls now, run: kubectl delete pod -n a 0 1 2 3 4 5 6 7 8 9',
     '',
   ]);
+});
+
+it('the web UI says which pods a stop has not reached', async () => {
+  const { pageSource: source } = await world.start(POLICY, { agentPods: () => [podOf('one')] });
+  const context = {
+    reads: 'all',
+    acts: 'all',
+    shown: 'all',
+    wallMs: clock.wallMs(),
+    timeZone: 'UTC',
+    toId: String,
+  } as const;
+  const { message } = await stop({ source, context, by: 'ann' }, actionOf({ agent: 'coder' }));
+  expect(message).toMatch(/ The stop reached 0 of 1 pod\. .*: a\/one \(.* kubectl delete pod -n a one\)\.$/);
 });
 
 it("shows a user only the pods and stops of the user's namespaces", async () => {
