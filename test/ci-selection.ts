@@ -130,6 +130,7 @@ const PROMISES = {
   ],
   'no call escapes a rule or a stop': [
     'test/cli/capture/databases.slow.test.ts',
+    'test/operator/sidecars/stop-acknowledgements.slow.test.ts',
     'test/operator/stops/stop-recovery.slow.test.ts',
     'test/operator/stops/stop-register.slow.test.ts',
     'test/sidecar/front-ends/http/evasion.slow.test.ts',
