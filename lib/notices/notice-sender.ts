@@ -7,6 +7,7 @@ import { toApprovalNotices } from '../../core/notices/approval-notices.ts';
 import { type BudgetContext, toBudgetNotices } from '../../core/notices/budget-notices.ts';
 import type { Notice } from '../../core/notices/notice.ts';
 import { RunawayNotices, type RunawayReport } from '../../core/notices/runaway-notices.ts';
+import { type MissedPod, toSidecarNotices } from '../../core/notices/sidecar-notices.ts';
 import { toStopNotices } from '../../core/notices/stop-notices.ts';
 import { type BudgetLoss, WriteOffNotices } from '../../core/notices/write-off-notices.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
@@ -37,6 +38,8 @@ export type SenderParts = Pick<ReceiverParts, 'egress' | 'clock' | 'log' | 'metr
     /** Ids of the budgets that other processes track. */
     elsewhere(): ReadonlySet<string>;
     stops(): readonly StopAction[];
+    /** Set only for an operator. */
+    readonly missedPods?: (() => readonly MissedPod[]) | undefined;
   };
 
 /** The result of the last budget check. `dueMs` is the time of the next check. */
@@ -175,6 +178,7 @@ export class NoticeSender {
     const wallMs = clock.wallMs();
     const all = [
       ...toStopNotices(stops(), toCommand, wallMs),
+      ...toSidecarNotices(this.#parts.missedPods?.() ?? [], toCommand, wallMs),
       ...this.#runaways.at(wallMs),
       ...this.#writeOffs.at(wallMs),
       ...toApprovalNotices(approvals(), toCommand, wallMs),

@@ -21,7 +21,7 @@ import { StoredSent } from './stored-sent.ts';
 /** The pod of the sidecar that sent a report. */
 export type SidecarPod = { readonly name: string; readonly podUid: string };
 
-export type NoticeParts = {
+export type NoticeParts = Pick<SenderParts, 'missedPods'> & {
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Log;
@@ -67,6 +67,7 @@ export class ReplicaNotices {
       sent: new StoredSent(store, clock),
       elsewhere: () => toElsewhere(limits),
       stops: () => stops,
+      missedPods: this.#parts.missedPods,
       toCommand,
     });
     this.#sender.start(lifecycle);

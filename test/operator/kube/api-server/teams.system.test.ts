@@ -18,15 +18,20 @@ import { startEtcd } from '../../store/etcd.ts';
 import { findPrograms, startApiServer } from './api-server.ts';
 import { bound, installOperator, objectOf, requestToken } from './installed-operator.ts';
 
+const PODS = '/api/v1/namespaces/team-a/pods';
+const AGENT = { name: 'agent', image: 'agent' };
 const USERS = ['member', 'lead', 'root'] as const;
 const account = (name: string) => ({ kind: 'ServiceAccount', name, namespace: 'team-a' });
 const READS = { rules: [{ apiGroups: [''], resources: ['pods', 'events'], verbs: ['get', 'list'] }] };
+const REPLACES = { rules: [{ apiGroups: [''], resources: ['pods'], verbs: ['create', 'delete', 'watch'] }] };
 
-/** A `member` may only read in `team-a`, a `lead` may edit its policies, and `root` those of the whole cluster. */
+/** A `member` may only read in `team-a`, a `lead` may edit its policies and pods, and `root` those of the whole cluster. */
 const OBJECTS = [
   ...[...USERS, 'default'].map((name) => objectOf('ServiceAccount', name, 'team-a')),
   objectOf('ClusterRole', 'reads', undefined, READS),
   bound('reads', 'team-a', account('member'), account('lead')),
+  objectOf('ClusterRole', 'replaces', undefined, REPLACES),
+  bound('replaces', 'team-a', account('lead')),
   bound('limits-view', 'team-a', account('member')),
   bound('limits-edit', undefined, account('root')),
   bound('limits-edit', 'team-a', account('lead'), { kind: 'User', name: 'maria' }),
@@ -80,8 +85,8 @@ async function startCluster() {
       { apiVersion: 'batch/v1', kind: 'Job', name: agent, uid: '1', controller: true },
     ];
     const sidecar = { name: 'flyball', image: 'flyball', restartPolicy: 'Always' };
-    const spec = { initContainers: [sidecar], containers: [{ name: 'agent', image: 'agent' }] };
-    const pod = await create('/api/v1/namespaces/team-a/pods', { metadata: { name, ownerReferences }, spec });
+    const spec = { initContainers: [sidecar], containers: [AGENT] };
+    const pod = await create(PODS, { metadata: { name, ownerReferences }, spec });
     const boundObjectRef = { kind: 'Pod', apiVersion: 'v1', name, uid: mapOf(pod.metadata).uid };
     const audiences = ['flyball.dev/control-plane'];
     folder.write(name, await requestToken(server, 'team-a', 'default', { audiences, boundObjectRef }));
@@ -107,13 +112,24 @@ async function startCluster() {
     );
     return asking;
   };
+  /** Runs a pod that requests a sidecar, and has none. */
+  const runBarePod = async (name: string) => {
+    const metadata = { name, labels: { 'flyball.dev/inject': 'enabled' } };
+    await create(PODS, { metadata, spec: { containers: [AGENT] } });
+    await server.call({
+      method: 'PATCH',
+      path: `${PODS}/${name}/status`,
+      body: { status: { phase: 'Running' } },
+      contentType: 'application/merge-patch+json',
+    });
+  };
   /** The environment of a user. The namespace of every context is `default`, where nobody has rights. */
   const as = (user: (typeof USERS)[number]) => ({
     PATH: findPrograms(),
     KUBECONFIG: folder.pathOf(user),
     KUBECACHEDIR: folder.pathOf('cache'),
   });
-  return { slack: { all, own, other }, addPolicy, startAgent, as };
+  return { slack: { all, own, other }, addPolicy, startAgent, runBarePod, as };
 }
 
 const untilDenied = (sidecar: Parameters<typeof call>[0], reason: string) =>
@@ -172,7 +188,7 @@ it('a team member can tell why an agent is blocked with get, describe and events
 }, 240_000);
 
 it('every kind of notice reaches the channel of its namespace, and its commands work when pasted', async () => {
-  const { slack, addPolicy, startAgent, as } = await startCluster();
+  const { slack, addPolicy, startAgent, runBarePod, as } = await startCluster();
   const kinds = new Set<string>();
   /** Waits for a notice in the team's channel, and runs its commands as the team's lead. */
   const follow = async (kind: keyof typeof NOTICE_KINDS, part: string) => {
@@ -218,6 +234,9 @@ it('every kind of notice reaches the channel of its namespace, and its commands 
   expect(await follow('FlyballStop', 'agent spinner')).toContain('lifted the stop');
   await paste('kubectl flyball stop --runaway 0123abcd -n team-a', as('lead'));
   expect(await follow('FlyballRunawayStopped', 'runaway 0123abcd')).toContain('lifted the stop');
+
+  await runBarePod('bare');
+  expect(await follow('FlyballSidecarMissing', 'The pod bare')).toContain('pod/bare replaced');
 
   await paste('kubectl flyball stop --user "o\'brien jr" -A', as('root'));
   const everywhere = (await slack.all.shown("o'brien jr")).at(-1) ?? '';
