@@ -7,6 +7,7 @@ import { Decider } from '../../../core/decide/decider.ts';
 import { NO_AMOUNTS } from '../../../core/history/hour-sum.ts';
 import type { HistoryReader } from '../../../core/history/usage-history.ts';
 import { KEYS_OF_STEP } from '../../../core/notices/budget-keys.ts';
+import { toKubectlCommand } from '../../../core/notices/notice.ts';
 import { RUNAWAY_NOTICE_MS } from '../../../core/notices/runaway-notices.ts';
 import { planPolicySet } from '../../../core/policy/plan.ts';
 import { toQuarantineAction } from '../../../core/runaways/quarantine.ts';
@@ -451,7 +452,11 @@ it('reports each pod without its sidecar once, with the command that replaces it
   const { slack, clock, add, pass, causes } = await createWorld();
   const podOf = (name: string, owner: string) => ({ namespace: 'a', name, uid: name, agent: 'coder', owner });
   const pods = [podOf('coder-x', 'deployment/coder'), podOf('bare', 'pod/bare')];
-  const parts = { sent: new StoredSent(createMemoryStore(clock), clock), missedPods: () => pods };
+  const parts = {
+    sent: new StoredSent(createMemoryStore(clock), clock),
+    missedPods: () => pods,
+    toCommand: toKubectlCommand,
+  };
   add({}, parts);
   add({}, parts);
   await pass(5);
@@ -464,5 +469,5 @@ it('reports each pod without its sidecar once, with the command that replaces it
   pods.push(...Array.from({ length: 50 }, (_, at) => podOf(`job-${at}`, 'job/job')));
   await pass(5);
   expect(causes().slice(2)).toEqual([expect.stringMatching(/^52 pods run without a sidecar in a\./)]);
-  expect(slack.texts.at(-1)).toContain('`flyball agents -n a`');
+  expect(slack.texts.at(-1)).toContain('`kubectl flyball agents -n a`');
 });
