@@ -7,6 +7,7 @@ import { identityOf, parsePolicy } from './parse.ts';
 import type { Policy, PolicyProblem } from './policy.ts';
 import type { PolicyLoad, SourceProblem } from './policy-source.ts';
 import { describeOutdated } from './problem.ts';
+import { fromSidecarDocument } from './sidecar-documents.ts';
 
 type ValidPolicy = { readonly policy: Policy; readonly text: string; readonly warnings: readonly string[] };
 
@@ -16,7 +17,7 @@ type ReadResult = { readonly identity: string | undefined } & (
 );
 
 function readDocument(text: string): ReadResult {
-  const document = parseJsonText(text);
+  const document = fromSidecarDocument(parseJsonText(text));
   const [identity, parsed] = [identityOf(document), parsePolicy(document, 'stored')];
   if (parsed.kind === 'invalid') return { identity, problems: parsed.problems };
   const { policy, outdated = [] } = parsed;

@@ -5,11 +5,13 @@
 // fallback document that selects the same agents and denies their calls. If the unsupported field only refines a rule, the
 // fallback is a copy without that field, so that older sidecars still enforce the rule.
 
+import { ACTIONS } from '../action/actions.ts';
 import { parseJsonText } from '../common/json-text.ts';
 import { listOf, mapOf } from '../common/plain-value.ts';
 import { findActionEntries } from './rules/action-rules.ts';
 import { customPartsOf } from './rules/key-rules.ts';
 import { actionsIn } from './tool-list.ts';
+import { DERIVED_ATTRIBUTES } from './when/attributes.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -25,6 +27,7 @@ const DENY_ALL = {
 };
 
 const ACTIONS_OF_0_5: readonly unknown[] = ['DeleteFiles', 'SendMail', 'MakePayments', 'ForcePush'];
+const ACTIONS_OF_0_6 = [...ACTIONS_OF_0_5, 'Push', 'SendMessage', 'ChangeAccess', 'DeleteData'];
 
 /** A cheap prefilter for fields that older sidecars do not support, which avoids parsing most documents. */
 const MAY_BE_NEW =
@@ -40,13 +43,14 @@ export function toSidecarDocuments(text: string): string[] {
   const { knownDomains, ...spec } = mapOf(document.spec);
   const actions = actionsIn(findActionEntries(spec).map(({ entry }) => entry));
   const isNew =
-    /call\.(?:hasUnknownAddress|isUnrequestedWrite|deletesOnlyScratchFiles)/.test(text) ||
+    DERIVED_ATTRIBUTES.some((name) => text.includes(name)) ||
     [...actions, ...listOf(spec.restrictedActions)].some((action) => !ACTIONS_OF_0_5.includes(action));
   if (!isNew && actions.length === 0 && knownDomains === undefined) return withFallbacks(document, text);
   // Older sidecars would take an action for the name of a tool. A field that they reject makes them report the policy.
   const marked = { ...document, spec: { ...spec, knownDomains: knownDomains ?? [] } };
+  if (isNew && (spec.mode !== 'Shadow' || enforcesLimit(spec)))
+    return [...withFallbacks(withRequiredActions(marked, actions)).slice(0, 1), toStandIn(document)];
   const own = withFallbacks(marked).slice(0, 1);
-  if (isNew && (spec.mode !== 'Shadow' || enforcesLimit(spec))) return [...own, toStandIn(document)];
   // The policy may have been stored under 0.5, and an upgrade of the control plane must not deny all of its calls.
   const restricted = new Set([
     ...listOf(spec.restrictedActions),
@@ -55,6 +59,22 @@ export function toSidecarDocuments(text: string): string[] {
   const restrictedActions = ACTIONS_OF_0_5.filter((action) => restricted.has(action));
   const older = { ...document, spec: restrictedActions.length > 0 ? { ...spec, restrictedActions } : spec };
   return [...own, ...withFallbacks(older)];
+}
+
+/**
+ * Lists the newer actions in a field of the document. A sidecar only warns about an unknown action and skips its rule,
+ * but it rejects an unknown field.
+ */
+function withRequiredActions(document: Fields, actions: readonly string[]): Fields {
+  const requiredActions = [...new Set(actions)].filter((action) => !ACTIONS_OF_0_6.includes(action));
+  return requiredActions.length === 0 ? document : { ...document, requiredActions };
+}
+
+/** Returns the policy in a document that a replica sent. It stays invalid if it requires an unknown action. */
+export function fromSidecarDocument(document: unknown): unknown {
+  const { requiredActions, ...policy } = mapOf(document);
+  const isKnown = (name: unknown): boolean => ACTIONS.some((action) => action === name);
+  return Array.isArray(requiredActions) && requiredActions.every(isKnown) ? policy : document;
 }
 
 function enforcesLimit(spec: Fields): boolean {

@@ -96,3 +96,30 @@ it('a sidecar that is too old for uncountedToolCalls gets the policy without it'
     { limits: [{ name: 'own' }] },
   ]);
 });
+
+it.each([
+  { restrictedTools: ['action:Publish'] },
+  { requireApproval: [{ tools: ['action:Push', 'ACTION:publish'] }] },
+  { limits: [writtenLimit({ unit: 'ToolCalls', match: { tools: ['action:Publish'] } })] },
+])('a sidecar that does not know the action in %j denies calls, and does not skip the rule', (spec) => {
+  const sent = send(withSpec(spec));
+  expect(read(sent).policies).toEqual(
+    read([JSON.stringify(withSpec({ ...spec, knownDomains: [] }))]).policies,
+  );
+  expect(read(sent).unread).toBeUndefined();
+  expect(read(sent.map((text) => text.replaceAll(/publish/gi, 'Later')))).toMatchObject({
+    policies: [{ limits: [{ name: 'upgrade-the-sidecar' }] }],
+    unread: expect.any(Array),
+  });
+});
+
+it.each([
+  'call.isUnrequestedWrite',
+  'call["isUnrequestedWrite"]',
+  '(call).deletesOnlyScratchFiles',
+])('a sidecar that does not know the condition %s denies calls', (when) => {
+  const sent = send(withSpec({ requireApproval: [{ tools: ['*'], when }] }));
+  expect(read(sent.map((text) => text.replace(/isUnrequested|deletesOnly/, 'later'))).policies).toMatchObject(
+    [{ limits: [{ name: 'upgrade-the-sidecar' }] }],
+  );
+});
