@@ -51,20 +51,22 @@ function readTrusted({ env }: Terminal): Approval[] {
   return folder === undefined ? [] : new TrustFiles(folder).read();
 }
 
-/** Withdraws a saved approval. This allows nothing, so it needs neither a running process nor a confirmation code. */
-function withdrawTrusted(
+/**
+ * Applies a verdict to a saved approval. It can only withdraw it, so it needs neither a running process nor a
+ * confirmation code.
+ */
+function decideTrusted(
   { namespace }: Approval,
-  denial: ApproverVerdict,
+  verdict: ApproverVerdict,
   terminal: Terminal,
 ): Promise<VerdictOutcome> {
   const store = new LocalApprovalStore(userStateFolder(terminal.env), createTextLog(terminal));
-  return store.update(namespace, (list) => applyVerdict(list, denial, Date.now()));
+  return store.update(namespace, (list) => applyVerdict(list, verdict, Date.now()));
 }
 
 /**
  * Manages the trusted addresses, and the requests of all local `flyball run` and `flyball serve` processes.
- * Processes that use a control
- * plane are not included.
+ * Processes that use a control plane are not included.
  *
  * @throws Problem (as a rejection) from any method. The message includes the fix.
  */
@@ -80,7 +82,7 @@ export function machineApprovals(terminal: Terminal): ApprovalAdmin {
     approvalHistory: () => readVerdicts(userStateFolder(terminal.env)),
     answer: async (verdict) => {
       const trusted = readTrusted(terminal).find(({ id }) => id === verdict.id);
-      if (trusted !== undefined && !verdict.isYes) return withdrawTrusted(trusted, verdict, terminal);
+      if (trusted !== undefined) return decideTrusted(trusted, verdict, terminal);
       const replies = await askMachine();
       const found = toListed(replies).find(({ approval }) => approval.id === verdict.id);
       checkResponded(replies.filter(({ sidecar }) => found === undefined || sidecar === found.sidecar));

@@ -11,7 +11,7 @@ import {
   REQUEST_MS,
   withoutArguments,
 } from './approval.ts';
-import { endOfScope, findDenial, findRemembered, findScopeProblem, MAX_TURNS } from './remembered.ts';
+import { findDenial, findRemembered, findScopeProblem, MAX_TURNS } from './remembered.ts';
 
 export type ApprovalList = readonly Approval[];
 
@@ -165,8 +165,10 @@ export function applyVerdict(
   const list = withoutEnded(stored, wallMs);
   const before = list.find(({ id }) => id === said.id);
   if (before === undefined) return { list, result: { outcome: 'unknown' } };
-  if (before.remember !== undefined && !said.isYes) return withdraw(list, before, said.by, wallMs);
-  if (before.state === 'used') return { list, result: { outcome: 'used', approval: before } };
+  const isRemembered = before.remember !== undefined;
+  if (isRemembered && !said.isYes) return withdraw(list, before, said.by, wallMs);
+  if (before.state === 'used' && !isRemembered)
+    return { list, result: { outcome: 'used', approval: before } };
   const amount = amountOf(before, said);
   if (typeof amount === 'string') return { list, result: { outcome: 'invalid', problem: amount } };
   const { remember } = said;
@@ -174,7 +176,8 @@ export function applyVerdict(
   if (problem !== undefined) return { list, result: { outcome: 'invalid', problem } };
   const { budget } = before;
   const state = stateAfter(before, said);
-  if (state === before.state) return { list, result: { outcome: 'unchanged', approval: before } };
+  if (state === before.state || isRemembered)
+    return { list, result: { outcome: 'unchanged', approval: before } };
   const approval: Approval = {
     ...withoutArguments(before),
     state,
@@ -183,7 +186,8 @@ export function applyVerdict(
     ...(remember && {
       remember,
       addresses: before.addresses,
-      untilMs: endOfScope(remember, wallMs),
+      // Flyball is not told when a session ends, so that scope lasts a day.
+      untilMs: wallMs + REQUEST_MS,
       turns: undefined,
     }),
     ...(budget && { budget: { ...budget, amount }, untilMs: budget.endMs ?? wallMs + REQUEST_MS }),
@@ -221,9 +225,12 @@ function amountOf({ budget }: Approval, { isYes, amount }: ApproverVerdict): num
   return parsed.steps > 0 ? parsed.steps : 'must be greater than 0: to add nothing, deny the request';
 }
 
-/** Removes expired requests. Returns the same object if none has expired. */
+/**
+ * Removes expired requests. Returns the same object if none has expired. The scope `always` ignores `untilMs`, which
+ * then only bounds the approval in version 0.6, where `remember` is unknown.
+ */
 export function withoutEnded(list: ApprovalList, wallMs: number): ApprovalList {
-  const left = list.filter(({ untilMs }) => wallMs < untilMs);
+  const left = list.filter(({ untilMs, remember }) => wallMs < untilMs || remember === 'always');
   return left.length === list.length ? list : left;
 }
 

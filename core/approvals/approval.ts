@@ -81,7 +81,7 @@ export type Approval = Question & {
   readonly subject: string;
   readonly state: (typeof APPROVAL_STATES)[number];
   readonly askedMs: number;
-  /** When the request expires and is forgotten. */
+  /** When the request expires and is forgotten, unless `remember` is `always`. */
   readonly untilMs: number;
   /** Who decided the request, and when; '' and 0 while it is open. */
   readonly by: string;

@@ -1,19 +1,10 @@
 // Decides which later calls a verdict applies to. An approval is never remembered for a whole action, such as every
 // push, because an injected instruction could then use it.
 
-import {
-  type Approval,
-  type ApproverVerdict,
-  type Question,
-  REQUEST_MS,
-  type RememberScope,
-} from './approval.ts';
+import type { Approval, ApproverVerdict, Question, RememberScope } from './approval.ts';
 
 /** Maximum number of user messages that one request tracks. At this number, a denial applies after any message. */
 export const MAX_TURNS = 8;
-
-/** The last time that a Date can hold. */
-const NEVER_MS = 8.64e15;
 
 /** Returns the scopes for which an approval of this request can be remembered. */
 export function rememberScopesOf({ session, repeatKey, addresses = [] }: Question): RememberScope[] {
@@ -42,11 +33,6 @@ export function findScopeProblem(
   return scope === 'session'
     ? 'cannot be "session": the call belongs to no session'
     : 'cannot be "always": the call has no unknown address, or only a shared host without an owner';
-}
-
-/** Returns when a remembered approval ends. Flyball is not told when a session ends, so that scope lasts a day. */
-export function endOfScope(scope: RememberScope, wallMs: number): number {
-  return scope === 'always' ? NEVER_MS : wallMs + REQUEST_MS;
 }
 
 /** Returns a remembered approval that allows the call, if there is one. Each address may have its own. */

@@ -21,14 +21,16 @@ type Upstreams = Readonly<Record<string, string>>;
  */
 export class MixedCluster {
   readonly etcdUrl: string;
+  readonly #etcd: Member;
   readonly #folder: Folder;
   readonly #upstreams: Upstreams;
   readonly #replicas = new Map<string, Member>();
   readonly #sidecars = new Map<string, Member>();
 
-  private constructor(folder: Folder, etcdUrl: string, upstreams: Upstreams) {
+  private constructor(folder: Folder, etcd: Member & { readonly url: string }, upstreams: Upstreams) {
     this.#folder = folder;
-    this.etcdUrl = etcdUrl;
+    this.#etcd = etcd;
+    this.etcdUrl = etcd.url;
     this.#upstreams = upstreams;
   }
 
@@ -36,7 +38,7 @@ export class MixedCluster {
   static async start(policies: string, upstreams: Upstreams): Promise<MixedCluster> {
     const folder = createFolder({ 'policies.yaml': policies });
     process.once('exit', () => folder.remove());
-    return new MixedCluster(folder, (await startEtcd(folder.pathOf('etcd'))).url, upstreams);
+    return new MixedCluster(folder, await startEtcd(folder.pathOf('etcd')), upstreams);
   }
 
   /** Resolves once the replica listens. A running replica of the same name shuts down gracefully first. */
@@ -63,6 +65,18 @@ export class MixedCluster {
   /** The HOST:PORT at which a running replica serves sidecars. */
   addressOf(replica: string): string {
     return this.#replicas.get(replica)?.said[1] ?? '';
+  }
+
+  /** The origin at which a running replica serves its admin routes. */
+  healthOf(replica: string): string {
+    return this.#replicas.get(replica)?.said[2] ?? '';
+  }
+
+  /** Kills every process. */
+  async close(): Promise<void> {
+    await Promise.all(
+      [...this.#sidecars.values(), ...this.#replicas.values(), this.#etcd].map((each) => each.kill()),
+    );
   }
 
   /** Resolves once no replica of this name runs. */
@@ -108,7 +122,7 @@ export class MixedCluster {
     const read = async (path: string): Promise<unknown> => {
       // Do not reuse connections: the server may close an idle one just as the next request is sent.
       const headers = { connection: 'close' };
-      return (await fetch(`${this.#replicas.get(replica)?.said[2]}${path}`, { headers })).json();
+      return (await fetch(`${this.healthOf(replica)}${path}`, { headers })).json();
     };
     return { control: await read('/v1/control'), shares: await read('/v1/shares') } as ReplicaViews;
   }

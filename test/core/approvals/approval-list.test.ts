@@ -13,6 +13,7 @@ import {
   MAX_OPEN_OF_AGENT,
   MAX_REMEMBERED,
   releaseApproval,
+  withoutEnded,
 } from '../../../core/approvals/approval-list.ts';
 import { parseApprovals } from '../../../core/approvals/parse-approval.ts';
 
@@ -25,6 +26,8 @@ const CALL: Question = {
   digest: 'd',
   shown: '{"amount":500}',
 };
+
+const TO_ACME: Question = { ...CALL, addresses: ['acme.org'], isOnlyAddresses: true };
 
 const budgetUntil = (endMs: number | undefined): Question => ({
   ...CALL,
@@ -253,4 +256,28 @@ it('ends an approval for the session after a day, and keeps only the newest trus
   expect(['day.org', '0.org', '1.org'].map(verdictOn)).toEqual(['yes', 'open', 'yes']);
   keeper.wallMs = REQUEST_MS;
   expect(['day.org', '1.org'].map(verdictOn)).toEqual(['open', 'yes']);
+});
+
+/** Approves the open request of `TO_ACME` for good. */
+function trustAcme(): Keeper {
+  const keeper = new Keeper();
+  keeper.consult('a', TO_ACME);
+  keeper.list = applyVerdict(keeper.list, { id: '1', isYes: true, by: 'bob', remember: 'always' }, 0).list;
+  return keeper;
+}
+
+it('a trusted address that a 0.6 replica rewrites is an ordinary approval, which expires', () => {
+  const keeper = trustAcme();
+  keeper.list = parseApprovals(
+    keeper.list.map(({ remember, addresses, isOnlyAddresses, ...known }) => known),
+  );
+  expect(keeper.list).toHaveLength(1);
+  expect(keeper.consult('b', TO_ACME, 'other')).toBe('open 2');
+  expect(withoutEnded(keeper.list, REQUEST_MS)).toEqual([]);
+});
+
+it('approving a remembered approval again changes nothing, even after its call was made', () => {
+  const keeper = trustAcme();
+  expect(keeper.consult('a', TO_ACME)).toBe('yes 1');
+  expect(keeper.answer('1', true)).toMatchObject({ outcome: 'unchanged', approval: { state: 'used' } });
 });

@@ -2,11 +2,12 @@
 
 import { expect, it } from 'vitest';
 import { approvals, approve, deny } from '../../../cli/approvals/commands.ts';
+import { userAdmin } from '../../../operator/kube/admin/user-admin.ts';
 import { invoke } from '../../cli/invoke.ts';
 import { ADDRESS_POLICY, HASTY, pay, startFleet } from '../../sidecar/steps/approvals/world.ts';
 import { useVirtualTime } from '../../time/virtual-time.ts';
 
-useVirtualTime();
+const clock = useVirtualTime();
 
 it('a trusted address applies in every pod of the agent, until it is withdrawn', async () => {
   const { sidecars, replicas, person } = await startFleet(ADDRESS_POLICY);
@@ -30,4 +31,25 @@ it('an approval for the session does not release the same call of another pod', 
   await payAt(0);
   await person.remember((await person.next()).id, 'session');
   expect([await payAt(0), await payAt(0), await payAt(1)]).toEqual(['paid', 'paid', 'APPROVAL_PENDING']);
+});
+
+it("any admin of the namespace can withdraw another's remembered approval, but no reader or outsider can", async () => {
+  const { sidecars, replicas, person } = await startFleet(ADDRESS_POLICY);
+  const payAnn = () => pay(sidecars[0], { to: 'ann@acme.org' }, { headers: HASTY });
+  await payAnn();
+  const { id, namespace } = await person.next();
+  const [own, other] = [new Set([namespace]), new Set(['other'])];
+  const userWith = (name: string, reads: Set<string>, acts: Set<string>) =>
+    userAdmin(replicas[0].admin, { name, reads, acts }, clock);
+  await userWith('ann', own, own).answer({ id, isYes: true, by: '', remember: 'always' });
+  expect([await payAnn(), await payAnn()]).toEqual(['paid', 'paid']);
+  const denial = { id, isYes: false, by: '' };
+  expect(await userWith('eve', other, other).answer(denial)).toEqual({ outcome: 'unknown' });
+  await expect(userWith('reader', own, other).answer(denial)).rejects.toThrow('may not make changes');
+  expect(await payAnn()).toBe('paid');
+  expect(await userWith('ben', own, own).answer(denial)).toMatchObject({
+    outcome: 'done',
+    approval: { state: 'denied', remember: 'always', by: 'ben' },
+  });
+  expect(await payAnn()).toBe('APPROVAL_PENDING');
 });

@@ -1,0 +1,82 @@
+// Remembered approvals and new tool rules in a real etcd, beside the replicas and sidecars of the real 0.6.
+
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
+import { REQUEST_MS } from '../../core/approvals/approval.ts';
+import { adminClient } from '../../lib/admin/client.ts';
+import { FLYBALL } from '../cli/flyball.ts';
+import { sendCall } from '../send-call.ts';
+import { policyOf } from '../sidecar/governed.ts';
+import { ADDRESS_POLICY, HASTY } from '../sidecar/steps/approvals/world.ts';
+import { startRecorder } from '../sidecar/tasks/world.ts';
+import { until } from '../sidecar/until.ts';
+import { MixedCluster } from './mixed-cluster.ts';
+import { BUILD_MS, buildRelease } from './releases.ts';
+
+/** The results of a call before its sidecar has its policies and a connection. */
+const NOT_READY = /POLICIES_MISSING|UNAVAILABLE/;
+
+let released: string;
+beforeAll(async () => {
+  released = await buildRelease('0.6');
+}, BUILD_MS);
+
+async function startCluster(policies: string) {
+  const { url } = await startRecorder((response) => response.end('{}'));
+  const cluster = await MixedCluster.start(policies, { bank: String(url) });
+  onTestFinished(() => cluster.close());
+  /** Replaces the only replica, and the sidecar that knows its address. */
+  const restart = async (replica: string, sidecar = replica) => {
+    await cluster.startReplica('a', replica);
+    await cluster.startSidecar('pod', sidecar);
+    return adminClient(new URL(cluster.healthOf('a')));
+  };
+  const send = async (tool: string, args: object): Promise<string> => {
+    const response = await sendCall(cluster.urlOf('pod', 'bank', tool) ?? '', args, HASTY);
+    await response.text();
+    return response.headers.get('flyball-reason') ?? 'allowed';
+  };
+  const call = (tool: string, args = {}) =>
+    until(
+      () => send(tool, args),
+      (result) => !NOT_READY.test(result),
+    );
+  return { restart, call };
+}
+
+it('a trusted address survives a restart, and 0.6 reduces it to one approval that expires', async () => {
+  const { restart, call } = await startCluster(ADDRESS_POLICY);
+  const pay = (amount: number) => call('make_payment', { to: 'ann@acme.org', amount });
+  const first = await restart(FLYBALL);
+  expect(await pay(1)).toBe('APPROVAL_PENDING');
+  const [{ id = '' } = {}] = await first.approvals();
+  await first.answer({ id, isYes: true, by: 'bob', remember: 'always' });
+  await restart(FLYBALL);
+  expect(await pay(2)).toBe('allowed');
+
+  const old = await restart(released, FLYBALL);
+  expect(await pay(2)).toBe('APPROVAL_PENDING');
+  const [reduced, open] = await old.approvals();
+  expect(reduced).toMatchObject({ id, state: 'approved', untilMs: (reduced?.answeredMs ?? 0) + REQUEST_MS });
+  await old.answer({ id: open?.id ?? '', isYes: true, by: 'bob' });
+  expect([await pay(2), await pay(2)]).toEqual(['allowed', 'APPROVAL_PENDING']);
+
+  await restart(FLYBALL);
+  expect([await pay(3), await pay(1), await pay(1)]).toEqual([
+    'APPROVAL_PENDING',
+    'allowed',
+    'APPROVAL_PENDING',
+  ]);
+});
+
+it('a sidecar of 0.6 denies all calls under a rule for action:Publish, and a current one only those that publish', async () => {
+  const { restart, call } = await startCluster(
+    policyOf(
+      ['{name: calls, unit: Concurrency, per: [pod], max: 9}'],
+      '  restrictedTools: ["action:Publish"]\n',
+    ),
+  );
+  await restart(FLYBALL, released);
+  expect([await call('deploy_site'), await call('get_site')]).toEqual(['LIMIT_IS_ZERO', 'LIMIT_IS_ZERO']);
+  await restart(FLYBALL);
+  expect([await call('deploy_site'), await call('get_site')]).toEqual(['TOOL_RESTRICTED', 'allowed']);
+});
