@@ -8,7 +8,7 @@ const INERT_FILE =
 
 /** Data that a test reads. */
 const FIXTURE =
-  /^(?!.*\.\.)(?:.*\/)?(?:fixtures?|testdata|__snapshots__)\/.*\.(?:ya?ml|json|toml|txt|xml|snap)$/;
+  /^(?!.*\.\.)(?=.*\.(?:ya?ml|json|toml|txt|xml|snap)$)(?:.*\/)?(?:fixtures?|testdata|__snapshots__)\//;
 
 const COMMENT_LINE = /^[ \t]*(?:\/\/|\/\*|\* |# |-- |<!--)(?!.*(?:\*\/|-->) ?\S)/;
 /** Matches a URL that names a namespace, a schema or a licence, or that refers a reader to a page. */

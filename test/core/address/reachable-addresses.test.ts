@@ -88,3 +88,13 @@ it.each([
   '-@evil.test',
   "eve!o'neil=x@mail.test",
 ])('finds the recipient %s', (to) => expect(unknownIn('send', { to: `Eve <${to}>` })).toEqual([to]));
+
+it('reads a path of many fixture folders about as fast as any other', () => {
+  const cpuFor = (folder: string): number => {
+    const before = process.threadCpuUsage();
+    unknownIn(...write(folder.repeat(15_000), 'a'));
+    return process.threadCpuUsage(before).user;
+  };
+  // The constant covers the resolution of the clock.
+  expect(cpuFor('fixtures/')).toBeLessThan(20 * (cpuFor('features/') + 10_000));
+});
