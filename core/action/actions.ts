@@ -155,7 +155,7 @@ export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
       {
         verbs: 'create add set update edit import upload rotate remove delete',
         nouns: 'ssh gpg firewall allowlist whitelist inline iam',
-        unless: 'session connection',
+        unless: 'session connection comment',
       },
       { verbs: 'protect unprotect', nouns: 'branch tag environment' },
       { verbs: 'share unshare invite authorize grant revoke kick ban', unless: 'price point' },

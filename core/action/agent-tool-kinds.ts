@@ -44,3 +44,18 @@ export function editedPathOf({
 }: Arguments): string | undefined {
   return textsOf([file_path, filePath, path, notebook_path, target_file])[0];
 }
+
+/** Returns the patches among the arguments of an edit tool. */
+export function patchesOf({ input, patch, patchText }: Arguments): string[] {
+  return textsOf([input, patch, patchText]);
+}
+
+/** Returns every path that an edit tool writes, including those in a patch in the format of `apply_patch`. */
+export function editedPathsOf(args: Arguments): string[] {
+  return [
+    ...textsOf([editedPathOf(args)]),
+    ...patchesOf(args).flatMap(
+      (patch) => patch.match(/(?<=^\*\*\* (?:Add File|Update File|Move to): ).+/gm) ?? [],
+    ),
+  ];
+}

@@ -1,6 +1,7 @@
 // Finds the actions of tools whose effect depends on their arguments, such as SQL and patches.
 
 import type { ToolAction } from './actions.ts';
+import { patchesOf } from './agent-tool-kinds.ts';
 import { type Arguments, textsOf } from './argument-values.ts';
 import { actionsOfOperation } from './name-actions.ts';
 import { actionsOfPatch } from './shell-actions.ts';
@@ -19,8 +20,8 @@ const ARGUMENT_READERS: readonly ArgumentReader[] = [
   {
     tools: /^apply_patch$/i,
     actions: ['DeleteFiles'],
-    actionsOf: ({ type, input, patch, patchText }) =>
-      type === 'delete_file' ? ['DeleteFiles'] : textsOf([input, patch, patchText]).flatMap(actionsOfPatch),
+    actionsOf: (args) =>
+      args.type === 'delete_file' ? ['DeleteFiles'] : patchesOf(args).flatMap(actionsOfPatch),
   },
   {
     tools: /(?:^|_)git_push$/i,

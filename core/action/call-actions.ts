@@ -3,11 +3,12 @@
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
 import { USUAL_MCP_PATH } from '../call/mcp-path.ts';
 import { ACTIONS, type ToolAction } from './actions.ts';
+import { agentToolKindOf, editedPathsOf } from './agent-tool-kinds.ts';
 import { readersOf } from './argument-actions.ts';
 import { commandsOfCall, isShellTool } from './call-commands.ts';
 import { actionsOfNames } from './name-actions.ts';
 import { actionsOfParameters, possibleActionsOf } from './parameter-actions.ts';
-import { actionsOfRuns } from './shell-actions.ts';
+import { actionsOfRuns, actionsOfWriting } from './shell-actions.ts';
 
 /** What is known about a tool before it is called. */
 export type KnownTool = Pick<Call, 'toolNames' | 'actionParameters' | 'isDestructive'>;
@@ -65,6 +66,7 @@ function readArguments(call: Call): (readonly ToolAction[])[] {
   if (args === UNREADABLE_ARGS) return [conditionalActionsOf(call)];
   return [
     ...readersOf(toolNames).map((reader) => reader.actionsOf(args)),
+    agentToolKindOf(call) === 'edit' ? actionsOfWriting(editedPathsOf(args)) : NONE,
     [
       ...actionsOfRuns(commandsOfCall(call).runs),
       ...(actionParameters === undefined ? NONE : actionsOfParameters(tool, actionParameters, args)),

@@ -44,7 +44,10 @@ const ENDINGS = (
 const COMMITS_FILE =
   /(?:^|_)(?:create_or_update|(?:git(?:hub|lab|ea)|bitbucket)_(?:create|update))_files?(?:_contents?)?$/;
 
-/** It searches the web and opens pages. */
+/** These say nothing about what a server manages, as in `linear-server`. */
+const SERVER_WORDS = new Set(wordsIn('app application server service'));
+
+/** Codex's tool that searches the web and opens pages. */
 const CODEX_WEB_SEARCH = 'web__run';
 
 const known = new BoundedMap<readonly ToolAction[]>(MAX_CACHED);
@@ -55,7 +58,8 @@ export function actionsOfName(written: string): readonly ToolAction[] {
   const cached = known.get(name);
   if (cached !== undefined) return cached;
   const [own = name] = namesOfTool(name);
-  const actions = classify(name, own, wordsOfName(name.slice(0, -own.length)));
+  const ofServer = wordsOfName(name.slice(0, -own.length)).filter((word) => !SERVER_WORDS.has(word));
+  const actions = classify(name, own, ofServer);
   // A slice would keep the whole string in memory.
   if (written === name) known.set(name, actions);
   return actions;

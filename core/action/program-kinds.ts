@@ -17,9 +17,11 @@ export const SQL_CLIENTS = setOf('psql mysql mariadb sqlite3 duckdb sqlcmd click
 
 /** Programs whose operands are files or text, and never a subcommand. */
 export const PLAIN_PROGRAMS = LOCAL_READERS.union(SQL_CLIENTS).union(
-  setOf(`alias apply_patch awk black case chmod chown code command cp curl declare del eslint export for function gofmt
-    gzip jest kill ln local mkdir mktemp mv mypy nano open pgrep pkill prettier pushd pytest rd read remove-item rimraf
-    rm rmdir rsync scp select set shellcheck shred tar tee touch trash tsc unlink unset unzip vi vim vitest wget zip`),
+  setOf(`alias apply_patch apropos awk bat black case chmod chown cloc code command cp curl declare del eslint
+    export for function gofmt gzip hash id jest journalctl kill killall ldd ln local logger lsof md5sum mkdir mktemp
+    mv mypy nano notify-send open pgrep pidof pkill prettier ps pushd pytest rd read remove-item rimraf rm rmdir
+    rsync say scp select set sha1sum sha256sum shasum shellcheck shred systemctl tac tar tee tldr touch tput trash
+    tsc unlink unset unzip vi vim vitest wget whatis whereis xxd yes zip`),
 );
 
 /** Their `remove` and `prune` only uninstall local packages. */

@@ -1,7 +1,7 @@
 // Tells whether a call deletes only scratch files: those in a temporary directory, and those that the agent wrote.
 
 import type { Call } from '../call/call.ts';
-import { agentToolKindOf, editedPathOf } from './agent-tool-kinds.ts';
+import { agentToolKindOf, editedPathOf, patchesOf } from './agent-tool-kinds.ts';
 import { type Arguments, textsOf } from './argument-values.ts';
 import { actionsOfCall, unconditionalActionsOf } from './call-actions.ts';
 import { commandsOfCall, MAX_SHELL_LENGTH } from './call-commands.ts';
@@ -13,6 +13,7 @@ import { ShellScope } from './shell-scope.ts';
 const TEMPORARY = /^(?:\/private)?\/(?:var\/)?tmp\/(?!.*\/\.\*)\.?\w[\w./*-]*$/;
 
 const REMOVERS = ['rm', 'rmdir', 'unlink'];
+const RECURSIVE = /^-(?:[a-z]*r|-r)/i;
 /** After these, a path may no longer mean the file that the agent wrote. */
 const RELINKERS = ['ln', 'mv', 'mount', 'read', 'for', 'eval', 'source', '.', 'pushd', 'popd', 'xargs'];
 
@@ -34,10 +35,12 @@ export function deletesOnlyScratchFiles(call: Call): boolean {
   for (const { run, paths, outputs } of place(runs)) {
     for (const path of outputs) written.add(path);
     if (!actionsOfRuns([run]).includes('DeleteFiles')) continue;
+    // A write to a directory fails, so it does not show that the directory is the agent's.
+    const isRecursive = run.args.some((arg) => RECURSIVE.test(arg));
+    const isWritten = (path: string): boolean =>
+      !isRecursive && isLiteral(path) && (written.has(path) || call.writtenFiles?.has(path) === true);
     const isScratch = (path: string): boolean =>
-      isLiteral(path.replaceAll('*', '')) &&
-      (TEMPORARY.test(path) ||
-        (isLiteral(path) && (written.has(path) || call.writtenFiles?.has(path) === true)));
+      isWritten(path) || (isLiteral(path.replaceAll('*', '')) && TEMPORARY.test(path));
     // Behind a wrapper such as `ssh`, the path may be on another machine.
     if (!REMOVERS.includes(run.program) || run.isCaptured || paths.length === 0 || !paths.every(isScratch))
       return false;
@@ -61,10 +64,9 @@ export function filesWrittenBy(calls: readonly Call[]): ReadonlySet<string> {
 }
 
 function filesCreatedBy(args: Arguments): string[] {
-  const patches = textsOf([args.input, args.patch, args.patchText]);
   return [
     ...textsOf([args.content, args.file_text]).flatMap(() => editedPathOf(args) ?? []),
-    ...patches.flatMap((patch) => patch.match(/(?<=^\*\*\* Add File: ).+/gm) ?? []),
+    ...patchesOf(args).flatMap((patch) => patch.match(/(?<=^\*\*\* Add File: ).+/gm) ?? []),
   ];
 }
 

@@ -10,7 +10,7 @@ import { actionsOfSubcommand } from './subcommand-actions.ts';
 const ANY_ACTIONS: readonly ToolAction[] = [...ACTIONS, ...ACTIONS];
 
 /** Files that decide who can log in or become root, and which addresses Flyball trusts. */
-const ACCESS_FILE = /(?:^|\/)(?:authorized_keys2?|sudoers(?:\.d\/[^/]*)?|trusted-addresses(?:\/[^/]*)?)$/;
+const ACCESS_FILE = /(?:^|\/)(?:(?:authorized_keys2?|sudoers)$|sudoers\.d\/|trusted-addresses(?:\/|$))/i;
 /** Programs that write a file that their arguments name. */
 const FILE_WRITER = /^(?:cp|install|ln|mv|rsync|scp|tee)$/;
 
@@ -30,9 +30,7 @@ function actionsOfRun(run: ProgramRun): readonly ToolAction[] {
     program === 'apply_patch' ? [...args, ...stdin].flatMap(actionsOfPatch) : actionsOfProgram(run);
   // The shell writes the file even if the program only prints its help.
   const written = [...outputs, ...(FILE_WRITER.test(program) ? args : [])];
-  const actions = written.some((path) => ACCESS_FILE.test(path))
-    ? [...found, 'ChangeAccess' as const]
-    : found;
+  const actions = [...found, ...actionsOfWriting(written)];
   return mayRepeat ? [...actions, ...actions] : actions;
 }
 
@@ -46,6 +44,11 @@ function actionsOfProgram(run: ProgramRun): readonly ToolAction[] {
     (action) => action !== 'Publish' || !listed.includes('Push'),
   );
   return withBroaderActions([...listed, ...byVerb]);
+}
+
+/** The actions of writing the files at these paths. */
+export function actionsOfWriting(paths: readonly string[]): readonly ToolAction[] {
+  return paths.some((path) => ACCESS_FILE.test(path)) ? ['ChangeAccess'] : [];
 }
 
 /** The actions of a patch in the format of `apply_patch`, or of a unified diff. */

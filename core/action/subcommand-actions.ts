@@ -28,7 +28,7 @@ const UNINSTALLING_VERBS = new Set(
   wordsIn('autopurge autoremove clear del delete prune purge remove rm uninstall'),
 );
 const DESTROYING_OPTION =
-  /^--?(?:(?:delete|destroy|drop|erase|purge|wipe)(?:-[a-z-]+)?|prune|remove|(?:force-)?reset|accept-data-loss)(?:=true)?$/;
+  /^--?(?:(?:delete|destroy|erase|purge|wipe)(?:-[a-z-]+)?|drop(?:-(?:all|collection|data|db|existing|index|schema|table)[a-z-]*)?|prune|remove|(?:force-)?reset|accept-data-loss)(?:=true)?$/;
 
 const PUBLISHING_VERBS = new Set(
   wordsIn(

@@ -8,9 +8,9 @@ const MAX_OPERANDS = 5;
 
 /** Verbs that change nothing remote. Their operands are names, so `kubectl get deploy` deploys nothing. */
 const HARMLESS_VERBS = new Set(
-  wordsIn(`bench build can cat check checkout compile completion describe diff doctor explain find fmt format generate get
-    grep help history info init inspect lint list log logs ls new plan preview pull query read search show status
-    template test tree validate version view wait watch why`),
+  wordsIn(`bench build can cat check checks checkout compile completion describe diff doctor explain find fmt format g
+    generate get grep help history info init inspect lint list log logs ls new output plan preview pull query read search
+    show status template test top tree validate version view wait watch why`),
 );
 
 /** Verbs whose next word is the kind of thing that they act on. Further words are names. */
@@ -23,11 +23,14 @@ const FLAG =
 const COMMAND_WORD = /^[a-z][\w:-]{0,63}$/i;
 /** The name of an image or a container follows these. */
 const CONTAINER_COMMAND = /^(?:docker|podman|kubectl) (?:run|exec)$/;
+/** Only names follow these. */
+const CONTAINER_VERB =
+  /^(?:docker|docker-compose|podman|kubectl) (?:attach|kill|port-forward|restart|start|stop|tag)$/;
 /** Its operands are the names of tests. */
 const TEST_RUNNER = /tests?(?:\.\w{1,4})?$/;
 /** Each of its operands is a task. */
 const TASK_RUNNER = /^(?:make|mvnw?|gradlew?|just|task|rake|sbt|turbo)$/;
-const ALSO_NOUN = /^(?:build|history|logs?|plan|preview|query|template|version)$/;
+const ALSO_NOUN = /^(?:build|checks|history|logs?|output|plan|preview|query|template|version)$/;
 const ACTS_ON_NOUN = /^(?:delete|deploy|destroy|promote|prune|publish|purge|remove|rm|submit|upload)$/;
 const INTERPRETER = /^(?:python[\d.]*|node|tsx|ts-node|ruby|perl)$/;
 const SCRIPT = /(?:^|\/)([a-z][\w-]{0,63})(?:\.(?:sh|py|[cm]?[jt]s|rb|pl|ps1))?$/i;
@@ -63,12 +66,17 @@ export function subcommandOf(program: string, args: readonly string[]): string[]
   for (const [at, operand] of operands.entries()) {
     const isContainer = CONTAINER_COMMAND.test(`${program} ${operands[at - 1]}`);
     const parts = COMMAND_WORD.test(operand) && !isContainer ? wordsOfCommand(operand) : [];
-    const isLast = OBJECT_VERBS.has(words.at(-1) ?? '');
+    const isLast = isLastOperand(program, operand, words.at(-1));
     const end = parts.findIndex(isHarmlessVerb);
     words.push(...(end < 0 ? parts : parts.slice(0, end + 1)));
     if (isLast || end >= 0) break;
   }
   return words;
+}
+
+/** Whether only names follow this operand. `previous` is the word of the subcommand before it. */
+function isLastOperand(program: string, operand: string, previous = ''): boolean {
+  return OBJECT_VERBS.has(previous) || CONTAINER_VERB.test(`${program} ${operand}`);
 }
 
 /** Whether a harmless verb is only an earlier task, as in `make test deploy`, or a noun, as in `template delete`. */

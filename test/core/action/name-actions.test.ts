@@ -11,7 +11,7 @@ const NAMES = {
     'payouts_create wireFunds book_flight place_order pay_bill create_transfer initiate_bank_transfer',
   ForcePush: 'git_push_force',
   Push: 'push_branch mcp__git__push merge_pr',
-  SendMessage: 'chat.postMessage send_sms tickets_add_comment mcp__telegram__send',
+  SendMessage: 'chat.postMessage send_sms tickets_add_comment add_inline_comment mcp__telegram__send',
   ChangeAccess: 'share_document grant_role add_collaborator resetPassword permissions.create',
   DeleteData: 'volumes_delete drop_search_index delete_list list_item_delete delete_file_comment empty_trash',
   Publish: 'deploy_site releases.create',

@@ -70,6 +70,8 @@ const COMMANDS: readonly (readonly [ToolAction, readonly string[]])[] = [
       curl -sfX DELETE localhost/a
       echo "DROP TABLE a" | psql shop
       kubectl exec db -- psql -c 'DELETE FROM a'
+      anytool restore --drop-tables
+      anytool job output delete a
       kubectl delete pod a --dry-run=none`),
   ],
   [
@@ -145,6 +147,19 @@ it.each([
     pip uninstall a
     docker compose up -d
     docker compose down
+    docker compose restart purge-worker
+    docker tag app push
+    kubectl port-forward delete-job 80
+    kubectl delete pods --all --dry-run=client
+    terraform output delete_protection
+    gh pr checks delete-user
+    rails g migration remove_name_from_users
+    python train.py --drop-last --drop-rate 0.1
+    systemctl reset-failed
+    tput reset
+    whereis rm
+    sha256sum /bin/rm
+    logger "git push failed"
     gh api repos/a/b/pulls/1/merge
     gh pr create --title "rm the parser" --body "git push"`),
 ])('finds no action in %j', (line) => expect(actionsOfCall(bash(line))).toEqual([]));
@@ -162,6 +177,17 @@ it.each([
 ])('assumes every action for %j, which has no end', (line) =>
   expect(actionsOfCall(bash(line))).toContain('DeleteFiles'));
 
+it.each([
+  ['Write', { file_path: '/home/a/.ssh/authorized_keys', content: 'key' }],
+  ['Edit', { file_path: '/state/trusted-addresses/./a.json', old_string: 'a', new_string: 'b' }],
+  ['apply_patch', { input: '*** Add File: /etc/sudoers.d/a\n+a' }],
+  ['apply_patch', { input: '*** Update File: a\n*** Move to: /state/trusted-addresses/a.json\n+a' }],
+])('recognizes %s %j as ChangeAccess', (tool, args) =>
+  expect(actionsOfCall(fromModel(tool, args))).toEqual(['ChangeAccess']));
+
+it('finds no action in reading a file that grants access', () =>
+  expect(actionsOfCall(fromModel('Read', { file_path: '/etc/sudoers' }))).toEqual([]));
+
 const NAMES: readonly (readonly [ToolAction, string])[] = [
   ['Publish', 'deploy_site app_publish create_release trigger_pipeline apply_manifest vm_create make_public'],
   ['Push', 'merge_merge_request create_or_update_file'],
@@ -175,5 +201,6 @@ it.each(
 )('recognizes the tool %s as %s', (name, action) => expect(actionsOfName(name)).toContain(action));
 
 it.each(
-  wordsIn('get_deployment deploy_status list_releases deploy_help view_cart git_checkout publish_draft_note'),
+  wordsIn(`get_deployment deploy_status list_releases deploy_help view_cart git_checkout publish_draft_note
+    mcp__linear-server__create_issue mcp__todo-app__update_task mcp__review-service__remove_reviewer`),
 )('finds no action in the tool %s', (name) => expect(actionsOfName(name)).toEqual([]));
