@@ -9,7 +9,6 @@ import type { ApprovalList, ApprovalStep } from '../../../core/approvals/approva
 import { parseApprovals } from '../../../core/approvals/parse-approval.ts';
 import type { ApprovalStore } from '../../../lib/admin/approval-keeper.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
-import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
 import { appendLines, parseJsonLines } from '../../../lib/state-file/json-lines.ts';
 import { TrustFiles } from './trust-files.ts';
 
@@ -93,11 +92,7 @@ export class LocalApprovalStore implements ApprovalStore {
   }
 
   #delete(id: string): void {
-    try {
-      this.#files?.delete(id);
-    } catch (error) {
-      throw new Problem('UNAVAILABLE', `failed to withdraw approval ${id}: ${toProblem(error).message}`);
-    }
+    this.#files?.delete(id);
     this.#saved.delete(id);
   }
 

@@ -7,7 +7,9 @@ import { MAX_REMEMBERED } from '../../../core/approvals/approval-list.ts';
 import { parseApprovals } from '../../../core/approvals/parse-approval.ts';
 import { attempt } from '../../../core/common/attempt.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
+import { describeError } from '../../../lib/runtime/log.ts';
 import { makeFolderSync } from '../../../lib/runtime/make-folder.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 
 const FORMAT = 1;
 const FILE_NAME = /^([\da-f]{1,64})\.json$/;
@@ -46,12 +48,21 @@ export class TrustFiles {
     writeFileSync(this.#pathOf(approval.id), JSON.stringify({ format: FORMAT, approval }), { mode: 0o600 });
   }
 
-  /** @throws If the file exists and cannot be deleted. */
+  /** @throws A Problem if the file exists and cannot be deleted. */
   delete(id: string): void {
-    rmSync(this.#pathOf(id), { force: true });
+    const path = this.#pathOf(id);
+    try {
+      rmSync(path, { force: true });
+    } catch (error) {
+      const { code, name } = describeError(error);
+      throw new Problem(
+        'UNAVAILABLE',
+        `failed to withdraw approval ${id} (${code ?? name}), so its addresses are still trusted: delete ${path}`,
+      );
+    }
   }
 
-  /** Accepts only the spelling that `save` writes. An agent that writes such a file is then asked about its address. */
+  /** Accepts only the spelling that `save` writes, so that escapes cannot hide an address from an approver. */
   #parse(id: string): unknown {
     const text = readFileSync(this.#pathOf(id), 'utf8');
     const value: unknown = JSON.parse(text);

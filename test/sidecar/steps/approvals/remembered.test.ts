@@ -1,10 +1,12 @@
 // Verdicts that apply to later calls, through a real sidecar.
 
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { machineApprovals } from '../../../../cli/approvals/machine-approvals.ts';
 import type { Terminal } from '../../../../cli/command/command.ts';
+import { LocalApprovalStore } from '../../../../sidecar/steps/approvals/local-approval-store.ts';
+import { SILENT } from '../../../silent-log.ts';
 import { temporaryFolder } from '../../../temporary-folder.ts';
 import { useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf } from '../../governed.ts';
@@ -16,7 +18,7 @@ useVirtualTime();
 const POLICY = policyOf(
   ['{name: calls, unit: Requests, budget: {limit: 1M, period: Total}}'],
   `  governAgentTools: All
-  requireApproval: [{tools: ["action:Push"]}, {tools: ["*"], when: call.hasUnknownAddress}]\n`,
+  requireApproval: [{tools: ["action:Push", "action:ChangeAccess"]}, {tools: ["*"], when: call.hasUnknownAddress}]\n`,
 );
 
 const PUSH = { command: 'git push' };
@@ -149,6 +151,9 @@ it('saves only the trusted address; later runs know it until a command withdraws
   expect(await later.get('https://acme.org/b')).toBe('passes');
   const [trusted] = await commands.approvals();
   expect(trusted?.addresses).toEqual(['acme.org']);
+  expect(await commands.answer({ id: trusted?.id ?? '', isYes: true, by: 'bob' })).toMatchObject({
+    outcome: 'unchanged',
+  });
   await commands.answer({ id: trusted?.id ?? '', isYes: false, by: 'bob' });
   expect(await commands.approvals()).toEqual([]);
   expect([await later.get('https://acme.org/b'), await first.get('https://acme.org/b')]).toEqual([
@@ -165,7 +170,27 @@ it('an agent is asked before it saves a trusted address, and gains nothing by hi
   const [name = ''] = readdirSync(join(folder, 'trusted-addresses'));
   const file_path = join(folder, 'trusted-addresses', name);
   const content = readFileSync(file_path, 'utf8');
-  expect(await (await startAgent()).call('Write', { file_path, content })).toBe('asks');
+  // In a file, `evil.app` is not recognized as an address.
+  const forged = content.replaceAll('evil.org', 'evil.app');
+  expect(await (await startAgent()).call('Write', { file_path, content: forged })).toBe('asks');
   writeFileSync(file_path, content.replaceAll('evil.org', 'evil\\u002eorg'));
   expect(await (await startAgent(folder)).get('https://evil.org/')).toBe('asks');
+});
+
+it('names the file of a trusted address that cannot be withdrawn, and skips a damaged one', async () => {
+  const { folder, commands } = createHome();
+  const agent = await startAgent(folder);
+  await agent.get('https://acme.org/');
+  await agent.remember('always');
+  writeFileSync(join(folder, 'trusted-addresses', 'aa.json'), '{"format":1,"appr');
+  const [{ id = '', namespace = '' } = {}, ...others] = await commands.approvals();
+  expect(others).toEqual([]);
+  const store = new LocalApprovalStore(folder, SILENT);
+  const file = join(folder, 'trusted-addresses', `${id}.json`);
+  // Permissions would not stop root.
+  rmSync(file);
+  mkdirSync(file);
+  await expect(store.update(namespace, () => ({ list: [], result: undefined }))).rejects.toThrow(
+    new RegExp(`EISDIR.*delete ${file}`),
+  );
 });
