@@ -74,6 +74,9 @@ const MAX_NAMED_HOSTS = 100;
 const REFUSED =
   "a call failed because the program does not trust Flyball's certificate for this host: configure the program to use the base URL or, with capture set to all, to trust the CAs in $SSL_CERT_FILE (docs/reference/capture.md#captured-hosts-and-certificates)";
 
+/** The TLS alerts with which a client rejects a certificate. A handshake also fails if the client exits or cancels. */
+const CERTIFICATE_ALERT = /_ALERT_(?:UNKNOWN_CA|\w*CERTIFICATE)/;
+
 const NOT_HTTP = 'a captured connection does not use HTTP, and cannot be forwarded';
 
 const RELAYED = `connections to this upstream are not governed, because they use another protocol than its URL declares: correct the URL or, for a database, limit the tool that sends the queries (${DATABASES_PAGE})`;
@@ -282,8 +285,8 @@ export class CapturePort {
         if (route === undefined || secure.alpnProtocol) this.#acceptDecrypted(secure);
         else this.#screenDecrypted(secure, route);
       })
-      .on('tlsClientError', (_, secure) => {
-        if (secure.servername) this.#warnOnce(REFUSED, secure.servername);
+      .on('tlsClientError', ({ code = '' }: NodeJS.ErrnoException, secure) => {
+        if (secure.servername && CERTIFICATE_ALERT.test(code)) this.#warnOnce(REFUSED, secure.servername);
         secure.destroy();
       });
   }

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { request } from 'node:http';
 import type { Socket } from 'node:net';
+import { Duplex } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { connect } from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
@@ -79,4 +80,24 @@ it('forwards a plain proxy request for an https URL over TLS, as axios requires'
   const { send } = await start();
   const [response] = await once(send('GET', 'https://other.test/a?b=$&', { host: 'other.test' }), 'response');
   expect(await text(response)).toBe('echo /a?b=$&');
+});
+
+it.each([
+  ['unknown_ca', [0x15, 3, 3, 0, 2, 2, 48], 1],
+  ['bad_certificate', [0x15, 3, 3, 0, 2, 2, 42], 1],
+  ['internal_error', [0x15, 3, 3, 0, 2, 2, 80], 0],
+  ['handshake_failure', [0x15, 3, 3, 0, 2, 2, 40], 0],
+])('warns about trust only if a client rejects the certificate: %s', async (_, alert, count) => {
+  const { send, warnings } = await start();
+  const [, socket] = await once(send('CONNECT', 'api.openai.com:443'), 'connect');
+  // The client sends its hello, but never sees the response.
+  const oneWay = new Duplex({
+    read: () => undefined,
+    write: (bytes, _, done) => void socket.write(bytes, done),
+  });
+  const secure = connect({ socket: oneWay, servername: 'api.openai.com' });
+  onTestFinished(() => void secure.destroy());
+  await once(socket, 'data');
+  await once(socket.end(Buffer.from(alert)).resume(), 'close');
+  expect(warnings.filter((warning) => warning.includes('does not trust'))).toHaveLength(count);
 });
