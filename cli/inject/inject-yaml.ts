@@ -5,6 +5,7 @@ import { type Document, isAlias, isScalar, isSeq, visit } from 'yaml';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
 import type { LabelSet } from '../../core/policy/value/selector.ts';
+import { oddCharacterHint } from '../../lib/runtime/odd-character.ts';
 import type { Injection } from '../../operator/inject/injection.ts';
 import { type JsonPatchOperation, stepsOf } from '../../operator/inject/json-patch.ts';
 import {
@@ -81,7 +82,10 @@ function problemsOf(document: YamlDocument): string[] {
   const cause = findCause(document);
   if (cause !== undefined) return [`line ${cause.line} has ${cause.description}`];
   const errors = errorsOf(document);
-  if (errors.length > 0) return errors.map((error) => describeError(document, error));
+  // An invisible character, such as a no-break space, is the likely cause of the first error.
+  const hint = errors.length > 0 ? oddCharacterHint(document.text) : '';
+  if (errors.length > 0)
+    return errors.map((error, at) => describeError(document, error) + (at === 0 ? hint : ''));
   try {
     parsed.toJS();
     return [];

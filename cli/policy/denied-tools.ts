@@ -19,7 +19,11 @@ export function parseDeniedTools(
   | { readonly kind: 'invalid'; readonly problem: string } {
   const [rule, tool = '', specifier = ''] = CLAUDE_RULE.exec(text) ?? [];
   if (rule !== undefined) return { kind: 'invalid', problem: describeClaudeRule(rule, tool, specifier) };
-  const written = text.split(/[\s,]+/).filter((each) => each !== '');
+  // In `action: Push`, the space does not separate two entries.
+  const written = text
+    .replaceAll(/(?<=(?:^|[\s,])action:)\s+/gi, '')
+    .split(/[\s,]+/)
+    .filter((each) => each !== '');
   const problem = written.map(findUnknownAction).find(Boolean);
   if (problem !== undefined) return { kind: 'invalid', problem };
   const entries = new Set(written.map((entry) => actionsIn([entry]).map(toActionEntry)[0] ?? entry));

@@ -54,12 +54,11 @@ export const subdomain = text(
   DNS_NAME,
 ).check(z.meta({ title: 'name' }));
 
+export const DOMAIN_FORM =
+  'a lower-case domain such as example.com, without a scheme, "@" or wildcard (subdomains are included)';
+
 /** A domain name or an IPv4 address. */
-export const domain = text(
-  'a lower-case domain such as example.com, without a scheme, "@" or wildcard (subdomains are included)',
-  253,
-  DNS_NAME,
-).check(z.meta({ title: 'domain' }));
+export const domain = text(DOMAIN_FORM, 253, DNS_NAME).check(z.meta({ title: 'domain' }));
 
 /** The key of a label. */
 export const labelKey = text(

@@ -2,13 +2,15 @@
 // finding.
 
 import type { core } from 'zod/mini';
+import { mapOf } from '../common/plain-value.ts';
 import { readNumbers, spellDurations, toFix } from '../common/spelling.ts';
 import { DESCRIPTIONS, type FilledPolicy, POLICY_KINDS, type PolicyKind } from './description.ts';
-import { GLOB_FORM } from './description-parts.ts';
+import { DOMAIN_FORM, GLOB_FORM } from './description-parts.ts';
 import { didYouMean } from './did-you-mean.ts';
 import { type Finding, invalid, type Path, valueAt } from './finding.ts';
 import { type SchemaNode, schemaOf } from './json-schema.ts';
 import { MAX_PROBLEMS } from './problem.ts';
+import { actionsIn, toActionEntry } from './tool-list.ts';
 import { DURATION_FORM, DURATION_PATTERN } from './value/duration.ts';
 
 /**
@@ -37,16 +39,24 @@ function explainAll(kind: PolicyKind, data: unknown, issues: readonly core.$ZodI
   return issues.flatMap((issue) => {
     // Symbols cannot be keys of plain data.
     const path = issue.path.filter((key) => typeof key !== 'symbol');
-    if (issue.code === 'unrecognized_keys') return explainUnknownFields(kind, path, issue.keys);
+    if (issue.code === 'unrecognized_keys')
+      return explainUnknownFields(kind, path, issue.keys, mapOf(valueAt(data, path)));
     return [invalid(path, explainIssue(kind, issue, path, valueAt(data, path)))];
   });
 }
 
-function explainUnknownFields(kind: PolicyKind, path: Path, names: readonly string[]): Finding[] {
+function explainUnknownFields(
+  kind: PolicyKind,
+  path: Path,
+  names: readonly string[],
+  values: Readonly<Record<string, unknown>>,
+): Finding[] {
   const place = placeOf(path);
   // Fields beyond MAX_PROBLEMS are never shown, so skip computing suggestions for them.
   const explain = (name: string, position: number) =>
-    position < MAX_PROBLEMS ? explainUnknownField(kind, place, name) : { message: 'is an unknown field' };
+    position < MAX_PROBLEMS
+      ? explainUnknownField(kind, place, name, values[name])
+      : { message: 'is an unknown field' };
   return names.map((name, position) => ({ path: [...path, name], ...explain(name, position) }));
 }
 
@@ -54,9 +64,18 @@ function explainIssue(kind: PolicyKind, issue: core.$ZodIssue, path: Path, value
   const form = formOf(kind, issue, path);
   if (value === undefined) return `is required: specify ${form}`;
   if (value === null) return `must be ${form}, not empty: specify a value or remove the field`;
+  const [key, name] = (form === GLOB_FORM && Object.entries(mapOf(value))[0]) || [];
+  if (typeof name === 'string') return explainMap(`${key}:${name}`);
   if (form === GLOB_FORM && typeof value === 'string' && /\s/.test(value)) return explainSpace(path);
   if (issue.code === 'invalid_key') return `has an invalid key: must be ${form}`;
   return `must be ${form}${issue.code === 'invalid_value' ? hintFor(issue.values, value) : toFix(spell(form, value))}`;
+}
+
+/** YAML parses an unquoted `action: Push` as a map. */
+function explainMap(entry: string): string {
+  const [action] = actionsIn([entry.replace(/^actions:/i, 'action:')]);
+  const fix = action === undefined ? 'remove the space' : `write ${toActionEntry(action)}`;
+  return `must be a string, but a space after a colon makes it a map: ${fix}`;
 }
 
 /** A tool name with a space is usually a shell command, such as `git push`. */
@@ -66,9 +85,16 @@ function explainSpace(path: Path): string {
     : 'may not contain spaces: use ? to match a space';
 }
 
-/** Suggests the correct syntax for a duration or integer in an unsupported notation. */
+/** Suggests the correct syntax for a duration, domain or integer in an unsupported notation. */
 function spell(form: string, value: unknown): string[] {
   if (form === DURATION_FORM) return spellDurations(value).filter((text) => DURATION_PATTERN.test(text));
+  if (form === DOMAIN_FORM && typeof value === 'string')
+    return (
+      /^(?:https?:\/\/|\*?[@.])?([a-z\d]+(?:[.-][a-z\d]+){1,16})\/?$/
+        .exec(value.toLowerCase())
+        ?.slice(1)
+        .filter((domain) => domain !== value) ?? []
+    );
   const [, min, max] = /^an integer from (\d+) to (\d+)$/.exec(form) ?? [];
   return readNumbers(value)
     .filter((number) => Number.isInteger(number) && number >= Number(min) && number <= Number(max))
@@ -136,19 +162,24 @@ function fieldsAt(kind: PolicyKind, place: string): readonly string[] {
 /**
  * Builds the message for the unknown field `name` in the map at `place`. It makes the first suggestion that applies:
  * 1. A field of this map that is one edit away.
- * 2. For `actions`, the field of this map that lists them.
- * 3. Another location where such a field belongs.
- * 4. A similar field of this map.
- * 5. All fields of this map.
+ * 2. For actions, the field of this map that lists them.
+ * 3. For users and sessions in `match`, the condition that matches them.
+ * 4. Another location where such a field belongs.
+ * 5. A similar field of this map.
+ * 6. All fields of this map.
  */
-function explainUnknownField(kind: PolicyKind, place: string, name: string): Omit<Finding, 'path'> {
+function explainUnknownField(
+  kind: PolicyKind,
+  place: string,
+  name: string,
+  value: unknown,
+): Omit<Finding, 'path'> {
   const here = fieldsAt(kind, place);
   const suggest = (meant: string) => ({ message: `is an unknown field: did you mean ${meant}?`, meant });
   const slip = didYouMean(name, here, 1);
   if (slip !== undefined) return suggest(slip);
-  const tools = here.includes('match') ? 'match.tools' : here.find((field) => TOOL_FIELD.test(field));
-  if (tools !== undefined && name === 'actions')
-    return { message: `is an unknown field: list actions in ${tools}, such as action:Push` };
+  const fix = explainActions(here, name, value) ?? explainCallers(place, name);
+  if (fix !== undefined) return { message: `is an unknown field: ${fix}` };
   const elsewhere = explainElsewhere(indexOf(kind), name);
   if (elsewhere !== undefined) return { message: elsewhere };
   const otherKind = POLICY_KINDS.find((other) => fieldsAt(other, place).includes(name));
@@ -157,6 +188,28 @@ function explainUnknownField(kind: PolicyKind, place: string, name: string): Omi
   return near === undefined
     ? { message: `is an unknown field: valid fields are ${here.join(', ')}` }
     : suggest(near);
+}
+
+function explainActions(fields: readonly string[], name: string, value: unknown): string | undefined {
+  const tools = fields.includes('match') ? 'match.tools' : fields.find((field) => TOOL_FIELD.test(field));
+  const [action] = actionsIn(
+    [value]
+      .flat()
+      .filter((each) => typeof each === 'string')
+      .map(toActionEntry),
+  );
+  // `onLimit` and `anomaly` have a field named `action` too, so its value or its place must show what was meant.
+  const isMeant = name === 'actions' || (name === 'action' && (action !== undefined || tools === 'tools'));
+  return tools !== undefined && isMeant
+    ? `list actions in ${tools}, such as ${toActionEntry(action ?? 'Push')}`
+    : undefined;
+}
+
+function explainCallers(place: string, name: string): string | undefined {
+  const [, caller] = /^(user|session)s?$/.exec(name) ?? [];
+  return caller !== undefined && place.endsWith('.match')
+    ? `use when: 'call.${caller} in ["NAME"]' to match ${caller}s, or per: [${caller}] on the limit to limit each one`
+    : undefined;
 }
 
 /** Says where a field with this name, or a name one edit away, belongs. */

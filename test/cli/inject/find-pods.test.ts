@@ -71,3 +71,11 @@ it('names the containers that it skips next to a template, and ignores the statu
 it('finishes on a resource that contains itself', () => {
   expect(inject('kind: Loop\nspec: &a {again: *a}\n').skipped).toHaveLength(1);
 });
+
+it('names a no-break space that causes a syntax error', () => {
+  expect(
+    injectYaml('apiVersion: v1\nkind:\u00a0Pod\nmetadata: {}\n', () => expect.unreachable()),
+  ).toMatchObject({
+    problems: [expect.stringMatching(/line 2 has .*no-break space/)],
+  });
+});

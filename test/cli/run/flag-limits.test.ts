@@ -62,6 +62,12 @@ it.each([
   expect([code, err]).toEqual([2, expect.stringMatching(problem)]);
 });
 
+it('accepts a space after the colon of an action', async () => {
+  expect(await specOf('--deny-tools', 'rm, Action: Push')).toEqual({
+    restrictedTools: ['rm', 'action:Push'],
+  });
+});
+
 it('accepts a dollar sign, and /day in any letter case', async () => {
   expect((await specOf('--budget', '$5/Day')).limits).toMatchObject([{ budget: { limit: '5' } }]);
 });
