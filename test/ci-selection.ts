@@ -8,6 +8,7 @@ export const KINDS = {
   /** The commands of `flyball` and `kubectl flyball`. */
   commands: {
     agents: 'e2e/end-to-end.test.ts',
+    'always-on': 'test/cli/always-on/shells.system.test.ts',
     approvals: 'test/cli/approvals.system.test.ts',
     approve: 'test/cli/approvals.system.test.ts',
     audit: 'test/cli/kubectl-flyball.slow.test.ts',

@@ -21,7 +21,8 @@ const LAYERS: Readonly<Record<string, string>> = {
     sidecars history page kube backup`,
   'operator/kube': 'api policies page certificates pods status admin admission',
   cli: `launcher command macos terminal machine confirm policy policy-process completion inject prices simulate suggest stops approvals
-    budgets always-on history gateway local-sidecar capture naming init import run|serve explain top page mcp control doctor kube`,
+    budgets always-on history gateway local-sidecar capture naming init import run|serve explain top page mcp control doctor
+    always-on-setup kube`,
 };
 
 /** These import nothing from the rest of the repository. */

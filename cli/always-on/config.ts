@@ -10,7 +10,7 @@ export const ALWAYS_ON = {
   env: 'FLYBALL_ALWAYS_ON',
   parser: boolean(),
   default: 'true',
-  doc: 'Also apply the policies in ~/.config/flyball/policies, if that folder exists: docs/guides/recipes.md#always-on. Applies to every run, and to serve with --shared-state. If false, typing the name of an agent also starts it without Flyball.',
+  doc: 'Also apply the policies in ~/.config/flyball/policies, unless flyball always-on off has turned them off: docs/guides/recipes.md#always-on. Applies to every run, and to serve with --shared-state. If false, typing the name of an agent also starts it without Flyball.',
 } as const;
 
 /** Relative to the home folder. The files in deploy/user/ name it too, and cannot read XDG_CONFIG_HOME. */
@@ -21,13 +21,24 @@ export function alwaysOnPath({ HOME = '' }: NodeJS.ProcessEnv): string | undefin
   return isAbsolute(HOME) ? join(HOME, CONFIG_FOLDER, 'policies') : undefined;
 }
 
+/** The path of the file whose presence turns off the policies in `folder`. deploy/user/agent-wrapper checks it too. */
+export function offMarkerOf(folder: string): string {
+  return join(dirname(folder), 'off');
+}
+
 /**
- * Returns the path of the user's always-on policies, or undefined if there are none. A dangling link counts, so that it
- * is reported instead of lifting the limits.
+ * Returns the path of the user's always-on policies, or undefined if there are none or they are turned off. A dangling
+ * link counts, so that it is reported instead of lifting the limits.
  */
 export function findAlwaysOnPolicies(env: NodeJS.ProcessEnv): string | undefined {
   const path = alwaysOnPath(env);
-  return path !== undefined && attempt(() => lstatSync(path)) !== undefined ? path : undefined;
+  if (path === undefined || attempt(() => lstatSync(path)) === undefined) return undefined;
+  return existsSync(offMarkerOf(path)) ? undefined : path;
+}
+
+/** Whether this process descends from the command of an always-on run, which gets both variables. */
+export function isInAlwaysOnRun(env: NodeJS.ProcessEnv): boolean {
+  return env[ALWAYS_ON.env] === 'false' && Boolean(env.FLYBALL_URL);
 }
 
 /** Returns the policy paths that are neither `folder` nor one of its policy files. */

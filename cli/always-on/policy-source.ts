@@ -5,7 +5,7 @@ import type { Policy } from '../../core/policy/policy.ts';
 import type { PolicyLoad, PolicySource } from '../../core/policy/policy-source.ts';
 import { ALWAYS_ON } from './config.ts';
 
-const BROKEN = `the always-on policies apply to every run: fix them, remove their folder, or set ${ALWAYS_ON.env}=false`;
+const BROKEN = `the always-on policies apply to every run: fix them, run flyball always-on off, or set ${ALWAYS_ON.env}=false`;
 
 type Loaded = Extract<PolicyLoad, { kind: 'loaded' }>;
 

@@ -3,6 +3,16 @@
 import type { LogLevel } from '../../lib/runtime/log.ts';
 import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';
 
+/** Decides whether a message that a full-screen UI has delayed is still worth printing. */
+export type Relevance = {
+  /** A message replaces the delayed ones with the same topic. An empty message only removes them. */
+  readonly topic?: string;
+  /** Whether the message reports something that is over, rather than a problem that remains. A brief run omits it. */
+  readonly isTransient?: boolean;
+};
+
+export const TRANSIENT: Relevance = { isTransient: true };
+
 /**
  * The input and output streams of a command.
  *
@@ -17,7 +27,7 @@ export type Terminal = {
    */
   out(text: string, form?: 'prose'): void;
   /** Writes a message for the user. In a pod it becomes a log line, with the level `info` by default. */
-  err(text: string, level?: LogLevel): void;
+  err(text: string, level?: LogLevel, relevance?: Relevance): void;
   /**
    * Writes preformatted log lines unchanged. Defined only on terminals where `err` wraps each message in a log line.
    */
@@ -26,7 +36,7 @@ export type Terminal = {
    * Like `err`, but for a message that needs the user's attention. Defined only on terminals where `err` may delay
    * messages.
    */
-  alert?(text: string, level?: LogLevel): void;
+  alert?(text: string, level?: LogLevel, relevance?: Relevance): void;
   /** Like `alert`, but for a message that must be shown now or not at all. */
   flash?(text: string, level?: LogLevel): void;
   /** Like `flash`, but the text goes only to the screen: never to a status line, a window title or a notification. */
@@ -87,14 +97,16 @@ export type Positionals<Table extends SettingsTable = Record<never, never>> = {
   hint(word: string, invocation: Invocation<Table>): string;
 };
 
-/** The headings under which the help lists commands, in this order. */
+/** The headings under which the help lists commands, everyday ones first. Only `--help-all` lists `internal`. */
 export const GROUPS = {
   govern: 'Govern agents',
-  policies: 'Write policies',
   observe: 'Monitor and inspect',
   intervene: 'Stop and approve',
+  policies: 'Write policies',
+  share: 'Share a sidecar or a gateway',
   operate: 'Operate a cluster',
-  shell: 'Set up your shell',
+  other: 'Other commands',
+  internal: 'Run by the Helm chart',
 } as const;
 
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];

@@ -1,6 +1,6 @@
 // Renders the help of a program and of its commands, 80 columns wide.
 
-import { describeFlags } from '../../lib/runtime/settings-reference.ts';
+import { describeFlags, describeVariables, type SettingHelp } from '../../lib/runtime/settings-reference.ts';
 import { type Command, EXIT, GROUPS, type Program } from './command.ts';
 import { USUAL_COLUMNS as COLUMNS, type OutputStyle } from './output-style.ts';
 import { fillLines } from './wrap.ts';
@@ -21,12 +21,14 @@ const USUAL_EXIT_CODES = {
 
 type Paint = OutputStyle['paint'];
 
-/** Renders `flyball --help`. */
+/** Renders `flyball --help`, or `flyball --help-all` if `isAll` is set. */
 export function renderOverview(
-  { name, purpose, start, commands }: Program,
+  { name, purpose, start, commands: all }: Program,
   version: string,
   paint: Paint,
+  isAll: boolean,
 ): string {
+  const commands = all.filter(({ group }) => isAll || group !== 'internal');
   const width = Math.max(...commands.map((command) => command.name.length));
   const groups = Object.entries(GROUPS).flatMap(([group, title]) => {
     const members = commands.filter((command) => command.group === group);
@@ -67,23 +69,26 @@ export function renderHelp(program: Pick<Program, 'name'>, command: Command, pai
     ...section('Examples', exampleLines(examples.slice(0, SHORT_EXAMPLES), paint), paint),
     ...section('Common settings', flags, paint),
     '',
-    ...proseLines(`Run \`${program.name} ${name} --help-all\` for details and all ${all.length} settings.`),
+    ...proseLines(
+      `Run \`${program.name} ${name} --help-all\` for details and all ${Object.keys(table).length} settings.`,
+    ),
     '',
   ].join('\n');
 }
 
 /** Renders `flyball COMMAND --help-all`. */
 export function renderFullHelp(program: Pick<Program, 'name'>, command: Command, paint: Paint): string {
-  const flags = describeFlags(command.table).flatMap(({ typed, doc, facts }) => [
+  const toLines = ({ typed, doc, facts }: SettingHelp): string[] => [
     INDENT + paint('cyan', typed),
     ...fillLines([...doc.split(' '), ...factItems(facts)], COLUMNS, FLAG_INDENT),
-  ]);
+  ];
   return [
     usageText(program, command, paint),
     '',
     ...proseLines(command.description),
     ...section('Examples', exampleLines(command.examples, paint), paint),
-    ...section('Settings', flags, paint),
+    ...section('Settings', describeFlags(command.table).flatMap(toLines), paint),
+    ...section('Environment variables', describeVariables(command.table).flatMap(toLines), paint),
     ...section('Exit codes', exitCodeLines(command.exitCodes, paint), paint),
     '',
   ].join('\n');

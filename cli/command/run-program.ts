@@ -77,7 +77,10 @@ async function help(
   const command = program.commands.find((candidate) => candidate.name === name);
   const { paint } = outStyle(terminal);
   const render = isAll ? renderFullHelp : renderHelp;
-  terminal.out(command ? render(program, command, paint) : renderOverview(program, version, paint), 'prose');
+  terminal.out(
+    command ? render(program, command, paint) : renderOverview(program, version, paint, isAll),
+    'prose',
+  );
   return EXIT.ok;
 }
 

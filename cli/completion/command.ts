@@ -18,7 +18,7 @@ export function createCompletion(loadCommands: () => Promise<readonly Command[]>
   return {
     name: 'completion',
     summary: 'print a shell completion script',
-    group: 'shell',
+    group: 'other',
     usage: [...SCRIPTS.keys()].map((shell) => `completion ${shell}`),
     description:
       'Prints a script that completes flyball commands, flags and flag values. Load it when the\n' +

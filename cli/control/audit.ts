@@ -32,7 +32,7 @@ const TABLE = {
 export const audit: Command<typeof TABLE> = reportingProblems({
   name: 'audit',
   summary: 'list policy changes, or verify that the audit record is intact',
-  group: 'observe',
+  group: 'operate',
   exitCodes: { 1: 'verify: the audit record is corrupt or empty' },
   usage: ['audit list (--etcd URL | --from FILE) [--json]', 'audit verify (--etcd URL | --from FILE)'],
   description:

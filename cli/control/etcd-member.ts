@@ -12,7 +12,7 @@ import { untilStopped } from '../command/stop-signal.ts';
 export const etcdMember: Command<Record<never, never>> = reportingProblems({
   name: 'etcd-member',
   summary: "prepare a member of the chart's etcd for startup (run by the Helm chart)",
-  group: 'operate',
+  group: 'internal',
   usage: ['etcd-member FILE -- FLAGS'],
   description:
     'Writes the etcd flags to FILE, for `etcd --config-file`. A member that has lost its data is first replaced in its\n' +

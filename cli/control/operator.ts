@@ -19,7 +19,7 @@ const TABLE = { ...OPERATOR_SETTINGS, ...INJECTION_SETTINGS, ...API_SETTINGS, ..
 export const operator: Command<typeof TABLE> = {
   name: 'operator',
   summary: 'run the control plane in Kubernetes (started by the Helm chart)',
-  group: 'operate',
+  group: 'internal',
   usage: ['operator --etcd URL[,URL] --sidecar-image IMAGE --sidecar-control URL [settings]'],
   description:
     'Starts a control plane replica in a pod. It works like flyball control, but reads policies from Kubernetes resources. It\n' +

@@ -40,7 +40,7 @@ type Revocation = { readonly subject: string; readonly record: KeyRecord };
 export const revoke = adminCommand({
   name: 'revoke',
   summary: "revoke a gateway's token, or all tokens of a user",
-  group: 'intervene',
+  group: 'share',
   exitCodes: { 1: 'the token id or the user was not found' },
   flyball: {
     usage: ['revoke ID|TOKEN [--control URL]', 'revoke --user NAME [--control URL]'],

@@ -25,7 +25,7 @@ const TABLE = {
 export const token: Command<typeof TABLE> = {
   name: 'token',
   summary: 'sign a token for a caller of a gateway',
-  group: 'govern',
+  group: 'share',
   usage: [
     'token USER --key FILE [--budget DOLLARS] [--claim NAME=VALUE] [--agent NAME] [--days N] [--control URL]',
   ],

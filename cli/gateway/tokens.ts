@@ -57,7 +57,7 @@ type Listed = TokenRecord & {
 export const tokens = adminCommand({
   name: 'tokens',
   summary: "list a gateway's tokens, with last use and spend",
-  group: 'observe',
+  group: 'share',
   flyball: {
     usage: ['tokens [--json] [--control URL]'],
     description: DESCRIPTION,

@@ -17,7 +17,7 @@ import { ensureSigningKey, TOKEN_SECRET } from './signing-key.ts';
 export const clusterToken = clusterCommand({
   name: 'token',
   summary: "issue an API key for a namespace's gateway",
-  group: 'operate',
+  group: 'share',
   usage: ['token USER [--budget DOLLARS] [--claim NAME=VALUE] [--agent NAME] [--days N] [-n NAMESPACE]'],
   description:
     'Prints a token that USER sends to the gateway as the API key. The policies that will apply, and the command that\n' +

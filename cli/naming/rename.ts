@@ -22,7 +22,7 @@ const TABLE = {
 export const rename: Command<typeof TABLE> = reportingProblems({
   name: 'rename',
   summary: 'rename an agent and carry over its usage',
-  group: 'govern',
+  group: 'other',
   usage: ['rename OLD NEW [--state DIR]'],
   description:
     'Copies the usage of budgets and slow-refilling limits from agent OLD to NEW. If\n' +

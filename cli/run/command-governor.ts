@@ -4,6 +4,7 @@ import { agentUrl, RUN_ID } from '../../lib/agent-env/base-urls.ts';
 import { CALL_PORT, HEALTH_PORT } from '../../lib/agent-env/ports.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import type { Sidecar } from '../../sidecar/start/sidecar.ts';
+import { type Terminal, TRANSIENT } from '../command/command.ts';
 import { errStyle } from '../command/output-style.ts';
 import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
 import { wrapMessages } from '../command/wrap.ts';
@@ -61,7 +62,7 @@ async function startOwn(options: GovernorOptions, agent: string): Promise<Comman
   const saved = new SavedDecisions(decisionFolderOf(options), (id) => sidecar?.decision(id));
   // Print no notes with a JSON summary, because a program parses standard error.
   const say = settings.summary === 'text' ? terminal.err : () => undefined;
-  const notes = new LimitNotes((text) => say(wrapMessages(text, errStyle(terminal).columns)), saved);
+  const notes = openLimitNotes(say, terminal, saved);
   const { topUps, approvals, commandStarted, close: closePrompts } = openPrompts(options, () => sidecar);
   const workload = workloadOf(settings, agent);
   const started = await startStandalone({
@@ -109,6 +110,13 @@ async function startOwn(options: GovernorOptions, agent: string): Promise<Comman
       return usageOf(own);
     },
   };
+}
+
+function openLimitNotes(say: Terminal['err'], terminal: Terminal, saved: SavedDecisions): LimitNotes {
+  return new LimitNotes(
+    (text) => say(wrapMessages(text, errStyle(terminal).columns), 'info', TRANSIENT),
+    saved,
+  );
 }
 
 function callListenerOf({ onCall, settings, terminal }: GovernorOptions): GovernorOptions['onCall'] {

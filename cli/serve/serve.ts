@@ -58,7 +58,7 @@ const AGENT_FLAGS: ReadonlySet<string> = new Set([
 export const serve: Command<typeof TABLE> = {
   name: 'serve',
   summary: 'run a standalone sidecar shared by many agents',
-  group: 'govern',
+  group: 'share',
   usage: ['serve --policies PATH [settings]', 'serve --control URL[,URL] [settings]'],
   description:
     'Starts a sidecar in the foreground for any number of agents on this machine. Each agent puts its name in the path of\n' +

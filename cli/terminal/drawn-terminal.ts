@@ -2,7 +2,7 @@
 // shows one, messages are buffered, and only urgent ones are shown, in an overlay.
 
 import type { LogLevel } from '../../lib/runtime/log.ts';
-import type { Terminal } from '../command/command.ts';
+import type { Relevance, Terminal } from '../command/command.ts';
 import { isInBackground } from '../command/proc-stat.ts';
 import { toLines } from './banner.ts';
 import { Overlay, type OverlayScreen, type WatchedCommand } from './overlay.ts';
@@ -20,17 +20,22 @@ const MAX_BUFFERED = 100;
  */
 const REUSE_MS = 200;
 
-/** Writes messages immediately, or buffers them while the command shows a full-screen UI. */
+/**
+ * Writes messages immediately, or buffers them while the command shows a full-screen UI. With `isBrief`, it drops
+ * transient messages instead of buffering them.
+ */
 export class DrawnTerminal {
   readonly #screen: OverlayScreen;
   readonly #device: TerminalDevice;
   readonly #overlay: Overlay;
+  readonly #isBrief: boolean;
   #isDrawn = false;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
-  #buffered: string[] = [];
+  #buffered: { readonly text: string; readonly topic: string | undefined }[] = [];
   #dropped = 0;
 
-  constructor(screen: OverlayScreen, device = STDERR_DEVICE) {
+  constructor(screen: OverlayScreen, { isBrief = false, device = STDERR_DEVICE } = {}) {
+    this.#isBrief = isBrief;
     this.#screen = screen;
     this.#device = device;
     this.#overlay = new Overlay(screen, device);
@@ -40,9 +45,9 @@ export class DrawnTerminal {
   wrap(terminal: Terminal): Terminal {
     return {
       ...terminal,
-      err: (text) => this.#say(text),
-      alert: (text, level) => {
-        this.#say(text);
+      err: (text, _, relevance) => this.#say(text, relevance),
+      alert: (text, level, relevance) => {
+        this.#say(text, relevance);
         this.#announce(text, level);
       },
       flash: (text, level) => {
@@ -78,16 +83,21 @@ export class DrawnTerminal {
     this.#flush();
   }
 
-  #say(text: string): void {
+  #say(text: string, { topic, isTransient }: Relevance = {}): void {
+    if (topic !== undefined) this.#buffered = this.#buffered.filter((each) => each.topic !== topic);
     if (text === '') return;
     const mustQueue = this.#overlay.isHidden && this.#buffered.length > 0;
     if (!this.#checkDrawn() && !mustQueue) this.#print(text);
-    else if (this.#buffered.length < MAX_BUFFERED) this.#buffered.push(text);
+    else if (!(isTransient && this.#isBrief)) this.#buffer(text, topic);
+  }
+
+  #buffer(text: string, topic: string | undefined): void {
+    if (this.#buffered.length < MAX_BUFFERED) this.#buffered.push({ text, topic });
     else this.#dropped += 1;
   }
 
   #flush(): void {
-    for (const text of this.#buffered) this.#screen.err(text);
+    for (const { text } of this.#buffered) this.#screen.err(text);
     if (this.#dropped > 0) this.#screen.err(`flyball: ${this.#dropped} more messages were dropped\n`);
     this.#buffered = [];
     this.#dropped = 0;

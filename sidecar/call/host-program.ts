@@ -91,7 +91,13 @@ export type SidecarEvent =
   /** A call was not allowed immediately, or a Shadow policy would have limited it. */
   | { readonly kind: 'call-limited'; readonly call: LimitedCall }
   /** Emitted when writing a file starts to fail, and when budgets can be saved again. */
-  | { readonly kind: 'saving-changed'; readonly sentence: string; readonly level: LogLevel }
+  | {
+      readonly kind: 'saving-changed';
+      readonly sentence: string;
+      readonly level: LogLevel;
+      /** Whether usage is saved again. Absent if the event concerns another file. */
+      readonly isUsageSaved?: boolean;
+    }
   /** A command created or lifted a stop. Also emitted at startup for each active stop. */
   | { readonly kind: 'stop-changed'; readonly stop: StopAction; readonly isLifted: boolean }
   /** This process has applied a top-up, a reset or an undo. */

@@ -75,9 +75,16 @@ export function openPersistentUsage(
           kind: 'saving-changed',
           sentence: `${UNSAVED}: ${toProblem(error).message}`,
           level: 'error',
+          isUsageSaved: false,
         });
     },
-    recovered: () => onEvent({ kind: 'saving-changed', sentence: 'resumed saving usage', level: 'warn' }),
+    recovered: () =>
+      onEvent({
+        kind: 'saving-changed',
+        sentence: 'resumed saving usage',
+        level: 'warn',
+        isUsageSaved: true,
+      }),
   };
   const store = typeof place === 'string' ? openSqliteUsageStore(place) : undefined;
   const saving = store && new UsageSaver(store, observer);

@@ -71,12 +71,14 @@ it('points editors to the schema, and the user to the policy for risky tools', a
   const [, schema = ''] =
     /^# yaml-language-server: \$schema=(.+)/.exec(readFileSync(folder.pathOf('limits.yaml'), 'utf8')) ?? [];
   expect(JSON.parse(readFileSync(new URL(schema), 'utf8')).title).toBe('Flyball policies');
-  expect(out).toContain(EXAMPLE);
+  expect(out).toContain(`flyball init ${folder.path} --ask`);
 });
 
 it.each([
   ['+ask, rm\nhttps://a.test/$&\nAcme.test, b.test\n', ['rm'], ['acme.test', 'b.test']],
   ['+ask\n\n', [], undefined],
+  ['task Ask\n\n', ['task'], undefined],
+  ['yes\n\n', [], undefined],
 ])('adds the example policy for risky tools after the input %j', async (input, denied, knownDomains) => {
   const file = folderOf().pathOf('risky-tools.yaml');
   await initOnTerminal(`'${file}'`, `\n\n${input}`);
@@ -103,4 +105,23 @@ it.each([
 it('rejects +ask in a flag instead of denying a tool of that name', async () => {
   const end = await invoke(init, [temporaryFolder(), '--deny-tools', '+ask']);
   expect(end).toMatchObject({ code: 2, err: expect.stringContaining('only at the prompt') });
+});
+
+it('warns if a flag denies a tool named ask', async () => {
+  expect((await invoke(init, [temporaryFolder(), '--deny-tools', 'ask'])).err).toContain('use --ask');
+});
+
+it.each([
+  [[['--ask']]],
+  [[[], ['--ask']]],
+])('adds the rules against prompt injection once: %j', async (runs) => {
+  const path = temporaryFolder();
+  for (const flags of runs) expect((await invoke(init, [path, ...flags])).code).toBe(0);
+  expect(await invoke(init, [path, '--ask'])).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('already has'),
+  });
+  expect(await readPolicyFiles(path)).toMatchObject({
+    policies: [{ name: 'limits' }, { name: 'limits-risky-tools' }],
+  });
 });

@@ -17,6 +17,7 @@ import { describeToolCoverage } from '../../local-sidecar/tool-coverage/coverage
 import { readSavedCoverage } from '../../local-sidecar/tool-coverage/saved-coverage.ts';
 import { applySystemSettings } from '../../macos/system-settings.ts';
 import { readPolicyFiles } from '../../policy/policy-directory.ts';
+import { USUAL_POLICIES } from '../../policy/policy-file-name.ts';
 import { join } from '../../run/join.ts';
 import { joinUrl } from '../../run/join-url.ts';
 import { causesFirst } from '../causes.ts';
@@ -32,7 +33,6 @@ import { describeTypedAgents, TYPED_AGENT_CHECK } from './typed-agents.ts';
 const CHECKS = [...FILE_CHECKS, ...SERVER_CHECKS, ...ENVIRONMENT_CHECKS, ...CLIENT_CHECKS, TYPED_AGENT_CHECK];
 
 /** The default output folder of `flyball init`. */
-const USUAL_POLICIES = 'policies/';
 
 const { policies, labels, namespace, namespaceLabels, state, port, healthPort } = SIDECAR_SETTINGS;
 const { agent, upstreams, upstreamCa, prices } = SIDECAR_SETTINGS;

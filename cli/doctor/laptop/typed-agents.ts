@@ -1,21 +1,23 @@
 // Finds out whether typing the name of an installed agent starts it under the always-on policies.
 
 import { realpathSync } from 'node:fs';
-import { basename, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { basename } from 'node:path';
 import { attempt } from '../../../core/common/attempt.ts';
-import { quoteForShell } from '../../../core/common/shell-quote.ts';
 import { CLIENTS, OPENCLAW } from '../../../lib/agent-env/clients.ts';
-import { ALWAYS_ON, findAlwaysOnPolicies, withoutWrappers } from '../../always-on/config.ts';
+import { ALWAYS_ON, findAlwaysOnPolicies, isInAlwaysOnRun, withoutWrappers } from '../../always-on/config.ts';
+import { findLoginShell, toSourceCommand } from '../../always-on/shell-scripts.ts';
 import { findExecutable } from '../../command/local-files.ts';
 import type { LaptopCheck } from './laptop.ts';
 import { readBypassingAliases } from './shell-aliases.ts';
 
 /** `cause` is why the agent is not governed, if it is not. `fix` is set if the user probably expects it to be. */
-type TypedAgent = { readonly name: string; readonly cause?: string; readonly fix?: string };
-
-// The path is relative to the bundle, dist/bundle/.
-const USER_FILES = fileURLToPath(new URL('../../deploy/user', import.meta.url));
+type TypedAgent = {
+  readonly name: string;
+  readonly cause?: string;
+  readonly fix?: string;
+  /** Whether the cause is this terminal's PATH. */
+  readonly lacksWrapper?: true;
+};
 
 /** Reports the agents that escape the always-on policies. */
 export const TYPED_AGENT_CHECK: LaptopCheck = {
@@ -37,7 +39,8 @@ export function describeTypedAgents(env: NodeJS.ProcessEnv): string {
     .join('');
 }
 
-function findTypedAgents(env: NodeJS.ProcessEnv): readonly TypedAgent[] {
+/** Lists the installed agents by name. */
+export function findTypedAgents(env: NodeJS.ProcessEnv): readonly TypedAgent[] {
   const aliases = readBypassingAliases(env);
   return CLIENTS.flatMap(({ commands }) => commands.slice(0, 1))
     .filter((name) => aliases.has(name) || findExecutable(name, withoutWrappers(env.PATH ?? '')))
@@ -52,12 +55,10 @@ function findCause(
 ): Omit<TypedAgent, 'name'> {
   if (OPENCLAW.commands.includes(name))
     return { cause: 'its gateway makes the calls: see docs/guides/recipes.md#openclaw-as-a-service' };
-  const isOff = env[ALWAYS_ON.env] === 'false';
-  // A run sets both variables for its command, whose children it governs.
-  if (isOff && env.FLYBALL_URL) return {};
+  if (isInAlwaysOnRun(env)) return {};
   if (findAlwaysOnPolicies(env) === undefined)
-    return { cause: 'there are no always-on policies: see docs/guides/recipes.md#always-on' };
-  if (isOff) return { cause: `${ALWAYS_ON.env} is false` };
+    return { cause: 'always-on is off: to turn it on, run flyball always-on on' };
+  if (env[ALWAYS_ON.env] === 'false') return { cause: `${ALWAYS_ON.env} is false` };
   if (aliasFile !== undefined)
     return {
       cause: `an alias or function in ${aliasFile} skips the wrapper in PATH`,
@@ -65,9 +66,9 @@ function findCause(
     };
   const program = findExecutable(name, env.PATH) ?? '';
   if (basename(attempt(() => realpathSync(program)) ?? '') === 'agent-wrapper') return {};
-  const pathOf = (file: string): string => quoteForShell(join(USER_FILES, file));
   return {
     cause: `this shell finds ${program} instead of a wrapper`,
-    fix: `${pathOf('startup-files')} add && source ${pathOf(env.SHELL?.endsWith('fish') ? 'agents.fish' : 'agents.sh')}`,
+    fix: `flyball always-on on && ${toSourceCommand(findLoginShell(env))}`,
+    lacksWrapper: true,
   };
 }

@@ -14,7 +14,7 @@ import { toPrintable } from '../../../lib/runtime/printable.ts';
 import { agentLabels } from '../../../sidecar/settings/agent-labels.ts';
 import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import type { BudgetFolder } from '../../../sidecar/state/persistent-usage.ts';
-import type { Terminal } from '../../command/command.ts';
+import { type Terminal, TRANSIENT } from '../../command/command.ts';
 import { describeProblems } from '../../policy/load-words.ts';
 
 /** The sidecar whose policies are announced, and its terminal. */
@@ -23,6 +23,9 @@ type PolicyNotesOptions = {
   readonly terminal: Terminal;
   readonly budgets?: BudgetFolder | undefined;
 };
+
+/** Each load makes the messages about earlier loads obsolete. */
+const LATEST_LOAD = { topic: 'policies' };
 
 /**
  * Returns a callback that reports each policy load. Revision 1 is reported only once, even though a second start
@@ -59,14 +62,15 @@ export function announcePolicies({
       announceReceived(load, revision, agent);
       return;
     }
-    terminal.err(describeLoaded(load, { settings, budgets }, revision));
-    if (revision > 1) terminal.err(`flyball: policies changed, revision ${revision} is active\n`);
+    terminal.err(describeLoaded(load, { settings, budgets }, revision), undefined, LATEST_LOAD);
+    if (revision > 1)
+      terminal.err(`flyball: policies changed, revision ${revision} is active\n`, undefined, TRANSIENT);
   };
 }
 
 function announceFixed({ err, alert = err, remind }: Terminal): void {
   remind?.(undefined);
-  alert('flyball: the policies are valid again\n');
+  alert('flyball: the policies are valid again\n', undefined, { ...LATEST_LOAD, isTransient: true });
 }
 
 function announceBroken(
@@ -81,7 +85,7 @@ function announceBroken(
   const what = `flyball: the changed policies are invalid; revision ${revision} remains active`;
   // A banner has few rows, so warnings would displace the problems. They are printed once the edit is valid.
   const problems = describeProblems(terminal.alert ? { ...load, warnings: [] } : load);
-  (terminal.alert ?? terminal.err)(`${what}:\n${problems}`, 'error');
+  (terminal.alert ?? terminal.err)(`${what}:\n${problems}`, 'error', LATEST_LOAD);
   terminal.remind?.(what);
 }
 

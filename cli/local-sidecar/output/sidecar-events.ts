@@ -6,7 +6,7 @@ import type { Confirmation } from '../../../sidecar/identity/confirmation.ts';
 import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { describeVerdict, describeWaiting, type VerdictRoute } from '../../approvals/approval-lines.ts';
 import { describeChange } from '../../budgets/budget-words.ts';
-import type { Terminal } from '../../command/command.ts';
+import { type Relevance, type Terminal, TRANSIENT } from '../../command/command.ts';
 import { describeLeftOpen } from '../../history/open-jobs.ts';
 import { describeStop, describeTarget } from '../../stops/stop-words.ts';
 import { withLocalEnds } from '../../terminal/local-time.ts';
@@ -36,7 +36,8 @@ export function reportEvent(
   { terminal, settings, callLimited, topUps, approvals }: EventOptions,
   confirmation: Confirmation | undefined,
 ): void {
-  const say = (text: string, level?: LogLevel): void => terminal.err(`flyball: ${text}\n`, level);
+  const say = (text: string, level?: LogLevel, relevance?: Relevance): void =>
+    terminal.err(`flyball: ${text}\n`, level, relevance);
   switch (event.kind) {
     case 'call-limited':
       callLimited?.(event.call);
@@ -49,16 +50,17 @@ export function reportEvent(
       });
       return;
     case 'plan-warning':
-      (terminal.alert ?? terminal.err)(`flyball: ${event.sentence}\n`, 'warn');
+      (terminal.alert ?? terminal.err)(`flyball: ${event.sentence}\n`, 'warn', TRANSIENT);
       return;
     case 'stop-changed': {
       const { stop, isLifted } = event;
-      say(isLifted ? `lifted the stop on ${describeTarget(stop.target)}` : describeStop(stop), 'warn');
+      const topic = `stop on ${describeTarget(stop.target)}`;
+      say(isLifted ? `lifted the ${topic}` : describeStop(stop), 'warn', { topic, isTransient: isLifted });
       return;
     }
     case 'approval-asked':
       approvals?.asked();
-      (terminal.alert ?? terminal.err)(
+      (terminal.flash ?? terminal.err)(
         `flyball: ${describeWaiting(event.asked, settings, routeOf(settings, confirmation, approvals))}\n`,
         'warn',
       );
@@ -66,7 +68,7 @@ export function reportEvent(
     case 'approval-answered':
       approvals?.decided(event.approval.id);
       // This replaces the banner that announced the request.
-      (terminal.alert ?? terminal.err)(`flyball: ${describeVerdict(event.approval)}\n`);
+      (terminal.alert ?? terminal.err)(`flyball: ${describeVerdict(event.approval)}\n`, undefined, TRANSIENT);
       return;
     case 'budget-changed': {
       const { act, done } = event;
@@ -79,11 +81,15 @@ export function reportEvent(
       say(describeLeftOpen(event.jobs));
       return;
     case 'saving-changed':
-      say(event.sentence, event.level);
+      say(event.sentence, event.level, relevanceOfSaving(event.isUsageSaved));
       return;
     case 'runaway':
       say(withLocalEnds(event.sentences), 'warn');
   }
+}
+
+function relevanceOfSaving(isUsageSaved: boolean | undefined): Relevance {
+  return isUsageSaved === undefined ? {} : { topic: 'saving', isTransient: isUsageSaved };
 }
 
 function routeOf(

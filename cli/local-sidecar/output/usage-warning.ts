@@ -8,7 +8,7 @@ import { keyValueOf } from '../../../core/key/member-rules.ts';
 import { policyOf, ruleLabel } from '../../../core/policy/plan.ts';
 import type { LimitStatus } from '../../../core/view/limit-status.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
-import type { Terminal } from '../../command/command.ts';
+import { type Terminal, TRANSIENT } from '../../command/command.ts';
 
 /** Knows how a person can top up the budgets of a process. */
 export type TopUpAdviser = {
@@ -39,7 +39,7 @@ export function warnOfUsage({ rule, usedPercent }: LimitStatus, call: Call, audi
   const whose = key.length === 0 ? '' : ` for ${key.join(', ')}`;
   const usage = `flyball: ${usedPercent} % of the limit ${ruleLabel(rule)} is used${whose}`;
   if (rule.shape.calendar === undefined) {
-    terminal.err(`${usage}\n`, 'warn');
+    terminal.err(`${usage}\n`, 'warn', TRANSIENT);
     return;
   }
   const limit = limitName(policyOf(rule).name, rule.limit);

@@ -64,18 +64,21 @@ export function describeCoverage(coverage: Coverage): string {
     .join('');
 }
 
-/** The last line of a brief run: its `status`, its denials and the hosts that were not governed. '' without calls. */
+/** The last line of a brief run: its `status`, its denials, and ungoverned hosts and tools. '' without calls. */
 export function describeBriefEnd(
   status: string,
   usage: readonly UsageRow[],
   { otherHosts }: Coverage,
+  uncoveredTools: readonly string[] = [],
 ): string {
   if (countGovernedCalls(usage) === 0) return '';
-  const denied = usage.reduce((sum, { refused }) => sum + refused, 0);
+  const denied = sumUsage(usage).refused;
   const parts = [
     status,
     denied > 0 && `${count(denied, 'call', 'calls')} denied`,
     otherHosts.length > 0 && `not governed: ${abbreviateList(otherHosts.map(labelOf), MAX_BRIEF_NAMES)}`,
+    uncoveredTools.length > 0 &&
+      `${count(uncoveredTools.length, 'tool', 'tools')} without a rule (see flyball doctor)`,
   ];
   return `${parts.filter(Boolean).join('; ')}\n`;
 }

@@ -25,7 +25,7 @@ export function watchJoinedApprovals(
   terminal: Terminal,
 ): (() => void) | undefined {
   if (isGateway || terminal.pin === undefined || !terminal.isErrOnScreen()) return undefined;
-  const { err, alert = err, flash = err } = terminal;
+  const { err, flash = err } = terminal;
   const showBanner = createApprovalBanner(terminal, {});
   const announced = new Set<string>();
   let isStopped = false;
@@ -36,7 +36,7 @@ export function watchJoinedApprovals(
     }
     for (const request of open.filter(({ id }) => !announced.has(id))) {
       announced.add(request.id);
-      alert(`flyball: ${describeWaiting(request, {}, 'command')}\n`, 'warn');
+      flash(`flyball: ${describeWaiting(request, {}, 'command')}\n`, 'warn');
     }
     // The server does not report which requests still have a held call. The newest is the most likely.
     showBanner(isBusy ? open.toReversed() : [], false);

@@ -12,6 +12,7 @@ import { type ClaudeStatusLine, openStatusLine } from '../clients/claude-status-
 import type { StartedCommand } from '../clients/client-setup.ts';
 import { givenLimitFlags } from '../flag-limits/flags.ts';
 import { readLiveStatus, readRunStatus } from './run-status.ts';
+import { describeUnusedPolicies } from './unused-policies.ts';
 
 export const QUIET = {
   env: 'FLYBALL_QUIET',
@@ -27,7 +28,12 @@ const OWN_SETTINGS = ['policies', 'join', 'summary', 'requireGoverned'];
 const SESSION_START = /^(?:|--model|--continue|--resume|resume)$/;
 
 type DisplayedRun = {
-  readonly settings: { readonly quiet: boolean; readonly join: unknown; readonly control: unknown };
+  readonly settings: {
+    readonly quiet: boolean;
+    readonly policies: unknown;
+    readonly join: unknown;
+    readonly control: unknown;
+  };
   readonly given: ReadonlyMap<string, string>;
   readonly rest: readonly string[];
   readonly terminal: Terminal;
@@ -45,20 +51,24 @@ export class RunDisplay {
   #statusLine: ClaudeStatusLine | undefined;
   /** The first line of a brief run, until it is printed. */
   #firstLine: string | undefined;
+  /** A warning that follows the first line, or ''. */
+  #unusedPolicies = '';
 
   constructor(run: DisplayedRun) {
     const { settings, given, terminal, alwaysOn } = run;
     const hasOwnSettings = givenLimitFlags(given).length > 0 || OWN_SETTINGS.some((name) => given.has(name));
     this.isBrief = settings.quiet && alwaysOn?.folder !== undefined && !hasOwnSettings;
     this.#run = run;
-    this.#screen = new DrawnTerminal(terminal);
+    this.#screen = new DrawnTerminal(terminal, { isBrief: this.isBrief });
     this.terminal = this.#screen.wrap(terminal);
   }
 
   /** Prints the line that names the limits. A brief run delays it, and prints its balance instead if it has one. */
   announce(limits: string): void {
+    const { settings, terminal, alwaysOn } = this.#run;
+    this.#unusedPolicies = describeUnusedPolicies(settings, terminal.env, alwaysOn?.folder);
     if (this.isBrief) this.#firstLine = limits;
-    else this.terminal.err(limits);
+    else this.terminal.err(limits + this.#unusedPolicies);
   }
 
   /** Call just before the command starts. Returns the command to start, which may have gained a status line. */
@@ -84,7 +94,7 @@ export class RunDisplay {
 
   /** Prints the delayed line, at most once. Call it for each call, so that a command without calls prints nothing. */
   printFirstLine(): void {
-    if (this.#firstLine !== undefined) this.#screen.sayOrDrop(this.#firstLine);
+    if (this.#firstLine !== undefined) this.#screen.sayOrDrop(this.#firstLine + this.#unusedPolicies);
     this.#firstLine = undefined;
   }
 

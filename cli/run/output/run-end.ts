@@ -90,15 +90,14 @@ export async function reportEnd(request: RunRequest, run: EndedRun): Promise<num
   const style = errStyle(terminal);
   const wrap = (messages: string): string => wrapMessages(messages, style.columns);
   const shown = withoutOwnHosts(coverage, run.agent?.ownHosts);
+  const changed = await recordToolCoverage(request, run);
   const summarize = (rows: readonly UsageRow[]): string =>
     run.briefStatus === undefined
       ? renderSummary(form, { usage: rows, plans }, ending, style)
-      : describeBriefEnd(run.briefStatus, rows, shown);
+      : describeBriefEnd(run.briefStatus, rows, shown, changed?.coverage.uncoveredTools);
   const summary = usage === undefined ? wrap(SIDECAR_GONE) : summarize(usage);
   const coverageChange =
-    toolCoverage && run.matches?.toolCoverage.hasTools
-      ? await recordToolCoverage(request, toolCoverage, run.briefStatus !== undefined)
-      : '';
+    changed && run.briefStatus === undefined ? describeCoverageChange(changed, settings.quiet) : '';
   const remarks =
     coverageChange + describeGaps(request, run, shown) + describeLeftoverProcesses(leftoverProcesses);
   const verdict = failure === undefined ? '' : `flyball run: --require-governed: ${failure}\n`;
@@ -112,20 +111,29 @@ export async function reportEnd(request: RunRequest, run: EndedRun): Promise<num
   return exitCode;
 }
 
-/**
- * Saves the coverage for `flyball doctor`. Returns its description, or '' if it has not changed. A brief run, and a quiet
- * first run, name only the uncovered tools.
- */
+type CoverageChange = {
+  readonly coverage: ToolCoverage;
+  readonly isFirst: boolean;
+  readonly isSaved: boolean;
+};
+
+/** Saves the tool coverage for `flyball doctor`, and returns it if it is worth reporting. */
 async function recordToolCoverage(
   { settings, terminal }: RunRequest,
-  coverage: ToolCoverage,
-  isBrief: boolean,
-): Promise<string> {
+  { matches, briefStatus }: EndedRun,
+): Promise<CoverageChange | undefined> {
+  const coverage = matches?.toolCoverage.hasTools ? matches.toolCoverage.report() : undefined;
+  if (coverage === undefined) return undefined;
   const folder = stateFolderOf({ settings, env: terminal.env });
   const change = folder === undefined ? undefined : await updateSavedCoverage(folder, coverage);
-  if (change === 'same' || (change === undefined && isBrief)) return '';
-  if (isBrief || (change === 'first' && settings.quiet)) return describeUncovered(coverage, MAX_LISTED_TOOLS);
-  const hint = folder === undefined ? '' : ' (shown when it changes, and by flyball doctor)';
+  if (change === 'same' || (change === undefined && briefStatus !== undefined)) return undefined;
+  return { coverage, isFirst: change === 'first', isSaved: folder !== undefined };
+}
+
+/** A quiet first run names only the uncovered tools. */
+function describeCoverageChange({ coverage, isFirst, isSaved }: CoverageChange, isQuiet: boolean): string {
+  if (isFirst && isQuiet) return describeUncovered(coverage, MAX_LISTED_TOOLS);
+  const hint = isSaved ? ' (shown when it changes, and by flyball doctor)' : '';
   return `flyball: tool coverage${hint}:\n${describeToolCoverage(coverage, MAX_LISTED_TOOLS)}`;
 }
 

@@ -11,7 +11,7 @@ import { MAX_DETAIL_LENGTH } from '../../../core/denial/fit-denial.ts';
 import { describeAmount } from '../../../core/page/amount-words.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import type { LimitedCall } from '../../../sidecar/call/host-program.ts';
-import type { Terminal } from '../../command/command.ts';
+import { type Terminal, TRANSIENT } from '../../command/command.ts';
 
 /** The ways in which a person can top up a run's budgets. */
 export type TopUpRoute = {
@@ -27,6 +27,7 @@ const PRESS = 'Ctrl-Z to top up';
 /** After a top-up, a budget is still low if less than this fraction of its limit is left. */
 const LOW_FRACTION = 0.2;
 
+const TOPIC = 'top-up';
 const EVERY_MS = 60_000;
 const MAX_LINE = 1_024;
 
@@ -86,14 +87,21 @@ export class TopUpGuide {
     const [hasPrompt, canConfirm] = [this.#route.hasPrompt(), this.#route.canConfirm];
     const command = this.#toCommand(budget);
     if (hasPrompt) flash(`flyball: ${budget.limit} denied a call; ${PRESS}\n`, 'warn');
-    if (!endsWithRun(budget)) (hasPrompt ? err : alert)(`flyball: to allow more: ${command}\n`, 'warn');
+    if (!endsWithRun(budget))
+      (hasPrompt ? err : alert)(`flyball: to allow more: ${command}\n`, 'warn', {
+        ...TRANSIENT,
+        topic: TOPIC,
+      });
     else if (canConfirm && !hasPrompt) flash(`flyball: to allow more during this run: ${command}\n`, 'warn');
   }
 
   /** Call after a budget was changed. Returns the confirmation of a top-up, or undefined for another change. */
   changed({ kind, by, bucket }: BudgetAction, { units, limit, left }: BudgetDone): string | undefined {
     this.#suggestedAtMs.clear();
-    if (left >= LOW_FRACTION * limit) this.#onLow(undefined);
+    if (left >= LOW_FRACTION * limit) {
+      this.#onLow(undefined);
+      this.#terminal.err('', 'info', { topic: TOPIC });
+    }
     if (kind !== 'add') return undefined;
     const { unit = 'Requests', label } = partsOfRule(bucket.ruleId);
     const [added, remaining] = [units, left].map((steps) => describeAmount(unit, steps));

@@ -1,6 +1,7 @@
 // What a run prints under always-on policies.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { findFreePort } from '../../../examples/processes/free-port.ts';
 import { createProvider, type Provider } from '../../../examples/provider/provider.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { folderOf } from '../../temporary-folder.ts';
@@ -51,6 +52,13 @@ it('a run prints nothing without a call, and otherwise the balance at each end',
   expect(await run(CALL + CALL)).toBe(
     'flyball: $4.75 of $5.00 left\nflyball: this run cost $0.50; $4.25 of $5.00 left\n',
   );
+});
+
+it('a call that cannot reach its provider is not counted as denied', async () => {
+  const closed = `http://127.0.0.1:${await findFreePort()}/v1`;
+  const upgrade = `const headers = { connection: 'Upgrade', upgrade: 'websocket', 'sec-websocket-version': '13', 'sec-websocket-key': 'A'.repeat(22) + '==' };
+    (await import('node:http')).get(process.env.OPENAI_BASE_URL + '/responses', { headers }, (response) => response.resume());`;
+  expect(await createMachine()(CALL + upgrade, { OPENAI_BASE_URL: closed })).toMatch(/ left\n$/);
 });
 
 it('a balance names its unit once', async () => {

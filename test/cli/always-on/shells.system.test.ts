@@ -1,11 +1,13 @@
-// The files in deploy/user/ under real shells. A stand-in for `flyball` shows which starts were wrapped.
+// The files in deploy/user/ under real shells. A stand-in for `flyball run` shows which starts were wrapped.
 
 import { spawnSync } from 'node:child_process';
-import { cpSync, existsSync, lstatSync, readFileSync, symlinkSync } from 'node:fs';
-import { describe, expect, it } from 'vitest';
+import { chmodSync, cpSync, existsSync, lstatSync, readFileSync, symlinkSync } from 'node:fs';
+import { afterAll, describe, expect, it } from 'vitest';
+import { createFolder } from '../../folder.ts';
 import { folderOf } from '../../temporary-folder.ts';
 
-const SOURCE = `${import.meta.dirname}/../../../deploy/user`;
+const ROOT = `${import.meta.dirname}/../../..`;
+const SOURCE = `${ROOT}/deploy/user`;
 const BASE_URLS = readFileSync(`${SOURCE}/base-urls.conf`, 'utf8')
   .match(/^\w+=.*/gm)
   ?.sort();
@@ -13,10 +15,25 @@ const AGENT = '#!/bin/sh\necho "bare $1"\n';
 const SET_PATH = 'export PATH="$HOME/other:$PATH"\n';
 const PACKAGE = "Jo's files/flyball";
 
-/** In a script, `$FILES` is the installed copy of deploy/user/. */
+const installed = createFolder({
+  [`${PACKAGE}/bin/flyball`]: `#!/bin/sh
+[ "$1" = run ] || exec '${process.execPath}' "\${0%/*}/../dist/bundle/main.js" "$@"
+for last; do :; done; echo "governed $last"
+`,
+});
+afterAll(installed.remove);
+for (const path of ['package.json', 'deploy/user', 'dist/bundle', 'examples/policies'])
+  cpSync(`${ROOT}/${path}`, installed.pathOf(`${PACKAGE}/${path}`), {
+    recursive: true,
+    filter: (file) => !file.endsWith('.map'),
+  });
+const FLYBALL = installed.pathOf(`${PACKAGE}/bin/flyball`);
+chmodSync(FLYBALL, 0o755);
+const FILES = installed.pathOf(`${PACKAGE}/deploy/user`);
+
+/** In a script, `$FLYBALL` is the installed command, and `$FILES` is its copy of deploy/user/. */
 function createHome(shell: string, files: Record<string, string> = {}) {
   const home = folderOf({
-    [`${PACKAGE}/bin/flyball`]: '#!/bin/sh\nfor last; do :; done; echo "governed $last"\n',
     'bin/claude': AGENT,
     'other/claude': AGENT,
     '.venv/bin/aider': AGENT,
@@ -25,9 +42,13 @@ function createHome(shell: string, files: Record<string, string> = {}) {
     '.zshenv': 'unsetopt global_rcs\n',
     ...files,
   });
-  const FILES = home.pathOf(`${PACKAGE}/deploy/user`);
-  cpSync(SOURCE, FILES, { recursive: true });
-  const env = { FILES, HOME: home.path, SHELL: `/bin/${shell}`, PATH: `${home.path}/bin:/usr/bin:/bin` };
+  const env = {
+    FILES,
+    FLYBALL,
+    HOME: home.path,
+    SHELL: `/bin/${shell}`,
+    PATH: `${home.path}/bin:/usr/bin:/bin`,
+  };
   const run = (script: string, input = '') => {
     // A new session keeps interactive shells away from the terminal of the test run. Node's standard input is a
     // socket, which bash and fish treat specially, so `cat` turns it into a pipe.
@@ -78,6 +99,22 @@ describe.each(['bash', 'zsh', 'fish'])('in %s', (shell) => {
     expect(type('true; claude start; codex', 'true && command -v claude; command -v codex')).toEqual([
       'governed start',
       home.pathOf('.config/flyball/bin/claude'),
+    ]);
+  });
+
+  it('one command turns always-on on for the shell that runs it, and off even in an open terminal', () => {
+    const { run } = createHome(shell === 'zsh' ? 'bash' : 'zsh');
+    const typed = [
+      'claude first',
+      '"$FLYBALL" always-on | grep Typing',
+      '"$FLYBALL" always-on off >&2',
+      'claude second',
+    ];
+    const script = `${shell} -c '"$FLYBALL" always-on on </dev/null >&2; true'; ${shell} -i`;
+    expect(run(script, `${typed.join('\n')}\n`).lines).toEqual([
+      'governed first',
+      'Typing claude is governed',
+      'bare second',
     ]);
   });
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { KUBECTL_FLYBALL } from '../../../cli/kube/commands.ts';
 import { flyball } from '../flyball.ts';
 
-const OVERVIEW = await flyball([]);
+const OVERVIEW = await flyball(['--help-all']);
 
 /** Every command that the overview lists, so that a new one is checked too. */
 const COMMANDS = OVERVIEW.out.split('\nExit codes:')[0]?.match(/(?<=^ {2})[a-z][a-z-]*/gm) ?? [];
@@ -18,13 +18,24 @@ function tooLong(text: string): string[] {
 }
 
 describe('help', () => {
-  it('lists all commands by purpose and the exit codes within 80 columns when no command is given', async () => {
+  it('lists all commands by purpose and the exit codes within 80 columns', async () => {
     expect(OVERVIEW.code).toBe(0);
     expect(OVERVIEW.out).toMatch(
-      /^Govern agents:\n {2}run .*^Write policies:\n.*^ {2}check .*^Exit codes:\n/ms,
+      /^Govern agents:\n {2}always-on .*^ {2}usage .*^Write policies:\n.*^ {2}check .*^Exit codes:\n/ms,
     );
     expect(COMMANDS).toEqual(expect.arrayContaining(['serve', 'top', 'stop', 'control', 'completion']));
     expect(tooLong(OVERVIEW.out + (await flyball(['kube'])).out)).toEqual([]);
+  });
+
+  it("omits the Helm chart's commands when no command is given", async () => {
+    const { out } = await flyball([]);
+    expect(COMMANDS.filter((name) => !out.includes(`\n  ${name} `))).toEqual(['operator', 'etcd-member']);
+  });
+
+  it('lists the settings that have only an environment variable', async () => {
+    expect((await flyball(['serve', '--help-all'])).out).toMatch(
+      /^Environment variables:.*^ {2}FLYBALL_PROVIDER_KEYS=/ms,
+    );
   });
 
   it.each(

@@ -7,7 +7,7 @@ function echo(positionals: Omit<Positionals, 'hint'>): Command<Record<never, nev
   return {
     name: 'echo',
     summary: '',
-    group: 'shell',
+    group: 'other',
     usage: [],
     description: '',
     examples: [],

@@ -167,7 +167,7 @@ it('an agent is governed after the fix for agent-not-wrapped', async () => {
   const env = {
     HOME: home.path,
     SHELL: '/bin/bash',
-    PATH: `${home.path}/bin:${process.env.PATH}`,
+    PATH: `${home.path}/bin:${dirname(FLYBALL)}:${process.env.PATH}`,
     FLYBALL_ALWAYS_ON: 'true',
     FLYBALL_PORT: '0',
     FLYBALL_HEALTH_PORT: '0',

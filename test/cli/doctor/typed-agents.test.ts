@@ -10,7 +10,8 @@ it.each([
   [/^typing claude is governed\n$/, POLICIES, {}],
   [/is governed/, POLICIES, { FLYBALL_ALWAYS_ON: 'false', FLYBALL_URL: 'http://127.0.0.1:1' }],
   [/FLYBALL_ALWAYS_ON is false/, POLICIES, { FLYBALL_ALWAYS_ON: 'false' }],
-  [/no always-on policies/, {}, {}],
+  [/always-on is off/, {}, {}],
+  [/always-on is off/, { ...POLICIES, '.config/flyball/off': '' }, {}],
 ])('describes a wrapped agent, but not the wrapper of a removed one: %s', (expected, files, env) => {
   const home = folderOf({ 'bin/claude': '', '.config/flyball/bin/.keep': '', ...files });
   chmodSync(home.pathOf('bin/claude'), 0o755);

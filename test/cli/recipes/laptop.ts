@@ -45,7 +45,7 @@ mount --rbind ${ROOT} ${CHECKOUT}; mount --bind . /run/laptop; cd /run/laptop/ho
 ln -s "$(python3 -c 'import sys; print(sys.executable)')" /run/bin/python
 export SHELL=/bin/bash HOME=/run/laptop/home PATH=/run/laptop/home/.local/bin:/run/bin:$PATH
 export npm_config_offline=true npm_config_audit=false npm_config_cache=/run/npm
-tar -cf /run/flyball.tar -C ${CHECKOUT} --transform 's,^,package/,S' package.json bin deploy docs dist/bundle dist/dashboard
+tar -cf /run/flyball.tar -C ${CHECKOUT} --transform 's,^,package/,S' package.json bin deploy docs examples/policies dist/bundle dist/dashboard
 npm install --global --prefix ~/.local --loglevel=error /run/flyball.tar >/dev/null
 ln -s ${NODE} ~/.local/lib/node_modules/flyball/dist/node
 wait_for() { timeout 60 sh -c 'until curl -so /dev/null "$0"; do sleep 0.05; done' "$1"; }

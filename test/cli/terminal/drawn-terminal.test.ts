@@ -11,7 +11,7 @@ const pass = (seconds: number) => vi.advanceTimersByTimeAsync(seconds * 1_000);
 const ERASE = '\x1b7\x1b[0;7m\x1b[1;1H\x1b[0m\x1b[K\x1b8';
 const RESTORE_TITLE = '\x1b]2;\x07\x1b[23;2t';
 
-function open(command: Partial<WatchedCommand> = {}) {
+function open(command: Partial<WatchedCommand> = {}, isBrief = false) {
   const written: string[] = [];
   const plain: Terminal = {
     env: {},
@@ -28,7 +28,7 @@ function open(command: Partial<WatchedCommand> = {}) {
     readsSingleKeysSync: vi.fn(() => mode.isDrawn),
     repaint: vi.fn(async () => undefined),
   };
-  const screen = new DrawnTerminal(plain, device);
+  const screen = new DrawnTerminal(plain, { isBrief, device });
   screen.start({ isIdle: () => false, ...command });
   return { screen, terminal: screen.wrap(plain) as Required<Terminal>, written, mode, device };
 }
@@ -48,6 +48,21 @@ it('prints nothing over a command that switched to full-screen mode just after t
   expect(written).toEqual(['first']);
   screen.end();
   expect(written).toEqual(['first', 'second']);
+});
+
+it.each([
+  [false, ['bypass', 'denied', 'second error']],
+  [true, ['bypass', 'second error']],
+])('prints only the delayed messages that still matter, with isBrief %s', (isBrief, expected) => {
+  const { screen, terminal, written } = open({}, isBrief);
+  terminal.err('bypass');
+  terminal.err('first error', 'error', { topic: 'policies' });
+  terminal.err('stopped', 'warn', { topic: 'stop' });
+  terminal.err('denied', 'info', { isTransient: true });
+  terminal.err('second error', 'error', { topic: 'policies' });
+  terminal.err('', 'info', { topic: 'stop' });
+  screen.end();
+  expect(written).toEqual(expected);
 });
 
 it('shows a warning as a notification, a banner and the title, without its control characters', async () => {

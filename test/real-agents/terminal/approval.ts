@@ -2,10 +2,10 @@
 // of test/cli/capture/namespace.ts, and prints as JSON whether each command ran.
 
 import { existsSync } from 'node:fs';
-import { call, type Script, say, type ToolCall } from '../../../examples/provider/script/script.ts';
-import { CI_FOLDER, CLAUDE_CODE, CODEX } from './agents.ts';
+import { CI_FOLDER } from './agents.ts';
 import { IDLE, startSession, submit } from './session.ts';
-import { lastQuestionOf, startWorkstation } from './workstation.ts';
+import { findShellSetup, toCommandScript } from './shell-setups.ts';
+import { startWorkstation } from './workstation.ts';
 
 const POLICY = `apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
@@ -13,34 +13,10 @@ metadata: {name: ask}
 spec: {requireApproval: [{tools: [Bash, exec_command]}]}
 `;
 
-/** Each agent runs commands without its own confirmation, so that only Flyball asks. */
-const SETUPS = [
-  {
-    agent: CLAUDE_CODE,
-    line: 'claude --allowedTools Bash --permission-mode default',
-    toCall: (command: string): ToolCall => call('Bash', { command }),
-  },
-  {
-    agent: CODEX,
-    line: 'codex --sandbox danger-full-access --ask-for-approval never',
-    toCall: (cmd: string): ToolCall => call('exec', `await tools.exec_command(${JSON.stringify({ cmd })})`),
-  },
-];
+const setup = findShellSetup(process.argv[2]);
 
-const setup = SETUPS.find(({ agent }) => agent.name === process.argv[2]);
-if (setup === undefined) throw new Error(`no agent is named "${process.argv[2]}"`);
-
-/** The model fills the window with text, and then creates a file that is named after the question. */
-const script: Script = (conversation) => {
-  const id = lastQuestionOf(conversation) ?? 'none';
-  const touch = setup.toCall(`touch ${id}`);
-  const isOffered = conversation.tools.some((name) => name.split('.').at(-1) === touch.name);
-  const isDue =
-    isOffered &&
-    /^(?:approve|deny)-/.test(id) &&
-    !JSON.stringify(conversation.entries).includes(`working-${id}`);
-  return isDue ? [say(`working-${id}\n\n`.repeat(40)), touch] : [say(`reply-${id}`)];
-};
+/** The model creates a file that is named after the question. */
+const script = toCommandScript(setup, (id) => (/^(?:approve|deny)-/.test(id) ? `touch ${id}` : undefined));
 
 const workstation = await startWorkstation(setup.agent, CI_FOLDER, { script });
 try {

@@ -37,14 +37,20 @@ export async function runLine({ open }: Workstation, line: string): Promise<stri
 
 /**
  * Starts `command`, as words or as a shell line, in a new terminal, and waits for the agent's prompt. `name`, in
- * lower-case letters, marks its questions.
+ * lower-case letters, marks its questions. If `command` is a shell, `typed` is the line that starts the agent.
  */
 export async function startSession(
   { agent, internet: { provider }, open }: Workstation,
   name: string,
   command: readonly string[] | string,
+  typed?: string,
 ): Promise<Session> {
   const window = await open(`${typeof command === 'string' ? command : toShellLine(command)}; echo ${ENDED}`);
+  if (typed !== undefined) {
+    await window.waitFor(/[#$%>] *$/m);
+    await window.type(typed);
+    await window.press('Enter');
+  }
   await window.waitFor(agent.ready);
   let questions = 0;
   return {

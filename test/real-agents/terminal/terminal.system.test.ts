@@ -10,8 +10,8 @@ import { CLAUDE_CODE, CODEX } from './agents.ts';
 const NAMESPACE = join(import.meta.dirname, '../../cli/capture/namespace.ts');
 
 /** Resolves to the output of a script in this folder, for the agent with this name. */
-async function runInNamespace(script: string, name: string): Promise<unknown> {
-  const inside = [process.execPath, join(import.meta.dirname, script), name];
+async function runInNamespace(script: string, name: string, ...more: string[]): Promise<unknown> {
+  const inside = [process.execPath, join(import.meta.dirname, script), name, ...more];
   return JSON.parse((await promisify(execFile)(process.execPath, [NAMESPACE, ...inside])).stdout);
 }
 
@@ -36,5 +36,21 @@ it.each(
   expect(await runInNamespace('approval.ts', name)).toEqual({
     approve: { ranEarly: false, ran: true },
     deny: { ranEarly: false, ran: false },
+  });
+});
+
+it.each(
+  sample(
+    AGENTS.flatMap(({ name }) => ['bash', 'zsh', 'fish'].map((shell) => ({ name, shell }))),
+    ({ name, shell }) => name === CLAUDE_CODE.name && shell === 'zsh',
+  ),
+)('after flyball always-on on in $shell, $name asks before a push, stops at the budget, and exits with one line', {
+  timeout: 300_000,
+}, async ({ name, shell }) => {
+  expect(await runInNamespace('always-on.ts', name, shell)).toEqual({
+    ranEarly: false,
+    ran: true,
+    isDeniedCallSent: false,
+    linesAtExit: [expect.stringMatching(/^flyball: this run cost .* left today; \d+ calls? denied/)],
   });
 });

@@ -39,3 +39,14 @@ it('the hints below the summary are wrapped between words, and keep each flag wi
   expect(lines.filter(({ length }) => length > 80)).toEqual([]);
   expect(err).toContain('--upstream NAME=API+URL');
 });
+
+it.each([
+  ['a policy', policyOf([LIMIT]), [], true],
+  ['a policy', policyOf([LIMIT]), ['--policies', 'policies'], false],
+  ["another tool's file", 'rules: []', [], false],
+])('if policies/ has %s, a run says whether it is unused (%#)', async (_, text, flags, isWarned) => {
+  const folder = createFolder({ 'policies/limits.yaml': text });
+  onTestFinished(folder.remove);
+  const { err } = await flyball(['run', ...flags, '--', 'true'], { cwd: folder.path });
+  expect(err.includes('does not apply policies/')).toBe(isWarned);
+});
