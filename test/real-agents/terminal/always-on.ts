@@ -4,14 +4,14 @@
 import { existsSync } from 'node:fs';
 import { CI_FOLDER } from './agents.ts';
 import { IDLE, runLine, startSession, submit } from './session.ts';
-import { findShellSetup, toCommandScript } from './shell-setups.ts';
+import { findShellSetup, toCallScript } from './shell-setups.ts';
 import { lastQuestionOf, startWorkstation } from './workstation.ts';
 
 const MAX_QUESTIONS = 9;
 
 const setup = findShellSetup(process.argv[2]);
 const shell = process.argv[3] ?? 'bash';
-const script = toCommandScript(setup, (id) => (id === 'push-1' ? 'touch pushed; git push' : undefined));
+const script = toCallScript(setup, (id) => (id === 'push-1' ? [setup.shell('touch pushed; git push')] : []));
 
 const workstation = await startWorkstation(setup.agent, CI_FOLDER, {
   script,
