@@ -136,7 +136,10 @@ async function turnOff(request: Request): Promise<number> {
   const kept = existsSync(folder) ? ` Your policies remain in ${folder}.` : '';
   terminal.out(`Always-on is off for agents that start from now on.${kept}\n`);
   if (existsSync(join(dirname(folder), 'service.env')))
-    terminal.out('The user service was not stopped: see docs/guides/recipes.md#uninstall\n', 'prose');
+    terminal.out(
+      'If the user service is running, it still applies them: see docs/guides/uninstall.md\n',
+      'prose',
+    );
   return code;
 }
 

@@ -54,7 +54,7 @@ function findCause(
   env: NodeJS.ProcessEnv,
 ): Omit<TypedAgent, 'name'> {
   if (OPENCLAW.commands.includes(name))
-    return { cause: 'its gateway makes the calls: see docs/guides/recipes.md#openclaw-as-a-service' };
+    return { cause: 'its gateway makes the calls: see docs/guides/openclaw.md#openclaw-as-a-service' };
   if (isInAlwaysOnRun(env)) return {};
   if (findAlwaysOnPolicies(env) === undefined)
     return { cause: 'always-on is off: to turn it on, run flyball always-on on' };

@@ -1,12 +1,12 @@
 // Runs the always-on recipe under the real systemd, from the first command to uninstalling.
 
 import { expect, it } from 'vitest';
-import { readSection, scriptOf } from '../../../e2e/manual.ts';
+import { scriptOf } from '../../../e2e/manual.ts';
 import { LOG_IN, MOCK_URL, runOnLaptop } from './laptop.ts';
 
 const ALWAYS_ON = scriptOf('docs/guides/always-on.md#turn-it-on', { '--daily-usd 5': '--daily-usd 0.04' });
 const BASE_URLS = scriptOf('docs/guides/user-service.md#base-urls-for-an-editor', {
-  'add-base-urls': 'add-base-urls >&2',
+  '--service-urls': '--service-urls >&2',
 });
 const ON_LINUX = scriptOf('docs/guides/user-service.md#on-linux') + BASE_URLS;
 
@@ -73,10 +73,11 @@ it.each([
   ]);
 });
 
-it('the recipe works in fish, and so does uninstalling', async () => {
-  const recipe = readSection('docs/guides/always-on.md#turn-it-on', 'fish')
-    .join('')
-    .replace('usd 5', 'usd 0.04');
+it('the recipe of 0.6 works in fish, and so does uninstalling', async () => {
+  const recipe = `flyball init ~/.config/flyball/policies --daily-usd 0.04 < /dev/null
+SHELL=fish ~/.local/lib/node_modules/flyball/deploy/user/startup-files add
+source ~/.local/lib/node_modules/flyball/deploy/user/agents.fish
+`;
   const { stdout } = await runOnLaptop(
     [
       `start_mock; wait_for ${MOCK_URL}; export OPENAI_BASE_URL=${MOCK_URL}`,
@@ -131,8 +132,8 @@ it('a user service governs terminals and an editor, accepts only the saved confi
       'flyball usage --since today --by model --json | tr -d " \\n"; echo',
       scriptOf('docs/guides/uninstall.md#remove-the-files'),
       'curl -s http://127.0.0.1:15580 || echo "nothing listens"',
-      'log_out; log_in; in_terminal env | grep _BASE_URL || systemctl --user show-environment | grep _BASE_URL || echo "no variables"',
-      'echo "left: $(find ~ /tmp -iname "*flyball*"; cat ~/.bashrc ~/.profile)."',
+      'log_out; log_in; bash -lic env | grep _BASE_URL || systemctl --user show-environment | grep _BASE_URL || echo "no variables"',
+      'echo "left: $(find ~ /tmp -iname "*flyball*"; find ~ -name .bashrc -o -name .profile)."',
     ],
     { files: { '.config/flyball/policies/payments.yaml': PAYMENTS } },
   );
@@ -169,7 +170,6 @@ it('running the recipe again replaces the confirmation code', async () => {
   const { stdout } = await runOnLaptop([
     LOG_IN,
     ...install,
-    // An interactive shell continues after `init` has declined to overwrite the policy.
     'mv /run/code /run/old; . ~/.bashrc; set +e; trap - ERR',
     CONFIGURE.replace(/^start_mock.*/, '').replace(/export .*/, ''),
     ON_LINUX,

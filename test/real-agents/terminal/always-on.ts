@@ -11,11 +11,9 @@ const MAX_QUESTIONS = 9;
 
 const setup = findShellSetup(process.argv[2]);
 const shell = process.argv[3] ?? 'bash';
-const script = toCallScript(setup, (id) => (id === 'push-1' ? [setup.shell('touch pushed; git push')] : []));
+const script = toCallScript((id) => (id === 'push-1' ? [setup.shell('touch pushed; git push')] : []));
 
-const workstation = await startWorkstation(setup.agent, CI_FOLDER, {
-  script,
-});
+const workstation = await startWorkstation(setup.agent, CI_FOLDER, { script });
 try {
   const { folder, internet, open } = workstation;
   // Without this folder, fish generates completions in the background.
