@@ -24,7 +24,7 @@ const MAX_LINE = 1_024;
 const HEAD = ['Edit this file at any time: a running flyball reloads it. Run flyball check to validate it.'];
 
 /** A setting for which a command prompts if its flag is absent. */
-export type Question = {
+type RuleQuestion = {
   readonly flag: string;
   readonly prompt: string;
   /** Returns the rules, or an error message. The rules are validated afterwards. */
@@ -59,7 +59,7 @@ export function canPrompt(terminal: Terminal): boolean {
  * @throws Problem if there is no terminal and `value` is invalid.
  */
 export async function readRules(
-  { flag, prompt, rulesOf }: Question,
+  { flag, prompt, rulesOf }: RuleQuestion,
   value: string,
   terminal?: Terminal,
 ): Promise<DraftRule[]> {
