@@ -34,7 +34,7 @@ export default {
         'test/sdk/drivers/*.ts',
         'test/cli/capture/{agents/*,every-provider/{agent,hosts},namespace,run-in-namespace}.ts',
         'test/cli/run/prompts/screen-agent.ts',
-        'test/real-agents/terminal/approval.ts',
+        'test/real-agents/terminal/{always-on,approval}.ts',
         'bench/peers/*.ts',
         'examples/demo/*.ts',
         'examples/grpc/*',
