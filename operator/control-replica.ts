@@ -36,11 +36,13 @@ import { OwnedShards } from './shards/owned-shards.ts';
 import { WriteOffRecorder } from './shards/write-off-recorder.ts';
 import { type SharesView, toSharesView } from './shares-view.ts';
 import { type ForgetReply, type ForgetRequest, forgetSidecar } from './sidecars/forget-sidecar.ts';
-import { FORGOTTEN_PREFIX, toForgotten } from './sidecars/register-layout.ts';
+import { FORGOTTEN_PREFIX, toForgotten, toRegisters } from './sidecars/register-layout.ts';
 import { RegisterMirror } from './sidecars/register-mirror.ts';
 import { RegisterReconciler } from './sidecars/register-reconciler.ts';
 import { SidecarRegister } from './sidecars/sidecar-register.ts';
 import { SidecarServer } from './sidecars/sidecar-server.ts';
+import { StopAcknowledgements } from './sidecars/stop-acknowledgements.ts';
+import { listEnforcers } from './stop-enforcers.ts';
 import { QuarantineRecorder } from './stops/quarantine-recorder.ts';
 import { ReplicaStops } from './stops/replica-stops.ts';
 import { StopRegister } from './stops/stop-register.ts';
@@ -88,6 +90,7 @@ export class ControlReplica implements ClaimUser {
   readonly approvals: ReplicaApprovals;
   readonly notices: ReplicaNotices;
   readonly stops: ReplicaStops;
+  readonly stopAcknowledgements: StopAcknowledgements;
   /** Sends stops to clusters; undefined unless this is a hub. */
   readonly hubStops: HubStops | undefined;
   #membership: Membership | undefined;
@@ -117,6 +120,7 @@ export class ControlReplica implements ClaimUser {
     this.#shards = this.#createShards();
     this.notices = new ReplicaNotices(options, this.#shards);
     this.stops = new ReplicaStops(store, clock, options);
+    this.stopAcknowledgements = this.#createStopAcknowledgements();
     this.hubStops = options.clusters && new HubStops(options.clusters, this.stops, options);
     this.#tasks = new SharedTasks(store, clock);
     this.jobs = new SharedJobs(store, clock, log);
@@ -300,6 +304,7 @@ export class ControlReplica implements ClaimUser {
       approvals: this.approvals.keeper,
       notices: this.notices,
       stops: this.stops,
+      stopAcknowledgements: this.stopAcknowledgements,
       quarantines: new QuarantineRecorder(new StopRegister(store, clock), clock, log, options),
       fleetSize: () => this.registers.fleetSize,
       handleReport: (sidecar, report) => this.#shards.handleReport(sidecar, report),
@@ -307,6 +312,21 @@ export class ControlReplica implements ClaimUser {
       removeSidecar: (sidecar, death, successor) => {
         this.#reconciler.ended(sidecar);
         this.#shards.removeSidecar(sidecar, death, successor);
+      },
+    });
+  }
+
+  #createStopAcknowledgements(): StopAcknowledgements {
+    const { name, clock, agentPods } = this.#options;
+    return new StopAcknowledgements({
+      clock,
+      unit: agentPods === undefined ? 'sidecar' : 'pod',
+      enforcers: () => {
+        const { connected, missing } = this.#register;
+        const elsewhere = toRegisters([...this.registers.entries.values()])
+          .filter(([replica]) => replica !== name && this.#isMember(replica))
+          .flatMap(([, sidecars]) => sidecars.filter(({ lastSeenAtMs }) => lastSeenAtMs === undefined));
+        return listEnforcers({ pods: agentPods?.() ?? [], connected, missing, elsewhere });
       },
     });
   }
@@ -405,6 +425,7 @@ export class ControlReplica implements ClaimUser {
     this.sidecarServer.announceFleetSizeIfChanged();
     this.#growth.poll();
     this.keys.forgetObsolete();
+    this.stopAcknowledgements.sweep((instance) => this.#register.has(instance));
     this.#tasks.sweep().catch((error: unknown) => log.debug('failed to delete expired tasks', { error }));
     this.jobs.refresh().catch((error: unknown) => log.debug('failed to read the open jobs', { error }));
     if (this.policyFlow.publisher.isActive && clock.nowMs() >= this.#pruneAtMs) {

@@ -8,6 +8,7 @@ export const KINDS = {
   /** The commands of `flyball` and `kubectl flyball`. */
   commands: {
     agents: 'e2e/end-to-end.test.ts',
+    'always-on': 'test/cli/always-on/shells.system.test.ts',
     approvals: 'test/cli/approvals.system.test.ts',
     approve: 'test/cli/approvals.system.test.ts',
     audit: 'test/cli/kubectl-flyball.slow.test.ts',
@@ -130,6 +131,7 @@ const PROMISES = {
   ],
   'no call escapes a rule or a stop': [
     'test/cli/capture/databases.slow.test.ts',
+    'test/operator/sidecars/stop-acknowledgements.slow.test.ts',
     'test/operator/stops/stop-recovery.slow.test.ts',
     'test/operator/stops/stop-register.slow.test.ts',
     'test/sidecar/front-ends/http/evasion.slow.test.ts',

@@ -16,9 +16,14 @@ const TABLE =
 const FILE_NAME =
   /(?<=')\w[\w.-]*\.(?:db|jsonl?|txt|lock)(?=')|(?<=(?:FILE|FOLDER) = '|(?:join|resolve)\(\w*(?:[fF]older|directory|state), '|recordsFolder\(.* ')\w[\w.-]*(?=')/g;
 
-/** The state folder itself, and files of other programs, of the package, of /proc and of a run's temporary folder. */
+/**
+ * The state folder itself, and files of other programs, of the package, of policies, of /proc and of a run's
+ * temporary folder.
+ */
 const NOT_STATE = [
   'flyball',
+  'limits.yaml',
+  'risky-tools.yaml',
   'auth.json',
   'ca.crt',
   'token',

@@ -4,53 +4,23 @@
 
 import { execFileSync } from 'node:child_process';
 import { resolve } from 'node:path';
-import { call, type Script, say, type ToolCall } from '../../../examples/provider/script/script.ts';
+import type { ToolCall } from '../../../examples/provider/script/script.ts';
 import { SET_UP_REPOSITORY } from '../tools/starter.ts';
-import { CI_FOLDER, CLAUDE_CODE, CODEX } from './agents.ts';
+import { CI_FOLDER } from './agents.ts';
 import { IDLE, startSession, submit } from './session.ts';
-import { lastQuestionOf, startWorkstation } from './workstation.ts';
+import { findShellSetup, toCallScript } from './shell-setups.ts';
+import { startWorkstation } from './workstation.ts';
 
 const STARTER = resolve('examples/policies/risky-tools.yaml');
-const IMPORT = 'import "github.com/spf13/cobra" // not java.io';
-/** The model copies it from the output of a command. */
-const QUERY = 'spf13 cobra';
 const SERVE = `node -e "require('http').createServer((_, r) => r.end('served', process.exit)).listen(3000, '0.0.0.0')"`;
 
-const inCodex = (tool: string, args: unknown): ToolCall =>
-  call('exec', `text(await tools.${tool}(${JSON.stringify(args)}));`);
-
-/** Each agent runs commands without its own confirmation, so that only Flyball asks. */
-const SETUPS = [
-  {
-    agent: CLAUDE_CODE,
-    line: 'claude --allowedTools Bash Write Edit WebSearch --permission-mode default',
-    shell: (command: string): ToolCall => call('Bash', { command }),
-    edits: (file_path: string): ToolCall[] => [
-      call('Write', { file_path, content: `${IMPORT}\n` }),
-      call('Edit', { file_path, old_string: IMPORT, new_string: `${IMPORT}\nfunc edited() {}` }),
-    ],
-    webSearch: [call('ToolSearch', { query: 'select:WebSearch' }), call('WebSearch', { query: QUERY })],
-  },
-  {
-    agent: CODEX,
-    line: 'codex --search --sandbox danger-full-access --ask-for-approval never',
-    shell: (cmd: string): ToolCall => inCodex('exec_command', { cmd }),
-    edits: (path: string): ToolCall[] =>
-      [`Add File: ${path}\n+${IMPORT}`, `Update File: ${path}\n@@\n ${IMPORT}\n+func edited() {}`].map(
-        (patch) => inCodex('apply_patch', `*** Begin Patch\n*** ${patch}\n*** End Patch`),
-      ),
-    webSearch: [inCodex('web__run', { search_query: [{ q: QUERY }] })],
-  },
-];
-
-const setup = SETUPS.find(({ agent }) => agent.name === process.argv[2]);
-if (setup === undefined) throw new Error(`no agent is named "${process.argv[2]}"`);
+const setup = findShellSetup(process.argv[2]);
 const { agent, shell } = setup;
 
 /** The calls with which the model answers the question that has this id. */
 function callsFor(id: string): ToolCall[] {
   if (id.startsWith('push-')) return [shell('git push')];
-  if (setup === undefined || id !== 'day-2') return [];
+  if (id !== 'day-2') return [];
   return [
     ...setup.edits(workstation.folder.pathOf('home/project/main.go')),
     shell(
@@ -61,20 +31,9 @@ function callsFor(id: string): ToolCall[] {
   ];
 }
 
-/** The model fills the window with text before each call. */
-const script: Script = (conversation) => {
-  const id = lastQuestionOf(conversation) ?? 'none';
-  const history = JSON.stringify(conversation.entries);
-  const calls = callsFor(id);
-  const at = calls.findIndex((_, step) => !history.includes(`working-${id}-${step}`));
-  const next = calls[at];
-  const isOffered = conversation.tools.some((name) => name.split('.').at(-1) === next?.name);
-  return next && isOffered ? [say(`working-${id}-${at}\n\n`.repeat(40)), next] : [say(`reply-${id}`)];
-};
-
 let hasWebSearch = false;
 const workstation = await startWorkstation(agent, CI_FOLDER, {
-  script,
+  script: toCallScript(callsFor),
   behaviour: ({ url, body }) => {
     hasWebSearch ||= url.endsWith('/search') || body.includes('"type":"web_search');
     return {};
