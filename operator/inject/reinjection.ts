@@ -12,6 +12,7 @@ import type { Container, Pod } from './pod.ts';
 import { POD_KEYS } from './pod-keys.ts';
 import { removeSidecar } from './remove-sidecar.ts';
 import { findSidecar } from './sidecar-container.ts';
+import { keepUserAdditions } from './user-additions.ts';
 
 const IMAGE_ONLY =
   "only the sidecar's image is updated, because the first injection replaced a container's own proxy or CA variables; to apply other settings and annotations, inject the original manifest";
@@ -30,11 +31,14 @@ export function injectOrUpdate(pod: Pod, place: InjectionPlace, settings: Inject
   const names = { agent, alias: namedVariables(sidecar).FLYBALL_AGENT_ALIAS };
   const injection = injectSidecar(applyPatch(pod, removal), place, settings, names);
   if (injection.kind !== 'injected') return injection;
-  const patch = [...removal, ...injection.patch, ...keepResources(pod, sidecar)];
+  const replacement = [...removal, ...injection.patch, ...keepResources(pod, sidecar)];
+  const [fresh = sidecar] = applyPatch(pod, replacement).spec.initContainers ?? [];
+  const patch = [...replacement, ...keepUserAdditions(sidecar, fresh)];
   const updated = applyPatch(pod, patch);
   if (isDeepStrictEqual(updated, pod))
     return { kind: 'skipped', reason: 'the sidecar is up to date', warnings: [] };
-  return { ...injection, patch, warnings: [...injection.warnings, ...warnOfLostKeys(sidecar, updated)] };
+  const warnings = [injection.warnings, warnOfLostKeys(sidecar, updated), warnOfResources(sidecar, fresh)];
+  return { ...injection, patch, warnings: warnings.flat() };
 }
 
 function updateImage(position: number, completed: Injection, { image }: InjectionSettings): Injection {
@@ -53,6 +57,14 @@ function keepResources({ spec }: Pod, { resources = {} }: Container): JsonPatchO
   return [
     { op: 'replace', path: pointer('spec', 'resources'), value: spec.resources },
     { op: 'replace', path: pointer('spec', 'initContainers', 0, 'resources'), value: resources },
+  ];
+}
+
+/** Resources that were edited by hand cannot be told apart from those of earlier settings, so any change is reported. */
+function warnOfResources({ resources: before = {} }: Container, { resources = {} }: Container): string[] {
+  if (isDeepStrictEqual(before, resources)) return [];
+  return [
+    `the sidecar's resources are replaced with those of the current settings; if you had edited them, restore ${JSON.stringify(before)}`,
   ];
 }
 

@@ -39,6 +39,7 @@ const ANNOTATIONS: readonly LabelSet[] = [
   { 'flyball.dev/capture': 'hooks', 'flyball.dev/decision-log': 'true' },
   { 'flyball.dev/capture': 'all', 'flyball.dev/upstream-timeout': '5m' },
   { 'flyball.dev/forward-proxy': 'true', 'flyball.dev/upstreams': 'mail=http://mail' },
+  { 'flyball.dev/task-webhooks': 'http://agent/hooks', 'flyball.dev/upstream-ca': 'cas' },
 ];
 
 function podOf(containers: readonly Partial<Container>[], annotations: LabelSet = {}): Pod {
@@ -101,7 +102,7 @@ it("updates only the image if a container's own proxy was replaced, and says so"
 
 it.each([
   KEYS,
-  ...ANNOTATIONS.slice(1),
+  ...ANNOTATIONS.slice(1, -1),
 ])('the webhook warns if %j was set after the injection', (annotations) => {
   const { pod } = inject(podOf([{}]));
   expect(injectSidecar({ ...pod, metadata: { annotations } }, PLACE, NEW)).toMatchObject({
@@ -109,6 +110,32 @@ it.each([
     warnings: [expect.stringContaining('set after the sidecar was injected')],
   });
   expect(injectSidecar(inject(podOf([{}], annotations)).pod, PLACE, NEW).kind).toBe('skipped');
+});
+
+/** Edits the sidecar of an injected pod, as a user would in the manifest. */
+function edit(pod: Pod, change: (sidecar: Container) => Partial<Container>): Pod {
+  const initContainers = pod.spec.initContainers?.map((each) => ({ ...each, ...change(each) })) ?? [];
+  return { ...pod, spec: { ...pod.spec, initContainers } };
+}
+
+it("keeps the user's additions to the sidecar", () => {
+  const add = ({ env, volumeMounts, lifecycle }: Container): Partial<Container> => ({
+    env: [...(env ?? []), { name: 'FLYBALL_PRICES', value: '/prices/a.yaml' }, { name: 'TZ', value: 'UTC' }],
+    volumeMounts: [...(volumeMounts ?? []), { name: 'prices', mountPath: '/prices' }],
+    envFrom: [{ configMapRef: { name: 'settings' } }],
+    lifecycle: { ...lifecycle, preStop: { sleep: { seconds: 5 } } },
+    livenessProbe: { tcpSocket: { port: 15592 } },
+  });
+  const original = podOf([{ env: [KEY, GATEWAY] }]);
+  const before = { ...OLD, startupWait: 'hook', otlpEndpoint: new URL('http://collector') } as const;
+  const { pod, warnings } = inject(edit(inject(original, before).pod, add));
+  expect({ pod, warnings }).toEqual({ pod: edit(inject(original).pod, add), warnings: [] });
+  expect(injectOrUpdate(pod, PLACE, NEW).kind).toBe('skipped');
+});
+
+it("says so if it replaces the sidecar's resources", () => {
+  const pod = edit(inject(podOf([{}])).pod, () => ({ resources: { limits: { memory: '2Gi' } } }));
+  expect(inject(pod).warnings).toEqual([expect.stringContaining('{"limits":{"memory":"2Gi"}}')]);
 });
 
 it('leaves a sidecar that was added by hand unchanged', () => {
