@@ -24,9 +24,11 @@ export function listEnforcers({ connected, missing, elsewhere, ...fleet }: Fleet
     string,
     { readonly sidecar: RegisteredSidecar; readonly link: StopEnforcer['link'] }
   >();
-  for (const sidecar of missing) links.set(sidecar.instance, { sidecar, link: 'disconnected' });
-  for (const sidecar of elsewhere) links.set(sidecar.instance, { sidecar, link: 'elsewhere' });
-  for (const sidecar of connected) links.set(sidecar.instance, { sidecar, link: 'connected' });
+  // After a restart, a pod's dead sidecar may be registered beside its successor. The best link counts.
+  const keyOf = ({ podUid, instance }: RegisteredSidecar): string => podUid || instance;
+  for (const sidecar of missing) links.set(keyOf(sidecar), { sidecar, link: 'disconnected' });
+  for (const sidecar of elsewhere) links.set(keyOf(sidecar), { sidecar, link: 'elsewhere' });
+  for (const sidecar of connected) links.set(keyOf(sidecar), { sidecar, link: 'connected' });
   const sidecars = [...links.values()];
   const pods = withActiveNames(
     fleet.pods,
@@ -39,7 +41,7 @@ export function listEnforcers({ connected, missing, elsewhere, ...fleet }: Fleet
     if (pod?.hasEnded) return [];
     // A sidecar outside Kubernetes can govern several agents.
     const own = podUid === '' ? undefined : { agent, alias: undefined };
-    return [{ namespace, name, instance, link, names: pod === undefined ? own : namesOf(pod) }];
+    return [{ namespace, name, instance, link, pod, names: pod === undefined ? own : namesOf(pod) }];
   };
   const registered = new Set(sidecars.map(({ sidecar }) => sidecar.podUid));
   return [
@@ -51,6 +53,7 @@ export function listEnforcers({ connected, missing, elsewhere, ...fleet }: Fleet
           namespace: pod.namespace,
           name: pod.name,
           names: namesOf(pod),
+          pod,
           instance: undefined,
           link: pod.isInjected ? 'disconnected' : 'no-sidecar',
         }),

@@ -34,6 +34,18 @@ export function valueOfPart(call: Pick<Call, FixedPart | 'keys'>, part: KeyPart)
   return isFixedPart(part) ? call[part] : (call.keys?.[part] ?? UNKNOWN);
 }
 
+/**
+ * The label that a `label:NAME` part refers to; undefined if there is none. A namespace label takes precedence even if
+ * it is empty, so that pods cannot override it.
+ */
+export function findLabel(
+  { labels, namespaceLabels }: Record<'labels' | 'namespaceLabels', Readonly<Record<string, string>>>,
+  part: CustomPart,
+): string | undefined {
+  const name = part.slice('label:'.length);
+  return [namespaceLabels, labels].find((each) => Object.hasOwn(each, name))?.[name];
+}
+
 /** Returns an identity string for a value: equal values give equal strings. */
 export function idOfValue(value: string | ClaimList): string {
   return typeof value === 'string' ? value : value.id;

@@ -1,8 +1,9 @@
 // Handles the `key` field of a stop's target. It contains globs for the values of custom key parts, such as
 // `label:team=research,tag:job=eval-*`.
 
-import type { CallKeys, CustomPart } from '../call/call.ts';
-import { isCustomPart } from '../call/custom-parts.ts';
+import { type CallKeys, type CustomPart, UNKNOWN } from '../call/call.ts';
+import { findLabel, isCustomPart } from '../call/custom-parts.ts';
+import type { Selectable } from '../policy/plan.ts';
 import type { StopTarget } from '../policy/stop-rule.ts';
 import { matchesValue } from '../policy/value/glob.ts';
 
@@ -26,4 +27,11 @@ export function coversKeys({ key }: StopTarget, keys: CallKeys | undefined): boo
   const matches = ([part, glob]: KeyGlob): boolean =>
     keys?.[part] !== undefined && matchesValue(glob, keys[part]);
   return key === undefined || parseKeyGlobs(key)?.every(matches) === true;
+}
+
+/** Whether the target's `key` globs can match calls of a pod. Claims and tags are ignored, because they vary by call. */
+export function coversLabels({ key = '' }: StopTarget, pod: Selectable): boolean {
+  return (parseKeyGlobs(key) ?? []).every(
+    ([part, glob]) => !part.startsWith('label:') || matchesValue(glob, findLabel(pod, part) || UNKNOWN),
+  );
 }

@@ -2,7 +2,9 @@
 
 import type { AgentNames } from '../call/agent-names.ts';
 import { listOf, mapOf } from '../common/plain-value.ts';
+import type { Selectable } from '../policy/plan.ts';
 import type { StopTarget } from '../policy/stop-rule.ts';
+import { coversLabels } from './key-globs.ts';
 import { coversAgent } from './stop.ts';
 import { parseAction, type StopAction, toActionData } from './stop-action.ts';
 
@@ -40,10 +42,13 @@ export type Enforcer = {
   readonly namespace: string;
   readonly name: string;
   readonly names: AgentNames | undefined;
+  /** The labels of the pod and its namespace; undefined if they are unknown. */
+  readonly pod: Selectable | undefined;
 };
 
 /** Whether the target can match calls that pass this pod or sidecar. */
-export function mustEnforce({ namespace, names }: Enforcer, target: StopTarget): boolean {
+export function mustEnforce({ namespace, names, pod }: Enforcer, target: StopTarget): boolean {
+  if (pod !== undefined && target.key !== undefined && !coversLabels(target, pod)) return false;
   if (names !== undefined) return coversAgent(target, { namespace, ...names });
   return coversAgent({ ...target, agent: '*' }, { namespace, agent: '' });
 }

@@ -2,6 +2,7 @@
 
 import { type CallKeys, type CustomPart, MAX_ID_LENGTH, UNKNOWN } from '../../core/call/call.ts';
 import { type ClaimGap, ClaimList } from '../../core/call/claim-list.ts';
+import { findLabel } from '../../core/call/custom-parts.ts';
 import { OWN_ISSUER } from '../../core/gateway/own-token.ts';
 import { OTHERS } from '../../core/history/hour-sum.ts';
 import type { LimitRule, Selectable } from '../../core/policy/plan.ts';
@@ -75,8 +76,7 @@ function readerOf(part: CustomPart, context: KeyContext): PartReader {
   if (part.startsWith('tag:'))
     return ({ headers, tags }) => cleanId(headers?.get(header) ?? textIn(tags, name));
   const { labels } = context;
-  // A namespace label takes precedence even if it is empty, so that pods cannot override it.
-  const label = cleanId(textIn(labels?.namespaceLabels, name) ?? textIn(labels?.labels, name));
+  const label = cleanId(labels && findLabel(labels, part));
   return () => label;
 }
 

@@ -7,6 +7,7 @@ import { adminClient } from '../../../lib/admin/client.ts';
 import type { RecordedPod } from '../../../operator/agent-records.ts';
 import { userAdmin } from '../../../operator/kube/admin/user-admin.ts';
 import { ACKNOWLEDGE_MS } from '../../../operator/sidecars/stop-acknowledgements.ts';
+import { listEnforcers } from '../../../operator/stop-enforcers.ts';
 import { stop } from '../../../web/server/stop-actions.ts';
 import { actionOf } from '../../core/stops/actions.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
@@ -118,10 +119,41 @@ it.each<[StopTarget, Partial<RecordedPod>, string | undefined]>([
   [{ agent: 'caller', namespace: 'b' }, { isGateway: true }, undefined],
   [{ agent: 'other' }, {}, undefined],
   [{}, { isActive: false }, undefined],
+  [{ key: 'label:team=re*,tag:job=a' }, { labels: { team: 'research' } }, 'disconnected'],
+  [{ key: 'label:team=research' }, { labels: { team: 'sales' } }, undefined],
+  [{ key: 'label:team=a' }, { labels: { team: 'a' }, namespaceLabels: { team: 'b' } }, undefined],
+  [{ key: 'label:team=*' }, { isInjected: false }, undefined],
+  [{ key: 'label:team=unknown' }, { isInjected: false }, 'no-sidecar'],
+  [{ user: 'ann', tool: 'Bash' }, { isGateway: true }, 'disconnected'],
 ])('a stop on %j counts an unregistered pod with %j as %s', async (target, change, cause) => {
   const replica = await world.start(POLICY, { agentPods: () => [podOf('one', change)] });
   const { reach } = await replica.admin.stop(actionOf(target));
   expect(reach?.missed).toEqual(cause === undefined ? [] : [{ cause, count: 1, names: ['a/one'] }]);
+});
+
+it('counts a pod once if its dead sidecars are still registered', () => {
+  const sidecarOf = (instance: string, podUid: string) => ({
+    instance,
+    podUid,
+    namespace: 'a',
+    name: podUid,
+    agent: 'coder',
+    place: '',
+    version: '',
+    lineage: '',
+    revision: 1,
+    problem: '',
+  });
+  const enforcers = listEnforcers({
+    pods: [podOf('one'), podOf('two')],
+    connected: [sidecarOf('new', 'one')],
+    missing: [sidecarOf('old', 'one'), sidecarOf('first', 'two'), sidecarOf('second', 'two')],
+    elsewhere: [],
+  });
+  expect(enforcers.map(({ name, link }) => [name, link])).toEqual([
+    ['one', 'connected'],
+    ['two', 'disconnected'],
+  ]);
 });
 
 it('a stop on a pod without a sidecar is not reported as matching no agent', async () => {
