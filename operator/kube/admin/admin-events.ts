@@ -16,6 +16,7 @@ import { targetInWords } from '../../../core/stops/target-words.ts';
 import type { AdminEvent } from '../../../lib/admin/admin-event.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import { type Events, type EventText, isPersonal } from '../api/events.ts';
+import { toAgentBounds } from '../pods/agent-events.ts';
 
 /** An event and its namespace, which is undefined if the event affects several namespaces. */
 type PlacedEvent = EventText & { readonly namespace: string | undefined };
@@ -34,9 +35,11 @@ export function recordAdminEvent(
   const { namespace = ownNamespace, message, ...text } = describe(event);
   // The API server accepts an event outside `default` only if its object is in that namespace.
   const object = { apiVersion: 'v1', kind: 'Namespace', namespace, name: namespace };
-  // Agents create approval requests, so those events are subject to the flood limit.
-  const isOfAgent = event.kind === 'approval' && event.approval.state === 'open';
-  events[isOfAgent ? 'record' : 'write'](object, { ...text, message: toPrintable(message, MAX_MESSAGE) });
+  const printable = { ...text, message: toPrintable(message, MAX_MESSAGE) };
+  // Agents create approval requests, so those events are bounded.
+  if (event.kind === 'approval' && event.approval.state === 'open')
+    events.record(object, printable, toAgentBounds(text.reason, namespace, event.approval.id));
+  else events.write(object, printable);
 }
 
 function describe(event: AdminEvent): PlacedEvent {

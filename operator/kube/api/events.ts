@@ -24,6 +24,7 @@ type Quota = { readonly key: string; readonly max: number };
 export type EventBounds = {
   /** What makes two events of one object and reason duplicates. Defaults to the message. */
   readonly subject?: string;
+  /** Defaults to one quota that all such events share. At least one key must not depend on the event's object. */
   readonly quotas?: readonly Quota[];
 };
 
@@ -38,11 +39,8 @@ export function isPersonal(part: string): boolean {
 /** An identical event is not repeated within this time. */
 const DEDUPLICATE_MS = 600_000;
 
-/**
- * The maximum number of events per DEDUPLICATE_MS, so that thousands of invalid pods cannot flood the cluster with
- * events.
- */
-const MAX_RECENT = 5_000;
+/** Keeps thousands of invalid pods from flooding the cluster with events. */
+const SHARED_QUOTA: Quota = { key: '', max: 5_000 };
 
 /** The API server's limit on the length of a message. */
 const MAX_MESSAGE = 1_024;
@@ -65,11 +63,11 @@ export class Events {
   /** Records an event, unless it is a recent duplicate or exceeds a quota. Best effort: a failure is only logged. */
   record(involvedObject: EventObject, event: EventText, bounds: EventBounds = {}): void {
     const { kind, namespace, name } = involvedObject;
-    const { subject = event.message, quotas = [] } = bounds;
+    const { subject = event.message, quotas = [SHARED_QUOTA] } = bounds;
     const text = [kind, namespace, name, event.reason, subject].join(' ');
     const nowMs = this.#clock.nowMs();
     this.#forget(nowMs - DEDUPLICATE_MS);
-    if (this.#recent.has(text) || this.#recent.size >= MAX_RECENT) return;
+    if (this.#recent.has(text)) return;
     if (quotas.some(({ key, max }) => (this.#counts.get(key) ?? 0) >= max)) return;
     this.#recent.set(text, { atMs: nowMs, quotas });
     this.#count(quotas, 1);

@@ -9,7 +9,7 @@ import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-ac
 import { describeCause } from '../../../core/page/denial-cause.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { SidecarPod } from '../../notices/replica-notices.ts';
-import type { Events } from '../api/events.ts';
+import type { EventBounds, Events } from '../api/events.ts';
 
 /** A report also lists old denials. Those older than this, which is twice the longest report interval, get no event. */
 const RECENT_MS = 120_000;
@@ -22,6 +22,16 @@ export const MAX_EVENTS = { cause: 5, namespace: 50, total: 1_000 } as const;
 
 /** `subject` identifies the agent and the cause. */
 type AgentEvent = { readonly reason: string; readonly subject: string; readonly message: string };
+
+/** The bounds of an event that an agent can cause at will. See MAX_EVENTS. */
+export function toAgentBounds(reason: string, namespace: string, subject: string): EventBounds {
+  const quotas = [
+    { key: `${reason} ${namespace} ${subject}`, max: MAX_EVENTS.cause },
+    { key: `${reason} ${namespace}`, max: MAX_EVENTS.namespace },
+    { key: reason, max: MAX_EVENTS.total },
+  ];
+  return { subject, quotas };
+}
 
 export class AgentEvents {
   readonly #events: Pick<Events, 'record'>;
@@ -57,15 +67,10 @@ export class AgentEvents {
     const object = pod
       ? { kind: 'Pod', name: pod.name, uid: pod.podUid }
       : { kind: 'Namespace', name: namespace };
-    const quotas = [
-      { key: `${reason} ${namespace} ${subject}`, max: MAX_EVENTS.cause },
-      { key: `${reason} ${namespace}`, max: MAX_EVENTS.namespace },
-      { key: reason, max: MAX_EVENTS.total },
-    ];
     this.#events.record(
       { apiVersion: 'v1', namespace, ...object },
       { type: 'Warning', reason, message },
-      { subject, quotas },
+      toAgentBounds(reason, namespace, subject),
     );
   }
 }

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { mapOf } from '../../../../core/common/plain-value.ts';
 import type { LimitedDecision } from '../../../../core/page/agent-activity.ts';
+import { recordAdminEvent } from '../../../../operator/kube/admin/admin-events.ts';
 import { Events } from '../../../../operator/kube/api/events.ts';
 import { AgentEvents, MAX_EVENTS } from '../../../../operator/kube/pods/agent-events.ts';
 import { SILENT } from '../../../silent-log.ts';
@@ -9,7 +10,8 @@ import { FakeApi } from '../fake-api.ts';
 
 function createWorld() {
   const [api, clock] = [new FakeApi(), new VirtualClock(10 ** 9)];
-  const events = new AgentEvents(new Events(api, clock, SILENT), clock);
+  const recorder = new Events(api, clock, SILENT);
+  const events = new AgentEvents(recorder, clock);
   const deny = (
     namespace: string,
     agent: string,
@@ -30,7 +32,7 @@ function createWorld() {
     events.recordActivity({ name, podUid: name }, [activity]);
   };
   const reasons = () => api.requests.map(({ body }) => mapOf(body).reason);
-  return { api, clock, events, deny, reasons };
+  return { api, clock, recorder, events, deny, reasons };
 }
 
 it('records a lasting cause once in ten minutes, without users, sessions or details', () => {
@@ -66,4 +68,47 @@ it('bounds events per cause, per namespace and in total, and still reports a spe
   for (let team = 0; team < 2_000; team += 1) deny(`team-${team}`, 'coder', 'pod');
   deny('a', 'coder', 'pod', { reason: 'BUDGET_EXHAUSTED' });
   expect(reasons().slice(MAX_EVENTS.total)).toEqual(['BudgetExhausted']);
+});
+
+it("one namespace's approval requests do not silence other events", () => {
+  const { recorder, deny, reasons } = createWorld();
+  const request = (namespace: string, id: string): void => {
+    const question = {
+      namespace,
+      agent: 'coder',
+      user: '',
+      policy: '/p',
+      what: 'Bash',
+      digest: '',
+      shown: '',
+    };
+    const progress = { subject: id, answeredMs: 0, isNotified: false };
+    const approval = {
+      ...question,
+      ...progress,
+      id,
+      state: 'open',
+      by: '',
+      claim: '',
+      askedMs: 0,
+      untilMs: 0,
+    } as const;
+    recordAdminEvent(recorder, 'flyball', { kind: 'approval', approval });
+  };
+  for (let id = 0; id < 5_000; id += 1) request('noisy', String(id));
+  request('quiet', 'one');
+  deny('quiet', 'coder', 'pod', { reason: 'BUDGET_EXHAUSTED' });
+  expect(reasons().length).toBe(MAX_EVENTS.namespace + 2);
+  expect(reasons().slice(-2)).toEqual(['ApprovalRequested', 'BudgetExhausted']);
+});
+
+it('a flood of other events does not hide a spent budget', () => {
+  const { recorder, deny, reasons } = createWorld();
+  for (let at = 0; at <= 5_000; at += 1)
+    recorder.record(
+      { apiVersion: 'v1', kind: 'Pod', namespace: 'noisy', name: String(at) },
+      { type: 'Warning', reason: 'Other', message: '' },
+    );
+  deny('quiet', 'coder', 'pod', { reason: 'BUDGET_EXHAUSTED' });
+  expect(reasons().slice(5_000)).toEqual(['BudgetExhausted']);
 });
