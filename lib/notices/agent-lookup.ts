@@ -9,7 +9,7 @@ import { within } from '../runtime/wait.ts';
 /** How long a new notice is delayed, so that the history includes the calls that caused it. */
 export const HISTORY_LAG_MS = 5_000;
 
-/** A notice is sent without agents if the history takes longer than this. */
+/** A notice is sent without agents if its query takes longer than this, or waits longer than this to start. */
 const TIMEOUT_MS = 5_000;
 
 const MAX_RUNNING = 8;
@@ -57,7 +57,11 @@ export class AgentLookup {
 
   async #runIfDue(lookup: Lookup, spending: KeyUsage): Promise<void> {
     const clock = this.#clock;
-    if (lookup.isStarted || clock.nowMs() < lookup.dueMs || this.#running === MAX_RUNNING) return;
+    if (lookup.isStarted || clock.nowMs() < lookup.dueMs) return;
+    if (this.#running === MAX_RUNNING) {
+      if (clock.nowMs() >= lookup.dueMs + TIMEOUT_MS) lookup.result = { sentence: undefined };
+      return;
+    }
     lookup.isStarted = true;
     this.#running += 1;
     const query = toTopAgentsQuery(spending, clock.wallMs());

@@ -12,7 +12,7 @@ import { RUNAWAY_NOTICE_MS } from '../../../core/notices/runaway-notices.ts';
 import { planPolicySet } from '../../../core/policy/plan.ts';
 import { toQuarantineAction } from '../../../core/runaways/quarantine.ts';
 import type { StopAction } from '../../../core/stops/stop-action.ts';
-import { HISTORY_LAG_MS } from '../../../lib/notices/agent-lookup.ts';
+import { AgentLookup, HISTORY_LAG_MS } from '../../../lib/notices/agent-lookup.ts';
 import { RESEND_MS } from '../../../lib/notices/alertmanager-channel.ts';
 import { NOTICE_METRICS, observeBudgetUsage } from '../../../lib/notices/notice-metrics.ts';
 import { CLOSE_MS, NoticeSender, type SenderParts } from '../../../lib/notices/notice-sender.ts';
@@ -244,6 +244,34 @@ it.each([
   spend('ann', 60);
   await pass(15);
   expect(causes()).toEqual([expect.stringMatching(/60 tokens of 100 tokens for today\.$/)]);
+});
+
+it('does not delay many budget notices for their agents', async () => {
+  const clock = new VirtualClock(NOON_MS);
+  let queries = 0;
+  const query: HistoryReader['query'] = async () => {
+    queries += 1;
+    return [];
+  };
+  const lookup = new AgentLookup({ query }, clock);
+  const { rules } = await createBudgets(BUDGET);
+  const common = { kind: 'FlyballBudgetUsedUp', occasion: '', cause: '', wayOut: '', untilMs: 0 } as const;
+  const notices = Array.from({ length: 1_000 }, (_, at) => ({ namespace: `team-${at}` })).flatMap((key) =>
+    rules.map((rule) => ({ ...common, labels: key, spending: { rule, key } })),
+  );
+  for (let second = 0; second < 20; second += 1) {
+    lookup.complete(notices, false);
+    await nextTurn();
+    clock.advance(1_000);
+  }
+  expect(lookup.complete(notices, false).length).toBe(notices.length);
+  expect(queries).toBeLessThan(100);
+});
+
+it('a webhook URL may contain an equals sign', () => {
+  const url = new URL('https://chat.example/hook?key=a&next=https://b.example');
+  const parsed = NOTICE_SETTINGS.noticeSlack.parser.parse(`${url}, ops=${url}`);
+  expect(parsed.kind === 'valid' && parsed.value.reveal()).toEqual([url, { namespace: 'ops', url }]);
 });
 
 it('a webhook with namespaces gets only their notices, each once', async () => {
