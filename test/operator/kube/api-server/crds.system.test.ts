@@ -142,7 +142,11 @@ describe('an API server', () => {
         return this.type === 'object' && isNew(key, value) ? undefined : value;
       },
     );
-    const folder = createFolder({ 'earlier.json': earlier });
+    const fixed = JSON.stringify({
+      ...mapOf(withSpec({ restrictedTools: ['delete_*'] })),
+      metadata: { name: 'pruned' },
+    });
+    const folder = createFolder({ 'earlier.json': earlier, 'fixed.json': fixed });
     onTestFinished(folder.remove);
     const body = { ...mapOf(withSpec({ restrictedTool: ['delete_*'] })), metadata: { name: 'pruned' } };
     const install = (file: string, wanted: number) => {
@@ -162,6 +166,17 @@ describe('an API server', () => {
       contentType: 'application/merge-patch+json',
     });
     expect([status, parsePolicy(stored, 'stored').kind]).toEqual([200, 'valid']);
+    const written = await server.call({
+      method: 'PATCH',
+      path: `${POLICIES}/pruned/status`,
+      body: { status: { observedGeneration: 2 } },
+      contentType: 'application/merge-patch+json',
+    });
+    expect(written.status).toBe(200);
+    const apply = (...flags: string[]) =>
+      server.kubectl('apply', '--namespace', 'agents', '-f', folder.pathOf('fixed.json'), ...flags);
+    expect(apply()).toContain('pruned configured');
+    expect(apply('--server-side')).toContain('pruned serverside-applied');
   });
 
   it('gives a new policy a status that kstatus does not treat as ready', async () => {
