@@ -153,7 +153,7 @@ function toRemedy(
   toCommand: ToCommand,
 ): string {
   if (isOverflow)
-    return 'if you raise the limit in the policy: these keys share a bucket, which takes no top-up';
+    return 'if you raise the limit in the policy: these keys share a bucket, which cannot be topped up';
   const { name } = partsOfRule(rule.id);
   const amount = toAmountOf(rule.unit, Math.ceil(rule.shape.capacity * USUAL_SHARE));
   const flags = toKeyFlags({ ...(verifiedUser && { user: verifiedUser }), ...toKeyByPart(rule, key) });

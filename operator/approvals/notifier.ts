@@ -104,20 +104,9 @@ export class Notifier {
   }
 }
 
-function toEvent({
-  id,
-  namespace,
-  agent,
-  user,
-  policy,
-  what,
-  shown,
-  budget,
-  askedMs,
-  untilMs,
-  ...rest
-}: Approval) {
-  const { pod, workload } = rest;
+function toEvent(request: Approval) {
+  const { id, namespace, agent, user, pod, workload, policy, what, shown, budget, askedMs, untilMs } =
+    request;
   const asked = budget
     ? { amount: String(toAmountOf(budget.unit, budget.amount)), unit: budget.unit }
     : { shown };

@@ -296,7 +296,7 @@ const RESTART =
   'Restart the pods that request a sidecar: they may have started before the label was set, or while no operator was running or responding in time. If they still get no sidecar, run kubectl flyball doctor';
 
 const RECONNECT =
-  'They keep their last policies, but receive no stops or changes. Check that no NetworkPolicy blocks their way to the operators, or delete the pods';
+  'They keep their last policies, but receive no stops or changes. Check that no NetworkPolicy blocks their connections to the operators, or delete the pods';
 
 const SELECT_GATEWAY =
   "A gateway applies the policies that select its own pods: add this policy's labels to the chart value gateways.NAMESPACE.labels";
