@@ -3,7 +3,7 @@
 import { KEY_PARTS } from '../call/call.ts';
 import { isCustomPart } from '../call/custom-parts.ts';
 import type { BucketName } from '../key/durable-usage.ts';
-import { quoted } from '../stops/target-words.ts';
+import { toFlag } from '../stops/target-words.ts';
 import { partsOfRule } from './budget-name.ts';
 
 /** Maximum number of keys that a search returns: enough for a person to choose from. */
@@ -92,8 +92,8 @@ export function toSearchWords({ ruleId, kind, key }: BucketName, form: 'label' |
 /** Formats key values as command-line flags, each preceded by a space. */
 export function toKeyFlags(values: BudgetSearch['key']): string {
   return Object.entries(values)
-    .map(([part, value]) =>
-      isCustomPart(part) ? ` --key ${quoted(`${part}=${value}`)}` : ` --${part} ${quoted(value)}`,
+    .map(
+      ([part, value]) => ` ${isCustomPart(part) ? toFlag('key', `${part}=${value}`) : toFlag(part, value)}`,
     )
     .join('');
 }

@@ -16,7 +16,7 @@ export function targetInWords(target: StopTarget): string {
 export function targetAsFlags(target: StopTarget): string {
   return (
     partsOf(target)
-      .map(([part, glob]) => `--${part} ${quoted(glob)}`)
+      .map(([part, glob]) => toFlag(part, glob))
       .join(' ') || '--everything'
   );
 }
@@ -27,6 +27,11 @@ export function partsOf(target: StopTarget): (readonly [part: string, glob: stri
     const glob = target[part];
     return glob === undefined ? [] : [[part, glob] as const];
   });
+}
+
+/** Formats `--NAME VALUE` for a POSIX shell. A value that would be read as another flag is attached with `=`. */
+export function toFlag(name: string, value: string): string {
+  return `--${name}${value.startsWith('--') ? '=' : ' '}${quoted(value)}`;
 }
 
 /** Quotes one word for a POSIX shell, if needed. */
