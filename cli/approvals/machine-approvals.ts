@@ -68,7 +68,7 @@ function withdrawTrusted(
  *
  * @throws Problem (as a rejection) from any method. The message includes the fix.
  */
-export function machineApprovals(terminal: Terminal): ApprovalAdmin {
+export function machineApprovals(terminal: Terminal, post = postConfirmed): ApprovalAdmin {
   const askMachine = () => askAll(findMachine(terminal.env), LIST_PATH);
   return {
     approvals: async () => {
@@ -87,7 +87,7 @@ export function machineApprovals(terminal: Terminal): ApprovalAdmin {
       if (found === undefined) return { outcome: 'unknown' };
       terminal.err(`${describeApproval(found.approval)}\n`);
       const { toPath, parseBody } = ROUTES.answer;
-      const { answers, problems } = await postConfirmed([found.sidecar], toPath(verdict), terminal);
+      const { answers, problems } = await post([found.sidecar], toPath(verdict), terminal);
       if (problems.length > 0) throw new Problem('UNAVAILABLE', problems.join('; '));
       return parseBody(answers[0], verdict);
     },

@@ -13,7 +13,7 @@ import { appendBudgetHistory, readBudgetHistory } from '../../sidecar/state/budg
 import { changeSavedUsage } from '../../sidecar/state/usage-list.ts';
 import type { Terminal } from '../command/command.ts';
 import { userStateFolder } from '../command/state-folder.ts';
-import { postConfirmed } from '../confirm/confirmed-action.ts';
+import { type ConfirmedPost, postConfirmed } from '../confirm/confirmed-action.ts';
 import { askAll, checkResponded, realPathOf } from '../machine/machine.ts';
 import { findLocalSidecars, type LocalSidecar } from '../machine/registry.ts';
 import { runOf } from '../machine/run-budgets.ts';
@@ -44,7 +44,11 @@ export type BudgetActor = {
  *
  * @throws Problem (as a rejection) from any method. The message includes the fix.
  */
-export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter): BudgetAdmin {
+export function machineBudgets(
+  terminal: Terminal,
+  { state, pid }: MachineFilter,
+  post = postConfirmed,
+): BudgetAdmin {
   const home = userStateFolder(terminal.env);
   const folder = state ?? home ?? '';
   let sharing: readonly BudgetHolder[] = [];
@@ -64,7 +68,7 @@ export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter
       throw notAtPid(pid, asked.length > 0);
     },
     changeBudget: async (action) =>
-      (await actOnFolder(folder, [action], terminal, sharing))[0]?.result ?? { outcome: 'pending' },
+      (await actOnFolder(folder, [action], terminal, { holders: sharing, post }))[0]?.result ?? { outcome: 'pending' },
     refund: () =>
       Promise.reject(
         new Problem('INVALID', 'only a control plane has write-offs to refund: pass --control URL'),
@@ -130,7 +134,7 @@ export async function actOnFolder(
   folder: string,
   actions: readonly BudgetAction[],
   terminal: Terminal,
-  holders?: readonly BudgetHolder[],
+  { holders, post = postConfirmed }: { holders?: readonly BudgetHolder[]; post?: ConfirmedPost } = {},
 ): Promise<BudgetRecord[]> {
   const all = holders ? [] : await askForBudgets(terminal, { limit: '', key: {} }, folder);
   checkResponded(all);
@@ -147,7 +151,7 @@ export async function actOnFolder(
     };
     const { toPath, parseBody } = ROUTES.changeBudget;
     const sidecars = enforcing(sharing, action.bucket);
-    const { answers, problems } = await postConfirmed(sidecars, toPath(action), { ...terminal, readLine }, 1);
+    const { answers, problems } = await post(sidecars, toPath(action), { ...terminal, readLine }, 1);
     if (answers.length === 0)
       throw new Problem('UNAVAILABLE', `failed to confirm the change: ${problems.join('; ')}`);
     records.push({ act: action, result: parseBody(answers[0], action) });

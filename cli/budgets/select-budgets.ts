@@ -6,7 +6,7 @@ import { DAY_MS } from '../../core/history/coarse-sums.ts';
 import type { BucketName } from '../../core/key/durable-usage.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { findDecision } from '../machine/decisions.ts';
-import type { LocalSidecar } from '../machine/registry.ts';
+import { isRunOfAgent, type LocalSidecar } from '../machine/registry.ts';
 import { isFlagPolicy } from '../policy/flag-policy-name.ts';
 
 /**
@@ -58,7 +58,7 @@ export function hasLimit({ rules }: FoundBudgets, limit: string): boolean {
 
 /** Whether this process is a run of the bucket's agent. */
 export function isRunOf(sidecar: LocalSidecar | undefined, bucket: BucketName): boolean {
-  return sidecar?.name.startsWith(`flyball run of ${agentOf(bucket)} (`) === true;
+  return sidecar !== undefined && isRunOfAgent(sidecar, agentOf(bucket));
 }
 
 function agentOf({ ruleId, key }: BucketName): string | undefined {

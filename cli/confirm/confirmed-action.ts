@@ -1,6 +1,7 @@
 // Sends requests that need a confirmation code to running sidecars. The code is read from standard input, because an
 // argument would be visible in `ps` and in the shell history.
 
+import { toCodeHeader } from '../../lib/admin/code-header.ts';
 import { postAction, type ViewResponse } from '../../lib/admin/view-client.ts';
 import { CODE_HEADER } from '../../sidecar/identity/confirmation.ts';
 import type { Terminal } from '../command/command.ts';
@@ -19,7 +20,12 @@ const NO_TERMINAL =
  * A placeholder that is never a valid confirmation code. A process accepts it only if that process requires no code.
  */
 const NO_CODE = '-';
-const MAX_CODE_BYTES = 1_024;
+
+/** Needs the code, and changes nothing because it names no stop. */
+const PROBE_PATH = '/v1/resume';
+
+/** Posts an action with confirmation codes. See `postConfirmed`, which asks for them in the terminal. */
+export type ConfirmedPost = typeof postConfirmed;
 
 /**
  * Posts `path` to each sidecar. Prompts for codes until `needed` sidecars have accepted, or the user enters an empty
@@ -37,17 +43,36 @@ export async function postConfirmed(
   let open = sidecars;
   for (let code = NO_CODE; code !== ''; ) {
     const before = open.length;
-    for (const sidecar of open)
-      if (!isDone()) results.set(sidecar, await postAction(sidecar.origin, path, { [CODE_HEADER]: code }));
+    for (const sidecar of open) if (!isDone()) results.set(sidecar, await postWithCode(sidecar, path, code));
     open = open.filter((sidecar) => statusOf(results.get(sidecar)) === 401);
     if (open.length === 0 || isDone()) break;
     if (code !== NO_CODE && open.length === before) terminal.err('incorrect confirmation code\n');
     const line = await terminal.readLine(
       `Enter the confirmation code for ${open.map(({ name }) => name).join(' or ')} (shown in its terminal, unless you chose your own): `,
     );
-    // The code is sent in an HTTP header, which must be a byte string without control characters.
-    code = Buffer.from(line.replaceAll(/\p{Cc}/gu, '').trim()).toString('latin1', 0, MAX_CODE_BYTES);
+    code = toCodeHeader(line);
   }
+  return toConfirmedResults(results);
+}
+
+/** Posts `path` to a sidecar. `code` is a result of `toCodeHeader`. Never rejects. */
+export function postWithCode({ origin }: LocalSidecar, path: string, code = NO_CODE): Promise<ViewResponse> {
+  return postAction(origin, path, { [CODE_HEADER]: code });
+}
+
+/** Asks a sidecar whether it accepts the code. If it rejects it, it shows the right one in its terminal. */
+export async function checkCode(
+  sidecar: LocalSidecar,
+  code: string | undefined,
+): Promise<'accepted' | 'rejected' | 'unavailable'> {
+  if (sidecar.isSuspended) return 'unavailable';
+  const fetched = await postWithCode(sidecar, PROBE_PATH, code);
+  if (fetched.kind === 'answered') return 'accepted';
+  return statusOf(fetched) === 401 ? 'rejected' : 'unavailable';
+}
+
+/** Separates the responses of the sidecars that accepted a request from the errors of the others. */
+export function toConfirmedResults(results: ReadonlyMap<LocalSidecar, ViewResponse>): ConfirmedResults {
   return {
     answers: [...results.values()].flatMap((fetched) => (fetched.kind === 'answered' ? [fetched.body] : [])),
     problems: [...results].flatMap(([{ name }, fetched]) =>

@@ -105,6 +105,11 @@ function updateEntries(env: NodeJS.ProcessEnv, pids: readonly number[], files: R
     if (pids.includes(pid)) writeEntry(() => path, files);
 }
 
+/** Whether this process is a `flyball run` of the agent. */
+export function isRunOfAgent({ name }: LocalSidecar, agent: string | undefined): boolean {
+  return name.startsWith(`flyball run of ${agent} (`);
+}
+
 /** Returns the running sidecars. `other` is a state folder to search in addition to the default one. */
 export function findLocalSidecars(env: NodeJS.ProcessEnv, other?: string): LocalSidecar[] {
   const listed = listEntries([userStateFolder(env), other]).flatMap(

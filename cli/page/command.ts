@@ -1,8 +1,6 @@
 // `flyball page`: serves the web UI for this machine, even when no run is active.
 
 import { createClock } from '../../lib/runtime/clock.ts';
-import { createLoopbackAccess } from '../../sidecar/identity/loopback-access.ts';
-import type { PageAccess } from '../../web/server/access.ts';
 import { createPageServer } from '../../web/server/page-server.ts';
 import { type Command, EXIT } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
@@ -11,15 +9,10 @@ import { untilStopped } from '../command/stop-signal.ts';
 import { openBrowser } from '../local-sidecar/local-page.ts';
 import { findMachine } from '../machine/machine.ts';
 import { createTextLog } from '../terminal/text-log.ts';
-import { openSavedSource, READ_ONLY } from './saved-source.ts';
+import { createMachineAccess } from './machine-access.ts';
+import { openSavedSource } from './saved-source.ts';
 
 const TABLE = { state: SAVED_STATE } as const;
-
-const ACCESS: PageAccess = {
-  proof: 'never',
-  viewer: createLoopbackAccess({ kind: 'unseen' }, '').viewer,
-  actor: async () => ({ status: 403, detail: READ_ONLY }),
-};
 
 export const page: Command<typeof TABLE> = reportingProblems({
   name: 'page',
@@ -27,9 +20,9 @@ export const page: Command<typeof TABLE> = reportingProblems({
   group: 'observe',
   usage: ['page [--state DIR]'],
   description:
-    'Serves a read-only web UI on 127.0.0.1 until you press Ctrl-C, and opens it with the program in BROWSER, or with\n' +
-    'the default browser. It shows spending, limits, running agents, approval requests, denied calls and stops.\n' +
-    'For a web UI with actions, use flyball run --open or flyball serve.',
+    'Serves a web UI on 127.0.0.1 until you press Ctrl-C, and opens it with the program in BROWSER, or with the default\n' +
+    'browser. It shows spending, limits and blocked agents. To approve, top up or stop there, enter the confirmation\n' +
+    'code of a running agent, once for each browser tab.',
   examples: [['flyball page', 'review the spending of earlier runs']],
   table: TABLE,
   positionals: { max: 0, hint: () => 'To watch a command while it runs: flyball run --open -- COMMAND' },
@@ -43,7 +36,7 @@ export const page: Command<typeof TABLE> = reportingProblems({
     const server = await createPageServer({
       ...address,
       source,
-      access: ACCESS,
+      access: createMachineAccess(terminal, settings.state),
       clock,
       log: createTextLog(terminal),
     });

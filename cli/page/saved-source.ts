@@ -1,4 +1,4 @@
-// A read-only web UI data source for a state folder and the running processes. It holds no lock between requests.
+// The web UI's data source for a state folder and the running processes. It holds no lock between requests.
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,7 +6,6 @@ import { DAY_MS } from '../../core/history/coarse-sums.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
 import type { PageState } from '../../core/page/page-source.ts';
 import { PAST_DAYS } from '../../core/page/spend-table.ts';
-import { toNameKey } from '../../core/page/viewer-context.ts';
 import { MAX_KEYS } from '../../core/view/limit-view.ts';
 import { HISTORY_FILE, type OpenHistory, openHistory } from '../../lib/history/sqlite-history.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
@@ -22,9 +21,8 @@ import type { Machine } from '../machine/machine.ts';
 import { listPlans } from '../machine/machine-plans.ts';
 import { mergeLimits, mergeViews } from '../machine/merge-views.ts';
 import { readSavedBudgets, toLimit } from '../machine/saved-budgets.ts';
+import { findRunningAgents, mergeAgents } from './running-agents.ts';
 import { SavedDenials } from './saved-denials.ts';
-
-export const READ_ONLY = 'flyball page is read-only: use flyball stop, resume, approve or budget.';
 
 /** Serves what `find` returns at each request. Stops, verdicts and denied calls are always in the user's state folder. */
 export function openSavedSource(
@@ -57,7 +55,9 @@ export function openSavedSource(
     const cause = `failed to read ${home} (${error.code}): check its permissions and the disk`;
     throw error instanceof Problem ? error : new Problem('UNAVAILABLE', cause, error);
   };
-  const refuse = (): Promise<never> => Promise.reject(new Problem('FORBIDDEN', READ_ONLY));
+  // `createMachineAccess` replaces the actions with ones that have the request's confirmation codes.
+  const refuse = (): Promise<never> =>
+    Promise.reject(new Problem('FORBIDDEN', 'A confirmation code is required.'));
   return {
     history,
     state: () => readState().catch(fail),
@@ -91,13 +91,8 @@ function openMachineHistory(find: () => Machine, folder: string): Omit<OpenHisto
 async function readLiveState(machine: Machine, denied: AgentActivity[]): Promise<Omit<PageState, 'stops'>> {
   const [live, requests] = await Promise.all([fetchViews(machine), listApprovals(machine)]);
   const views = reconcileViews(machine, live);
-  const agents = new Map(denied.map((each) => [toNameKey(each.namespace, each.agent), each]));
-  for (const [namespace, own] of Map.groupBy(views, (view) => view.namespace))
-    for (const { agent, openCalls, heldNow: heldCalls, tokensPerMinute } of mergeViews(own).agents) {
-      const [key, lastAllowedMs] = [toNameKey(namespace, agent), tokensPerMinute > 0 ? Date.now() : 0];
-      const decisions = agents.get(key)?.decisions ?? [];
-      agents.set(key, { namespace, agent, lastAllowedMs, openCalls, heldCalls, decisions });
-    }
+  const runningAgents = findRunningAgents(views);
+  const toolRules = views.flatMap((view) => view.toolRules ?? []);
   const gaps = await describeLeftOut(machine);
   let { limits, omittedKeys } = mergeViews(views);
   try {
@@ -108,7 +103,7 @@ async function readLiveState(machine: Machine, denied: AgentActivity[]): Promise
   return {
     limits: limits.slice(0, MAX_KEYS),
     omittedKeys: omittedKeys + Math.max(0, limits.length - MAX_KEYS),
-    savedNote: `This is the usage saved in ${machine.folder}. Denied calls are listed only for flyball run.`,
+    savedNote: `This is the usage saved in ${machine.folder}. Earlier denied calls are listed only for flyball run.`,
     gaps,
     processes: machine.sidecars.map((each) => ({
       name: each.name,
@@ -118,7 +113,9 @@ async function readLiveState(machine: Machine, denied: AgentActivity[]): Promise
     plans: listPlans(machine, live),
     revision: 0,
     sidecars: { connected: live.length, silent: 0, behind: 0 },
-    agents: [...agents.values()],
+    agents: mergeAgents([...runningAgents, ...denied]),
+    runningAgents,
+    toolRules: [...new Map(toolRules.map((row) => [JSON.stringify(row), row])).values()],
     approvals: requests.map(({ approval }) => approval).filter(({ state }) => state === 'open'),
   };
 }

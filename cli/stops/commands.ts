@@ -3,7 +3,13 @@
 import { namespaceOfStop } from '../../core/page/causes.ts';
 import type { StopTarget } from '../../core/policy/stop-rule.ts';
 import { findUnknownAction } from '../../core/policy/tool-list.ts';
-import { activeAt, hasEffect, type StopAction, toActionData } from '../../core/stops/stop-action.ts';
+import {
+  activeAt,
+  hasEffect,
+  isSameTarget,
+  type StopAction,
+  toActionData,
+} from '../../core/stops/stop-action.ts';
 import type { StopResult } from '../../lib/admin/admin.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { boolean } from '../../lib/runtime/setting-parsers.ts';
@@ -24,7 +30,13 @@ import {
   readTarget,
   TARGET_FLAGS,
 } from './stop-flags.ts';
-import { describeStop, describeTarget, describeUnconfirmed, toTargetFlags } from './stop-words.ts';
+import {
+  describeStop,
+  describeTarget,
+  describeUnconfirmed,
+  toTargetFlags,
+  withoutDefaultNamespace,
+} from './stop-words.ts';
 
 const CONTROL = controlFlag(
   'The health address of any control replica. Uses that control plane instead of this machine.',
@@ -139,11 +151,12 @@ export const resume = adminCommand({
   },
   positionals: NO_TARGET_ARGUMENT,
   run: async ({ settings, terminal, program }, at) => {
-    const { target, by } = await readSubject(settings, at);
+    const { target: named, by } = await readSubject(settings, at);
     return at.withAdmin(
       () => machineStops(terminal),
       async (admin) => {
         const atMs = Date.now();
+        const target = await findTarget(named, admin, at);
         const action: StopAction = {
           kind: 'resume',
           target,
@@ -154,18 +167,18 @@ export const resume = adminCommand({
         };
         const isLifted = (await applyStop(admin, action, terminal)).outcome === 'done';
         const remaining = activeAt(await admin.stops(), atMs);
-        if (isLifted) terminal.out(`lifted the stop on ${describeTarget(target)}\n`);
+        if (isLifted) terminal.out(`lifted the stop on ${describeTarget(named)}\n`);
         else if (!hasEffect(remaining, { ...action, origin: 'hub' }))
           terminal.err(
             `no stop on ${describeTarget(target)} found ${placeOf(at)}; to lift a stop defined in a policy, edit the policy\n`,
           );
-        for (const other of remaining) {
+        for (const other of remaining.map((each) => toShown(each, at))) {
           const hint = other.origin === 'hub' ? 'resume it at the hub' : toResume(other.target, program, at);
           terminal.err(`${describeStop(other)}; to lift that stop: ${hint}\n`);
         }
         return isLifted ? EXIT.ok : EXIT.problems;
       },
-      namespaceOfStop({ target, by }),
+      namespaceOfStop({ target: named, by }),
     );
   },
 });
@@ -198,7 +211,11 @@ export const stops = adminCommand({
         const head = ['at', 'by', 'act', 'target', 'until', 'reason'];
         const lines = json
           ? actions.map((action) => JSON.stringify(toActionData(action)))
-          : tableLines({ head, words: head.length }, actions.map(toRow), outStyle(terminal));
+          : tableLines(
+              { head, words: head.length },
+              actions.map((each) => toRow(toShown(each, at))),
+              outStyle(terminal),
+            );
         if (actions.length > 0) terminal.out(`${lines.join('\n')}\n`);
         else
           terminal.err(`no ${history ? 'stops' : 'active stops'} created by commands found ${placeOf(at)}\n`);
@@ -231,6 +248,19 @@ export async function applyStop(
     );
   if (result.unconfirmed?.length) err(describeUnconfirmed(result.unconfirmed, action));
   return result;
+}
+
+/** The web UI adds the namespace to a target. On one machine, a person does not have to type `default`. */
+async function findTarget(named: StopTarget, admin: StopAdmin, { kind }: Target): Promise<StopTarget> {
+  const active = kind === 'machine' ? activeAt(await admin.stops(), Date.now()) : [];
+  const found =
+    active.find(({ target }) => isSameTarget(target, named)) ??
+    active.find((stop) => isSameTarget(withoutDefaultNamespace(stop).target, named));
+  return found?.target ?? named;
+}
+
+function toShown(stop: StopAction, { kind }: Target): StopAction {
+  return kind === 'machine' ? withoutDefaultNamespace(stop) : stop;
 }
 
 function describeUnmatched({ kind, control }: Target): string {

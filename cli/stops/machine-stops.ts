@@ -22,7 +22,7 @@ export type StopAdmin = Pick<Admin, 'stops' | 'stopHistory' | 'stop'>;
  * @throws Problem if the user has no state folder.
  * @throws Problem (as a rejection) from any method. The message includes the fix.
  */
-export function machineStops(terminal: Terminal): StopAdmin {
+export function machineStops(terminal: Terminal, post = postConfirmed): StopAdmin {
   const folder = userStateFolder(terminal.env);
   if (folder === undefined)
     throw new Problem(
@@ -48,7 +48,7 @@ export function machineStops(terminal: Terminal): StopAdmin {
   const stops = async (): Promise<StopAction[]> => replay(await history());
   const resume = async (action: StopAction): Promise<boolean> => {
     const holders = await findHolders(action, terminal);
-    const { answers, problems } = await postConfirmed(holders, ROUTES.resume.toPath(action), terminal);
+    const { answers, problems } = await post(holders, ROUTES.resume.toPath(action), terminal);
     const isLifted = holders.length > 0 ? answers.length > 0 : hasEffect(await stops(), action);
     if (isLifted) await append(action);
     if (problems.length > 0)

@@ -2,7 +2,7 @@
 
 import type { StopTarget } from '../../core/policy/stop-rule.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
-import { targetAsFlags, targetInWords } from '../../core/stops/target-words.ts';
+import { partsOf, targetAsFlags, targetInWords } from '../../core/stops/target-words.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { toLocalEnd } from '../terminal/local-time.ts';
 
@@ -11,6 +11,12 @@ const MAX_LINE = 2_048;
 /** Formats a target, such as `agent coder, tool Bash` or `everything`. */
 export function describeTarget(target: StopTarget): string {
   return toPrintable(targetInWords(target), MAX_LINE);
+}
+
+/** Omits the namespace `default` from a target that has other parts, as it means nothing outside a cluster. */
+export function withoutDefaultNamespace(stop: StopAction): StopAction {
+  const { namespace, ...target } = stop.target;
+  return namespace === 'default' && partsOf(target).length > 0 ? { ...stop, target } : stop;
 }
 
 /** Returns the flags that select this target, quoted for a POSIX shell. */

@@ -100,12 +100,14 @@ export function policyLabel({ namespace = '', name }: Pick<PolicyName, 'namespac
   return `${namespace}/${name}`;
 }
 
-/**
- * The display name of a limit: `policy/limit`, as in denials, prefixed with its namespace unless that is `default`.
- * `policy` is a `policyLabel`.
- */
+/** The display name of a policy: its `policyLabel`, without the namespace `default`. */
+export function policyName(label: string): string {
+  return label.replace(/^default\//, '');
+}
+
+/** The display name of a limit: `policy/limit`, as in denials. `policy` is a `policyLabel`. */
 export function limitLabel(policy: string, limit: string): string {
-  return `${policy.replace(/^default\//, '')}/${limit}`;
+  return `${policyName(policy)}/${limit}`;
 }
 
 /**

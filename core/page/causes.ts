@@ -68,6 +68,12 @@ export function findCauses(seen: CauseInputs, context: ViewerContext): BlockCaus
   return [...first, ...findDenials({ ...seen, agents: free }, context)];
 }
 
+/** Omits the decisions that `findCauses` does not read. */
+export function withLatestDecisions(activity: AgentActivity): AgentActivity {
+  const blocking = activity.decisions.find(({ reason }) => BLOCKING.has(reason));
+  return { ...activity, decisions: activity.decisions.filter((each, at) => at === 0 || each === blocking) };
+}
+
 /** The only namespace that the stop can affect; undefined if there may be several. */
 export function namespaceOfStop({ by, target: { namespace } }: Pick<Stop, 'by' | 'target'>) {
   const own = typeof by === 'string' ? undefined : by.namespace;

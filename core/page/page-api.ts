@@ -9,6 +9,9 @@ import type { Unit } from '../call/unit.ts';
 import type { PeriodName } from '../common/calendar.ts';
 import type { PlanRow } from '../subscriptions/plan-rows.ts';
 
+/** The header that carries the token of `CodeReply`. */
+export const PAGE_SESSION_HEADER = 'flyball-page-session';
+
 /**
  * The response to `GET session`, which requires no sign-in. A signed-in user without any read permission gets 403 and
  * is signed out.
@@ -20,7 +23,8 @@ export type SessionReply = {
   readonly mayRead: boolean;
   /**
    * The authentication that actions require.
-   * - code: the header `flyball-code`, with the code printed in the terminal.
+   * - code: the header `flyball-code`, with the code printed in the terminal, or `PAGE_SESSION_HEADER`. `flyball page`
+   *   accepts only the latter.
    * - sign-in: `POST session {token}`, with the token of a link (`#link=TOKEN`) or of the cluster. `DELETE session`
    *   signs out.
    * - none: no proof.
@@ -30,7 +34,18 @@ export type SessionReply = {
 };
 
 /** The body of every 4xx and 5xx response: the cause and the fix. 409 means that another user acted first. */
-export type ProblemReply = { readonly status: number; readonly detail: string };
+export type ProblemReply = {
+  readonly status: number;
+  readonly detail: string;
+  /** With 401 from `flyball page`: the process whose confirmation code is needed. */
+  readonly process?: string | undefined;
+};
+
+/** `POST code`: enters a confirmation code once for later actions. `process` is that of the `ProblemReply`. */
+export type CodeRequest = { readonly code: string; readonly process?: string | undefined };
+
+/** The response to `POST code`. The token is valid until the server ends. */
+export type CodeReply = { readonly token: string };
 
 export type AgentState = 'running' | 'held' | 'denied' | 'asks' | 'stopped' | 'idle';
 
@@ -62,6 +77,15 @@ export type LimitRow = {
   readonly usedUpAt: string | null;
   /** Whether the viewer may add a top-up. */
   readonly mayAdd: boolean;
+};
+
+/** One rule about tool calls. `tools` and `when` are as written in the policy. */
+export type ToolRuleRow = {
+  readonly policy: string;
+  readonly effect: 'deny' | 'allow-only' | 'ask';
+  readonly tools: readonly string[];
+  readonly when?: string | undefined;
+  readonly isShadow: boolean;
 };
 
 /** Agents that are blocked by one cause. */
@@ -188,7 +212,7 @@ export type SessionSummary = {
 
 /**
  * One row of the spend table. `calls` and `denied` count today's calls. If the row is not an agent, `namespace` is ''
- * and `state` is null. When the UI shows saved usage, only a stopped agent has a state.
+ * and `state` is null. In `flyball page`, only a running or stopped agent has a state.
  */
 export type SpendRow = {
   readonly name: string;
@@ -268,6 +292,8 @@ export type LimitsReply = {
   readonly revision: number;
   readonly sidecars: { readonly connected: number; readonly behind: number };
   readonly limits: readonly LimitRow[];
+  /** The tool rules of the running processes. A control plane lists none. */
+  readonly toolRules?: readonly ToolRuleRow[] | undefined;
   readonly after: string | null;
 };
 

@@ -7,7 +7,7 @@ import type { Stop } from '../policy/stop-rule.ts';
 import type { StopAction } from '../stops/stop-action.ts';
 import type { KeyView } from '../view/limit-view.ts';
 import type { AgentActivity } from './agent-activity.ts';
-import type { Overview } from './page-api.ts';
+import type { Overview, ToolRuleRow } from './page-api.ts';
 
 /**
  * Sidecar counts. `silent` counts sidecars that are not reporting. `behind` counts connected sidecars that have not
@@ -28,7 +28,7 @@ export type PageLimits = { readonly limits: readonly PageLimit[]; readonly omitt
 
 /** The current state of limits, agents, stops and approvals, in all namespaces. */
 export type PageState = PageLimits & {
-  /** A note for the user, set by `flyball page`, whose agents' decisions come only from a state folder. */
+  /** A note for the user, set by `flyball page`. */
   readonly savedNote?: string;
   readonly gaps?: Overview['gaps'];
   readonly processes?: Overview['processes'];
@@ -45,6 +45,9 @@ export type PageState = PageLimits & {
   readonly sidecarsIn?: ReadonlyMap<string, SidecarCounts>;
   /** Each agent once, regardless of its number of sidecars. */
   readonly agents: readonly AgentActivity[];
+  /** Set if `agents` also has saved decisions, which may be stale: the agents as their running processes see them. */
+  readonly runningAgents?: readonly AgentActivity[];
+  readonly toolRules?: readonly ToolRuleRow[];
   /** The active stops: `StopAction`s from users and runaway rules, and `Stop`s from policies. */
   readonly stops: readonly (Stop | StopAction)[];
   /** They belong to no namespace. A control plane has none. */

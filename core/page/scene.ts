@@ -29,9 +29,15 @@ export class Scene {
     this.context = context;
     this.state = state;
     this.limits = new ShownLimits(state.limits, context, state.pod);
-    // Saved denials may be stale, because the calls allowed after them are not saved.
+    const running = new Map(
+      state.runningAgents?.map((each) => [toNameKey(each.namespace, each.agent), each]),
+    );
     const current =
-      state.savedNote === undefined ? agents : agents.map((each) => ({ ...each, decisions: [] }));
+      state.runningAgents === undefined
+        ? agents
+        : agents.map(
+            (each) => running.get(toNameKey(each.namespace, each.agent)) ?? { ...each, decisions: [] },
+          );
     this.causes = findCauses({ ...state, agents: current, limits: this.limits }, context);
     addOutlook(this.limits.all, { causes: this.causes, agents }, context.wallMs);
     for (const each of agents) {

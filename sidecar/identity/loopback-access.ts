@@ -4,9 +4,13 @@
 import type { IncomingMessage } from 'node:http';
 import { isLoopback } from '../../lib/runtime/loopback.ts';
 import type { AccessDenial, PageAccess, Viewer } from '../../web/server/access.ts';
+import { CodeSessions } from '../../web/server/code-sessions.ts';
 import { CODE_HEADER, type Confirmation, isConfirmed } from './confirmation.ts';
 
 const PROOFS = { code: 'code', hash: 'code', none: 'none', unseen: 'never' } as const;
+
+/** The denial of a confirmation code that does not match. */
+export const WRONG_CODE: AccessDenial = { status: 401, detail: 'Incorrect confirmation code.' };
 
 const DENIALS = {
   host: {
@@ -18,7 +22,6 @@ const DENIALS = {
     detail: 'The page is read-only: no confirmation code is available, because this process has no terminal.',
   },
   missing: { status: 401, detail: 'This action requires the confirmation code.' },
-  wrong: { status: 401, detail: 'Incorrect confirmation code.' },
 } as const satisfies Record<string, AccessDenial>;
 
 /** Creates the access check. Changes made with the confirmation code are attributed to `name`. */
@@ -28,12 +31,18 @@ export function createLoopbackAccess(confirmation: Confirmation, name: string): 
     if (confirmation.kind === 'none') return undefined;
     if (confirmation.kind === 'unseen') return DENIALS.unseen;
     if (typeof code !== 'string' || code === '') return DENIALS.missing;
-    return isConfirmed(confirmation, code) ? undefined : DENIALS.wrong;
+    return isConfirmed(confirmation, code) ? undefined : WRONG_CODE;
   };
+  const sessions = new CodeSessions();
   return {
     proof: PROOFS[confirmation.kind],
     viewer: async (request) => checkHost(request) ?? viewer,
-    actor: async (request) => checkHost(request) ?? checkCode(request.headers[CODE_HEADER]) ?? viewer,
+    actor: async (request) =>
+      checkHost(request) ??
+      checkCode(request.headers[CODE_HEADER] ?? sessions.codesOf(request).get('')) ??
+      viewer,
+    enterCode: async (request, code) =>
+      checkHost(request) ?? checkCode(code) ?? sessions.add(request, '', code),
   };
 }
 
@@ -41,7 +50,7 @@ export function createLoopbackAccess(confirmation: Confirmation, name: string): 
  * Guards against DNS rebinding, in which a website's host name resolves to 127.0.0.1 and the browser sends that name as
  * the Host. Any port is accepted, because the port may be forwarded.
  */
-function checkHost({ headers: { host = '' } }: IncomingMessage): AccessDenial | undefined {
+export function checkHost({ headers: { host = '' } }: IncomingMessage): AccessDenial | undefined {
   const name = host
     .toLowerCase()
     .replace(/:\d+$/, '')

@@ -1,6 +1,7 @@
 // Assembles and starts one sidecar: policies, governor, proxy, records and servers.
 
 import { resolve } from 'node:path';
+import type { AgentActivity } from '../../core/page/agent-activity.ts';
 import type { PlanView } from '../../core/subscriptions/plan-view.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { watchClock } from '../../lib/runtime/clock-watch.ts';
@@ -159,6 +160,7 @@ async function start(
       : openSharedLate(control.late, lateContext);
   const usage = () => withSellers(records.usage(), upstreams);
   const plans = () => governorParts.plans.views();
+  const activity = (): AgentActivity[] => records.activity(proxy.openByAgent());
   const own = createOwnViews({
     version: parts.version,
     governor,
@@ -174,6 +176,7 @@ async function start(
     namesAgent: parts.namesAgent,
     lastMinute: records.lastMinute,
     openByAgent: () => proxy.openByAgent(),
+    activity,
   });
   const proxy = new HttpProxy({
     ...shared,
@@ -213,7 +216,6 @@ async function start(
     openSockets: settings.websockets === 'on' ? openSockets : undefined,
   });
   governor.active.onChange(() => proxy.interruptStopped());
-  const activity = () => records.activity(proxy.openByAgent());
   control?.usage.start({ sums: records.sums, activity });
   // Start the health server first so that it stops last, and still serves probes and scrapes while calls drain.
   const watched = { ...governorParts, proxy, saved, telemetry, userTokens };

@@ -40,9 +40,7 @@ function Figures() {
       <main class="wrap">
         {overview && <Warnings overview={overview} problem={polled.problem} />}
         <View polled={polled} />
-        {overview?.savedNote && (
-          <p class="saved">{overview.savedNote} To act, use flyball approve, stop or budget.</p>
-        )}
+        {overview?.savedNote && <p class="saved">{overview.savedNote}</p>}
         {agent === '' && <Message />}
       </main>
       {agent !== '' && (
@@ -56,7 +54,8 @@ function Figures() {
 function View({ polled }: { readonly polled: Polled<Overview> }) {
   const { view } = address.value;
   if (polled.value === undefined) return <Waiting problem={polled.problem} />;
-  if (view === 'limits') return <LimitsView isSaved={polled.value.savedNote !== undefined} />;
+  if (view === 'limits')
+    return <LimitsView isSaved={polled.value.savedNote !== undefined} isLocal={polled.value.hasProjects} />;
   return view === 'activity' ? <ActivityView /> : <OverviewView overview={polled.value} />;
 }
 

@@ -27,10 +27,10 @@ export function toJsonReply(data: unknown, headers: PageReply['headers'] = {}): 
 }
 
 export function toProblemReply(
-  { status, detail }: ProblemReply,
+  { status, detail, process }: ProblemReply,
   headers: PageReply['headers'] = {},
 ): PageReply {
-  return { ...toJsonReply({ status, detail }, headers), status };
+  return { ...toJsonReply({ status, detail, process }, headers), status };
 }
 
 /** Adds an ETag of `content`. A browser may cache the response, and revalidates it each time. */

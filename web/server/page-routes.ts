@@ -2,9 +2,10 @@
 
 import type { IncomingMessage } from 'node:http';
 import { isMap } from '../../core/common/plain-value.ts';
-import type { ActionReply, SessionReply } from '../../core/page/page-api.ts';
+import type { ActionReply, CodeReply, SessionReply } from '../../core/page/page-api.ts';
 import { toPageAuthor } from '../../core/page/sentences.ts';
 import type { ViewerContext } from '../../core/page/viewer-context.ts';
+import { toCodeHeader } from '../../lib/admin/code-header.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import type { PageAccess } from './access.ts';
@@ -80,6 +81,7 @@ export class PageRoutes {
     const routeRequest = { views: this.#views, id: parseSegment(id), query };
     if (request.method !== 'GET') checkOrigin(request);
     if (route === 'session') return request.method === 'GET' ? this.#session(request) : this.#signIn(request);
+    if (route === 'code' && request.method === 'POST') return this.#enterCode(request);
     const view = request.method === 'GET' ? VIEWS.get(route) : undefined;
     if (view === undefined) return this.#action(request, route, routeRequest);
     const viewer = await access.viewer(request);
@@ -91,7 +93,7 @@ export class PageRoutes {
   }
 
   async #action(request: IncomingMessage, route: string, routeRequest: RouteRequest): Promise<PageReply> {
-    const { access, source, clock } = this.#parts;
+    const { access, clock } = this.#parts;
     const action = ACTS.get(`${request.method} ${route}`);
     if (action === undefined) throw toUnknownRoute();
     const actor = await access.actor(request);
@@ -104,6 +106,7 @@ export class PageRoutes {
         'You have read-only access: ask a user who has permission to perform actions.',
       );
     const body = await readBody(request);
+    const source = actor.actions ? { ...this.#parts.source, ...actor.actions } : this.#parts.source;
     const done = this.#lastAct
       .then(() => {
         const context = parseContext(actor, routeRequest.query, clock.wallMs());
@@ -127,6 +130,16 @@ export class PageRoutes {
     }
     const name = 'status' in viewer ? null : viewer.name || null;
     return toJsonReply({ name, mayRead: !('status' in viewer), proof: access.proof } satisfies SessionReply);
+  }
+
+  async #enterCode(request: IncomingMessage): Promise<PageReply> {
+    const { access } = this.#parts;
+    if (access.enterCode === undefined) throw toUnknownRoute();
+    const { code, process = '' } = await readBody(request);
+    if (typeof code !== 'string' || typeof process !== 'string')
+      throw new Problem('INVALID', '"code" and "process" must be strings.');
+    const token = await access.enterCode(request, toCodeHeader(code), process);
+    return typeof token === 'string' ? toJsonReply({ token } satisfies CodeReply) : toProblemReply(token);
   }
 
   async #signIn(request: IncomingMessage): Promise<PageReply> {

@@ -8,7 +8,7 @@ import type { Log } from '../../lib/runtime/log.ts';
 import { createServer } from '../../lib/runtime/node-http.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { writeHostPort } from '../../lib/runtime/setting-parsers.ts';
-import type { PageAccess } from './access.ts';
+import { CodeRequired, type PageAccess } from './access.ts';
 import { createPageFiles } from './page-files.ts';
 import { type PageReply, sendReply, toProblemReply } from './page-reply.ts';
 import { PageRoutes, toUnknownRoute } from './page-routes.ts';
@@ -53,7 +53,8 @@ export async function createPageServer(options: PageServerOptions): Promise<Page
   const toFailure = (error: unknown): PageReply => {
     const { code, meaning, message } = toProblem(error);
     if (code === 'INTERNAL') log.error('failed to handle a web UI request', { error });
-    return toProblemReply({ status: meaning.httpStatus, detail: message });
+    const process = error instanceof CodeRequired ? error.process : undefined;
+    return toProblemReply({ status: meaning.httpStatus, detail: message, process });
   };
   const server = createServer(
     { requestTimeout: REQUEST_MS, headersTimeout: REQUEST_MS },

@@ -5,6 +5,9 @@ import type { HistoryReader } from '../../core/history/usage-history.ts';
 import type { ActionHistory, PageState } from '../../core/page/page-source.ts';
 import type { Admin } from '../../lib/admin/admin.ts';
 
+/** The operations that the web UI's actions need. */
+export type PageActions = Pick<Admin, 'stop' | 'answer' | 'findBudgets' | 'changeBudget'>;
+
 /**
  * The backend of the web UI. It does not check permissions; the web UI server does.
  *
@@ -12,7 +15,7 @@ import type { Admin } from '../../lib/admin/admin.ts';
  * @example
  * const [state, actions] = await Promise.all([source.state(), source.acts()]);
  */
-export interface PageSource extends Pick<Admin, 'stop' | 'answer' | 'findBudgets' | 'changeBudget'> {
+export interface PageSource extends PageActions {
   readonly history: HistoryReader;
   state(): Promise<PageState>;
   acts(): Promise<ActionHistory>;

@@ -136,6 +136,7 @@ export class PageViews {
       revision: state.revision,
       sidecars: { connected: sidecars.connected, behind: sidecars.behind },
       limits: limits.all.slice(offset, offset + PAGE_ROWS).map(({ row }) => row),
+      toolRules: state.toolRules,
       after: toNextCursor(offset, limits.all.length),
     };
   }

@@ -8,7 +8,7 @@ import { describeVerdict, describeWaiting, type VerdictRoute } from '../../appro
 import { describeChange } from '../../budgets/budget-words.ts';
 import type { Terminal } from '../../command/command.ts';
 import { describeLeftOpen } from '../../history/open-jobs.ts';
-import { describeStop, describeTarget } from '../../stops/stop-words.ts';
+import { describeStop, describeTarget, withoutDefaultNamespace } from '../../stops/stop-words.ts';
 import { withLocalEnds } from '../../terminal/local-time.ts';
 import { type TopUpAdviser, warnOfUsage } from './usage-warning.ts';
 
@@ -52,8 +52,8 @@ export function reportEvent(
       (terminal.alert ?? terminal.err)(`flyball: ${event.sentence}\n`, 'warn');
       return;
     case 'stop-changed': {
-      const { stop, isLifted } = event;
-      say(isLifted ? `lifted the stop on ${describeTarget(stop.target)}` : describeStop(stop), 'warn');
+      const stop = withoutDefaultNamespace(event.stop);
+      say(event.isLifted ? `lifted the stop on ${describeTarget(stop.target)}` : describeStop(stop), 'warn');
       return;
     }
     case 'approval-asked':

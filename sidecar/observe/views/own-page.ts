@@ -2,6 +2,7 @@
 
 import type { HistoryReader } from '../../../core/history/usage-history.ts';
 import type { AgentActivity } from '../../../core/page/agent-activity.ts';
+import { toToolRuleRows } from '../../../core/page/tool-rules.ts';
 import { isSameTarget } from '../../../core/stops/stop-action.ts';
 import { toPlanRows } from '../../../core/subscriptions/plan-rows.ts';
 import type { SidecarAdmin } from '../../../lib/admin/admin.ts';
@@ -89,6 +90,7 @@ function toSource(page: OwnPageParts, limits: LimitSampler): PageSource {
         sidecars: { connected: 1, silent: 0, behind: 0 },
         stops: [...active, ...ofOthers],
         agents: page.activity(),
+        toolRules: governor.active.policies.tools.flatMap(toToolRuleRows),
         plans: withSavedPlans(toPlanRows(page.plans.views()), page.planFolder, page.clock.wallMs()),
         approvals: (await admin.approvals()).filter(({ state }) => state === 'open'),
       };

@@ -1,6 +1,9 @@
 // The views that a sidecar serves. An agent sees its own limits, usage and decisions; the operator sees everything.
 
 import { UNKNOWN, UNREADABLE_MODEL } from '../../../core/call/call.ts';
+import type { AgentActivity } from '../../../core/page/agent-activity.ts';
+import { withLatestDecisions } from '../../../core/page/causes.ts';
+import { toToolRuleRows } from '../../../core/page/tool-rules.ts';
 import { defaultOrigin } from '../../../core/providers/catalog.ts';
 import { lowestCeiling } from '../../../core/subscriptions/plan-ceiling.ts';
 import {
@@ -85,6 +88,7 @@ export type ViewSources = {
   lastMinute(agent: string): MinuteUsage | undefined;
   decision(id: string): LogEntry | undefined;
   openByAgent(): ReadonlyMap<string, OpenCount>;
+  activity(): readonly AgentActivity[];
 };
 
 /** The views of one sidecar. */
@@ -200,5 +204,9 @@ function toTop(sources: ViewSources, atMs: number): TopView {
     })),
     ...toPlansField(mergePlanRows(toPlanRows(sources.plans()), sources.clock.wallMs())),
     hasHistory,
+    ...(hasHistory && {
+      activity: sources.activity().map(withLatestDecisions),
+      toolRules: governor.active.policies.tools.flatMap(toToolRuleRows),
+    }),
   };
 }

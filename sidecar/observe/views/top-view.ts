@@ -1,6 +1,8 @@
 // The operator's view of a running sidecar: `GET /v1/top`. It covers every limit and agent, so it is not served under
 // an agent's path. The keys with the highest usage come first, because only a few fit on a screen.
 
+import type { AgentActivity } from '../../../core/page/agent-activity.ts';
+import type { ToolRuleRow } from '../../../core/page/page-api.ts';
 import type { PlanRow } from '../../../core/subscriptions/plan-rows.ts';
 import type { MostUsed } from '../../../core/view/limit-view.ts';
 import type { OpenCount } from '../../call/open-calls.ts';
@@ -28,6 +30,9 @@ export type TopView = MostUsed & {
   readonly plans?: readonly PlanRow[];
   /** True if the sidecar serves `GET /v1/history`. Other sidecars count that request as an agent's call and deny it. */
   readonly hasHistory?: boolean;
+  /** These two are for `flyball page`, and are set only with `hasHistory`. Version 0.6 and earlier omit them. */
+  readonly activity?: readonly AgentActivity[];
+  readonly toolRules?: readonly ToolRuleRow[];
 };
 
 /** Returns a view of every agent that has made a call, sorted by name. */

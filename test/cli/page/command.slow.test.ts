@@ -49,7 +49,7 @@ it('shows the spending, budget and denied calls of a finished run without modify
   await run('coder', 5);
   const page = await open();
   expect(await page.overview()).toMatchObject({
-    savedNote: expect.stringMatching(/^This is the usage saved in \S+\. Denied .* flyball run\.$/),
+    savedNote: expect.stringMatching(/^This is the usage saved in \S+\. Earlier denied .* flyball run\.$/),
     month: { spent: meter.total().costMicros },
     may: { stop: false },
   });

@@ -144,7 +144,7 @@ it('the second click of a double click is ignored, even if another button has mo
   expect(stopped(stage)).toEqual(['test-fixer']);
 });
 
-it('on a laptop, each action requires the confirmation code, and a wrong code has no effect', async () => {
+it('on a laptop, the first action requires the confirmation code, and a wrong code has no effect', async () => {
   const stage = await open(busyScene(), { access: ACCESS.code });
   const { page } = stage;
   await stage.visit();
@@ -154,12 +154,11 @@ it('on a laptop, each action requires the confirmation code, and a wrong code ha
   };
   await page.getByRole('button', { name: ALLOW }).click();
   await enter('код');
-  await shows(page.getByRole('alert'), 'That is not the code.');
+  await shows(page.getByRole('alert'), 'Incorrect confirmation code.');
   expect(extras(stage)).toEqual([]);
   await enter(CODE);
   await said(stage, 'researcher');
   await page.getByRole('button', { name: 'Undo' }).click();
-  await enter(CODE);
   await said(stage, 'Reverted');
   expect(extras(stage)).toEqual([5_000_000, 0]);
 });

@@ -93,12 +93,10 @@ it("displayed figures match the provider's, and the confirmation code authorizes
     await agrees('', meter.total());
   }
 
-  const confirm = async (message: string): Promise<void> => {
-    await page.getByLabel('Confirmation code').pressSequentially(`${code}\n`);
-    await shows(page.getByRole('status'), message);
-  };
   await page.getByRole('button', { name: 'Allow more… for writer' }).click();
-  await confirm('Allowed 1 request more for writer');
+  await page.keyboard.press('Enter');
+  await page.getByLabel('Confirmation code').pressSequentially(`${code}\n`);
+  await shows(page.getByRole('status'), 'Allowed 1 request more for writer');
   expect([await call('writer'), await call('writer')]).toEqual([200, 429]);
 
   await page.goto(`${url}?agent=coder&agentNamespace=default`);
@@ -106,10 +104,11 @@ it("displayed figures match the provider's, and the confirmation code authorizes
   const cached = Math.floor((100 * cacheReadTokens) / (inputTokens + cacheReadTokens));
   await shows(page.locator('dialog .facts'), new RegExp(`Cached input today\\s*${cached} %`));
   await page.getByRole('button', { name: 'Stop… coder' }).click();
-  await confirm('Stopped coder');
+  await page.keyboard.press('Enter');
+  await shows(page.getByRole('status'), 'Stopped coder');
   expect(await call('coder')).toBe(403);
   await page.getByRole('button', { name: 'Undo' }).click();
-  await confirm('Resumed coder');
+  await shows(page.getByRole('status'), 'Resumed coder');
   expect(await call('coder')).toBe(200);
 
   const reads = new Set(requests.map(String).filter((href) => /overview|rows|agents/.test(href)));

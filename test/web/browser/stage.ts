@@ -4,6 +4,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Browser, BrowserContextOptions } from 'playwright-core';
 import type { UsageHistory } from '../../../core/history/usage-history.ts';
 import { openHistory } from '../../../lib/history/sqlite-history.ts';
+import { createLoopbackAccess } from '../../../sidecar/identity/loopback-access.ts';
 import type { AccessDenial, PageAccess, Viewer } from '../../../web/server/access.ts';
 import { createPageServer } from '../../../web/server/page-server.ts';
 import { SILENT } from '../../silent-log.ts';
@@ -36,12 +37,7 @@ export const ACCESS = {
     viewer: async () => ANONYMOUS,
     actor: async () => ({ status: 403, detail: 'Read only.' }),
   },
-  code: {
-    proof: 'code',
-    viewer: async () => LEAD,
-    actor: async ({ headers }) =>
-      headers['flyball-code'] === CODE ? LEAD : { status: 403, detail: 'That is not the code.' },
-  },
+  code: createLoopbackAccess({ kind: 'code', code: CODE }, 'lead'),
   signInToRead: signingIn(NOBODY),
   signInToAnswer: signingIn(ANONYMOUS),
 } satisfies Record<string, PageAccess>;

@@ -1,6 +1,7 @@
-// The dialogs for actions. On a single machine, each also asks for the confirmation code.
+// The dialogs for actions. Each also asks for a confirmation code if the server needs one.
 
 import type { ComponentChildren } from 'preact';
+import { useLayoutEffect, useRef } from 'preact/hooks';
 import type { ExtraRequest, LimitRow, StopRequest } from '../../../core/page/page-api.ts';
 import { MAX_REASON_LENGTH } from '../../../core/policy/stop-rule.ts';
 import { nowMs } from '../data/clock.ts';
@@ -12,7 +13,7 @@ import { ToolArguments } from '../parts/tool-arguments.tsx';
 import { parseField, toField, unitWord } from '../words/amounts.ts';
 import { keyWords, spanWords, usedWords } from '../words/limits.ts';
 import { HOUR_MS, nextMidnight } from '../words/times.ts';
-import { closeDialog, dialog, needsCode, perform, type SimpleAction } from './action.ts';
+import { closeDialog, codeNeeded, dialog, perform, type SimpleAction } from './action.ts';
 import { type Entered, Field, Form } from './form.tsx';
 import { SignInForm } from './sign-in.tsx';
 
@@ -134,8 +135,19 @@ function FormDialog({ title, verb, toChange, children }: FormDialogProps) {
     <Dialog kind="ask" title={title} onClose={closeDialog}>
       <Form verb={verb} onSubmit={submit} onCancel={closeDialog}>
         {children}
-        {needsCode() && <Field label="Confirmation code" name="code" spellcheck={false} required />}
+        {codeNeeded.value && <CodeField key={codeNeeded.value.process} reason={codeNeeded.value.detail} />}
       </Form>
     </Dialog>
+  );
+}
+
+function CodeField({ reason }: { readonly reason: string }) {
+  const ref = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => ref.current?.querySelector('input')?.focus(), []);
+  return (
+    <div ref={ref}>
+      <p>{reason}</p>
+      <Field label="Confirmation code" name="code" spellcheck={false} required />
+    </div>
   );
 }

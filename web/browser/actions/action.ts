@@ -1,9 +1,9 @@
 // Sends a user's actions to the server, and shows their results.
 
 import { batch, signal } from '@preact/signals';
-import type { ActionReply, Blocked, LimitRow } from '../../../core/page/page-api.ts';
+import type { ActionReply, Blocked, LimitRow, ProblemReply } from '../../../core/page/page-api.ts';
 import { refresh } from '../data/polled.ts';
-import { send, type WriteRequest } from '../data/request.ts';
+import { enterCode, send, type WriteRequest } from '../data/request.ts';
 import { session } from '../data/session.ts';
 import type { AgentRef } from '../parts/link.tsx';
 
@@ -27,37 +27,41 @@ export type OpenDialog =
 
 export const dialog = signal<OpenDialog | undefined>(undefined);
 
+/** The server's request for a confirmation code, which the open dialog shows. */
+export const codeNeeded = signal<ProblemReply | undefined>(undefined);
+
 /** The result of the last action. See `ActionReply` for the meaning of `undo`. */
 export const message = signal<{ readonly text: string; readonly undo: string | null } | undefined>(undefined);
 
 /** Paths of the actions in flight, so that a second click does not repeat one. */
 const sending = new Set<string>();
 
-export const needsCode = (): boolean => session.value?.proof === 'code';
-
 export function closeDialog(): void {
   dialog.value = undefined;
+  codeNeeded.value = undefined;
 }
 
-/** Performs an action, first prompting for the confirmation code if required. */
+/** Performs an action, or opens a dialog if it needs a confirmation code. */
 export async function start(action: SimpleAction): Promise<void> {
-  if (needsCode()) {
-    dialog.value = { kind: 'code', act: action };
-    return;
-  }
   if (sending.has(action.change.path)) return;
   sending.add(action.change.path);
   const problem = await perform(action.change, '');
   sending.delete(action.change.path);
-  if (problem !== '') message.value = { text: problem, undo: null };
+  if (codeNeeded.value !== undefined) dialog.value = { kind: 'code', act: action };
+  else if (problem !== '') message.value = { text: problem, undo: null };
 }
 
 /**
- * Sends an action. On success or a conflict, shows the result and returns ''. On any other error, returns the error
- * message so that the user can retry.
+ * Sends an action. On success or a conflict, shows the result and returns ''. If it needs a confirmation code, sets
+ * `codeNeeded` and returns ''. On any other error, returns the error message so that the user can retry.
  */
 export async function perform(change: WriteRequest, code: string): Promise<string> {
-  const reply = await send<ActionReply>(change, code);
+  const wrongCode = code && (await enterCode({ code, process: codeNeeded.value?.process }));
+  if (wrongCode !== '') return wrongCode;
+  const reply = await send<ActionReply>(change);
+  const needsCode = reply.kind === 'failed' && reply.status === 401 && session.value?.proof === 'code';
+  codeNeeded.value = needsCode ? reply : undefined;
+  if (needsCode) return '';
   refresh();
   if (reply.kind === 'failed' && reply.status === 0)
     return `${reply.detail} Check the Activity view to see whether the action was applied.`;

@@ -1,6 +1,7 @@
-// The Limits view: every limit and key, highest usage first.
+// The Limits view: every limit and key, highest usage first, and the tool rules.
 
-import type { LimitRow, LimitsReply } from '../../../core/page/page-api.ts';
+import { policyName } from '../../../core/denial/denial.ts';
+import type { LimitRow, LimitsReply, ToolRuleRow } from '../../../core/page/page-api.ts';
 import { MoreButton } from '../actions/buttons.tsx';
 import { address } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
@@ -45,9 +46,29 @@ const EXPECTED: Column<LimitRow> = [
 ];
 const MORE: Column<LimitRow> = ['Top-up', moreOf, 'num mid act'];
 
+const EFFECTS = { deny: 'Denies', 'allow-only': 'Allows only', ask: 'Requires approval of' } as const;
+const TOOL_COLUMNS: readonly Column<ToolRuleRow>[] = [
+  ['Policy', ({ policy }) => policyName(policy)],
+  [
+    'Rule',
+    ({ effect, tools, when, isShadow }) => (
+      <>
+        {EFFECTS[effect]} {tools.join(', ') || 'no tools'}
+        {when && (
+          <>
+            {' '}
+            if <code>{when}</code>
+          </>
+        )}
+        {isShadow && <span class="quiet">, not enforced</span>}
+      </>
+    ),
+  ],
+];
+
 const keyOfLimit = ({ id }: LimitRow): string => id;
 
-export function LimitsView({ isSaved }: { readonly isSaved: boolean }) {
+export function LimitsView({ isSaved, isLocal }: { readonly isSaved: boolean; readonly isLocal: boolean }) {
   const { value, url, problem, pages } = usePages<LimitsReply>('limits', {
     namespace: address.value.namespace,
   });
@@ -68,11 +89,17 @@ export function LimitsView({ isSaved }: { readonly isSaved: boolean }) {
       )}
       {rows.length > 0 && <Table rows={rows} keyOf={keyOfLimit} columns={columns} />}
       <Pager pages={pages} rows={rows.length} />
-      {value && rows.length > 0 && !isSaved && <p class="foot">{enforcement(value)}</p>}
+      {value && rows.length > 0 && !isLocal && <p class="foot">{enforcement(value)}</p>}
       {value && isSaved && (
         <p class="foot">
           Of ended runs, only current budgets are listed. A per-run budget ends with its run.
         </p>
+      )}
+      {value?.toolRules?.[0] && (
+        <div class="rules">
+          <h2>Tool rules</h2>
+          <Table rows={value.toolRules} columns={TOOL_COLUMNS} />
+        </div>
       )}
     </section>
   );

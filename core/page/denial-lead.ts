@@ -1,0 +1,39 @@
+// The plain sentence with which a denial begins if a person reads it inside an agent.
+//
+// Agents match on this text as on the rest of the message (see core/denial/message.ts), so it has no policy names, and
+// none of the words that make them retry, sleep, or blame the provider account.
+
+import { dollarColumn } from '../call/dollars.ts';
+import { toUtcOffset } from '../common/timestamp.ts';
+import type { Denial } from '../denial/denial.ts';
+import { countedViolations, PAUSED } from '../denial/violation.ts';
+import { describeAllowance, describeAmount } from './amount-words.ts';
+import { describeTime } from './sentences.ts';
+import type { ZonedMoment } from './viewer-context.ts';
+
+const MINUTE_MS = 60_000;
+
+/** Adds a `lead` to a denial by a limit that will not allow the call soon. Returns other denials unchanged. */
+export function withLead(denial: Denial, now: ZonedMoment): Denial {
+  if (denial.reason === 'LIMIT_IS_ZERO' && denial.detail !== '')
+    return { ...denial, lead: denial.detail, detail: '' };
+  const [violation] = countedViolations(denial);
+  const isLong = denial.class === 'DEFERRED' || denial.class === 'EXHAUSTED';
+  if (violation === undefined || !isLong || violation.limit.endsWith(PAUSED)) return denial;
+  const { unit, quota, extra = 0, remaining, requested } = violation;
+  const allowance = describeAllowance({ ...violation, quota: quota + extra });
+  const isBudget = denial.reason === 'BUDGET_EXHAUSTED';
+  const until = denial.waitMs === 0 ? '' : ` until ${describeEnd(denial.waitMs, isBudget, now)}`;
+  if (!isBudget || remaining >= requested)
+    return { ...denial, lead: `The limit of ${allowance} does not allow this call${until}.` };
+  const left = unit === 'USD' ? dollarColumn()(remaining) : describeAmount(unit, remaining);
+  const state = remaining === 0 ? 'is used up' : `has only ${left} left`;
+  return { ...denial, lead: `The budget of ${allowance} ${state}${until}.` };
+}
+
+/** The time has its offset, because the person may be in another time zone than a gateway. */
+function describeEnd(waitMs: number, isBudget: boolean, now: ZonedMoment): string {
+  // A budget's period ends on a whole minute, and the rest of its wait is jitter.
+  const endMs = Math[isBudget ? 'floor' : 'ceil']((now.wallMs + waitMs) / MINUTE_MS) * MINUTE_MS;
+  return `${describeTime(endMs, now)} (${toUtcOffset(endMs, now.timeZone)})`;
+}

@@ -1,0 +1,60 @@
+// End to end: a user with two running agents acts in `flyball page`.
+
+import { expect, it, onTestFinished } from 'vitest';
+import { createProvider } from '../../../examples/provider/provider.ts';
+import { createMachine, withCode } from '../../cli/page/machine.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { openTab, startChromium } from './chromium.ts';
+import { shows } from './screen.ts';
+
+const POLICY = policyOf(
+  ['{name: calls, unit: Requests, budget: {limit: 2, period: Total}}'],
+  `  restrictedTools: [WebFetch]
+  requireApproval: [{tools: ["action:Push"]}, {tools: [Bash], when: 'call.args.command.contains("<b>")'}]`,
+);
+
+it('shows who is blocked, and asks for the code of a run once for a tab', async () => {
+  const [provider, browser] = await Promise.all([createProvider(), startChromium()]);
+  onTestFinished(async () => void (await Promise.all([browser.close(), provider.close()])));
+  const machine = createMachine(POLICY, { ANTHROPIC_BASE_URL: provider.anthropicBaseUrl });
+  const [claude, codex, { address }, { page, errors }] = await Promise.all([
+    machine.run('claude', withCode('один')),
+    machine.run('codex', withCode('two')),
+    machine.openPage(),
+    openTab(browser, {}),
+  ]);
+  const statusOf = async (run: typeof claude): Promise<number> => (await run.call()).status;
+  for (const run of [claude, codex, claude, codex]) await run.call();
+  const enter = (code: string) => page.getByLabel('Confirmation code').fill(code).then(submit);
+  const submit = () => page.keyboard.press('Enter');
+
+  await page.goto(`${address}?agent=claude&agentNamespace=default`);
+  await shows(page.locator('h1'), /^2 agents are blocked\./);
+  await page.getByRole('button', { name: 'Stop… claude' }).click();
+  await submit();
+  await shows(page.locator('dialog.ask'), `code of flyball run of claude (pid ${claude.process.pid})`);
+  await enter('two');
+  await shows(page.getByRole('alert'), 'Incorrect confirmation code.');
+  await page.screenshot({ path: '/tmp/w/hs-1.png' });
+  await enter('один');
+  await shows(page.getByRole('status'), 'Stopped claude');
+  await page.getByRole('button', { name: 'Undo' }).click();
+  await shows(page.getByRole('status'), 'Resumed claude');
+
+  await page.goto(address);
+  await shows(page.locator('.blocked'), 'Allow more');
+  await page.screenshot({ path: '/tmp/w/hs-2.png' });
+  await page.getByRole('button', { name: /^Allow more… for/ }).click();
+  await submit();
+  await shows(page.getByRole('status'), 'Allowed 1 request more');
+  expect([await statusOf(codex), await statusOf(claude)]).toEqual([200, 429]);
+
+  await page.goto(`${address}?view=limits`);
+  await shows(page.locator('main'), /Denies WebFetch.*Requires approval of action:Push.*contains\("<b>"\)/s);
+  await page.screenshot({ path: '/tmp/w/hs-3.png' });
+  await page.setViewportSize({ width: 390, height: 800 });
+  await page.screenshot({ path: '/tmp/w/hs-4.png' });
+  expect(await page.context().cookies()).toEqual([]);
+  expect(await page.evaluate('JSON.stringify([sessionStorage, localStorage])')).not.toContain('один');
+  expect(errors).toEqual([]);
+});
