@@ -1,12 +1,21 @@
 // Formats approval requests for the sidecar's terminal and for command output.
 
-import type { Approval, AskedQuestion, Question } from '../../core/approvals/approval.ts';
+import {
+  type Approval,
+  type AskedQuestion,
+  type Question,
+  withoutGeneratedUser,
+} from '../../core/approvals/approval.ts';
 import { describeScope, rememberScopesOf } from '../../core/approvals/remembered.ts';
+import { UNKNOWN } from '../../core/call/call.ts';
 import { shortenIds } from '../../core/call/short-ids.ts';
+import { policyName } from '../../core/denial/denial.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
+import { wrapLine } from '../command/wrap.ts';
 import { toLocalEnd, toLocalTime } from '../terminal/local-time.ts';
+import { toArgumentLines } from './argument-lines.ts';
 
 const MAX_LINE = 1_200;
 
@@ -74,20 +83,36 @@ export function describeVerdict(approval: Approval): string {
   );
 }
 
-/** Formats all details of a request as multi-line text. */
-export function describeApproval(approval: Approval): string {
-  const { id, state, namespace, agent, user, shown, by, askedMs, answeredMs, untilMs } = approval;
+/** `columns` is the width of the terminal. Outside a cluster, the namespace `default` and generated ids are omitted. */
+type ApprovalLayout = { readonly isInCluster?: boolean; readonly columns?: number; readonly prefix?: string };
+
+/** Formats all details of a request as multi-line text, which begins with `prefix`. */
+export function describeApproval(
+  approval: Approval,
+  { isInCluster = false, columns = Number.POSITIVE_INFINITY, prefix = '' }: ApprovalLayout = {},
+): string {
+  const { id, state, namespace, agent, shown, by, askedMs, answeredMs, untilMs } = approval;
+  const { user } = isInCluster ? approval : withoutGeneratedUser(approval);
+  const place = isInCluster || namespace !== 'default' ? ` in ${namespace}` : '';
   const verdict = state === 'open' ? '' : `, decided ${toLocalTime(answeredMs)} by ${by}`;
   const end = approval.remember === 'always' ? '' : `, expires ${toLocalEnd(untilMs)}`;
+  const wrap = (text: string, indent = '  '): string[] => wrapLine(toLine(text), columns, indent);
   return [
-    `${id}  ${describeState(approval)}  ${describeSubject(approval)}`,
-    `  for agent ${agent} in ${namespace}, user ${shortenIds(user)}`,
-    ...(shown === '' ? [] : [`  ${shown}`]),
-    ...describeScopes(approval),
-    `  requested ${toLocalTime(askedMs)}${verdict}${end}`,
-  ]
-    .map(toLine)
-    .join('\n');
+    ...wrap(`${prefix}${id}  ${describeState(approval)}  ${describeSubject(approval)}`, ''),
+    ...wrap(`for agent ${agent}${place}${user === UNKNOWN ? '' : `, user ${shortenIds(user)}`}`),
+    // Wrapping at spaces would hide how many the arguments have.
+    ...toArgumentLines(toLine(shown)).map((line) => `  ${line}`),
+    ...describeScopes(approval).flatMap((line) => wrap(line)),
+    ...wrap(`requested ${toLocalTime(askedMs)}${verdict}${end}`),
+  ].join('\n');
+}
+
+/** Tells the person how to decide a request whose call is no longer held. */
+export function describeIgnored(request: Approval, hasPrompt: boolean): string {
+  const route = hasPrompt ? 'Ctrl-Z to decide' : `to decide: flyball approve ${request.id}`;
+  return toLine(
+    `${describeRequester(request)} still needs approval of ${describeSubject(request)}; ${route}`,
+  );
 }
 
 function describeState({ state, remember }: Approval): string {
@@ -98,7 +123,7 @@ function describeState({ state, remember }: Approval): string {
 /** Says what an approval is remembered for, or for an open request, what it could be remembered for. */
 function describeScopes(approval: Approval): string[] {
   const scopes = approval.state === 'open' ? rememberScopesOf(approval) : [approval.remember ?? []].flat();
-  return scopes.map((scope) => `  "${scope}" allows ${describeScope(approval, scope)}`);
+  return scopes.map((scope) => `"${scope}" allows ${describeScope(approval, scope)}`);
 }
 
 function describeRequester({ agent, user, isOfMember }: Question): string {
@@ -110,7 +135,7 @@ function describeSubject({ what, policy, budget }: Question): string {
     budget === undefined
       ? what
       : `${toAmountOf(budget.unit, budget.amount)} ${budget.unit} ${what.replace(/\buser \S+/, shortenIds)}`;
-  return `${subject} (policy ${policy})`;
+  return `${subject} (policy ${policyName(policy)})`;
 }
 
 function toLine(text: string): string {

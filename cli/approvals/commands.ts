@@ -5,6 +5,7 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import { boolean, oneOf, string } from '../../lib/runtime/setting-parsers.ts';
 import { EXIT, type Invocation } from '../command/command.ts';
 import { NARROWING_FLAGS, namespaceOf } from '../command/namespace-flags.ts';
+import { outStyle } from '../command/output-style.ts';
 import { adminCommand, controlFlag, type Target } from '../command/target.ts';
 import { describeApproval, describeVerdict } from './approval-lines.ts';
 import { machineApprovals } from './machine-approvals.ts';
@@ -75,7 +76,9 @@ export const approvals = adminCommand({
         const all = history ? await admin.approvalHistory() : await admin.approvals();
         if (all.length === 0)
           terminal.err(`no ${history ? 'verdicts' : 'approval requests'} found ${placeOf(at)}\n`);
-        for (const each of all) terminal.out(`${json ? JSON.stringify(each) : describeApproval(each)}\n`);
+        const layout = { isInCluster: at.kind !== 'machine', columns: outStyle(terminal).columns };
+        for (const each of all)
+          terminal.out(`${json ? JSON.stringify(each) : describeApproval(each, layout)}\n`);
         return EXIT.ok;
       },
       namespaceOf(settings),

@@ -8,6 +8,7 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import { LocalApprovalStore, readVerdicts } from '../../sidecar/steps/approvals/local-approval-store.ts';
 import { TrustFiles } from '../../sidecar/steps/approvals/trust-files.ts';
 import type { Terminal } from '../command/command.ts';
+import { errStyle } from '../command/output-style.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
 import {
@@ -85,7 +86,7 @@ export function machineApprovals(terminal: Terminal, post = postConfirmed): Appr
       const found = toListed(replies).find(({ approval }) => approval.id === verdict.id);
       checkResponded(replies.filter(({ sidecar }) => found === undefined || sidecar === found.sidecar));
       if (found === undefined) return { outcome: 'unknown' };
-      terminal.err(`${describeApproval(found.approval)}\n`);
+      terminal.err(`${describeApproval(found.approval, errStyle(terminal))}\n`);
       const { toPath, parseBody } = ROUTES.answer;
       const { answers, problems } = await post([found.sidecar], toPath(verdict), terminal);
       if (problems.length > 0) throw new Problem('UNAVAILABLE', problems.join('; '));

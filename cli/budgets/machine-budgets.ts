@@ -68,7 +68,9 @@ export function machineBudgets(
       throw notAtPid(pid, asked.length > 0);
     },
     changeBudget: async (action) =>
-      (await actOnFolder(folder, [action], terminal, { holders: sharing, post }))[0]?.result ?? { outcome: 'pending' },
+      (await actOnFolder(folder, [action], terminal, { holders: sharing, post }))[0]?.result ?? {
+        outcome: 'pending',
+      },
     refund: () =>
       Promise.reject(
         new Problem('INVALID', 'only a control plane has write-offs to refund: pass --control URL'),

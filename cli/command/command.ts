@@ -36,8 +36,8 @@ export type Terminal = {
    * may contain tool arguments. A status line or window title shows `publicText` instead.
    */
   pin?(text: string, publicText: string): () => void;
-  /** Keeps a line in the status line or window title of a full-screen UI. Undefined removes it. */
-  remind?(text: string | undefined): void;
+  /** Keeps a line in the status line or window title of a full-screen UI. Undefined removes the topic's line. */
+  remind?(topic: 'policies' | 'approval', text: string | undefined): void;
   /** Leaves the screen to a prompt: shows no banner and no delayed message until the returned function is called. */
   hideBanners?(): () => void;
   /** Whether standard error is a terminal, and not a file or a pipe. */

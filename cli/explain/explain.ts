@@ -6,10 +6,11 @@ import { UNKNOWN, UNREADABLE_MODEL } from '../../core/call/call.ts';
 import { totalInputTokens } from '../../core/call/counted-tokens.ts';
 import { toDollars } from '../../core/call/dollars.ts';
 import { toPartName } from '../../core/call/pod-name.ts';
+import { isUserName } from '../../core/call/short-ids.ts';
 import { METERED_UNITS, UNITS, type Unit } from '../../core/call/unit.ts';
 import { PERIODS, periodWords } from '../../core/common/calendar.ts';
 import { toDuration } from '../../core/common/duration.ts';
-import { isUpstreamFailure, limitLabel, policyLabel } from '../../core/denial/denial.ts';
+import { isUpstreamFailure, limitLabel, policyLabel, policyName } from '../../core/denial/denial.ts';
 import { executedOf } from '../../core/denial/deny-class.ts';
 import { explainNumbers } from '../../core/denial/message.ts';
 import { PAUSED } from '../../core/denial/violation.ts';
@@ -127,7 +128,7 @@ export function describeDecision(entry: LogEntry, { paint } = PLAIN): string {
   const lines = [
     `${decision.id}  ${toLocalTime(decision.ts)}`,
     `${describeCall(decision)}: ${verb}${decision.class === '' ? '' : ` (${decision.class}, ${decision.reason})`}`,
-    `by revision ${decision.revision}, for agent ${decision.agent} in ${decision.tenant}, ${decision.userVerified ? 'verified user' : 'user'} ${decision.user}, session ${decision.session}`,
+    describeCaller(decision),
   ];
   lines.push(...describeKeys(decision), ...describeLasting(decision));
   if (decision.heldMs > 0) lines.push(`held for ${decision.heldMs} ms`);
@@ -149,6 +150,17 @@ export function describeDecision(entry: LogEntry, { paint } = PLAIN): string {
   return `${lines.join('\n')}\n`;
 }
 
+function describeCaller({ revision, agent, tenant, user, userVerified, session, pod }: DecisionLine): string {
+  const ofUser = `${userVerified ? 'verified user' : 'user'} ${user}`;
+  if (toPartName('pod', pod) === 'pod')
+    return `by revision ${revision}, for agent ${agent} in ${tenant}, ${ofUser}, session ${session}`;
+  return [
+    `for agent ${agent}${tenant === 'default' ? '' : ` in ${tenant}`}`,
+    ...(userVerified || isUserName(user) ? [ofUser] : []),
+    ...(session === UNKNOWN ? [] : [`session ${session}`]),
+  ].join(', ');
+}
+
 function describeWhy(decision: DecisionLine): string[] {
   const { reason, policy, detail } = decision;
   // A call that a runaway rule held has a detail, but no reason.
@@ -158,14 +170,14 @@ function describeWhy(decision: DecisionLine): string[] {
   if (reason === 'PLAN_CEILING_REACHED')
     return [
       cause,
-      `the ceiling is set by policy ${policy}`,
+      `the ceiling is set by policy ${policyName(policy)}`,
       'after an early reset, one call through Flyball without the ceiling renews the reading at once',
     ];
   if (reason !== 'STOPPED') return [cause];
   const stop =
     policy === ''
       ? 'run flyball stops --history to see who stopped it and why'
-      : `stopped by the stops field of policy ${policy}`;
+      : `stopped by the stops field of policy ${policyName(policy)}`;
   return [cause, stop];
 }
 

@@ -18,15 +18,18 @@ import { totalOf } from './show-history.ts';
 
 const MAX_AGENTS = 10;
 const MAX_SESSIONS = 5;
+const OUTSIDE_BUDGET =
+  "Today's spending also counts calls outside the daily budget, such as those before it was set.";
 
 /**
  * Tables of the agents that spent the most in the last seven days, and of the latest sessions; '' if there were no
- * calls. Propagates errors from the source.
+ * calls. `budgeted` is the usage of a daily budget on the same screen, in micro-dollars. Propagates errors from the source.
  */
 export async function describeRecentSpending(
   source: HistorySource,
   now: Now,
   style: OutputStyle,
+  budgeted = Number.POSITIVE_INFINITY,
 ): Promise<string> {
   const { todayRows, weekRows } = await fetchWeek(source, now);
   if (weekRows.length === 0) return '';
@@ -39,7 +42,10 @@ export async function describeRecentSpending(
   });
   const total = totalOf(week);
   if (week.length > 1) rows.push(['total', todayCell(totalOf(today)), weekCell(total), toCachedShare(total)]);
+  const { spendMicros } = totalOf(today);
+  const isAboveBudget = spendMicros > budgeted && toDollars(spendMicros) !== toDollars(budgeted);
   const notes = [
+    ...(isAboveBudget ? [OUTSIDE_BUDGET] : []),
     ...(week.length > MAX_AGENTS ? [`The total covers all ${week.length} agents.`] : []),
     ...(total.guessedMicros > 0 ? [toGuessNote(toDollars(total.guessedMicros))] : []),
     ...describeCacheLoss(total),

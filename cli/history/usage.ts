@@ -23,7 +23,7 @@ import { controlFlag } from '../command/target.ts';
 import { fetchViews } from '../machine/live-view.ts';
 import { findMachine, type Machine, machineAt } from '../machine/machine.ts';
 import { belongsToRun } from '../machine/run-budgets.ts';
-import { readSavedBudgets } from '../machine/saved-budgets.ts';
+import { endOfBudget, readSavedBudgets } from '../machine/saved-budgets.ts';
 import { LIMITS, limitRows } from '../machine/top-page.ts';
 import { toLocalEnd } from '../terminal/local-time.ts';
 import { planLines } from '../terminal/plan-table.ts';
@@ -139,13 +139,19 @@ async function showBudgets(machine: Machine, settings: Settings, terminal: Termi
   if (settings.reset !== undefined) return EXIT.ok;
   const plans = planLines((await source.plans?.()) ?? [], style);
   if (plans.length > 0) terminal.out(`${plans.join('\n')}\n`);
-  await describeRecentSpending(source, readNow(), style).then(
+  await describeRecentSpending(source, readNow(), style, saved.find(isDailyTotal)?.used).then(
     (table) => terminal.out(table, 'prose'),
     (error: unknown) =>
       terminal.err(`flyball: warning: failed to read recent spending: ${toProblem(error).message}\n`),
   );
   if (terminal.isErrOnScreen()) terminal.err('More detail: flyball usage --since 7d --by day,model\n');
   return EXIT.ok;
+}
+
+/** Whether a budget counts dollars per day, under one key. */
+function isDailyTotal({ ruleId }: UsageRecord): boolean {
+  const { unit, per } = partsOfRule(ruleId);
+  return unit === 'USD' && per.length === 0 && ruleId.endsWith('/Day');
 }
 
 /** Whether a budget has had usage or a top-up in the current period, since its last reset. */
@@ -215,7 +221,7 @@ function amountColumn(
 }
 
 function describeEnd(record: UsageRecord): string {
-  const endMs = record.idleEnd?.atMs ?? record.periodEndMs;
+  const endMs = endOfBudget(record);
   if (Number.isFinite(endMs)) return toLocalEnd(endMs);
   return belongsToRun(record) ? 'end of run' : 'forever';
 }

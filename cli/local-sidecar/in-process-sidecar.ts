@@ -76,6 +76,7 @@ export type StandaloneOptions = {
   readonly heldKeys?: SidecarParts['heldKeys'];
   /** Passed to the sidecar: see `SidecarParts`. */
   readonly remedyOf?: SidecarParts['remedyOf'];
+  readonly onCoveredByPlan?: SidecarParts['onCoveredByPlan'];
   /** Passed to the sidecar: see `SidecarParts`. */
   readonly joined?: SidecarParts['joined'];
   /** Passed to the sidecar: see `SidecarParts`. */
@@ -279,6 +280,7 @@ function toParts(standalone: StandaloneOptions, routes: Routes, onEvent: OnEvent
     measuresCacheLoss: standalone.measuresCacheLoss,
     projectOf: standalone.projectOf,
     remedyOf: standalone.remedyOf,
+    onCoveredByPlan: standalone.onCoveredByPlan,
     gateway,
     capture,
     heldKeys,

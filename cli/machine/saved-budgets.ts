@@ -7,6 +7,7 @@ import type { UsageRecord } from '../../core/key/durable-usage.ts';
 import type { PageLimit } from '../../core/page/page-source.ts';
 import { toSteps } from '../../core/page/shown-limits.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
+import { toSeconds } from '../../core/view/limit-view.ts';
 import { isRunning, readSavedUsage } from '../../sidecar/state/usage-list.ts';
 import { locks, type Machine } from './machine.ts';
 import { belongsToEndedRun } from './run-budgets.ts';
@@ -17,9 +18,14 @@ export function readSavedBudgets({ folder, sidecars }: Machine): UsageRecord[] {
   return readSavedUsage(folder).filter((each) => isRunning(each, Date.now()) && !belongsToEndedRun(each));
 }
 
+/** The wall-clock time at which a budget resets; Infinity if it never does. */
+export function endOfBudget({ idleEnd, periodEndMs }: UsageRecord): number {
+  return idleEnd?.atMs ?? periodEndMs;
+}
+
 /** Replaces the usage in a view of a budget with the saved usage. */
 export function withSavedUsage(
-  limit: Omit<PageLimit, 'remaining' | 'usedPercent'>,
+  limit: Omit<PageLimit, 'remaining' | 'usedPercent' | 'resetSeconds'>,
   record: UsageRecord,
 ): PageLimit {
   const { ruleId, used, extras } = record;
@@ -30,6 +36,7 @@ export function withSavedUsage(
     ...(extras && { extra: toAmountOf(unit, extras.units), used: toAmountOf(unit, used) }),
     remaining: toAmountOf(unit, total - used),
     usedPercent: Math.floor((100 * used) / Math.max(1, total)),
+    resetSeconds: toSeconds(endOfBudget(record) - Date.now()),
   };
 }
 
@@ -52,7 +59,6 @@ export function toLimit(record: UsageRecord): PageLimit {
     burst: quota,
     period: ruleId.slice(ruleId.lastIndexOf('/') + 1),
     windowSeconds: 0,
-    resetSeconds: null,
   } as const;
   return withSavedUsage(view, record);
 }

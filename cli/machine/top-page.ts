@@ -31,11 +31,13 @@ export const LIMITS: TableShape = {
 const MAX_VALUE = 40;
 
 /** Renders the page: tables of agents, subscription plans and limits. */
-export function topPage(view: MergedView, style = PLAIN): string[] {
+export function topPage(view: MergedView, style = PLAIN, place: 'cluster' | 'machine' = 'cluster'): string[] {
   const { agents, limits, omittedKeys } = view;
   const format = usdColumn(agents.map(({ spendMicros }) => spendMicros));
   return [
-    `flyball ${view.flyball}, namespace ${view.namespace}, revision ${view.revision}`,
+    place === 'machine' && view.namespace === 'default'
+      ? `flyball ${view.flyball}`
+      : `flyball ${view.flyball}, namespace ${view.namespace}, revision ${view.revision}`,
     '',
     ...(agents.length === 0
       ? ['No agent has made a call yet.']

@@ -17,18 +17,19 @@ export function findRunningAgents(views: readonly TopView[]): AgentActivity[] {
   );
 }
 
-/** Merges the entries of each agent. Of two decisions with the same id, it keeps the first. */
+/** Merges the entries of each agent, and lists each decision once. */
 export function mergeAgents(all: readonly AgentActivity[]): AgentActivity[] {
-  return [...Map.groupBy(all, ({ namespace, agent }) => toNameKey(namespace, agent)).values()].map((own) =>
-    own.reduce((sum, each) => ({
-      ...sum,
-      lastAllowedMs: Math.max(sum.lastAllowedMs, each.lastAllowedMs),
-      openCalls: sum.openCalls + each.openCalls,
-      heldCalls: sum.heldCalls + each.heldCalls,
-      decisions: [
-        ...sum.decisions,
-        ...each.decisions.filter(({ id }) => !sum.decisions.some((known) => known.id === id)),
-      ].sort((a, b) => b.atMs - a.atMs),
-    })),
-  );
+  const groups = Map.groupBy(all, ({ namespace, agent }) => toNameKey(namespace, agent));
+  return [...groups.values()].map((own) => own.reduce(add));
+}
+
+function add(sum: AgentActivity, other: AgentActivity): AgentActivity {
+  const byId = new Map([...other.decisions, ...sum.decisions].map((decision) => [decision.id, decision]));
+  return {
+    ...sum,
+    lastAllowedMs: Math.max(sum.lastAllowedMs, other.lastAllowedMs),
+    openCalls: sum.openCalls + other.openCalls,
+    heldCalls: sum.heldCalls + other.heldCalls,
+    decisions: [...byId.values()].sort((a, b) => b.atMs - a.atMs),
+  };
 }

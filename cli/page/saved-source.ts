@@ -2,6 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { withoutGeneratedUser } from '../../core/approvals/approval.ts';
 import { DAY_MS } from '../../core/history/coarse-sums.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
 import type { PageState } from '../../core/page/page-source.ts';
@@ -116,6 +117,8 @@ async function readLiveState(machine: Machine, denied: AgentActivity[]): Promise
     agents: mergeAgents([...runningAgents, ...denied]),
     runningAgents,
     toolRules: [...new Map(toolRules.map((row) => [JSON.stringify(row), row])).values()],
-    approvals: requests.map(({ approval }) => approval).filter(({ state }) => state === 'open'),
+    approvals: requests
+      .map(({ approval }) => withoutGeneratedUser(approval))
+      .filter(({ state }) => state === 'open'),
   };
 }

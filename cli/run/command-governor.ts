@@ -62,7 +62,7 @@ async function startOwn(options: GovernorOptions, agent: string): Promise<Comman
   // Print no notes with a JSON summary, because a program parses standard error.
   const say = settings.summary === 'text' ? terminal.err : () => undefined;
   const notes = new LimitNotes((text) => say(wrapMessages(text, errStyle(terminal).columns)), saved);
-  const { topUps, approvals, commandStarted, close: closePrompts } = openPrompts(options, () => sidecar);
+  const { topUps, approvals, remedyOf, ...prompts } = openPrompts(options, () => sidecar);
   const workload = workloadOf(settings, agent);
   const started = await startStandalone({
     ...options,
@@ -73,8 +73,8 @@ async function startOwn(options: GovernorOptions, agent: string): Promise<Comman
     measuresCacheLoss: true,
     topUps,
     approvals,
-    remedyOf: (denial, call) => topUps?.remedyOf(denial, call) ?? (flagPolicy && toFlagRemedy(denial)),
-    onCall: callListenerOf(options),
+    remedyOf: (denial, call) => remedyOf(denial, call) ?? (flagPolicy && toFlagRemedy(denial)),
+    onCoveredByPlan: settings.summary === 'text' ? hintAtSubscription(settings, terminal) : undefined,
     callLimited: (call) => {
       notes.limited(call);
       topUps?.limited(call);
@@ -100,19 +100,15 @@ async function startOwn(options: GovernorOptions, agent: string): Promise<Comman
     sidecar: own,
     captured: own.captured,
     policies: started.policies,
-    commandStarted,
+    commandStarted: prompts.commandStarted,
     leave: async () => {
-      closePrompts();
+      prompts.close();
       await own.close();
       saved.end();
       await state.forgetBudgets();
       return usageOf(own);
     },
   };
-}
-
-function callListenerOf({ onCall, settings, terminal }: GovernorOptions): GovernorOptions['onCall'] {
-  return onCall ?? (settings.summary === 'text' ? hintAtSubscription(settings, terminal) : undefined);
 }
 
 function decisionFolderOf({ settings, terminal }: GovernorOptions): string | undefined {

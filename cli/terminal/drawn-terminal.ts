@@ -56,7 +56,7 @@ export class DrawnTerminal {
         this.#overlay.show(text, 'secret');
       },
       pin: (text, publicText) => this.#overlay.pin(text, publicText),
-      remind: (text) => this.#overlay.remind(text),
+      remind: (topic, text) => this.#overlay.remind(topic, text),
       hideBanners: () => this.#overlay.hide(),
     };
   }

@@ -58,7 +58,7 @@ export class Overlay {
   #message: Message | undefined;
   #secret: Message | undefined;
   #pins: readonly Pin[] = [];
-  #reminder: readonly string[] = [];
+  readonly #reminders = new Map<string, readonly string[]>();
   #idleTicks = 0;
   #unreadTicks = 0;
   #isHidden = false;
@@ -103,8 +103,8 @@ export class Overlay {
   }
 
   /** See `Terminal.remind`. */
-  remind(text: string | undefined): void {
-    this.#reminder = text === undefined ? [] : toLines(text);
+  remind(topic: string, text: string | undefined): void {
+    this.#reminders.set(topic, text === undefined ? [] : toLines(text));
   }
 
   /** See `Terminal.hideBanners`. */
@@ -193,6 +193,6 @@ export class Overlay {
   }
 
   #publicLines(): readonly string[] {
-    return this.#pins.at(-1)?.publicLines ?? this.#message?.lines ?? this.#reminder;
+    return this.#pins.at(-1)?.publicLines ?? this.#message?.lines ?? [...this.#reminders.values()].flat();
   }
 }

@@ -106,6 +106,9 @@ export function watchMachine(find: () => Machine, asJson: boolean): TopWatch {
     if (live[0] === undefined) return undefined;
     const view = {
       ...live[0].view,
+      // These describe one process, for the web UI.
+      activity: undefined,
+      toolRules: undefined,
       ...mergeViews(reconcileViews(machine, live)),
       ...toPlansField(listPlans(machine, live)),
     };
@@ -113,7 +116,7 @@ export function watchMachine(find: () => Machine, asJson: boolean): TopWatch {
     const history = machineHistory({ ...machine, sidecars }, TODAY_TIMEOUT_MS);
     const today = sidecars.length > 0 ? await fetchSpentToday(history) : undefined;
     if (asJson) return [JSON.stringify({ ...view, today })];
-    const page = topPage(view, style).toSpliced(1, 0, ...describeRunning(machine, live));
+    const page = topPage(view, style, 'machine').toSpliced(1, 0, ...describeRunning(machine, live));
     return withSpentToday(page, today);
   };
 }

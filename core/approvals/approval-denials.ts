@@ -20,6 +20,11 @@ export function isApprovalWait(result: string): boolean {
   return result.length <= MAX_DENIAL && result.includes(WAITS);
 }
 
+/** Returns the id of the approval request that the `detail` of a denial names, if it names one. */
+export function requestIdOf(detail: string): string | undefined {
+  return /request (\w+)/.exec(detail)?.[1];
+}
+
 /** The reason that approval is required: the policy and, in the case of a budget, the violated limits. */
 export type ApprovalRequirement = Pick<Denial, 'violations'> & { readonly policy: PolicyName };
 

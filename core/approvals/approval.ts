@@ -1,5 +1,7 @@
 // Types for creating, storing and listing approval requests.
 
+import { UNKNOWN } from '../call/call.ts';
+import { isUserName } from '../call/short-ids.ts';
 import type { Unit } from '../call/unit.ts';
 
 /**
@@ -119,4 +121,9 @@ export type ApproverVerdict = {
 /** Returns the request without anything from the call's arguments. */
 export function withoutArguments<Request extends Question>(request: Request): Request {
   return { ...request, shown: '', addresses: undefined };
+}
+
+/** Returns the request for display on one machine, where an id that the agent made up for its user adds nothing. */
+export function withoutGeneratedUser(request: Approval): Approval {
+  return request.isOfMember || isUserName(request.user) ? request : { ...request, user: UNKNOWN };
 }

@@ -10,6 +10,9 @@ const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}\p{DI}]/gu;
 /** Minimum length shown per argument, regardless of the number of arguments. */
 const LEAST_SHOWN = 60;
 
+/** A longer argument comes after the others, so that the content of a file does not hide its path. */
+const LONG_FIELD = 200;
+
 /** Maximum combined length of method, path and query. */
 const MAX_LINE = 400;
 
@@ -28,12 +31,13 @@ export function showCall(
   when = '',
 ): string | undefined {
   const named = new Set(when.split(/[^\w-]+/));
-  const names = Object.keys(args).sort(
-    (a, b) => Number(named.has(b)) - Number(named.has(a)) || compare(a, b),
-  );
+  const rankOf = ({ name, whole }: Field): number =>
+    named.has(name) ? 0 : whole.length > LONG_FIELD ? 2 : 1;
   const start = line === '' ? '' : `${cut(toVisible(line), MAX_LINE)} `;
   try {
-    const fields = names.map((name) => toField(name, args[name]));
+    const fields = Object.keys(args)
+      .map((name) => toField(name, args[name]))
+      .sort((a, b) => rankOf(a) - rankOf(b) || compare(a.name, b.name));
     return `${start}{${joinWithin(fields, MAX_SHOWN - start.length - 2)}}`;
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
@@ -45,7 +49,7 @@ export function showCall(
  * One formatted argument. `within` shortens it to a maximum length. It truncates long nested strings first, and then
  * the entire value.
  */
-type Field = { readonly whole: string; within(most: number): string };
+type Field = { readonly name: string; readonly whole: string; within(most: number): string };
 
 function toField(name: string, value: unknown): Field {
   const write = (change: (text: string) => string): string =>
@@ -63,7 +67,7 @@ function toField(name: string, value: unknown): Field {
       most,
     );
   };
-  return { whole, within };
+  return { name, whole, within };
 }
 
 function joinWithin(fields: readonly Field[], room: number): string {

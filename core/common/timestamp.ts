@@ -19,6 +19,11 @@ export function parseTimestamp(text: unknown): number | undefined {
  */
 export function toZonedTime(wallMs: number, timeZone: string, to: 'minute' | 'second' = 'minute'): string {
   const at = Temporal.Instant.fromEpochMilliseconds(Math.floor(wallMs)).toZonedDateTimeISO(timeZone);
-  const offset = at.offsetNanoseconds === 0 ? '' : at.offset.replace(/(?<=^.)0|:00$/g, '');
-  return `${at.toPlainDate()} ${at.toPlainTime().toString({ smallestUnit: to })} UTC${offset}`;
+  return `${at.toPlainDate()} ${at.toPlainTime().toString({ smallestUnit: to })} ${toUtcOffset(wallMs, timeZone)}`;
+}
+
+/** Formats the offset of a time zone at that time, such as `UTC`, `UTC-8` or `UTC+5:30`. */
+export function toUtcOffset(wallMs: number, timeZone: string): string {
+  const { offset } = Temporal.Instant.fromEpochMilliseconds(Math.floor(wallMs)).toZonedDateTimeISO(timeZone);
+  return offset === '+00:00' ? 'UTC' : `UTC${offset.replace(/(?<=^.)0|:00$/g, '')}`;
 }

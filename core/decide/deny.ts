@@ -8,7 +8,14 @@ import { METERED_UNITS, UNIT_TABLE, type Unit } from '../call/unit.ts';
 import type { Chain } from '../chain/chain.ts';
 import type { DecideRequest } from '../chain/decide-request.ts';
 import type { Demand } from '../chain/demand-calculator.ts';
-import { type Denial, policyLabel, type Reason, type Violation, type WaitCauses } from '../denial/denial.ts';
+import {
+  type Denial,
+  policyLabel,
+  policyName,
+  type Reason,
+  type Violation,
+  type WaitCauses,
+} from '../denial/denial.ts';
 import { MAX_DETAIL_LENGTH } from '../denial/fit-denial.ts';
 import { classOfWait, jitteredWaitMs } from '../denial/retry-after.ts';
 import { waitCausesOf } from '../denial/violation.ts';
@@ -93,7 +100,7 @@ export function denyForbidden(chain: Chain, call: Call, cost: CallCost, mode: Mo
       return forbidden(
         'LIMIT_IS_ZERO',
         [toViolation(rule, 0, cost[chain.chargeAt[at] as number] as number)],
-        '',
+        describeDeniedModel(rule, call),
       );
     }
   }
@@ -179,6 +186,12 @@ export function denyUnbounded(chain: Chain, mode: Mode, why = PROVIDER_TOOLS): D
   return forbidden('COST_NOT_BOUNDED', [toViolation(rule, 0, 0)], `${why} To allow the call, ${fix}.`);
 }
 
+/** Names the model if a limit of 0 selects calls by their model. Returns '' otherwise. */
+function describeDeniedModel({ match: { models, when = '' } }: LimitRule, { kind, model }: Call): string {
+  const isByModel = kind === 'LLM' && (models !== undefined || /\bmodel\b/.test(when));
+  return isByModel ? `The model ${quoteModel(model)} is not allowed for this call.` : '';
+}
+
 /** A client-supplied name, truncated and sanitized for a message. */
 export function quoteModel(model: string): string {
   return `"${model.slice(0, MAX_MODEL).replaceAll(/[^\w.:@/+-]/g, '?')}"`;
@@ -218,7 +231,7 @@ export function denyRestricted({ rule, what, readsArgs, toCause }: Restriction, 
     ...forbidden(
       'TOOL_RESTRICTED',
       [],
-      `The policy ${policyLabel(policy)} does not allow ${denied}${cause}.`,
+      `The policy ${policyName(policyLabel(policy))} does not allow ${denied}${cause}.`,
     ),
     policy,
   };

@@ -2,7 +2,7 @@
 
 import type { Call } from '../call/call.ts';
 import { toDuration } from '../common/duration.ts';
-import { type Denial, type PolicyName, policyLabel, type Reason } from '../denial/denial.ts';
+import { type Denial, type PolicyName, policyLabel, policyName, type Reason } from '../denial/denial.ts';
 import type { SessionRule } from '../policy/plan.ts';
 import type { Mode } from '../policy/policy.ts';
 import { isInScope } from '../policy/tenant-scope.ts';
@@ -63,6 +63,6 @@ function keyOf({ tenant, pod, agent, user, userVerified, session }: Call): strin
 }
 
 function denySession(reason: Reason, policy: PolicyName, numbers: string): Denial {
-  const detail = `The policy ${policyLabel(policy)} allows ${numbers}.`;
+  const detail = `The policy ${policyName(policyLabel(policy))} allows ${numbers}.`;
   return { class: 'FORBIDDEN', reason, waitMs: 0, violations: [], policy, detail };
 }

@@ -7,7 +7,7 @@ import type { Denial, PolicyName, Violation } from './denial.ts';
 type DenialShape = {
   readonly violations: number;
   readonly nameLength: number;
-  /** If set, the detail is cut to this length, and the remedy is omitted. */
+  /** If set, the detail is cut to this length, and the lead and the remedy are omitted. */
   readonly detailLength?: number;
 };
 
@@ -50,6 +50,7 @@ function shapeDenial(denial: Denial, shape: DenialShape): Denial {
     ...denial,
     ...(policy === undefined ? {} : { policy: shapePolicy(policy, shape.nameLength) }),
     detail: toPlain(denial.detail, shape.detailLength ?? MAX_DETAIL_LENGTH),
+    lead: shape.detailLength ? undefined : denial.lead,
     remedy: shape.detailLength ? undefined : denial.remedy && toPlain(denial.remedy, MAX_DETAIL_LENGTH),
     violations: denial.violations
       .slice(0, shape.violations)

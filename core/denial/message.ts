@@ -1,6 +1,6 @@
 // Builds the text of a denial, for people and models. It states what happened, whether the call ran, and what to do
-// next. The only caller-supplied text that it may contain is a list claim member, which the identity provider has
-// signed.
+// next. The only caller-supplied text that it may contain is a sanitized model name, or a list claim member, which
+// the identity provider has signed.
 //
 // Frameworks act on this text. LangChain.js waits when it sees "Please try again in 3.2s", and gives up when it sees
 // "billing" or "quota exhausted". LangGraph appends "Please fix your mistakes.". Others react to "retry" or "timed out".
@@ -78,7 +78,7 @@ export function toShortMessage(denial: Denial, maxLength: number): string {
 export function toCause(denial: Denial): string {
   const [binding, ...others] = countedViolations(denial).slice(0, MAX_NAMED);
   if (binding === undefined) return toPlainCause(denial);
-  const sentences = [toLimitCause(denial.class, binding)];
+  const sentences = [...(denial.lead ? [denial.lead] : []), toLimitCause(denial.class, binding)];
   const members = toMemberWords(denial.class, binding);
   if (members !== '') sentences.push(`This is the limit${members}.`);
   if (denial.reason === 'PACE_EXCEEDED') sentences.push(PACE);

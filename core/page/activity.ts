@@ -8,6 +8,7 @@ import { type BudgetTotal, describeKeys, describeReason, toEntries, toTotals } f
 import type { HistoryRecord } from '../budgets/write-off.ts';
 import { toPartName } from '../call/pod-name.ts';
 import { shortenIds } from '../call/short-ids.ts';
+import { policyName } from '../denial/denial.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
 import { isQuarantine, type StopAction } from '../stops/stop-action.ts';
 import { describeAmount } from './amount-words.ts';
@@ -143,7 +144,11 @@ function toBudgetLine({ first, keys, units }: BudgetTotal): Omit<ActionRow, 'at'
 }
 
 function toPolicyEntry({ atMs, by, policy, change, revision }: PolicyEdit): ActionEntry {
-  const line = { who: by || 'Unknown user', what: `${change} a policy (revision ${revision})`, on: policy };
+  const line = {
+    who: by || 'Unknown user',
+    what: `${change} a policy (revision ${revision})`,
+    on: policyName(policy),
+  };
   const toLine = () => ({ ...line, reason: '', way: 'policy' });
   return { atMs, namespace: namespaceOfPolicy(policy), agent: undefined, toLine };
 }

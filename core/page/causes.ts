@@ -1,6 +1,7 @@
 // Determines which agents are currently blocked, and why: stops, open approval requests, and denials that still apply.
 
 import type { Approval } from '../approvals/approval.ts';
+import { requestIdOf } from '../approvals/approval-denials.ts';
 import { partsOfRule } from '../budgets/budget-name.ts';
 import { valuesOf } from '../budgets/budget-search.ts';
 import { UNIT_TABLE, UNITS } from '../call/unit.ts';
@@ -13,6 +14,8 @@ import type { AgentActivity, LimitedDecision } from './agent-activity.ts';
 import type { PageState } from './page-source.ts';
 import { countsAll, type ShownLimit, type ShownLimits, toSteps } from './shown-limits.ts';
 import { namespaceOfPolicy, reaches, sees, toNameKey, type ViewerContext } from './viewer-context.ts';
+
+const MINUTE_MS = 60_000;
 
 export type NamedAgent = { readonly name: string; readonly namespace: string };
 
@@ -165,7 +168,7 @@ function findRequests(
   // One approval request covers all agents that share its budget, and their denials include its id.
   const waiting = groupBy(
     agents.filter(({ decisions }) => decisions[0]?.reason === 'APPROVAL_PENDING'),
-    ({ decisions }) => /request (\w+)/.exec(decisions[0]?.detail ?? '')?.[1] ?? '',
+    ({ decisions }) => requestIdOf(decisions[0]?.detail ?? '') ?? '',
   );
   return [...groupBy(open, groupOfRequest).values()].map((requests): BlockCause => {
     const named = requests.flatMap((each) => [each, ...(waiting.get(each.id) ?? [])]);
@@ -222,12 +225,13 @@ export function limitOfDecision(
 
 /**
  * Returns the time at which a denial stops applying. If `limit` is a known budget, this is the exact end of its period,
- * because the reported wait includes jitter.
+ * because the reported wait includes jitter. A debt can take further periods to repay.
  */
 function endOf({ reason, atMs, waitMs }: LimitedDecision, limit?: ShownLimit): number {
   const isOfBudget = reason === 'BUDGET_EXHAUSTED';
   if (waitMs === 0 && (isOfBudget || reason === 'LIMIT_IS_ZERO')) return Number.POSITIVE_INFINITY;
-  return (isOfBudget ? limit?.endMs : undefined) ?? atMs + waitMs;
+  const endMs = atMs + waitMs;
+  return isOfBudget && limit?.endMs ? Math.max(limit.endMs, endMs - (endMs % MINUTE_MS)) : endMs;
 }
 
 /**

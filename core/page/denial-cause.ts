@@ -2,7 +2,7 @@
 // What the caller itself reads is in core/denial/message.ts.
 
 import { UNIT_TABLE } from '../call/unit.ts';
-import { limitLabel, policyLabel, type Reason, type Violation } from '../denial/denial.ts';
+import { limitLabel, policyLabel, policyName, type Reason, type Violation } from '../denial/denial.ts';
 import { REASON_RULES } from '../denial/deny-class.ts';
 import { toSentence } from '../denial/message.ts';
 import { PAUSED } from '../denial/violation.ts';
@@ -32,7 +32,7 @@ export function describeCause(facts: CauseFacts): string {
   if (ofLimit !== undefined) return ofLimit;
   const limit = violation && nameOf(violation);
   // A detail already names its policy, if that matters.
-  const source = limit === undefined ? !detail && policy && `policy ${policy}` : `limit ${limit}`;
+  const source = limit === undefined ? !detail && policy && `policy ${policyName(policy)}` : `limit ${limit}`;
   const context = [route, source].filter(Boolean).join(', ');
   // A log line of a later version may have an unknown reason.
   const cause = toSentence(detail || (REASON_RULES[reason]?.meaning ?? reason));

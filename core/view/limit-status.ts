@@ -20,7 +20,10 @@ export type LimitStatus = {
    * warning: they can raise this value only to just below the first `warnAt` threshold.
    */
   readonly usedPercent: number;
-  /** The time until the bucket is full again; 0 for concurrency, Infinity for a budget that never resets. */
+  /**
+   * The time until a rate is full again, or until the period of a used budget ends. It is 0 for concurrency, and
+   * Infinity for a budget that never resets.
+   */
   readonly resetMs: number;
   /** The top-ups of a budget managed by this process. They are included in `remaining`. */
   readonly extra?: number;
@@ -319,9 +322,11 @@ export class LimitStatusReader {
 
   #resetMs(rule: LimitRule, row: BucketIndex, nowMs: number): number {
     if (this.#buckets.isGauge(row)) return 0;
-    if (!this.#elsewhere.has(row)) return waitMsFor(this.#buckets, row, this.#buckets.limitOf(row), nowMs);
     const { capacity, limit, windowMs, calendar } = rule.shape;
-    const used = capacity - this.#leftOf(rule, row);
+    const isLocal = !this.#elsewhere.has(row);
+    if (calendar === undefined && isLocal)
+      return waitMsFor(this.#buckets, row, this.#buckets.limitOf(row), nowMs);
+    const used = capacity + this.#extraOf(row) - this.#leftOf(rule, row);
     if (used <= 0) return 0;
     return calendar === undefined
       ? Math.ceil((used * windowMs) / limit)

@@ -36,7 +36,7 @@ export type LimitView = {
   /** The actual usage, if a user has raised or reset the budget. */
   readonly used?: number | string;
   readonly usedPercent: number;
-  /** The time until the limit is full again if unused; 0 for concurrency, null for a budget that never resets. */
+  /** See `LimitStatus.resetMs`. Null for a budget that never resets. */
   readonly resetSeconds: number | null;
 };
 
@@ -179,6 +179,6 @@ function toRate({ unit }: LimitRule, stepsPerS: number): number | string {
 }
 
 /** Whole seconds, rounded up; null for "never". */
-function toSeconds(ms: number): number | null {
+export function toSeconds(ms: number): number | null {
   return Number.isFinite(ms) ? Math.ceil(ms / 1_000) : null;
 }

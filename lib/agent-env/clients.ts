@@ -76,6 +76,8 @@ export type DenialForm = {
   readonly type?: string;
   /** The `code` of the error, in an API where that is a string. */
   readonly code?: string;
+  /** Whether the message begins with a plain sentence, because a person reads it. */
+  readonly hasLead?: true;
   /** A sentence to prepend to the default message. */
   readonly firstWords?: string;
   /** Maximum message length when `firstWords` is set, for a client that drops longer messages. */
@@ -464,5 +466,8 @@ export function denialFormOf(
   denyClass: DenyClass,
   longDenials: LongDenials | undefined,
 ): DenialForm | undefined {
-  return longDenials === 'retry' && client?.hasOptionalDenials ? undefined : client?.denials?.[denyClass];
+  const form =
+    longDenials === 'retry' && client?.hasOptionalDenials ? undefined : client?.denials?.[denyClass];
+  // A client with a maximum length has no room for another sentence.
+  return client?.commands.length && form?.maxLength === undefined ? { ...form, hasLead: true } : form;
 }

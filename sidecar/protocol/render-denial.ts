@@ -7,12 +7,15 @@ import { fitDenial, MAX_VIOLATIONS } from '../../core/denial/fit-denial.ts';
 import { type RateLimitState, toLimitText, toRateLimitFields } from '../../core/denial/rate-limit-fields.ts';
 import { announcedWait } from '../../core/denial/retry-after.ts';
 import { countedViolations, limitName } from '../../core/denial/violation.ts';
+import { withLead } from '../../core/page/denial-lead.ts';
+import { localTimeZone } from '../../lib/runtime/clock.ts';
 import { applyForm, type DenialDialect, type Header } from './denial-form.ts';
 import type { DenialContext, HttpResponse } from './protocol.ts';
 
 /** Renders a denial: the common headers, then the dialect's headers, and a body of at most MAX_SIGNAL_BYTES. */
-export function renderDenial(denial: Denial, context: DenialContext, usual: DenialDialect): HttpResponse {
+export function renderDenial(given: Denial, context: DenialContext, usual: DenialDialect): HttpResponse {
   const { form, wallClockMs } = context;
+  const denial = form?.hasLead ? withLead(given, { wallMs: wallClockMs, timeZone: localTimeZone() }) : given;
   const dialect = form === undefined ? usual : applyForm(usual, form, denial, wallClockMs);
   return {
     status: dialect.status,

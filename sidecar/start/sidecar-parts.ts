@@ -53,6 +53,8 @@ export type SidecarParts = HostProgram & {
   readonly heldKeys?: readonly StoredKey[] | undefined;
   /** Called for each allowed, denied or abandoned call, off the request path. Must not throw. */
   readonly onDecided?: ((result: ConcludedCall) => void) | undefined;
+  /** Called after each call whose response shows that a subscription plan has covered it. Must not throw. */
+  readonly onCoveredByPlan?: (() => void) | undefined;
   /** Called for each model request while a rule applies to the tools that a model calls. */
   readonly onToolsOffered?: OnToolsOffered | undefined;
   /** See `ToolFacts.onListed`. */

@@ -353,6 +353,7 @@ function openRecords(
     namespace: workload.tenant,
     onEvent,
     decided,
+    coveredByPlan: parts.onCoveredByPlan,
     isRecordedElsewhere,
     projectOf: historyStorage && parts.projectOf,
   });

@@ -1,6 +1,6 @@
 // Terminal messages about policies, at the start and after each change.
 
-import { policyLabel } from '../../../core/denial/denial.ts';
+import { policyLabel, policyName } from '../../../core/denial/denial.ts';
 import { type Selectable, selects } from '../../../core/policy/plan.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
 import type { PolicyLoad, SourceProblem } from '../../../core/policy/policy-source.ts';
@@ -65,7 +65,7 @@ export function announcePolicies({
 }
 
 function announceFixed({ err, alert = err, remind }: Terminal): void {
-  remind?.(undefined);
+  remind?.('policies', undefined);
   alert('flyball: the policies are valid again\n');
 }
 
@@ -82,7 +82,7 @@ function announceBroken(
   // A banner has few rows, so warnings would displace the problems. They are printed once the edit is valid.
   const problems = describeProblems(terminal.alert ? { ...load, warnings: [] } : load);
   (terminal.alert ?? terminal.err)(`${what}:\n${problems}`, 'error');
-  terminal.remind?.(what);
+  terminal.remind?.('policies', what);
 }
 
 /**
@@ -141,7 +141,7 @@ function describeLoaded(
       .slice(0, most)
       .map(
         (policy) =>
-          `flyball: the policy ${policyLabel(policy)} does not apply to this sidecar: ${missing(policy, agent).join('; ')}\n`,
+          `flyball: the policy ${policyName(policyLabel(policy))} does not apply to this sidecar: ${missing(policy, agent).join('; ')}\n`,
       ),
     idle.length > most ? `flyball: ${idle.length - most} more policies do not apply to this sidecar\n` : '',
   ].join('');

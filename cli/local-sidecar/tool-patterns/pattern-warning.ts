@@ -1,6 +1,7 @@
 // Words the warning about tool patterns that match nothing.
 
 import { abbreviateList } from '../../../core/common/abbreviate-list.ts';
+import { policyName } from '../../../core/denial/denial.ts';
 import { toActionEntry } from '../../../core/policy/tool-list.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import { fillLines } from '../../command/wrap.ts';
@@ -27,7 +28,7 @@ export function describeUnmatched(
   const entries = patterns.map(({ policy, field, pattern }) => {
     const suggestion = suggestFor(pattern, offered);
     return {
-      source: isFromFlag(policy) ? '--deny-tools' : `policy ${policy}, ${field}`,
+      source: isFromFlag(policy) ? '--deny-tools' : `policy ${policyName(policy)}, ${field}`,
       pattern: `"${pattern}"`,
       hint: suggestion === undefined ? '' : `: did you mean ${toText(suggestion, isFromFlag(policy))}?`,
     };

@@ -1,7 +1,7 @@
 // Warns about policy rules that cannot apply to any call, given the upstreams of a run.
 
 import { CALL_KINDS } from '../../../core/call/call.ts';
-import { policyLabel } from '../../../core/denial/denial.ts';
+import { policyLabel, policyName } from '../../../core/denial/denial.ts';
 import { selects } from '../../../core/policy/plan.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
 import { warnAboutUpstreams } from '../../../core/policy/warnings/glob-warnings.ts';
@@ -45,7 +45,7 @@ export function describeIdleToolRules(
       ...ofTools.map((sentence) => `${sentence}; see ${TOOLS_PAGE}`),
       ...(server === undefined ? [] : warnAboutUntimedModels(policy, server, hasToolServers)),
       ...warnAboutOtherNames(policy, settings.upstreams),
-    ].map((sentence) => `flyball: warning: ${policyLabel(policy)}: ${sentence}\n`);
+    ].map((sentence) => `flyball: warning: ${policyName(policyLabel(policy))}: ${sentence}\n`);
   });
   return lines.join('');
 }

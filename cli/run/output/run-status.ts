@@ -1,7 +1,7 @@
 // What a run has cost and what is left, in a few words.
 
 import type { KeyPart } from '../../../core/call/call.ts';
-import { toDollars } from '../../../core/call/dollars.ts';
+import { dollarColumn } from '../../../core/call/dollars.ts';
 import type { PeriodName } from '../../../core/common/calendar.ts';
 import { describeAmount } from '../../../core/page/amount-words.ts';
 import { ruleLabel } from '../../../core/policy/plan.ts';
@@ -54,7 +54,7 @@ export function readLiveStatus(
 
 function describeCost(usage: readonly UsageRow[]): string[] {
   if (usage.length === 0) return [];
-  const amount = spendText(sumUsage(usage), toDollars);
+  const amount = spendText(sumUsage(usage), dollarColumn());
   const isBilled = describeEquivalents(usage).length === 0;
   return [isBilled ? `this run cost ${amount}` : `this run used ${amount} at list prices`];
 }
@@ -79,7 +79,8 @@ function describeBalance({ rule, remaining, extra = 0, usedPercent }: LimitStatu
   const { unit, shape, match, warnAt } = rule;
   const limit = describeAmount(unit, shape.capacity + extra);
   // Only the limit names the unit: "3 of 10 requests".
-  const [left] = describeAmount(unit, Math.max(0, remaining)).split(' ');
+  const steps = Math.max(0, remaining);
+  const [left] = unit === 'USD' ? [dollarColumn()(steps)] : describeAmount(unit, steps).split(' ');
   const period = shape.calendar?.period ?? 'Total';
   const when = PERIOD_WORDS[period] ?? ` this ${period.toLowerCase()}`;
   const isPartial = (match.models ?? match.upstreams ?? match.tools ?? match.when) !== undefined;

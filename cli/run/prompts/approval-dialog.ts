@@ -7,6 +7,7 @@ import { rememberScopesOf } from '../../../core/approvals/remembered.ts';
 import type { OwnApprovals } from '../../../sidecar/steps/approvals/open-approvals.ts';
 import { describeApproval } from '../../approvals/approval-lines.ts';
 import { systemUser } from '../../command/system-user.ts';
+import { fillLines } from '../../command/wrap.ts';
 import { askConfirmed, createPromptCode } from './confirmed-input.ts';
 import type { Prompt } from './suspension.ts';
 
@@ -34,8 +35,15 @@ export async function askForVerdicts(
     shown.add(request.id);
     const code = needsCode ? createPromptCode() : undefined;
     const usage = describeInput(request, code);
-    for (const line of describeQuestion(request, usage, isHeld(approvals, request), open.length - 1))
-      prompt.say(line);
+    const { columns } = prompt;
+    const lines = [
+      ...describeApproval(request, { columns, prefix: 'flyball: approval request ' }).split('\n'),
+      // What the person must type stays on one line.
+      ...describeSteps(usage, isHeld(approvals, request), open.length - 1).flatMap((step) =>
+        fillLines(step.match(/"[^"]*"\S*|\S+/g) ?? [], columns, '  '),
+      ),
+    ];
+    for (const line of lines) prompt.say(line);
     const mismatch = `nothing was decided: type ${usage}`;
     const apply = (text: string) => decide(approvals, request, text, mismatch);
     if (await askConfirmed(prompt, { code, mismatch, apply })) hasDecided = true;
@@ -47,13 +55,12 @@ function isHeld(approvals: OwnApprovals, request: Approval): boolean {
   return approvals.held().some(({ id }) => id === request.id);
 }
 
-function describeQuestion(request: Approval, usage: string, hasCall: boolean, others: number): string[] {
+function describeSteps(usage: string, hasCall: boolean, others: number): string[] {
   const next = others > 0 ? `see the next request (${others} more)` : 'decide later';
   return [
-    ...`flyball: approval request ${describeApproval(request)}`.split('\n'),
-    ...(hasCall ? [] : ['  The call is no longer held. Your verdict applies when the agent tries it again.']),
-    `  Type ${usage}.`,
-    `  Or press Enter to ${next}, or Ctrl-Z to go to the shell.`,
+    ...(hasCall ? [] : ['The call is no longer held. Your verdict applies when the agent tries it again.']),
+    `Type ${usage}.`,
+    `Or press Enter to ${next}, or Ctrl-Z to go to the shell.`,
   ];
 }
 

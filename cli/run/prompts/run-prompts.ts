@@ -1,17 +1,18 @@
 // Sets up what a person can do with Ctrl-Z in a run that has its own sidecar.
 
 import type { Sidecar } from '../../../sidecar/start/sidecar.ts';
-import type { ApprovalListener } from '../../local-sidecar/output/sidecar-events.ts';
 import type { GovernorOptions } from '../governor-types.ts';
 import type { TopUpGuide } from '../output/top-up-guide.ts';
-import { watchOwnApprovals } from './run-approvals.ts';
+import { type RunApprovals, watchOwnApprovals } from './run-approvals.ts';
 import { openTopUps } from './run-top-ups.ts';
 import { Suspension } from './suspension.ts';
 
 type RunPrompts = {
   /** Set only if the run manages its own budgets, rather than a control plane. */
   readonly topUps: TopUpGuide | undefined;
-  readonly approvals: ApprovalListener;
+  readonly approvals: RunApprovals;
+  /** See `HostProgram.remedyOf`. */
+  readonly remedyOf: RunApprovals['remedyOf'];
   commandStarted(pid: number): void;
   /** Makes Ctrl-Z suspend the run as usual. Call it when the command has ended. */
   close(): void;
@@ -31,9 +32,11 @@ export function openPrompts(
     isStandalone && trustsScreen && !options.client?.ignoresCtrlZ,
   );
   const approvals = watchOwnApprovals(options, suspension, () => sidecarOf()?.approvals);
+  const topUps = isStandalone ? openTopUps(options, suspension, () => sidecarOf()?.budgets) : undefined;
   return {
-    topUps: isStandalone ? openTopUps(options, suspension, () => sidecarOf()?.budgets) : undefined,
+    topUps,
     approvals,
+    remedyOf: (denial, call) => approvals.remedyOf(denial, call) ?? topUps?.remedyOf(denial, call),
     commandStarted: (pid) => {
       suspension.commandPid = pid;
     },

@@ -16,6 +16,8 @@ import { STDERR_DEVICE } from '../../terminal/terminal-device.ts';
 
 /** The borrowed terminal. */
 export type Prompt = {
+  /** The width of the terminal; Infinity if it is unknown. */
+  readonly columns: number;
   /** Prints a line immediately. */
   say(line: string): void;
   /** Resolves to the next line that the person types, or to '' if they leave. */
@@ -139,6 +141,7 @@ async function converse(
   // A command may leave the cursor in the middle of earlier output.
   process.stderr.write(`${RESET_TEXT}\r\n\x1b[J`);
   const prompt: Prompt = {
+    columns: process.stderr.columns || Number.POSITIVE_INFINITY,
     say: (line) => process.stderr.write(`${toPrintable(line, MAX_LINE)}\r\n`),
     ask: async () => {
       signal.throwIfAborted();

@@ -1,6 +1,7 @@
 // Collects data for the usage history and the web UI: hourly sums of calls, and each agent's latest denials and holds.
 
 import type { Call, CallKeys } from '../../../core/call/call.ts';
+import { UNKNOWN } from '../../../core/call/call.ts';
 import { totalInputTokens } from '../../../core/call/counted-tokens.ts';
 import { toRecordedValues } from '../../../core/call/custom-parts.ts';
 import { rememberLast } from '../../../core/common/remember-last.ts';
@@ -49,7 +50,7 @@ export class CallHistory {
 
   decided(decided: DecidedCall, wallMs: number, binding: Binding | undefined): void {
     const { call, denial, waited } = decided;
-    const [amounts, agent] = [this.#amountsOf(call, wallMs), this.#agentOf(call.agent)];
+    const [amounts, agent] = [this.#amountsOf(toCounted(decided), wallMs), this.#agentOf(call.agent)];
     if (denial !== undefined || !call.isFromModel) agent.minute.add(wallMs, 1, 0);
     if (denial !== undefined) amounts.denied += 1;
     else if (call.isFromModel) amounts.askedTools += 1;
@@ -129,6 +130,11 @@ export class CallHistory {
     this.#agents.set(name, agent);
     return agent;
   }
+}
+
+/** A withheld tool call counts only for its tool, because the call of the model that made it was allowed. */
+function toCounted({ call, denial }: DecidedCall): Call {
+  return denial !== undefined && call.isFromModel ? { ...call, model: UNKNOWN } : call;
 }
 
 function toLimited(decided: DecidedCall, atMs: number, binding: Binding | undefined): LimitedDecision {

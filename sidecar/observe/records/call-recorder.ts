@@ -59,6 +59,8 @@ export type RecorderContext = {
   limited(call: LimitedCall): void;
   /** Called for each allowed, denied or abandoned call. Must not throw. */
   decided?: ((result: ConcludedCall) => void) | undefined;
+  /** Called for each call that a subscription plan has covered. Must not throw. */
+  coveredByPlan?: (() => void) | undefined;
   /** The priorities of this process's agents. */
   priorities(): Priorities;
   /** Returns the chain's tightest limit, which is the one with the least remaining capacity. */
@@ -339,6 +341,7 @@ function recordSettlement(
   for (const { requested: model = call.model, usage, spendMicros } of settled.byModel ?? [])
     recordUsage(records, counters, { ...settled, call: { ...call, model }, usage, spendMicros }, wallMs);
   if (!settled.isDeferred) logSettlement(decisionLogger, settled, wallMs);
+  if (call.isSubscription) records.coveredByPlan?.();
   reportFailure(records, settled, wallMs);
 }
 

@@ -66,6 +66,7 @@ export type CallRecordsContext = {
   /** The time allowed for flushing at shutdown. */
   readonly closeGraceMs: number;
   readonly decided?: RecorderContext['decided'];
+  readonly coveredByPlan?: RecorderContext['coveredByPlan'];
   readonly onEvent: OnEvent;
 };
 
@@ -107,6 +108,7 @@ export function openCallRecords(context: CallRecordsContext): CallRecords {
     warnings: (chain) => governor.views.warnings(chain),
     warned: (warning, call) => onEvent({ kind: 'limit-warning', warning, call }),
     decided: context.decided,
+    coveredByPlan: context.coveredByPlan,
     limited: (call) => onEvent({ kind: 'call-limited', call }),
   });
   lifecycle.onStop('call recorder', () => recorder.flush(), 0);

@@ -1,5 +1,6 @@
 // Serves the web UI of a standalone sidecar. This file is loaded only if the web UI is served.
 
+import { withoutGeneratedUser } from '../../../core/approvals/approval.ts';
 import type { HistoryReader } from '../../../core/history/usage-history.ts';
 import type { AgentActivity } from '../../../core/page/agent-activity.ts';
 import { toToolRuleRows } from '../../../core/page/tool-rules.ts';
@@ -92,7 +93,9 @@ function toSource(page: OwnPageParts, limits: LimitSampler): PageSource {
         agents: page.activity(),
         toolRules: governor.active.policies.tools.flatMap(toToolRuleRows),
         plans: withSavedPlans(toPlanRows(page.plans.views()), page.planFolder, page.clock.wallMs()),
-        approvals: (await admin.approvals()).filter(({ state }) => state === 'open'),
+        approvals: (await admin.approvals())
+          .filter(({ state }) => state === 'open')
+          .map(withoutGeneratedUser),
       };
     },
     acts: () => orProblem(readActions()),

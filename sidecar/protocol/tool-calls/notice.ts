@@ -21,7 +21,8 @@ const NOTICE = /\n{0,2}\[The tool [^[\]]{1,2000}\(flyball ([0-9a-f]{24})(?:, dec
  */
 export function createNotice(tool: string, denial: Denial, decisionId: string): ToolNotice {
   const id = randomBytes(12).toString('hex');
-  const cause = toCause(denial).replaceAll(/[[\]]/g, '');
+  const remedy = denial.reason === 'APPROVAL_PENDING' && denial.remedy ? ` ${denial.remedy}` : '';
+  const cause = (toCause(denial) + remedy).replaceAll(/[[\]]/g, '');
   return { id, text: `\n\n[${notRun(tool)} ${cause} (${NOTICE_MARKER} ${id}, decision ${decisionId})]\n\n` };
 }
 

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { describeApproval, describeVerdict } from '../../../cli/approvals/approval-lines.ts';
 import type { Approval } from '../../../core/approvals/approval.ts';
+import { showCall } from '../../../core/approvals/shown-call.ts';
 import { toApprovalSentence } from '../../../core/page/sentences.ts';
 
 const HASH = '3f9a1c07'.repeat(8);
@@ -37,4 +38,28 @@ it.each([
   expect(describeVerdict({ ...request, budget, what: `more for user ${user}` })).toContain(
     `(user ${shown}): 1 Requests more for user ${shown} (`,
   );
+});
+
+it('names the namespace default and a generated user only in a cluster', () => {
+  const request = { ...REQUEST, namespace: 'default', policy: 'default/p', user: HASH, isOfMember: false };
+  expect(describeApproval(request)).not.toMatch(/default|user/);
+  expect(describeApproval(request, { isInCluster: true })).toContain(' in default, user 3f9a1c07…');
+});
+
+it("shows a file's path before its content, whose lines cannot fill the screen", () => {
+  const shown =
+    showCall('', { content: 'say("a\\n",  "b":1)\n'.repeat(200), file_path: '/work/main.py' }) ?? '';
+  const lines = describeApproval({ ...REQUEST, shown })
+    .split('\n')
+    .slice(2, -1);
+  expect(lines[0]).toBe('  {"file_path":"/work/main.py",');
+  expect(lines).toHaveLength(13);
+  expect(lines.map((line) => line.trimStart()).join('')).toBe(shown);
+});
+
+it('wraps its sentences between words', () => {
+  const request = { ...REQUEST, shown: '', what: 'the tool Bash (a push to a repository, unknown address)' };
+  const lines = describeApproval(request, { columns: 40 }).split('\n');
+  expect(lines.filter(({ length }) => length > 40)).toEqual([]);
+  expect(lines.join(' ').split(/\s+/)).toEqual(describeApproval(request).split(/\s+/));
 });

@@ -14,16 +14,17 @@ export function withCode(code: string): string[] {
 
 /** `variables` are added to the environment of every command. Everything ends with the test. */
 export function createMachine(policy: string, variables: NodeJS.ProcessEnv) {
-  const home = createFolder({ 'config/flyball/policies/limits.yaml': policy });
+  const home = createFolder({ '.config/flyball/policies/limits.yaml': policy });
   const env = {
-    XDG_CONFIG_HOME: home.pathOf('config'),
+    HOME: home.path,
     XDG_STATE_HOME: home.pathOf('state'),
+    FLYBALL_ALWAYS_ON: 'true',
     BROWSER: 'true',
     ...variables,
   };
   const started: Running[] = [];
-  const start = (words: readonly string[]): Running => {
-    const running = startFlyball(words, { env, keepsInput: true });
+  const start = (words: readonly string[], more = {}): Running => {
+    const running = startFlyball(words, { env: { ...env, ...more }, keepsInput: true });
     started.push(running);
     return running;
   };
@@ -33,14 +34,13 @@ export function createMachine(policy: string, variables: NodeJS.ProcessEnv) {
     home.remove();
   });
   return {
-    home,
     env,
     type: (line: string, input = '') => flyball(line.split(' '), { env, input }),
     /** Starts a run, which ends when its input does. */
-    async run(agent: string, flags: readonly string[]) {
+    async run(agent: string, flags: readonly string[], more: NodeJS.ProcessEnv = {}) {
       const ports = ['--port', '0', '--health-port', '0', '--capture', 'off'];
       const command = ['sh', '-c', 'echo $FLYBALL_URL; exec cat'];
-      const running = start(['run', '--agent', agent, ...ports, ...flags, '--', ...command]);
+      const running = start(['run', '--agent', agent, ...ports, ...flags, '--', ...command], more);
       const url = (await running.printed('\n')).trim();
       const call = async (body: object = {}, headers: Record<string, string> = {}) => {
         const response = await sendCall(

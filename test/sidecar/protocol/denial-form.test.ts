@@ -48,11 +48,36 @@ describe('a client-specific denial response', () => {
   it('reports the limit and its reset time in the fields that Codex reads', async () => {
     const { status, headers, error } = await denied(HOURLY, '/openai/v1/responses', CODEX);
     expect([status, error.type, error.code]).toEqual([429, 'usage_limit_reached', 'insufficient_quota']);
-    expect(headers.get('x-codex-promo-message')).toBe(
-      'Limit reached for test/hourly (requests per 3600 s): limit 1, left 0, requested 1',
+    expect(headers.get('x-codex-promo-message')).toMatch(
+      /^The limit of 1 request per hour does not allow this call until \d\d:\d\d .*\. Limit reached for test\/hourly \(requests per 3600 s\): limit 1, left 0, requested 1$/,
     );
     const inSeconds = Number(error.resets_at) - clock.wallMs() / 1_000;
     expect(Math.abs(inSeconds - Number(headers.get('retry-after')))).toBeLessThan(60);
+  });
+
+  it('begins with a plain sentence inside an agent, and is otherwise the message that a program gets', async () => {
+    const messageFor = async (client: string) =>
+      (await denied(TOTAL, '/anthropic/v1/messages', client)).error.message;
+    const usual = await messageFor('Anthropic/Python 1.0');
+    expect(usual).toMatch(/^Budget used up for test\/total/);
+    expect(await messageFor(CLAUDE_CODE)).toBe(`The budget of 1 request in total is used up. ${usual}`);
+  });
+
+  it.each([
+    [
+      'models: [m]',
+      CLAUDE_CODE,
+      /^The model "m" is not allowed for this call\. The call is not allowed by [^"]*$/,
+    ],
+    [
+      'when: call.model != "n"',
+      'Anthropic/Python 1.0',
+      /^The call is not allowed by .* 0\. The model "m" is not/,
+    ],
+    ['kinds: [LLM]', CLAUDE_CODE, /^The call is not allowed by [^"]*$/],
+  ])('names the model only if a limit of 0 matches by it: %s', async (match, client, message) => {
+    const limit = `{name: tier, match: {${match}}, unit: Requests, rates: [{limit: 0, window: 1m}]}`;
+    expect((await denied(limit, '/anthropic/v1/messages', client)).error.message).toMatch(message);
   });
 
   it('uses status 429 for Claude Code when a call is too large', async () => {
