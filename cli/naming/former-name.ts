@@ -3,7 +3,7 @@
 
 import { statSync } from 'node:fs';
 import { mapOf } from '../../core/common/plain-value.ts';
-import { policyLabel } from '../../core/denial/denial.ts';
+import { policyLabel, policyName } from '../../core/denial/denial.ts';
 import { namesAgent, stopsAgent } from '../../core/policy/named-agent.ts';
 import { activeAt, parseActions, type StopAction } from '../../core/stops/stop-action.ts';
 import { getView } from '../../lib/admin/view-client.ts';
@@ -163,7 +163,7 @@ async function findPolicy(paths: readonly string[], agent: string): Promise<Name
   const load = await createPolicyDirectory(paths, createProcessParser()).load();
   if (load.kind === 'broken') return { kind: 'unknown' };
   const policy = load.policies.find((each) => namesAgent(each, agent));
-  return policy && { kind: 'rule', what: `the policy ${policyLabel(policy)}` };
+  return policy && { kind: 'rule', what: `the policy ${policyName(policyLabel(policy))}` };
 }
 
 function isStopped(stops: readonly StopAction[], agent: string): boolean {

@@ -17,6 +17,9 @@ import { namespaceOfPolicy, reaches, sees, toNameKey, type ViewerContext } from 
 
 const MINUTE_MS = 60_000;
 
+/** More than the jitter of any wait, and less than the shortest period of a budget. */
+const MAX_JITTER_MS = 30 * MINUTE_MS;
+
 export type NamedAgent = { readonly name: string; readonly namespace: string };
 
 /**
@@ -231,7 +234,8 @@ function endOf({ reason, atMs, waitMs }: LimitedDecision, limit?: ShownLimit): n
   const isOfBudget = reason === 'BUDGET_EXHAUSTED';
   if (waitMs === 0 && (isOfBudget || reason === 'LIMIT_IS_ZERO')) return Number.POSITIVE_INFINITY;
   const endMs = atMs + waitMs;
-  return isOfBudget && limit?.endMs ? Math.max(limit.endMs, endMs - (endMs % MINUTE_MS)) : endMs;
+  if (!isOfBudget || limit?.endMs === undefined) return endMs;
+  return endMs < limit.endMs + MAX_JITTER_MS ? limit.endMs : endMs - (endMs % MINUTE_MS);
 }
 
 /**

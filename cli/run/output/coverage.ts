@@ -1,5 +1,6 @@
 // The part of a run's summary that lists what was not governed, and the `--require-governed` check.
 
+import { policyName } from '../../../core/denial/denial.ts';
 import { UNKNOWN } from '../../../core/call/call.ts';
 import { abbreviateList } from '../../../core/common/abbreviate-list.ts';
 import { formatEndpoint } from '../../../sidecar/observe/bypass/endpoint.ts';
@@ -58,7 +59,7 @@ export function describeCoverage(coverage: Coverage): string {
         ]),
     ...(unmatchedPolicies.length === 0
       ? []
-      : [`no call matched the ${policies} ${listOf(unmatchedPolicies)}`]),
+      : [`no call matched the ${policies} ${listOf(unmatchedPolicies.map(policyName))}`]),
   ]
     .map((line) => `flyball: ${line}\n`)
     .join('');

@@ -104,7 +104,7 @@ it('an agent keeps its legacy name if a stop or policy refers to it, or a contro
   await invoke(stop, ['--agent', 'py*'], env);
   expect(await choose()).toMatchObject(kept('a stop'));
   folder.write('policy.yaml', policyOf([limit('{agents: [python]}')]));
-  expect(await choose()).toMatchObject(kept('the policy default/test'));
+  expect(await choose()).toMatchObject(kept('the policy test'));
 });
 
 it('a script cannot evade a stop issued under its legacy name, whether it runs standalone or with --join', async () => {

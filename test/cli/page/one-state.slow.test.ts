@@ -131,7 +131,7 @@ it.each([
   const [top, usage, explained] = await Promise.all([machine.type('top --once'), machine.type('usage'), machine.type('explain')]);
   expectTop(top.out, truth);
   expect(usage.out).toMatch(new RegExp(`test/day +all +\\$${toUsd(used)} +\\$1.00 .* 00:00 UTC`));
-  expect(usage.out).toMatch(new RegExp(`^total +\\$${toUsd(used)} `, 'm'));
+  expect(usage.out).toMatch(new RegExp(`^(?:total|claude|codex) +\\$${toUsd(used)} `, 'm'));
   expect(usage.out).not.toContain('outside the daily budget');
   expect(explained.code).toBe(truth.wasDenied ? 0 : 1);
   if (truth.wasDenied) expectDenial(explained.out, lastResponse, truth);

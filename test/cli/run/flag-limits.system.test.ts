@@ -104,7 +104,7 @@ it('--calls-per-minute and --deny-tools deny calls', async () => {
   const flags = `--calls-per-minute 2 --deny-tools delete_* --upstream tools=${provider.openaiBaseUrl}`;
   const { out, err } = await run(flags, THRICE + tool);
   expect(out).toMatch(/^200 200 429\n/);
-  expect(err).toContain('was denied the tool delete_all (TOOL_RESTRICTED). The policy default/command-line');
+  expect(err).toContain('was denied the tool delete_all (TOOL_RESTRICTED). The policy command-line');
 });
 
 it('a top-up applies only to the selected run, and a killed run is not listed', async () => {

@@ -35,7 +35,7 @@ it("a run obeys another run's reading before its first call, and explain gives t
   expect([code, provider.bodies.length]).toEqual([0, 2]);
   expect(out).toMatch(/^429 .*5-hour.*72 %.*--plan-ceiling/);
   expect((await flyball(['explain'], { env })).out).toMatch(
-    /5-hour.*72\s%.*70\s%.*policy\sdefault\/command-line/s,
+    /5-hour.*72\s%.*70\s%.*policy\scommand-line/s,
   );
   // The provider resets the window early.
   provider.headers = readingOf('5h', 0.01);
@@ -59,10 +59,11 @@ it('--require-governed fails if calls under a ceiling have no reading', async ()
 });
 
 it.each([
-  [TOKEN, 1],
-  ['sk-ant-api03-key', 0],
-])('--budget names --plan-ceiling only on a subscription, and only once: %s', async (token, times) => {
-  const { run } = await start({}, token);
+  ['a subscription', TOKEN, readingOf('5h', 0.1), 1],
+  ['workload identity, whose tokens look the same', TOKEN, {}, 0],
+  ['an API key', 'sk-ant-api03-key', {}, 0],
+])('--budget names --plan-ceiling only on a subscription, and only once: %s', async (_, token, headers, times) => {
+  const { run } = await start(headers, token);
   expect((await run('--budget', '2')).err.split('--plan-ceiling').length - 1).toBe(times);
 });
 

@@ -201,7 +201,7 @@ describe('a policy whose selector matches nothing locally', () => {
     const [without, with_] = await Promise.all([runTrue([]), runTrue(['--label', 'app=review'])]);
     expect(with_.err).toBe('');
     expect(without.err).toBe(
-      'flyball: the policy default/selective does not apply to this sidecar: it selects agents with app=review (--label)\n',
+      'flyball: the policy selective does not apply to this sidecar: it selects agents with app=review (--label)\n',
     );
   });
 });

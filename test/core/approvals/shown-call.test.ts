@@ -11,9 +11,9 @@ it('shows a small call in full, regardless of field order', () => {
   );
 });
 
-it('truncates a long argument with a marker and keeps short ones', () => {
+it('truncates a long argument with a marker and puts short ones first', () => {
   expect(showCall('', { memo: 'x'.repeat(5_000), to: 'eve' })).toMatch(
-    /^{"memo":"x{600,}\[CUT: \d+ characters],"to":"eve"}$/,
+    /^{"to":"eve","memo":"x{600,}\[CUT: \d+ characters]}$/,
   );
 });
 

@@ -115,7 +115,7 @@ describe('a session id in the base URL', () => {
 
 describe('spec.sessions', () => {
   const headers = { 'x-claude-code-agent-id': 'a' };
-  const WHY = 'The policy default/test allows subagents to a depth of 0, and this one is at depth 1.';
+  const WHY = 'The policy test allows subagents to a depth of 0, and this one is at depth 1.';
 
   it.each(
     Object.values(PLAIN),

@@ -4,8 +4,8 @@ import { expect, it, onTestFinished } from 'vitest';
 import { createProvider } from '../../../examples/provider/provider.ts';
 import { createMachine, withCode } from '../../cli/page/machine.ts';
 import { policyOf } from '../../sidecar/governed.ts';
-import { openTab, startChromium } from './chromium.ts';
-import { shows } from './screen.ts';
+import { openTab, PHONE, startChromium } from './chromium.ts';
+import { flawsOf, shows } from './screen.ts';
 
 const POLICY = policyOf(
   ['{name: calls, unit: Requests, budget: {limit: 2, period: Total}}'],
@@ -35,7 +35,6 @@ it('shows who is blocked, and asks for the code of a run once for a tab', async 
   await shows(page.locator('dialog.ask'), `code of flyball run of claude (pid ${claude.process.pid})`);
   await enter('two');
   await shows(page.getByRole('alert'), 'Incorrect confirmation code.');
-  await page.screenshot({ path: '/tmp/w/hs-1.png' });
   await enter('один');
   await shows(page.getByRole('status'), 'Stopped claude');
   await page.getByRole('button', { name: 'Undo' }).click();
@@ -43,7 +42,6 @@ it('shows who is blocked, and asks for the code of a run once for a tab', async 
 
   await page.goto(address);
   await shows(page.locator('.blocked'), 'Allow more');
-  await page.screenshot({ path: '/tmp/w/hs-2.png' });
   await page.getByRole('button', { name: /^Allow more… for/ }).click();
   await submit();
   await shows(page.getByRole('status'), 'Allowed 1 request more');
@@ -51,9 +49,8 @@ it('shows who is blocked, and asks for the code of a run once for a tab', async 
 
   await page.goto(`${address}?view=limits`);
   await shows(page.locator('main'), /Denies WebFetch.*Requires approval of action:Push.*contains\("<b>"\)/s);
-  await page.screenshot({ path: '/tmp/w/hs-3.png' });
-  await page.setViewportSize({ width: 390, height: 800 });
-  await page.screenshot({ path: '/tmp/w/hs-4.png' });
+  await page.setViewportSize(PHONE);
+  expect(await flawsOf(page)).toEqual([]);
   expect(await page.context().cookies()).toEqual([]);
   expect(await page.evaluate('JSON.stringify([sessionStorage, localStorage])')).not.toContain('один');
   expect(errors).toEqual([]);

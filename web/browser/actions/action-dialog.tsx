@@ -145,9 +145,11 @@ function CodeField({ reason }: { readonly reason: string }) {
   const ref = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => ref.current?.querySelector('input')?.focus(), []);
   return (
-    <div ref={ref}>
+    <>
       <p>{reason}</p>
-      <Field label="Confirmation code" name="code" spellcheck={false} required />
-    </div>
+      <div ref={ref}>
+        <Field label="Confirmation code" name="code" spellcheck={false} required />
+      </div>
+    </>
   );
 }

@@ -101,10 +101,11 @@ export function AgentPanel({ name, namespace }: AgentRef) {
 function AgentStatus({ agent }: { readonly agent: AgentReply }) {
   const { blocked, state } = agent;
   const budget = blocked === null ? agent.limits.find(({ mayAdd }) => mayAdd) : undefined;
+  const stateWords = state && (blocked ? blockedWords(blocked) : STATE_WORDS[state]);
   return (
     <>
       <p class="quiet">
-        {state && `${blocked ? blockedWords(blocked) : STATE_WORDS[state]} · `}namespace {agent.namespace}
+        {[stateWords, agent.namespace !== 'default' && `namespace ${agent.namespace}`].filter(Boolean).join(' · ')}
       </p>
       <p class="why">{agent.sentence}</p>
       <ToolArguments text={blocked?.toolArguments} />

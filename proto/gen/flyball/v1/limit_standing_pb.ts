@@ -79,8 +79,8 @@ export type LimitStanding = Message<"flyball.v1.LimitStanding"> & {
   usedPercent: number;
 
   /**
-   * Milliseconds until the bucket is full again if nothing is used; 0 for concurrency, absent for a budget that never
-   * resets.
+   * Milliseconds until a rate is full again, or a used budget's period ends; 0 for concurrency, absent for a budget
+   * that never resets.
    *
    * @generated from field: optional int64 reset_ms = 9;
    */

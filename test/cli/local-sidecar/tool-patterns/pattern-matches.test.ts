@@ -35,12 +35,12 @@ it('names each unmatched pattern of each field once, with a suggestion or the of
   expect(shown).toEqual([matches.describe()]);
   expect(shown.join()).toMatchInlineSnapshot(`
     "flyball: warning: no tool that the agent has offered matches:
-      policy default/test, restrictedTools "delete_*", "rm": did you mean
+      policy test, restrictedTools "delete_*", "rm": did you mean
         action:DeleteFiles?
-      policy default/test, restrictedTools "migrate", "reboot"
-      policy default/test, restrictedCalls[0].tools "shell": did you mean Bash?
-      policy default/test, requireApproval[0].tools "Raed": did you mean Read?
-      policy default/test, limits[0].match.tools "write_file": did you mean Write?
+      policy test, restrictedTools "migrate", "reboot"
+      policy test, restrictedCalls[0].tools "shell": did you mean Bash?
+      policy test, requireApproval[0].tools "Raed": did you mean Read?
+      policy test, limits[0].match.tools "write_file": did you mean Write?
       Its tools are Bash, Read, Write.
     "
   `);

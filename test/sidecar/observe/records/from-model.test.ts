@@ -25,7 +25,7 @@ describe("a tool call in a model's response", () => {
         decision: { ...decision, reason: 'TOOL_RESTRICTED', policy: 'default/mail', limits: [] },
         settle: undefined,
       }),
-    ).toContain('A policy does not allow this tool call (policy default/mail).');
+    ).toContain('A policy does not allow this tool call (policy mail).');
   });
 
   it('is not used to suggest limits', async () => {
