@@ -13,7 +13,7 @@ import { policyName } from '../../core/denial/denial.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
-import { wrapLine } from '../command/wrap.ts';
+import { fillLines, wrapLine } from '../command/wrap.ts';
 import { toLocalEnd, toLocalTime } from '../terminal/local-time.ts';
 import { toArgumentLines } from './argument-lines.ts';
 
@@ -32,8 +32,17 @@ export type VerdictRoute = 'prompt' | 'command' | 'none';
  * Describes a pending request and how to approve or deny it. Tool arguments are omitted, because this text may be
  * logged.
  */
-export function describeWaiting(request: AskedQuestion, place: ApprovalPlace, route: VerdictRoute): string {
-  return `${describeWait(request)}\n  ${describeRoute(request, place, route)}`;
+export function describeWaiting(
+  request: AskedQuestion,
+  place: ApprovalPlace,
+  route: VerdictRoute,
+  columns = Number.POSITIVE_INFINITY,
+): string {
+  // A command stays on one line, so that it can be copied.
+  const steps =
+    describeRoute(request, place, route).match(/(?:kubectl )?flyball (?:approv|deny)[^,;]*\S|\S+/g) ?? [];
+  const wait = wrapLine(describeWait(request), columns - 'flyball: '.length);
+  return [...wait, ...fillLines(steps, columns, '  ')].join('\n');
 }
 
 /** Like `describeWaiting`, but with the tool arguments and the number of other requests. Never log this text. */

@@ -7,6 +7,7 @@ import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { describeVerdict, describeWaiting, type VerdictRoute } from '../../approvals/approval-lines.ts';
 import { describeChange } from '../../budgets/budget-words.ts';
 import type { Terminal } from '../../command/command.ts';
+import { errStyle } from '../../command/output-style.ts';
 import { describeLeftOpen } from '../../history/open-jobs.ts';
 import { describeStop, describeTarget, withoutDefaultNamespace } from '../../stops/stop-words.ts';
 import { withLocalEnds } from '../../terminal/local-time.ts';
@@ -59,7 +60,7 @@ export function reportEvent(
     case 'approval-asked':
       approvals?.asked();
       (terminal.alert ?? terminal.err)(
-        `flyball: ${describeWaiting(event.asked, settings, routeOf(settings, confirmation, approvals))}\n`,
+        `flyball: ${describeWaiting(event.asked, settings, routeOf(settings, confirmation, approvals), errStyle(terminal).columns)}\n`,
         'warn',
       );
       return;

@@ -1,8 +1,8 @@
 // The part of a run's summary that lists what was not governed, and the `--require-governed` check.
 
-import { policyName } from '../../../core/denial/denial.ts';
 import { UNKNOWN } from '../../../core/call/call.ts';
 import { abbreviateList } from '../../../core/common/abbreviate-list.ts';
+import { policyName } from '../../../core/denial/denial.ts';
 import { formatEndpoint } from '../../../sidecar/observe/bypass/endpoint.ts';
 import { sumUsage, type UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import { isFlagPolicy } from '../../policy/flag-policy-name.ts';

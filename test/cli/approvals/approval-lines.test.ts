@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { describeApproval, describeVerdict } from '../../../cli/approvals/approval-lines.ts';
+import { describeApproval, describeVerdict, describeWaiting } from '../../../cli/approvals/approval-lines.ts';
 import type { Approval } from '../../../core/approvals/approval.ts';
 import { showCall } from '../../../core/approvals/shown-call.ts';
 import { toApprovalSentence } from '../../../core/page/sentences.ts';
@@ -60,6 +60,8 @@ it("shows a file's path before its content, whose lines cannot fill the screen",
 it('wraps its sentences between words', () => {
   const request = { ...REQUEST, shown: '', what: 'the tool Bash (a push to a repository, unknown address)' };
   const lines = describeApproval(request, { columns: 40 }).split('\n');
-  expect(lines.filter(({ length }) => length > 40)).toEqual([]);
+  const waiting = describeWaiting(request, {}, 'prompt', 40).split('\n');
+  expect([...lines, ...waiting].filter(({ length }) => length > 40)).toEqual([]);
+  expect(waiting).toContainEqual(expect.stringContaining(`flyball approve ${request.id},`));
   expect(lines.join(' ').split(/\s+/)).toEqual(describeApproval(request).split(/\s+/));
 });

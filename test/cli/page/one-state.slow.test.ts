@@ -90,7 +90,11 @@ async function reach({ calls, topUp }: State) {
 type Truth = Awaited<ReturnType<typeof reach>>['truth'];
 
 /** `agents` are those whose calls the page's processes see. */
-async function expectPage(page: ReturnType<typeof pageAt>, agents: readonly Agent[], { used, quota, endMs }: Truth) {
+async function expectPage(
+  page: ReturnType<typeof pageAt>,
+  agents: readonly Agent[],
+  { used, quota, endMs }: Truth,
+) {
   await until(
     () => page.send<LimitsReply>('limits'),
     ({ limits: [row] }) => row?.used === used && row.quota === quota,
@@ -128,7 +132,11 @@ it.each([
   const { spent, used, quota } = truth;
   await expectPage(page, AGENTS, truth);
   await expectPage(ownPage, ['claude'], truth);
-  const [top, usage, explained] = await Promise.all([machine.type('top --once'), machine.type('usage'), machine.type('explain')]);
+  const [top, usage, explained] = await Promise.all([
+    machine.type('top --once'),
+    machine.type('usage'),
+    machine.type('explain'),
+  ]);
   expectTop(top.out, truth);
   expect(usage.out).toMatch(new RegExp(`test/day +all +\\$${toUsd(used)} +\\$1.00 .* 00:00 UTC`));
   expect(usage.out).toMatch(new RegExp(`^(?:total|claude|codex) +\\$${toUsd(used)} `, 'm'));

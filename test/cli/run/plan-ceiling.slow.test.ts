@@ -34,9 +34,7 @@ it("a run obeys another run's reading before its first call, and explain gives t
   const { out, code } = await run('--plan-ceiling', '70%', '--require-governed');
   expect([code, provider.bodies.length]).toEqual([0, 2]);
   expect(out).toMatch(/^429 .*5-hour.*72 %.*--plan-ceiling/);
-  expect((await flyball(['explain'], { env })).out).toMatch(
-    /5-hour.*72\s%.*70\s%.*policy\scommand-line/s,
-  );
+  expect((await flyball(['explain'], { env })).out).toMatch(/5-hour.*72\s%.*70\s%.*policy\scommand-line/s);
   // The provider resets the window early.
   provider.headers = readingOf('5h', 0.01);
   await run();

@@ -105,7 +105,9 @@ function AgentStatus({ agent }: { readonly agent: AgentReply }) {
   return (
     <>
       <p class="quiet">
-        {[stateWords, agent.namespace !== 'default' && `namespace ${agent.namespace}`].filter(Boolean).join(' · ')}
+        {[stateWords, agent.namespace !== 'default' && `namespace ${agent.namespace}`]
+          .filter(Boolean)
+          .join(' · ')}
       </p>
       <p class="why">{agent.sentence}</p>
       <ToolArguments text={blocked?.toolArguments} />

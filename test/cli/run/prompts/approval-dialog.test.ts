@@ -13,7 +13,8 @@ async function typeVerdict(args: object, lines: string[]) {
   const prompt = {
     say: (line: string) => void said.push(line),
     ask: async () => lines.shift() ?? '',
-    columns: Number.POSITIVE_INFINITY, hasLeft: () => false,
+    columns: Number.POSITIVE_INFINITY,
+    hasLeft: () => false,
   };
   await askForVerdicts({ ...asking.sidecar.approvals, held: () => [] }, false, prompt);
   return { screen: said.join('\n'), verdicts: await asking.person.list() };

@@ -20,7 +20,9 @@ it('the status line names a request that is no longer held, until it is decided'
   watch.asked();
   await idle();
   const { id } = await asking.person.next();
-  expect(reminder).toMatch(new RegExp(`still needs approval of the tool make_payment .*flyball approve ${id}$`));
+  expect(reminder).toMatch(
+    new RegExp(`still needs approval of the tool make_payment .*flyball approve ${id}$`),
+  );
   await asking.person.answer(id, true);
   watch.decided(id);
   await idle();

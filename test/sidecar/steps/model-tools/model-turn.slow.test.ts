@@ -15,8 +15,7 @@ import { ask, FORMS, LIST, noDeletes, PLAIN, STREAMED, start } from './forms.ts'
 
 const DELETE = call('delete_file', { path: '§' });
 const MAIL = call('send_email', { to: '¶' });
-const NOTICE =
-  '[The tool delete_file was not run: The policy test does not allow this tool. (flyball ';
+const NOTICE = '[The tool delete_file was not run: The policy test does not allow this tool. (flyball ';
 
 const deleteThenSay = () => inTurn([think('Hm.'), say('Grüße.'), DELETE], [think('Oh.'), say('Done.')]);
 
