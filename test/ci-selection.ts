@@ -147,6 +147,7 @@ const PROMISES = {
     'test/operator/sidecars/hostile-sidecar.slow.test.ts',
     'test/sidecar/front-ends/http/hostile-requests.slow.test.ts',
   ],
+  'an agent cannot obtain a confirmation code from flyball page': ['test/cli/page/actions.slow.test.ts'],
   'a wrong base URL is explained': ['test/cli/gateway/near-miss.slow.test.ts'],
   'allowed calls and commands behave as they do without Flyball': [
     'test/cli/run/run.slow.test.ts',

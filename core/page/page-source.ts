@@ -45,7 +45,7 @@ export type PageState = PageLimits & {
   readonly sidecarsIn?: ReadonlyMap<string, SidecarCounts>;
   /** Each agent once, regardless of its number of sidecars. */
   readonly agents: readonly AgentActivity[];
-  /** Set if `agents` also has saved decisions, which may be stale: the agents as their running processes see them. */
+  /** With `savedNote`, the decisions of `agents` may be stale. These are the agents as their processes see them now. */
   readonly runningAgents?: readonly AgentActivity[];
   readonly toolRules?: readonly ToolRuleRow[];
   /** The active stops: `StopAction`s from users and runaway rules, and `Stop`s from policies. */

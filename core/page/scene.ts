@@ -33,7 +33,7 @@ export class Scene {
       state.runningAgents?.map((each) => [toNameKey(each.namespace, each.agent), each]),
     );
     const current =
-      state.runningAgents === undefined
+      state.savedNote === undefined
         ? agents
         : agents.map(
             (each) => running.get(toNameKey(each.namespace, each.agent)) ?? { ...each, decisions: [] },

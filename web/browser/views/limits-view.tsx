@@ -68,7 +68,7 @@ const TOOL_COLUMNS: readonly Column<ToolRuleRow>[] = [
 
 const keyOfLimit = ({ id }: LimitRow): string => id;
 
-export function LimitsView({ isSaved, isLocal }: { readonly isSaved: boolean; readonly isLocal: boolean }) {
+export function LimitsView({ isSaved }: { readonly isSaved: boolean }) {
   const { value, url, problem, pages } = usePages<LimitsReply>('limits', {
     namespace: address.value.namespace,
   });
@@ -89,7 +89,7 @@ export function LimitsView({ isSaved, isLocal }: { readonly isSaved: boolean; re
       )}
       {rows.length > 0 && <Table rows={rows} keyOf={keyOfLimit} columns={columns} />}
       <Pager pages={pages} rows={rows.length} />
-      {value && rows.length > 0 && !isLocal && <p class="foot">{enforcement(value)}</p>}
+      {value && rows.length > 0 && !isSaved && hasRollout(value) && <p class="foot">{enforcement(value)}</p>}
       {value && isSaved && (
         <p class="foot">
           Of ended runs, only current budgets are listed. A per-run budget ends with its run.
@@ -107,6 +107,11 @@ export function LimitsView({ isSaved, isLocal }: { readonly isSaved: boolean; re
 
 function moreOf(limit: LimitRow) {
   return limit.mayAdd && <MoreButton who={keyWords(limit)} limit={limit} />;
+}
+
+/** The revision says nothing if there is only one sidecar, and it is up to date. */
+function hasRollout({ sidecars: { connected, behind } }: LimitsReply): boolean {
+  return connected !== 1 || behind > 0;
 }
 
 function enforcement({ revision, sidecars: { connected, behind } }: LimitsReply): string {
