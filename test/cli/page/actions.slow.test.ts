@@ -8,6 +8,7 @@ import { createProvider } from '../../../examples/provider/provider.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
+import { startOnTerminal } from '../flyball.ts';
 import { createMachine, withCode } from './machine.ts';
 
 const POLICY = policyOf([
@@ -96,4 +97,16 @@ it('sends a remembered code to no other process, and flyball resume lifts its st
     out: 'lifted the stop on agent claude\n',
   });
   expect((await claude.call()).text).not.toContain('STOPPED');
+});
+
+it('a run shows its generated code in its own terminal when the page asks for it', async () => {
+  const machine = createMachine(POLICY, {});
+  const words = 'run --agent claude --port 0 --health-port 0 --capture off -- sh -c'.split(' ');
+  const run = startOnTerminal([...words, 'echo started; exec sleep 600'], machine.env);
+  onTestFinished(() => run.stop('SIGTERM'));
+  const [page] = await Promise.all([machine.openPage(), run.printed('started')]);
+  const { process } = await page.stop('default', 'claude');
+  const [, code] = /it is (\w{5}-\w{5})/.exec(await run.printed('confirmation code, it is')) ?? [];
+  expect(await page.post('code', { code, process })).toMatchObject({ status: 200 });
+  expect(page.texts.join()).not.toContain(code);
 });
