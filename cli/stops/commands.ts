@@ -211,7 +211,10 @@ export const stops = adminCommand({
           : await listActive(admin, namespaceOf(settings));
         const lines = json
           ? listed.map(({ stop, reach }) => JSON.stringify({ ...toActionData(stop), reach }))
-          : toTable(listed.map((each) => ({ ...each, stop: toShown(each.stop, at) })), terminal);
+          : toTable(
+              listed.map((each) => ({ ...each, stop: toShown(each.stop, at) })),
+              terminal,
+            );
         if (listed.length > 0) terminal.out(`${lines.join('\n')}\n`);
         else
           terminal.err(`no ${history ? 'stops' : 'active stops'} created by commands found ${placeOf(at)}\n`);

@@ -54,8 +54,7 @@ function Figures() {
 function View({ polled }: { readonly polled: Polled<Overview> }) {
   const { view } = address.value;
   if (polled.value === undefined) return <Waiting problem={polled.problem} />;
-  if (view === 'limits')
-    return <LimitsView isSaved={polled.value.savedNote !== undefined} />;
+  if (view === 'limits') return <LimitsView isSaved={polled.value.savedNote !== undefined} />;
   return view === 'activity' ? <ActivityView /> : <OverviewView overview={polled.value} />;
 }
 

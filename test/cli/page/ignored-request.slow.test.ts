@@ -27,7 +27,9 @@ const REQUEST = { tools: [{ name: 'Bash', input_schema: { type: 'object' } }] };
 it('the transcript says how to approve it, and the page counts the denial only for the tool', async () => {
   const provider = createServer(async (request, response) => {
     const hasResult = (await readText(request)).includes('tool_result');
-    response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(hasResult ? LAST_RESPONSE : RESPONSE));
+    response
+      .writeHead(200, { 'content-type': 'application/json' })
+      .end(JSON.stringify(hasResult ? LAST_RESPONSE : RESPONSE));
   });
   onTestFinished(() => void provider.close().closeAllConnections());
   const ANTHROPIC_BASE_URL = `http://127.0.0.1:${await listen(provider, '127.0.0.1', 0)}`;
