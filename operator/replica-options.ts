@@ -4,6 +4,7 @@ import type { BudgetShares } from '../core/lease/owner/hourly-usage.ts';
 import type { ToCommand } from '../core/notices/notice.ts';
 import type { MissedPod } from '../core/notices/sidecar-notices.ts';
 import type { BudgetLoss } from '../core/notices/write-off-notices.ts';
+import type { AgentActivity } from '../core/page/agent-activity.ts';
 import type { PolicySource } from '../core/policy/policy-source.ts';
 import type { AdminListener } from '../lib/admin/admin-event.ts';
 import type { Clock } from '../lib/runtime/clock.ts';
@@ -11,8 +12,11 @@ import type { Log } from '../lib/runtime/log.ts';
 import type { RecordedPod } from './agent-records.ts';
 import type { HubLink } from './clusters/hub-link.ts';
 import type { ControlMetrics } from './metrics.ts';
+import type { NoticeParts } from './notices/replica-notices.ts';
 import type { HubPlace } from './shards/shard-draws.ts';
 import type { LabelSource } from './sidecars/label-push.ts';
+import type { SidecarIdentity } from './sidecars/sidecar-hello.ts';
+import type { SidecarServerOptions } from './sidecars/sidecar-server.ts';
 import type { Store } from './store/store.ts';
 
 export type ControlReplicaOptions = AdminListener & {
@@ -40,4 +44,8 @@ export type ControlReplicaOptions = AdminListener & {
   readonly toCommand: ToCommand;
   /** Called when a share of a budget that this replica owns is lost with its sidecar. */
   readonly onBudgetLoss?: ((loss: BudgetLoss) => void) | undefined;
+  /** Called with each activity report, while this replica is the publisher. */
+  readonly onActivity?: ((sidecar: SidecarIdentity, agents: readonly AgentActivity[]) => void) | undefined;
+  readonly onRunaway?: NoticeParts['onRunaway'];
+  readonly workloadOf?: SidecarServerOptions['workloadOf'];
 };

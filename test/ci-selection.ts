@@ -8,6 +8,7 @@ export const KINDS = {
   /** The commands of `flyball` and `kubectl flyball`. */
   commands: {
     agents: 'e2e/end-to-end.test.ts',
+    'always-on': 'test/cli/always-on/shells.system.test.ts',
     approvals: 'test/cli/approvals.system.test.ts',
     approve: 'test/cli/approvals.system.test.ts',
     audit: 'test/cli/kubectl-flyball.slow.test.ts',
@@ -138,6 +139,7 @@ const PROMISES = {
     'test/sidecar/steps/model-tools/model-turn.slow.test.ts',
     'test/sidecar/steps/model-tools/provider-tools.slow.test.ts',
   ],
+  'a team is told why its agent is blocked': ['test/operator/kube/api-server/teams.system.test.ts'],
   "a gateway's callers stay apart": [
     'test/cli/gateway/boundary.slow.test.ts',
     'test/cli/gateway/objects/callers-apart.slow.test.ts',

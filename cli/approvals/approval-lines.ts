@@ -3,6 +3,7 @@
 import {
   type Approval,
   type AskedQuestion,
+  describeOrigin,
   type Question,
   withoutGeneratedUser,
 } from '../../core/approvals/approval.ts';
@@ -108,10 +109,10 @@ export function describeApproval(
   const wrap = (text: string, indent = '  '): string[] => wrapLine(toLine(text), columns, indent);
   return [
     ...wrap(`${prefix}${id}  ${describeState(approval)}  ${describeSubject(approval)}`, ''),
-    ...wrap(`for agent ${agent}${place}${user === UNKNOWN ? '' : `, user ${shortenIds(user)}`}`),
+    ...wrap(`for agent ${agent}${place}${user === UNKNOWN ? '' : `, user ${shortenIds(user)}`}${describeOrigin(approval)}`),
     // Wrapping at spaces would hide how many the arguments have.
     ...toArgumentLines(toLine(shown)).map((line) => `  ${line}`),
-    ...describeScopes(approval).flatMap((line) => wrap(line)),
+    ...[...describeScopes(approval), ...describeWaiter(approval)].flatMap((line) => wrap(line)),
     ...wrap(`requested ${toLocalTime(askedMs)}${verdict}${end}`),
   ].join('\n');
 }
@@ -122,6 +123,13 @@ export function describeIgnored(request: Approval, hasPrompt: boolean): string {
   return toLine(
     `${describeRequester(request)} still needs approval of ${describeSubject(request)}; ${route}`,
   );
+}
+
+function describeWaiter({ isWaiting }: Approval): string[] {
+  if (isWaiting === undefined) return [];
+  return [
+    isWaiting ? 'a call is waiting' : 'no call is waiting: a verdict applies if the agent tries again',
+  ];
 }
 
 function describeState({ state, remember }: Approval): string {

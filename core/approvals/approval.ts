@@ -45,6 +45,9 @@ export type Question = {
   readonly user: string;
   /** Whether the request comes from a gateway, whose members share the quota of open requests. */
   readonly isOfMember?: boolean | undefined;
+  /** The pod whose call opened the request, and its owner as TYPE/NAME. Only an operator sets them. */
+  readonly pod?: string | undefined;
+  readonly workload?: string | undefined;
   /** See `policyLabel`. */
   readonly policy: string;
   /** Human-readable subject: the tool and its upstream, or the limit and its key. */
@@ -83,7 +86,7 @@ export type Approval = Question & {
   readonly subject: string;
   readonly state: (typeof APPROVAL_STATES)[number];
   readonly askedMs: number;
-  /** When the request expires and is forgotten. */
+  /** When the request expires and is forgotten, unless `remember` is `always`. */
   readonly untilMs: number;
   /** Who decided the request, and when; '' and 0 while it is open. */
   readonly by: string;
@@ -96,6 +99,8 @@ export type Approval = Question & {
   readonly turns?: readonly number[] | undefined;
   /** Set if the approval also applies to later calls. With the state `denied`, it was withdrawn. */
   readonly remember?: RememberScope | undefined;
+  /** Whether a call is waiting for this open request; undefined if that is unknown. It is listed, but never stored. */
+  readonly isWaiting?: boolean | undefined;
 };
 
 /**
@@ -126,4 +131,12 @@ export function withoutArguments<Request extends Question>(request: Request): Re
 /** Returns the request for display on one machine, where an id that the agent made up for its user adds nothing. */
 export function withoutGeneratedUser(request: Approval): Approval {
   return request.isOfMember || isUserName(request.user) ? request : { ...request, user: UNKNOWN };
+}
+
+/** Says where a request came from, such as ` (pod release-x7k2p of job/release)`. Returns '' if it names no pod. */
+export function describeOrigin({ pod, workload }: Pick<Question, 'pod' | 'workload'>): string {
+  if (pod === undefined) return '';
+  return workload === undefined || workload === `pod/${pod}`
+    ? ` (pod ${pod})`
+    : ` (pod ${pod} of ${workload})`;
 }

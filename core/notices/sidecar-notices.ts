@@ -17,10 +17,9 @@ const PREVENTION =
 
 /** One notice for each pod, or a summary for a namespace with many. */
 export function toSidecarNotices(pods: readonly MissedPod[], toCommand: ToCommand, wallMs: number): Notice[] {
-  return [...Map.groupBy(pods, ({ namespace }) => namespace)].flatMap(([namespace, own]) => {
-    const wayOut = `Run \`${toCommand(`agents -n ${namespace}`)}\` to list them, and restart their workloads. ${PREVENTION}`;
-    return summarizeByNamespace(own.map(toNotice), { words: 'pods run without a sidecar', wayOut }, wallMs);
-  });
+  const toWayOut = (namespace?: string): string =>
+    `Run \`${toCommand('agents', namespace)}\` to list them, and restart their workloads. ${PREVENTION}`;
+  return summarizeByNamespace(pods.map(toNotice), { words: 'pods run without a sidecar', toWayOut }, wallMs);
 }
 
 function toNotice({ namespace, name, uid, agent, owner }: MissedPod): Notice {

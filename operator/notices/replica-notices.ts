@@ -1,5 +1,5 @@
-// Sends a replica's notices. They cover the budgets that it owns, all stops, and the runaways that sidecars report to
-// it.
+// Sends a replica's notices. They cover the budgets that it owns, all stops and approval requests, and the runaways
+// that sidecars report to it.
 
 import type { ToCommand } from '../../core/notices/notice.ts';
 import type { RunawayReport } from '../../core/notices/runaway-notices.ts';
@@ -18,20 +18,29 @@ import { StopRegister } from '../stops/stop-register.ts';
 import type { Store } from '../store/store.ts';
 import { StoredSent } from './stored-sent.ts';
 
+/** The pod of the sidecar that sent a report. */
+export type SidecarPod = { readonly name: string; readonly podUid: string };
+
 export type NoticeParts = Pick<SenderParts, 'missedPods'> & {
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: ControlMetrics;
+  /** Called at one replica for each runaway. `sidecar` is absent if it was found in the history of the namespace. */
+  readonly onRunaway?: ((namespace: string, report: RunawayReport, sidecar?: SidecarPod) => void) | undefined;
 };
+
+type Sources = Pick<SenderParts, 'history' | 'approvals'>;
 
 export class ReplicaNotices {
   readonly #parts: NoticeParts;
   readonly #shards: OwnedShards;
+  readonly #sources: Sources;
   #sender: NoticeSender | undefined;
 
-  constructor(parts: NoticeParts, shards: OwnedShards) {
+  constructor(parts: NoticeParts, shards: OwnedShards, sources: Sources) {
     this.#parts = parts;
+    this.#sources = sources;
     this.#shards = shards;
     observeBudgetUsage(parts.metrics, shards);
   }
@@ -47,6 +56,7 @@ export class ReplicaNotices {
     });
     lifecycle.onStop('stop notices', end, 0);
     this.#sender = new NoticeSender(settings, {
+      ...this.#sources,
       egress: egressFromEnv(process.env),
       clock,
       log,
@@ -63,8 +73,9 @@ export class ReplicaNotices {
     this.#sender.start(lifecycle);
   }
 
-  runaway(namespace: string, report: RunawayReport): void {
+  runaway(namespace: string, report: RunawayReport, sidecar?: SidecarPod): void {
     this.#sender?.runaway(namespace, report);
+    this.#parts.onRunaway?.(namespace, report, sidecar);
   }
 
   writtenOff(loss: BudgetLoss): void {

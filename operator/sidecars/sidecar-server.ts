@@ -75,6 +75,8 @@ export type SidecarServerOptions = {
   readonly jobs: SharedJobs;
   readonly gateways: GatewayStores;
   readonly approvals: ApprovalService;
+  /** Returns the owner of a sidecar's pod as TYPE/NAME. Set only for an operator. */
+  readonly workloadOf?: ((sidecar: SidecarIdentity) => string | undefined) | undefined;
   readonly notices: Pick<ReplicaNotices, 'runaway'>;
   readonly stops: Pick<ReplicaStops, 'acceptReport'>;
   readonly stopAcknowledgements: Pick<StopAcknowledgements, 'expect' | 'record' | 'setList'>;
@@ -323,12 +325,14 @@ export class SidecarServer implements SidecarStreamListener {
     return serveGatewayRequest(this.#options.gateways, scope, request);
   }
 
-  handleApproval({ namespace }: SidecarIdentity, request: ApprovalRequest): Promise<ApprovalReply> {
-    return handleApprovalRequest(this.#options.approvals, namespace, request);
+  handleApproval(sidecar: SidecarIdentity, request: ApprovalRequest): Promise<ApprovalReply> {
+    const { approvals, workloadOf } = this.#options;
+    const origin = sidecar.podUid === '' ? {} : { pod: sidecar.name, workload: workloadOf?.(sidecar) };
+    return handleApprovalRequest(approvals, sidecar.namespace, request, origin);
   }
 
-  runaway({ namespace }: SidecarIdentity, report: RunawayReport): void {
-    this.#options.notices.runaway(namespace, report);
+  runaway(sidecar: SidecarIdentity, report: RunawayReport): void {
+    this.#options.notices.runaway(sidecar.namespace, report, sidecar);
   }
 
   quarantine({ namespace }: SidecarIdentity, quarantine: Quarantine): void {

@@ -1,7 +1,7 @@
 // Assembles and starts one sidecar: policies, governor, proxy, records and servers.
 
 import { resolve } from 'node:path';
-import type { AgentActivity } from '../../core/page/agent-activity.ts';
+import { type AgentActivity, withWaits } from '../../core/page/agent-activity.ts';
 import type { PlanView } from '../../core/subscriptions/plan-view.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { watchClock } from '../../lib/runtime/clock-watch.ts';
@@ -216,7 +216,10 @@ async function start(
     openSockets: settings.websockets === 'on' ? openSockets : undefined,
   });
   governor.active.onChange(() => proxy.interruptStopped());
-  control?.usage.start({ sums: records.sums, activity });
+  control?.usage.start({
+    sums: records.sums,
+    activity: () => withWaits(activity(), governorParts.approvals.held()),
+  });
   // Start the health server first so that it stops last, and still serves probes and scrapes while calls drain.
   const watched = { ...governorParts, proxy, saved, telemetry, userTokens };
   const healthPort = await serveHealth(settings, parts, { clock, lifecycle }, watched);

@@ -37,7 +37,8 @@ export async function askForVerdicts(
     const usage = describeInput(request, code);
     const { columns } = prompt;
     const lines = [
-      ...describeApproval(request, { columns, prefix: 'flyball: approval request ' }).split('\n'),
+      // The steps say whether a call is waiting.
+      ...describeApproval({ ...request, isWaiting: undefined }, { columns, prefix: 'flyball: approval request ' }).split('\n'),
       // What the person must type stays on one line.
       ...describeSteps(usage, isHeld(approvals, request), open.length - 1).flatMap((step) =>
         fillLines(step.match(/"[^"]*"\S*|\S+/g) ?? [], columns, '  '),

@@ -5,11 +5,10 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Approval } from '../../../core/approvals/approval.ts';
-import type { ApprovalList, ApprovalStep } from '../../../core/approvals/approval-list.ts';
+import { type ApprovalList, type ApprovalStep, withoutEnded } from '../../../core/approvals/approval-list.ts';
 import { parseApprovals } from '../../../core/approvals/parse-approval.ts';
 import type { ApprovalStore } from '../../../lib/admin/approval-keeper.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
-import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
 import { appendLines, parseJsonLines } from '../../../lib/state-file/json-lines.ts';
 import { TrustFiles } from './trust-files.ts';
 
@@ -60,6 +59,11 @@ export class LocalApprovalStore implements ApprovalStore {
     return this.#store.get(name) ?? [];
   }
 
+  /** The requests without a verdict. */
+  open(wallMs: number): Approval[] {
+    return withoutEnded([...this.#store.values()].flat(), wallMs).filter(({ state }) => state === 'open');
+  }
+
   async all(): Promise<ReadonlyMap<string, ApprovalList>> {
     this.#forgetWithdrawn();
     return this.#store;
@@ -93,11 +97,7 @@ export class LocalApprovalStore implements ApprovalStore {
   }
 
   #delete(id: string): void {
-    try {
-      this.#files?.delete(id);
-    } catch (error) {
-      throw new Problem('UNAVAILABLE', `failed to withdraw approval ${id}: ${toProblem(error).message}`);
-    }
+    this.#files?.delete(id);
     this.#saved.delete(id);
   }
 

@@ -357,6 +357,7 @@ function questionOf(member: Member): Approval {
     answeredMs: 0,
     claim: '',
     isNotified: false,
+    isWaiting: true,
     ...(state === 'asks'
       ? { what: `${limit.policy}/${limit.limit}`, digest: '', shown: '', budget }
       : { what: 'the tool delete_rows', digest: 'd', shown: '{"table":"orders"}' }),

@@ -3,15 +3,17 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { isMap, mapOf } from '../../../../core/common/plain-value.ts';
+import { crdOf } from '../../../../core/policy/crd/crd.ts';
 import { parsePolicy } from '../../../../core/policy/parse.ts';
 import type { AdmissionServer } from '../../../../operator/kube/admission/admission-server.ts';
 import { BAD_POLICIES } from '../../../core/policy/bad-policies.ts';
 import { toJson } from '../../../core/policy/mutated-policies.ts';
 import { problemsOf, withLimit, withSpec, withTop, writtenLimit } from '../../../core/policy/policies.ts';
 import { writtenPolicies } from '../../../core/policy/written-policies.ts';
+import { createFolder } from '../../../folder.ts';
 import { until } from '../../../sidecar/until.ts';
 import { type ApiAnswer, type ApiServer, startApiServer, untilCrdsEstablished } from './api-server.ts';
 import { startWebhook } from './webhooks.ts';
@@ -42,6 +44,15 @@ function sortLabels(document: unknown): unknown {
 /** A spec that the schema accepts and the parser rejects. */
 const WRONG = mapOf(withLimit({ rates: [{ limit: 5, window: '0s' }] })).spec;
 
+/** Each policy has a misspelled or misplaced field, in the map at this path. */
+const MISSPELLED: readonly [path: string, document: unknown, hint: string][] = [
+  ['spec', withSpec({ restrictedTool: ['delete_*'] }), 'did you mean restrictedTools?'],
+  ['spec.limits[0]', withLimit({ warnsAt: [50] }), 'did you mean warnAt?'],
+  ['spec.limits[0].match', withLimit({ match: { model: ['gpt-*'] } }), 'did you mean models?'],
+  ['spec.stops[0]', withSpec({ stops: [{ agent: 'a', usr: 'ann' }] }), 'did you mean user?'],
+  ['<nil>', withTop({ restrictedTools: ['delete_*'] }), 'restrictedTools belongs in spec'],
+];
+
 describe('an API server', () => {
   let server: ApiServer;
   let webhook: AdmissionServer | undefined;
@@ -53,6 +64,10 @@ describe('an API server', () => {
       path: `${pathOf(document)}?dryRun=All&fieldValidation=Strict`,
       body: document,
     });
+
+  /** Like `submit`, but without strict validation, as Helm sends it. */
+  const submitAsHelm = (document: unknown): Promise<ApiAnswer> =>
+    server.call({ method: 'POST', path: `${pathOf(document)}?dryRun=All`, body: document });
 
   beforeAll(async () => {
     server = await startApiServer();
@@ -110,6 +125,45 @@ describe('an API server', () => {
     expect(await submit(withSpec({ anomaly: { action } }))).toMatchObject({ status });
   });
 
+  it.each(MISSPELLED)('rejects an unknown field in %s without the operator', async (path, document) => {
+    const { status, body } = await submitAsHelm(document);
+    expect(status).toBe(422);
+    expect(body.message).toContain(`${path}: Invalid value`);
+    expect(body.message).toContain('has an unknown field: valid fields are');
+  });
+
+  it('keeps a policy whose unknown field an earlier CRD dropped', async () => {
+    const isNew = (key: string, value: unknown): boolean =>
+      key === 'x-kubernetes-validations' ||
+      (key === 'x-kubernetes-preserve-unknown-fields' && value === true);
+    const earlier = JSON.stringify(
+      crdOf('RateLimitPolicy'),
+      function (this: Record<string, unknown>, key, value) {
+        return this.type === 'object' && isNew(key, value) ? undefined : value;
+      },
+    );
+    const folder = createFolder({ 'earlier.json': earlier });
+    onTestFinished(folder.remove);
+    const body = { ...mapOf(withSpec({ restrictedTool: ['delete_*'] })), metadata: { name: 'pruned' } };
+    const install = (file: string, wanted: number) => {
+      server.kubectl('apply', '--server-side', '-f', file);
+      return until(
+        () => submitAsHelm(body),
+        ({ status }) => status === wanted,
+      );
+    };
+    await install(folder.pathOf('earlier.json'), 201);
+    await server.call({ method: 'POST', path: POLICIES, body });
+    await install(CRDS, 422);
+    const { status, body: stored } = await server.call({
+      method: 'PATCH',
+      path: `${POLICIES}/pruned`,
+      body: { spec: { mode: 'Shadow' } },
+      contentType: 'application/merge-patch+json',
+    });
+    expect([status, parsePolicy(stored, 'stored').kind]).toEqual([200, 'valid']);
+  });
+
   it('gives a new policy a status that kstatus does not treat as ready', async () => {
     const { body } = await submit(withSpec({}));
     expect(body).toMatchObject({ metadata: { generation: 1 }, status: { observedGeneration: -1 } });
@@ -132,19 +186,32 @@ describe('an API server', () => {
     });
 
     it("rejects what the parser rejects, with the parser's message", async () => {
-      // The API server drops empty fields and rejects unknown ones before calling the webhook.
+      // The API server drops empty fields before calling the webhook.
       const rows = BAD_POLICIES.filter(
         ([, document, path]) => path.startsWith('spec') && !JSON.stringify(document).includes(':null'),
       );
       const answers = await Promise.all(rows.map(([, document]) => submit(document)));
       for (const [at, [rule, document]] of rows.entries()) {
         const said = String(answers[at]?.body.message);
+        // Strict validation itself rejects the fields of a map that takes the place of another type.
         if (said.includes('strict decoding error: unknown field')) continue;
         for (const { path, message } of problemsOf(parsePolicy(document))) {
           expect(said, rule).toContain(path);
           expect(said, rule).toContain(message);
         }
       }
+    });
+
+    it.each(MISSPELLED)('rejects an unknown field in %s with a suggestion', async (_, document, hint) => {
+      expect((await submitAsHelm(document)).body.message).toContain(hint);
+    });
+
+    it('warns about a misspelled action prefix', async () => {
+      const { status, warnings } = await submitAsHelm(withSpec({ restrictedTools: ['acton:Push'] }));
+      expect([status, warnings]).toEqual([
+        201,
+        expect.stringContaining('for the action, use \\"action:Push'),
+      ]);
     });
 
     it('allows an invalid stored policy to be labelled, fixed and deleted', async () => {
