@@ -109,7 +109,9 @@ export function describeApproval(
   const wrap = (text: string, indent = '  '): string[] => wrapLine(toLine(text), columns, indent);
   return [
     ...wrap(`${prefix}${id}  ${describeState(approval)}  ${describeSubject(approval)}`, ''),
-    ...wrap(`for agent ${agent}${place}${user === UNKNOWN ? '' : `, user ${shortenIds(user)}`}${describeOrigin(approval)}`),
+    ...wrap(
+      `for agent ${agent}${place}${user === UNKNOWN ? '' : `, user ${shortenIds(user)}`}${describeOrigin(approval)}`,
+    ),
     // Wrapping at spaces would hide how many the arguments have.
     ...toArgumentLines(toLine(shown)).map((line) => `  ${line}`),
     ...[...describeScopes(approval), ...describeWaiter(approval)].flatMap((line) => wrap(line)),
@@ -127,9 +129,7 @@ export function describeIgnored(request: Approval, hasPrompt: boolean): string {
 
 function describeWaiter({ isWaiting }: Approval): string[] {
   if (isWaiting === undefined) return [];
-  return [
-    isWaiting ? 'a call is waiting' : 'no call is waiting: a verdict applies if the agent tries again',
-  ];
+  return [isWaiting ? 'a call is waiting' : 'no call is waiting: a verdict applies if the agent tries again'];
 }
 
 function describeState({ state, remember }: Approval): string {

@@ -38,7 +38,10 @@ export async function askForVerdicts(
     const { columns } = prompt;
     const lines = [
       // The steps say whether a call is waiting.
-      ...describeApproval({ ...request, isWaiting: undefined }, { columns, prefix: 'flyball: approval request ' }).split('\n'),
+      ...describeApproval(
+        { ...request, isWaiting: undefined },
+        { columns, prefix: 'flyball: approval request ' },
+      ).split('\n'),
       // What the person must type stays on one line.
       ...describeSteps(usage, isHeld(approvals, request), open.length - 1).flatMap((step) =>
         fillLines(step.match(/"[^"]*"\S*|\S+/g) ?? [], columns, '  '),
