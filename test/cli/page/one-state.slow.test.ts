@@ -89,6 +89,11 @@ async function reach({ calls, topUp }: State) {
 
 type Truth = Awaited<ReturnType<typeof reach>>['truth'];
 
+/** Runs save their history after a short delay, and their budgets at once. */
+function untilSpent(page: ReturnType<typeof pageAt>, micros: number) {
+  return until(page.overview, ({ hours }) => hours.reduce((sum, each) => sum + each, 0) === micros);
+}
+
 /** `agents` are those whose calls the page's processes see. */
 async function expectPage(
   page: ReturnType<typeof pageAt>,
@@ -132,6 +137,7 @@ it.each([
   const { spent, used, quota } = truth;
   await expectPage(page, AGENTS, truth);
   await expectPage(ownPage, ['claude'], truth);
+  for (const each of [page, ownPage]) await untilSpent(each, used);
   const [top, usage, explained] = await Promise.all([
     machine.type('top --once'),
     machine.type('usage'),
@@ -152,8 +158,9 @@ it.each([
 });
 
 it('usage says why it shows more spending than the daily budget has counted', async () => {
-  const { machine } = await reach({ calls: [['claude', 150_000]], topUp: 0 });
+  const { machine, page } = await reach({ calls: [['claude', 150_000]], topUp: 0 });
   const outside = await machine.run('codex', [], { FLYBALL_ALWAYS_ON: 'false' });
   await outside.call({ agent: 'codex', micros: 7_000 });
+  await untilSpent(page, 157_000);
   expect((await machine.type('usage')).out).toMatch(/\$0\.15 .*total +\$0\.16 .*outside the daily budget/s);
 });
