@@ -157,7 +157,7 @@ async function describe({ host, port }: HostPort, settings: Settings, sidecar: S
   return [
     "The callers' prompts, responses and API keys pass through this machine, which forwards calls to:",
     ...Object.entries(upstreams).map(([name, upstream]) => `  ${name}: ${upstream}`),
-    `Other machines can connect at ${url} (docs/guides/gateway-agents.md#join):`,
+    `Callers can connect at ${url} (docs/guides/gateway-agents.md#join):`,
     ...(hasTokens ? [`  OPENAI_BASE_URL=${url}/openai/v1 OPENAI_API_KEY=TOKEN COMMAND`] : []),
     ...(settings.plainHttp ? [] : [`  flyball run --join ${url} ${credential} -- COMMAND`]),
     '',
