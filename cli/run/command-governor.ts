@@ -63,7 +63,7 @@ async function startOwn(options: GovernorOptions, agent: string): Promise<Comman
   // Print no notes with a JSON summary, because a program parses standard error.
   const say = settings.summary === 'text' ? terminal.err : () => undefined;
   const notes = openLimitNotes(say, terminal, saved);
-  const { topUps, approvals, commandStarted, close: closePrompts } = openPrompts(options, () => sidecar);
+  const { topUps, approvals, remedyOf, ...prompts } = openPrompts(options, () => sidecar);
   const workload = workloadOf(settings, agent);
   const started = await startStandalone({
     ...options,
@@ -74,8 +74,8 @@ async function startOwn(options: GovernorOptions, agent: string): Promise<Comman
     measuresCacheLoss: true,
     topUps,
     approvals,
-    remedyOf: (denial, call) => topUps?.remedyOf(denial, call) ?? (flagPolicy && toFlagRemedy(denial)),
-    onCall: callListenerOf(options),
+    remedyOf: (denial, call) => remedyOf(denial, call) ?? (flagPolicy && toFlagRemedy(denial)),
+    onCoveredByPlan: settings.summary === 'text' ? hintAtSubscription(settings, terminal) : undefined,
     callLimited: (call) => {
       notes.limited(call);
       topUps?.limited(call);
@@ -101,9 +101,9 @@ async function startOwn(options: GovernorOptions, agent: string): Promise<Comman
     sidecar: own,
     captured: own.captured,
     policies: started.policies,
-    commandStarted,
+    commandStarted: prompts.commandStarted,
     leave: async () => {
-      closePrompts();
+      prompts.close();
       await own.close();
       saved.end();
       await state.forgetBudgets();
@@ -117,10 +117,6 @@ function openLimitNotes(say: Terminal['err'], terminal: Terminal, saved: SavedDe
     (text) => say(wrapMessages(text, errStyle(terminal).columns), 'info', TRANSIENT),
     saved,
   );
-}
-
-function callListenerOf({ onCall, settings, terminal }: GovernorOptions): GovernorOptions['onCall'] {
-  return onCall ?? (settings.summary === 'text' ? hintAtSubscription(settings, terminal) : undefined);
 }
 
 function decisionFolderOf({ settings, terminal }: GovernorOptions): string | undefined {

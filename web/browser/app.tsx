@@ -40,9 +40,7 @@ function Figures() {
       <main class="wrap">
         {overview && <Warnings overview={overview} problem={polled.problem} />}
         <View polled={polled} />
-        {overview?.savedNote && (
-          <p class="saved">{overview.savedNote} To act, use flyball approve, stop or budget.</p>
-        )}
+        {overview?.savedNote && <p class="saved">{overview.savedNote}</p>}
         {agent === '' && <Message />}
       </main>
       {agent !== '' && (

@@ -1,6 +1,6 @@
 // Terminal messages about policies, at the start and after each change.
 
-import { policyLabel } from '../../../core/denial/denial.ts';
+import { policyLabel, policyName } from '../../../core/denial/denial.ts';
 import { type Selectable, selects } from '../../../core/policy/plan.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
 import type { PolicyLoad, SourceProblem } from '../../../core/policy/policy-source.ts';
@@ -69,7 +69,7 @@ export function announcePolicies({
 }
 
 function announceFixed({ err, alert = err, remind }: Terminal): void {
-  remind?.(undefined);
+  remind?.('policies', undefined);
   alert('flyball: the policies are valid again\n', undefined, { ...LATEST_LOAD, isTransient: true });
 }
 
@@ -86,7 +86,7 @@ function announceBroken(
   // A banner has few rows, so warnings would displace the problems. They are printed once the edit is valid.
   const problems = describeProblems(terminal.alert ? { ...load, warnings: [] } : load);
   (terminal.alert ?? terminal.err)(`${what}:\n${problems}`, 'error', LATEST_LOAD);
-  terminal.remind?.(what);
+  terminal.remind?.('policies', what);
 }
 
 /**
@@ -145,7 +145,7 @@ function describeLoaded(
       .slice(0, most)
       .map(
         (policy) =>
-          `flyball: the policy ${policyLabel(policy)} does not apply to this sidecar: ${missing(policy, agent).join('; ')}\n`,
+          `flyball: the policy ${policyName(policyLabel(policy))} does not apply to this sidecar: ${missing(policy, agent).join('; ')}\n`,
       ),
     idle.length > most ? `flyball: ${idle.length - most} more policies do not apply to this sidecar\n` : '',
   ].join('');

@@ -7,8 +7,9 @@ import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { describeVerdict, describeWaiting, type VerdictRoute } from '../../approvals/approval-lines.ts';
 import { describeChange } from '../../budgets/budget-words.ts';
 import { type Relevance, type Terminal, TRANSIENT } from '../../command/command.ts';
+import { errStyle } from '../../command/output-style.ts';
 import { describeLeftOpen } from '../../history/open-jobs.ts';
-import { describeStop, describeTarget } from '../../stops/stop-words.ts';
+import { describeStop, describeTarget, withoutDefaultNamespace } from '../../stops/stop-words.ts';
 import { withLocalEnds } from '../../terminal/local-time.ts';
 import { type TopUpAdviser, warnOfUsage } from './usage-warning.ts';
 
@@ -53,7 +54,7 @@ export function reportEvent(
       (terminal.alert ?? terminal.err)(`flyball: ${event.sentence}\n`, 'warn', TRANSIENT);
       return;
     case 'stop-changed': {
-      const { stop, isLifted } = event;
+      const [stop, { isLifted }] = [withoutDefaultNamespace(event.stop), event];
       const topic = `stop on ${describeTarget(stop.target)}`;
       say(isLifted ? `lifted the ${topic}` : describeStop(stop), 'warn', { topic, isTransient: isLifted });
       return;
@@ -61,7 +62,7 @@ export function reportEvent(
     case 'approval-asked':
       approvals?.asked();
       (terminal.flash ?? terminal.err)(
-        `flyball: ${describeWaiting(event.asked, settings, routeOf(settings, confirmation, approvals))}\n`,
+        `flyball: ${describeWaiting(event.asked, settings, routeOf(settings, confirmation, approvals), errStyle(terminal).columns)}\n`,
         'warn',
       );
       return;

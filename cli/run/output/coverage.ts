@@ -2,6 +2,7 @@
 
 import { UNKNOWN } from '../../../core/call/call.ts';
 import { abbreviateList } from '../../../core/common/abbreviate-list.ts';
+import { policyName } from '../../../core/denial/denial.ts';
 import { formatEndpoint } from '../../../sidecar/observe/bypass/endpoint.ts';
 import { sumUsage, type UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import { isFlagPolicy } from '../../policy/flag-policy-name.ts';
@@ -58,7 +59,7 @@ export function describeCoverage(coverage: Coverage): string {
         ]),
     ...(unmatchedPolicies.length === 0
       ? []
-      : [`no call matched the ${policies} ${listOf(unmatchedPolicies)}`]),
+      : [`no call matched the ${policies} ${listOf(unmatchedPolicies.map(policyName))}`]),
   ]
     .map((line) => `flyball: ${line}\n`)
     .join('');

@@ -1,7 +1,9 @@
 // Serves the web UI of a standalone sidecar. This file is loaded only if the web UI is served.
 
+import { withoutGeneratedUser } from '../../../core/approvals/approval.ts';
 import type { HistoryReader } from '../../../core/history/usage-history.ts';
 import type { AgentActivity } from '../../../core/page/agent-activity.ts';
+import { toToolRuleRows } from '../../../core/page/tool-rules.ts';
 import { isSameTarget } from '../../../core/stops/stop-action.ts';
 import { toPlanRows } from '../../../core/subscriptions/plan-rows.ts';
 import type { SidecarAdmin } from '../../../lib/admin/admin.ts';
@@ -89,8 +91,11 @@ function toSource(page: OwnPageParts, limits: LimitSampler): PageSource {
         sidecars: { connected: 1, silent: 0, behind: 0 },
         stops: [...active, ...ofOthers],
         agents: page.activity(),
+        toolRules: governor.active.policies.tools.flatMap(toToolRuleRows),
         plans: withSavedPlans(toPlanRows(page.plans.views()), page.planFolder, page.clock.wallMs()),
-        approvals: (await admin.approvals()).filter(({ state }) => state === 'open'),
+        approvals: (await admin.approvals())
+          .filter(({ state }) => state === 'open')
+          .map(withoutGeneratedUser),
       };
     },
     acts: () => orProblem(readActions()),

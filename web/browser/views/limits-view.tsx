@@ -1,6 +1,7 @@
-// The Limits view: every limit and key, highest usage first.
+// The Limits view: every limit and key, highest usage first, and the tool rules.
 
-import type { LimitRow, LimitsReply } from '../../../core/page/page-api.ts';
+import { policyName } from '../../../core/denial/denial.ts';
+import type { LimitRow, LimitsReply, ToolRuleRow } from '../../../core/page/page-api.ts';
 import { MoreButton } from '../actions/buttons.tsx';
 import { address } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
@@ -45,6 +46,26 @@ const EXPECTED: Column<LimitRow> = [
 ];
 const MORE: Column<LimitRow> = ['Top-up', moreOf, 'num mid act'];
 
+const EFFECTS = { deny: 'Denies', 'allow-only': 'Allows only', ask: 'Requires approval of' } as const;
+const TOOL_COLUMNS: readonly Column<ToolRuleRow>[] = [
+  ['Policy', ({ policy }) => policyName(policy)],
+  [
+    'Rule',
+    ({ effect, tools, when, isShadow }) => (
+      <>
+        {EFFECTS[effect]} {tools.join(', ') || 'no tools'}
+        {when && (
+          <>
+            {' '}
+            if <code>{when}</code>
+          </>
+        )}
+        {isShadow && <span class="quiet">, not enforced</span>}
+      </>
+    ),
+  ],
+];
+
 const keyOfLimit = ({ id }: LimitRow): string => id;
 
 export function LimitsView({ isSaved }: { readonly isSaved: boolean }) {
@@ -68,11 +89,17 @@ export function LimitsView({ isSaved }: { readonly isSaved: boolean }) {
       )}
       {rows.length > 0 && <Table rows={rows} keyOf={keyOfLimit} columns={columns} />}
       <Pager pages={pages} rows={rows.length} />
-      {value && rows.length > 0 && !isSaved && <p class="foot">{enforcement(value)}</p>}
+      {value && rows.length > 0 && !isSaved && hasRollout(value) && <p class="foot">{enforcement(value)}</p>}
       {value && isSaved && (
         <p class="foot">
           Of ended runs, only current budgets are listed. A per-run budget ends with its run.
         </p>
+      )}
+      {value?.toolRules?.[0] && (
+        <div class="rules">
+          <h2>Tool rules</h2>
+          <Table rows={value.toolRules} columns={TOOL_COLUMNS} />
+        </div>
       )}
     </section>
   );
@@ -80,6 +107,11 @@ export function LimitsView({ isSaved }: { readonly isSaved: boolean }) {
 
 function moreOf(limit: LimitRow) {
   return limit.mayAdd && <MoreButton who={keyWords(limit)} limit={limit} />;
+}
+
+/** The revision says nothing if there is only one sidecar, and it is up to date. */
+function hasRollout({ sidecars: { connected, behind } }: LimitsReply): boolean {
+  return connected !== 1 || behind > 0;
 }
 
 function enforcement({ revision, sidecars: { connected, behind } }: LimitsReply): string {
