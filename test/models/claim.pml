@@ -1,11 +1,15 @@
 /*
  * A shard has one owner at a time: operator/membership/membership.ts, operator/store/etcd-lease.ts, docs/project/lease-design.md.
  *
- * Checked for every order of events: two replicas never both use a claim.
+ * Checked for every order of events: two replicas never both use a claim, and none serves from its memory after
+ * another has loaded the shard.
  *
  * Two replicas, one claim and the store (etcd). A claim is attached to the lease of its replica. The store deletes both
  * TTL ticks after it received the last keepalive, or later. The replica counts from when it sent that keepalive, and
  * stops by itself. A response of the store can arrive at any time, several times, or never.
+ *
+ * A replica keeps the shard's state in memory when its lease expires. With a later claim, it continues from that state
+ * and in the same epoch, unless the store names another owner: operator/shards/shard-store.ts.
  *
  * Clocks drift: a time of TTL - 1 ticks at a replica may be ERROR ticks longer at the store.
  */
@@ -19,6 +23,8 @@
 #define OLDER_LEASE_COUNTS 3   /* a claim is used although its lease has expired */
 #define GIVEN_IS_TAKEN 4       /* a late answer brings back a claim that was given up */
 #define GIVEN_BEFORE_STOPPED 5 /* a replica stops after others can have the claim */
+#define RESUMED_UNCHECKED 6    /* a replica continues from memory, although another has served meanwhile */
+#define RESUMED_UNFENCED 7     /* a replica begins to serve on a claim that the store no longer has */
 
 #define TTL 3
 #define ERROR 1
@@ -30,6 +36,7 @@
 
 byte epoch;  /* of the last claim */
 byte holder; /* replica that has the claim; 0 for none */
+byte record; /* epoch of the last owner that began to serve */
 byte left[3]; /* ticks for which the lease of a replica lives */
 
 /* ---- The replicas, 1 and 2 ---- */
@@ -38,6 +45,10 @@ byte lease[3];  /* number; 0 for none */
 byte safe[3];   /* ticks for which no other replica can have the lease's claim */
 byte own[3];    /* epoch of the claim; 0 for none */
 byte given[3];  /* epochs up to this one were given up */
+byte memory[3]; /* epoch of the shard's state in memory; 0 for none */
+bool serves[3]; /* whether it has begun to serve on its claim */
+
+byte newest; /* epoch of the last owner that loaded the shard; only the invariant reads it */
 
 /* What was sent and may arrive at any time. */
 byte keepalive[3];                /* ticks for which the replica may rely on it */
@@ -51,6 +62,7 @@ inline enter(me) {
     left[me] = TTL;
     safe[me] = AT_REPLICA;
     own[me] = 0;
+    serves[me] = false;
     keepalive[me] = 0;
     renewal[me] = 0;
     printf("replica %d: has lease %d\n", me, lease[me])
@@ -100,11 +112,24 @@ inline hearClaim(me) {
   }
 }
 
+inline begin(me) {
+  d_step {
+    own[me] && !serves[me] && (holder == me && epoch == own[me] || FAULT == RESUMED_UNFENCED) ->
+    memory[me] = (memory[me] && (record == memory[me] || FAULT == RESUMED_UNCHECKED) -> memory[me] : own[me]);
+    record = memory[me];
+    newest = (own[me] == memory[me] -> own[me] : newest);
+    serves[me] = true;
+    printf("replica %d: serves with the state of epoch %d\n", me, memory[me])
+  }
+}
+
 inline give(me) {
   d_step {
     own[me] && holder == me && epoch == own[me] ->
     given[me] = own[me];
     own[me] = (FAULT == GIVEN_BEFORE_STOPPED -> own[me] : 0);
+    serves[me] = false;
+    memory[me] = 0;
     holder = 0;
     printf("replica %d: gives epoch %d up\n", me, given[me])
   }
@@ -118,6 +143,7 @@ inline act(me) {
   :: hearRenewal(me)
   :: claim(me)
   :: hearClaim(me)
+  :: begin(me)
   :: give(me)
   od
 }
@@ -130,6 +156,7 @@ active proctype Two() { act(2) }
 
 #define PASS(ticks) ticks = (ticks -> ticks - 1 : 0)
 #define USES(me) (own[me] && safe[me])
+#define IS_STALE(me) (USES(me) && serves[me] && memory[me] != newest)
 
 inline pass(me) {
   PASS(left[me]);
@@ -146,6 +173,6 @@ active proctype Time() {
       pass(2);
       printf("a tick\n")
     }
-  :: d_step { USES(1) && USES(2) -> assert(false) }
+  :: d_step { USES(1) && USES(2) || IS_STALE(1) || IS_STALE(2) -> assert(false) }
   od
 }
