@@ -359,7 +359,8 @@ export class SidecarServer implements SidecarStreamListener {
     this.#keys.remove(stream);
     this.#stops.remove(stream);
     if (sidecar !== undefined) this.#options.page.ended(stream, sidecar);
-    if (problem !== undefined) this.#complain(sidecar, problem);
+    if (problem?.code === 'TIMEOUT') this.#logLateHello();
+    else if (problem !== undefined) this.#complain(sidecar, problem);
     const connected = this.#connected.get(sidecar?.instance ?? '');
     if (sidecar === undefined || connected === undefined) return;
     connected.streams.delete(stream);
@@ -541,6 +542,12 @@ export class SidecarServer implements SidecarStreamListener {
         { name },
       );
     return verdict.kind === 'recovering' ? verdict.revision : undefined;
+  }
+
+  #logLateHello(): void {
+    const message =
+      'closed a stream that sent no hello in time: the sidecar may be short of CPU, or its network slow';
+    if (this.#isNew(message)) this.#options.log.warn(message);
   }
 
   #complain(sidecar: SidecarIdentity | undefined, problem: Problem): void {

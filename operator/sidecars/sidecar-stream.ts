@@ -13,6 +13,7 @@ import { type Quarantine, RUNAWAY_ID } from '../../core/runaways/quarantine.ts';
 import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
+import { afterRunningFor } from '../../lib/runtime/stall-tolerant-timer.ts';
 import { readInteger, readList } from '../../lib/wire/field.ts';
 import { type AppliedLabels, readAppliedLabels } from '../../lib/wire/pod-labels.ts';
 import { type PodTraffic, readTraffic } from '../../lib/wire/pod-traffic.ts';
@@ -98,7 +99,7 @@ export interface SidecarStreamListener {
   peerAnnounced(stream: SidecarStream, scope: string, peer: GatewayPeer): void;
   /** Called when the stream's write buffer has drained. */
   drained(stream: SidecarStream): void;
-  /** Called once. `problem` is set if the sidecar broke the protocol. */
+  /** Called once. `problem` is set if the sidecar broke the protocol, or sent no hello in time. */
   ended(stream: SidecarStream, sidecar: SidecarIdentity | undefined, problem: Problem | undefined): void;
 }
 
@@ -127,7 +128,7 @@ export class SidecarStream implements Worker {
   readonly #verified: VerifiedIdentity | 'anybody';
   readonly #workQueue: RoundRobinQueue;
   readonly #listener: SidecarStreamListener;
-  readonly #helloTimer: Timer;
+  readonly #helloTimer: Pick<Timer, 'cancel'>;
   readonly #urgentUntilMs: number;
   #sidecar: SidecarIdentity | undefined;
   readonly #backlog = new MessageBacklog(() => this.#read());
@@ -149,8 +150,8 @@ export class SidecarStream implements Worker {
     this.#workQueue = turns;
     this.#listener = listener;
     this.#urgentUntilMs = clock.nowMs() + URGENT_MS;
-    this.#helloTimer = clock.after(HELLO_TIMEOUT_MS, () =>
-      this.#break(new Problem('INVALID', 'timed out waiting for hello')),
+    this.#helloTimer = afterRunningFor(clock, HELLO_TIMEOUT_MS, () =>
+      this.#break(new Problem('TIMEOUT', 'timed out waiting for hello')),
     );
     call.on('readable', () => turns.add(this));
     call.on('drain', () => listener.drained(this));

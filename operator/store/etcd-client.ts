@@ -5,6 +5,7 @@ import type { Clock } from '../../lib/runtime/clock.ts';
 import { toConnectionError } from '../../lib/runtime/grpc-connection-error.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { Problem, type ProblemCode } from '../../lib/runtime/problem.ts';
+import { afterRunningFor } from '../../lib/runtime/stall-tolerant-timer.ts';
 import { sleep } from '../../lib/runtime/wait.ts';
 import { type EtcdAccess, EtcdConnection } from './etcd-connection.ts';
 
@@ -18,11 +19,14 @@ export type EtcdAddress = EtcdAccess & {
 
 /** Per-call options. */
 export type CallTerms = {
-  /** The deadline of the call, retries included. */
+  /** The deadline of the call, retries included. Time in which this process is stalled does not count. */
   readonly deadlineMs: number;
   /** True if the call is safe to repeat. It is then retried at other members until the deadline. */
   readonly isRepeatable: boolean;
 };
+
+/** Starts a call on the connection. It must pass the options on, so that the call can be cancelled. */
+type MakeCall<T> = (etcd: EtcdConnection, options: CallOptions) => Promise<T>;
 
 const RETRY_PAUSE_MS = 100;
 
@@ -30,8 +34,11 @@ const RETRY_PAUSE_MS = 100;
 export class EtcdClient {
   readonly clock: Clock;
   readonly #address: EtcdAddress;
-  readonly #calls = new Set<InterceptingCall>();
+  /** The running attempts. A connection that was left stays open until its last attempt has ended. */
+  readonly #attempts = new Set<Attempt>();
   #etcd: EtcdConnection | undefined;
+  /** The number of calls that have succeeded on the current connection. */
+  #successes = 0;
   #member = 0;
   #isClosed = false;
 
@@ -45,55 +52,66 @@ export class EtcdClient {
    *
    * @throws Problem with one of the codes listed on `Store`.
    */
-  async call<T>(
-    terms: CallTerms,
-    make: (etcd: EtcdConnection, options: CallOptions) => Promise<T>,
-  ): Promise<T> {
-    const endMs = this.clock.nowMs() + terms.deadlineMs;
+  async call<T>({ deadlineMs, isRepeatable }: CallTerms, make: MakeCall<T>): Promise<T> {
+    let leftMs = deadlineMs;
     for (;;) {
-      const leftMs = endMs - this.clock.nowMs();
       // Limit each attempt, so that an unresponsive member leaves time to try another one.
-      const attemptMs = terms.isRepeatable ? Math.min(leftMs, terms.deadlineMs / 2) : leftMs;
-      const etcd = this.#connect();
+      const attemptMs = isRepeatable ? Math.min(leftMs, deadlineMs / 2) : leftMs;
+      const [attempt, startMs] = [new Attempt(this.#connect()), this.clock.nowMs()];
       try {
-        const options = this.#options(attemptMs);
-        await etcd.signIn(options);
-        return await make(etcd, options);
+        return await this.#run(attempt, attemptMs, make);
       } catch (error) {
         const problem = toProblem(error);
-        if (problem.code === 'UNAVAILABLE') this.leave(etcd);
-        await this.#waitToRetry(problem, terms, endMs);
+        leftMs -= Math.min(attemptMs, this.clock.nowMs() - startMs) + RETRY_PAUSE_MS;
+        const mayRepeat = problem.code === 'UNAVAILABLE' && (isRepeatable || wasNeverSent(error));
+        if (!mayRepeat || this.#isClosed || leftMs <= RETRY_PAUSE_MS) throw problem;
+        await sleep(this.clock, RETRY_PAUSE_MS);
       }
     }
   }
 
-  /** Resolves when the call may be retried. Rejects with `problem` if it may not. */
-  async #waitToRetry(problem: Problem, terms: CallTerms, endMs: number): Promise<void> {
-    if (!this.#mayRepeat(problem, terms, endMs)) throw problem;
-    await sleep(this.clock, RETRY_PAUSE_MS);
-    // The process may have stalled. An attempt without time would fail, and close the connection of all other calls.
-    if (!this.#mayRepeat(problem, terms, endMs)) throw problem;
-  }
-
-  #mayRepeat({ code, cause }: Problem, { isRepeatable }: CallTerms, endMs: number): boolean {
-    const isTimeLeft = endMs - this.clock.nowMs() > RETRY_PAUSE_MS;
-    return code === 'UNAVAILABLE' && !this.#isClosed && isTimeLeft && (isRepeatable || wasNeverSent(cause));
-  }
-
-  /** Closes a suspect connection. The next call goes to the next member. */
+  /** Stops using a suspect connection. The next call goes to the next member, and running calls continue. */
   leave(etcd: EtcdConnection): void {
-    // Another call may have closed it already.
+    // Another call may have left it already.
     if (this.#etcd !== etcd) return;
     this.#etcd = undefined;
     this.#member++;
-    etcd.close();
+    this.#closeIfUnused(etcd);
   }
 
-  /** Ends all calls, and the connection. */
+  /** Ends all calls and connections. */
   close(): void {
     this.#isClosed = true;
-    this.#etcd?.close();
-    for (const call of this.#calls) call.cancelWithStatus(status.CANCELLED, 'the store is closed');
+    if (this.#etcd !== undefined) this.leave(this.#etcd);
+    for (const attempt of this.#attempts) attempt.cancel('the store is closed');
+  }
+
+  async #run<T>(attempt: Attempt, attemptMs: number, make: MakeCall<T>): Promise<T> {
+    const { etcd } = attempt;
+    const successesBefore = this.#successes;
+    const timer = afterRunningFor(this.clock, attemptMs, () =>
+      attempt.cancel(`no response within ${attemptMs} ms`),
+    );
+    this.#attempts.add(attempt);
+    try {
+      const response = await attempt.run(make);
+      if (etcd === this.#etcd) this.#successes++;
+      return response;
+    } catch (error) {
+      // One slow call says nothing against a member that has served other calls meanwhile.
+      const isMerelySlow = attempt.isCancelled && this.#successes > successesBefore;
+      if (toProblem(error).code === 'UNAVAILABLE' && !isMerelySlow) this.leave(etcd);
+      throw error;
+    } finally {
+      timer.cancel();
+      this.#attempts.delete(attempt);
+      this.#closeIfUnused(etcd);
+    }
+  }
+
+  #closeIfUnused(etcd: EtcdConnection): void {
+    if (etcd !== this.#etcd && ![...this.#attempts].some((attempt) => attempt.etcd === etcd))
+      etcd.close();
   }
 
   #connect(): EtcdConnection {
@@ -104,26 +122,40 @@ export class EtcdClient {
     this.#etcd ??= new EtcdConnection(url, this.#address);
     return this.#etcd;
   }
+}
 
-  #options(attemptMs: number): CallOptions {
-    return {
-      deadline: Date.now() + attemptMs,
+/** One attempt of a call, on one connection. It has no gRPC deadline, which would expire while this process is stalled. */
+class Attempt {
+  readonly etcd: EtcdConnection;
+  isCancelled = false;
+  /** The attempt's newest gRPC call. */
+  #call: InterceptingCall | undefined;
+  readonly #cancelled = Promise.withResolvers<never>();
+
+  constructor(etcd: EtcdConnection) {
+    this.etcd = etcd;
+  }
+
+  run<T>(make: MakeCall<T>): Promise<T> {
+    const options: CallOptions = {
       interceptors: [
         (options, next) => {
-          const call = new InterceptingCall(next(options), {
-            start: (metadata, _, start) =>
-              start(metadata, {
-                onReceiveStatus: (received, forward) => {
-                  this.#calls.delete(call);
-                  forward(received);
-                },
-              }),
-          });
-          this.#calls.add(call);
-          return call;
+          this.#call = new InterceptingCall(next(options));
+          return this.#call;
         },
       ],
     };
+    const response = this.etcd
+      .signIn(options)
+      .then(() => (this.isCancelled ? this.#cancelled.promise : make(this.etcd, options)));
+    return Promise.race([response, this.#cancelled.promise]);
+  }
+
+  /** Makes `run` reject with this reason. */
+  cancel(reason: string): void {
+    this.isCancelled = true;
+    this.#cancelled.reject(new Error(reason));
+    this.#call?.cancelWithStatus(status.CANCELLED, reason);
   }
 }
 

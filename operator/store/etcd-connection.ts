@@ -122,7 +122,7 @@ export class EtcdConnection implements ICallable<Host> {
   /** Does nothing: the caller receives the error and handles it. */
   markFailed(): void {}
 
-  /** Closes the connection. Calls in flight continue. */
+  /** Closes the connection. Calls that were sent continue, and those that wait for the connection fail. */
   close(): void {
     // `Host.close` would keep the process alive for a second.
     for (const client of this.#clients) client.close();

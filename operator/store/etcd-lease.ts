@@ -52,7 +52,7 @@ export class EtcdLease implements StoreLease {
     this.id = id;
     this.#lost = lost;
     this.#renewal = renewal;
-    this.#renewSoon(renewal);
+    this.#renewSoon(renewal.ttlMs);
   }
 
   get safeUntilMs(): number {
@@ -77,26 +77,24 @@ export class EtcdLease implements StoreLease {
     this.#renewal = undefined;
   }
 
-  #renewSoon(renewal: Renewal): void {
-    this.#timer = this.#options.clock.after(renewal.ttlMs / KEEPALIVES, () => void this.#renew(renewal));
+  /** Keepalives do not wait for earlier responses, which a busy process reads late. */
+  #renewSoon(ttlMs: number): void {
+    this.#timer = this.#options.clock.after(ttlMs / KEEPALIVES, () => {
+      this.#renewSoon(ttlMs);
+      void this.#renew(ttlMs);
+    });
   }
 
-  /**
-   * Sends a keepalive. One that gets no response is retried; the lease is lost only when etcd reports that it no longer
-   * exists.
-   */
-  async #renew(last: Renewal): Promise<void> {
+  /** Sends a keepalive. If it gets no response, nothing changes: the lease is lost only when etcd reports that. */
+  async #renew(ttlMs: number): Promise<void> {
     const renewal = await this.#options.client
-      .call(within(last.ttlMs / 2), (etcd, call) => this.#keepAlive(etcd, call))
-      .catch(() => last);
-    if (this.#renewal === undefined) return;
-    if (renewal.ttlMs > 0) {
-      this.#renewal = renewal;
-      this.#renewSoon(renewal);
-      return;
-    }
-    this.abandon();
-    this.#lost();
+      .call(within(ttlMs / 2), (etcd, call) => this.#keepAlive(etcd, call))
+      .catch(() => undefined);
+    if (renewal === undefined || this.#renewal === undefined) return;
+    if (renewal.ttlMs <= 0) {
+      this.abandon();
+      this.#lost();
+    } else if (renewal.sentAt.nowMs > this.#renewal.sentAt.nowMs) this.#renewal = renewal;
   }
 
   /** Sends one keepalive on a new stream, which avoids having to detect stalled streams. */

@@ -19,7 +19,7 @@ import {
 } from './store.ts';
 import { toReadings } from './to-readings.ts';
 
-/** The maximum time that a caller waits for etcd. */
+/** The maximum time that a caller waits for etcd, unless this process is stalled. */
 const DEADLINE_MS = 4_000;
 const READ: CallTerms = { deadlineMs: DEADLINE_MS, isRepeatable: true };
 /**

@@ -93,7 +93,8 @@ export class EtcdWatcher {
   #watch(stream: IDuplexStream<IWatchRequest, IWatchResponse>): Promise<boolean> {
     const { relistMs, probeMs, silenceMs } = this.#options.pace ?? PACE;
     const startMs = performance.now();
-    let receivedMs = startMs;
+    // Probes are counted instead of time, so that a stall of this process does not end the watch.
+    let silentProbes = 0;
     return new Promise((resolve) => {
       const end = (isHealthy: boolean): void => {
         clearInterval(probe);
@@ -103,16 +104,16 @@ export class EtcdWatcher {
       };
       const stop = (): void => end(true);
       const probe = setInterval(() => {
-        const nowMs = performance.now();
-        if (nowMs - receivedMs > silenceMs) end(false);
-        else if (nowMs - startMs > relistMs) end(true);
+        silentProbes += 1;
+        if (silentProbes * probeMs > silenceMs) end(false);
+        else if (performance.now() - startMs > relistMs) end(true);
         else stream.write({ progress_request: {} });
       }, probeMs);
       this.#stopped.signal.addEventListener('abort', stop);
       stream.on('error', () => end(false));
       stream.on('end', () => end(false));
       stream.on('data', ({ canceled, events }) => {
-        receivedMs = performance.now();
+        silentProbes = 0;
         if (canceled) end(false);
         else this.#applyEvents(events);
       });

@@ -1,7 +1,13 @@
 // One stream to one control plane replica, from the connection attempt until it closes.
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
-import { Client, type ClientDuplexStream, status as Status, type StatusObject } from '@grpc/grpc-js';
+import {
+  Client,
+  type ClientDuplexStream,
+  connectivityState,
+  status as Status,
+  type StatusObject,
+} from '@grpc/grpc-js';
 import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
 import { toConnectionError } from '../../../lib/runtime/grpc-connection-error.ts';
 import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
@@ -47,6 +53,12 @@ export type ReplicaStreamListener = {
 
 /** The timeout for connecting and receiving the welcome message. */
 const WELCOME_TIMEOUT_MS = 5_000;
+
+/**
+ * A replica that has accepted the connection gets this much longer. It may be short of CPU, and another attempt would
+ * only cost it another handshake.
+ */
+const BUSY_REPLICA_MS = 15_000;
 
 /** How long `close` waits for the stream to end, by default. */
 export const CLOSE_TIMEOUT_MS = 1_000;
@@ -94,7 +106,13 @@ export class ReplicaStream {
         resolve(status.code === Status.OK);
       });
     });
-    this.#cancelAfter(WELCOME_TIMEOUT_MS, new Problem('TIMEOUT', 'the replica is not responding'));
+    this.#timeout = clock.after(WELCOME_TIMEOUT_MS, () => {
+      const isAccepted = client.getChannel().getConnectivityState(false) === connectivityState.READY;
+      this.#cancelAfter(
+        isAccepted ? BUSY_REPLICA_MS : 0,
+        new Problem('TIMEOUT', 'the replica is not responding'),
+      );
+    });
     this.send({ message: { case: 'hello', value: hello } });
   }
 

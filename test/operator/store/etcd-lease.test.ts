@@ -22,3 +22,15 @@ it('a lease is valid for its TTL from the request time, minus a margin and any s
   lease.abandon();
   expect(lease.safeUntilMs).toBe(0);
 });
+
+it('keepalives are sent on time while earlier ones have no response yet', async () => {
+  const clock = new VirtualClock();
+  let calls = 0;
+  const client = {
+    call: () => (calls++ === 0 ? Promise.resolve({ ID: '1', TTL: '5' }) : new Promise(() => undefined)),
+  } as unknown as LeaseOptions['client']; // The fake implements only the one method that is called.
+  const lease = await grantLease({ client, clock }, 5_000, () => undefined);
+  onTestFinished(() => lease.abandon());
+  clock.advance(3_000);
+  expect([calls - 1, lease.safeUntilMs]).toEqual([3, 4_940]);
+});
