@@ -25,6 +25,7 @@ import { parseDocuments } from '../registry/policy-document.ts';
 import { toNewest } from '../registry/publication.ts';
 import { type AuditEntry, revisionAfter } from '../registry/registry-layout.ts';
 import { RegistryReader, type RegistryReading } from '../registry/registry-reader.ts';
+import { Ownership } from '../shards/ownership.ts';
 import { UsageTable } from '../shards/usage-table.ts';
 import { toRecoveryStart } from '../stops/stop-layout.ts';
 import { isAsRead, KEY_PREFIX, type Reading, type Store, type StoreChange } from '../store/store.ts';
@@ -93,7 +94,7 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
   let budgetKeys = 0;
   for (let shard = 0; shard < SHARDS; shard++) {
     const wallMs = Math.floor(clock.wallMs());
-    const table = new UsageTable(store, { shard, epoch });
+    const table = new UsageTable(store, new Ownership(shard, epoch));
     // This also deletes the previous owner's handover state, which is stale.
     const { saved } = await table.load(wallMs);
     const { rules } = planShard(policies, shard, registry.head.revision);

@@ -12,7 +12,6 @@ import type { AdminListener } from '../../lib/admin/admin-event.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { Debouncer } from '../debouncer.ts';
-import { claimKey } from '../membership/cluster-layout.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import type { OwnedShard } from '../shards/owned-shard.ts';
 import { type BudgetRegister, MAX_BATCH, type PendingAction, shardOfAction } from './budget-register.ts';
@@ -23,7 +22,7 @@ export type BudgetWorkerOptions = AdminListener & {
   readonly log: Log;
   readonly metrics: Pick<ControlMetrics, 'budgetActs'>;
   /** Returns the shard, or undefined if this replica does not own it. */
-  ownedShard(shard: number): Pick<OwnedShard, 'epoch' | 'changeBudgets'> | undefined;
+  ownedShard(shard: number): Pick<OwnedShard, 'ownership' | 'changeBudgets'> | undefined;
 };
 
 type Worker = BudgetWorkerOptions & { readonly refunds: Debouncer<BudgetRecord> };
@@ -81,7 +80,7 @@ async function apply(shard: number, batch: readonly PendingAction[], worker: Wor
     // If it is repeated, an earlier attempt applied the change, but could not record the result.
     result: isDone(result) ? ({ ...result, outcome: 'done' } as const) : result,
   }));
-  const fence = { kind: 'unchanged', key: claimKey(shard), modRevision: owned.epoch } as const;
+  const { fence } = owned.ownership;
   const writes = Array.from({ length: Math.ceil(records.length / MAX_BATCH) }, async (_, at) => {
     const part = records.slice(at * MAX_BATCH, (at + 1) * MAX_BATCH);
     const isRecorded = await worker.register.recordResults(part, fence);

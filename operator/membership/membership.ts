@@ -25,6 +25,9 @@ const LEASE_MS = 5_000;
 /** The reconcile interval when nothing changes. */
 const RECONCILE_MS = 1_000;
 
+/** Stalls that add up to this much are reported as the cause of an expired lease. */
+const NOTABLE_STALL_MS = 2_000;
+
 /** Receives notifications when this replica acquires or loses a claim. */
 export interface ClaimUser {
   /**
@@ -83,15 +86,19 @@ export class Membership {
   #cutOffMs = Number.NEGATIVE_INFINITY;
   /** See `ClaimView.vacantSinceMs`. */
   #vacantSinceMs: number | undefined;
+  #tickedMs: number;
+  /** How late the reconcile timer has fired in total, since the lease was last seen to be valid. */
+  #stalledMs = 0;
 
   constructor(options: MembershipOptions) {
     this.#options = options;
+    this.#tickedMs = options.clock.nowMs();
     this.#stopWatching = options.store.watch(CLUSTER_PREFIX, (reading) => {
       this.#cluster = readCluster(reading);
       this.#reconcile();
       options.user.clusterChanged(this.#cluster);
     });
-    this.#timer = options.clock.every(RECONCILE_MS, () => this.#reconcile());
+    this.#timer = options.clock.every(RECONCILE_MS, () => this.#tick());
     this.#reconcile();
   }
 
@@ -143,6 +150,14 @@ export class Membership {
     await Promise.all([...this.#own.keys()].map((claim) => user.release(claim)));
     this.#stopWatching();
     await this.#lease?.revoke();
+  }
+
+  #tick(): void {
+    const nowMs = this.#options.clock.nowMs();
+    const lateMs = Math.max(0, nowMs - this.#tickedMs - RECONCILE_MS);
+    this.#stalledMs = lateMs + (nowMs < this.safeUntilMs ? 0 : this.#stalledMs);
+    this.#tickedMs = nowMs;
+    this.#reconcile();
   }
 
   /** Compares the actual state with the desired one, and starts the missing writes. */
@@ -288,9 +303,14 @@ export class Membership {
   }
 
   #leaseLost(): void {
-    this.#options.log.warn("this replica's etcd lease expired: rejoining", {
-      count: this.#own.size,
-    });
+    const [{ log }, count] = [this.#options, this.#own.size];
+    if (this.#stalledMs < NOTABLE_STALL_MS)
+      log.warn("this replica's etcd lease expired: rejoining", { count });
+    else
+      log.warn(
+        "this replica's etcd lease expired while the replica was frozen or short of CPU: rejoining; check its CPU request and limit, and the load of its node",
+        { count, durationMs: this.#stalledMs },
+      );
     this.#lease = undefined;
     for (const claim of this.#own.keys()) this.#lose(claim);
     this.#reconcile();

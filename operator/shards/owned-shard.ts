@@ -26,12 +26,13 @@ import { oncePerTick } from '../once-per-tick.ts';
 import type { Store } from '../store/store.ts';
 import { readCorrections } from './correction-queue.ts';
 import type { QueuedReport } from './last-reports.ts';
+import type { Ownership } from './ownership.ts';
 import { type HubPlace, ShardDraws } from './shard-draws.ts';
 import { type BookEntries, type ExactState, ShardStore } from './shard-store.ts';
-import type { Ownership } from './usage-table.ts';
 import type { WriteOffRecorder } from './write-off-recorder.ts';
 
-export type OwnedShardOptions = Ownership & {
+export type OwnedShardOptions = {
+  readonly ownership: Ownership;
   readonly store: Store;
   readonly clusters?: HubPlace['clusters'];
   readonly hubLink?: HubPlace['hubLink'];
@@ -56,7 +57,7 @@ export type OwnedShardOptions = Ownership & {
 
 /**
  * The state of an owned shard. `broken`: the usage that earlier owners saved cannot be read. `over`: the shard was
- * released or lost.
+ * released, or its claim was lost and has not been won back.
  */
 export type ShardState = 'loading' | 'serving' | 'broken' | 'over';
 
@@ -83,6 +84,7 @@ const MAX_EARLY = 10_000;
 
 /** An owned shard. The constructor starts loading its saved usage. */
 export class OwnedShard {
+  readonly ownership: Ownership;
   readonly #options: OwnedShardOptions;
   readonly #store: ShardStore;
   /** See `OwnedShardOptions.unsaved`. Set only until the shard is served. */
@@ -105,31 +107,31 @@ export class OwnedShard {
   #state: ShardState = 'loading';
   #saving: Promise<void> | undefined;
   #savingShareRecords: Promise<void> | undefined;
+  /** The newest attempt to continue on a later claim, until it has ended or that claim is lost too. */
+  #resuming: Promise<boolean> | undefined;
   #waker: Timer | undefined;
   /** The time by which every grant is either used or expired. */
   #grantsOverMs = 0;
 
   constructor({ unsaved, ...options }: OwnedShardOptions) {
     this.#options = options;
+    this.ownership = options.ownership;
     this.#unsaved = unsaved;
-    this.#store = new ShardStore(options.store, options, (loss) => options.writeOffs.announce(loss));
+    this.#store = new ShardStore(options.store, options.ownership, (loss) =>
+      options.writeOffs.announce(loss),
+    );
     // The hub's reply may arrive after this replica has lost the shard.
     this.#draws = new ShardDraws(options, (owner) => owner === this.#owner && this.#wake(owner));
     void this.#load();
-  }
-
-  /** Identifies this ownership of the shard. */
-  get epoch(): number {
-    return this.#options.epoch;
   }
 
   get state(): ShardState {
     return this.#state;
   }
 
-  /** True until the state from this replica's last ownership is saved. */
+  /** True if the shard has an exact state in memory that `release` could not save yet. */
   get hasUnsaved(): boolean {
-    return this.#unsaved !== undefined;
+    return this.#state !== 'serving' && (this.#owner ?? this.#unsaved) !== undefined;
   }
 
   /** The active rules; none before the shard is loaded. */
@@ -185,9 +187,9 @@ export class OwnedShard {
   /** Handles a report. Replies are batched: all that are ready in one turn of the event loop are sent together. */
   handleReport(sidecar: string, report: SidecarReport): void {
     // The sidecar resends a report that is dropped here.
-    if (this.#owner === undefined) {
-      if (this.#state === 'loading' && this.#early.length < MAX_EARLY) this.#early.push([sidecar, report]);
-    } else if (this.#mayGrant) {
+    if (this.#state === 'loading') {
+      if (this.#early.length < MAX_EARLY) this.#early.push([sidecar, report]);
+    } else if (this.#owner !== undefined && this.#mayGrant) {
       this.#owner.applyReport(sidecar, report, this.#options.clock.nowMs());
       this.#flushSoon();
     }
@@ -249,12 +251,12 @@ export class OwnedShard {
    * @throws If the store operation fails.
    */
   async applyCorrections(): Promise<void> {
-    const { store, shard, clock } = this.#options;
+    const { store, clock } = this.#options;
     const owner = this.#owner;
     // The read must begin after every earlier deletion, including those by `ShardStore.begin`. Otherwise an entry could
     // be applied twice.
     if (owner === undefined || owner.revision < 0 || this.#corrected.size > 0) return;
-    const queued = await readCorrections(store, shard);
+    const queued = await readCorrections(store, this.ownership.shard);
     if (owner !== this.#owner || !this.#mayGrant) return;
     const { nowMs, wallMs } = readClock(clock);
     // A period may have ended a moment ago.
@@ -278,16 +280,54 @@ export class OwnedShard {
    * expired. Never rejects.
    */
   async release(): Promise<void> {
-    const owner = this.#owner;
+    const [owner, resuming] = [this.#owner, this.#resuming];
     this.#stop();
-    await Promise.all([this.#saving, this.#savingShareRecords]);
+    await Promise.all([this.#saving, this.#savingShareRecords, resuming]);
     await sleep(this.#options.clock, Math.max(0, this.#grantsOverMs - this.#options.clock.nowMs()));
     if (owner !== undefined) await this.#saveAll(owner).catch((error: unknown) => this.#logFailure(error));
   }
 
   /**
-   * Stops immediately without saving, because another replica may own the shard. Returns the exact state. This replica
-   * saves that state if it reacquires the shard before any other replica has owned it.
+   * Stops granting and saving immediately, because another replica may own the shard. The state stays in memory, and
+   * must still be told of policies, last reports and dead sidecars until `resume` or `abandon`.
+   */
+  pause(): void {
+    this.#state = 'over';
+    this.#resuming = undefined;
+    this.#early.length = 0;
+    this.#draws.abandon();
+    this.#waker?.cancel();
+  }
+
+  /**
+   * Continues from the state in memory, on the claim with this revision. Sidecars keep their sessions and shares, as
+   * after any pause of their owner. `failed` is called instead if another replica may have served the shard meanwhile.
+   * Returns false, and does nothing, if the shard was never served or may now lease shares differently.
+   */
+  resume(claimRevision: number, supportsShares: boolean, failed: () => void): boolean {
+    const owner = this.#owner;
+    // Replicas that do not support shares leave no record of their ownership.
+    if (owner === undefined || !supportsShares || !this.#options.supportsShares) return false;
+    this.#state = 'loading';
+    const resuming = Promise.all([this.#saving, this.#savingShareRecords])
+      .then(() => this.#store.resume(claimRevision))
+      .then(
+        () => true,
+        () => false,
+      );
+    this.#resuming = resuming;
+    void resuming.then((isResumed) => {
+      if (this.#resuming !== resuming) return;
+      this.#resuming = undefined;
+      if (isResumed) this.#continue(owner);
+      else failed();
+    });
+    return true;
+  }
+
+  /**
+   * Ends a paused ownership, and returns its exact state. This replica's next ownership saves that state, unless another
+   * replica has owned the shard in between.
    */
   abandon(): ExactState | undefined {
     const owner = this.#owner;
@@ -307,7 +347,7 @@ export class OwnedShard {
     const nowMs = this.#options.clock.nowMs();
     const entries = this.#takeEntries(owner);
     return {
-      epoch: this.epoch,
+      epoch: this.ownership.epoch,
       use: owner.exactUsage(nowMs),
       ...entries,
       heldShares: owner.takeShareRecords(nowMs),
@@ -315,16 +355,27 @@ export class OwnedShard {
   }
 
   #stop(): void {
-    this.#state = 'over';
+    this.pause();
     this.#owner = undefined;
-    this.#draws.abandon();
-    this.#waker?.cancel();
+  }
+
+  #continue(owner: ShardOwner): void {
+    this.#state = 'serving';
+    this.#wake(owner);
+    this.#handleEarlyReports();
+  }
+
+  #handleEarlyReports(): void {
+    for (const [sidecar, report] of this.#early.splice(0))
+      if (!this.#dead.has(sidecar)) this.handleReport(sidecar, report);
+    this.#idle.clear();
+    this.#dead.clear();
   }
 
   async #load(): Promise<void> {
-    const { clock, findSidecars, shard, epoch, supportsShares, budgetShares, bucketsElsewhere } =
+    const { clock, findSidecars, supportsShares, budgetShares, concurrencyShares, bucketsElsewhere } =
       this.#options;
-    const { concurrencyShares } = this.#options;
+    const { shard, epoch } = this.ownership;
     const settings = { supportsShares, budgetShares, concurrencyShares, bucketsElsewhere };
     while (this.#state === 'loading') {
       try {
@@ -351,17 +402,14 @@ export class OwnedShard {
     // The dead come first, because the owner starts to wait for their successors, which may be idle.
     for (const [sidecar, { death, successor }] of this.#dead) this.removeSidecar(sidecar, death, successor);
     for (const sidecar of this.#idle) this.markUnused(sidecar);
-    this.#idle.clear();
-    for (const [sidecar, report] of this.#early.splice(0))
-      if (!this.#dead.has(sidecar)) this.handleReport(sidecar, report);
-    this.#dead.clear();
+    this.#handleEarlyReports();
     this.#flushSoon();
   }
 
   /** Starts saving the usage that is due, sends the replies that are ready, and sets the next timer. */
   #flush(): void {
     const owner = this.#owner;
-    if (owner === undefined) return;
+    if (owner === undefined || this.#state !== 'serving') return;
     const { clock } = this.#options;
     if (this.#mayGrant) {
       owner.reconcile(clock.nowMs());
@@ -378,7 +426,7 @@ export class OwnedShard {
   /** Whether granting is safe. A grant must expire before another replica can own the shard. */
   get #mayGrant(): boolean {
     const { clock, safeUntilMs } = this.#options;
-    return clock.nowMs() + GRANT_MEMORY_MS < safeUntilMs();
+    return this.#state === 'serving' && clock.nowMs() + GRANT_MEMORY_MS < safeUntilMs();
   }
 
   #sendReplies(owner: ShardOwner): void {
@@ -398,7 +446,8 @@ export class OwnedShard {
 
   /** Saves the leased shares. Returns undefined if no write is due. */
   #saveShareRecords(owner: ShardOwner): Promise<void> | undefined {
-    const { clock, log, shard } = this.#options;
+    const { clock, log } = this.#options;
+    const { shard } = this.ownership;
     const nowMs = clock.nowMs();
     if (!this.#store.heldShares.isDue(owner.areShareRecordsDue, nowMs)) return undefined;
     return this.#store.heldShares
@@ -450,7 +499,6 @@ export class OwnedShard {
   }
 
   #logFailure(error: unknown): void {
-    const { log, shard } = this.#options;
-    log.error('failed to read or save shard usage', { shard, error });
+    this.#options.log.error('failed to read or save shard usage', { shard: this.ownership.shard, error });
   }
 }

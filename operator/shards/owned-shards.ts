@@ -11,19 +11,21 @@ import { type LimitRule, toRules } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { KeyStatus } from '../../core/view/limit-status.ts';
 import type { LimitsSource } from '../../core/view/limit-view.ts';
+import type { Timer } from '../../lib/runtime/clock.ts';
 import { sleep } from '../../lib/runtime/wait.ts';
 import { claimKey } from '../membership/cluster-layout.ts';
 import type { LastReports } from './last-reports.ts';
 import { type LedgerState, OwnedShard, type OwnedShardOptions } from './owned-shard.ts';
+import { Ownership } from './ownership.ts';
 import type { ExactState } from './shard-store.ts';
 
 export type OwnedShardsOptions = Omit<
   OwnedShardOptions,
-  'shard' | 'epoch' | 'supportsShares' | 'bucketsElsewhere' | 'unsaved'
+  'ownership' | 'supportsShares' | 'bucketsElsewhere' | 'unsaved'
 > & { readonly lastReports: Pick<LastReports, 'keep'> };
 
 /** A lost shard that is not reacquired within this time is assumed to belong to another replica. */
-const UNSAVED_MS = 60_000;
+const PAUSED_MS = 60_000;
 
 /** How long a shutdown waits for the store, and how often it checks. A drain can evict etcd and a replica together. */
 export const STORE_WAIT_MS = 12_000;
@@ -40,8 +42,8 @@ type Planned = {
 export class OwnedShards implements LimitsSource {
   readonly #options: OwnedShardsOptions;
   readonly #shards = new Map<number, OwnedShard>();
-  /** The exact state of recently lost shards. */
-  readonly #unsaved = new Map<number, ExactState>();
+  /** Recently lost shards, which this replica may win back. */
+  readonly #paused = new Map<number, { readonly owned: OwnedShard; readonly expiry: Timer }>();
   #planned: Planned | undefined;
 
   constructor(options: OwnedShardsOptions) {
@@ -102,7 +104,7 @@ export class OwnedShards implements LimitsSource {
     const unserved = (clusters ?? hubLink) ? [] : this.allBudgets.filter((rule) => rule.spansClusters);
     for (const { id } of unserved)
       log.warn('calls under a budget with scope AllClusters are denied: set --hub', { limit: id });
-    for (const [shard, owned] of this.#shards) this.#applyTo(owned, shard);
+    for (const owned of this.#inMemory) this.#applyTo(owned);
   }
 
   /** Returns the shard, or undefined if this replica does not own it. */
@@ -110,31 +112,37 @@ export class OwnedShards implements LimitsSource {
     return this.#shards.get(shard);
   }
 
-  /** Starts to serve a shard. `supportsShares`: the owner may lease shares. */
-  won(shard: number, epoch: number, supportsShares: boolean): void {
+  /** Starts to serve a shard, on the claim with this revision. `supportsShares`: the owner may lease shares. */
+  won(shard: number, claimRevision: number, supportsShares: boolean): void {
+    const { owned, expiry } = this.#paused.get(shard) ?? {};
+    this.#paused.delete(shard);
+    expiry?.cancel();
+    const start = (): void =>
+      this.#start(new Ownership(shard, claimRevision), supportsShares, owned?.abandon());
+    if (owned?.resume(claimRevision, supportsShares, start)) this.#shards.set(shard, owned);
+    else start();
+  }
+
+  #start(ownership: Ownership, supportsShares: boolean, unsaved: ExactState | undefined): void {
     const bucketsElsewhere = (trust: Trust): number => {
       let buckets = 0;
       for (const other of this.#shards.values()) if (other !== owned) buckets += other.bucketsOf(trust);
       return buckets;
     };
-    const unsaved = this.#unsaved.get(shard);
-    this.#unsaved.delete(shard);
-    const owned = new OwnedShard({
-      ...this.#options,
-      shard,
-      epoch,
-      supportsShares,
-      bucketsElsewhere,
-      unsaved,
-    });
-    this.#shards.set(shard, owned);
-    this.#applyTo(owned, shard);
+    const owned = new OwnedShard({ ...this.#options, ownership, supportsShares, bucketsElsewhere, unsaved });
+    this.#shards.set(ownership.shard, owned);
+    this.#applyTo(owned);
   }
 
-  #applyTo(owned: OwnedShard, shard: number): void {
+  /** The owned and the paused shards. */
+  get #inMemory(): readonly OwnedShard[] {
+    return [...this.#shards.values(), ...Array.from(this.#paused.values(), ({ owned }) => owned)];
+  }
+
+  #applyTo(owned: OwnedShard): void {
     if (this.#planned === undefined) return;
     const { policies, revision, isPartial } = this.#planned;
-    owned.apply({ ...planShard(policies, shard, revision), isPartial });
+    owned.apply({ ...planShard(policies, owned.ownership.shard, revision), isPartial });
   }
 
   /**
@@ -151,11 +159,9 @@ export class OwnedShards implements LimitsSource {
       );
     // If the lease has expired, the usage is saved when the shards are won back.
     const isSavable = async (): Promise<boolean> =>
-      (await isStoreUp()) &&
-      ![...this.#shards.values()].some(({ hasUnsaved }) => hasUnsaved) &&
-      this.#unsaved.size === 0;
+      (await isStoreUp()) && !this.#inMemory.some(({ hasUnsaved }) => hasUnsaved);
     const hasBudgets = this.allBudgets.some(
-      (rule) => this.#shards.has(shardOf(rule)) || this.#unsaved.has(shardOf(rule)),
+      (rule) => this.#shards.has(shardOf(rule)) || this.#paused.has(shardOf(rule)),
     );
     if (!hasBudgets || (await isSavable())) return;
     log.warn('waiting for etcd, to save the exact usage of budgets before shutting down');
@@ -169,23 +175,21 @@ export class OwnedShards implements LimitsSource {
     await owned?.release();
   }
 
-  /** Drops the shard immediately, because another replica may own it. */
+  /** Stops serving the shard immediately, because another replica may own it. */
   lost(shard: number): void {
-    const state = this.#shards.get(shard)?.abandon();
+    const owned = this.#shards.get(shard);
     this.#shards.delete(shard);
-    if (state === undefined) return;
-    this.#unsaved.set(shard, state);
-    const { epoch } = state;
-    this.#options.clock
-      .after(UNSAVED_MS, () => this.#unsaved.get(shard)?.epoch === epoch && this.#unsaved.delete(shard))
-      .unref();
+    owned?.pause();
+    if (!owned?.hasUnsaved) return;
+    const expiry = this.#options.clock.after(PAUSED_MS, () => this.#paused.delete(shard)).unref();
+    this.#paused.set(shard, { owned, expiry });
   }
 
   /** Passes a report to its shard. Returns false if the sidecar must send it to another replica. */
   handleReport(sidecar: string, report: SidecarReport): boolean {
     const owned = this.#shards.get(report.shard);
     if (!report.leaving) owned?.handleReport(sidecar, report);
-    else if (owned?.handleLastReport(sidecar, report) !== true)
+    else if ((owned ?? this.#paused.get(report.shard)?.owned)?.handleLastReport(sidecar, report) !== true)
       this.#options.lastReports.keep(sidecar, report);
     return report.leaving || owned !== undefined;
   }
@@ -196,11 +200,11 @@ export class OwnedShards implements LimitsSource {
    */
   ownersAcknowledged(sidecar: string, revision: number, requestedShards: ReadonlySet<number>): void {
     for (const [shard, owned] of this.#shards)
-      if (owned.epoch <= revision && !requestedShards.has(shard)) owned.markUnused(sidecar);
+      if (owned.ownership.epoch <= revision && !requestedShards.has(shard)) owned.markUnused(sidecar);
   }
 
   /** Called when the sidecar is known to be dead. `successor` is the process that has replaced it, if any. */
   removeSidecar(sidecar: string, death?: SidecarDeath, successor?: string): void {
-    for (const owned of this.#shards.values()) owned.removeSidecar(sidecar, death, successor);
+    for (const owned of this.#inMemory) owned.removeSidecar(sidecar, death, successor);
   }
 }

@@ -9,10 +9,10 @@ import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { sleep } from '../../lib/runtime/wait.ts';
 import type { HubLink } from '../clusters/hub-link.ts';
-import { claimKey, formatShard } from '../membership/cluster-layout.ts';
+import { formatShard } from '../membership/cluster-layout.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { KEY_PREFIX, type Store } from '../store/store.ts';
-import type { Ownership } from './usage-table.ts';
+import type { Ownership } from './ownership.ts';
 
 export const AWAITED_PREFIX = `${KEY_PREFIX}v1/clusters/awaited/`;
 
@@ -23,7 +23,12 @@ export type HubPlace = {
   readonly hubLink?: Pick<HubLink, 'draw'> | undefined;
 };
 
-type Options = Ownership & HubPlace & { readonly store: Store; readonly clock: Clock; readonly log: Log };
+type Options = HubPlace & {
+  readonly ownership: Ownership;
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly log: Log;
+};
 
 /** Retry interval after a store failure. */
 const RETRY_MS = 1_000;
@@ -41,7 +46,7 @@ export class ShardDraws {
 
   constructor(options: Options, wake: (owner: ShardOwner) => void) {
     this.#options = options;
-    this.#key = AWAITED_PREFIX + formatShard(options.shard);
+    this.#key = AWAITED_PREFIX + formatShard(options.ownership.shard);
     this.#wake = wake;
   }
 
@@ -105,14 +110,16 @@ export class ShardDraws {
    * owner wait for more clusters.
    */
   async #save(awaited: Awaited): Promise<void> {
-    const { store, shard, epoch, log } = this.#options;
+    const { store, ownership, log } = this.#options;
     this.#isSaving = true;
     try {
-      const claim = { kind: 'unchanged', key: claimKey(shard), modRevision: epoch } as const;
-      await store.write([claim], [{ kind: 'put', key: this.#key, value: JSON.stringify({ awaited }) }]);
+      await store.write(
+        [ownership.fence],
+        [{ kind: 'put', key: this.#key, value: JSON.stringify({ awaited }) }],
+      );
       this.#saved = awaited;
     } catch (error) {
-      log.debug('failed to save the list of clusters to wait for', { shard, error });
+      log.debug('failed to save the list of clusters to wait for', { shard: ownership.shard, error });
       await sleep(this.#options.clock, RETRY_MS, { ref: false });
     }
     this.#isSaving = false;

@@ -7,8 +7,9 @@ import type { ShareRecord } from '../../core/lease/owner/share-record.ts';
 import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
 import type { BudgetLoss } from '../../core/notices/write-off-notices.ts';
 import { KEY_PREFIX, type Store, type StoreChange } from '../store/store.ts';
+import type { Ownership } from './ownership.ts';
 import { ShareRecordTable } from './share-record-table.ts';
-import { type Ownership, type SavedShard, UsageTable } from './usage-table.ts';
+import { type SavedShard, UsageTable } from './usage-table.ts';
 
 export const WRITE_OFFS_PREFIX = `${KEY_PREFIX}v1/budgets/write-offs/`;
 
@@ -29,12 +30,14 @@ export type ExactState = BookEntries & {
 /** The usage and share tables for one ownership epoch. Methods propagate their errors. */
 export class ShardStore {
   readonly heldShares: ShareRecordTable;
+  readonly #ownership: Ownership;
   readonly #usage: UsageTable;
   readonly #onListed: (loss: BudgetLoss) => void;
 
   /** `onListed` is called for each loss once it is in the history. */
   constructor(store: Store, ownership: Ownership, onListed: (loss: BudgetLoss) => void) {
     this.#onListed = onListed;
+    this.#ownership = ownership;
     this.#usage = new UsageTable(store, ownership);
     this.heldShares = new ShareRecordTable(store, ownership);
   }
@@ -58,6 +61,16 @@ export class ShardStore {
     }
     await this.heldShares.begin(shares);
     return { ...use, heldShares: shares, isFinal };
+  }
+
+  /**
+   * Continues the ownership on a later claim. Rejects unless both tables are as this owner left them. Every owner writes
+   * the share table before it serves, so success proves that no other replica has served the shard. Call it only after
+   * `begin`, and while no other write is running.
+   */
+  async resume(claimRevision: number): Promise<void> {
+    await this.heldShares.confirm([this.#ownership.fenceAt(claimRevision), this.#usage.unchanged]);
+    this.#ownership.continueOn(claimRevision);
   }
 
   /** Saves pending usage, and then deletes the `delivered` last reports. Must not be called concurrently. */

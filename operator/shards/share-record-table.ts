@@ -7,10 +7,10 @@ import { parseBucketName } from '../../core/budgets/budget-name.ts';
 import { isMap, isNonNegativeInteger, listOf } from '../../core/common/plain-value.ts';
 import { isSlotShare, type ShareRecord } from '../../core/lease/owner/share-record.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
-import { claimKey, formatShard } from '../membership/cluster-layout.ts';
+import { formatShard } from '../membership/cluster-layout.ts';
 import { parseJsonMap } from '../store/json-map.ts';
-import { KEY_PREFIX, MAX_WRITE_BYTES, type Store } from '../store/store.ts';
-import type { Ownership } from './usage-table.ts';
+import { KEY_PREFIX, MAX_WRITE_BYTES, type Store, type WriteCondition } from '../store/store.ts';
+import type { Ownership } from './ownership.ts';
 
 export const SHARE_RECORDS_PREFIX = `${KEY_PREFIX}v1/budgets/shares/`;
 
@@ -38,6 +38,8 @@ export class ShareRecordTable {
   readonly #key: string;
   /** The value in the store; undefined while that is unknown. */
   #saved: string | undefined;
+  /** The newest write that the store has confirmed. */
+  #confirmed = { value: '', revision: 0 };
   #last = { atMs: Number.NEGATIVE_INFINITY, bytes: 0 };
 
   constructor(store: Store, ownership: Ownership) {
@@ -71,6 +73,17 @@ export class ShareRecordTable {
   }
 
   /**
+   * Repeats the last confirmed write under these conditions, provided that nobody has written the key since. A write
+   * is used because etcd may serve a transaction without changes from an outdated member.
+   *
+   * @throws The same errors as `save`.
+   */
+  async confirm(conditions: readonly WriteCondition[]): Promise<void> {
+    const { value, revision } = this.#confirmed;
+    await this.#put(value, [...conditions, { kind: 'unchanged', key: this.#key, modRevision: revision }]);
+  }
+
+  /**
    * Saves the shares as this owner's last write. `isFinal` means that its exact usage was saved.
    *
    * @throws The same errors as `save`.
@@ -97,16 +110,17 @@ export class ShareRecordTable {
   }
 
   async #write(shares: readonly ShareRecord[], isFinal: boolean): Promise<void> {
-    const { shard, epoch } = this.#ownership;
+    const { epoch, fence } = this.#ownership;
     const value = JSON.stringify({ shares, epoch, ...(isFinal && { isFinal }) });
-    if (value === this.#saved) return;
+    if (value !== this.#saved) await this.#put(value, [fence]);
+  }
+
+  async #put(value: string, conditions: readonly WriteCondition[]): Promise<void> {
     this.#saved = undefined;
-    const written = await this.#store.write(
-      [{ kind: 'unchanged', key: claimKey(shard), modRevision: epoch }],
-      [{ kind: 'put', key: this.#key, value }],
-    );
+    const written = await this.#store.write(conditions, [{ kind: 'put', key: this.#key, value }]);
     if (written.kind === 'conflict') throw new Problem('CONFLICT', 'another replica owns the shard now');
     this.#saved = value;
+    this.#confirmed = { value, revision: written.revision };
   }
 }
 

@@ -10,7 +10,7 @@ import type { BucketName, DueUsage, UsageRecord } from '../../core/key/durable-u
 import { isSavedBooks } from '../../core/key/saved-books.ts';
 import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
-import { claimKey, formatShard } from '../membership/cluster-layout.ts';
+import { formatShard } from '../membership/cluster-layout.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { OrderedWriter } from '../store/ordered-writer.ts';
 import {
@@ -19,10 +19,9 @@ import {
   type Store,
   type StoreChange,
   type StoreEntry,
+  type WriteCondition,
 } from '../store/store.ts';
-
-/** Identifies one ownership epoch of a shard. */
-export type Ownership = { readonly shard: number; readonly epoch: number };
+import type { Ownership } from './ownership.ts';
 
 /** The persisted state that a new owner loads. */
 export type SavedShard = Pick<OwnerStart, 'saved' | 'isFirst' | 'handedOver'>;
@@ -56,12 +55,16 @@ export class UsageTable {
   readonly #handoverKey: string;
   readonly #writer: OrderedWriter;
 
-  constructor(store: Store, { shard, epoch }: Ownership) {
+  constructor(store: Store, ownership: Ownership) {
     this.#store = store;
-    this.#prefix = prefixOf(shard);
+    this.#prefix = prefixOf(ownership.shard);
     this.#handoverKey = `${this.#prefix}handover`;
-    const claim = { kind: 'unchanged', key: claimKey(shard), modRevision: epoch } as const;
-    this.#writer = new OrderedWriter(store, this.#prefix, [claim]);
+    this.#writer = new OrderedWriter(store, this.#prefix, () => [ownership.fence]);
+  }
+
+  /** The condition that the store has the usage exactly as this table last read or wrote it. */
+  get unchanged(): WriteCondition {
+    return this.#writer.unchanged;
   }
 
   /**

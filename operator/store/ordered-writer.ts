@@ -2,19 +2,26 @@
 // updates a sequence key that the next one checks, and a late write fails its condition.
 
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
-import type { Reading, Store, StoreChange, WriteCondition, Written } from './store.ts';
+import {
+  isAsRead,
+  type Reading,
+  type Store,
+  type StoreChange,
+  type WriteCondition,
+  type Written,
+} from './store.ts';
 import { toWriteParts } from './write-parts.ts';
 
 /** Writes below a prefix that has no other writer. */
 export class OrderedWriter {
   readonly #store: Store;
   readonly #key: string;
-  readonly #fence: readonly WriteCondition[];
+  readonly #fence: () => readonly WriteCondition[];
   /** Revision of the newest write; 0 before the first. */
   #lastRevision = 0;
 
-  /** `fence` holds the conditions that every write must satisfy. */
-  constructor(store: Store, prefix: string, fence: readonly WriteCondition[] = []) {
+  /** `fence` returns the conditions that every write must satisfy. */
+  constructor(store: Store, prefix: string, fence: () => readonly WriteCondition[] = () => []) {
     this.#store = store;
     this.#key = `${prefix}turn`;
     this.#fence = fence;
@@ -23,6 +30,11 @@ export class OrderedWriter {
   /** The revision of the newest write; 0 before the first. */
   get revision(): number {
     return this.#lastRevision;
+  }
+
+  /** The condition that the newest write in the store is the one at `revision`. */
+  get unchanged(): WriteCondition {
+    return isAsRead(this.#key, this.#lastRevision === 0 ? undefined : { modRevision: this.#lastRevision });
   }
 
   /** Resumes the sequence of the prefix's earlier writers, and returns their entries. */
@@ -49,12 +61,9 @@ export class OrderedWriter {
 
   async #writePart(changes: readonly StoreChange[]): Promise<void> {
     const key = this.#key;
-    const isNext: WriteCondition =
-      this.#lastRevision === 0
-        ? { kind: 'absent', key }
-        : { kind: 'unchanged', key, modRevision: this.#lastRevision };
+    const isNext = this.unchanged;
     const write = (): Promise<Written> =>
-      this.#store.write([...this.#fence, isNext], [...changes, { kind: 'put', key, value: '' }]);
+      this.#store.write([...this.#fence(), isNext], [...changes, { kind: 'put', key, value: '' }]);
     // Retry once: usually the write was lost in an etcd leader change. If it was applied, the retry is a conflict.
     const written = await write().catch((error: unknown) => {
       if (toProblem(error).code === 'UNAVAILABLE') return write();

@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { GRANT_MS } from '../../core/lease/protocol/safety.ts';
 import { preferredOwner, shardOf } from '../../core/lease/protocol/shard.ts';
-import { memberKey } from '../../operator/membership/cluster-layout.ts';
+import { formatShard, memberKey } from '../../operator/membership/cluster-layout.ts';
 import { FORGOTTEN_PREFIX, forgottenKey } from '../../operator/sidecars/register-layout.ts';
-import type { Store } from '../../operator/store/store.ts';
+import { KEY_PREFIX, type Store } from '../../operator/store/store.ts';
 import { startControlled } from '../sidecar/control/controlled.ts';
 import { policyOf } from '../sidecar/governed.ts';
 import { advance, idle, useVirtualTime } from '../time/virtual-time.ts';
@@ -45,6 +45,11 @@ const refusals = async (calls: number, rule = RULE): Promise<number> => {
   const answers = await Promise.all(Array.from({ length: calls }, () => sidecar.ask([rule])));
   return answers.filter(({ kind }) => kind === 'refused').length;
 };
+
+function expireLease({ name }: WorldReplica): void {
+  const [member] = world.keys.read(memberKey(name)).entries;
+  world.keys.endLease(JSON.parse(member?.value ?? '').lease);
+}
 
 describe('shard failover', () => {
   it('moves the exact usage to another replica on a graceful shutdown', async () => {
@@ -142,10 +147,88 @@ describe('shard failover', () => {
   it('grants only the remaining units after the old owner loses its store lease', async () => {
     const { owner } = await startBoth();
     expect(await refusals(4)).toBe(0);
-    const [member] = world.keys.read(memberKey(owner.name)).entries;
-    world.keys.endLease(JSON.parse(member?.value ?? '').lease);
+    expireLease(owner);
     // The usage persisted in advance, at most one step, is forfeited.
     expect(await refusals(8)).toBeGreaterThanOrEqual(2);
+  });
+});
+
+describe('a replica that wins a shard back after its lease expired', () => {
+  const rule = 'RateLimitPolicy/default/test/calls/Requests//60000';
+  const toPolicy = (limit: number) =>
+    policyOf([`{name: calls, unit: Requests, rates: [{limit: ${limit}, window: 1m}]}`]);
+
+  /** Starts a replica that has granted 4 of 10 calls. After `cutOff`, it gets no new lease until `reconnect`. */
+  async function startOwner(policy = toPolicy(10), asked = rule) {
+    const store = createMemoryStore(clock, world.keys);
+    let reachable = Promise.resolve();
+    const lease: Store['lease'] = (...given) => reachable.then(() => store.lease(...given));
+    const owner = await world.start(policy, { store: { ...store, lease } });
+    sidecar.connect(owner.address);
+    expect(await refusals(4, asked)).toBe(0);
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const cutOff = (): void => {
+      reachable = promise;
+      expireLease(owner);
+    };
+    return { owner, cutOff, reconnect: resolve };
+  }
+
+  it('continues at once with the levels in its memory, however often that happens', async () => {
+    const { owner } = await startOwner();
+    const startMs = clock.nowMs();
+    for (let round = 0; round < 2; round++) {
+      expireLease(owner);
+      expect(await refusals(2, rule)).toBe(0);
+    }
+    expect(clock.nowMs() - startMs).toBeLessThan(4 * GRANT_MS);
+    expect(await refusals(5, rule)).toBe(3);
+  });
+
+  it('saves usage under its new claim, and hands it over exactly', async () => {
+    const { owner } = await startOwner(POLICY, RULE);
+    expireLease(owner);
+    expect(await refusals(2)).toBe(0);
+    await owner.close();
+    sidecar.connect((await world.start(POLICY)).address);
+    expect(await refusals(5)).toBe(1);
+  });
+
+  it('discards its memory if another replica has served the shard meanwhile', async () => {
+    const { cutOff, reconnect } = await startOwner();
+    cutOff();
+    const other = await world.start(toPolicy(10));
+    sidecar.connect(other.address);
+    await advance(40_000);
+    expect(await refusals(10, rule)).toBeLessThan(5);
+    await other.close();
+    reconnect();
+    // Its own bucket has been full for a while.
+    expect(await refusals(10, rule)).toBeGreaterThanOrEqual(9);
+  });
+
+  it('discards its memory if the saved usage has changed, as after a restore', async () => {
+    const { cutOff, reconnect } = await startOwner();
+    cutOff();
+    const key = `${KEY_PREFIX}v1/use/${formatShard(SHARD)}/turn`;
+    world.keys.write([], [{ kind: 'put', key, value: '' }]);
+    reconnect();
+    expect(await refusals(6, rule)).toBe(6);
+  });
+
+  it('knows of the sidecars that died meanwhile', async () => {
+    const slots = 'RateLimitPolicy/default/test/slots/Concurrency//0';
+    const { owner, cutOff, reconnect } = await startOwner(
+      policyOf(['{name: slots, unit: Concurrency, max: 4}']),
+      slots,
+    );
+    cutOff();
+    sidecar.close();
+    owner.markDead('asker');
+    reconnect();
+    sidecar = new AskingSidecar('newcomer', SHARD);
+    sidecar.connect(owner.address);
+    expect(await refusals(5, slots)).toBe(1);
   });
 });
 

@@ -19,6 +19,7 @@ import { entriesOf, readAuditLog, verifyAuditLog } from '../../../operator/regis
 import { readDocuments } from '../../../operator/registry/policy-document.ts';
 import { Registry } from '../../../operator/registry/registry.ts';
 import { auditKey } from '../../../operator/registry/registry-layout.ts';
+import { Ownership } from '../../../operator/shards/ownership.ts';
 import { readSavedUsage, UsageTable } from '../../../operator/shards/usage-table.ts';
 import { toOwnersMessage } from '../../../operator/sidecars/owners-message.ts';
 import { KEY_PREFIX, type Store } from '../../../operator/store/store.ts';
@@ -167,7 +168,7 @@ describe('a restore', () => {
       }),
     );
     const epoch = claim.kind === 'written' ? claim.revision : 0;
-    await new UsageTable(lost, { shard: SHARD, epoch }).save({ forgotten: [], records });
+    await new UsageTable(lost, new Ownership(SHARD, epoch)).save({ forgotten: [], records });
     const backup = await save();
     clock.skip(laterMs);
     await restoreFrom(backup);
@@ -206,7 +207,7 @@ describe('a restore', () => {
       ...totals,
     };
     const epoch = claim.kind === 'written' ? claim.revision : 0;
-    await new UsageTable(lost, { shard: SHARD, epoch }).save({ forgotten: [], records: [record] });
+    await new UsageTable(lost, new Ownership(SHARD, epoch)).save({ forgotten: [], records: [record] });
     await restoreFrom(await save());
     expect((await readSavedUsage(store, SHARD)).map(({ used }) => used)).toEqual(expected);
   });

@@ -14,6 +14,7 @@ import type { EventObject, EventText } from '../../../operator/kube/api/events.t
 import { recordWriteOff } from '../../../operator/kube/status/write-off-event.ts';
 import { claimKey } from '../../../operator/membership/cluster-layout.ts';
 import { CONTROL_METRICS } from '../../../operator/metrics.ts';
+import { Ownership } from '../../../operator/shards/ownership.ts';
 import { ShardStore } from '../../../operator/shards/shard-store.ts';
 import { WriteOffRecorder } from '../../../operator/shards/write-off-recorder.ts';
 import { KEY_PREFIX, type Store } from '../../../operator/store/store.ts';
@@ -73,7 +74,7 @@ it('a write-off is saved atomically with its usage before it is announced', asyn
   const write: Store['write'] = (...given) =>
     isDown ? Promise.reject(new Problem('UNAVAILABLE', 'no etcd')) : store.write(...given);
   const listed: BudgetLoss[] = [];
-  const ownership = { shard: 0, epoch: claim.kind === 'written' ? claim.revision : 0 };
+  const ownership = new Ownership(0, claim.kind === 'written' ? claim.revision : 0);
   const shard = new ShardStore({ ...store, write }, ownership, (loss) => listed.push(loss));
   const share = lostShare('USD/agent', 'coder');
   const { losses, writeOffs } = record([share]);

@@ -3,6 +3,7 @@ import type { UsageRecord } from '../../../core/key/durable-usage.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { claimKey } from '../../../operator/membership/cluster-layout.ts';
+import { Ownership } from '../../../operator/shards/ownership.ts';
 import { UsageTable } from '../../../operator/shards/usage-table.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
@@ -26,7 +27,7 @@ function own(through = store): UsageTable {
   keys.write([], [{ kind: 'delete', key: claimKey(SHARD) }]);
   const written = keys.write([], [{ kind: 'put', key: claimKey(SHARD), value: '' }]);
   if (written.kind === 'conflict') throw new Error('not written');
-  return new UsageTable(through, { shard: SHARD, epoch: written.revision });
+  return new UsageTable(through, new Ownership(SHARD, written.revision));
 }
 
 const byUser = (records: readonly UsageRecord[]): Record<string, number> =>
