@@ -22,6 +22,23 @@ const PACKAGE_ROOT = new URL('../../', import.meta.url);
 const KUBE = 'kube';
 
 /**
+ * The commands that connect with gRPC. grpc-js cannot cancel a connection attempt, and one to an address that drops
+ * packets would keep the process alive for two minutes.
+ */
+const GRPC_CLIENTS: readonly unknown[] = [
+  'serve',
+  'run',
+  'control',
+  'operator',
+  'etcd-member',
+  'backup',
+  'audit',
+];
+
+/** How long such a command may take to exit by itself once it has finished. */
+const LINGER_MS = 500;
+
+/**
  * Opens the terminal. In a pod, messages go to the JSON log. A pod is detected from an environment variable: injection
  * sets one for a sidecar, and Kubernetes sets one for an operator.
  */
@@ -48,9 +65,14 @@ function version(): string {
     : 'unknown';
 }
 
+function exitIfFlushed(): void {
+  if (process.stdout.writableLength + process.stderr.writableLength === 0) process.exit();
+}
+
 keepIgnoringSignals();
 // The exit code if the event loop drains before the command finishes. Node uses 13 for an unsettled top-level await.
 process.exitCode = 13;
 void main(process.argv.slice(2)).then((code) => {
   process.exitCode = code;
+  if (GRPC_CLIENTS.includes(process.argv[2])) setInterval(exitIfFlushed, LINGER_MS).unref();
 });

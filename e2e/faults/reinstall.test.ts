@@ -146,9 +146,8 @@ describe('the chart', () => {
       'Namespace/safe',
       ...[0, 1, 2].map((member) => `PersistentVolumeClaim/data-safe-etcd-${member}`),
     ];
-    // Once etcd is gone, an operator may use most of its grace period of 60 s, and kubelet removes the pod after that.
     await expect
-      .poll(() => listRemainingObjects('safe', 'safe'), { timeout: 90_000, interval: 1_000 })
+      .poll(() => listRemainingObjects('safe', 'safe'), { timeout: 60_000, interval: 1_000 })
       .toEqual(kept);
-  }, 180_000);
+  }, 90_000);
 });

@@ -99,6 +99,8 @@ spec:
         startupProbe: {httpGet: {path: /readyz, port: metrics}, periodSeconds: 1, failureThreshold: 120}
         readinessProbe: {httpGet: {path: /readyz, port: metrics}, periodSeconds: 2}
         livenessProbe: {httpGet: {path: /livez, port: metrics}, periodSeconds: 10, failureThreshold: 6}
+        # An uninstall or a drain ends the operators at the same time. They begin to save their usage after 5 s.
+        lifecycle: {preStop: {sleep: {seconds: 10}}}
         resources: {{- toYaml .Values.etcd.resources | nindent 10 }}
         securityContext: {{- include "flyball.restricted" . | nindent 10 }}
         volumeMounts:

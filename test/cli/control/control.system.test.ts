@@ -2,21 +2,26 @@
 
 import { once } from 'node:events';
 import { get } from 'node:http';
-import { type AddressInfo, createServer } from 'node:net';
+import { type AddressInfo, connect, createServer } from 'node:net';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
+import { suspend } from '../../../e2e/suspend.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
 import type { ControlView } from '../../../operator/control-view.ts';
+import { CLUSTER_PREFIX, readCluster } from '../../../operator/membership/cluster-layout.ts';
+import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { AskingSidecar } from '../../operator/sidecars/asking-sidecar.ts';
 import { type Etcd, startEtcd } from '../../operator/store/etcd.ts';
 import { sendCall } from '../../send-call.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
-import { flyball, type Running, startFlyball, startOnTerminal } from '../flyball.ts';
+import { flyball, nodeCommand, type Running, startFlyball, startOnTerminal, startServe } from '../flyball.ts';
 
 const SHARD = shardOf({ namespace: 'default', policy: 'test' });
 const LIMIT = 200;
 const RULE = 'RateLimitPolicy/default/test/calls/Requests//2678400000';
+const FAST_RULE = 'RateLimitPolicy/default/test/fast/Requests//60000';
 
 type Replica = Running & { readonly name: string; readonly address: string; view(): Promise<ControlView> };
 
@@ -26,7 +31,10 @@ const running: Running[] = [];
 beforeAll(async () => {
   etcd = await startEtcd();
   folder = createFolder({
-    'policy.yaml': policyOf([`{name: calls, unit: Requests, rates: [{limit: ${LIMIT}, window: 744h}]}`]),
+    'policy.yaml': policyOf([
+      `{name: calls, unit: Requests, rates: [{limit: ${LIMIT}, window: 744h}]}`,
+      '{name: fast, unit: Requests, rates: [{limit: 60, window: 1m}]}',
+    ]),
   });
 });
 afterEach(async () => {
@@ -61,6 +69,26 @@ async function shares(replica: Replica): Promise<Record<string, number>> {
   return Object.fromEntries(
     [...new Set(owners)].map((name) => [name, owners.filter((each) => each === name).length]),
   );
+}
+
+/** Returns the URL of a port that drops connection attempts, like the address of a deleted pod. */
+async function startBlackHole(): Promise<URL> {
+  const [file = '', ...script] = nodeCommand(
+    `net.createServer().listen({ host: '127.0.0.1', port: 0, backlog: 1 }, function () { console.log(this.address().port) })`,
+  );
+  const server = startFlyball(script, { file });
+  running.push(server);
+  const port = Number(await server.printed('\n'));
+  suspend(server.process.pid);
+  // Linux queues one connection more than the backlog.
+  for (const socket of [connect(port, '127.0.0.1'), connect(port, '127.0.0.1')]) {
+    onTestFinished(() => void socket.destroy());
+    await once(
+      socket.on('error', () => undefined),
+      'connect',
+    );
+  }
+  return new URL(`http://127.0.0.1:${port}`);
 }
 
 describe('control plane replicas', () => {
@@ -99,6 +127,52 @@ describe('control plane replicas', () => {
     expect(granted).toBeLessThanOrEqual(LIMIT);
     expect(granted).toBeGreaterThanOrEqual(LIMIT - Math.ceil(LIMIT / 64) - 1);
     expect((await flyball(['audit', 'list', '--etcd', etcd.url.origin])).out).toContain('ann');
+  });
+
+  it('keep the levels of their buckets if they are frozen until their leases expire', async () => {
+    const own = await startEtcd();
+    const store = createEtcdStore({ address: { urls: [own.url] }, clock: createClock() });
+    const sidecar = new AskingSidecar('asker', SHARD);
+    onTestFinished(() => store.close().then(() => own.stop()));
+    onTestFinished(() => sidecar.close());
+    const replica = await start('only', words('only', own));
+    sidecar.connect(replica.address);
+    expect(await sidecar.ask([FAST_RULE])).toMatchObject({ kind: 'granted' });
+    suspend(replica.process.pid);
+    await until(
+      async () => readCluster(await store.read(CLUSTER_PREFIX)).members.size,
+      (members) => members === 0,
+    );
+    replica.process.kill('SIGCONT');
+    // A new owner would start with an empty bucket.
+    const replies = await Promise.all(Array.from({ length: 50 }, () => sidecar.ask([FAST_RULE])));
+    expect(replies.filter(({ kind }) => kind === 'granted')).toHaveLength(50);
+    replica.process.kill('SIGTERM');
+    const { code, err } = await replica.finished;
+    expect(code).toBe(0);
+    expect(err).toContain('lease expired while the replica was frozen or short of CPU');
+    expect(err).not.toContain('etcd is unavailable');
+  });
+
+  // Kubernetes kills an operator after this time. Linux gives up a connection attempt after two minutes.
+  it('exit on a signal, and so do sidecars, while their connection attempts get no response', {
+    timeout: 60_000,
+  }, async () => {
+    const { origin, host } = await startBlackHole();
+    const replica = await start(
+      'only',
+      words('only').map((word) => (word === etcd.url.origin ? `${origin},${word}` : word)),
+    );
+    const sidecar = await startServe(['--control', `http://${host},http://${replica.address}`]);
+    running.push(sidecar);
+    await until(
+      () => replica.view(),
+      ({ sidecars }) => sidecars.length === 1,
+    );
+    for (const { process, finished } of [sidecar, replica]) {
+      process.kill('SIGTERM');
+      expect((await finished).code).toBe(0);
+    }
   });
 
   it('shut down gracefully on a signal', async () => {
