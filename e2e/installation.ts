@@ -1,9 +1,11 @@
 // Flyball installed on a dedicated cluster following the chart's README, with an ungoverned model provider.
 
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { MeterReport } from '../examples/provider/meter.ts';
 import type { Cluster } from './cluster/cluster.ts';
+import { runProgram } from './cluster/program.ts';
 import { startCluster } from './cluster/start-cluster.ts';
 import { buildImages, IMAGE_ALIASES, type Programs } from './images.ts';
 import { type Placeholders, type Section, scriptOf } from './manual.ts';
@@ -43,6 +45,15 @@ export class Installation {
     const settings = values.flatMap((value) => ['--set', value]);
     const where = ['--namespace', 'flyball', '--create-namespace', '--wait', '--timeout', '2m'];
     await this.cluster.run('helm', ['upgrade', '--install', 'flyball', CHART, ...where, ...settings]);
+  }
+
+  /** Installs the released version with its own chart and image, from the checkout that `make e2e-faults` builds. */
+  async installRelease(): Promise<void> {
+    const checkout = process.env.FLYBALL_RELEASED ?? '';
+    await runProgram('make', ['-C', checkout, 'image']);
+    await this.cluster.load(join(checkout, 'flyball.tar'));
+    const where = ['--namespace', 'flyball', '--create-namespace', '--wait'];
+    await this.cluster.run('helm', ['install', 'flyball', join(checkout, 'helm/flyball'), ...where]);
   }
 
   /** Runs kubectl with the `flyball` plugin available. */

@@ -1,16 +1,11 @@
 // Upgrades of the chart. An installation of the released version, with its own chart and image, is upgraded as the manual
 // says while agents call, and then rolled back. Each test builds on the previous ones.
 
-import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { IMAGE, VERSION } from '../../scripts/release/version.ts';
 import { AgentsUnderLimit } from '../agents-under-limit.ts';
 import { changePolicy } from '../change-policy.ts';
-import { runProgram } from '../cluster/program.ts';
 import { Installation } from '../installation.ts';
-
-/** The path of a built checkout of the released version, created by `make e2e-faults`. */
-const RELEASED = process.env.FLYBALL_RELEASED ?? '';
 
 const CHART = new URL('../../helm/flyball', import.meta.url).pathname;
 // Built with `helm package`, as a chart repository would serve it.
@@ -123,10 +118,7 @@ describe('an etcd without a volume', { timeout: 600_000 }, () => {
 
 describe('the released version', () => {
   beforeAll(async () => {
-    await runProgram('make', ['-C', RELEASED, 'image']);
-    await flyball.cluster.load(join(RELEASED, 'flyball.tar'));
-    const where = ['--namespace', 'flyball', '--create-namespace', '--wait'];
-    await flyball.cluster.run('helm', ['install', 'flyball', join(RELEASED, 'helm/flyball'), ...where]);
+    await flyball.installRelease();
     releasedImage = await readOperatorImage();
     expect(releasedImage).not.toBe(IMAGE);
     await flyball.startAgents();
