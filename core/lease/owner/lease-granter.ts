@@ -151,11 +151,13 @@ export class LeaseGranter {
   /** Raises the sidecar's usage-based allowance within the unallocated rate, and returns it. */
   grow(account: ShareAccount, nowMs: number): number {
     if (this.#limit.isBudget || this.#bucket.limitShares.lacksAllowance(account.id)) return 0;
-    return this.#bucket.allowances.grow(
-      account.id,
-      this.#wantedAllowance(account, nowMs),
-      this.#bucket.missingByUsage,
-    );
+    const { allowances, accounts, limitShares, missingByUsage } = this.#bucket;
+    const joining = limitShares.owner.joining.size;
+    const equalPart = HALF_OF_RATE / (accounts.size + joining);
+    // An overloaded owner may not have allowed any of the sidecar's calls, and may not hear from it again soon.
+    const hasUsage = account.recentUsage.valueAt(this.memoryMs, nowMs) > 0;
+    const wanted = hasUsage ? this.#wantedAllowance(account, nowMs) : equalPart;
+    return allowances.grow(account.id, wanted, Math.max(missingByUsage, joining * equalPart));
   }
 
   /** How long the sidecar must wait for its round; 0 for no wait. Schedules its next round if it has none. */
@@ -256,7 +258,9 @@ export class LeaseGranter {
 
   /** See `Parties.note`. */
   note(id: string, call: Call, isRequested: boolean): void {
-    if (this.#bucket.accounts.has(id)) this.#parties.note(id, call, isRequested);
+    if (!this.#bucket.accounts.has(id)) return;
+    this.#parties.note(id, call, isRequested);
+    this.#bucket.limitShares.setPriorityWeight(id, this.#parties.weightOf(id));
   }
 
   /** Whether recent calls have used less than half of the rate, as far as this owner knows. */

@@ -15,6 +15,7 @@
 //   D reports, or is dead     missingEqual 0
 
 import type { LimitRule } from '../../policy/plan.ts';
+import { WEIGHTS } from '../../policy/priority.ts';
 import {
   HALF_OF_RATE,
   IDLE_VALIDITY_MS,
@@ -35,8 +36,8 @@ import { AllowanceTable } from './allowance-table.ts';
 import { FadingSum } from './fading-sum.ts';
 import type { OwnerContext } from './owner-context.ts';
 
-/** Per-sidecar state. `lastSent` is the allowance in the last reply. See also the `isNewAmongOld` method. */
-type Member = { isIdle: boolean; lastSent: number; readonly isNewAmongOld: boolean };
+/** Per-sidecar state. `lastSent` is the allowance in the last reply. For `parts`, see `setPriorityWeight`. See also the `isNewAmongOld` method. */
+type Member = { isIdle: boolean; lastSent: number; parts: number; readonly isNewAmongOld: boolean };
 
 export class LimitShares {
   readonly owner: OwnerContext;
@@ -50,6 +51,8 @@ export class LimitShares {
   /** The number of the shard's sidecars, including the missing ones, as of the last `sweep`. */
   #sidecars: number;
   readonly #members = new Map<string, Member>();
+  /** The sum of the members' `parts`. */
+  #parts = 0;
   #rule: LimitRule;
   #limit: SharedLimit;
   /** No missing sidecar has used its allowance before this time. */
@@ -197,8 +200,10 @@ export class LimitShares {
     this.#members.set(id, {
       isIdle: report.isIdle,
       lastSent: known?.lastSent ?? report.allowance,
+      parts: known?.parts ?? 1,
       isNewAmongOld,
     });
+    if (known === undefined) this.#parts += 1;
     // A previously missing sidecar is treated as disconnected until it acknowledges a reply.
     const sinceMs = known === undefined ? Math.min(resumedSinceMs, this.missingSinceMs(nowMs)) : nowMs;
     this.allowances.report(id, report, report.allowance > 0 ? sinceMs : undefined, nowMs);
@@ -206,6 +211,18 @@ export class LimitShares {
     return known === undefined
       ? Math.min(report.spentBefore, refilledIn(this.#limit, nowMs - this.emptyAtMs))
       : 0;
+  }
+
+  /**
+   * Gives a sidecar above Normal priority several equal parts, in proportion to its weight. While the others fall back,
+   * the owner has nothing but that sidecar's own allowance to grant it.
+   */
+  setPriorityWeight(id: string, weight: number): void {
+    const [member, parts] = [this.#members.get(id), Math.max(1, weight / WEIGHTS.Normal)];
+    if (member === undefined || member.parts === parts) return;
+    this.#parts += parts - member.parts;
+    member.parts = parts;
+    this.#isChanged = true;
   }
 
   /** Builds the reply with a sidecar's equal allowance; undefined if the sidecar has not reported. */
@@ -262,6 +279,7 @@ export class LimitShares {
 
   /** Removes a sidecar that died or left. Returns units that it may have spent from every bucket. */
   removeSidecar(id: string, nowMs: number): number {
+    this.#parts -= this.#members.get(id)?.parts ?? 0;
     if (!this.#members.delete(id)) return 0;
     this.allowances.sweep(nowMs);
     const inUse = this.allowances.inUseOf(id);
@@ -286,7 +304,10 @@ export class LimitShares {
   }
 
   #grow(id: string): number {
-    return this.allowances.grow(id, HALF_OF_RATE / this.#members.size, this.missingEqual);
+    const own = HALF_OF_RATE * (this.#members.get(id)?.parts ?? 1);
+    // Do not grow into the part of joining sidecars. Taking it back would need a timely acknowledgement.
+    const ceiling = Math.max(this.allowances.allowanceOf(id), own / (this.#parts + this.owner.joining.size));
+    return this.allowances.grow(id, Math.min(own / this.#parts, ceiling), this.missingEqual);
   }
 
   /**

@@ -12,6 +12,8 @@ export type OwnerContext = {
   readonly takeover: Takeover;
   readonly books: ShardBooks;
   readonly tuning: OwnerTuning;
+  /** The sidecars that have contacted this owner, and whose first report is still to come. */
+  readonly joining: Pick<ReadonlySet<string>, 'size'>;
   /** Schedules a reply with the sidecar's shares. */
   notify(sidecar: string): void;
   /** The weight of the sidecar's priority under this limit. */

@@ -15,10 +15,11 @@ import { Decider } from '../../decide/decider.ts';
 import type { BucketName, DueUsage, UsageRecord } from '../../key/durable-usage.ts';
 import type { Trust } from '../../key/key.ts';
 import type { LimitRule, PolicySet } from '../../policy/plan.ts';
-import { highestIn, NORMAL, type Priorities, type PriorityRule, weightUnder } from '../../policy/priority.ts';
+import { NORMAL } from '../../policy/priority.ts';
 import type { KeyStatus } from '../../view/limit-status.ts';
 import type { OwnerReply, SidecarReport } from '../protocol/reserve-messages.ts';
 import type { ShareReplies } from '../protocol/share-messages.ts';
+import { CappedPriority } from './capped-priority.ts';
 import { ChunkHolder, toDrawn } from './chunk-holder.ts';
 import { ChunkLedger } from './chunk-ledger.ts';
 import { findOutstanding } from './outstanding.ts';
@@ -65,6 +66,8 @@ export class ShardOwner {
   readonly #supportsShares: boolean;
   readonly #leasesSlots: boolean;
   readonly #sessions = new Map<string, OwnerSession>();
+  /** The sidecars that have a session, but have not reported in it yet. */
+  readonly #joining = new Set<string>();
   readonly #pending = new PendingSessions();
   readonly #takeover: Takeover;
   /** The budget shares that an earlier owner leased to sidecars that have not reported yet, keyed by sidecar. */
@@ -94,6 +97,7 @@ export class ShardOwner {
       decider: this.#decider,
       takeover: this.#takeover,
       tuning: this.#tuning,
+      joining: this.#joining,
       notify: (sidecar) => this.#sessions.get(sidecar)?.sendShares(),
       weightOf: (sidecar, namespace, rule) =>
         this.#priority.weightOf(this.#sessions.get(sidecar)?.priorities ?? NORMAL, namespace, rule),
@@ -208,6 +212,7 @@ export class ShardOwner {
     }
     // A duplicated or reordered report could repeat a request that has ended.
     if (report.seq <= session.seq) return;
+    this.#joining.delete(sidecar);
     session.seq = report.seq;
     session.revision = report.revision;
     session.priorities = report.priorities ?? NORMAL;
@@ -258,6 +263,7 @@ export class ShardOwner {
     this.#markReported(sidecar, nowMs);
     const session = this.#sessions.get(sidecar);
     this.#sessions.delete(sidecar);
+    this.#joining.delete(sidecar);
     if (session !== undefined) this.#pending.delete(session);
     for (const open of session?.requests.open.values() ?? []) {
       this.#grants.writeOff(open, sidecar);
@@ -530,6 +536,7 @@ export class ShardOwner {
     this.#sessionNumbers += 1;
     const session = new OwnerSession(sidecar, this.#sessionNumbers, this.#pending, nowMs);
     this.#sessions.set(sidecar, session);
+    this.#joining.add(sidecar);
     return session;
   }
 
@@ -588,26 +595,4 @@ function withRunning(
     counts.set(rule, { running: running + more, waiting });
   }
   return counts;
-}
-
-/**
- * Caps the priority that a sidecar reports, because the owner does not know the sidecar's labels and cannot verify it.
- * The cap is the highest weight that the policies assign in the sidecar's namespace. An instance is valid for one
- * policy revision.
- */
-export class CappedPriority {
-  readonly #rules: readonly PriorityRule[];
-  /** Keyed by namespace. */
-  readonly #highest = new Map<string, Priorities>();
-
-  constructor(rules: readonly PriorityRule[] = []) {
-    this.#rules = rules;
-  }
-
-  /** The weight under `limit` of a sidecar in `namespace`. */
-  weightOf(reported: Priorities, namespace: string, limit: LimitRule): number {
-    const highest = this.#highest.get(namespace) ?? highestIn(namespace, this.#rules);
-    this.#highest.set(namespace, highest);
-    return Math.min(weightUnder(reported, limit), weightUnder(highest, limit));
-  }
 }

@@ -61,7 +61,9 @@ export class EqualAllowance {
 
   /** Whether the reply must be applied even if it postpones the fallback. */
   needs(reply: EqualAllowanceReply): boolean {
-    return this.fallback.allowance === 0 || this.#isLargeReduction(reply);
+    return (
+      this.fallback.allowance === 0 || this.fallback.isLargeIncrease(reply) || this.#isLargeReduction(reply)
+    );
   }
 
   #isLargeReduction({ allowance }: EqualAllowanceReply): boolean {

@@ -84,6 +84,11 @@ export class FallbackAllowance {
     return true;
   }
 
+  /** Whether the reply would more than double the allowance, which is worth a later start of the fallback. */
+  isLargeIncrease({ allowance }: AllowanceReply): boolean {
+    return allowance > 2 * this.allowance;
+  }
+
   /** Makes a report due immediately. */
   hurry(): void {
     this.#isUrgent = true;

@@ -1,9 +1,11 @@
 // Paces a sidecar's reports to one owner, backing off when the owner replies late. A grant is valid for only a second,
 // so an owner with a long backlog of reports could not allow any calls. Invariant: no pause is longer than
-// `maxPauseMs`. Pacing only delays reports, so it cannot cause a limit to be exceeded.
+// `maxBackoffMs`, and silence alone causes none longer than `maxPauseMs`. Pacing only delays reports, so it cannot
+// cause a limit to be exceeded.
 
 import type { Priority } from '../../policy/policy.ts';
 import { WEIGHTS } from '../../policy/priority.ts';
+import { GRANT_MS } from '../protocol/safety.ts';
 import type { SidecarTuning } from './tuning.ts';
 
 /**
@@ -18,6 +20,8 @@ export class ReportPace {
   #sent: { readonly seq: number; readonly atMs: number }[] = [];
   #last = { seq: 0, atMs: Number.NEGATIVE_INFINITY, isAwaited: false };
   #lateMs = 0;
+  /** How long the oldest report that the last reply acknowledged had waited for it. */
+  #roundTripMs = 0;
 
   constructor(tuning: SidecarTuning) {
     this.#tuning = tuning;
@@ -28,15 +32,21 @@ export class ReportPace {
     return this.#sent;
   }
 
+  /** Whether the owner is so far behind that a grant would expire before it arrived. */
+  isTooLateForGrants(nowMs: number): boolean {
+    const [oldest] = this.#sent;
+    const lateMs = Math.max(this.#lateMs, oldest === undefined ? 0 : this.#latenessOf(oldest, nowMs));
+    return lateMs + this.#tuning.usualReplyMs >= GRANT_MS;
+  }
+
   /** The earliest time for the next report. Priorities above Normal pause less. */
   quietUntilMs(priority: Priority): number {
     const { atMs, isAwaited } = this.#last;
-    const { usualReplyMs, pausePerLateness, maxPauseMs } = this.#tuning;
     const fraction = Math.min(1, WEIGHTS.Normal / WEIGHTS[priority]);
     // Without the first term, each call under a hot limit would send its own report.
     const pauseMs = Math.max(
-      isAwaited ? usualReplyMs : 0,
-      Math.ceil(fraction * Math.min(pausePerLateness * this.#lateMs, maxPauseMs)),
+      isAwaited ? this.#tuning.usualReplyMs : 0,
+      Math.ceil(fraction * this.#backoffMs),
     );
     return pauseMs === 0 ? Number.NEGATIVE_INFINITY : atMs + pauseMs;
   }
@@ -59,7 +69,8 @@ export class ReportPace {
   acknowledged(seq: number, nowMs: number): number | undefined {
     const oldest = this.#sent.find((sent) => sent.seq <= seq);
     const newest = this.#sent.findLast((sent) => sent.seq <= seq);
-    if (newest !== undefined) {
+    if (oldest !== undefined && newest !== undefined) {
+      this.#roundTripMs = nowMs - oldest.atMs;
       this.#lateMs = this.#latenessOf(newest, nowMs);
       this.#sent = this.#sent.filter((sent) => sent.seq > seq);
     }
@@ -87,6 +98,15 @@ export class ReportPace {
     this.#sent = [];
     this.#last.isAwaited = false;
     this.#lateMs = 0;
+    this.#roundTripMs = 0;
+  }
+
+  get #backoffMs(): number {
+    const { pausePerLateness, maxPauseMs, maxBackoffMs } = this.#tuning;
+    // Repeating a report before its reply can be expected would only lengthen the owner's backlog.
+    if (this.#sent.length > 0 && this.#roundTripMs > maxPauseMs)
+      return Math.min(this.#roundTripMs, maxBackoffMs);
+    return Math.min(pausePerLateness * this.#lateMs, maxPauseMs);
   }
 
   #latenessOf({ atMs }: { readonly atMs: number }, nowMs: number): number {

@@ -226,9 +226,14 @@ export class ReserveClient {
     const decided = this.#decided.splice(0, REPORT_BOUNDS.decided);
     this.#decidedDueMs = this.#decided.length === 0 ? Number.POSITIVE_INFINITY : DUE;
     // A report that frees a slot may be early, and must not let new requests skip their pause.
-    const due = nowMs < this.#pausedUntilMs ? [] : this.#dueRequests(nowMs);
-    this.#pace.sent(this.#seq, this.#expectedReply(shares, [ends, equalAllowances, slotShares]), nowMs);
-    const reserveRequests = this.#takeDue(due, REPORT_BOUNDS.reserveRequests, nowMs).map(
+    const due = nowMs < this.#pausedUntilMs ? [] : [...this.#dueRequests(nowMs)];
+    const expected = this.#expectedReply(shares, [ends, equalAllowances, slotShares]);
+    // An expired grant blocks its units until the owner has read another report. So new calls wait until the reply to
+    // this report shows that the owner has caught up.
+    const isProbe = expected !== 'nothing' && this.#pace.isTooLateForGrants(nowMs);
+    const sendable = isProbe ? due.filter(({ request }) => request.isRunning) : due;
+    this.#pace.sent(this.#seq, expected, nowMs);
+    const reserveRequests = this.#takeDue(sendable, REPORT_BOUNDS.reserveRequests, nowMs).map(
       ({ request, sinceMs }) => deductWait(request, nowMs - sinceMs),
     );
     this.#lastSent = Math.max(this.#lastSent, reserveRequests.at(-1)?.id ?? 0);

@@ -274,7 +274,10 @@ export class ShareHolder {
     return {
       ...replies,
       equalAllowances: replies.equalAllowances.filter((reply) => this.#limits.get(reply.rule)?.needs(reply)),
-      shares: replies.shares.filter(({ bucket }) => !this.#shares.get(bucket)?.fallback.canServe(nowMs)),
+      shares: replies.shares.filter((reply) => {
+        const share = this.#shares.get(reply.bucket);
+        return !share?.fallback.canServe(nowMs) || share.byUsage.isLargeIncrease(reply);
+      }),
     };
   }
 

@@ -122,7 +122,8 @@ export class SlotShare {
     const { atMs, running, largest } = this.#reported;
     const isKnown = this.#hasReply && running === this.running && largest === this.#largest;
     const { slotHeartbeatMs, slotReportMs } = this.#context.tuning;
-    return nowMs >= atMs + (isKnown ? slotHeartbeatMs : slotReportMs);
+    // The owner replies at once about a share, but not to a request that it holds. So only the share shows its delay.
+    return nowMs >= atMs + (isKnown && !isSending ? slotHeartbeatMs : slotReportMs);
   }
 
   /** Builds the report, which must be sent now. */

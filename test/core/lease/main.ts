@@ -161,7 +161,7 @@ function printOverload(): void {
     (['even', 'uneven'] as const).map((demand) => {
       const measure = (capacity: number | 'none') =>
         meanOf((seed) => measureOverload({ limit, demand, capacity, seed }));
-      const runs = capacities.map((capacity) => ({ ...measure(capacity), capacity }));
+      const runs = capacities.map(measure);
       const dead = measure('none');
       if (demand === 'even' && PLOTTED.includes(name))
         curves.push({ label: name, points: runs.map((run) => [run.capacity, run.during / run.before]) });

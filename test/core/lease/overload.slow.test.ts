@@ -20,12 +20,26 @@ it.each([
   expect(slow.backlog).toBeLessThan(10);
 });
 
+it.each([
+  ['a rate that denies', 'uneven'],
+  ['concurrency', 'even'],
+] as const)('Critical calls pass under %s and %s demand, with a tenth of the CPU that its owner needs', (name, demand) => {
+  const { critical, over } = measureOverload({
+    limit: OVERLOADED_LIMITS[name],
+    demand,
+    seed: 1,
+    capacity: 0.1,
+  });
+  expect(critical).toBeGreaterThanOrEqual(0.9);
+  expect(over).toBe(0);
+});
+
 it('a fleet that starts during an overload can use most of a rate', () => {
   const rule = createRate(600, 10_000, { maxWaitMs: 2_000, failureMode: 'Closed' });
   const world = new SharedWorld({ seed: 1, rule, sidecars: 40, reportMs: 25 });
   for (const at of world.sidecars.keys()) world.keepCalling(at, 2);
   world.run(20_000);
-  expect(allowedOf(world.run(20_000)).length).toBeGreaterThan(1_200 / 2);
+  expect(allowedOf(world.run(20_000)).length).toBeGreaterThan(0.8 * 1_200);
   expect(excessOf(rule, world.calls)).toBe(0);
 });
 

@@ -12,6 +12,9 @@ const SIDECARS = 40;
 /** The first sidecar is Critical, and makes this many calls a second. */
 const CRITICAL_PER_S = 1;
 
+/** The smallest capacities at which Critical calls must pass, and a new fleet must get its allowances within 20 s. */
+const LEAST_CAPACITY = { critical: 0.1, start: 0.3 };
+
 const HOLD = { maxWaitMs: 2_000, maxEndWaitMs: 60_000, failureMode: 'Closed' } as const;
 
 type OverloadedLimit = Pick<WorldOptions, 'rule'> & {
@@ -53,14 +56,11 @@ type Overload = {
  * Runs 15 s with a fast owner, 60 s of overload, 20 s of recovery and 10 s more. Rates are in allowed calls a second:
  * `during` covers the whole overload, and `steady` its last 40 s. `critical` is the fraction of the Critical sidecar's
  * calls that passed in those 40 s. `backlog` is the largest number of unread reports for each sidecar.
+ * `started` is the rate of a second fleet that starts during the overload; NaN where nothing is promised about it.
  */
 export function measureOverload({ limit, demand, capacity, seed }: Overload) {
   let isCalling = true;
-  const world = createWorld(limit, seed);
-  for (const at of world.sidecars.keys()) {
-    const perS = at === 0 ? CRITICAL_PER_S : (DEMANDS[demand](at) * limit.callsPerS) / SIDECARS;
-    world.keepCalling(at, perS, () => (isCalling ? { ...limit.wish } : undefined));
-  }
+  const world = createWorld({ limit, demand, seed }, () => isCalling);
   const { inbox } = world;
   const allowedPerS = (ms: number): number => (1_000 * allowedOf(world.run(ms)).length) / ms;
   world.run(5_000);
@@ -81,16 +81,33 @@ export function measureOverload({ limit, demand, capacity, seed }: Overload) {
   isCalling = false;
   world.run(5_000);
   const books = limit.rule.shape.calendar === undefined ? [] : booksOf(world);
+  const measuresStart =
+    capacity !== 'none' && capacity >= LEAST_CAPACITY.start && capacity < 1 && isEvenRate({ limit, demand });
   return {
     unexplained: books.reduce((sum, { unexplained }) => sum + Math.abs(unexplained), 0),
+    capacity: capacity === 'none' ? 0 : capacity,
     before,
     during: allowedOf(seconds.flatMap(({ calls }) => calls)).length / 60,
     steady: allowedOf(steady).length / 40,
     after,
+    started: measuresStart ? measureStart({ limit, demand, seed }, neededMs / capacity) : Number.NaN,
     critical: allowedOf(critical).length / critical.length,
     backlog: Math.max(...seconds.map(({ unread }) => unread)) / SIDECARS,
     over: overOf(limit, world),
   };
+}
+
+/** Starts the fleet while its owner takes `reportMs` for each report. Returns the calls a second from 20 s to 40 s. */
+function measureStart(overload: Omit<Overload, 'capacity'>, reportMs: number): number {
+  const world = createWorld(overload, () => true);
+  world.inbox.reportMs = reportMs;
+  world.run(20_000);
+  return allowedOf(world.run(20_000)).length / 20;
+}
+
+function isEvenRate({ limit, demand }: Pick<Overload, 'limit' | 'demand'>): boolean {
+  const { windowMs, calendar } = limit.rule.shape;
+  return windowMs > 0 && calendar === undefined && demand === 'even';
 }
 
 type Figures = ReturnType<typeof measureOverload>;
@@ -102,18 +119,25 @@ export function brokenPromisesOf(
   dead: Figures,
 ): string[] {
   const { shape } = limit.rule;
-  const isRate = shape.windowMs > 0 && shape.calendar === undefined;
   const promises = {
     'the limit holds': slow.over === 0,
     'the books balance': slow.unexplained === 0,
     '90 % as much passes as without an owner': shape.windowMs === 0 || slow.during >= 0.9 * dead.during,
-    '80 % of a rate passes': !isRate || demand === 'uneven' || slow.steady >= 0.8 * slow.before,
+    '80 % of a rate passes': !isEvenRate({ limit, demand }) || slow.steady >= 0.8 * slow.before,
+    'a fleet that starts gets 80 % of a rate':
+      Number.isNaN(slow.started) || slow.started >= 0.8 * slow.before,
+    '90 % of Critical calls pass': slow.capacity < LEAST_CAPACITY.critical || slow.critical >= 0.9,
     'service returns within 20 s': slow.after >= 0.9 * slow.before,
   };
   return Object.entries(promises).flatMap(([promise, isKept]) => (isKept ? [] : promise));
 }
 
-function createWorld({ rule, scale = 1 }: OverloadedLimit, seed: number): SharedWorld {
+/** Starts a fleet whose sidecars call while `isCalling` returns true. */
+function createWorld(
+  { limit, demand, seed }: Omit<Overload, 'capacity'>,
+  isCalling: () => boolean,
+): SharedWorld {
+  const { rule, scale = 1 } = limit;
   const { rounds, shares } = OWNER_TUNING;
   const owner = {
     ...OWNER_TUNING,
@@ -124,13 +148,18 @@ function createWorld({ rule, scale = 1 }: OverloadedLimit, seed: number): Shared
       fewSidecars: Math.ceil(shares.fewSidecars / scale),
     },
   };
-  return new SharedWorld({
+  const world = new SharedWorld({
     seed,
     rule,
     sidecars: SIDECARS,
     tuning: { owner: () => owner, sidecar: () => SIDECAR_TUNING },
     priorityOf: (at) => (at === 0 ? 'Critical' : 'Normal'),
   });
+  for (const at of world.sidecars.keys()) {
+    const perS = at === 0 ? CRITICAL_PER_S : (DEMANDS[demand](at) * limit.callsPerS) / SIDECARS;
+    world.keepCalling(at, perS, () => (isCalling() ? { ...limit.wish } : undefined));
+  }
+  return world;
 }
 
 function overOf({ rule }: OverloadedLimit, { calls }: SharedWorld): number {

@@ -1,9 +1,9 @@
 // How a saturated shared rate is divided among callers.
 
 import { describe, expect, it } from 'vitest';
+import { CappedPriority } from '../../../core/lease/owner/capped-priority.ts';
 import { Parties } from '../../../core/lease/owner/parties.ts';
 import { recalledUpTo } from '../../../core/lease/owner/recall.ts';
-import { CappedPriority } from '../../../core/lease/owner/shard-owner.ts';
 import { OWNER_TUNING } from '../../../core/lease/owner/tuning.ts';
 import { toSharedLimit } from '../../../core/lease/protocol/shared-limit.ts';
 import { WEIGHTS } from '../../../core/policy/priority.ts';
