@@ -195,6 +195,9 @@ export class LimitShares {
   report(id: string, report: EqualAllowanceReport, resumedSinceMs: number, nowMs: number): number {
     const known = this.#members.get(id);
     if (known === undefined && report.allowance > 0) this.#boundOutage(report.silentMs, nowMs);
+    // The allowance is about to stop counting as missing, but the process that used it will never report that usage.
+    const isResumed = known === undefined && report.allowance > 0 && this.owner.takeover.isSuccessor(id);
+    const unreported = isResumed ? this.#refilledByMissing(report.allowance, nowMs) : 0;
     const isNewAmongOld =
       known?.isNewAmongOld ?? (report.allowance === 0 && this.missingEqual + this.allowances.inherited > 0);
     this.#members.set(id, {
@@ -209,7 +212,7 @@ export class LimitShares {
     this.allowances.report(id, report, report.allowance > 0 ? sinceMs : undefined, nowMs);
     this.#isChanged = true;
     return known === undefined
-      ? Math.min(report.spentBefore, refilledIn(this.#limit, nowMs - this.emptyAtMs))
+      ? Math.max(unreported, Math.min(report.spentBefore, refilledIn(this.#limit, nowMs - this.emptyAtMs)))
       : 0;
   }
 
@@ -268,10 +271,7 @@ export class LimitShares {
 
   /** Call this once no sidecars are missing. Returns the units that dead sidecars may have spent from every bucket. */
   allReported(nowMs: number): number {
-    // Charge only if the outage length is known. Otherwise restarting all processes would be charged a full day of
-    // refill.
-    const unreported = this.#isOutageKnown ? this.missingEqual + this.missingByUsage(0) : 0;
-    const units = unreported * refilledIn(this.#limit, nowMs - this.missingSinceMs(nowMs));
+    const units = this.#refilledByMissing(this.missingEqual, nowMs);
     this.missingFraction = 0;
     this.#isChanged = true;
     return units;
@@ -301,6 +301,14 @@ export class LimitShares {
   /** Whether few sidecars have an equal allowance. Always true for a budget. */
   get hasFewMembers(): boolean {
     return this.#members.size <= this.owner.tuning.shares.fewSidecars;
+  }
+
+  /** The most that missing sidecars with this equal allowance can have refilled, for any one bucket. */
+  #refilledByMissing(equalAllowance: number, nowMs: number): number {
+    // Charge only if the outage length is known. Otherwise restarting all processes would be charged a full day of
+    // refill.
+    const allowance = this.#isOutageKnown ? equalAllowance + this.missingByUsage(0) : 0;
+    return allowance * refilledIn(this.#limit, nowMs - this.missingSinceMs(nowMs));
   }
 
   #grow(id: string): number {

@@ -70,6 +70,8 @@ export class Takeover {
   readonly budgetShares: BudgetShares;
   /** Sidecars that may hold something from an earlier owner and have not reported. */
   readonly #missing: Set<string>;
+  /** The missing sidecars that have replaced a missing process. */
+  readonly #successors = new Set<string>();
 
   /** Usage that the previous owner handed over for limits that this owner has not activated yet. */
   #unclaimed: readonly UsageRecord[];
@@ -114,12 +116,20 @@ export class Takeover {
    * last missing sidecar.
    */
   markReported(sidecar: string): boolean {
+    this.#successors.delete(sidecar);
     return this.#missing.delete(sidecar) && this.#missing.size === 0;
   }
 
   /** If the dead process is missing, its successor is too, because it may have resumed that process's allowances. */
   replace(dead: string, successor: string): void {
-    if (this.#missing.has(dead)) this.#missing.add(successor);
+    if (!this.#missing.has(dead)) return;
+    this.#missing.add(successor);
+    this.#successors.add(successor);
+  }
+
+  /** Whether the sidecar is missing because it has replaced a process that never reported to this owner. */
+  isSuccessor(sidecar: string): boolean {
+    return this.#successors.has(sidecar);
   }
 
   /** Records that these limits are active, so their buckets have absorbed the handed-over usage. */

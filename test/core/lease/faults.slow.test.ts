@@ -106,6 +106,15 @@ describe("a missing sidecar's fallback allowance stays set aside", () => {
     expectWithinLimit(world);
   });
 
+  it('and is charged when that sidecar restarts, and reports only what its new process has used', () => {
+    const { world } = takeOver();
+    world.keepCalling(1, 15);
+    world.run(MINUTE_MS);
+    world.restart(1);
+    world.heal(1);
+    expectWithinLimit(world);
+  });
+
   it('when the last report of a closed share is repeated', () => {
     const { world, pause } = takeOver();
     pause(true);
