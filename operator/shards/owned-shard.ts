@@ -499,6 +499,8 @@ export class OwnedShard {
   }
 
   #logFailure(error: unknown): void {
-    this.#options.log.error('failed to read or save shard usage', { shard: this.ownership.shard, error });
+    // A conflict means that the claim is gone, and membership.ts logs why.
+    const level = toProblem(error).code === 'CONFLICT' ? 'debug' : 'error';
+    this.#options.log[level]('failed to read or save shard usage', { shard: this.ownership.shard, error });
   }
 }

@@ -118,7 +118,7 @@ export class ShareRecordTable {
   async #put(value: string, conditions: readonly WriteCondition[]): Promise<void> {
     this.#saved = undefined;
     const written = await this.#store.write(conditions, [{ kind: 'put', key: this.#key, value }]);
-    if (written.kind === 'conflict') throw new Problem('CONFLICT', 'another replica owns the shard now');
+    if (written.kind === 'conflict') throw new Problem('CONFLICT', 'this replica no longer owns the shard');
     this.#saved = value;
     this.#confirmed = { value, revision: written.revision };
   }
