@@ -134,7 +134,7 @@ describe('the chart', () => {
     await expect(helm('safe', 'upgrade', 'safe', CHART, '--reset-values')).rejects.toThrow(
       /etcd has 3 member/,
     );
-    await flyball.kubectl('delete', 'pod', 'safe-etcd-1', '-n', 'safe', '--wait=false');
+    await flyball.kubectl('delete', 'pod', 'safe-etcd-1', '-n', 'safe');
     expect(await helm('safe', 'test', 'safe')).toContain('Phase:          Succeeded');
   }, 180_000);
 

@@ -357,13 +357,16 @@ export class LeaseGranter {
    * recently, the more it must leave. Always 0 for a budget, which does not refill.
    */
   #forOthers(account: ShareAccount, units: number, nowMs: number): number {
-    const { accounts, leased, limitShares } = this.#bucket;
+    const { accounts, free, leased, limitShares } = this.#bucket;
     const [limit, isInRounds] = [this.#limit, this.#rounds !== undefined];
     if (limit.isBudget || accounts.size < 2 || (limit.queues && !isInRounds)) return 0;
     const { fraction, exponent, heldFraction, refillMs } = this.#tuning.forOthers;
     const usedFraction = this.#toFraction(this.#parties.countedUnits(account.id, nowMs));
     const wanted = fraction * refilledIn(limit, nowMs - limitShares.emptyAtMs) * usedFraction ** exponent;
-    const bounded = Math.min(wanted, Math.max(0, (limit.burst - units) / 2), refilledIn(limit, refillMs));
+    // Sidecars that have fallen back take nothing from the owner, and their part of the bucket is set aside already.
+    const ownFraction = Math.max(0, 1 - free.aside / Math.max(1, limit.burst));
+    const bounded =
+      ownFraction * Math.min(wanted, Math.max(0, (limit.burst - units) / 2), refilledIn(limit, refillMs));
     // While the bucket is served in rounds, the busiest sidecars hold most of it, so scale the amount by the fraction
     // that is not leased.
     if (isInRounds) return Math.floor(Math.floor(bounded) * Math.max(0, 1 - leased / limit.burst));
