@@ -151,11 +151,13 @@ export class LeaseGranter {
   /** Raises the sidecar's usage-based allowance within the unallocated rate, and returns it. */
   grow(account: ShareAccount, nowMs: number): number {
     if (this.#limit.isBudget || this.#bucket.limitShares.lacksAllowance(account.id)) return 0;
-    return this.#bucket.allowances.grow(
-      account.id,
-      this.#wantedAllowance(account, nowMs),
-      this.#bucket.missingByUsage,
-    );
+    const { allowances, accounts, limitShares, missingByUsage } = this.#bucket;
+    const joining = limitShares.owner.joining.size;
+    const equalPart = HALF_OF_RATE / (accounts.size + joining);
+    // An overloaded owner may not have allowed any of the sidecar's calls, and may not hear from it again soon.
+    const hasUsage = account.recentUsage.valueAt(this.memoryMs, nowMs) > 0;
+    const wanted = hasUsage ? this.#wantedAllowance(account, nowMs) : equalPart;
+    return allowances.grow(account.id, wanted, Math.max(missingByUsage, joining * equalPart));
   }
 
   /** How long the sidecar must wait for its round; 0 for no wait. Schedules its next round if it has none. */
@@ -256,7 +258,9 @@ export class LeaseGranter {
 
   /** See `Parties.note`. */
   note(id: string, call: Call, isRequested: boolean): void {
-    if (this.#bucket.accounts.has(id)) this.#parties.note(id, call, isRequested);
+    if (!this.#bucket.accounts.has(id)) return;
+    this.#parties.note(id, call, isRequested);
+    this.#bucket.limitShares.setPriorityWeight(id, this.#parties.weightOf(id));
   }
 
   /** Whether recent calls have used less than half of the rate, as far as this owner knows. */
@@ -353,13 +357,16 @@ export class LeaseGranter {
    * recently, the more it must leave. Always 0 for a budget, which does not refill.
    */
   #forOthers(account: ShareAccount, units: number, nowMs: number): number {
-    const { accounts, leased, limitShares } = this.#bucket;
+    const { accounts, free, leased, limitShares } = this.#bucket;
     const [limit, isInRounds] = [this.#limit, this.#rounds !== undefined];
     if (limit.isBudget || accounts.size < 2 || (limit.queues && !isInRounds)) return 0;
     const { fraction, exponent, heldFraction, refillMs } = this.#tuning.forOthers;
     const usedFraction = this.#toFraction(this.#parties.countedUnits(account.id, nowMs));
     const wanted = fraction * refilledIn(limit, nowMs - limitShares.emptyAtMs) * usedFraction ** exponent;
-    const bounded = Math.min(wanted, Math.max(0, (limit.burst - units) / 2), refilledIn(limit, refillMs));
+    // Sidecars that have fallen back take nothing from the owner, and their part of the bucket is set aside already.
+    const ownFraction = Math.max(0, 1 - free.aside / Math.max(1, limit.burst));
+    const bounded =
+      ownFraction * Math.min(wanted, Math.max(0, (limit.burst - units) / 2), refilledIn(limit, refillMs));
     // While the bucket is served in rounds, the busiest sidecars hold most of it, so scale the amount by the fraction
     // that is not leased.
     if (isInRounds) return Math.floor(Math.floor(bounded) * Math.max(0, 1 - leased / limit.burst));

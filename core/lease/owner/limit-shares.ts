@@ -15,6 +15,7 @@
 //   D reports, or is dead     missingEqual 0
 
 import type { LimitRule } from '../../policy/plan.ts';
+import { WEIGHTS } from '../../policy/priority.ts';
 import {
   HALF_OF_RATE,
   IDLE_VALIDITY_MS,
@@ -35,8 +36,8 @@ import { AllowanceTable } from './allowance-table.ts';
 import { FadingSum } from './fading-sum.ts';
 import type { OwnerContext } from './owner-context.ts';
 
-/** Per-sidecar state. `lastSent` is the allowance in the last reply. See also the `isNewAmongOld` method. */
-type Member = { isIdle: boolean; lastSent: number; readonly isNewAmongOld: boolean };
+/** Per-sidecar state. `lastSent` is the allowance in the last reply. For `parts`, see `setPriorityWeight`. See also the `isNewAmongOld` method. */
+type Member = { isIdle: boolean; lastSent: number; parts: number; readonly isNewAmongOld: boolean };
 
 export class LimitShares {
   readonly owner: OwnerContext;
@@ -50,6 +51,8 @@ export class LimitShares {
   /** The number of the shard's sidecars, including the missing ones, as of the last `sweep`. */
   #sidecars: number;
   readonly #members = new Map<string, Member>();
+  /** The sum of the members' `parts`. */
+  #parts = 0;
   #rule: LimitRule;
   #limit: SharedLimit;
   /** No missing sidecar has used its allowance before this time. */
@@ -192,20 +195,37 @@ export class LimitShares {
   report(id: string, report: EqualAllowanceReport, resumedSinceMs: number, nowMs: number): number {
     const known = this.#members.get(id);
     if (known === undefined && report.allowance > 0) this.#boundOutage(report.silentMs, nowMs);
+    // The allowance is about to stop counting as missing, but the process that used it will never report that usage.
+    const isResumed = known === undefined && report.allowance > 0 && this.owner.takeover.isSuccessor(id);
+    const unreported = isResumed ? this.#refilledByMissing(report.allowance, nowMs) : 0;
     const isNewAmongOld =
       known?.isNewAmongOld ?? (report.allowance === 0 && this.missingEqual + this.allowances.inherited > 0);
     this.#members.set(id, {
       isIdle: report.isIdle,
       lastSent: known?.lastSent ?? report.allowance,
+      parts: known?.parts ?? 1,
       isNewAmongOld,
     });
+    if (known === undefined) this.#parts += 1;
     // A previously missing sidecar is treated as disconnected until it acknowledges a reply.
     const sinceMs = known === undefined ? Math.min(resumedSinceMs, this.missingSinceMs(nowMs)) : nowMs;
     this.allowances.report(id, report, report.allowance > 0 ? sinceMs : undefined, nowMs);
     this.#isChanged = true;
     return known === undefined
-      ? Math.min(report.spentBefore, refilledIn(this.#limit, nowMs - this.emptyAtMs))
+      ? Math.max(unreported, Math.min(report.spentBefore, refilledIn(this.#limit, nowMs - this.emptyAtMs)))
       : 0;
+  }
+
+  /**
+   * Gives a sidecar above Normal priority several equal parts, in proportion to its weight. While the others fall back,
+   * the owner has nothing but that sidecar's own allowance to grant it.
+   */
+  setPriorityWeight(id: string, weight: number): void {
+    const [member, parts] = [this.#members.get(id), Math.max(1, weight / WEIGHTS.Normal)];
+    if (member === undefined || member.parts === parts) return;
+    this.#parts += parts - member.parts;
+    member.parts = parts;
+    this.#isChanged = true;
   }
 
   /** Builds the reply with a sidecar's equal allowance; undefined if the sidecar has not reported. */
@@ -251,10 +271,7 @@ export class LimitShares {
 
   /** Call this once no sidecars are missing. Returns the units that dead sidecars may have spent from every bucket. */
   allReported(nowMs: number): number {
-    // Charge only if the outage length is known. Otherwise restarting all processes would be charged a full day of
-    // refill.
-    const unreported = this.#isOutageKnown ? this.missingEqual + this.missingByUsage(0) : 0;
-    const units = unreported * refilledIn(this.#limit, nowMs - this.missingSinceMs(nowMs));
+    const units = this.#refilledByMissing(this.missingEqual, nowMs);
     this.missingFraction = 0;
     this.#isChanged = true;
     return units;
@@ -262,6 +279,7 @@ export class LimitShares {
 
   /** Removes a sidecar that died or left. Returns units that it may have spent from every bucket. */
   removeSidecar(id: string, nowMs: number): number {
+    this.#parts -= this.#members.get(id)?.parts ?? 0;
     if (!this.#members.delete(id)) return 0;
     this.allowances.sweep(nowMs);
     const inUse = this.allowances.inUseOf(id);
@@ -285,8 +303,19 @@ export class LimitShares {
     return this.#members.size <= this.owner.tuning.shares.fewSidecars;
   }
 
+  /** The most that missing sidecars with this equal allowance can have refilled, for any one bucket. */
+  #refilledByMissing(equalAllowance: number, nowMs: number): number {
+    // Charge only if the outage length is known. Otherwise restarting all processes would be charged a full day of
+    // refill.
+    const allowance = this.#isOutageKnown ? equalAllowance + this.missingByUsage(0) : 0;
+    return allowance * refilledIn(this.#limit, nowMs - this.missingSinceMs(nowMs));
+  }
+
   #grow(id: string): number {
-    return this.allowances.grow(id, HALF_OF_RATE / this.#members.size, this.missingEqual);
+    const own = HALF_OF_RATE * (this.#members.get(id)?.parts ?? 1);
+    // Do not grow into the part of joining sidecars. Taking it back would need a timely acknowledgement.
+    const ceiling = Math.max(this.allowances.allowanceOf(id), own / (this.#parts + this.owner.joining.size));
+    return this.allowances.grow(id, Math.min(own / this.#parts, ceiling), this.missingEqual);
   }
 
   /**
