@@ -82,12 +82,20 @@ export function removeLines(user: User): FileChange[] {
   });
 }
 
+/** Whether a new interactive shell loads one of the scripts. The line of a deleted installation does not count. */
+export function isShellSetUp(shell: Shell, user: User): boolean {
+  const [file = ''] = filesOf(shell, user);
+  const scripts = listScripts(file);
+  return scripts.length === 0 ? loadsFlyball(file) : scripts.some((script) => script !== undefined);
+}
+
 /** Lists the startup files, of any shell, that load one of the scripts. */
-export function listLoadingFiles(user: User): string[] {
+function listLoadingFiles(user: User): string[] {
   const inHome = ['.bashrc', ...BASH_LOGIN_FILES, ...ZSH_FILES].map((name) => join(user.home, name));
   return [...new Set([...inHome, ...filesOf('zsh', user), ...filesOf('fish', user)])].filter(loadsFlyball);
 }
 
+/** Lists the shell's startup files, beginning with the one that an interactive shell reads. */
 function filesOf(shell: Shell, { home, env }: User): string[] {
   switch (shell) {
     case 'bash': {

@@ -10,7 +10,7 @@ import { ASK, isRiskyTools } from '../init/risky-tools.ts';
 import { describeProblems } from '../policy/load-words.ts';
 import { readPolicyFiles } from '../policy/policy-directory.ts';
 import { describeRate, refillingRates } from '../policy/rate-words.ts';
-import { findParentShell, listLoadingFiles, type User } from './startup-files.ts';
+import { findParentShell, isShellSetUp, type User } from './startup-files.ts';
 
 const TURN_ON = 'flyball always-on on';
 
@@ -61,9 +61,12 @@ function describePolicy(policy: Policy): string[] {
 
 function describeShell(user: User, hasServiceUrls: boolean): string[] {
   const { env } = user;
-  if (listLoadingFiles(user).length === 0 && !hasWrappers(env))
-    return [`They apply only to flyball run. To apply them when you type an agent's name: ${TURN_ON}`];
+  const shell = findParentShell() ?? findLoginShell(env) ?? 'bash';
   const isSetUp = hasWrappers(env) || isInAlwaysOnRun(env);
+  if (!isSetUp && !isShellSetUp(shell, user))
+    return [
+      `In ${shell}, they apply only to flyball run. To apply them when you type an agent's name: ${TURN_ON}`,
+    ];
   const agents = findTypedAgents(env)
     .filter(({ lacksWrapper }) => isSetUp || !lacksWrapper)
     .map(
@@ -71,6 +74,6 @@ function describeShell(user: User, hasServiceUrls: boolean): string[] {
         `Typing ${name} is ${cause ? `not governed, because ${cause}` : 'governed'}${fix ? `: ${fix}` : ''}`,
     );
   if (isSetUp && !hasServiceUrls) return agents;
-  const source = toSourceCommand(findParentShell() ?? findLoginShell(env), hasServiceUrls);
+  const source = toSourceCommand(shell, hasServiceUrls);
   return [...agents, 'This terminal is not set up yet. Open a new one, or run:', `  ${source}`];
 }

@@ -33,7 +33,13 @@ export function offMarkerOf(folder: string): string {
 export function findAlwaysOnPolicies(env: NodeJS.ProcessEnv): string | undefined {
   const path = alwaysOnPath(env);
   if (path === undefined || attempt(() => lstatSync(path)) === undefined) return undefined;
-  return existsSync(offMarkerOf(path)) ? undefined : path;
+  return isTurnedOff(env) ? undefined : path;
+}
+
+/** Whether `flyball always-on off` has turned off the user's always-on policies. */
+export function isTurnedOff(env: NodeJS.ProcessEnv): boolean {
+  const path = alwaysOnPath(env);
+  return path !== undefined && existsSync(offMarkerOf(path));
 }
 
 /** Whether this process descends from the command of an always-on run, which gets both variables. */

@@ -12,6 +12,7 @@ import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import { listCorrections } from '../../sidecar/late/sqlite-late-store.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import { isRunning, listUsage } from '../../sidecar/state/usage-list.ts';
+import { isTurnedOff } from '../always-on/config.ts';
 import { createActionId, describeAmbiguity } from '../budgets/budget-actions.ts';
 import { describeFailure } from '../budgets/budget-words.ts';
 import { actOnFolder } from '../budgets/machine-budgets.ts';
@@ -126,7 +127,7 @@ async function showBudgets(machine: Machine, settings: Settings, terminal: Termi
   const [{ folder = '' }, source, style] = [machine, machineHistory(machine), outStyle(terminal)];
   if (settings.reset !== undefined && !(await reset(folder, settings.reset, terminal))) return EXIT.problems;
   const saved = readSavedBudgets(machine).filter(hasUsage);
-  const tables = saved.length === 0 ? [] : [render(await withCurrentLimits(saved, terminal.env), style)];
+  const tables = saved.length === 0 ? [] : [await renderSaved(saved, terminal)];
   const sidecars = machine.sidecars.filter(({ books, state }) => books === 'own' || state !== undefined);
   for (const { sidecar, view } of await fetchViews({ sidecars })) {
     const rows = limitRows(view.limits.filter(({ period }) => period !== undefined));
@@ -146,6 +147,13 @@ async function showBudgets(machine: Machine, settings: Settings, terminal: Termi
   );
   if (terminal.isErrOnScreen()) terminal.err('More detail: flyball usage --since 7d --by day,model\n');
   return EXIT.ok;
+}
+
+async function renderSaved(saved: readonly UsageRecord[], terminal: Terminal): Promise<string> {
+  const note = isTurnedOff(terminal.env)
+    ? 'Always-on is off, so its budgets do not apply to new runs.\n'
+    : '';
+  return render(await withCurrentLimits(saved, terminal.env), outStyle(terminal)) + note;
 }
 
 /** Whether a budget counts dollars per day, under one key. */

@@ -3,7 +3,7 @@
 import { basename, dirname, extname, join } from 'node:path';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { string } from '../../lib/runtime/setting-parsers.ts';
-import { alwaysOnPath, findAlwaysOnPolicies, withoutFolder } from '../always-on/config.ts';
+import { alwaysOnPath, isTurnedOff, withoutFolder } from '../always-on/config.ts';
 import { type Command, EXIT, type Invocation, type Terminal } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { toShellWord } from '../command/shell-word.ts';
@@ -86,7 +86,7 @@ export const init: Command<typeof TABLE> = reportingProblems({
         `${path}: init writes YAML, so the file name must end in .yaml (lowercase)`,
       );
     const file = /\.ya?ml$/.test(path) ? path : join(path, STARTER_FILE);
-    const isAlwaysOn = isIn(file, alwaysOnPath(terminal.env));
+    const isAlwaysOn = isAlwaysOnFile(file, terminal.env);
     const name = isAlwaysOn && file !== path ? ALWAYS_ON_POLICY : basename(file, extname(file));
     if (!pathExists(file)) return createStarter({ path, file, name }, invocation);
     if (settings.ask && given.size === 1) return addRiskyTools({ path, file, name }, invocation);
@@ -128,14 +128,16 @@ async function addRiskyTools(
 }
 
 function describeWritten(file: string, paths: readonly string[], { env }: Terminal): string {
-  if (isIn(file, findAlwaysOnPolicies(env)))
-    return `Wrote ${file}. It applies to every flyball run from now on.\n`;
+  if (isAlwaysOnFile(file, env))
+    return isTurnedOff(env)
+      ? `Wrote ${file}. Always-on is off, so it does not apply until you run flyball always-on on.\n`
+      : `Wrote ${file}. It applies to every flyball run from now on.\n`;
   const flags = paths.map((path) => `--policies ${toShellWord(path)}`).join(' ');
   return `Wrote ${file}. To run your agent with this policy:\n  flyball run ${flags} -- python agent.py\n`;
 }
 
-function isIn(file: string, folder: string | undefined): boolean {
-  return withoutFolder([dirname(file)], folder).length === 0;
+function isAlwaysOnFile(file: string, env: NodeJS.ProcessEnv): boolean {
+  return withoutFolder([dirname(file)], alwaysOnPath(env)).length === 0;
 }
 
 /** Returns the rules for denied tools, and whether the user accepted the offer of the policy for risky tools. */

@@ -3,6 +3,7 @@
 import { lstatSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { attempt } from '../../core/common/attempt.ts';
+import { parseAmount } from '../../core/policy/value/amount.ts';
 import { makeFolderSync } from '../../lib/runtime/make-folder.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -82,8 +83,12 @@ export function withoutDollarSign(input: string): string {
   return input.trim().replace(/^\$\s*/, '');
 }
 
-function budgetRules(input: string): DraftRule[] {
-  const budget = { limit: withoutDollarSign(input), period: 'Day', timeZone: localTimeZone() } as const;
+function budgetRules(input: string): DraftRule[] | string {
+  const limit = withoutDollarSign(input);
+  // The message for a policy file would ask for quotes.
+  if (parseAmount('USD', limit).kind === 'invalid')
+    return `${JSON.stringify(input)} is not a valid amount: must be dollars, such as 2.50`;
+  const budget = { limit, period: 'Day', timeZone: localTimeZone() } as const;
   return [
     {
       list: 'limits',

@@ -32,8 +32,6 @@ import { describeTypedAgents, TYPED_AGENT_CHECK } from './typed-agents.ts';
 
 const CHECKS = [...FILE_CHECKS, ...SERVER_CHECKS, ...ENVIRONMENT_CHECKS, ...CLIENT_CHECKS, TYPED_AGENT_CHECK];
 
-/** The default output folder of `flyball init`. */
-
 const { policies, labels, namespace, namespaceLabels, state, port, healthPort } = SIDECAR_SETTINGS;
 const { agent, upstreams, upstreamCa, prices } = SIDECAR_SETTINGS;
 

@@ -5,6 +5,8 @@ import { findAlwaysOnPolicies } from '../../../cli/always-on/config.ts';
 import { scriptOf } from '../../../cli/always-on/shell-scripts.ts';
 import { alwaysOn } from '../../../cli/always-on-setup/command.ts';
 import { addLines, removeLines } from '../../../cli/always-on-setup/startup-files.ts';
+import { init } from '../../../cli/init/command.ts';
+import { policyOf } from '../../sidecar/governed.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { invoke } from '../invoke.ts';
 
@@ -53,6 +55,27 @@ it('off keeps the policies without applying them, and on applies them again unch
   expect((await run('on')).text).toMatch(/\$7\.00 per day.*To be asked before risky actions/s);
 });
 
+it('init says that its policy does not apply while always-on is off', async () => {
+  const { home, env, run } = createHome({ '.config/flyball/bin/claude': '' });
+  await run('off');
+  const { out } = await invoke(init, [home.pathOf('.config/flyball/policies'), '--ask=false'], env);
+  expect(out).toMatch(/\. Always-on is off, so it does not apply until you run flyball always-on on\.\n$/);
+});
+
+it.each([
+  ['only another shell is set up', { '.zshrc': lineFor(scriptOf('zsh')) }],
+  ['only the login file is set up', { '.profile': lineFor(scriptOf('bash')) }],
+  ['the installation has moved', { '.bashrc': lineFor('/gone/deploy/user/agents.sh') }],
+])('does not promise that a new terminal is governed if %s', async (_, files) => {
+  const { run } = createHome({
+    ...files,
+    [LIMITS]: policyOf(['{name: a, unit: Requests, rates: [{limit: 1, window: 1m}]}']),
+  });
+  expect((await run('status')).text).toMatch(/\nIn bash, they apply only to flyball run\. .*\n$/);
+  await run('on');
+  expect((await run('status')).text).toContain('Open a new one');
+});
+
 it("flags change an existing setup, but keep the user's edits", async () => {
   const { home, run, read } = createHome();
   await run('on');
@@ -67,7 +90,12 @@ it("flags change an existing setup, but keep the user's edits", async () => {
 });
 
 it.each([
-  ['on --daily-usd lots', {}, {}, /--daily-usd: /],
+  [
+    'on --daily-usd lots',
+    {},
+    {},
+    /--daily-usd: "lots" is not a valid amount: must be dollars, such as 2\.50\n$/,
+  ],
   ['on', { [LIMITS]: 'spec: [' }, {}, /no agent would start/],
   ['on', {}, { SHELL: '/bin/tcsh' }, /"\/bin\/tcsh" is not supported/],
   ['on', {}, { FLYBALL_ALWAYS_ON: 'false', FLYBALL_URL: 'u' }, /may not change its own limits/],
