@@ -79,7 +79,7 @@ export function describeBriefEnd(
     denied > 0 && `${count(denied, 'call', 'calls')} denied`,
     otherHosts.length > 0 && `not governed: ${abbreviateList(otherHosts.map(labelOf), MAX_BRIEF_NAMES)}`,
     uncoveredTools.length > 0 &&
-      `${count(uncoveredTools.length, 'tool', 'tools')} without a rule (see flyball doctor)`,
+      `no rule covers ${abbreviateList(uncoveredTools, MAX_BRIEF_NAMES)} (see flyball doctor)`,
   ];
   return `${parts.filter(Boolean).join('; ')}\n`;
 }

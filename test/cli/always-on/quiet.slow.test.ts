@@ -37,16 +37,17 @@ function createMachine(policy = POLICY) {
     FLYBALL_ALWAYS_ON: undefined,
     OPENAI_BASE_URL: provider.openaiBaseUrl,
   };
-  return async (script: string, more = {}, flags: readonly string[] = []) =>
+  const run = async (script: string, more = {}, flags: readonly string[] = []) =>
     (
       await flyball(['run', '--agent', 'coder', ...flags, '--', ...nodeCommand(script)], {
         env: { ...env, ...more },
       })
     ).err;
+  return { run, type: async (...words: string[]) => (await flyball(words, { env })).out };
 }
 
 it('a run prints nothing without a call, and otherwise the balance at each end', async () => {
-  const run = createMachine();
+  const { run } = createMachine();
   expect(await run('0')).toBe('');
   await run(CALL);
   expect(await run(CALL + CALL)).toBe(
@@ -58,21 +59,46 @@ it('a call that cannot reach its provider is not counted as denied', async () =>
   const closed = `http://127.0.0.1:${await findFreePort()}/v1`;
   const upgrade = `const headers = { connection: 'Upgrade', upgrade: 'websocket', 'sec-websocket-version': '13', 'sec-websocket-key': 'A'.repeat(22) + '==' };
     (await import('node:http')).get(process.env.OPENAI_BASE_URL + '/responses', { headers }, (response) => response.resume());`;
-  expect(await createMachine()(CALL + upgrade, { OPENAI_BASE_URL: closed })).toMatch(/ left\n$/);
+  expect(await createMachine().run(CALL + upgrade, { OPENAI_BASE_URL: closed })).toMatch(/ left\n$/);
 });
 
 it('a balance names its unit once', async () => {
-  const run = createMachine(policyOf(['{name: all, unit: Requests, budget: {limit: 10, period: Total}}']));
+  const { run } = createMachine(
+    policyOf(['{name: all, unit: Requests, budget: {limit: 10, period: Total}}']),
+  );
   expect(await run(CALL)).toContain('; 9 of 10 requests left\n');
 });
 
+it('the last line of a first run names the first tools that no rule covers', async () => {
+  const { run } = createMachine(`${POLICY}\n  restrictedTools: ["action:Push"]\n`);
+  const tools = ['a', 'b', 'c', 'd'].map((name) => ({
+    type: 'function',
+    function: { name: `roll_${name}` },
+  }));
+  const call = CALL.replace('messages:', `tools: ${JSON.stringify(tools)}, messages:`);
+  expect(await run(call)).toMatch(
+    / left; no rule covers roll_a, roll_b, roll_c and 1 more \(see flyball doctor\)\n$/,
+  );
+  expect(await run(call)).toMatch(/ left\n$/);
+});
+
+it('usage says that the budgets do not apply once always-on is off', async () => {
+  const { run, type } = createMachine();
+  await run(CALL);
+  expect(await type('usage')).not.toContain('Always-on is off');
+  await type('always-on', 'off');
+  expect(await type('usage')).toContain('Always-on is off, so its budgets do not apply to new runs.');
+});
+
 it('a bypass is reported, even if no call was governed', async () => {
-  expect(await createMachine()(callAt(`'${other.openaiBaseUrl}'`))).toContain('warning: bypass at 127.0.0.1');
+  expect(await createMachine().run(callAt(`'${other.openaiBaseUrl}'`))).toContain(
+    'warning: bypass at 127.0.0.1',
+  );
 });
 
 it.each([
   [{ FLYBALL_QUIET: 'false' }, []],
   [{}, ['--budget', '2']],
 ])('a run with %j and %j prints its limits and its summary', async (env, flags) => {
-  expect(await createMachine()('0', env, flags)).toMatch(/limits: .*usage summary.*no call matched/s);
+  expect(await createMachine().run('0', env, flags)).toMatch(/limits: .*usage summary.*no call matched/s);
 });
