@@ -140,7 +140,8 @@ function describeState({ state, remember }: Approval): string {
 /** Says what an approval is remembered for, or for an open request, what it could be remembered for. */
 function describeScopes(approval: Approval): string[] {
   const scopes = approval.state === 'open' ? rememberScopesOf(approval) : [approval.remember ?? []].flat();
-  return scopes.map((scope) => `"${scope}" allows ${describeScope(approval, scope)}`);
+  const verb = approval.state === 'denied' ? 'no longer allows' : 'allows';
+  return scopes.map((scope) => `"${scope}" ${verb} ${describeScope(approval, scope)}`);
 }
 
 function describeRequester({ agent, user, isOfMember }: Question): string {

@@ -15,9 +15,9 @@ export function rememberScopesOf({ session, repeatKey, addresses = [] }: Questio
 }
 
 /** Describes the later calls that a scope allows, as the object of "allows". It contains the addresses: never log it. */
-export function describeScope({ addresses = [] }: Question, scope: RememberScope): string {
+export function describeScope({ agent, addresses = [] }: Question, scope: RememberScope): string {
   const names = addresses.join(', ');
-  if (scope === 'always') return `${names} in all sessions`;
+  if (scope === 'always') return `${names} in all sessions of ${agent}`;
   return `this call${names && ` and ${names}`} for the rest of the session`;
 }
 

@@ -97,7 +97,7 @@ function toVerdictEntry({
       : ['approved', 'denied'];
     return {
       ...toAuthor(by),
-      on: budget ? partsOfRule(budget.rule).label : policy,
+      on: budget ? partsOfRule(budget.rule).label : policyName(policy),
       reason: '',
       what: `${state === 'denied' ? denied : approved} ${more ?? `a call to ${what}`} for ${agent}`,
     };

@@ -53,7 +53,7 @@ function toReply(acting: ActionContext, outcomes: readonly VerdictOutcome[], all
   const recipient = done.length === 1 ? first.agent : `${done.length} requests`;
   if (first.remember !== undefined)
     return {
-      message: `Allowed ${toVisible(describeScope(first, first.remember))} for ${recipient}.`,
+      message: `Allowed ${toVisible(describeScope(first, first.remember))}.`,
       undo: toUndoToken({ of: 'answers', ids: [first.id] }),
     };
   // No undo: a denied request cannot be reopened, and an approved tool call starts immediately.

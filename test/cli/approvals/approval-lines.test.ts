@@ -46,6 +46,15 @@ it('names the namespace default and a generated user only in a cluster', () => {
   expect(describeApproval(request, { isInCluster: true })).toContain(' in default, user 3f9a1c07…');
 });
 
+it.each([
+  ['approved', '"always" allows acme.org in all sessions of claude'],
+  ['denied', '"always" no longer allows acme.org in all sessions of claude'],
+] as const)('a remembered approval that is %s says: %s', (state, line) => {
+  expect(describeApproval({ ...REQUEST, state, remember: 'always', addresses: ['acme.org'] })).toContain(
+    line,
+  );
+});
+
 it("shows a file's path before its content, whose lines cannot fill the screen", () => {
   const shown =
     showCall('', { content: 'say("a\\n",  "b":1)\n'.repeat(200), file_path: '/work/main.py' }) ?? '';

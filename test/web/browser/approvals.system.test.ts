@@ -61,5 +61,5 @@ it('offers to remember an approval, and names the addresses on the button', asyn
   await shows(page.locator('.asks'), 'for the rest of the session');
   expect(await flawsOf(page)).toEqual([]);
   await page.getByRole('button', { name: /^Allow github.com\/acme, .* in all sessions/ }).click();
-  await shows(page.locator('body'), /Allowed github.com\/acme, .* in all sessions for payer/);
+  await shows(page.locator('body'), /Allowed github.com\/acme, .* in all sessions of payer/);
 });

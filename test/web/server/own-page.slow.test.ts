@@ -74,10 +74,11 @@ it('an approval can trust an address, and Undo withdraws it', async () => {
   const payAnn = (amount: number) => pay(own, { to: 'ann@acme.org', amount }, { headers: HASTY });
   await payAnn(1);
   const { id, scopes } = await own.line('asks');
-  expect(scopes).toContainEqual({ scope: 'always', allows: 'ann@acme.org in all sessions' });
+  expect(scopes).toContainEqual({ scope: 'always', allows: 'ann@acme.org in all sessions of agent' });
   expect((await own.page.post(`answers/${id}`, { allow: true, remember: 'ever' })).status).toBe(400);
   const { undo } = await own.page.post(`answers/${id}`, { allow: true, remember: 'always' });
   expect(await payAnn(2)).toBe('paid');
+  expect((await own.page.send<ActivityReply>('activity')).acts[0]?.on).not.toContain('default/');
   await own.page.post('undo', { undo });
   expect(await payAnn(3)).toBe('APPROVAL_PENDING');
 });

@@ -53,7 +53,7 @@ export function RememberButtons({ blocked }: { readonly blocked: Blocked }) {
         <ActionButton
           key={scope}
           act={{
-            title: `Allow ${allows} for ${whoIsBlocked(blocked)}`,
+            title: `Allow ${allows}`,
             verb: `Allow ${allows}`,
             change: { method: 'POST', path, body: { allow: true, remember: scope } },
             request: blocked,
