@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { isMap } from '../../core/common/plain-value.ts';
-import { limitLabel, policyLabel } from '../../core/denial/denial.ts';
+import { limitLabel, policyLabel, policyName } from '../../core/denial/denial.ts';
 import { type LimitRule, type PolicySet, planPolicySet, policyOf } from '../../core/policy/plan.ts';
 import { type LimitView, toView } from '../../core/view/limit-view.ts';
 import { getRawView } from '../../lib/admin/view-client.ts';
@@ -32,14 +32,14 @@ export async function startOwnSidecar(
   const { rules, tools } = await readRules(settings);
   for (const rule of tools.filter(({ longRunning }) => longRunning.length > 0))
     terminal.err(
-      `flyball mcp: warning: ${policyLabel(policyOf(rule))}: longRunning does not create tasks over stdio; ` +
+      `flyball mcp: warning: ${policyName(policyLabel(policyOf(rule)))}: longRunning does not create tasks over stdio; ` +
         'serve the tool over HTTP: docs/guides/long-tools.md\n',
     );
   for (const rule of tools.filter(
     ({ requireApproval = [], shadow }) => requireApproval.length > 0 && !shadow,
   ))
     terminal.err(
-      `flyball mcp: warning: ${policyLabel(policyOf(rule))}: requireApproval denies its calls here, because nobody can approve them; ` +
+      `flyball mcp: warning: ${policyName(policyLabel(policyOf(rule)))}: requireApproval denies its calls here, because nobody can approve them; ` +
         'to be asked, pass --policies to flyball run instead, or use --join\n',
     );
   const place: BudgetPlace =

@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { policyLabel } from '../../core/denial/denial.ts';
+import { policyLabel, policyName } from '../../core/denial/denial.ts';
 import type { HistoryRow } from '../../core/history/usage-history.ts';
 import { ListedModels } from '../../core/names/listed-models.ts';
 import {
@@ -51,7 +51,7 @@ export async function warnAboutPolicies(
       ...warnAboutNames(policy, () => known),
       ...warnAboutExpired(policy, wallMs),
       ...warnAboutKnownDomains(policy),
-    ].map((warning) => `${policyLabel(policy)}: ${warning}`),
+    ].map((warning) => `${policyName(policyLabel(policy))}: ${warning}`),
   );
 }
 

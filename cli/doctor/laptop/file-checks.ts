@@ -2,7 +2,7 @@
 
 import { accessSync, constants, existsSync, statfsSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { policyLabel } from '../../../core/denial/denial.ts';
+import { policyLabel, policyName } from '../../../core/denial/denial.ts';
 import { selects } from '../../../core/policy/plan.ts';
 import { describeProblem } from '../../../core/policy/problem.ts';
 import type { PriceBook } from '../../../core/prices/list/price-book.ts';
@@ -14,7 +14,7 @@ import { replay, StopFile } from '../../../sidecar/steps/stops/stop-file.ts';
 import { toShellWord } from '../../command/shell-word.ts';
 import { NO_STATE, stateFolderOf, userStateFolder } from '../../command/state-folder.ts';
 import { readPriceBook } from '../../prices/price-book.ts';
-import { describeTarget } from '../../stops/stop-words.ts';
+import { describeTarget, withoutDefaultNamespace } from '../../stops/stop-words.ts';
 import type { CheckFinding } from '../check.ts';
 import { fromMessage, type Laptop, type LaptopCheck } from './laptop.ts';
 
@@ -76,7 +76,7 @@ export const FILE_CHECKS: readonly LaptopCheck[] = [
         .flatMap(({ load }) => (load.kind === 'loaded' ? load.policies : []))
         .filter((policy) => !selects(policy, agentLabels(settings), 'process'))
         .map((policy) => ({
-          where: `policy ${policyLabel(policy)}`,
+          where: `policy ${policyName(policyLabel(policy))}`,
           problem: "the policy's selectors require labels that this run does not have",
           fix: 'pass the labels to flyball run with --label KEY=VALUE or --namespace-label KEY=VALUE',
         })),
@@ -178,8 +178,8 @@ async function findStops({ env, hang }: Laptop): Promise<CheckFinding[]> {
   const folder = userStateFolder(env);
   const actions =
     folder === undefined || hang !== undefined ? [] : await new StopFile(folder).read().catch(() => []);
-  return activeAt(replay(actions), Date.now()).map(({ target }) => ({
-    where: describeTarget(target),
+  return activeAt(replay(actions), Date.now()).map((stop) => ({
+    where: describeTarget(withoutDefaultNamespace(stop).target),
     problem: 'a stop is active, so matching calls are denied',
     fix: 'list stops with flyball stops, and lift this one with flyball resume',
   }));

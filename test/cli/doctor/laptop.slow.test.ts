@@ -107,9 +107,10 @@ it('reports an active stop, and the port of a server of another release, but the
   const env = { XDG_STATE_HOME: home.path };
   const server = await startServe(['--policies', home.pathOf('p.yaml'), '--page-port', 'off'], env);
   onTestFinished(() => server.stop());
-  await invoke(stop, ['--agent', 'a'], env);
+  await invoke(stop, ['--agent', 'a', '--namespace', 'default'], env);
   const end = await examine(`--port ${new URL(server.url).port}`, env);
   expect(end.checks).toEqual(['port-taken', 'stop-active']);
+  expect(end.found[1]?.where).toBe('agent a');
   expect(end.found[0]?.fix).toContain(`--join ${server.url}`);
   suspend(server.process.pid);
   const { checks } = await examine('', env).finally(() => server.process.kill('SIGCONT'));

@@ -172,7 +172,10 @@ describe('flyball mcp', () => {
     const end = await flyball(['mcp', '--policies', path, '--', '/bin/sh', '-c', ':'], {
       env: { PATH: path },
     });
-    expect(end).toMatchObject({ code: 0, err: expect.stringMatching(/longRunning.*does not create tasks/) });
+    expect(end).toMatchObject({
+      code: 0,
+      err: expect.stringMatching(/warning: [^/]+: longRunning does not create tasks/),
+    });
   });
 
   it("bypasses the environment's proxy to reach its sidecar", async () => {

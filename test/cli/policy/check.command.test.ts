@@ -81,6 +81,12 @@ describe('flyball check', () => {
     );
   });
 
+  it('names a policy without the namespace default', async () => {
+    folder.write('domains.yaml', `${GOOD}  knownDomains: [com]\n`);
+    const { out } = await invoke(check, [folder.pathOf('domains.yaml')]);
+    expect(out).toContain('warning: test: spec.knownDomains contains "com"');
+  });
+
   it('reports all problems with file, line, path, value and fix, and exits with 1', async () => {
     const end = await flyball(['check', folder.pathOf('broken.yaml')]);
     expect(end.code).toBe(1);
