@@ -46,7 +46,7 @@ export function renderResultsPage(results: readonly BenchmarkResult[]): string {
   return `# Benchmark results
 
 \`make bench\` and \`make proof WRITE=1\` write this file. The [README](README.md) says how to run them, and how to read
-their output. [Performance](../docs/project/performance.md) has the summary for users.
+their output. [Performance](../docs/explanation/performance.md) has the summary for users.
 
 ## Comparisons
 

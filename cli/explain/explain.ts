@@ -150,7 +150,9 @@ export function describeDecision(entry: LogEntry, { paint } = PLAIN): string {
   return `${lines.join('\n')}\n`;
 }
 
-function describeCaller({ revision, agent, tenant, user, userVerified, session, pod }: DecisionLine): string {
+function describeCaller(decision: DecisionLine): string {
+  // The program at --url may omit any field.
+  const { revision, agent, tenant, user = UNKNOWN, userVerified, session, pod = '' } = decision;
   const ofUser = `${userVerified ? 'verified user' : 'user'} ${user}`;
   if (toPartName('pod', pod) === 'pod')
     return `by revision ${revision}, for agent ${agent} in ${tenant}, ${ofUser}, session ${session}`;

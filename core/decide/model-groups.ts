@@ -162,7 +162,9 @@ function counts({ models, globs }: ModelGroup, { requested, served, isBeside }: 
 /** Adds the affected model to a group's denial, unless it is the requested model. */
 export function toGroupDenial(denial: Denial, group: ModelGroup): Denial {
   const [first] = group.models;
-  if (first === undefined || first.role === 'requested' || denial.detail !== '') return denial;
+  // The detail of a limit of 0 only names the model, without saying why the request would run it.
+  const isExplained = denial.detail !== '' && denial.reason !== 'LIMIT_IS_ZERO';
+  if (first === undefined || first.role === 'requested' || isExplained) return denial;
   const detail =
     first.model === UNREADABLE_MODEL
       ? 'The request lets the provider choose a model, so every limit on models applies: name each model in the request.'

@@ -344,7 +344,7 @@ export class LimitStatusReader {
     const isLocal = !this.#elsewhere.has(row);
     if (calendar === undefined && isLocal)
       return waitMsFor(this.#buckets, row, this.#buckets.limitOf(row), nowMs);
-    const used = capacity + this.#extraOf(row) - this.#leftOf(rule, row);
+    const used = capacity + this.topUpsOf(row) - this.#leftOf(rule, row);
     if (used <= 0) return 0;
     return calendar === undefined
       ? Math.ceil((used * windowMs) / limit)
