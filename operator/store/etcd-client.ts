@@ -110,8 +110,7 @@ export class EtcdClient {
   }
 
   #closeIfUnused(etcd: EtcdConnection): void {
-    if (etcd !== this.#etcd && ![...this.#attempts].some((attempt) => attempt.etcd === etcd))
-      etcd.close();
+    if (etcd !== this.#etcd && ![...this.#attempts].some((attempt) => attempt.etcd === etcd)) etcd.close();
   }
 
   #connect(): EtcdConnection {
