@@ -207,7 +207,7 @@ describe('a denial', () => {
     await agent.ask();
     expect(await agent.ask()).toMatchObject({
       status: 422,
-      message: expect.stringMatching(/^Budget used up/),
+      message: expect.stringMatching(/^The budget of 1 request in total is used up\. Budget used up/),
     });
   });
 
