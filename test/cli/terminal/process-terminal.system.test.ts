@@ -20,7 +20,7 @@ import os, pty, subprocess, sys
 ours, theirs = pty.openpty()
 child = subprocess.Popen(sys.argv[1:], stdout=theirs)
 os.close(theirs)
-while b'revision' not in os.read(ours, 4096): pass
+while b'flyball' not in os.read(ours, 4096): pass
 os.close(ours)
 try: sys.exit(child.wait(25))
 finally: child.kill()`;
