@@ -108,7 +108,7 @@ export function patchContainers(
         ...governed.warnings,
         ...describeNeededSettings(container, governed.variables),
         ...direct.filter((each) => !bypasses.includes(each)),
-        ...(capture ? [] : describeProviderUrls(container, usedBy(container, providers, podKeys))),
+        ...(capture ? [] : describeProviderUrls(container, handledIn(container, providers, podKeys))),
       ],
     };
   });
@@ -161,6 +161,17 @@ function usedBy(
         provider.usedIfSet === undefined || isNamed(provider) || isOverriddenUnnamed(provider, env),
     )
     .filter((provider) => !isServerOf(container, provider));
+}
+
+/** The providers whose base URL variables are overridden, or get a warning from `describeUnnamedAws`. */
+function handledIn(
+  container: Container,
+  providers: readonly ProviderAddress[],
+  podKeys: PodChoices,
+): readonly ProviderAddress[] {
+  const used = usedBy(container, providers, podKeys);
+  const isReported = describeUnnamedAws(container, providers, podKeys).length > 0;
+  return isReported ? [...used, ...providers.filter(({ isSigned }) => isSigned)] : used;
 }
 
 /** Warns if a container appears to use Bedrock but none of its Bedrock endpoints is overridden. */
