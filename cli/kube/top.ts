@@ -125,7 +125,7 @@ class Operators {
       const forwarding = { namespace, name, ports: [OPERATOR_PORTS.health] };
       this.#forwards.set(name, await PortForward.open(this.#kubectl, forwarding));
     };
-    // One failure is no error: the other operators report an unreachable operator as unavailable.
+    // One failure is not an error: the other operators report an unreachable operator as unavailable.
     const results = await Promise.allSettled(others.map(open));
     return results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []));
   }

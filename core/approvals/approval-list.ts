@@ -35,7 +35,7 @@ export const MAX_OPEN_OF_AGENT = 16;
  */
 export const MAX_DECIDED = 64;
 
-/** Like `MAX_DECIDED`, for the approvals that are remembered for good. */
+/** Like `MAX_DECIDED`, for the approvals that are remembered permanently. */
 export const MAX_REMEMBERED = 256;
 
 /**

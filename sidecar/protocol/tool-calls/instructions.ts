@@ -1,4 +1,4 @@
-// Adds a text to the system prompt of a request. The agent's own prompt stays in front, because some providers check it.
+// Adds text to the system prompt of a request. The agent's own prompt stays in front, because some providers check it.
 
 import { listOf, mapOf } from '../json/json.ts';
 import { toPlainName } from './notice.ts';

@@ -1,4 +1,4 @@
-// Saves the approvals that trust an address for good. Each has its own file, so processes never overwrite each other.
+// Saves the approvals that permanently trust an address. Each has its own file, so processes never overwrite each other.
 
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

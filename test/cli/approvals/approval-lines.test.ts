@@ -57,11 +57,11 @@ it.each([
 
 it("shows a file's path before its content, whose lines cannot fill the screen", () => {
   const shown =
-    showCall('', { content: 'say("a\\n",  "b":1)\n'.repeat(200), file_path: '/work/main.py' }) ?? '';
+    showCall('', { content: 'say("a\\n",  "b":1)\n'.repeat(200), file_path: '/shop/main.py' }) ?? '';
   const lines = describeApproval({ ...REQUEST, shown })
     .split('\n')
     .slice(2, -1);
-  expect(lines[0]).toBe('  {"file_path":"/work/main.py",');
+  expect(lines[0]).toBe('  {"file_path":"/shop/main.py",');
   expect(lines).toHaveLength(13);
   expect(lines.map((line) => line.trimStart()).join('')).toBe(shown);
 });

@@ -258,7 +258,7 @@ it('ends an approval for the session after a day, and keeps only the newest trus
   expect(['day.org', '1.org'].map(verdictOn)).toEqual(['open', 'yes']);
 });
 
-/** Approves the open request of `TO_ACME` for good. */
+/** Approves the open request of `TO_ACME` permanently. */
 function trustAcme(): Keeper {
   const keeper = new Keeper();
   keeper.consult('a', TO_ACME);
