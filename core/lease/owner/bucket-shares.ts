@@ -48,7 +48,8 @@ export class BucketShares implements BucketStatus {
   readonly free: FreeUnits;
   readonly limitShares: LimitShares;
   readonly granter: LeaseGranter;
-  readonly inheritance: Inheritance;
+  /** Only `#restartEmpty` replaces it. */
+  inheritance: Inheritance;
   /**
    * The usage-based fallback allowances. For a budget they are all 0, and the table only tracks which sidecars are
    * disconnected.
@@ -57,6 +58,10 @@ export class BucketShares implements BucketStatus {
   readonly #accounts = new Map<string, ShareAccount>();
   readonly #oldLeases = new OldLeases();
   readonly #openedMs: number;
+  /** When `#restartEmpty` was called; -Infinity if never. */
+  #restartedMs = Number.NEGATIVE_INFINITY;
+  /** Whether the owner still expects the missing sidecars to report soon. */
+  #awaitsMissing = true;
   #headroom: Headroom;
   /** Set only while many sidecars are disconnected. */
   #overlaps: OverlapTotal | undefined;
@@ -99,6 +104,10 @@ export class BucketShares implements BucketStatus {
 
   get missingByUsage(): number {
     return this.limitShares.missingByUsage(this.allowances.inherited);
+  }
+
+  get emptyAtMs(): number {
+    return Math.max(this.limitShares.emptyAtMs, this.#restartedMs);
   }
 
   get left(): number {
@@ -317,6 +326,8 @@ export class BucketShares implements BucketStatus {
     this.allowances.sweep(nowMs);
     this.free.refill(nowMs);
     if (this.#allowancesAside + this.#allowancesInUse > 0) this.#updateFree(0, nowMs);
+    if (this.#awaitsMissing && nowMs >= this.limitShares.owner.takeover.reportedByMs)
+      this.#giveUpOnMissing(nowMs);
     if (this.free.periodEndMs !== this.#period.endMs) {
       // Sidecars may spend their shares of a budget in the new period, so charge them again.
       this.#period = { endMs: this.free.periodEndMs, sinceMs: nowMs };
@@ -325,13 +336,41 @@ export class BucketShares implements BucketStatus {
     this.#headroom.record(this.free.room, nowMs);
   }
 
+  /** Stops expecting that the units which are set aside for missing sidecars will be released soon. */
+  #giveUpOnMissing(nowMs: number): void {
+    const allowance = this.#missingAllowance;
+    if (allowance === 1) return;
+    this.#awaitsMissing = false;
+    if (allowance > 0 && this.free.level < 0 && this.#hasHandedOverLevel) this.#restartEmpty(nowMs);
+  }
+
+  /** Whether this is a fast rate whose level derives from the one that the previous owner handed over. */
+  get #hasHandedOverLevel(): boolean {
+    const { limit, owner } = this.limitShares;
+    const isHandedOver = owner.takeover.past.handedOver !== undefined;
+    return isHandedOver && !limit.isSlow && this.#restartedMs === Number.NEGATIVE_INFINITY;
+  }
+
+  /**
+   * Discards the handed-over level, and continues as if the previous owner had crashed now: the bucket is empty, which
+   * accounts for everything that sidecars hold or have refilled so far. Call it instead of going into debt for their
+   * refill. That debt is not real: the handed-over level did not grow during the outage in which they refilled.
+   */
+  #restartEmpty(nowMs: number): void {
+    this.#restartedMs = nowMs;
+    this.inheritance = new Inheritance(this.#limit.burst);
+    this.#updateFree(0, nowMs);
+    this.free.charge(this.free.level + this.free.aside);
+    this.free.roundDown();
+  }
+
   /**
    * Updates `FreeUnits` with the amounts that sidecars hold. All missing sidecars are treated as a single disconnected
    * sidecar.
    */
   #updateFree(returned: number, nowMs: number): void {
     const allowance = this.#missingAllowance;
-    const sinceMs = this.limitShares.missingSinceMs(nowMs);
+    const sinceMs = Math.max(this.limitShares.missingSinceMs(nowMs), this.#restartedMs);
     const missing = allowance === 0 ? NO_ALLOWANCES_IN_USE : new AllowancesInUse([{ allowance, sinceMs }]);
     const missingUnitsAt = (atMs: number): number =>
       maxAllowanceUnits(this.#limit, allowance, atMs - sinceMs);
@@ -517,15 +556,18 @@ export class BucketShares implements BucketStatus {
    */
   #chargeRefilled({ id, report: before }: ShareAccount, report: ShareReport, nowMs: number): void {
     const [limit, allowance] = [this.#limit, this.allowanceOf(id)];
-    const sinceEmptyMs = nowMs - this.limitShares.emptyAtMs;
+    const sinceEmptyMs = nowMs - this.emptyAtMs;
     // If the bucket started empty, its level already accounts for everything that sidecars refilled before it started.
     const most =
       sinceEmptyMs < limit.fillMs
         ? Math.ceil(allowance * refilledIn(limit, sinceEmptyMs))
         : Number.POSITIVE_INFINITY;
     const refilled = Math.min(report.refilled - before.refilled, most);
-    if (refilled > 0 || report.acked > 0)
-      this.free.charge(this.inheritance.settle(id, refilled, Math.ceil(allowance * limit.burst)));
+    if (refilled <= 0 && report.acked === 0) return;
+    const mayRestart = this.#hasHandedOverLevel && this.inheritance.isUnsettled(id);
+    const units = this.inheritance.settle(id, refilled, Math.ceil(allowance * limit.burst));
+    if (mayRestart && units > Math.max(0, this.free.level + this.free.aside)) this.#restartEmpty(nowMs);
+    else this.free.charge(units);
   }
 
   /**

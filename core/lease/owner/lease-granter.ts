@@ -80,6 +80,8 @@ export interface BucketStatus {
   readonly allowances: AllowanceTable;
   /** Units that all sidecars together may still spend. */
   readonly leased: number;
+  /** The time at which the bucket is assumed to have been empty; -Infinity if it has always had a known level. */
+  readonly emptyAtMs: number;
   /** Units not known to be spent. Sidecars may hold more if the limit was lowered or calls have overrun it. */
   readonly left: number;
   /**
@@ -155,8 +157,9 @@ export class LeaseGranter {
     const joining = limitShares.owner.joining.size;
     const equalPart = HALF_OF_RATE / (accounts.size + joining);
     // An overloaded owner may not have allowed any of the sidecar's calls, and may not hear from it again soon.
-    const hasUsage = account.recentUsage.valueAt(this.memoryMs, nowMs) > 0;
-    const wanted = hasUsage ? this.#wantedAllowance(account, nowMs) : equalPart;
+    const isNew = nowMs <= account.openedMs + this.#tuning.shares.newShareMs;
+    const isUnserved = isNew && account.recentUsage.valueAt(this.memoryMs, nowMs) === 0;
+    const wanted = isUnserved ? equalPart : this.#wantedAllowance(account, nowMs);
     return allowances.grow(account.id, wanted, Math.max(missingByUsage, joining * equalPart));
   }
 
@@ -357,12 +360,12 @@ export class LeaseGranter {
    * recently, the more it must leave. Always 0 for a budget, which does not refill.
    */
   #forOthers(account: ShareAccount, units: number, nowMs: number): number {
-    const { accounts, free, leased, limitShares } = this.#bucket;
+    const { accounts, emptyAtMs, free, leased } = this.#bucket;
     const [limit, isInRounds] = [this.#limit, this.#rounds !== undefined];
     if (limit.isBudget || accounts.size < 2 || (limit.queues && !isInRounds)) return 0;
     const { fraction, exponent, heldFraction, refillMs } = this.#tuning.forOthers;
     const usedFraction = this.#toFraction(this.#parties.countedUnits(account.id, nowMs));
-    const wanted = fraction * refilledIn(limit, nowMs - limitShares.emptyAtMs) * usedFraction ** exponent;
+    const wanted = fraction * refilledIn(limit, nowMs - emptyAtMs) * usedFraction ** exponent;
     // Sidecars that have fallen back take nothing from the owner, and their part of the bucket is set aside already.
     const ownFraction = Math.max(0, 1 - free.aside / Math.max(1, limit.burst));
     const bounded =

@@ -498,7 +498,7 @@ export class ShardShares {
       return false;
     const knownMs = Math.max(
       this.#returnedMs + this.#owner.tuning.recall.slowWaitMs,
-      limitShares.emptyAtMs + limitShares.limit.fillMs,
+      bucket.emptyAtMs + limitShares.limit.fillMs,
     );
     return limitShares.missingEqual > 0 || nowMs < knownMs;
   }

@@ -60,6 +60,8 @@ export const OWNER_TUNING = {
     fewSidecars: 32,
     /** With more sidecars, each gets its first lease of a rate only for a call that comes this long after its first. */
     firstBurstMs: 100,
+    /** For this long, a new share without any usage gets an equal part of the usage-based allowances. */
+    newShareMs: 60_000,
     /** If more sidecars are disconnected, their overlaps are recomputed this often. */
     overlapRefreshMs: 250,
     /** Reply validity grows by this much per sidecar, which keeps renewals at 200 reports per second in total. */

@@ -49,6 +49,18 @@ describe('while the owner is unavailable', () => {
     expect(calls.filter(({ cameMs, atMs }) => cameMs > 20_000 && atMs > cameMs)).toEqual([]);
   });
 
+  it('a busy sidecar has the allowance that idle ones do not use, also after an earlier change of owner', () => {
+    const world = connect(createRate(600, MINUTE_MS), 10);
+    for (const at of world.sidecars.keys()) useOnce(world, at);
+    world.keepCalling(0, 4);
+    world.run(5 * MINUTE_MS);
+    world.killOwner();
+    world.startOwner();
+    world.run(10 * MINUTE_MS);
+    world.killOwner();
+    expect(world.run(5 * MINUTE_MS).filter(({ reason }) => reason !== '')).toEqual([]);
+  });
+
   it("a sidecar's first calls are allowed even if they reserve far more than they use", () => {
     const world = connect(createRate(100_000, MINUTE_MS));
     world.killOwner();

@@ -1,8 +1,10 @@
 // The control plane is reinstalled. A new sidecar connects immediately, but old ones reconnect late because they need
 // the new CA first.
 
+import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LimitRule } from '../../../core/policy/plan.ts';
+import { drain } from './faulty-world.ts';
 import { createRate, MINUTE_MS } from './figures.ts';
 import { excessOf } from './meter.ts';
 import { type DecidedCall, SharedWorld } from './shared-world.ts';
@@ -12,8 +14,10 @@ const OLD = [0, 1, 2];
 const NEW = 3;
 
 type Reinstall = {
-  /** `killOwner` simulates etcd stopping first, as the chart's etcd does. */
+  /** With `stopOwner`, the owner hands its levels over. With `killOwner` it cannot, as when etcd stops first. */
   readonly end?: 'killOwner' | 'stopOwner';
+  /** The time without an owner. */
+  readonly outageMs?: number;
   /** The time from the new sidecar's start until the first old one reconnects. */
   readonly backMs: number;
   /** Calls per second for each sidecar. */
@@ -21,7 +25,8 @@ type Reinstall = {
   readonly rule?: LimitRule;
 };
 
-function reinstall({ end = 'killOwner', backMs, perS = 1, rule = RULE }: Reinstall): readonly DecidedCall[] {
+function reinstall(given: Reinstall): readonly DecidedCall[] {
+  const { end = 'killOwner', outageMs = 25_000, backMs, perS = 1, rule = RULE } = given;
   const world = new SharedWorld({ seed: 1, rule, sidecars: OLD.length });
   const pace = (at: number): void => {
     world.call(at);
@@ -31,7 +36,7 @@ function reinstall({ end = 'killOwner', backMs, perS = 1, rule = RULE }: Reinsta
   world.run(20_000);
   world[end]();
   for (const at of OLD) world.cutOff(at);
-  world.run(25_000);
+  world.run(outageMs);
   world.startOwner();
   world.run(3_000);
   world.start(NEW, undefined);
@@ -51,6 +56,9 @@ describe('a new sidecar at a new owner, before old sidecars have reported', () =
     { backMs: 70_000 },
     { backMs: 600, end: 'stopOwner' },
     { backMs: 12_000, end: 'stopOwner' },
+    { backMs: 70_000, end: 'stopOwner' },
+    { backMs: 70_000, end: 'stopOwner', outageMs: 0 },
+    { backMs: 600, end: 'stopOwner', outageMs: 90_000 },
   ])('gets no denials under a lightly used limit: %j', (given) => {
     const calls = reinstall(given);
     expect(waitsOf(calls).length).toBeGreaterThan(35);
@@ -62,8 +70,11 @@ describe('a new sidecar at a new owner, before old sidecars have reported', () =
     expect(Math.max(...waitsOf(calls))).toBeLessThan(2_000);
   });
 
-  it('cannot exceed a saturated limit, is denied by that limit, and waits at most 15 s', () => {
-    const calls = reinstall({ backMs: 20_000, perS: 4 });
+  it.each([
+    'killOwner',
+    'stopOwner',
+  ] as const)('cannot exceed a saturated limit, is denied by that limit, and waits at most 15 s (%s)', (end) => {
+    const calls = reinstall({ end, backMs: 20_000, perS: 4 });
     expect(excessOf(RULE, calls)).toBe(0);
     const reasons = calls.filter(({ sidecar }) => sidecar === NEW).map(({ reason }) => reason);
     expect(new Set(reasons)).toEqual(new Set(['', 'TOKEN_RATE_EXCEEDED']));
@@ -74,4 +85,37 @@ describe('a new sidecar at a new owner, before old sidecars have reported', () =
     const calls = reinstall({ backMs: 12_000, rule: { ...RULE, shadow: true } });
     expect(Math.max(...waitsOf(calls))).toBeLessThan(1_000);
   });
+});
+
+it('a rate is never exceeded when sidecars return one by one, long after a handover', () => {
+  fc.assert(
+    fc.property(fc.noShrink(fc.nat()), (seed) => {
+      // Under `Closed` the owner never guesses what the missing sidecars have, so the auditor checks every step.
+      const rule = createRate(300, MINUTE_MS, { failureMode: 'Closed' });
+      const world = new SharedWorld({ seed, rule, sidecars: OLD.length });
+      const { between, pick } = world.choices;
+      const pass = (mostMs: number): void => {
+        world.run(between(0, mostMs));
+        if (between(0, 2) === 0) drain(world);
+      };
+      for (const at of OLD) world.keepCalling(at, pick([0.2, 1, 3]));
+      world.run(20_000);
+      if (between(0, 1) === 0) world.cutOff(pick(OLD));
+      pass(MINUTE_MS);
+      world.stopOwner();
+      for (const at of OLD) world.cutOff(at);
+      pass(2 * MINUTE_MS);
+      world.startOwner();
+      world.start(NEW, undefined);
+      for (const at of OLD) {
+        pass(20_000);
+        world.heal(at);
+      }
+      world.run(between(0, 2_000));
+      drain(world);
+      expect(world.auditor.exception).toBeUndefined();
+      expect(excessOf(rule, world.calls)).toBe(0);
+    }),
+    { numRuns: 20 },
+  );
 });

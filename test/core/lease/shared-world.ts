@@ -389,7 +389,8 @@ export class SharedWorld {
     const past = {
       saved: [...this.#saved.values()],
       isFinal: this.#isFinal,
-      handedOver: this.#handedOver,
+      // Like `UsageTable.load`, count no refill for the time without an owner.
+      handedOver: this.#handedOver?.map((use) => ({ ...use, wallMs: this.nowMs + this.ownerClockAheadMs })),
       heldShares: [...this.#heldShares, ...this.#savedSlots],
       expected: new Set(this.#register.keys()),
       tuning: this.#tuning?.owner(),
