@@ -25,6 +25,7 @@ const WORLDS: readonly { readonly model: string; readonly about: string; readonl
   { model: 'share', about: 'three replies, two owners, of one part', bounds: { REPLIES: 3, LIMIT: 1 } },
   { model: 'aside', about: 'a key that nobody has seen', bounds: {} },
   { model: 'inherit', about: 'the share of a missing sidecar', bounds: {} },
+  { model: 'missing', about: 'a missing sidecar that reports late', bounds: {} },
   { model: 'books', about: 'three owners of a budget', bounds: {} },
   { model: 'slots', about: 'three owners, of either version', bounds: {} },
   { model: 'slots', about: 'chunks of a budget, over two periods', bounds: { BUDGET: 1 } },

@@ -19,6 +19,7 @@ import { type ShareReply, type ShareReport, spentOf } from '../protocol/share-me
 import { maxAllowanceUnits, refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
 import { AllowanceTable } from './allowance-table.ts';
 import { type AllowanceInUse, AllowancesInUse, NO_ALLOWANCES_IN_USE } from './allowances-in-use.ts';
+import { BucketOverlaps } from './bucket-overlaps.ts';
 import { FadingSum } from './fading-sum.ts';
 import { type FreeUnits, NO_EXTERNAL_UNITS } from './free-units.ts';
 import { Headroom } from './headroom.ts';
@@ -34,7 +35,7 @@ import {
 } from './lease-granter.ts';
 import type { LimitShares } from './limit-shares.ts';
 import { OldLeases } from './old-leases.ts';
-import { Overlap, OverlapTotal } from './overlap.ts';
+import { chargeOfMissing, type MissingOverlap, Overlap } from './overlap.ts';
 import { toMark, unsettledOf } from './share-mark.ts';
 import { isResumed, type SidecarDeath } from './share-record.ts';
 
@@ -55,6 +56,7 @@ export class BucketShares implements BucketStatus {
    * disconnected.
    */
   readonly allowances: AllowanceTable;
+  readonly overlaps: BucketOverlaps;
   readonly #accounts = new Map<string, ShareAccount>();
   readonly #oldLeases = new OldLeases();
   readonly #openedMs: number;
@@ -63,8 +65,6 @@ export class BucketShares implements BucketStatus {
   /** Whether the owner still expects the missing sidecars to report soon. */
   #awaitsMissing = true;
   #headroom: Headroom;
-  /** Set only while many sidecars are disconnected. */
-  #overlaps: OverlapTotal | undefined;
   #leased = 0;
   /** The sum of `report.open` over all accounts. */
   #open = 0;
@@ -78,6 +78,7 @@ export class BucketShares implements BucketStatus {
     this.free = free;
     this.granter = new LeaseGranter(this);
     this.allowances = new AllowanceTable(limitShares.owner.tuning.shares.maxUnacknowledged);
+    this.overlaps = new BucketOverlaps(this);
     this.#openedMs = nowMs;
     this.#period = { endMs: free.periodEndMs, sinceMs: free.periodStartMs(nowMs) };
     this.#headroom = this.#createHeadroom(nowMs);
@@ -157,7 +158,7 @@ export class BucketShares implements BucketStatus {
       account.frozen = Math.max(0, account.frozen + burst - this.#limit.burst);
     this.#headroom = this.#createHeadroom(nowMs);
     this.granter.endRounds();
-    this.#overlaps = undefined;
+    this.overlaps.invalidateAll();
     this.#updateFree(0, nowMs);
     return true;
   }
@@ -184,11 +185,6 @@ export class BucketShares implements BucketStatus {
     this.limitShares.countReport(nowMs);
     this.granter.reported(id, nowMs);
     return this.#applyReport(account, report, nowMs);
-  }
-
-  /** Call this after the sidecar has reported its equal allowance, which may reduce its overlap. */
-  invalidateOverlap(id: string): void {
-    this.#overlaps?.invalidate(id);
   }
 
   /** Tops up the sidecar's share with the units that `LeaseGranter` grants. Returns whether there were any. */
@@ -313,6 +309,11 @@ export class BucketShares implements BucketStatus {
     return this.limitShares.missingEqual + this.missingByUsage;
   }
 
+  /** See `LimitShares.missingSinceMs`. */
+  #missingSinceMs(nowMs: number): number {
+    return Math.max(this.limitShares.missingSinceMs(nowMs), this.#restartedMs);
+  }
+
   /** The fraction of the rate that disconnected and missing sidecars may be refilling. */
   get #allowancesInUse(): number {
     return (
@@ -355,6 +356,7 @@ export class BucketShares implements BucketStatus {
    * Discards the handed-over level, and continues as if the previous owner had crashed now: the bucket is empty, which
    * accounts for everything that sidecars hold or have refilled so far. Call it instead of going into debt for their
    * refill. That debt is not real: the handed-over level did not grow during the outage in which they refilled.
+   * test/models/missing.pml shows that this is safe at any time.
    */
   #restartEmpty(nowMs: number): void {
     this.#restartedMs = nowMs;
@@ -370,63 +372,19 @@ export class BucketShares implements BucketStatus {
    */
   #updateFree(returned: number, nowMs: number): void {
     const allowance = this.#missingAllowance;
-    const sinceMs = Math.max(this.limitShares.missingSinceMs(nowMs), this.#restartedMs);
+    const sinceMs = this.#missingSinceMs(nowMs);
     const missing = allowance === 0 ? NO_ALLOWANCES_IN_USE : new AllowancesInUse([{ allowance, sinceMs }]);
     const missingUnitsAt = (atMs: number): number =>
       maxAllowanceUnits(this.#limit, allowance, atMs - sinceMs);
     this.#allowancesAside = this.#allowancesInUse;
     const elsewhere = {
-      leased: this.#leased - this.#overlapOfAll(nowMs),
+      leased: this.#leased - this.overlaps.total(nowMs),
       inUse: [this.limitShares.allowances.inUse, this.allowances.inUse, missing],
       missingHeld: missingUnitsAt(nowMs),
       missingUncharged: Math.max(0, missingUnitsAt(this.#openedMs) - this.inheritance.roomLeft),
       oldLeases: this.#oldLeases.sum,
     };
     this.free.update(elsewhere, returned, nowMs);
-  }
-
-  /**
-   * The total overlap of disconnected sidecars (see overlap.ts). If many sidecars are disconnected, it may be
-   * slightly outdated, and omits those whose equal allowance is not in use. Underestimating the overlap is safe.
-   */
-  #overlapOfAll(nowMs: number): number {
-    const { disconnectedIds } = this.allowances;
-    if (disconnectedIds.size > this.limitShares.owner.tuning.shares.fewSidecars)
-      return Math.floor(this.#overlapOfMany(nowMs));
-    this.#overlaps = undefined;
-    let units = 0;
-    // Allowances are removed with their accounts.
-    for (const id of disconnectedIds.keys())
-      units += this.#updateOverlap(this.#accounts.get(id) as ShareAccount, nowMs);
-    return Math.floor(units);
-  }
-
-  #overlapOfMany(nowMs: number): number {
-    if (this.#limit.isBudget) return 0;
-    const { allowances: equal, owner } = this.limitShares;
-    // An allowance that is not in use can grow without a report, which would reduce the overlap.
-    const overlapOf = (id: string): number =>
-      this.isDisconnected(id) && equal.inUseOf(id) !== undefined
-        ? this.#updateOverlap(this.#accounts.get(id) as ShareAccount, nowMs)
-        : 0;
-    this.#overlaps ??= new OverlapTotal(owner.tuning.shares.overlapRefreshMs);
-    return this.#overlaps.of(this.allowances.disconnectedIds.keys(), overlapOf, nowMs);
-  }
-
-  #updateOverlap(account: ShareAccount, nowMs: number): number {
-    const { id, leased, frozen, report } = account;
-    const inUse = [this.allowances.inUseOf(id) ?? [], this.limitShares.allowances.inUseOf(id) ?? []].flat();
-    const refilled = new AllowancesInUse(inUse).refilled(this.#limit, nowMs);
-    // A session expires only after it has received a reply. Before that, a delayed lease would add to the sidecar's
-    // full bucket, so count only the reported level.
-    const sidecarUnits = report.acked > 0 ? leased : Math.max(0, report.level);
-    // For a rate, a sidecar discards the frozen part of its share (see `ShareAccount.frozen`) when it starts refilling
-    // from its fallback allowance.
-    const dropped = this.#limit.isBudget ? 0 : Math.min(sidecarUnits, frozen);
-    const roomAtSidecar = Math.max(0, this.allowanceOf(id) * this.#limit.burst - (sidecarUnits - dropped));
-    const overlap = dropped + Math.max(0, refilled - roomAtSidecar);
-    account.overlap.update(overlap, refilled);
-    return overlap;
   }
 
   /** Whether the report closes a budget share that this owner knows nothing about, and that has no running calls. */
@@ -471,6 +429,7 @@ export class BucketShares implements BucketStatus {
       leasedMs: Number.NEGATIVE_INFINITY,
       frozen: 0,
       overlap: new Overlap(),
+      missing: owner.takeover.isMissing(id) ? this.#overlapOfMissing(id, report, nowMs) : undefined,
       denied: NOT_DENIED,
     };
     this.#accounts.set(id, account);
@@ -484,6 +443,17 @@ export class BucketShares implements BucketStatus {
     this.#setLeased(account, sidecarUnits);
     this.#chargeInherited(id, report, nowMs);
     return account;
+  }
+
+  #overlapOfMissing(id: string, report: ShareReport, nowMs: number): MissingOverlap {
+    const [limit, sinceMs] = [this.#limit, this.#missingSinceMs(nowMs)];
+    const allowance = this.limitShares.allowances.allowanceOf(id) + report.allowance;
+    const largestShare = maxAllowanceUnits(limit, allowance, this.#openedMs - sinceMs);
+    const uncharged = Math.max(0, Math.min(largestShare, limit.burst - this.inheritance.room));
+    return {
+      aside: allowance * refilledIn(limit, nowMs - sinceMs) + uncharged,
+      regained: refilledIn(limit, nowMs - this.#openedMs),
+    };
   }
 
   /** Charges the units that an earlier owner leased to the sidecar, unless the bucket's level already reflects them. */
@@ -554,7 +524,8 @@ export class BucketShares implements BucketStatus {
    * Charges the units that the sidecar refilled from its allowance. The sidecar counts them when it applies its first
    * reply after reconnecting.
    */
-  #chargeRefilled({ id, report: before }: ShareAccount, report: ShareReport, nowMs: number): void {
+  #chargeRefilled(account: ShareAccount, report: ShareReport, nowMs: number): void {
+    const { id, report: before, missing } = account;
     const [limit, allowance] = [this.#limit, this.allowanceOf(id)];
     const sinceEmptyMs = nowMs - this.emptyAtMs;
     // If the bucket started empty, its level already accounts for everything that sidecars refilled before it started.
@@ -564,9 +535,11 @@ export class BucketShares implements BucketStatus {
         : Number.POSITIVE_INFINITY;
     const refilled = Math.min(report.refilled - before.refilled, most);
     if (refilled <= 0 && report.acked === 0) return;
-    const mayRestart = this.#hasHandedOverLevel && this.inheritance.isUnsettled(id);
-    const units = this.inheritance.settle(id, refilled, Math.ceil(allowance * limit.burst));
-    if (mayRestart && units > Math.max(0, this.free.level + this.free.aside)) this.#restartEmpty(nowMs);
+    account.missing = undefined;
+    const charged = this.inheritance.settle(id, refilled, Math.ceil(allowance * limit.burst));
+    const units = charged + (missing === undefined ? 0 : chargeOfMissing(missing, charged));
+    const causesDebt = units > Math.max(0, this.free.level + this.free.aside);
+    if (missing !== undefined && causesDebt && this.#hasHandedOverLevel) this.#restartEmpty(nowMs);
     else this.free.charge(units);
   }
 
@@ -603,7 +576,7 @@ export class BucketShares implements BucketStatus {
    */
   #setLeased(account: ShareAccount, units: number): void {
     const debt = Math.max(0, -units);
-    this.invalidateOverlap(account.id);
+    this.overlaps.invalidate(account.id);
     this.free.charge(debt);
     account.leasedTotal += debt;
     this.#leased += units + debt - account.leased;

@@ -190,9 +190,11 @@ export class FreeUnits {
     const released = this.#releasable(nowMs) - (refilled % 1);
     const wholeReleased = Math.max(0, Math.floor(released + ROUNDING));
     const moreUncharged = elsewhere.missingUncharged - this.last.elsewhere.missingUncharged;
+    const lessUncharged =
+      moreUncharged < 0 ? Math.min(-moreUncharged, this.#freedOfMissing(elsewhere, nowMs)) : 0;
     this.last = { elsewhere, limit: this.limit, atMs: nowMs };
     this.#limitBucket(elsewhere.leased + elsewhere.oldLeases.burst, 0);
-    returnLeased(this.#tables.buckets, this.row, returned + wholeReleased + Math.max(0, -moreUncharged));
+    returnLeased(this.#tables.buckets, this.row, returned + wholeReleased + lessUncharged);
     this.#tables.buckets.chargeMore(this.row, Math.max(0, moreUncharged));
     this.#carryRemainder(released - wholeReleased, refilled % 1);
     this.#setAside(Math.floor(refilled));
@@ -210,6 +212,18 @@ export class FreeUnits {
     return (
       refilledBy(elsewhere.inUse, limit, nowMs) + (this.#remainder + this.#remainderPerMs * (nowMs - atMs))
     );
+  }
+
+  /**
+   * How many of the `missingUncharged` units may return to the bucket. As missing sidecars refill, their refill takes the
+   * place of their shares in `missingHeld`. That part must not be released twice. See test/models/missing.pml.
+   */
+  #freedOfMissing({ missingHeld, missingUncharged }: ExternalUnits, nowMs: number): number {
+    const { elsewhere: before, limit, atMs } = this.last;
+    const refilled =
+      Math.ceil(refilledBy(before.inUse, limit, nowMs)) - Math.floor(refilledBy(before.inUse, limit, atMs));
+    const held = Math.min(before.missingUncharged, before.missingHeld - refilled);
+    return Math.max(0, held - Math.min(missingUncharged, missingHeld));
   }
 
   #carryRemainder(remainder: number, refilledFraction: number): void {

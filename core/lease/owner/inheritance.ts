@@ -39,11 +39,6 @@ export class Inheritance {
     return Math.max(0, this.room + this.charged - this.brought);
   }
 
-  /** Whether the sidecar has carried units over from the previous owner, and has not reported its refill yet. */
-  isUnsettled(id: string): boolean {
-    return this.#unsettled.has(id);
-  }
-
   /** Records units that this owner did not know about. The sidecar either holds them or has spent them. */
   join(id: string, units: number): number {
     if (units > 0) this.#unsettled.set(id, units);

@@ -249,7 +249,7 @@ export class ShardShares {
       this.#notifyChanged(limitShares);
     }
     if (equalAllowances.length > 0)
-      for (const bucket of account.buckets.values()) bucket.invalidateOverlap(sidecar);
+      for (const bucket of account.buckets.values()) bucket.overlaps.invalidate(sidecar);
     for (const report of shares) this.#reportShare(sidecar, account, report, nowMs);
   }
 

@@ -129,7 +129,8 @@ export const OWNER_TUNING = {
     topUpBelow: 2 / 3,
     /**
      * Maximum number of share snapshots saved with a budget: `maxMarks` in a regular write, and `maxFinalMarks` in an
-     * owner's final write.
+     * owner's final write. A budget with more shares is saved without snapshots. If its owner then crashes, and a sidecar
+     * shuts down before the next owner starts, the write-off can include what that sidecar really spent.
      */
     maxMarks: 128,
     maxFinalMarks: 16_384,

@@ -1,10 +1,8 @@
 // The control plane is reinstalled. A new sidecar connects immediately, but old ones reconnect late because they need
 // the new CA first.
 
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import { drain } from './faulty-world.ts';
 import { createRate, MINUTE_MS } from './figures.ts';
 import { excessOf } from './meter.ts';
 import { type DecidedCall, SharedWorld } from './shared-world.ts';
@@ -85,37 +83,4 @@ describe('a new sidecar at a new owner, before old sidecars have reported', () =
     const calls = reinstall({ backMs: 12_000, rule: { ...RULE, shadow: true } });
     expect(Math.max(...waitsOf(calls))).toBeLessThan(1_000);
   });
-});
-
-it('a rate is never exceeded when sidecars return one by one, long after a handover', () => {
-  fc.assert(
-    fc.property(fc.noShrink(fc.nat()), (seed) => {
-      // Under `Closed` the owner never guesses what the missing sidecars have, so the auditor checks every step.
-      const rule = createRate(300, MINUTE_MS, { failureMode: 'Closed' });
-      const world = new SharedWorld({ seed, rule, sidecars: OLD.length });
-      const { between, pick } = world.choices;
-      const pass = (mostMs: number): void => {
-        world.run(between(0, mostMs));
-        if (between(0, 2) === 0) drain(world);
-      };
-      for (const at of OLD) world.keepCalling(at, pick([0.2, 1, 3]));
-      world.run(20_000);
-      if (between(0, 1) === 0) world.cutOff(pick(OLD));
-      pass(MINUTE_MS);
-      world.stopOwner();
-      for (const at of OLD) world.cutOff(at);
-      pass(2 * MINUTE_MS);
-      world.startOwner();
-      world.start(NEW, undefined);
-      for (const at of OLD) {
-        pass(20_000);
-        world.heal(at);
-      }
-      world.run(between(0, 2_000));
-      drain(world);
-      expect(world.auditor.exception).toBeUndefined();
-      expect(excessOf(rule, world.calls)).toBe(0);
-    }),
-    { numRuns: 20 },
-  );
 });
