@@ -91,8 +91,8 @@ export class OwnedShard {
   #unsaved: ExactState | undefined;
   readonly #draws: ShardDraws;
   readonly #early: [sidecar: string, report: SidecarReport][] = [];
-  /** Sidecars that were found, while the shard was loading, to have no grants or shares in it. */
-  readonly #idle = new Set<string>();
+  /** The calls of `markUnused` while the shard was loading: each sidecar, with the revision that it acknowledged. */
+  readonly #idle = new Map<string, number>();
   /** Sidecars that died while the shard was loading. */
   readonly #dead = new Map<string, { death: SidecarDeath | undefined; successor: string | undefined }>();
   readonly #flushSoon = oncePerTick(() => this.#flush());
@@ -214,9 +214,11 @@ export class OwnedShard {
     this.#flushSoon();
   }
 
-  /** Records that the sidecar knows about this owner, and has never sent a reserve request to this shard. */
-  markUnused(sidecar: string): void {
-    if (this.#state === 'loading') this.#idle.add(sidecar);
+  /** Records that the sidecar knows the owners at this revision, and has sent this shard no reserve request. */
+  markUnused(sidecar: string, revision: number): void {
+    // The sidecar may still send requests to an earlier owner.
+    if (revision < this.ownership.epoch) return;
+    if (this.#state === 'loading') this.#idle.set(sidecar, revision);
     if (this.#owner?.markUnused(sidecar, this.#options.clock.nowMs())) this.#flushSoon();
   }
 
@@ -302,9 +304,14 @@ export class OwnedShard {
   /**
    * Continues from the state in memory, on the claim with this revision. Sidecars keep their sessions and shares, as
    * after any pause of their owner. `failed` is called instead if another replica may have served the shard meanwhile.
+   * It receives the arguments of `markUnused` since the claim, because sidecars do not repeat their acknowledgements.
    * Returns false, and does nothing, if the shard was never served or may now lease shares differently.
    */
-  resume(claimRevision: number, supportsShares: boolean, failed: () => void): boolean {
+  resume(
+    claimRevision: number,
+    supportsShares: boolean,
+    failed: (idle: ReadonlyMap<string, number>) => void,
+  ): boolean {
     const owner = this.#owner;
     // Replicas that do not support shares leave no record of their ownership.
     if (owner === undefined || !supportsShares || !this.#options.supportsShares) return false;
@@ -320,7 +327,7 @@ export class OwnedShard {
       if (this.#resuming !== resuming) return;
       this.#resuming = undefined;
       if (isResumed) this.#continue(owner);
-      else failed();
+      else failed(this.#idle);
     });
     return true;
   }
@@ -401,7 +408,7 @@ export class OwnedShard {
     if (this.#policySet !== undefined) owner.apply(this.#policySet, this.#options.clock.nowMs());
     // The dead come first, because the owner starts to wait for their successors, which may be idle.
     for (const [sidecar, { death, successor }] of this.#dead) this.removeSidecar(sidecar, death, successor);
-    for (const sidecar of this.#idle) this.markUnused(sidecar);
+    for (const [sidecar, revision] of this.#idle) this.markUnused(sidecar, revision);
     this.#handleEarlyReports();
     this.#flushSoon();
   }

@@ -117,13 +117,15 @@ export class OwnedShards implements LimitsSource {
     const { owned, expiry } = this.#paused.get(shard) ?? {};
     this.#paused.delete(shard);
     expiry?.cancel();
-    const start = (): void =>
-      this.#start(new Ownership(shard, claimRevision), supportsShares, owned?.abandon());
+    const start = (idle: ReadonlyMap<string, number> = new Map()): void => {
+      const started = this.#start(new Ownership(shard, claimRevision), supportsShares, owned?.abandon());
+      for (const [sidecar, revision] of idle) started.markUnused(sidecar, revision);
+    };
     if (owned?.resume(claimRevision, supportsShares, start)) this.#shards.set(shard, owned);
     else start();
   }
 
-  #start(ownership: Ownership, supportsShares: boolean, unsaved: ExactState | undefined): void {
+  #start(ownership: Ownership, supportsShares: boolean, unsaved: ExactState | undefined): OwnedShard {
     const bucketsElsewhere = (trust: Trust): number => {
       let buckets = 0;
       for (const other of this.#shards.values()) if (other !== owned) buckets += other.bucketsOf(trust);
@@ -132,6 +134,7 @@ export class OwnedShards implements LimitsSource {
     const owned = new OwnedShard({ ...this.#options, ownership, supportsShares, bucketsElsewhere, unsaved });
     this.#shards.set(ownership.shard, owned);
     this.#applyTo(owned);
+    return owned;
   }
 
   /** The owned and the paused shards. */
@@ -200,7 +203,7 @@ export class OwnedShards implements LimitsSource {
    */
   ownersAcknowledged(sidecar: string, revision: number, requestedShards: ReadonlySet<number>): void {
     for (const [shard, owned] of this.#shards)
-      if (owned.ownership.epoch <= revision && !requestedShards.has(shard)) owned.markUnused(sidecar);
+      if (!requestedShards.has(shard)) owned.markUnused(sidecar, revision);
   }
 
   /** Called when the sidecar is known to be dead. `successor` is the process that has replaced it, if any. */

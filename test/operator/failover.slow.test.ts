@@ -1,7 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { GRANT_MS } from '../../core/lease/protocol/safety.ts';
 import { preferredOwner, shardOf } from '../../core/lease/protocol/shard.ts';
+import { sleep } from '../../lib/runtime/wait.ts';
 import { formatShard, memberKey } from '../../operator/membership/cluster-layout.ts';
+import { SHARE_RECORDS_PREFIX } from '../../operator/shards/share-record-table.ts';
 import { FORGOTTEN_PREFIX, forgottenKey } from '../../operator/sidecars/register-layout.ts';
 import { KEY_PREFIX, type Store } from '../../operator/store/store.ts';
 import { startControlled } from '../sidecar/control/controlled.ts';
@@ -17,6 +19,8 @@ const SHARD = shardOf({ namespace: 'default', policy: 'test' });
 /** A rate slow enough for its usage to be persisted across owners. */
 const POLICY = policyOf(['{name: calls, unit: Requests, rates: [{limit: 10, window: 1h}]}']);
 const RULE = 'RateLimitPolicy/default/test/calls/Requests//3600000';
+const ONE_SLOT = '{name: slots, unit: Concurrency, max: 1}';
+const SLOT_RULE = 'RateLimitPolicy/default/test/slots/Concurrency//0';
 
 let world: ControlWorld;
 let sidecar: AskingSidecar;
@@ -49,6 +53,39 @@ const refusals = async (calls: number, rule = RULE): Promise<number> => {
 function expireLease({ name }: WorldReplica): void {
   const [member] = world.keys.read(memberKey(name)).entries;
   world.keys.endLease(JSON.parse(member?.value ?? '').lease);
+}
+
+/**
+ * Starts a replica whose lease is uncertain between `cutOff` and `reconnect`, and which gets no new lease in that time.
+ * Each write of a share table takes `writeMs`.
+ */
+async function startPartitionable(policy: string, writeMs = 0) {
+  const store = createMemoryStore(clock, world.keys);
+  let partition: PromiseWithResolvers<void> | undefined;
+  const lease: Store['lease'] = async (ttlMs, lost) => {
+    await partition?.promise;
+    const granted = await store.lease(ttlMs, lost);
+    return {
+      id: granted.id,
+      get safeUntilMs() {
+        return partition === undefined ? granted.safeUntilMs : 0;
+      },
+      revoke: () => granted.revoke(),
+    };
+  };
+  const write: Store['write'] = async (conditions, changes) => {
+    if (writeMs > 0 && changes[0]?.key.startsWith(SHARE_RECORDS_PREFIX)) await sleep(clock, writeMs);
+    return store.write(conditions, changes);
+  };
+  const owner = await world.start(policy, { store: { ...store, lease, write } });
+  const cutOff = (): void => {
+    partition = Promise.withResolvers();
+  };
+  const reconnect = (): void => {
+    partition?.resolve();
+    partition = undefined;
+  };
+  return { owner, cutOff, reconnect };
 }
 
 describe('shard failover', () => {
@@ -229,6 +266,24 @@ describe('a replica that wins a shard back after its lease expired', () => {
     sidecar = new AskingSidecar('newcomer', SHARD);
     sidecar.connect(owner.address);
     expect(await refusals(5, slots)).toBe(1);
+  });
+
+  it('does not wait for idle sidecars that acknowledged its claim during a failed resume', async () => {
+    const policy = policyOf([ONE_SLOT], '  selector: {matchLabels: {team: busy}}\n  failureMode: Closed\n');
+    // The write that fails the resume takes longer than the announcement of the new claim.
+    const { owner, cutOff, reconnect } = await startPartitionable(policy, 200);
+    await startControlled([owner.address], { workload: { pod: 'idle' } });
+    await advance(1_000);
+    cutOff();
+    expireLease(owner);
+    const other = await world.start(policy);
+    await advance(2_000);
+    await other.close();
+    reconnect();
+    await advance(3_000);
+    sidecar.connect(owner.address);
+    const reply = await Promise.race([sidecar.ask([SLOT_RULE]), sleep(clock, 5_000)]);
+    expect(reply).toMatchObject({ kind: 'granted' });
   });
 });
 
