@@ -112,6 +112,8 @@ export class OwnedShard {
   #waker: Timer | undefined;
   /** The time by which every grant is either used or expired. */
   #grantsOverMs = 0;
+  /** When the shard was last seen to be able to grant, and so to accept reports. Updated at least once a second. */
+  #servedMs = Number.NEGATIVE_INFINITY;
 
   constructor({ unsaved, ...options }: OwnedShardOptions) {
     this.#options = options;
@@ -305,7 +307,8 @@ export class OwnedShard {
    * Continues from the state in memory, on the claim with this revision. Sidecars keep their sessions and shares, as
    * after any pause of their owner. `failed` is called instead if another replica may have served the shard meanwhile.
    * It receives the arguments of `markUnused` since the claim, because sidecars do not repeat their acknowledgements.
-   * Returns false, and does nothing, if the shard was never served or may now lease shares differently.
+   * Returns false, and does nothing, if the shard was never served, may now lease shares differently, or has missed
+   * reports that it cannot do without.
    */
   resume(
     claimRevision: number,
@@ -315,6 +318,7 @@ export class OwnedShard {
     const owner = this.#owner;
     // Replicas that do not support shares leave no record of their ownership.
     if (owner === undefined || !supportsShares || !this.#options.supportsShares) return false;
+    if (owner.isWaitCutShort(this.#servedMs, this.#options.clock.nowMs())) return false;
     this.#state = 'loading';
     const resuming = Promise.all([this.#saving, this.#savingShareRecords])
       .then(() => this.#store.resume(claimRevision))
@@ -419,6 +423,7 @@ export class OwnedShard {
     if (owner === undefined || this.#state !== 'serving') return;
     const { clock } = this.#options;
     if (this.#mayGrant) {
+      this.#servedMs = clock.nowMs();
       owner.reconcile(clock.nowMs());
       this.#saving ??= this.#save(owner, owner.takeDueUsage());
       this.#sendReplies(owner);

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { GRANT_MS } from '../../core/lease/protocol/safety.ts';
+import { GRANT_MS, REPORT_TIMEOUT_MS } from '../../core/lease/protocol/safety.ts';
 import { preferredOwner, shardOf } from '../../core/lease/protocol/shard.ts';
 import { sleep } from '../../lib/runtime/wait.ts';
 import { formatShard, memberKey } from '../../operator/membership/cluster-layout.ts';
@@ -86,6 +86,25 @@ async function startPartitionable(policy: string, writeMs = 0) {
     partition = undefined;
   };
   return { owner, cutOff, reconnect };
+}
+
+function connectNewcomer({ address }: WorldReplica): AskingSidecar {
+  const newcomer = new AskingSidecar('newcomer', SHARD);
+  onTestFinished(() => newcomer.close());
+  newcomer.connect(address);
+  return newcomer;
+}
+
+/** Starts a new owner that has not yet heard from `sidecar`, whose call occupies the only slot. */
+async function startTakeover() {
+  const policy = policyOf([ONE_SLOT]);
+  const first = await world.start(policy);
+  sidecar.connect(first.address);
+  expect(await sidecar.ask([SLOT_RULE])).toMatchObject({ kind: 'granted' });
+  await first.close();
+  const started = await startPartitionable(policy);
+  await advance(200);
+  return started;
 }
 
 describe('shard failover', () => {
@@ -284,6 +303,19 @@ describe('a replica that wins a shard back after its lease expired', () => {
     sidecar.connect(owner.address);
     const reply = await Promise.race([sidecar.ask([SLOT_RULE]), sleep(clock, 5_000)]);
     expect(reply).toMatchObject({ kind: 'granted' });
+  });
+
+  it('waits again for running calls if it lost the shard before all sidecars had reported', async () => {
+    const { owner, cutOff, reconnect } = await startTakeover();
+    cutOff();
+    expireLease(owner);
+    const newcomer = connectNewcomer(owner);
+    await advance(REPORT_TIMEOUT_MS + 1_000);
+    const asked = newcomer.ask([SLOT_RULE]);
+    reconnect();
+    await advance(2_000);
+    sidecar.connect(owner.address);
+    expect(await asked).toMatchObject({ kind: 'refused' });
   });
 });
 

@@ -238,6 +238,11 @@ export class ShardOwner {
     this.#queueReplies(nowMs);
   }
 
+  /** See `Takeover.isWaitCutShort`. */
+  isWaitCutShort(fromMs: number, toMs: number): boolean {
+    return this.#takeover.isWaitCutShort(this.rules, fromMs, toMs);
+  }
+
   /** Records that the sidecar has never used this shard. Returns whether that changes anything. */
   markUnused(sidecar: string, nowMs: number): boolean {
     if (!this.#markReported(sidecar, nowMs)) return false;

@@ -165,6 +165,15 @@ export class Takeover {
     return shape.windowMs === 0 && nowMs < this.#waitsUntilMs(failureMode);
   }
 
+  /**
+   * Whether a pause, in which the owner received no reports, leaves missing sidecars less than REPORT_TIMEOUT_MS of a
+   * wait that was still running. The owner would then give away their slots and allowances although they can reach it.
+   */
+  isWaitCutShort(rules: readonly LimitRule[], fromMs: number, toMs: number): boolean {
+    const endsMs = [this.reportedByMs, ...rules.map(({ failureMode }) => this.#waitsUntilMs(failureMode))];
+    return this.hasMissing && endsMs.some((endMs) => fromMs < endMs && endMs < toMs + REPORT_TIMEOUT_MS);
+  }
+
   #waitsUntilMs(failureMode: LimitRule['failureMode']): number {
     return this.startedAtMs + (failureMode === 'Closed' ? RESERVATIONS_EXPIRE_MS : REPORT_TIMEOUT_MS);
   }
