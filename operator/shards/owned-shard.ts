@@ -82,6 +82,12 @@ const ACTION_POLL_MS = 20;
 /** The maximum number of reports queued while the shard loads. Sidecars resend those that are dropped. */
 const MAX_EARLY = 10_000;
 
+/**
+ * The longest pause after which a shard is resumed. It counts from when the shard could last grant, because a replica
+ * that is cut off from etcd learns of its loss only afterwards. It must be far below RESERVATION_DEADLINE_MS.
+ */
+const MAX_PAUSE_MS = 60_000;
+
 /** An owned shard. The constructor starts loading its saved usage. */
 export class OwnedShard {
   readonly ownership: Ownership;
@@ -318,7 +324,8 @@ export class OwnedShard {
     const owner = this.#owner;
     // Replicas that do not support shares leave no record of their ownership.
     if (owner === undefined || !supportsShares || !this.#options.supportsShares) return false;
-    if (owner.isWaitCutShort(this.#servedMs, this.#options.clock.nowMs())) return false;
+    const nowMs = this.#options.clock.nowMs();
+    if (nowMs - this.#servedMs > MAX_PAUSE_MS || owner.isWaitCutShort(this.#servedMs, nowMs)) return false;
     this.#state = 'loading';
     const resuming = Promise.all([this.#saving, this.#savingShareRecords])
       .then(() => this.#store.resume(claimRevision))

@@ -24,8 +24,11 @@ export type OwnedShardsOptions = Omit<
   'ownership' | 'supportsShares' | 'bucketsElsewhere' | 'unsaved'
 > & { readonly lastReports: Pick<LastReports, 'keep'> };
 
-/** A lost shard that is not reacquired within this time is assumed to belong to another replica. */
-const PAUSED_MS = 60_000;
+/**
+ * How long a lost shard stays in memory, so that its exact usage can be saved if it is reacquired. After that it is
+ * assumed to belong to another replica. `OwnedShard.resume` alone decides whether the shard can also be resumed.
+ */
+const KEEP_UNSAVED_MS = 60_000;
 
 /** How long a shutdown waits for the store, and how often it checks. A drain can evict etcd and a replica together. */
 export const STORE_WAIT_MS = 12_000;
@@ -184,7 +187,7 @@ export class OwnedShards implements LimitsSource {
     this.#shards.delete(shard);
     owned?.pause();
     if (!owned?.hasUnsaved) return;
-    const expiry = this.#options.clock.after(PAUSED_MS, () => this.#paused.delete(shard)).unref();
+    const expiry = this.#options.clock.after(KEEP_UNSAVED_MS, () => this.#paused.delete(shard)).unref();
     this.#paused.set(shard, { owned, expiry });
   }
 

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { RESERVATION_DEADLINE_MS } from '../../core/chain/engine.ts';
 import { GRANT_MS, REPORT_TIMEOUT_MS } from '../../core/lease/protocol/safety.ts';
 import { preferredOwner, shardOf } from '../../core/lease/protocol/shard.ts';
 import { sleep } from '../../lib/runtime/wait.ts';
@@ -316,6 +317,36 @@ describe('a replica that wins a shard back after its lease expired', () => {
     await advance(2_000);
     sidecar.connect(owner.address);
     expect(await asked).toMatchObject({ kind: 'refused' });
+  });
+
+  it('waits for running calls if it learns of the loss only after their reservations have expired', async () => {
+    const { owner, cutOff, reconnect } = await startPartitionable(
+      policyOf([ONE_SLOT], '  failureMode: Closed\n'),
+    );
+    sidecar.connect(owner.address);
+    expect(await sidecar.ask([SLOT_RULE])).toMatchObject({ kind: 'granted' });
+    cutOff();
+    sidecar.disconnect();
+    await advance(RESERVATION_DEADLINE_MS + 10_000);
+    expireLease(owner);
+    reconnect();
+    sidecar.connect(owner.address);
+    await advance(10_000);
+    expect(await connectNewcomer(owner).ask([SLOT_RULE])).toMatchObject({ kind: 'refused' });
+  });
+
+  it('keeps its exact usage after a pause that is too long for a resume', async () => {
+    const policy = policyOf(['{name: calls, unit: Requests, rates: [{limit: 200, window: 24h}]}']);
+    const daily = 'RateLimitPolicy/default/test/calls/Requests//86400000';
+    const { owner, cutOff, reconnect } = await startPartitionable(policy);
+    sidecar.connect(owner.address);
+    for (let call = 0; call < 50; call++) await sidecar.ask([daily]);
+    cutOff();
+    await advance(70_000);
+    expireLease(owner);
+    reconnect();
+    await advance(5_000);
+    expect(await refusals(151, daily)).toBe(1);
   });
 });
 
