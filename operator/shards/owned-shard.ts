@@ -200,7 +200,7 @@ export class OwnedShard {
     } else if (this.#owner !== undefined && this.#mayGrant) {
       this.#owner.applyReport(sidecar, report, this.#options.clock.nowMs());
       this.#flushSoon();
-    }
+    } else this.#owner?.reportDropped(sidecar, this.#options.clock.nowMs());
   }
 
   /** Applies a sidecar's last report, if possible. Returns false if the next owner may need it. */

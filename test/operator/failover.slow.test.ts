@@ -351,6 +351,33 @@ describe('a replica that wins a shard back after its lease expired', () => {
 });
 
 describe('an owner', () => {
+  it('keeps the reservations of running calls during a long etcd outage that its lease survives', async () => {
+    const { owner, cutOff, reconnect } = await startPartitionable(
+      policyOf([ONE_SLOT], '  failureMode: Closed\n'),
+    );
+    sidecar.connect(owner.address);
+    expect(await sidecar.ask([SLOT_RULE])).toMatchObject({ kind: 'granted' });
+    cutOff();
+    await advance(RESERVATION_DEADLINE_MS + 10_000);
+    reconnect();
+    await advance(10_000);
+    expect(await connectNewcomer(owner).ask([SLOT_RULE])).toMatchObject({ kind: 'refused' });
+  });
+
+  it('keeps waiting for a missing sidecar whose reports it dropped during an etcd outage', async () => {
+    const { owner, cutOff, reconnect } = await startTakeover();
+    cutOff();
+    sidecar.connect(owner.address);
+    await advance(REPORT_TIMEOUT_MS + 1_000);
+    // The newcomer's request must arrive before the sidecar's next report.
+    sidecar.disconnect();
+    reconnect();
+    const asked = connectNewcomer(owner).ask([SLOT_RULE]);
+    await advance(500);
+    sidecar.connect(owner.address);
+    expect(await asked).toMatchObject({ kind: 'refused' });
+  });
+
   it('does not reply to sidecars while its ownership of the shard is uncertain', async () => {
     const store = createMemoryStore(clock, world.keys);
     let isSure = true;

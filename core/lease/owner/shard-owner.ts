@@ -204,6 +204,16 @@ export class ShardOwner {
     else this.#applyInSession(sidecar, report, nowMs);
   }
 
+  /**
+   * Call this for a report that cannot be applied, because granting is unsafe. The sidecar is not silent, so its
+   * reservations must not expire, and a new owner must keep waiting for it.
+   */
+  reportDropped(sidecar: string, nowMs: number): void {
+    const session = this.#sessions.get(sidecar);
+    if (session !== undefined) session.lastSeenMs = nowMs;
+    this.#takeover.reportDropped(sidecar, nowMs);
+  }
+
   #applyInSession(sidecar: string, report: SidecarReport, nowMs: number): void {
     const session = this.#sessionOf(sidecar, nowMs);
     if (report.epoch !== this.#epoch || report.session !== session.number) {

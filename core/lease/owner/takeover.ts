@@ -72,6 +72,8 @@ export class Takeover {
   readonly #missing: Set<string>;
   /** The missing sidecars that have replaced a missing process. */
   readonly #successors = new Set<string>();
+  /** By this time, missing sidecars have repeated the reports that the owner dropped. */
+  #repeatedByMs = Number.NEGATIVE_INFINITY;
 
   /** Usage that the previous owner handed over for limits that this owner has not activated yet. */
   #unclaimed: readonly UsageRecord[];
@@ -118,6 +120,11 @@ export class Takeover {
   markReported(sidecar: string): boolean {
     this.#successors.delete(sidecar);
     return this.#missing.delete(sidecar) && this.#missing.size === 0;
+  }
+
+  /** Gives a missing sidecar time to repeat a report that the owner could not apply. */
+  reportDropped(sidecar: string, nowMs: number): void {
+    if (this.#missing.has(sidecar)) this.#repeatedByMs = nowMs + REPORT_TIMEOUT_MS;
   }
 
   /** If the dead process is missing, its successor is too, because it may have resumed that process's allowances. */
@@ -175,6 +182,7 @@ export class Takeover {
   }
 
   #waitsUntilMs(failureMode: LimitRule['failureMode']): number {
-    return this.startedAtMs + (failureMode === 'Closed' ? RESERVATIONS_EXPIRE_MS : REPORT_TIMEOUT_MS);
+    const waitMs = failureMode === 'Closed' ? RESERVATIONS_EXPIRE_MS : REPORT_TIMEOUT_MS;
+    return Math.max(this.startedAtMs + waitMs, this.#repeatedByMs);
   }
 }
