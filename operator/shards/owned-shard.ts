@@ -82,6 +82,12 @@ const ACTION_POLL_MS = 20;
 /** The maximum number of reports queued while the shard loads. Sidecars resend those that are dropped. */
 const MAX_EARLY = 10_000;
 
+/**
+ * The longest pause after which a shard is resumed. It counts from when the shard could last grant, because a replica
+ * that is cut off from etcd learns of its loss only afterwards. It must be far below RESERVATION_DEADLINE_MS.
+ */
+const MAX_PAUSE_MS = 60_000;
+
 /** An owned shard. The constructor starts loading its saved usage. */
 export class OwnedShard {
   readonly ownership: Ownership;
@@ -91,8 +97,8 @@ export class OwnedShard {
   #unsaved: ExactState | undefined;
   readonly #draws: ShardDraws;
   readonly #early: [sidecar: string, report: SidecarReport][] = [];
-  /** Sidecars that were found, while the shard was loading, to have no grants or shares in it. */
-  readonly #idle = new Set<string>();
+  /** The calls of `markUnused` while the shard was loading: each sidecar, with the revision that it acknowledged. */
+  readonly #idle = new Map<string, number>();
   /** Sidecars that died while the shard was loading. */
   readonly #dead = new Map<string, { death: SidecarDeath | undefined; successor: string | undefined }>();
   readonly #flushSoon = oncePerTick(() => this.#flush());
@@ -112,6 +118,8 @@ export class OwnedShard {
   #waker: Timer | undefined;
   /** The time by which every grant is either used or expired. */
   #grantsOverMs = 0;
+  /** When the shard was last seen to be able to grant, and so to accept reports. Updated at least once a second. */
+  #servedMs = Number.NEGATIVE_INFINITY;
 
   constructor({ unsaved, ...options }: OwnedShardOptions) {
     this.#options = options;
@@ -192,7 +200,7 @@ export class OwnedShard {
     } else if (this.#owner !== undefined && this.#mayGrant) {
       this.#owner.applyReport(sidecar, report, this.#options.clock.nowMs());
       this.#flushSoon();
-    }
+    } else this.#owner?.reportDropped(sidecar, this.#options.clock.nowMs());
   }
 
   /** Applies a sidecar's last report, if possible. Returns false if the next owner may need it. */
@@ -214,9 +222,11 @@ export class OwnedShard {
     this.#flushSoon();
   }
 
-  /** Records that the sidecar knows about this owner, and has never sent a reserve request to this shard. */
-  markUnused(sidecar: string): void {
-    if (this.#state === 'loading') this.#idle.add(sidecar);
+  /** Records that the sidecar knows the owners at this revision, and has sent this shard no reserve request. */
+  markUnused(sidecar: string, revision: number): void {
+    // The sidecar may still send requests to an earlier owner.
+    if (revision < this.ownership.epoch) return;
+    if (this.#state === 'loading') this.#idle.set(sidecar, revision);
     if (this.#owner?.markUnused(sidecar, this.#options.clock.nowMs())) this.#flushSoon();
   }
 
@@ -302,12 +312,20 @@ export class OwnedShard {
   /**
    * Continues from the state in memory, on the claim with this revision. Sidecars keep their sessions and shares, as
    * after any pause of their owner. `failed` is called instead if another replica may have served the shard meanwhile.
-   * Returns false, and does nothing, if the shard was never served or may now lease shares differently.
+   * It receives the arguments of `markUnused` since the claim, because sidecars do not repeat their acknowledgements.
+   * Returns false, and does nothing, if the shard was never served, may now lease shares differently, or has missed
+   * reports that it cannot do without.
    */
-  resume(claimRevision: number, supportsShares: boolean, failed: () => void): boolean {
+  resume(
+    claimRevision: number,
+    supportsShares: boolean,
+    failed: (idle: ReadonlyMap<string, number>) => void,
+  ): boolean {
     const owner = this.#owner;
     // Replicas that do not support shares leave no record of their ownership.
     if (owner === undefined || !supportsShares || !this.#options.supportsShares) return false;
+    const nowMs = this.#options.clock.nowMs();
+    if (nowMs - this.#servedMs > MAX_PAUSE_MS || owner.isWaitCutShort(this.#servedMs, nowMs)) return false;
     this.#state = 'loading';
     const resuming = Promise.all([this.#saving, this.#savingShareRecords])
       .then(() => this.#store.resume(claimRevision))
@@ -320,7 +338,7 @@ export class OwnedShard {
       if (this.#resuming !== resuming) return;
       this.#resuming = undefined;
       if (isResumed) this.#continue(owner);
-      else failed();
+      else failed(this.#idle);
     });
     return true;
   }
@@ -401,7 +419,7 @@ export class OwnedShard {
     if (this.#policySet !== undefined) owner.apply(this.#policySet, this.#options.clock.nowMs());
     // The dead come first, because the owner starts to wait for their successors, which may be idle.
     for (const [sidecar, { death, successor }] of this.#dead) this.removeSidecar(sidecar, death, successor);
-    for (const sidecar of this.#idle) this.markUnused(sidecar);
+    for (const [sidecar, revision] of this.#idle) this.markUnused(sidecar, revision);
     this.#handleEarlyReports();
     this.#flushSoon();
   }
@@ -412,6 +430,7 @@ export class OwnedShard {
     if (owner === undefined || this.#state !== 'serving') return;
     const { clock } = this.#options;
     if (this.#mayGrant) {
+      this.#servedMs = clock.nowMs();
       owner.reconcile(clock.nowMs());
       this.#saving ??= this.#save(owner, owner.takeDueUsage());
       this.#sendReplies(owner);

@@ -24,8 +24,11 @@ export type OwnedShardsOptions = Omit<
   'ownership' | 'supportsShares' | 'bucketsElsewhere' | 'unsaved'
 > & { readonly lastReports: Pick<LastReports, 'keep'> };
 
-/** A lost shard that is not reacquired within this time is assumed to belong to another replica. */
-const PAUSED_MS = 60_000;
+/**
+ * How long a lost shard stays in memory, so that its exact usage can be saved if it is reacquired. After that it is
+ * assumed to belong to another replica. `OwnedShard.resume` alone decides whether the shard can also be resumed.
+ */
+const KEEP_UNSAVED_MS = 60_000;
 
 /** How long a shutdown waits for the store, and how often it checks. A drain can evict etcd and a replica together. */
 export const STORE_WAIT_MS = 12_000;
@@ -117,13 +120,15 @@ export class OwnedShards implements LimitsSource {
     const { owned, expiry } = this.#paused.get(shard) ?? {};
     this.#paused.delete(shard);
     expiry?.cancel();
-    const start = (): void =>
-      this.#start(new Ownership(shard, claimRevision), supportsShares, owned?.abandon());
+    const start = (idle: ReadonlyMap<string, number> = new Map()): void => {
+      const started = this.#start(new Ownership(shard, claimRevision), supportsShares, owned?.abandon());
+      for (const [sidecar, revision] of idle) started.markUnused(sidecar, revision);
+    };
     if (owned?.resume(claimRevision, supportsShares, start)) this.#shards.set(shard, owned);
     else start();
   }
 
-  #start(ownership: Ownership, supportsShares: boolean, unsaved: ExactState | undefined): void {
+  #start(ownership: Ownership, supportsShares: boolean, unsaved: ExactState | undefined): OwnedShard {
     const bucketsElsewhere = (trust: Trust): number => {
       let buckets = 0;
       for (const other of this.#shards.values()) if (other !== owned) buckets += other.bucketsOf(trust);
@@ -132,6 +137,7 @@ export class OwnedShards implements LimitsSource {
     const owned = new OwnedShard({ ...this.#options, ownership, supportsShares, bucketsElsewhere, unsaved });
     this.#shards.set(ownership.shard, owned);
     this.#applyTo(owned);
+    return owned;
   }
 
   /** The owned and the paused shards. */
@@ -181,7 +187,7 @@ export class OwnedShards implements LimitsSource {
     this.#shards.delete(shard);
     owned?.pause();
     if (!owned?.hasUnsaved) return;
-    const expiry = this.#options.clock.after(PAUSED_MS, () => this.#paused.delete(shard)).unref();
+    const expiry = this.#options.clock.after(KEEP_UNSAVED_MS, () => this.#paused.delete(shard)).unref();
     this.#paused.set(shard, { owned, expiry });
   }
 
@@ -200,7 +206,7 @@ export class OwnedShards implements LimitsSource {
    */
   ownersAcknowledged(sidecar: string, revision: number, requestedShards: ReadonlySet<number>): void {
     for (const [shard, owned] of this.#shards)
-      if (owned.ownership.epoch <= revision && !requestedShards.has(shard)) owned.markUnused(sidecar);
+      if (!requestedShards.has(shard)) owned.markUnused(sidecar, revision);
   }
 
   /** Called when the sidecar is known to be dead. `successor` is the process that has replaced it, if any. */

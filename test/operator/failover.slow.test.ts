@@ -1,7 +1,10 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { GRANT_MS } from '../../core/lease/protocol/safety.ts';
+import { RESERVATION_DEADLINE_MS } from '../../core/chain/engine.ts';
+import { GRANT_MS, REPORT_TIMEOUT_MS } from '../../core/lease/protocol/safety.ts';
 import { preferredOwner, shardOf } from '../../core/lease/protocol/shard.ts';
+import { sleep } from '../../lib/runtime/wait.ts';
 import { formatShard, memberKey } from '../../operator/membership/cluster-layout.ts';
+import { SHARE_RECORDS_PREFIX } from '../../operator/shards/share-record-table.ts';
 import { FORGOTTEN_PREFIX, forgottenKey } from '../../operator/sidecars/register-layout.ts';
 import { KEY_PREFIX, type Store } from '../../operator/store/store.ts';
 import { startControlled } from '../sidecar/control/controlled.ts';
@@ -17,6 +20,8 @@ const SHARD = shardOf({ namespace: 'default', policy: 'test' });
 /** A rate slow enough for its usage to be persisted across owners. */
 const POLICY = policyOf(['{name: calls, unit: Requests, rates: [{limit: 10, window: 1h}]}']);
 const RULE = 'RateLimitPolicy/default/test/calls/Requests//3600000';
+const ONE_SLOT = '{name: slots, unit: Concurrency, max: 1}';
+const SLOT_RULE = 'RateLimitPolicy/default/test/slots/Concurrency//0';
 
 let world: ControlWorld;
 let sidecar: AskingSidecar;
@@ -49,6 +54,58 @@ const refusals = async (calls: number, rule = RULE): Promise<number> => {
 function expireLease({ name }: WorldReplica): void {
   const [member] = world.keys.read(memberKey(name)).entries;
   world.keys.endLease(JSON.parse(member?.value ?? '').lease);
+}
+
+/**
+ * Starts a replica whose lease is uncertain between `cutOff` and `reconnect`, and which gets no new lease in that time.
+ * Each write of a share table takes `writeMs`.
+ */
+async function startPartitionable(policy: string, writeMs = 0) {
+  const store = createMemoryStore(clock, world.keys);
+  let partition: PromiseWithResolvers<void> | undefined;
+  const lease: Store['lease'] = async (ttlMs, lost) => {
+    await partition?.promise;
+    const granted = await store.lease(ttlMs, lost);
+    return {
+      id: granted.id,
+      get safeUntilMs() {
+        return partition === undefined ? granted.safeUntilMs : 0;
+      },
+      revoke: () => granted.revoke(),
+    };
+  };
+  const write: Store['write'] = async (conditions, changes) => {
+    if (writeMs > 0 && changes[0]?.key.startsWith(SHARE_RECORDS_PREFIX)) await sleep(clock, writeMs);
+    return store.write(conditions, changes);
+  };
+  const owner = await world.start(policy, { store: { ...store, lease, write } });
+  const cutOff = (): void => {
+    partition = Promise.withResolvers();
+  };
+  const reconnect = (): void => {
+    partition?.resolve();
+    partition = undefined;
+  };
+  return { owner, cutOff, reconnect };
+}
+
+function connectNewcomer({ address }: WorldReplica): AskingSidecar {
+  const newcomer = new AskingSidecar('newcomer', SHARD);
+  onTestFinished(() => newcomer.close());
+  newcomer.connect(address);
+  return newcomer;
+}
+
+/** Starts a new owner that has not yet heard from `sidecar`, whose call occupies the only slot. */
+async function startTakeover() {
+  const policy = policyOf([ONE_SLOT]);
+  const first = await world.start(policy);
+  sidecar.connect(first.address);
+  expect(await sidecar.ask([SLOT_RULE])).toMatchObject({ kind: 'granted' });
+  await first.close();
+  const started = await startPartitionable(policy);
+  await advance(200);
+  return started;
 }
 
 describe('shard failover', () => {
@@ -230,9 +287,97 @@ describe('a replica that wins a shard back after its lease expired', () => {
     sidecar.connect(owner.address);
     expect(await refusals(5, slots)).toBe(1);
   });
+
+  it('does not wait for idle sidecars that acknowledged its claim during a failed resume', async () => {
+    const policy = policyOf([ONE_SLOT], '  selector: {matchLabels: {team: busy}}\n  failureMode: Closed\n');
+    // The write that fails the resume takes longer than the announcement of the new claim.
+    const { owner, cutOff, reconnect } = await startPartitionable(policy, 200);
+    await startControlled([owner.address], { workload: { pod: 'idle' } });
+    await advance(1_000);
+    cutOff();
+    expireLease(owner);
+    const other = await world.start(policy);
+    await advance(2_000);
+    await other.close();
+    reconnect();
+    await advance(3_000);
+    sidecar.connect(owner.address);
+    const reply = await Promise.race([sidecar.ask([SLOT_RULE]), sleep(clock, 5_000)]);
+    expect(reply).toMatchObject({ kind: 'granted' });
+  });
+
+  it('waits again for running calls if it lost the shard before all sidecars had reported', async () => {
+    const { owner, cutOff, reconnect } = await startTakeover();
+    cutOff();
+    expireLease(owner);
+    const newcomer = connectNewcomer(owner);
+    await advance(REPORT_TIMEOUT_MS + 1_000);
+    const asked = newcomer.ask([SLOT_RULE]);
+    reconnect();
+    await advance(2_000);
+    sidecar.connect(owner.address);
+    expect(await asked).toMatchObject({ kind: 'refused' });
+  });
+
+  it('waits for running calls if it learns of the loss only after their reservations have expired', async () => {
+    const { owner, cutOff, reconnect } = await startPartitionable(
+      policyOf([ONE_SLOT], '  failureMode: Closed\n'),
+    );
+    sidecar.connect(owner.address);
+    expect(await sidecar.ask([SLOT_RULE])).toMatchObject({ kind: 'granted' });
+    cutOff();
+    sidecar.disconnect();
+    await advance(RESERVATION_DEADLINE_MS + 10_000);
+    expireLease(owner);
+    reconnect();
+    sidecar.connect(owner.address);
+    await advance(10_000);
+    expect(await connectNewcomer(owner).ask([SLOT_RULE])).toMatchObject({ kind: 'refused' });
+  });
+
+  it('keeps its exact usage after a pause that is too long for a resume', async () => {
+    const policy = policyOf(['{name: calls, unit: Requests, rates: [{limit: 200, window: 24h}]}']);
+    const daily = 'RateLimitPolicy/default/test/calls/Requests//86400000';
+    const { owner, cutOff, reconnect } = await startPartitionable(policy);
+    sidecar.connect(owner.address);
+    for (let call = 0; call < 50; call++) await sidecar.ask([daily]);
+    cutOff();
+    await advance(70_000);
+    expireLease(owner);
+    reconnect();
+    await advance(5_000);
+    expect(await refusals(151, daily)).toBe(1);
+  });
 });
 
 describe('an owner', () => {
+  it('keeps the reservations of running calls during a long etcd outage that its lease survives', async () => {
+    const { owner, cutOff, reconnect } = await startPartitionable(
+      policyOf([ONE_SLOT], '  failureMode: Closed\n'),
+    );
+    sidecar.connect(owner.address);
+    expect(await sidecar.ask([SLOT_RULE])).toMatchObject({ kind: 'granted' });
+    cutOff();
+    await advance(RESERVATION_DEADLINE_MS + 10_000);
+    reconnect();
+    await advance(10_000);
+    expect(await connectNewcomer(owner).ask([SLOT_RULE])).toMatchObject({ kind: 'refused' });
+  });
+
+  it('keeps waiting for a missing sidecar whose reports it dropped during an etcd outage', async () => {
+    const { owner, cutOff, reconnect } = await startTakeover();
+    cutOff();
+    sidecar.connect(owner.address);
+    await advance(REPORT_TIMEOUT_MS + 1_000);
+    // The newcomer's request must arrive before the sidecar's next report.
+    sidecar.disconnect();
+    reconnect();
+    const asked = connectNewcomer(owner).ask([SLOT_RULE]);
+    await advance(500);
+    sidecar.connect(owner.address);
+    expect(await asked).toMatchObject({ kind: 'refused' });
+  });
+
   it('does not reply to sidecars while its ownership of the shard is uncertain', async () => {
     const store = createMemoryStore(clock, world.keys);
     let isSure = true;

@@ -204,6 +204,16 @@ export class ShardOwner {
     else this.#applyInSession(sidecar, report, nowMs);
   }
 
+  /**
+   * Call this for a report that cannot be applied, because granting is unsafe. The sidecar is not silent, so its
+   * reservations must not expire, and a new owner must keep waiting for it.
+   */
+  reportDropped(sidecar: string, nowMs: number): void {
+    const session = this.#sessions.get(sidecar);
+    if (session !== undefined) session.lastSeenMs = nowMs;
+    this.#takeover.reportDropped(sidecar, nowMs);
+  }
+
   #applyInSession(sidecar: string, report: SidecarReport, nowMs: number): void {
     const session = this.#sessionOf(sidecar, nowMs);
     if (report.epoch !== this.#epoch || report.session !== session.number) {
@@ -236,6 +246,11 @@ export class ShardOwner {
     this.#shares.grantLeases(sidecar, nowMs);
     this.#slots.grantLeases(sidecar, nowMs);
     this.#queueReplies(nowMs);
+  }
+
+  /** See `Takeover.isWaitCutShort`. */
+  isWaitCutShort(fromMs: number, toMs: number): boolean {
+    return this.#takeover.isWaitCutShort(this.rules, fromMs, toMs);
   }
 
   /** Records that the sidecar has never used this shard. Returns whether that changes anything. */

@@ -72,6 +72,8 @@ export class Takeover {
   readonly #missing: Set<string>;
   /** The missing sidecars that have replaced a missing process. */
   readonly #successors = new Set<string>();
+  /** By this time, missing sidecars have repeated the reports that the owner dropped. */
+  #repeatedByMs = Number.NEGATIVE_INFINITY;
 
   /** Usage that the previous owner handed over for limits that this owner has not activated yet. */
   #unclaimed: readonly UsageRecord[];
@@ -120,6 +122,11 @@ export class Takeover {
     return this.#missing.delete(sidecar) && this.#missing.size === 0;
   }
 
+  /** Gives a missing sidecar time to repeat a report that the owner could not apply. */
+  reportDropped(sidecar: string, nowMs: number): void {
+    if (this.#missing.has(sidecar)) this.#repeatedByMs = nowMs + REPORT_TIMEOUT_MS;
+  }
+
   /** If the dead process is missing, its successor is too, because it may have resumed that process's allowances. */
   replace(dead: string, successor: string): void {
     if (!this.#missing.has(dead)) return;
@@ -165,7 +172,17 @@ export class Takeover {
     return shape.windowMs === 0 && nowMs < this.#waitsUntilMs(failureMode);
   }
 
+  /**
+   * Whether a pause, in which the owner received no reports, leaves missing sidecars less than REPORT_TIMEOUT_MS of a
+   * wait that was still running. The owner would then give away their slots and allowances although they can reach it.
+   */
+  isWaitCutShort(rules: readonly LimitRule[], fromMs: number, toMs: number): boolean {
+    const endsMs = [this.reportedByMs, ...rules.map(({ failureMode }) => this.#waitsUntilMs(failureMode))];
+    return this.hasMissing && endsMs.some((endMs) => fromMs < endMs && endMs < toMs + REPORT_TIMEOUT_MS);
+  }
+
   #waitsUntilMs(failureMode: LimitRule['failureMode']): number {
-    return this.startedAtMs + (failureMode === 'Closed' ? RESERVATIONS_EXPIRE_MS : REPORT_TIMEOUT_MS);
+    const waitMs = failureMode === 'Closed' ? RESERVATIONS_EXPIRE_MS : REPORT_TIMEOUT_MS;
+    return Math.max(this.startedAtMs + waitMs, this.#repeatedByMs);
   }
 }
