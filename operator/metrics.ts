@@ -20,7 +20,7 @@ export const CONTROL_METRICS = {
     type: 'gauge',
     unit: '',
     labels: { policies: ['newest', 'older', 'refused'] },
-    doc: 'Sidecars that are connected to this replica, by the policies that they enforce; `refused`: the sidecar rejected the newest policies',
+    doc: 'Sidecars that are connected to this replica, by the revision of their policies; `refused`: the sidecar rejected the newest policies',
   },
   shards: {
     name: 'flyball_control_shards',
@@ -41,7 +41,7 @@ export const CONTROL_METRICS = {
     type: 'gauge',
     unit: '',
     labels: { state: ['unknown', 'in-force', 'publish', 'differs', 'broken'] },
-    doc: "1 for the state of this replica's policy source relative to the active policies; `in-force`: it is active; `publish`: it will be published",
+    doc: "1 for the current state of this replica's policies. `in-force`: they are active. `publish`: they will be published. `differs`: they conflict with the active ones",
   },
   policyRevision: {
     name: 'flyball_control_policy_revision',
@@ -62,14 +62,14 @@ export const CONTROL_METRICS = {
     type: 'gauge',
     unit: 'seconds',
     labels: { observer: ['replica', 'sidecars'] },
-    doc: 'Delay that has persisted for 15 s; `replica`: the mean wait in its queue and event loop; `sidecars`: the delay of late replies, as seen by a quarter of the reporting sidecars, and by at least two',
+    doc: 'How far this replica has lagged throughout the last 15 s. `replica`: the mean wait in its queue and event loop. `sidecars`: the reply delay that at least a quarter of its sidecars (two or more) report',
   },
   isOverloaded: {
     name: 'flyball_control_overloaded',
     type: 'gauge',
     unit: '',
     labels: {},
-    doc: '1 if either delay has reached 0.2 s in the last 30 s, otherwise 0',
+    doc: '1 if `flyball_control_delay_seconds` has reached 0.2 s in the last 30 s, otherwise 0',
   },
   protocolErrors: {
     name: 'flyball_control_protocol_errors_total',
@@ -126,14 +126,14 @@ export const CONTROL_METRICS = {
     type: 'gauge',
     unit: '',
     labels: {},
-    doc: "The fraction of its storage quota that etcd has used. Absent before etcd 3.6, and if the replica's user may not read etcd's status",
+    doc: "The fraction of its storage quota that etcd has used. Requires etcd 3.6 or later, and permission to read etcd's status",
   },
   hubOutage: {
     name: 'flyball_control_hub_outage_seconds',
     type: 'gauge',
     unit: 'seconds',
     labels: {},
-    doc: 'How long draws from the hub have been failing; 0 while they succeed, and for the first 10 s. Only with `--hub`',
+    doc: 'How long requests for budget from the hub (`--hub`) have been failing; 0 until they have failed for 10 s',
   },
   certificateRemaining: {
     name: 'flyball_control_certificate_remaining_seconds',
@@ -162,7 +162,7 @@ export const USAGE_METRICS = {
     type: 'counter',
     unit: '',
     labels: { agent_namespace: 'open', agent: 'open', upstream: 'open', model: 'open', since: 'open' },
-    doc: 'Spend in millionths of a US dollar; every replica counts all sidecars',
+    doc: 'Spend of all sidecars, in millionths of a US dollar',
   },
   tokens: {
     name: 'flyball_control_tokens_total',
@@ -176,13 +176,13 @@ export const USAGE_METRICS = {
       direction: ['input', 'cache_read', 'cache_write', 'output'],
       since: 'open',
     },
-    doc: 'Tokens of settled calls; every replica counts all sidecars',
+    doc: 'Tokens of finished calls in all sidecars',
   },
   decisions: {
     name: 'flyball_control_decisions_total',
     type: 'counter',
     unit: '',
     labels: { agent_namespace: 'open', outcome: ['allow', 'hold', 'deny'], since: 'open' },
-    doc: 'Decisions; `hold`: the call was allowed after a wait; every replica counts all sidecars',
+    doc: 'Decisions of all sidecars; `hold`: the call was allowed after a wait',
   },
 } as const satisfies MetricsTable;

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 /** Routes are `METHOD /path`, below the provider's base URL. `ID` and `MODEL` are placeholders. */
 export type ProviderRoutes = {
   /** Where the routes come from, in Markdown. */
-  readonly source: string;
+  readonly source?: string;
   readonly routes: () => readonly string[];
   /** The paths of its WebSockets. */
   readonly sockets?: () => readonly string[];
@@ -143,11 +143,11 @@ const OF_OPENAI = '/chat/completions /completions /embeddings /responses';
 export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
   openai: { source: 'the package `openai`', routes: openai, sockets: openaiSockets },
   anthropic: {
-    source: 'the package `@anthropic-ai/sdk`, and the OpenAI-compatible route',
+    source: "the package `@anthropic-ai/sdk` and Anthropic's OpenAI-compatible API",
     routes: () => [...stainless('@anthropic-ai/sdk/resources'), 'POST /v1/chat/completions'],
   },
   gemini: {
-    source: 'the package `@google/genai`, and the routes for Imagen, Veo and clients of OpenAI',
+    source: "the package `@google/genai`, the Imagen and Veo APIs, and Gemini's OpenAI-compatible API",
     routes: () => [
       ...gemini(),
       ...posts(
@@ -161,7 +161,7 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
       ),
   },
   vertex: {
-    source: 'the package `@google/genai`, and the routes for embeddings and clients of OpenAI',
+    source: "the package `@google/genai`, and Vertex AI's embeddings and OpenAI-compatible APIs",
     routes: () => [
       ...vertex(),
       ...posts(
@@ -180,7 +180,7 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
     sockets: () => ['/openai/v1/responses', '/openai/v1/realtime'],
   },
   bedrock: {
-    source: 'the package `@aws-sdk/client-bedrock-runtime`, and the OpenAI- and Anthropic-compatible routes',
+    source: 'the package `@aws-sdk/client-bedrock-runtime` and the OpenAI- and Anthropic-compatible APIs',
     routes: () => [
       ...bedrock(),
       'POST /model/stability.MODEL/invoke',
@@ -188,25 +188,24 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
     ],
   },
   'bedrock-openai': {
-    source: 'a list of its routes',
     routes: () => posts('/v1', '/chat/completions /responses'),
   },
-  'bedrock-anthropic': { source: 'a list of its routes', routes: () => ['POST /v1/messages'] },
+  'bedrock-anthropic': { routes: () => ['POST /v1/messages'] },
   'aws-anthropic': {
-    source: "a list of its routes. The provider also has [Anthropic's other routes](#anthropic)",
+    source: "Anthropic's API. The provider also has [Anthropic's other routes](#anthropic)",
     routes: () => ['POST /v1/messages'],
   },
-  'azure-anthropic': { source: 'a list of its routes', routes: () => ['POST /v1/messages'] },
+  'azure-anthropic': { routes: () => ['POST /v1/messages'] },
   groq: {
-    source: 'the package `groq-sdk`, and the route of the Responses API',
+    source: "the package `groq-sdk` and Groq's Responses API",
     routes: () => [...stainless('groq-sdk/resources'), 'POST /openai/v1/responses'],
   },
   ollama: {
-    source: 'the package `ollama`, and the OpenAI- and Anthropic-compatible routes',
+    source: 'the package `ollama` and the OpenAI- and Anthropic-compatible APIs',
     routes: () => [...ollama(), ...posts('/v1', `${OF_OPENAI} /messages`)],
   },
   mistral: {
-    source: 'a list of the routes in `@mistralai/mistralai` 2.7.0 that run a model',
+    source: 'the package `@mistralai/mistralai` 2.7.0. Only routes that run a model are listed',
     routes: () =>
       posts(
         '/v1',
@@ -217,7 +216,7 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
       ),
   },
   openrouter: {
-    source: 'a list of the routes in `@openrouter/sdk` 1.3.19 that run a model',
+    source: 'the package `@openrouter/sdk` 1.3.19. Only routes that run a model are listed',
     routes: () =>
       posts(
         '/v1',
@@ -226,7 +225,7 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
       ),
   },
   xai: {
-    source: "a list of its HTTP routes; xAI's own SDK speaks gRPC",
+    source: "xAI's HTTP API. xAI's own SDK uses gRPC instead",
     routes: () =>
       posts(
         '/v1',
@@ -235,12 +234,11 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
       ),
   },
   vllm: {
-    source: 'a list of its routes; vLLM has no SDK',
     routes: () =>
       posts('/v1', `${OF_OPENAI} /messages /audio/transcriptions /audio/translations /rerank /score`),
   },
   chatgpt: {
-    source: 'the routes that Codex calls under a ChatGPT sign-in',
+    source: 'the API that Codex calls when you sign in with ChatGPT',
     routes: () =>
       posts(
         '',
@@ -249,7 +247,7 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
     sockets: () => ['/responses'],
   },
   llamacpp: {
-    source: 'a list of the routes of llama-server; llama.cpp has no SDK',
+    source: "llama.cpp's `llama-server`",
     routes: () => [
       ...posts(
         '/v1',

@@ -24,7 +24,7 @@ export const OPERATOR_METRICS = {
     type: 'counter',
     unit: '',
     labels: { outcome: ['injected', 'skipped', 'refused'] },
-    doc: 'New pods without a sidecar that the webhook handled; `skipped`: no sidecar was injected; `refused`: the pod was rejected',
+    doc: 'New pods that the injection webhook handled, except those that already had a sidecar; `skipped`: no sidecar was injected; `refused`: the pod was rejected',
   },
   policies: {
     name: 'flyball_operator_policies',
@@ -38,7 +38,7 @@ export const OPERATOR_METRICS = {
     type: 'gauge',
     unit: '',
     labels: { policy: 'open', reason: 'open' },
-    doc: '1 for each policy whose `Ready` condition is false, with its reason: the policy is not enforced, for a reason other than Shadow mode',
+    doc: '1 for each policy that is not enforced because its `Ready` condition is false. Shadow mode does not count',
   },
 } as const satisfies MetricsTable;
 

@@ -94,7 +94,7 @@ export const CAPTURE_SECTIONS: Sections = { 'seen-in-pods': renderSeen(POD_SITUA
 
 function renderClients(): string {
   return table(
-    ['client', '`User-Agent`', 'held for', 'denied in another form', 'known agent, if started as'],
+    ['client', '`User-Agent`', 'longest hold', 'changes to denials', 'commands that start it'],
     CLIENTS.map((client) => [
       client.name,
       userAgentOf(client),
@@ -112,25 +112,29 @@ function userAgentOf({ userAgent }: Client): string {
 
 function holdOf({ holdMs, prefersHold }: Client): string {
   if (holdMs === undefined) return '-';
-  return `${holdMs / 1_000} s${prefersHold ? ', for any wait' : ''}`;
+  return `${holdMs / 1_000} s${prefersHold ? ', always' : ''}`;
 }
 
 function denialsOf({ denials = {} }: Client): string {
-  if (Object.values(denials).some(({ hasNumericCode }) => hasNumericCode)) return 'the status as `code`';
+  if (Object.values(denials).some(({ hasNumericCode }) => hasNumericCode))
+    return 'The `code` of the error is the HTTP status.';
   const forms = Object.entries(denials).map(
     ([denyClass, { status, type, statusAtBedrock, firstWords, headers }]) => {
       const parts = [
         [status, type && code(type)].filter(Boolean).join(' '),
-        statusAtBedrock && `${statusAtBedrock} at Bedrock`,
-        firstWords && `begins with ${code(firstWords)}`,
-        headers && 'further headers',
+        statusAtBedrock && `${statusAtBedrock} if the upstream is Bedrock`,
+        firstWords && `the message begins with ${code(firstWords)}`,
+        headers && 'extra headers',
       ].filter(Boolean);
       if (parts.length === 0)
         throw new Error(`cannot describe a client's ${denyClass} denial: add its fields to denialsOf`);
-      return `${denyClass}: ${parts.join(', ')}`;
+      return { denyClass, form: parts.join(', ') };
     },
   );
-  return forms.length === 0 ? '-' : forms.join('; ');
+  const groups = [...Map.groupBy(forms, ({ form }) => form)].map(
+    ([form, same]) => `${same.map(({ denyClass }) => denyClass).join(', ')}: ${form}`,
+  );
+  return groups.join('; ') || '-';
 }
 
 /** The results that `make clients` wrote into a folder of test/. Clients that behaved alike share a row. */

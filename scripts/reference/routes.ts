@@ -16,11 +16,11 @@ const SOCKETS: Readonly<Record<Exclude<SocketKind, 'unread'>, string>> = {
 
 export const ROUTE_SECTIONS: Sections = {
   reasons: table(
-    ['kind', 'the denial says'],
+    ['kind of route', 'message of the denial'],
     UNMETERED_ROUTES.map(({ name, why }) => [name, why]),
   ),
   disconnects: table(
-    ['provider', 'streamed', 'not streamed', 'sources'],
+    ['provider', 'generation of a streamed response', 'generation of other responses', 'sources'],
     DISCONNECT_RECORDS.map(({ providers, streamed, nonStreamed, sources }) => [
       providers.map(code).join(', '),
       streamed,
@@ -50,7 +50,7 @@ function renderProvider(provider: Provider): string[] {
     .map(([route = '', what = '']) => [code(route), what]);
   return [
     `## ${provider.name}`,
-    `This table is compiled from ${known.source}.`,
+    ...(known.source === undefined ? [] : [`These routes come from ${known.source}.`]),
     table(['route', 'under a limit on tokens or dollars'], lines),
   ];
 }
@@ -59,7 +59,7 @@ function renderProvider(provider: Provider): string[] {
 function treatmentOf(provider: Provider, written: string): string | undefined {
   const [method = '', path = ''] = written.split(' ');
   if (batchRouteOf({ service: provider }, method, path)?.kind === 'create')
-    return 'metered: tokens at [batch prices](#batches), when the results are read';
+    return 'metered: tokens at [batch prices](#batches), charged when the agent fetches the results';
   const route = routeOf(provider, method, path);
   switch (route.kind) {
     case 'metered':

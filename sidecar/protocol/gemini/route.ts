@@ -30,7 +30,7 @@ const CHAT: Route = { kind: 'metered', endpoint: hostedChat((model) => model.rep
 const INTERACTIONS_PATH = /^\/v1(?:alpha|beta\d?)?\/interactions$/;
 const INTERACTIONS: Route = {
   kind: 'late',
-  billing: 'tokens; denied with `agent`, `environment` or `background`',
+  billing: 'tokens. A request that sets `agent`, `environment` or `background` is denied.',
   load: async () => (await import('./interactions/endpoint.ts')).interactions,
 };
 
@@ -62,6 +62,6 @@ function predictRoute(model: string, call: string): Route | undefined {
   if (call === 'predict' && model.startsWith('imagen'))
     return { kind: 'late', billing: 'by the image', load: async () => (await load()).imagen(model) };
   if (call !== 'predictLongRunning' || !model.startsWith('veo')) return undefined;
-  const billing = 'by the second and resolution, when the job is accepted';
+  const billing = 'seconds of video at the price for its resolution, charged when the job is accepted';
   return { kind: 'late', billing, load: async () => (await load()).veo(model) };
 }

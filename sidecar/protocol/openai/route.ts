@@ -18,7 +18,7 @@ const ENDPOINTS: ReadonlyMap<string, Endpoint> = new Map([
 
 const IMAGES: Route = {
   kind: 'late',
-  billing: 'tokens of text and images; by the image if the model has such a price',
+  billing: 'text and image tokens, or per image if the model is priced that way',
   load: async () => (await import('./images/endpoint.ts')).images,
 };
 
@@ -31,7 +31,7 @@ const MEDIA: ReadonlyMap<string, Route> = new Map<string, Route>([
     '/audio/speech',
     {
       kind: 'late',
-      billing: 'by the character; tokens with `stream_format: "sse"`',
+      billing: 'characters, or tokens if the model is priced that way (needs `stream_format: "sse"`)',
       load: async () => (await import('./audio/speech.ts')).speech,
     },
   ],
@@ -39,7 +39,7 @@ const MEDIA: ReadonlyMap<string, Route> = new Map<string, Route>([
     '/audio/transcriptions',
     {
       kind: 'late',
-      billing: 'by the second, or tokens of text and audio',
+      billing: 'seconds of audio, or text and audio tokens',
       load: async () => (await import('./audio/transcription.ts')).transcriptions,
     },
   ],
@@ -47,7 +47,7 @@ const MEDIA: ReadonlyMap<string, Route> = new Map<string, Route>([
     '/audio/translations',
     {
       kind: 'late',
-      billing: 'by the second of a WAV or MP3 file',
+      billing: 'seconds of audio (WAV or MP3 files only)',
       load: async () => (await import('./audio/transcription.ts')).translations,
     },
   ],
@@ -55,7 +55,7 @@ const MEDIA: ReadonlyMap<string, Route> = new Map<string, Route>([
     '/videos',
     {
       kind: 'late',
-      billing: 'by the second and size, when the job is accepted',
+      billing: 'seconds of video at the price for its size, charged when the job is accepted',
       load: async () => (await import('./videos/endpoint.ts')).videos,
     },
   ],
