@@ -92,7 +92,8 @@ spec:
                     anomaly"
               properties:
                 selector:
-                  description: Selects the governed agents by the labels of their pods (`--label`). If absent, every agent is selected.
+                  description: Selects the governed agents by the labels of their pods, or by `--label` outside a cluster. If absent,
+                    every agent is selected.
                   type: object
                   x-kubernetes-preserve-unknown-fields: true
                   x-kubernetes-validations:
@@ -152,7 +153,7 @@ spec:
                               pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
                               maxLength: 63
                 mode:
-                  description: "Enforce denies calls. Shadow decides and records, but never denies. Default: Enforce."
+                  description: "Enforce denies calls. Shadow only records which calls would be denied. Default: Enforce."
                   type: string
                   enum:
                     - Enforce
@@ -169,11 +170,11 @@ spec:
                     - Low
                     - Background
                 failureMode:
-                  description: "What happens to calls under a shared limit while its owner, a control replica, is unavailable. Closed:
-                    each sidecar uses its fallback allowance of a rate and its share of a budget or a concurrency limit,
-                    and denies calls under other limits. Share: like Closed, but if usage was low, a sidecar may go into
-                    debt for one call. Open: each sidecar enforces the full limit independently, so N sidecars together
-                    may use N times the limit. Budgets and restrictedTools are always Closed. Default: Share."
+                  description: "How much of a shared limit a sidecar may use while it [cannot reach the control
+                    plane](../explanation/guarantees.md#failuremode). Closed: only the part that was set aside for it.
+                    Share: that part, plus one extra call under a rate that was lightly used. Open: the full limit, so N
+                    sidecars together may use N times the limit. This field never relaxes budgets or `restrictedTools`.
+                    Default: Share."
                   type: string
                   enum:
                     - Closed
@@ -181,7 +182,7 @@ spec:
                     - Open
                 limits:
                   description: The limits to enforce. A call must fit within every limit that matches it. A policy requires at least one
-                    limit, tool rule, ceiling or stop.
+                    limit, tool rule, stop or `planCeilingPercent`.
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -231,9 +232,9 @@ spec:
                             message: "has an unknown field: valid fields are agents, kinds, tools, models, upstreams, keys, when"
                         properties:
                           agents:
-                            description: 'Agent names, as in `per: [agent]`; case-sensitive. Narrows the agents that the policy selects. The
-                              matching agents share the limit unless `per` has `agent`. If absent, all calls match.
-                              Example: "Agents" in docs/reference/policy.md.'
+                            description: 'Applies the limit only to agents with these case-sensitive names. They share the limit unless `per`
+                              includes `agent`. If absent, all calls match. Example: "Agents" in
+                              docs/reference/policy.md.'
                             type: array
                             minItems: 1
                             maxItems: 32
@@ -245,8 +246,8 @@ spec:
                               maxLength: 128
                           kinds:
                             description: Kinds of call. LLM is a model call whose cost is measured, HTTP is any other HTTP call, and Tool is a tool
-                              call. A tool call over HTTP is both Tool and HTTP. Every call to an `/upstream/NAME` that
-                              is not a model provider is such a tool call. If absent, all kinds match.
+                              call. A tool call over HTTP is both Tool and HTTP. A call to `/upstream/NAME` is a tool
+                              call unless NAME is a model provider. If absent, all kinds match.
                             type: array
                             minItems: 1
                             maxItems: 3
@@ -258,11 +259,9 @@ spec:
                                 - Tool
                                 - HTTP
                           tools:
-                            description: Tool names or "actions" in docs/reference/policy.md, case-insensitive. For a tool call over HTTP, one
-                              matching path segment after `/upstream/NAME` is enough. Each segment is decoded, and
-                              compared with and without its `;parameters`. An MCP tool matches with and without
-                              `mcp__SERVER__`. For tools inside the agent see `governAgentTools`. If absent, all calls
-                              match.
+                            description: Tool names or "actions" in docs/reference/policy.md, case-insensitive. See "Names of tools" in
+                              docs/reference/policy.md for how MCP and HTTP calls match. For tools inside the agent see
+                              `governAgentTools`. If absent, all calls match.
                             type: array
                             minItems: 1
                             maxItems: 32
@@ -295,8 +294,9 @@ spec:
                               minLength: 1
                               maxLength: 128
                           keys:
-                            description: 'Values of "Custom keys" in docs/reference/policy.md, such as `{"claim:team": [sales]}`. A missing value
-                              matches only `unknown`, not `*`. If absent, all calls match.'
+                            description: 'Values of "Custom keys" in docs/reference/policy.md, such as `{"claim:team": [sales]}`. To match calls
+                              that lack the value, write `unknown`, because `*` does not match them. If absent, all
+                              calls match.'
                             type: object
                             minProperties: 1
                             maxProperties: 8
@@ -315,7 +315,8 @@ spec:
                                 maxLength: 128
                           when:
                             description: 'CEL expression over `call`, for conditions that globs cannot express: see "Expressions" in
-                              docs/reference/policy.md. If it cannot be evaluated for a call, the call is counted.'
+                              docs/reference/policy.md. If the expression cannot be evaluated for a call, the limit
+                              counts that call.'
                             type: string
                             pattern: \S
                             minLength: 1
@@ -334,11 +335,10 @@ spec:
                           minLength: 1
                           maxLength: 69
                       unit:
-                        description: "What the limit counts. ToolCalls: one for each tool call. ComputeSeconds: the time from when a tool call,
-                          or a call to Ollama, vLLM or llama.cpp, is allowed until it ends, charged every second while
-                          it runs. Sessions: distinct sessions with an allowed call within the window; calls of an
-                          active session always pass. ArgumentSum: the sum of the values of `argument`; its amounts may
-                          be quoted decimal strings."
+                        description: "What the limit counts. ToolCalls: one for each tool call. ComputeSeconds: the running time of tool calls,
+                          and of calls to Ollama, vLLM or llama.cpp, charged every second. Sessions: the sessions that
+                          had an allowed call within the window. Such a limit denies only new sessions. ArgumentSum: the
+                          sum of the tool argument named in `argument`. Its limit may be a quoted decimal."
                         type: string
                         enum:
                           - Requests
@@ -393,9 +393,9 @@ spec:
                               minLength: 1
                               maxLength: 28
                             burst:
-                              description: "Size of the bucket: the largest amount that is allowed at once. At least half a second of the rate. With
-                                `strict`: the largest call that must fit, from a fifth of `limit` to less than `limit`.
-                                Default: `limit`, or a fifth of `limit` with `strict`."
+                              description: "Size of the bucket: the largest amount that is allowed at once. It must be at least what the bucket
+                                refills in half a second. With `strict`, it must be at least a fifth of `limit`, and
+                                less than `limit`. Default: `limit`, or a fifth of `limit` with `strict`."
                               x-kubernetes-int-or-string: true
                               pattern: ^[0-9]{1,12}([kMG]|\.[0-9]{1,6})?$
                               minLength: 1
@@ -403,15 +403,13 @@ spec:
                               minimum: 0
                               maximum: 9007199254740991
                             strict:
-                              description: "Allows no more than `limit` in any window, whenever the window starts. Limits of up to 100 Requests or
-                                ToolCalls are counted call by call. For other limits, `burst` is allowed at once, and
-                                the rest of `limit` refills evenly over a window. A call that may cost more than `burst`
-                                is denied as too large, unless its output cap can be lowered. Implies `reserve: Strict`.
-                                With ComputeSeconds, a tool that runs longer than was reserved is still charged in full.
-                                Default: false."
+                              description: "Allows no more than `limit` in any sliding window, and implies `reserve: Strict`. Unless the limit is at
+                                most 100 Requests or ToolCalls, one call may use only `burst`. With ComputeSeconds, a
+                                tool that runs longer than expected can still exceed the limit. See [Strict
+                                rates](../explanation/limits.md#strict-rates). Default: false."
                               type: boolean
                       budget:
-                        description: An amount per calendar period that is not refilled within the period, instead of `rates`.
+                        description: A fixed amount for each calendar period, such as $50 a day. Use it instead of `rates`.
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
@@ -455,9 +453,8 @@ spec:
                             minLength: 1
                             maxLength: 64
                           resetAfterIdle:
-                            description: "Expires a key, such as a session, after this time without an allowed or denied call under this limit. If
-                              the key is used again, its usage starts at 0. From 1m to 744h; only with period Total.
-                              Default: never."
+                            description: "Resets the usage of a key, such as a session, to 0 once the key has been idle for this long. A denied call
+                              also counts as activity. From 1m to 744h; only with period Total. Default: never."
                             type: string
                             pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                             minLength: 1
@@ -480,31 +477,32 @@ spec:
                                 minimum: 1
                                 maximum: 99
                           tellModelAtPercent:
-                            description: "Once this percentage is spent, or only about three more calls would fit, Flyball adds a note to the input
-                              of each conversation. The note gives the remaining budget and instructs the model to
-                              finish or save its work. Its tokens are billed. With `reserve: Strict`, earlier calls get
-                              an output cap of at most half of the remaining budget, which can truncate a response. Only
-                              with unit USD, Requests or a token unit. Default: no note is added."
+                            description: "Once this percentage is spent, Flyball adds a [note](../explanation/limits.md#budget-notes) to the prompt
+                              that tells the model to finish or save its work. The note comes earlier if only about
+                              three more calls would fit. With `reserve: Strict`, each call before the note may use only
+                              half of the remaining budget, which can truncate a response. Only with unit USD, Requests
+                              or a token unit. Default: no note is added."
                             type: integer
                             minimum: 1
                             maximum: 99
                           assumeMaxCost:
-                            description: "When to assume that running calls will cost their maximum. A new call that would then not fit waits for
-                              them to finish, so the budget is exceeded by at most one call. No response is truncated.
-                              Always: as under `--budget`. WhenUncertain: while response lengths are unknown or have
-                              just changed a lot, and while more calls run in parallel than before. Never: rely on
-                              estimates. Only with unit USD or a token unit, and not with `reserve: Strict`. Default:
-                              `WhenUncertain`."
+                            description: "Keeps parallel calls from overspending: a new call waits if the running calls, at their [maximum
+                              cost](../explanation/limits.md#maximum-costs), could use up the budget. Always: check
+                              every call, so that the budget is exceeded by at most one call. WhenUncertain: check only
+                              while response lengths are hard to predict, or unusually many calls are running. Never:
+                              rely on estimated costs. Only with unit USD or a token unit, and not with `reserve:
+                              Strict`. Default: `WhenUncertain`."
                             type: string
                             enum:
                               - Always
                               - WhenUncertain
                               - Never
                           scope:
-                            description: "Which clusters share the budget. AllClusters: all clusters that are connected to the same hub. The hub's
-                              `limit` and `overrides` then apply, and a cluster without a hub denies the calls. Cannot
-                              be combined with `pace`, `resetAfterIdle` or action Ask. In mode Shadow and in a
-                              standalone process it is an ordinary budget. Default: `Cluster`."
+                            description: "Which clusters share the budget. AllClusters: all clusters that are connected to the same
+                              [hub](../guides/teams-and-clusters.md), whose `limit` and `overrides` then apply. A
+                              cluster without a hub denies the calls. AllClusters cannot be combined with `pace`,
+                              `resetAfterIdle` or action Ask, and is ignored in mode Shadow or without a control plane.
+                              Default: `Cluster`."
                             type: string
                             enum:
                               - Cluster
@@ -533,7 +531,8 @@ spec:
                             - limit
                           properties:
                             key:
-                              description: Parts of `per`, which must all match. A missing value matches only `unknown`, not `*`.
+                              description: "The keys that get this amount, such as `{user: ann}`. Each part must be listed in `per`, and all must
+                                match. To match calls that lack a value, write `unknown`, not `*`."
                               type: object
                               minProperties: 1
                               maxProperties: 8
@@ -573,10 +572,10 @@ spec:
                           - Ignore
                           - Count
                       reserve:
-                        description: "How much a call reserves while it runs. Strict: its maximum cost. If that does not fit, the call's cap on
-                          output tokens is lowered to the available amount. Learned: its usage so far, plus twice the
-                          remaining usage of similar calls. With Learned, the last calls under a budget may exceed it.
-                          Default: `Learned`."
+                        description: "How much a call reserves while it runs. Strict: its maximum cost. If that does not fit, Flyball lowers the
+                          call's output cap, such as `max_tokens`. Learned: an
+                          [estimate](../explanation/limits.md#reservations) based on similar calls. With Learned, the
+                          last calls under a budget may exceed it. Default: `Learned`."
                         type: string
                         enum:
                           - Strict
@@ -645,9 +644,9 @@ spec:
                             minLength: 1
                             maxLength: 28
                       warnAt:
-                        description: "Warning thresholds, in percent of the limit. While usage is at or above the lowest, every response to an
-                          allowed call has a warning header. The event and the metric are emitted once for each
-                          threshold, and again only after usage has dropped below it. Default: [80]."
+                        description: "Warning thresholds, in percent of the limit. Once usage reaches the lowest threshold, responses to allowed
+                          calls carry a warning header. Each time usage rises to a threshold, Flyball also emits an
+                          event and updates a metric. Default: [80]."
                         type: array
                         minItems: 0
                         maxItems: 10
@@ -663,11 +662,9 @@ spec:
                           - Enforce
                           - Shadow
                 restrictedTools:
-                  description: 'Tools that are denied, wherever they run. A bare `*` excludes tools inside the agent unless
-                    `governAgentTools` is All. Names are case-insensitive. An MCP tool matches with and without
-                    `mcp__SERVER__`. An HTTP call matches by any path segment after `/upstream/NAME`. An entry such as
-                    `action:Push` matches the calls of any tool that perform that "action" in docs/reference/policy.md.
-                    Default: [].'
+                  description: 'Tools that are denied, wherever they run. Each entry is a case-insensitive "tool name" in
+                    docs/reference/policy.md, or an "action" in docs/reference/policy.md such as `action:Push`. The glob
+                    `*` covers tools inside the agent, such as Bash, only with `governAgentTools: All`. Default: [].'
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -745,9 +742,8 @@ spec:
                         minLength: 1
                         maxLength: 1024
                 knownDomains:
-                  description: "Domains whose hosts and mail addresses never make `call.hasUnknownAddress` true in this policy's
-                    expressions. Subdomains are included. The list has no other effect: it allows and denies nothing by
-                    itself."
+                  description: Domains that you trust, including their subdomains. In this policy's expressions, `call.hasUnknownAddress`
+                    treats their hosts and mail addresses as known. The list allows and denies nothing by itself.
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -776,12 +772,11 @@ spec:
                       - DeleteData
                       - Publish
                 allowedTools:
-                  description: "Denies every unlisted tool that is called over MCP, HTTP or gRPC. Unlisted tools inside the agent, such as
-                    Bash, are denied only with `governAgentTools: All`. [] lists no tool. Names are case-insensitive. An
-                    HTTP call matches by its first path segment after `/upstream/NAME`, decoded and without its
-                    `;parameters`. So `mcp` allows all tools of every server at `/upstream/NAME/mcp`. An MCP tool also
-                    matches by its name, with and without `mcp__SERVER__`. Restricted tools and calls stay denied.
-                    Default: all tools."
+                  description: 'Denies every unlisted tool that is called over MCP, HTTP or gRPC. Unlisted tools inside the agent, such as
+                    Bash, are denied only with `governAgentTools: All`. An empty list allows no tool. "Names" in
+                    docs/reference/policy.md are case-insensitive. An HTTP call matches by its first path segment after
+                    `/upstream/NAME`, so the entry `mcp` allows all tools of any server at `/upstream/NAME/mcp`.
+                    Restricted tools and calls stay denied. Default: all tools.'
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -792,37 +787,36 @@ spec:
                     minLength: 1
                     maxLength: 128
                 governAgentTools:
-                  description: "Which tools inside the agent this policy governs. The sidecar sees these tools only in model responses:
-                    Bash, Read, functions, MCP servers that bypass the sidecar, and a provider's web search. Named: only
-                    the tools named in `restrictedTools`, `restrictedCalls`, `restrictedActions` or `match.tools`; a
-                    glob of only `*` and `?` names none. All is stricter: `allowedTools`, such globs, and limits with
-                    unit ToolCalls, `kinds: [Tool]` or `per: [tool]` also apply to them. Only limits in ToolCalls,
-                    Requests or ArgumentSum can count them. All rules apply to calls that reach the sidecar over MCP,
-                    HTTP or gRPC. Default: `Named`."
+                  description: "Which rules apply to tools that run inside the agent or at the provider, such as Bash or web search.
+                    Named: only rules that name the tool or its action. All: also rules for all tools, such as
+                    `allowedTools`, the glob `*` or a limit on all ToolCalls. Tools that are called through the sidecar,
+                    over MCP, HTTP or gRPC, are subject to every rule. See [Which tools are
+                    covered](../explanation/tool-rules.md#which-tools-are-covered). Default: `Named`."
                   type: string
                   enum:
                     - Named
                     - All
                 hideRestrictedTools:
-                  description: "Removes the tools that this policy denies by name, or by `allowedTools`, from the `tools` of model
-                    requests, so that the model does not try to call them. Conditionally denied tools are not removed.
-                    When the list changes, prompts miss the provider's cache once. Calls to these tools are denied
+                  description: "Removes denied tools from the `tools` of model requests, so that the model does not try to call them. This
+                    covers tools that this policy denies by name or by `allowedTools`, but not conditionally. When the
+                    set of hidden tools changes, prompts miss the provider's cache once. Calls to these tools are denied
                     whether or not they are hidden. Default: false."
                   type: boolean
                 uncountedToolCalls:
-                  description: "What happens to a [program](../explanation/tool-rules.md#tools-called-from-a-program) whose tool calls
-                    cannot be counted, such as a loop. Deny: the program is withheld if a limit or `requireApproval` of
-                    this policy applies to such a call, and the model is told to call the tool directly. Allow: the call
-                    is counted and approved once, however often it runs, and a Codex program may compute the name of a
-                    tool, which no rule then sees. Default: `Deny`."
+                  description: "What happens if the model writes a [program](../explanation/tool-rules.md#tools-called-from-a-program)
+                    whose tool calls cannot be counted, as in a loop. Deny: the program is denied if this policy limits
+                    the tool or requires approval for it. Allow: each call in the program is counted and approved once,
+                    however often it runs. With Allow, a Codex program can also evade rules by computing a tool's name.
+                    Default: `Deny`."
                   type: string
                   enum:
                     - Deny
                     - Allow
                 stops:
-                  description: 'Denies calls of the selected agents regardless of limits, and ends their calls in flight through the
+                  description: 'Kill switches, which deny new calls regardless of limits, and end calls that are running through the
                     sidecar. A call is stopped if any entry matches. Remove the entry to resume, and use `[]` if no
-                    entries remain. Entries are invalid in mode Shadow. Example: "Stops" in docs/reference/policy.md.'
+                    entries remain. A policy in mode Shadow may not have stops. Example: "Stops" in
+                    docs/reference/policy.md.'
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -848,7 +842,7 @@ spec:
                         minLength: 1
                         maxLength: 128
                       session:
-                        description: The session name that the caller supplies, for any user.
+                        description: The session name that the caller supplies. It matches that session of every user.
                         type: string
                         pattern: ^[^\s()[\]{}|^$\\]+$
                         minLength: 1
@@ -917,7 +911,8 @@ spec:
                               maxLength: 128
                           latency:
                             description: Shrinks the limits when the target responds slower than this. For a model, latency is the time to the first
-                              token. If absent, they shrink when the 95th percentile is 1.5 times its usual value.
+                              token. If this field is absent, the limits shrink when the 95th percentile of latency is
+                              1.5 times its usual value.
                             type: object
                             x-kubernetes-preserve-unknown-fields: true
                             x-kubernetes-validations:
@@ -966,8 +961,8 @@ spec:
                         - Enforce
                         - Shadow
                 longRunning:
-                  description: "Tools whose calls may return a task (status 202 and a URL to poll, see docs/guides/long-tools.md). Only
-                    for callers that request it with `Prefer: respond-async` or MCP tasks; other callers wait for the
+                  description: "Tools whose slow calls may return a [task](../guides/long-tools.md): status 202 and a URL to poll. A
+                    caller must ask for a task with `Prefer: respond-async` or MCP tasks; other callers wait for the
                     result. Has no effect in mode Shadow."
                   type: array
                   minItems: 1
@@ -993,9 +988,8 @@ spec:
                           minLength: 1
                           maxLength: 128
                       after:
-                        description: "A call that is still running after this time returns a task, from 0s (immediately) to 1h. The caller's
-                          `Prefer: wait=N` overrides it. If several rules match a tool, the shortest time applies.
-                          Default: 30s."
+                        description: "How long a call runs before it returns a task, from 0s (immediately) to 1h. The caller's `Prefer: wait=N`
+                          overrides this time. If several rules match a tool, the shortest time applies. Default: 30s."
                         type: string
                         pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                         minLength: 1
@@ -1031,9 +1025,9 @@ spec:
                       minLength: 1
                       maxLength: 28
                 planCeilingPercent:
-                  description: "For a Claude or ChatGPT subscription: denies model calls while the provider reports that a window of the
-                    plan, such as the 5-hour or the weekly one, is at least this percentage used. The percentage covers
-                    the whole account, not only the selected agents. Calls are allowed again when the window resets. See
+                  description: "For a Claude or ChatGPT subscription: denies model calls once this percentage of the plan's quota is used
+                    in any window, such as the 5-hour or the weekly one. The percentage covers the whole account, not
+                    only the selected agents. Calls are allowed again when the window resets. See
                     docs/explanation/limits.md#plan-ceilings. Default: no ceiling."
                   type: integer
                   minimum: 1

@@ -33,7 +33,7 @@ export const CONTROL_PAGE_SETTINGS = {
   },
   confirmation: {
     ...CONFIRMATION,
-    doc: 'Who may perform actions in the web UI: anyone who enters the code printed at startup (code), anyone who enters the code with this SHA-256 hash (sha256:HASH), or any program on this machine (none).',
+    doc: 'What actions in the web UI require. code: the code printed at startup. sha256:HASH: your own code, which has this hash. none: nothing, so any program on this machine can act.',
   },
 } as const;
 

@@ -30,7 +30,8 @@ const bypassing: Check = {
 
 const mayBypass: Check = {
   name: 'calls-may-go-past',
-  title: "Pods connect directly to an upstream's address, which other sites may share.",
+  title:
+    "Pods connect directly to an upstream's IP address: they may be bypassing their sidecar, or calling another site at that address.",
   severity: 'risk',
   find: (cluster) =>
     findPods(cluster, (traffic) => (traffic.past ? undefined : traffic.mayGoPast)).map(

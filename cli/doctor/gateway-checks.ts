@@ -23,7 +23,8 @@ const withoutPolicy: Check = {
 
 const notSelected: Check = {
   name: 'gateway-not-selected',
-  title: 'A policy selects pods that call a gateway, but not the gateway: it does not apply to their calls.',
+  title:
+    'A policy selects the callers of a gateway instead of the gateway itself: the policy does not apply to their calls.',
   severity: 'mistake',
   find: (cluster) =>
     selectingPolicies(cluster).flatMap(({ resource, strayCallers }) =>

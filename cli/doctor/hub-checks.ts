@@ -15,7 +15,7 @@ const GUIDE = 'docs/guides/teams-and-clusters.md#one-budget-over-several-cluster
 const unreachable: Check = {
   name: 'hub-unreachable',
   title:
-    'An operator cannot lease from the hub: calls under budgets with scope AllClusters are denied once the leased chunk is spent.',
+    'An operator cannot reach the hub: budgets with scope AllClusters deny calls once this cluster has spent what it leased.',
   severity: 'mistake',
   find: ({ replicas }) => {
     const failing = replicas.flatMap(({ pod, control }) =>

@@ -53,7 +53,7 @@ const misspelt: Check = {
 const notLabelled: Check = {
   name: 'namespace-not-labelled',
   title:
-    'A policy selects pods that have no sidecar, and no label requests one: the policy does not apply to them.',
+    'A policy selects pods that are not labelled for injection and have no sidecar: the policy does not apply to them.',
   severity: 'mistake',
   find: (cluster) => {
     const selected = new Set(

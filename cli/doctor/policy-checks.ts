@@ -87,7 +87,7 @@ const unmatched: Check = {
 const partitioned: Check = {
   name: 'limit-per-caller-only',
   title:
-    'A policy limits each user or session, but not their total: agents can choose any user or session name.',
+    'A policy limits each user or session, but not their total: agents can evade it by inventing user or session names.',
   severity: 'risk',
   find: (cluster) =>
     selectingPolicies(cluster)

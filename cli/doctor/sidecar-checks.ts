@@ -121,7 +121,7 @@ const controlPlaneBlocked: Check = {
 const missing: Check = {
   name: 'sidecar-missing',
   title:
-    'No operator has seen a sidecar for a minute or more, and it is not known to be dead: its allowances and slots stay reserved for up to a day.',
+    'A sidecar has been disconnected for a minute or more, but may still be running: its part of shared limits stays reserved for up to a day.',
   severity: 'risk',
   find: ({ replicas }) =>
     [...longMissing(replicas.flatMap(({ control }) => control ?? []))].map(([sidecar, missingMs]) => ({

@@ -47,12 +47,12 @@ export const NOTICE_SETTINGS = {
   noticeSlack: {
     env: 'FLYBALL_NOTICE_SLACK',
     parser: secret(receivers('https://hooks.slack.com/services/T0/B0/XXXX', parseWebhook)),
-    doc: 'Slack-compatible webhooks that are notified of approval requests, budgets, runaways and stops: docs/kubernetes/alerts.md#notices-in-slack-and-alertmanager. NAMESPACE=URL gets only the notices of that namespace, which may be a glob. With --control the control plane sends notices.',
+    doc: 'Slack-compatible webhooks that are notified of approval requests, budgets, runaways and stops: docs/kubernetes/alerts.md#notices-in-slack-and-alertmanager. NAMESPACE=URL gets only the notices of that namespace, which may be a glob. If sidecars use a control plane, set this only on the control plane.',
   },
   noticeAlertmanager: {
     env: 'FLYBALL_NOTICE_ALERTMANAGER',
     parser: secret(receivers('http://alertmanager:9093', parseUrl)),
-    doc: 'Alertmanagers that receive the notices as alerts; list every member of a cluster.',
+    doc: 'Alertmanagers that receive the notices as alerts. For an Alertmanager cluster, list every member.',
   },
   noticeKeys: {
     env: 'FLYBALL_NOTICE_KEYS',

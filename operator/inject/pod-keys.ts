@@ -69,7 +69,7 @@ export const POD_KEYS = {
     kind: 'label',
     parser: oneOf(['true', 'false']),
     otherwise: 'false',
-    doc: 'Marks a pod that sends its calls to the [gateway](../guides/gateway-linux.md) of its namespace. The pod then gets a sidecar only if it has `flyball.dev/inject` itself.',
+    doc: 'Marks a pod that sends its calls to the [gateway](../guides/gateway-linux.md) of its namespace. Such a pod gets a sidecar only if `flyball.dev/inject` is set on the pod, not just on its namespace.',
   },
   agent: {
     key: `${PREFIX}agent`,
@@ -111,7 +111,7 @@ export const POD_KEYS = {
     kind: 'annotation',
     parser: oneOf(BASE_URL_MODES),
     otherwise: 'override',
-    doc: "Whether injection points the containers' [base URL variables](../explanation/capture.md#base-urls) at the sidecar. With `keep`, the variables stay unchanged, and calls reach the sidecar only through `flyball.dev/capture`. That annotation then defaults to `all`, and may not be `off`.",
+    doc: "Whether injection points the containers' [base URL variables](../explanation/capture.md#base-urls) at the sidecar. With `keep`, the variables stay unchanged, and calls reach the sidecar only through `flyball.dev/capture`. Capture then defaults to `all`, and may not be `off`.",
   },
   upstreamCa: {
     key: `${PREFIX}upstream-ca`,
@@ -148,7 +148,7 @@ export const POD_KEYS = {
     kind: 'annotation',
     parser: urls('http://agent.team-a:8080/hooks/tasks'),
     otherwise: 'none',
-    doc: 'The URLs that may be notified when a [task](api.md#tasks) finishes. Requires a Secret named `flyball-task-webhook`, whose entry `keys` has the keys that sign these notifications.',
+    doc: 'The URLs that may be notified when a [task](api.md#tasks) finishes. Requires a Secret named `flyball-task-webhook`, with the signing keys in its entry `keys`.',
   },
   cpuLimit: {
     key: `${PREFIX}sidecar-cpu-limit`,

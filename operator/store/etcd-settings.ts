@@ -47,7 +47,7 @@ export const ETCD_SETTINGS = {
     flag: '--etcd',
     env: 'FLYBALL_ETCD',
     parser: members(),
-    doc: 'The members of the etcd that stores policies, claims and budgets.',
+    doc: 'The members of the etcd that stores policies and budgets.',
   },
   etcdPrefix: {
     flag: '--etcd-prefix',

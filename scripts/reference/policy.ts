@@ -19,9 +19,10 @@ const KEY_PART_NOTES: Readonly<Record<FixedPart, string>> = {
   tenant: 'the namespace of the agent',
   agent: 'the name of the agent',
   user:
-    'the user: verified by a token, or client-supplied; a verified and a client-supplied user never share a ' +
-    'key',
-  session: 'the conversation, client-supplied; each verified user has separate sessions',
+    'the user, from a verified token or as the client states it. A verified `ann` and an unverified ' +
+    '`ann` are counted separately',
+  session:
+    'the conversation, as the client names it. Two verified users never share a session, even if they use the same name',
   tool: 'the tool, or `unknown` for calls of models',
   model: 'the model, or `unknown` for other calls',
   upstream: 'the upstream: `openai`, `anthropic`, or a name given with `--upstream`',

@@ -79,7 +79,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--control',
     env: 'FLYBALL_CONTROL',
     parser: controlUrls(),
-    doc: 'Replicas of flyball control, instead of --policies. They supply the policies, and all sidecars connected to them share limits.',
+    doc: 'The addresses of the control plane (flyball control), instead of --policies. It supplies the policies, and all sidecars connected to it share limits.',
   },
   controlCa: {
     flag: '--control-ca',
@@ -109,7 +109,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--pod',
     env: 'FLYBALL_POD',
     parser: string('NAME'),
-    doc: 'The name of this process. It must be unique and stable across restarts; by default the host name and port. The --control-cert certificate may set it.',
+    doc: 'The name of this process. It must be unique and stable across restarts; by default the host name and port. A name in the --control-cert certificate can also supply it.',
   },
   namespace: {
     flag: '--namespace',
@@ -128,12 +128,12 @@ export const SIDECAR_SETTINGS = {
     flag: '--agent',
     env: 'FLYBALL_AGENT',
     parser: name(),
-    doc: 'The agent name for calls whose path has none; by default the name of the command or its script (run), or unknown (serve).',
+    doc: 'The agent name for calls whose URL names no agent. By default, run uses the name of the command or its script, and serve uses unknown.',
   },
   agentAlias: {
     env: 'FLYBALL_AGENT_ALIAS',
     parser: name(),
-    doc: 'serve: an alias for the agent, which stops and policies also match. Injection sets it to the name of the run.',
+    doc: 'For serve: a second name for the agent, which stops and policies also match. In a pod, injection sets it to the full name of the workload.',
   },
   agents: {
     flag: '--agents',
@@ -171,19 +171,19 @@ export const SIDECAR_SETTINGS = {
     flag: '--user-issuer',
     env: 'FLYBALL_USER_ISSUER',
     parser: string('ISSUER'),
-    doc: 'Issuer (iss) that user tokens must have; by default any whose key is in --user-keys.',
+    doc: 'Issuer (iss) that user tokens must have; by default any issuer whose key is in --user-keys.',
   },
   userAudience: {
     flag: '--user-audience',
     env: 'FLYBALL_USER_AUDIENCE',
     parser: string('AUDIENCE'),
-    doc: "Audience (aud) that user tokens must have; by default any. A token without aud, such as Cognito's access token, must have it in client_id.",
+    doc: 'Audience (aud) that user tokens must have; by default any. If a token has no aud, as with Cognito, its client_id must match instead.',
   },
   userRequiredClaims: {
     flag: '--user-required-claim',
     env: 'FLYBALL_USER_REQUIRED_CLAIMS',
     parser: requiredClaims(),
-    doc: 'Claims that user tokens must have, such as hd=example.com. All are required; repeat a claim to allow either value. A list claim needs one matching member. Put a GLOB with commas in double quotes: groups="cn=agents,dc=example".',
+    doc: 'Claims that user tokens must have, such as hd=example.com. To allow several values, repeat the claim. If a claim is a list, one member must match. Put a GLOB with commas in double quotes: groups="cn=agents,dc=example".',
   },
   labels: {
     flag: '--label',
@@ -195,25 +195,25 @@ export const SIDECAR_SETTINGS = {
     flag: '--upstream',
     env: 'FLYBALL_UPSTREAMS',
     parser: upstreams(),
-    doc: 'Services reached at /upstream/NAME/; the names openai, anthropic and gemini replace the built-in addresses. NAME=API+URL is a model server with the API of that provider, such as fast=vllm+http://gpu:8000/v1.',
+    doc: 'Services reached at /upstream/NAME/; the names openai, anthropic and gemini replace the built-in addresses. For a model server, write NAME=API+URL, where API is the provider whose API it serves, as in fast=vllm+http://gpu:8000/v1.',
   },
   forwardProxy: {
     flag: '--forward-proxy',
     env: 'FLYBALL_FORWARD_PROXY',
     parser: boolean(),
     default: 'false',
-    doc: 'Govern calls to all other hosts too, as the HTTP_PROXY and HTTPS_PROXY of the agent. See docs/guides/restrict-hosts.md.',
+    doc: "Act as the agent's HTTP_PROXY and HTTPS_PROXY, to govern its calls to any host. See docs/guides/restrict-hosts.md.",
   },
   containers: {
     env: 'FLYBALL_CONTAINERS',
     parser: count(0, 1_000),
     default: '0',
-    doc: 'Set by injection: the number of containers whose base URLs and proxies are passed to the sidecar. FLYBALL_1_OPENAI_BASE_URL belongs to the first container.',
+    doc: 'Set by injection: the number of containers whose base URLs and proxies are passed to the sidecar, in numbered variables such as FLYBALL_1_OPENAI_BASE_URL.',
   },
   providerKeys: {
     env: 'FLYBALL_PROVIDER_KEYS',
     parser: pairs('NAME=FILE', 'openai=/var/run/flyball-keys/llm-keys/OPENAI_API_KEY'),
-    doc: 'For each provider address or upstream, the file with the key that replaces the placeholder or, at a gateway, a token. Set by injection in a pod. See docs/kubernetes/security.md#provider-keys.',
+    doc: "The file with the real API key of each provider or upstream. The sidecar sends this key in place of the caller's placeholder or gateway token. Set by injection in a pod. See docs/kubernetes/security.md#provider-keys.",
   },
   podCas: {
     env: 'FLYBALL_POD_CAS',
@@ -224,7 +224,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--state',
     env: 'FLYBALL_STATE',
     parser: string('DIR'),
-    doc: 'A folder on a local disk, for this process only. Tasks and the usage of budgets and slow limits persist there across restarts. With --control it stores the policies and shares, so the sidecar can start without a replica. By default all flyball run processes of a user share saved budgets; none = save nothing, not even a quarantine; stops set with flyball stop still apply.',
+    doc: 'A folder on a local disk in which only this process saves its tasks and usage across restarts. With --control, the saved state lets the sidecar start while the control plane is down. Without this flag, all your runs share their saved budgets. The value none saves nothing, not even a quarantine, but flyball stop still works.',
   },
   podState: {
     env: 'FLYBALL_POD_STATE',
@@ -307,7 +307,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--upstream-ca',
     env: 'FLYBALL_UPSTREAM_CA',
     parser: string('FILE'),
-    doc: 'PEM certificates to trust for upstreams, and for user keys, prices, webhooks, notices and telemetry.',
+    doc: "PEM certificates to trust for upstreams, and for Flyball's own requests, such as webhooks, notices and telemetry.",
   },
 } as const satisfies SettingsTable;
 

@@ -49,7 +49,7 @@ export const LIMIT_FLAGS = {
   planCeiling: {
     flag: '--plan-ceiling',
     parser: PERCENT,
-    doc: "On a Claude or ChatGPT subscription, deny model calls while the plan's 5-hour or weekly window is at least this percentage used, until it resets. The percentage covers the whole account, not only this run.",
+    doc: 'On a Claude or ChatGPT subscription, deny model calls once this percentage of the 5-hour or weekly quota is used, until the quota resets. The percentage covers the whole account, not only this run.',
   },
   callsPerMinute: {
     flag: '--calls-per-minute',

@@ -18,7 +18,7 @@ export const QUIET = {
   env: 'FLYBALL_QUIET',
   parser: boolean(),
   default: 'true',
-  doc: "Print one line at each end of an always-on run, show the confirmation code only when it is needed, and use the agent's status line or the window title. If false, every run prints its notes, its code and its full summary: docs/reference/command-line.md#what-a-run-shows.",
+  doc: "Keep a run's own output short. If false, every run prints its notes, its code and its full summary: docs/reference/command-line.md#what-a-run-shows.",
 } as const;
 
 /** With any of these settings or a limit flag, the user has set up this particular run, and gets the full report. */

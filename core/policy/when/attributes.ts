@@ -8,14 +8,14 @@ import { CelJson, toCel, UnreadableJson } from './json.ts';
 
 /** The CEL type and reference description of each attribute. The reference lists them in this order. */
 export const ATTRIBUTES = {
-  kind: ['string', '`LLM`, `Tool` or `HTTP`. A tool call over HTTP has `HTTP`.'],
+  kind: ['string', '`LLM`, `Tool` or `HTTP`. For a tool call over HTTP, the value is `HTTP`.'],
   namespace: ['string', 'Namespace of the agent.'],
   agent: ['string', 'Name of the agent.'],
   user: ['string', 'Name of the user; `""` if the caller does not specify one.'],
   session: ['string', 'Name of the session; defaults to the pod if the caller does not specify one.'],
   tool: [
     'string',
-    'Primary name of the tool; `match.tools` tests all names of a call. `""` for model calls.',
+    'Name of the tool. If a call has [several names](#names-of-tools), this is only the main one. `""` for model calls.',
   ],
   model: ['string', 'Name of the model; `""` if the call does not specify one.'],
   upstream: ['string', 'Name of the upstream.'],
@@ -31,8 +31,9 @@ export const ATTRIBUTES = {
   ],
   keys: [
     'map<string, string>',
-    'Values of [Custom keys](#custom-keys), only as in `call.keys["label:team"]`; `""` for a missing value. ' +
-      'For a [list](#claims), the expression is true if it is true for any member.',
+    'Values of [Custom keys](#custom-keys), which you must read in the form `call.keys["label:team"]`. ' +
+      'A missing value is `""`. For a [list](#claims), the expression is true if it is true for any ' +
+      'member.',
   ],
   args: [
     'dyn',
@@ -41,13 +42,14 @@ export const ATTRIBUTES = {
   ],
   hasUnknownAddress: [
     'bool',
-    'Whether the call can reach a mail address, account number or host that is in no user or system message, and ' +
-      'not in `knownDomains`; an error if the arguments cannot be read. See [Unknown addresses](../explanation/tool-rules.md#unknown-addresses).',
+    'Whether the call can reach an unknown mail address, account number or host. An address is known ' +
+      'if a user or system message mentions it, or if `knownDomains` covers it. Unreadable arguments ' +
+      'cause an error. See [Unknown addresses](../explanation/tool-rules.md#unknown-addresses).',
   ],
   isUnrequestedWrite: [
     'bool',
-    'Whether a tool that may write gets an argument from a tool result, although no user message asks for that ' +
-      'tool. See [Unrequested writes](../explanation/tool-rules.md#unrequested-writes).',
+    'Whether the call may change something that the user did not ask for, with an argument copied from ' +
+      'an earlier tool result. See [Unrequested writes](../explanation/tool-rules.md#unrequested-writes).',
   ],
   deletesOnlyScratchFiles: [
     'bool',

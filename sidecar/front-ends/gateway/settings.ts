@@ -43,7 +43,7 @@ export const GATEWAY_SETTINGS = {
     env: 'FLYBALL_GATEWAY_TOKEN_KEYS',
     formerEnv: 'FLYBALL_TEAM_TOKEN_KEYS',
     parser: string('FILE'),
-    doc: 'The public keys with which --listen verifies tokens from flyball token, so that --user-keys can name an identity provider: PEM keys, or a JSON Web Key Set. The file may be created later.',
+    doc: "Public keys that verify tokens from flyball token, in PEM or as a JSON Web Key Set. You can combine them with an identity provider's --user-keys. The file may be created later.",
   },
   serviceAccounts: {
     flag: '--service-accounts',
@@ -71,13 +71,13 @@ export const GATEWAY_SETTINGS = {
     env: 'FLYBALL_GATEWAY_BOUND_AGENTS',
     parser: oneOf(['reserved', 'shared']),
     default: 'reserved',
-    doc: 'Whether the name of an agent that a token is bound to is reserved for such tokens, or shared with callers who choose their own names.',
+    doc: 'Who may use an agent name that was assigned with flyball token --agent. reserved: only tokens issued for that name. shared: any caller.',
   },
   keyRoutes: {
     flag: '--key-routes',
     env: 'FLYBALL_GATEWAY_KEY_ROUTES',
     parser: globs('PATH', /^[/*][\x21-\x7e]*$/, '/v1/fine_tuning/*'),
-    doc: "Further paths on which callers may use the gateway's provider keys. Whatever they store there is shared. * opens every path.",
+    doc: "Further API paths on which callers may use the gateway's provider keys. Callers can access each other's data under these paths. * opens every path.",
   },
   forwardHeaders: {
     flag: '--forward-headers',
@@ -103,21 +103,21 @@ export const GATEWAY_SETTINGS = {
     flag: '--drain-delay',
     env: 'FLYBALL_GATEWAY_DRAIN_DELAY',
     parser: duration(),
-    doc: 'How long --listen still accepts connections during a shutdown, while its health checks fail. It is part of --grace. By default 5s, at most half of --grace, and none if no other replica is ready.',
+    doc: 'How long --listen still accepts connections during a shutdown, while its health checks fail. The delay counts toward --grace. The default is 5s or half of --grace, whichever is less, and 0 if no other replica is ready.',
   },
   peerListen: {
     flag: '--peer-listen',
     env: 'FLYBALL_GATEWAY_PEER_LISTEN',
     formerEnv: 'FLYBALL_TEAM_PEER_LISTEN',
     parser: hostPort(),
-    doc: "With --control, the address at which the gateway's other replicas reach this one. By default, a free port on the host of --listen. For the host *, they use this machine's first network address.",
+    doc: "With --control, the address at which the gateway's other replicas reach this one. By default, a free port on the host of --listen. If the host is *, the other replicas connect to this machine's first network address.",
   },
   peerGroup: {
     flag: '--peer-group',
     env: 'FLYBALL_GATEWAY_PEER_GROUP',
     formerEnv: 'FLYBALL_TEAM_PEER_GROUP',
     parser: string('NAME'),
-    doc: 'With --control, servers in one namespace with the same name here are replicas of one gateway. Outside Kubernetes, keep it secret. By default, keys, labels and upstreams must match.',
+    doc: 'With --control, servers in a namespace that set the same NAME become replicas of one gateway. Outside Kubernetes, keep NAME secret. By default, servers become replicas if their keys, labels and upstreams match.',
   },
 } as const satisfies SettingsTable;
 
