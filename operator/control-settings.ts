@@ -76,7 +76,7 @@ export const CONTROL_SETTINGS = {
     env: 'FLYBALL_BUDGET_SHARES',
     parser: oneOf(BUDGET_SHARES),
     default: 'by-use',
-    doc: "How much of a budget each sidecar leases in advance. by-use: up to its spending in the last hour, or the cost of five calls if that is more. by-pace: like by-use, but a new sidecar's spending is extrapolated to an hour. large: a quarter of the remaining budget, divided among the sidecars. A larger lease lasts longer in an outage, but is lost if its sidecar dies. Use the same value on all replicas.",
+    doc: "How much of a budget each sidecar leases in advance. by-use: up to its spending in the last hour, or the cost of five calls if that is more. by-pace: like by-use, but a new sidecar's spending is extrapolated to an hour. large: a quarter of the remaining budget, divided among the sidecars. A larger lease lasts longer in an outage, but can be lost if its sidecar dies. Use the same value on all replicas.",
   },
   concurrencyShares: {
     flag: '--concurrency-shares',

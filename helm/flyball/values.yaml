@@ -49,9 +49,10 @@ priorityClassName: ''
 # docs/kubernetes/platforms.md#host-network.
 hostNetwork: false
 
-# How much of a budget is leased to sidecars: see docs/explanation/guarantees.md#shares-of-budgets. by-use: each sidecar
-# gets at most what it used in the last hour, or five calls. by-pace: the same, but its first hour is extrapolated. large:
-# all sidecars together get a quarter of the remaining budget.
+# How much of a budget each sidecar may spend without asking the control plane: see
+# docs/explanation/guarantees.md#shares-of-budgets. by-use: as much as the sidecar spent in the last hour, or the cost of
+# five calls if that is more. by-pace: like by-use, but a sidecar that is less than an hour old gets what it would spend
+# in a full hour at its pace so far. large: a quarter of the remaining budget, divided among the sidecars.
 # [by-use|by-pace|large]
 budgetShares: by-use
 

@@ -183,7 +183,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--user-required-claim',
     env: 'FLYBALL_USER_REQUIRED_CLAIMS',
     parser: requiredClaims(),
-    doc: 'Claims that user tokens must have, such as hd=example.com. To allow several values, repeat the claim. If a claim is a list, one member must match. Put a GLOB with commas in double quotes: groups="cn=agents,dc=example".',
+    doc: 'Claims that user tokens must have, such as hd=example.com. A token needs every listed claim. To allow several values, repeat the claim. If a claim is a list, one member must match. Put a GLOB with commas in double quotes: groups="cn=agents,dc=example".',
   },
   labels: {
     flag: '--label',
