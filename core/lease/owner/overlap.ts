@@ -74,6 +74,8 @@ export type MissingOverlap = { readonly aside: number; readonly regained: number
  * `aside` is about to be released, but is not free if the bucket has already regained it. See test/models/missing.pml.
  */
 export function chargeOfMissing({ aside, regained }: MissingOverlap, charged: number): number {
+  // Otherwise rounding would cost a slow rate a whole unit at every change of owner.
+  if (regained < 1) return 0;
   return Math.ceil(Math.max(0, Math.min(regained, aside - charged)) - ROUNDING);
 }
 
