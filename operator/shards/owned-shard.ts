@@ -313,8 +313,8 @@ export class OwnedShard {
    * Continues from the state in memory, on the claim with this revision. Sidecars keep their sessions and shares, as
    * after any pause of their owner. `failed` is called instead if another replica may have served the shard meanwhile.
    * It receives the arguments of `markUnused` since the claim, because sidecars do not repeat their acknowledgements.
-   * Returns false, and does nothing, if the shard was never served, may now lease shares differently, or has missed
-   * reports that it cannot do without.
+   * Returns false, and does nothing, if the shard was never served, may now lease shares differently, has been paused
+   * for over MAX_PAUSE_MS, or has lost the end of its wait for missing sidecars to the pause.
    */
   resume(
     claimRevision: number,

@@ -1,6 +1,6 @@
 /*
  * A sidecar with a share and a fallback allowance is missing at a new owner, and reports later:
- * core/lease/owner/bucket-shares.ts, free-units.ts, overlap.ts, inheritance.ts, design/lease-design.md.
+ * core/lease/owner/bucket-shares.ts, free-units.ts, bucket-overlaps.ts, design/lease-design.md.
  *
  * Checked for every order of events: `meter` is the limit itself, a bucket that sees every unit when it is used. It is
  * never overdrawn.
@@ -97,7 +97,8 @@ active proctype Owner() {
       overlap = (FAULT == REFILL_COMES_BACK -> 0 : aside) + (FAULT == SHARE_COMES_BACK -> 0 : uncharged);
       overlap = (hasShare -> MINUS(overlap, charged - joined) : 0);
       uncharged = (FAULT == RELEASED_TWICE -> uncharged : LEAST(uncharged, FILL - aside));
-      free = LEAST(BURST - level, free + aside + uncharged - charged - LEAST(overlap, regained));
+      free = free + aside + uncharged - charged;
+      free = LEAST(BURST - level, free - LEAST(LEAST(overlap, regained), MOST(0, free)));
       phase = BACK;
       isRefilling = 0;
       joined = 0; charged = 0; overlap = 0; aside = 0; uncharged = 0; room = 0; regained = 0; most = 0; refilled = 0;

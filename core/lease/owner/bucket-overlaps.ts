@@ -1,16 +1,22 @@
-// Computes the overlaps (overlap.ts) of one bucket's disconnected sidecars. Underestimating an overlap is safe, because
-// the owner's bucket then refills less.
+// Computes the overlaps (overlap.ts) of one bucket's disconnected and missing sidecars. Underestimating the overlap of a
+// disconnected sidecar is safe, because the owner's bucket then refills less.
 
+import { ROUNDING } from '../protocol/safety.ts';
 import { AllowancesInUse } from './allowances-in-use.ts';
 import type { BucketStatus, ShareAccount } from './lease-granter.ts';
 import { OverlapTotal } from './overlap.ts';
 
 export class BucketOverlaps {
   readonly #bucket: BucketStatus;
+  readonly #openedMs: number;
+  /** The sum of all results of `chargeOfMissing`. */
+  #chargedForMissing = 0;
   /** Set only while many sidecars are disconnected. */
   #cached: OverlapTotal | undefined;
 
-  constructor(bucket: BucketStatus) {
+  /** `openedMs` is when the owner began to keep accounts of the bucket. */
+  constructor(bucket: BucketStatus, openedMs: number) {
+    this.#openedMs = openedMs;
     this.#bucket = bucket;
   }
 
@@ -36,6 +42,22 @@ export class BucketOverlaps {
     let units = 0;
     for (const id of allowances.disconnectedIds.keys()) units += this.#update(id, nowMs);
     return Math.floor(units);
+  }
+
+  /**
+   * Returns how many units to charge for a missing sidecar that has reported. `unused` units were set aside for it, and
+   * are about to be released without a charge.
+   *
+   * The sidecar's own bucket may have been full all the time, while the owner's bucket refilled. Then the owner has
+   * regained those units already, but no more for all sidecars together than the rate has refilled. See
+   * test/models/missing.pml.
+   */
+  chargeOfMissing(unused: number, nowMs: number): number {
+    const regained = this.#bucket.free.limit.perMs * (nowMs - this.#openedMs) - this.#chargedForMissing;
+    // Rounding up less than one unit would cost a slow rate a whole unit at every change of owner.
+    const units = regained < 1 ? 0 : Math.max(0, Math.ceil(Math.min(regained, unused) - ROUNDING));
+    this.#chargedForMissing += units;
+    return units;
   }
 
   #totalOfMany(nowMs: number): number {

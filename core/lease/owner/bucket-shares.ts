@@ -35,7 +35,7 @@ import {
 } from './lease-granter.ts';
 import type { LimitShares } from './limit-shares.ts';
 import { OldLeases } from './old-leases.ts';
-import { chargeOfMissing, type MissingOverlap, Overlap } from './overlap.ts';
+import { Overlap } from './overlap.ts';
 import { toMark, unsettledOf } from './share-mark.ts';
 import { isResumed, type SidecarDeath } from './share-record.ts';
 
@@ -78,7 +78,7 @@ export class BucketShares implements BucketStatus {
     this.free = free;
     this.granter = new LeaseGranter(this);
     this.allowances = new AllowanceTable(limitShares.owner.tuning.shares.maxUnacknowledged);
-    this.overlaps = new BucketOverlaps(this);
+    this.overlaps = new BucketOverlaps(this, nowMs);
     this.#openedMs = nowMs;
     this.#period = { endMs: free.periodEndMs, sinceMs: free.periodStartMs(nowMs) };
     this.#headroom = this.#createHeadroom(nowMs);
@@ -337,9 +337,13 @@ export class BucketShares implements BucketStatus {
     this.#headroom.record(this.free.room, nowMs);
   }
 
-  /** Stops expecting that the units which are set aside for missing sidecars will be released soon. */
+  /**
+   * Stops expecting that the units which are set aside for missing sidecars will be released soon. If they have put a
+   * handed-over bucket into debt, it restarts empty.
+   */
   #giveUpOnMissing(nowMs: number): void {
     const allowance = this.#missingAllowance;
+    // While the whole rate is set aside, even an empty bucket would serve no call.
     if (allowance === 1) return;
     this.#awaitsMissing = false;
     if (allowance > 0 && this.free.level < 0 && this.#hasHandedOverLevel) this.#restartEmpty(nowMs);
@@ -355,12 +359,13 @@ export class BucketShares implements BucketStatus {
   /**
    * Discards the handed-over level, and continues as if the previous owner had crashed now: the bucket is empty, which
    * accounts for everything that sidecars hold or have refilled so far. Call it instead of going into debt for their
-   * refill. That debt is not real: the handed-over level did not grow during the outage in which they refilled.
-   * test/models/missing.pml shows that this is safe at any time.
+   * refill, because the handed-over level did not grow during the outage in which they refilled. Like a crash, this can
+   * also forgive calls that used more than they reserved. See test/models/missing.pml.
    */
   #restartEmpty(nowMs: number): void {
     this.#restartedMs = nowMs;
     this.inheritance = new Inheritance(this.#limit.burst);
+    for (const account of this.#accounts.values()) account.missingAside = undefined;
     this.#updateFree(0, nowMs);
     this.free.charge(this.free.level + this.free.aside);
     this.free.roundDown();
@@ -429,7 +434,7 @@ export class BucketShares implements BucketStatus {
       leasedMs: Number.NEGATIVE_INFINITY,
       frozen: 0,
       overlap: new Overlap(),
-      missing: owner.takeover.isMissing(id) ? this.#overlapOfMissing(id, report, nowMs) : undefined,
+      missingAside: owner.takeover.isMissing(id) ? this.#missingAside(id, report, nowMs) : undefined,
       denied: NOT_DENIED,
     };
     this.#accounts.set(id, account);
@@ -445,15 +450,13 @@ export class BucketShares implements BucketStatus {
     return account;
   }
 
-  #overlapOfMissing(id: string, report: ShareReport, nowMs: number): MissingOverlap {
+  /** An upper bound on the units that are set aside for the refill and the share of this missing sidecar. */
+  #missingAside(id: string, report: ShareReport, nowMs: number): number {
     const [limit, sinceMs] = [this.#limit, this.#missingSinceMs(nowMs)];
     const allowance = this.limitShares.allowances.allowanceOf(id) + report.allowance;
     const largestShare = maxAllowanceUnits(limit, allowance, this.#openedMs - sinceMs);
     const uncharged = Math.max(0, Math.min(largestShare, limit.burst - this.inheritance.room));
-    return {
-      aside: allowance * refilledIn(limit, nowMs - sinceMs) + uncharged,
-      regained: refilledIn(limit, nowMs - this.#openedMs),
-    };
+    return allowance * refilledIn(limit, nowMs - sinceMs) + uncharged;
   }
 
   /** Charges the units that an earlier owner leased to the sidecar, unless the bucket's level already reflects them. */
@@ -525,7 +528,7 @@ export class BucketShares implements BucketStatus {
    * reply after reconnecting.
    */
   #chargeRefilled(account: ShareAccount, report: ShareReport, nowMs: number): void {
-    const { id, report: before, missing } = account;
+    const { id, report: before, missingAside } = account;
     const [limit, allowance] = [this.#limit, this.allowanceOf(id)];
     const sinceEmptyMs = nowMs - this.emptyAtMs;
     // If the bucket started empty, its level already accounts for everything that sidecars refilled before it started.
@@ -535,12 +538,15 @@ export class BucketShares implements BucketStatus {
         : Number.POSITIVE_INFINITY;
     const refilled = Math.min(report.refilled - before.refilled, most);
     if (refilled <= 0 && report.acked === 0) return;
-    account.missing = undefined;
+    account.missingAside = undefined;
     const charged = this.inheritance.settle(id, refilled, Math.ceil(allowance * limit.burst));
-    const units = charged + (missing === undefined ? 0 : chargeOfMissing(missing, charged));
-    const causesDebt = units > Math.max(0, this.free.level + this.free.aside);
-    if (missing !== undefined && causesDebt && this.#hasHandedOverLevel) this.#restartEmpty(nowMs);
-    else this.free.charge(units);
+    const left = this.free.level + this.free.aside - charged;
+    // An empty bucket is always safe, so the overlap must not cause a debt.
+    const overlap = this.overlaps.chargeOfMissing(Math.min((missingAside ?? 0) - charged, left), nowMs);
+    const sinceStartMs = nowMs - this.limitShares.owner.takeover.startedAtMs;
+    const isFromOutage = missingAside !== undefined && refilled > allowance * limit.perMs * sinceStartMs;
+    if (isFromOutage && left < 0 && this.#hasHandedOverLevel) this.#restartEmpty(nowMs);
+    else this.free.charge(charged + overlap);
   }
 
   /**

@@ -14,7 +14,7 @@ import { FadingSum } from './fading-sum.ts';
 import type { FreeUnits } from './free-units.ts';
 import type { HourlyUsage } from './hourly-usage.ts';
 import type { LimitShares } from './limit-shares.ts';
-import type { MissingOverlap, Overlap } from './overlap.ts';
+import type { Overlap } from './overlap.ts';
 import { Parties, type RecentUnits } from './parties.ts';
 import { Recall, recalledUpTo } from './recall.ts';
 import { Rounds } from './rounds.ts';
@@ -64,8 +64,8 @@ export type ShareAccount = {
    */
   frozen: number;
   readonly overlap: Overlap;
-  /** Set if the sidecar was missing when the account was opened, until it reports its refill. */
-  missing: MissingOverlap | undefined;
+  /** At least the units that were set aside while the sidecar was missing. Undefined once its refill is settled. */
+  missingAside: number | undefined;
   /** Tells the sidecar, in the next reply, which calls to deny locally and for how long. */
   denied: typeof NOT_DENIED;
 };

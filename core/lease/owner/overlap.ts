@@ -63,23 +63,6 @@ export class Overlap {
 }
 
 /**
- * Bounds the overlap of a sidecar that was missing. The owner did not know its share, so its bucket may have been full
- * all the time. `aside` is at least what was set aside for it, and `regained` is what the owner's bucket can have
- * refilled meanwhile.
- */
-export type MissingOverlap = { readonly aside: number; readonly regained: number };
-
-/**
- * Returns the further units to charge for a sidecar that was missing, after its refill has been `charged`. The rest of
- * `aside` is about to be released, but is not free if the bucket has already regained it. See test/models/missing.pml.
- */
-export function chargeOfMissing({ aside, regained }: MissingOverlap, charged: number): number {
-  // Otherwise rounding would cost a slow rate a whole unit at every change of owner.
-  if (regained < 1) return 0;
-  return Math.ceil(Math.max(0, Math.min(regained, aside - charged)) - ROUNDING);
-}
-
-/**
  * The total overlap of many accounts, without visiting each for every message. Invariant: it is at most the true total.
  * An overlap only grows with time, and `invalidate` must be called after any other change.
  */

@@ -72,7 +72,8 @@ export class Takeover {
   readonly #missing: Set<string>;
   /** The missing sidecars that have replaced a missing process. */
   readonly #successors = new Set<string>();
-  /** By this time, missing sidecars have repeated the reports that the owner dropped. */
+  /** The missing sidecars whose report the owner has dropped, and the time by which they will have repeated it. */
+  readonly #dropped = new Set<string>();
   #repeatedByMs = Number.NEGATIVE_INFINITY;
 
   /** Usage that the previous owner handed over for limits that this owner has not activated yet. */
@@ -96,7 +97,7 @@ export class Takeover {
     return this.past.emptyAtMs ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** By this time every sidecar that can reach the owner has reported. -Infinity once none is missing. */
+  /** By this time every sidecar that can reach the owner has sent a report. -Infinity once none is missing. */
   get reportedByMs(): number {
     return this.hasMissing ? this.startedAtMs + REPORT_TIMEOUT_MS : Number.NEGATIVE_INFINITY;
   }
@@ -119,12 +120,15 @@ export class Takeover {
    */
   markReported(sidecar: string): boolean {
     this.#successors.delete(sidecar);
+    this.#dropped.delete(sidecar);
     return this.#missing.delete(sidecar) && this.#missing.size === 0;
   }
 
   /** Gives a missing sidecar time to repeat a report that the owner could not apply. */
   reportDropped(sidecar: string, nowMs: number): void {
-    if (this.#missing.has(sidecar)) this.#repeatedByMs = nowMs + REPORT_TIMEOUT_MS;
+    if (!this.#missing.has(sidecar)) return;
+    this.#dropped.add(sidecar);
+    this.#repeatedByMs = nowMs + REPORT_TIMEOUT_MS;
   }
 
   /** If the dead process is missing, its successor is too, because it may have resumed that process's allowances. */
@@ -157,7 +161,7 @@ export class Takeover {
    * The fraction of a limit, from 0 to 1, that missing sidecars are assumed to have. At first it is the entire limit.
    * Later it is the proportion of all sidecars that are missing, where `reported` is the number that have reported.
    * That proportion is a guess, so it applies only until some sidecar reports an allowance. See the
-   * exceptions in docs/reference/control-plane.md.
+   * exceptions in docs/explanation/guarantees.md.
    */
   missingFraction({ failureMode }: Pick<LimitRule, 'failureMode'>, reported: number, nowMs: number): number {
     const { size } = this.#missing;
@@ -183,6 +187,7 @@ export class Takeover {
 
   #waitsUntilMs(failureMode: LimitRule['failureMode']): number {
     const waitMs = failureMode === 'Closed' ? RESERVATIONS_EXPIRE_MS : REPORT_TIMEOUT_MS;
-    return Math.max(this.startedAtMs + waitMs, this.#repeatedByMs);
+    const untilMs = this.startedAtMs + waitMs;
+    return this.#dropped.size > 0 ? Math.max(untilMs, this.#repeatedByMs) : untilMs;
   }
 }

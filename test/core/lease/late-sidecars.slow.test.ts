@@ -3,7 +3,7 @@
 
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { createRate, MINUTE_MS } from './figures.ts';
+import { createRate, HOUR_MS, MINUTE_MS } from './figures.ts';
 import { excessOf } from './meter.ts';
 import { SharedWorld } from './shared-world.ts';
 
@@ -61,4 +61,20 @@ it.each([
     }),
     { numRuns: 20, examples: REGRESSION_SEEDS },
   );
+});
+
+it('sidecars that report late together cost an idle rate no more than it has refilled meanwhile', () => {
+  const world = new SharedWorld({ seed: 1, rule: createRate(36_000, HOUR_MS), sidecars: 40 });
+  const all = [...world.sidecars.keys()];
+  world.run(1_000);
+  for (const at of all) world.call(at);
+  world.run(15_000);
+  world.stopOwner();
+  for (const at of all.slice(1)) world.cutOff(at);
+  world.startOwner();
+  world.run(5_000);
+  for (const at of all) world.heal(at);
+  world.run(2_000);
+  // The rate refills 70 units in those 7 s.
+  expect([...world.used.values()]).toEqual([expect.toSatisfy((used) => used <= 70)]);
 });

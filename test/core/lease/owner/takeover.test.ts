@@ -130,6 +130,17 @@ describe('a new owner', () => {
     expect(pass(atOwnerMs(waitMs) - waitMs + 1_500, ['one'])).toBe(1);
   });
 
+  it('stops waiting again once the sidecar whose report was dropped has reported', () => {
+    const rule = slotsOf(1, 'Share');
+    begin(rule, 2, { expected: new Set(['lost', 'late']) });
+    pass(MINUTE);
+    owner.reportDropped('late', nowMs);
+    ask('two', rule);
+    expect(pass(1_000)).toBe(0);
+    owner.markUnused('late', nowMs);
+    expect(pass(1_000)).toBe(1);
+  });
+
   it('does not wait for sidecars that are dead or never reserved anything', () => {
     const rule = slotsOf(1, 'Closed');
     begin(rule, 2, { expected: new Set(['dead', 'idle']) });
