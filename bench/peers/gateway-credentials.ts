@@ -14,7 +14,7 @@ export type GatewayCredentials = {
 };
 
 const CERTIFY =
-  'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench -addext subjectAltName=IP:127.0.0.1 -keyout tls.key -out tls.crt';
+  'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=critical,CA:FALSE -keyout tls.key -out tls.crt';
 
 /** Writes the files into `folder`. */
 export function createCredentials(folder: string): GatewayCredentials {
