@@ -262,7 +262,9 @@ function listTypeOf(place: string, { uniqueItems }: SchemaNode): Schema {
 
 /** A field's description and default as plain text, with links spelled out. */
 function explain(node: SchemaNode): string | undefined {
-  const about = node.description?.replace(/\[([\w ]+)\]\(#[\w-]+\)/g, '"$1" in docs/reference/policy.md');
+  const about = node.description
+    ?.replace(/\[([\w ]+)\]\(#[\w-]+\)/g, '"$1" in docs/reference/policy.md')
+    .replace(/\[([\w ]+)\]\(\.\.\/([^)]+)\)/g, '$1 (docs/$2)');
   const preset = node['x-default'] ?? (node.type === 'object' ? undefined : shown(node.default));
   return preset === undefined ? about : `${about} Default: ${preset}.`;
 }
