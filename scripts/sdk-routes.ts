@@ -161,7 +161,7 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
       ),
   },
   vertex: {
-    source: "the package `@google/genai`, and Vertex AI's embeddings and OpenAI-compatible APIs",
+    source: "the package `@google/genai`, Vertex AI's embeddings API, and its OpenAI-compatible API",
     routes: () => [
       ...vertex(),
       ...posts(
@@ -175,7 +175,7 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
   'vertex-anthropic': { source: 'the package `@anthropic-ai/vertex-sdk`', routes: vertexAnthropic },
   azure: {
     source:
-      "the package `openai`. Below `/openai` and `/openai/v1`, Azure has [OpenAI's routes](#openai) too",
+      "the package `openai`. Azure also serves [OpenAI's routes](#openai), prefixed with `/openai` or `/openai/v1`",
     routes: () => [...azure(), 'POST /openai/v1/responses', 'POST /anthropic/v1/messages'],
     sockets: () => ['/openai/v1/responses', '/openai/v1/realtime'],
   },
@@ -225,7 +225,7 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
       ),
   },
   xai: {
-    source: "xAI's HTTP API. xAI's own SDK uses gRPC instead",
+    source: "xAI's HTTP API, not on xAI's SDK, which uses gRPC",
     routes: () =>
       posts(
         '/v1',

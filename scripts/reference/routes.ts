@@ -11,7 +11,7 @@ import { code, type Sections, table, unique } from './markdown.ts';
 
 const SOCKETS: Readonly<Record<Exclude<SocketKind, 'unread'>, string>> = {
   responses: 'tokens of each `response.create`',
-  realtime: 'tokens of text, audio and images of each response',
+  realtime: 'the text, audio and image tokens of each response',
 };
 
 export const ROUTE_SECTIONS: Sections = {
@@ -50,7 +50,7 @@ function renderProvider(provider: Provider): string[] {
     .map(([route = '', what = '']) => [code(route), what]);
   return [
     `## ${provider.name}`,
-    ...(known.source === undefined ? [] : [`These routes come from ${known.source}.`]),
+    ...(known.source === undefined ? [] : [`This list of routes is based on ${known.source}.`]),
     table(['route', 'under a limit on tokens or dollars'], lines),
   ];
 }

@@ -62,6 +62,6 @@ function predictRoute(model: string, call: string): Route | undefined {
   if (call === 'predict' && model.startsWith('imagen'))
     return { kind: 'late', billing: 'by the image', load: async () => (await load()).imagen(model) };
   if (call !== 'predictLongRunning' || !model.startsWith('veo')) return undefined;
-  const billing = 'seconds of video at the price for its resolution, charged when the job is accepted';
+  const billing = 'seconds of video, priced by resolution and charged when the job is accepted';
   return { kind: 'late', billing, load: async () => (await load()).veo(model) };
 }

@@ -18,7 +18,7 @@ const ENDPOINTS: ReadonlyMap<string, Endpoint> = new Map([
 
 const IMAGES: Route = {
   kind: 'late',
-  billing: 'text and image tokens, or per image if the model is priced that way',
+  billing: 'text and image tokens, or the number of images if the model is priced per image',
   load: async () => (await import('./images/endpoint.ts')).images,
 };
 
@@ -31,7 +31,7 @@ const MEDIA: ReadonlyMap<string, Route> = new Map<string, Route>([
     '/audio/speech',
     {
       kind: 'late',
-      billing: 'characters, or tokens if the model is priced that way (needs `stream_format: "sse"`)',
+      billing: 'characters or tokens, depending on the model. Token billing needs `stream_format: "sse"`.',
       load: async () => (await import('./audio/speech.ts')).speech,
     },
   ],
@@ -39,7 +39,7 @@ const MEDIA: ReadonlyMap<string, Route> = new Map<string, Route>([
     '/audio/transcriptions',
     {
       kind: 'late',
-      billing: 'seconds of audio, or text and audio tokens',
+      billing: 'tokens or seconds of audio, depending on the model',
       load: async () => (await import('./audio/transcription.ts')).transcriptions,
     },
   ],
@@ -55,7 +55,7 @@ const MEDIA: ReadonlyMap<string, Route> = new Map<string, Route>([
     '/videos',
     {
       kind: 'late',
-      billing: 'seconds of video at the price for its size, charged when the job is accepted',
+      billing: 'seconds of video, priced by resolution and charged when the job is accepted',
       load: async () => (await import('./videos/endpoint.ts')).videos,
     },
   ],
