@@ -333,7 +333,7 @@ export const CLIENTS: readonly Client[] = [
   },
   OPENCLAW,
   {
-    name: "OpenClaw's calls without its instructions, and other programs on undici",
+    name: "Programs that use undici, including OpenClaw when it omits its system prompt",
     commands: [],
     userAgent: /^undici$/,
     denials: { DEFERRED: LONG_WINDOW, EXHAUSTED: LONG_WINDOW },
@@ -418,7 +418,7 @@ export const CLIENTS: readonly Client[] = [
   },
   { name: 'Vercel AI SDK', commands: [], userAgent: /^ai\//, holdMs: LIBRARY_HOLD_MS },
   {
-    name: 'OpenAI SDK for JavaScript, and the OpenAI Agents SDK and LangChain, which use it',
+    name: 'OpenAI SDK for JavaScript, also when used by LangChain or the OpenAI Agents SDK',
     commands: [],
     userAgent: /^(OpenAI\/JS|Agents\/JavaScript|langchainjs-openai)/,
     holdMs: LIBRARY_HOLD_MS,

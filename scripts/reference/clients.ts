@@ -118,23 +118,25 @@ function holdOf({ holdMs, prefersHold }: Client): string {
 function denialsOf({ denials = {} }: Client): string {
   if (Object.values(denials).some(({ hasNumericCode }) => hasNumericCode))
     return 'The `code` of the error is the HTTP status.';
+  const list = new Intl.ListFormat('en-GB');
   const forms = Object.entries(denials).map(
     ([denyClass, { status, type, statusAtBedrock, firstWords, headers }]) => {
       const parts = [
-        [status, type && code(type)].filter(Boolean).join(' '),
-        statusAtBedrock && `${statusAtBedrock} if the upstream is Bedrock`,
-        firstWords && `the message begins with ${code(firstWords)}`,
-        headers && 'extra headers',
+        status ? `status ${status}` : '',
+        type ? `the error type ${code(type)}` : '',
+        statusAtBedrock ? `status ${statusAtBedrock} if the upstream is Bedrock` : '',
+        firstWords ? `a message that begins with ${code(firstWords)}` : '',
+        headers ? 'extra headers' : '',
       ].filter(Boolean);
       if (parts.length === 0)
         throw new Error(`cannot describe a client's ${denyClass} denial: add its fields to denialsOf`);
-      return { denyClass, form: parts.join(', ') };
+      return { denyClass, form: list.format(parts) };
     },
   );
   const groups = [...Map.groupBy(forms, ({ form }) => form)].map(
-    ([form, same]) => `${same.map(({ denyClass }) => denyClass).join(', ')}: ${form}`,
+    ([form, same]) => `${list.format(same.map(({ denyClass }) => denyClass))} denials have ${form}.`,
   );
-  return groups.join('; ') || '-';
+  return groups.join(' ') || '-';
 }
 
 /** The results that `make clients` wrote into a folder of test/. Clients that behaved alike share a row. */

@@ -21,7 +21,7 @@ import { code, type Sections, table, unique } from './markdown.ts';
 /** When a call gets each class, and whether the caller should send it again. */
 const ADVICE: Readonly<Record<DenyClass, readonly [when: string, retry: string]>> = {
   THROTTLED: ['the wait is at most 59 s', 'Yes, after `Retry-After`. Most SDKs do that by themselves.'],
-  DEFERRED: ['the wait is longer than 59 s', 'Only after `Retry-After`. Do other work, or stop.'],
+  DEFERRED: ['the wait is longer than 59 s', 'Only after `Retry-After`. Until then, do other work or stop.'],
   EXHAUSTED: ['the limit is used up, and has no reset time', 'No. A person must raise or reset the limit.'],
   TOO_LARGE: ['the call is larger than the limit can ever allow', 'Only with a smaller call.'],
   FORBIDDEN: ['the call is never allowed, whatever the usage', 'No.'],
@@ -32,6 +32,32 @@ const ADVICE: Readonly<Record<DenyClass, readonly [when: string, retry: string]>
     'Yes, with a backoff of your own. The call may have run, unless `executed` is `false`.',
   ],
   UNAVAILABLE: ['no call can be allowed at the moment', 'Yes, after `Retry-After`.'],
+};
+
+/** Fuller explanations of the reasons whose run-time message assumes context that the page does not give. */
+const EXPLANATIONS: Readonly<Partial<Record<Reason, string>>> = {
+  LOOPING: 'The agent kept retrying a denied call too early, so Flyball denies that call for a while.',
+  PACE_EXCEEDED:
+    'A budget with a [`pace`](../guides/make-a-budget-last.md#pace) is being spent faster than that pace allows.',
+  APPROVAL_DENIED:
+    'An approver denied the tool call. Flyball also denies it if nobody can approve it, or if its ' +
+    'arguments cannot be shown to an approver.',
+  COST_NOT_BOUNDED:
+    'Flyball cannot determine the most that the call could use. For example, the call uses web search ' +
+    'under a strict limit. Or the model wrote a program that calls a tool in a loop, and the tool has a ' +
+    'limit or needs approval.',
+  STATE_NOT_SAVED:
+    'Usage cannot be saved at the moment, so Flyball denies calls that count toward a budget or an ' +
+    '[always-on limit](../guides/always-on.md).',
+  PLAN_CEILING_REACHED:
+    'Usage of your [subscription plan](../guides/subscription.md) has reached the percentage that a policy allows.',
+  ROUTE_NOT_ALLOWED: "The gateway does not let callers use its provider's API key on this route.",
+  OBJECT_NOT_OWNED:
+    'The request refers to an object at the provider, such as a file, that belongs to another user of the gateway.',
+  OWNERS_UNAVAILABLE:
+    'The gateway cannot look up or record which user owns an object at the provider, such as a file.',
+  UPSTREAM_KEY_REJECTED:
+    "The upstream rejected the gateway's API key. The token that the caller sent to the gateway is valid.",
 };
 
 const CONTEXT: DenialContext = {
@@ -78,7 +104,7 @@ function waitWords(denyClass: DenyClass): string {
   const rule = DENY_CLASS_RULES[denyClass].retryAfter;
   if (rule.kind === 'none') return 'none';
   const bounds = rule.minMs < 1000 ? 'whole seconds' : `${rule.minMs / 1000} to ${rule.maxMs / 1000} s`;
-  return rule.inMs ? `${bounds}, and \`retry-after-ms\`` : bounds;
+  return rule.inMs ? `${bounds} (also sent as \`retry-after-ms\`)` : bounds;
 }
 
 /** Returns all HTTP statuses used by the reasons in a denial class. */
@@ -137,7 +163,7 @@ function renderReasons(): string {
     REASONS.map((reason) => [
       code(reason),
       REASON_RULES[reason].classes.join(', '),
-      REASON_RULES[reason].meaning,
+      EXPLANATIONS[reason] ?? REASON_RULES[reason].meaning,
       executedOf(reason) === false ? 'no' : 'not known',
     ]),
   );
