@@ -20,7 +20,7 @@ export const CONTROL_METRICS = {
     type: 'gauge',
     unit: '',
     labels: { policies: ['newest', 'older', 'refused'] },
-    doc: 'Sidecars that are connected to this replica, by the revision of their policies; `refused`: the sidecar rejected the newest policies',
+    doc: 'Sidecars that are connected to this replica, by whether they have the newest policies or older ones. `refused`: the sidecar rejected the newest policies',
   },
   shards: {
     name: 'flyball_control_shards',
@@ -34,14 +34,14 @@ export const CONTROL_METRICS = {
     type: 'gauge',
     unit: '',
     labels: {},
-    doc: '1 on the replica that publishes policies, 0 on the others',
+    doc: '1 on the replica that publishes policies (makes them active for all sidecars), and 0 on the other replicas',
   },
   directory: {
     name: 'flyball_control_directory',
     type: 'gauge',
     unit: '',
     labels: { state: ['unknown', 'in-force', 'publish', 'differs', 'broken'] },
-    doc: "1 for the current state of this replica's policies. `in-force`: they are active. `publish`: they will be published. `differs`: they conflict with the active ones",
+    doc: 'The state of the policies that this replica has loaded; the series of the current state is 1. `in-force`: they are the active policies. `publish`: they will become active. `differs`: they conflict with the active policies, and you must decide which are correct',
   },
   policyRevision: {
     name: 'flyball_control_policy_revision',
@@ -55,14 +55,14 @@ export const CONTROL_METRICS = {
     type: 'counter',
     unit: '',
     labels: { outcome: ['taken', 'not-owned'] },
-    doc: 'Reports received from sidecars; `not-owned`: the report was for another replica',
+    doc: 'Usage reports that this replica received from sidecars. `not-owned`: the report was about limits that this replica does not own',
   },
   delay: {
     name: 'flyball_control_delay_seconds',
     type: 'gauge',
     unit: 'seconds',
     labels: { observer: ['replica', 'sidecars'] },
-    doc: 'How far this replica has lagged throughout the last 15 s. `replica`: the mean wait in its queue and event loop. `sidecars`: the reply delay that at least a quarter of its sidecars (two or more) report',
+    doc: 'How late this replica replies to sidecars. The value is the lowest of the last three 5 s intervals, so short spikes do not count. `replica`: the mean delay that the replica measures itself. `sidecars`: the delay that the slowest quarter of its sidecars report, if at least two report it',
   },
   isOverloaded: {
     name: 'flyball_control_overloaded',
@@ -97,7 +97,7 @@ export const CONTROL_METRICS = {
     type: 'counter',
     unit: '',
     labels: { outcome: ['saved', 'failed'] },
-    doc: 'Writes of usage to etcd; calls that are waiting for a write are denied if it fails',
+    doc: 'Attempts to save usage in etcd. If an attempt fails, the calls that were waiting for it are denied',
   },
   openApprovals: {
     name: 'flyball_control_open_approvals',
@@ -133,7 +133,7 @@ export const CONTROL_METRICS = {
     type: 'gauge',
     unit: 'seconds',
     labels: {},
-    doc: 'How long requests for budget from the hub (`--hub`) have been failing; 0 until they have failed for 10 s',
+    doc: 'How long this replica has been unable to lease budget from the hub (`--hub`). The value stays 0 for the first 10 s of an outage',
   },
   certificateRemaining: {
     name: 'flyball_control_certificate_remaining_seconds',

@@ -17,14 +17,14 @@ export const CALL_SETTINGS = {
     env: 'FLYBALL_STRICT_CAPS',
     parser: oneOf(STRICT_CAPS),
     default: 'lower',
-    doc: 'What happens under `reserve: Strict` to a model call whose output token cap exceeds the remaining limit: the cap is lowered to fit (lower), or the call is denied (keep).',
+    doc: 'What to do if a call asks for more output tokens than a limit with `reserve: Strict` has left. lower: reduce its maximum output tokens to fit. keep: deny the call.',
   },
   awsSigning: {
     flag: '--aws-signing',
     env: 'FLYBALL_AWS_SIGNING',
     parser: oneOf(['verified', 'any']),
     default: 'verified',
-    doc: 'Which Bedrock calls the sidecar may sign again with its own AWS credentials. verified: only calls that the agent signed with the same keys. any: all signed calls. Unsigned calls are never signed.',
+    doc: 'The sidecar must sign a Bedrock call again after changing it. verified: sign only if the agent used the same AWS keys as the sidecar. any: sign even if the keys differ. Unsigned calls stay unsigned.',
   },
   websockets: {
     flag: '--websockets',
@@ -38,14 +38,14 @@ export const CALL_SETTINGS = {
     env: 'FLYBALL_LONG_DENIALS',
     parser: oneOf(LONG_DENIALS),
     default: 'stop',
-    doc: 'How to deny the agents pi, aider and smolagents if a budget is spent or the wait is long. stop: status 422 or 400, so that they give up. retry: status 429, so that they sleep and try again.',
+    doc: 'The status that the agents pi, aider and smolagents get if a call is denied for a spent budget or a long wait. stop: 422 or 400, so that they give up. retry: 429, so that they sleep and try again.',
   },
   maxBody: {
     flag: '--max-body',
     env: 'FLYBALL_MAX_BODY',
     parser: bytes(1_024, 2 ** 30),
     default: '32MiB',
-    doc: 'Maximum body size of a model call under a token or dollar limit; other calls may be of any size. If the sidecar has no memory limit, it buffers up to eight times this size in total, or 512 MiB if that is more.',
+    doc: 'Maximum body size of a model call to which a token or dollar limit applies. Other calls may be of any size. A sidecar without a memory limit buffers up to 512 MiB for all calls, or 8 times this size if that is more.',
   },
   upstreamTimeout: {
     flag: '--upstream-timeout',

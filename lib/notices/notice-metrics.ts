@@ -36,7 +36,7 @@ export const NOTICE_METRICS = {
     type: 'counter',
     unit: '',
     labels: { receiver: ['slack', 'alertmanager'], outcome: ['delivered', 'failed', 'dropped'] },
-    doc: 'Attempts to send notices; `dropped`: the notice was discarded, because its receiver rejected it or the queue was full',
+    doc: 'Attempts to send a notice (an alert from Flyball) to Slack or Alertmanager. `dropped`: the notice was discarded, because its receiver rejected it or the queue was full',
   },
 } as const satisfies MetricsTable;
 

@@ -43,7 +43,7 @@ export function secretEntries(): SettingParser<ReadonlyMap<string, EntryReferenc
   } as const;
   return {
     form: inner.form,
-    hint: `comma-separated entries, each with a provider, a Secret in the pod's namespace and its key, such as ${example}`,
+    hint: `a provider, a Secret in the pod's namespace and optionally an entry of that Secret; separate several with commas, as in ${example}`,
     secret: true,
     parse: (text) => {
       const parsed = inner.parse(text);

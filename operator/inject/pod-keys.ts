@@ -69,7 +69,7 @@ export const POD_KEYS = {
     kind: 'label',
     parser: oneOf(['true', 'false']),
     otherwise: 'false',
-    doc: 'Marks a pod that sends its calls to the [gateway](../guides/gateway-linux.md) of its namespace. Such a pod gets a sidecar only if `flyball.dev/inject` is set on the pod, not just on its namespace.',
+    doc: 'Marks a pod that sends its calls to the [gateway](../guides/gateway-linux.md) of its namespace. Such a pod ignores the `flyball.dev/inject` label of its namespace, so it gets a sidecar only if the pod itself opts in.',
   },
   agent: {
     key: `${PREFIX}agent`,
@@ -81,9 +81,9 @@ export const POD_KEYS = {
   upstreams: {
     key: `${PREFIX}upstreams`,
     kind: 'annotation',
-    parser: { ...upstreams(), hint: 'one or more, separated by commas, such as mail=http://mail.tools:9000' },
+    parser: { ...upstreams(), hint: 'comma-separated names with URLs, such as mail=http://mail.tools:9000' },
     otherwise: 'none',
-    doc: 'The tool servers that the agent calls through the sidecar, each at `$FLYBALL_URL/upstream/NAME/`. An entry named `openai`, `anthropic` or `gemini` instead sets the base URL of that provider for all containers. To add a [model server](../guides/local-models.md#name-an-upstream), write `NAME=API+URL`.',
+    doc: 'Declares tool servers, which the agent then calls at `$FLYBALL_URL/upstream/NAME/`. If `NAME` is `openai`, `anthropic` or `gemini`, the entry sets the URL of that provider instead. To declare another [model server](../guides/local-models.md#name-an-upstream), put its API before the URL, as in `gw=openai+https://gw.example.com/v1`.',
   },
   providerKeys: {
     key: `${PREFIX}provider-keys`,
@@ -111,7 +111,7 @@ export const POD_KEYS = {
     kind: 'annotation',
     parser: oneOf(BASE_URL_MODES),
     otherwise: 'override',
-    doc: "Whether injection points the containers' [base URL variables](../explanation/capture.md#base-urls) at the sidecar. With `keep`, the variables stay unchanged, and calls reach the sidecar only through `flyball.dev/capture`. Capture then defaults to `all`, and may not be `off`.",
+    doc: "Whether injection points the containers' [base URL variables](../explanation/capture.md#base-urls) at the sidecar. With `keep`, the variables stay unchanged, so `flyball.dev/capture` must redirect the calls instead. That annotation then defaults to `all`, and may not be `off`.",
   },
   upstreamCa: {
     key: `${PREFIX}upstream-ca`,

@@ -16,10 +16,12 @@ export const METRIC_SECTIONS: Sections = {
   control: renderMetrics(Object.values(CONTROL_METRICS)),
   usage: renderMetrics(Object.values(USAGE_METRICS)),
   limits:
-    `Each usage metric has at most ${COUNTER_LIMITS.named} series with real label values, and one namespace may have ${COUNTER_LIMITS.perNamespace} of them.\n` +
-    `Further usage is still counted, but its agent, upstream and model labels are ${code(OTHER)}. Beyond ${COUNTER_LIMITS.total} series, its\n` +
-    `namespace label is ${code(OTHER)} too. A series with long label values counts as several series: one for\n` +
-    `every ${COUNTER_LIMITS.nameBytes} bytes of those values. A series may be removed after ${COUNTER_LIMITS.idleMs / HOUR_MS} hours without usage.`,
+    `Each usage metric has at most ${COUNTER_LIMITS.named} series that name an agent, upstream and model. At most\n` +
+    `${COUNTER_LIMITS.perNamespace} of them can belong to one namespace. Usage that would need another series is\n` +
+    `counted with these three labels set to ${code(OTHER)}. Once the metric has ${COUNTER_LIMITS.total} series\n` +
+    `in all, such usage also gets the namespace ${code(OTHER)}.\n\n` +
+    `Long names use up these limits faster: a series counts once for every ${COUNTER_LIMITS.nameBytes} bytes\n` +
+    `of its label values. A series may be removed after ${COUNTER_LIMITS.idleMs / HOUR_MS} hours without usage.`,
   operator: renderMetrics(Object.values(OPERATOR_METRICS)),
 };
 

@@ -33,14 +33,14 @@ type ModePromise = { readonly title: string; readonly needs?: Omit<Cell, 'mode'>
 export const PROMISES = {
   requests: { title: 'a request limit is enforced' },
   budget: { title: 'a dollar budget is enforced' },
-  ceiling: { title: 'a ceiling on the usage of a subscription is enforced' },
+  ceiling: { title: 'a limit on how much of a subscription plan an agent may use is enforced' },
   model: { title: 'a forbidden model is never called' },
-  tool: { title: 'a denied tool call never reaches the agent' },
+  tool: { title: "a denied tool call is removed from the model's response" },
   history: { title: 'the usage history records each call exactly once' },
   keys: { title: 'with `--hold-keys`, the agent has no real API key', needs: { holdKeys: true } },
   bypass: { title: 'calls that bypass Flyball are reported', needs: { reportsBypasses: true } },
-  flags: { title: 'flags such as `--deny-tools` add to the policies', needs: { limitFlags: true } },
-  proxy: { title: 'with `--forward-proxy`, the rules on models still apply', needs: { forwardProxy: true } },
+  flags: { title: 'flags such as `--deny-tools` apply on top of the policies', needs: { limitFlags: true } },
+  proxy: { title: 'policies cover model calls through `--forward-proxy`', needs: { forwardProxy: true } },
 } as const satisfies Readonly<Record<string, ModePromise>>;
 
 type Refusal = {
@@ -55,7 +55,7 @@ export const REFUSALS: readonly Refusal[] = [
   {
     applies: ({ mode, capture, baseUrls, holdKeys, limitFlags, reportsBypasses }) =>
       mode === 'serve' && [capture, baseUrls, holdKeys, limitFlags, reportsBypasses].some(Boolean),
-    what: '`serve` with a flag of `run`, such as `--capture`, `--hold-keys` or `--budget`',
+    what: '`flyball serve` with a flag that is only for `flyball run`, such as `--hold-keys`',
     cause: 'serve does not start the agent',
     fix: 'pass it to flyball run --join',
   },
@@ -67,7 +67,7 @@ export const REFUSALS: readonly Refusal[] = [
   },
   {
     applies: ({ mode, limitFlags = false }) => mode === 'control' && limitFlags,
-    what: '`--control` with a limit flag',
+    what: '`--control` with a flag that sets a limit, such as `--budget`',
     cause: 'the control plane stores all policies and budgets of its sidecars',
     fix: 'add the output of --print-policy to its policies',
   },

@@ -42,7 +42,7 @@ export const METRICS = {
       outcome: DECISION_OUTCOMES,
       class: [...DENY_CLASSES, 'none'],
     },
-    doc: 'Decisions about calls. `policy` and `limit` name the deciding limit, or are `none`. `shadow`: the call would have been denied if the policy were enforced. `aborted`: the caller disconnected while the call was held',
+    doc: 'Decisions about calls. `policy` and `limit` name the limit that caused the decision, and are `none` if no limit did. `shadow`: the call would have been denied if the policy were enforced. `aborted`: the caller disconnected while the call was held',
   },
   calls: {
     name: 'flyball_calls_total',
@@ -96,21 +96,21 @@ export const METRICS = {
     type: 'counter',
     unit: '',
     labels: { policy: 'open', limit: 'open', band: 'open' },
-    doc: 'Times that a bucket reached a `warnAt` threshold (in percent). A threshold is counted again only after the bucket has recovered',
+    doc: 'Times that the usage of a bucket reached a `warnAt` threshold. `band` is that threshold, in percent. Usage must fall back below the threshold before it is counted again',
   },
   adaptiveLimit: {
     name: 'flyball_adaptive_limit_ratio',
     type: 'gauge',
     unit: '',
     labels: { policy: 'open', limit: 'open', upstream: 'open', mode: ['Enforce', 'Shadow'] },
-    doc: 'The fraction of an adaptive limit that is currently allowed for each upstream: 1 is the full limit, and 0 means that calls are paused',
+    doc: 'An adaptive limit shrinks while its upstream is overloaded. This is its current size as a fraction of its configured size; 0 means that calls are paused',
   },
   adaptations: {
     name: 'flyball_adaptations_total',
     type: 'counter',
     unit: '',
     labels: { policy: 'open', limit: 'open', upstream: 'open', cause: [...TROUBLES, 'paused'] },
-    doc: 'Times that an adaptive limit was reduced, or would have been in Shadow mode. A cause is counted again only after the limit has fully recovered',
+    doc: 'Times that an adaptive limit was reduced, including reductions that Shadow mode only reports. Each cause is counted only once until the limit is back at its configured size',
   },
   estimateError: {
     name: 'flyball_estimate_error_ratio',
@@ -118,7 +118,7 @@ export const METRICS = {
     unit: '',
     labels: { direction: ['input', 'output'], text: ['prose', 'code', 'non_ascii', 'unseen'] },
     buckets: [0.01, 0.02, 0.05, 0.1, 0.15, 0.2, 0.3, 0.5, 1, 2, 5, 10],
-    doc: 'Relative error of token estimates, compared with the tokens that the provider reported. `text` is the main kind of input',
+    doc: 'Relative error of token estimates, compared with the tokens that the provider reported. `text` is the kind of text that makes up most of the prompt, or `unseen` if the request refers to input that it does not contain',
   },
   addedLatency: {
     name: 'flyball_added_latency_seconds',
@@ -155,14 +155,14 @@ export const METRICS = {
     type: 'gauge',
     unit: '',
     labels: { trust: TRUSTS },
-    doc: 'Buckets in memory, one for each limit and key. `claimed`: an unverified client chose part of the key (a user, session, tool or model). `trusted`: all other buckets',
+    doc: 'Buckets in memory, one for each limit and key. `claimed`: the key contains a name that an unverified client chose, such as a user name or session id. `trusted`: all other buckets',
   },
   overflowBuckets: {
     name: 'flyball_overflow_buckets',
     type: 'gauge',
     unit: '',
     labels: { trust: TRUSTS },
-    doc: 'Buckets that several keys must share, because there are too many keys. `trusted`: verified users are sharing a bucket, or one verified user has created too many keys',
+    doc: 'Buckets that several keys share, because the maximum number of buckets has been reached. `trusted`: the keys belong to verified users. `claimed`: unverified clients chose the keys',
   },
   useWriteFailures: {
     name: 'flyball_state_write_failures_total',
@@ -209,7 +209,7 @@ export const METRICS = {
       rule: RUNAWAY_RULES,
       act: RUNAWAY_ACTS,
     },
-    doc: 'Calls that matched a runaway rule. `action` is the setting in the policy, and `act` is what Flyball did. Under `Alert`, `act` is what `Throttle` would have done',
+    doc: 'Calls that matched a runaway rule. `action` is the action that the policy sets, and `act` is what Flyball did with the call. The action `Alert` only reports, so `act` then shows what the action `Throttle` would have done',
   },
   cacheLoss: {
     name: 'flyball_cache_lost_micros_total',
@@ -223,14 +223,14 @@ export const METRICS = {
     type: 'gauge',
     unit: '',
     labels: { limits: ['namespace', 'cluster'] },
-    doc: "This sidecar's priority for the shared limits of its namespace or cluster, as a weight: 1 is Background, 4 is Normal and 16 is Critical",
+    doc: "This sidecar's priority when it competes with other sidecars for a shared limit: 1 is Background, 4 is Normal and 16 is Critical. The limits of the namespace and of the cluster each have a series",
   },
   heldCalls: {
     name: 'flyball_held_calls',
     type: 'gauge',
     unit: '',
     labels: {},
-    doc: 'Calls that this sidecar is holding because of a local limit or a runaway rule. Excludes calls that are queued at the control plane',
+    doc: 'Calls that this sidecar is holding because of a runaway rule, or a limit that it counts itself. Calls that wait at the control plane for a shared limit are not included',
   },
   controlReplicas: {
     name: 'flyball_control_replicas',
@@ -244,7 +244,7 @@ export const METRICS = {
     type: 'gauge',
     unit: '',
     labels: { policy: 'open', limit: 'open', calls: ['refused', 'unshared', 'part'] },
-    doc: '1 for each shared limit whose owner is unavailable. `refused`: calls are denied. `unshared`: this sidecar enforces the limit alone (`failureMode: Open`). `part`: this sidecar uses its fallback allowance',
+    doc: '1 for each shared limit whose owner is unavailable. The label `calls` says what this sidecar does meanwhile: it denies calls (`refused`), enforces the limit alone under `failureMode: Open` (`unshared`), or uses its fallback allowance (`part`)',
   },
   ownerClient: {
     name: 'flyball_shared_ask_seconds',
@@ -259,7 +259,7 @@ export const METRICS = {
     type: 'gauge',
     unit: '',
     labels: {},
-    doc: 'Tasks that this sidecar is running, or whose final state it has not stored yet',
+    doc: '[Tasks](api.md#tasks) (calls that run in the background) that are open in this sidecar. A task is open until its final state has been stored',
   },
   tasksEnded: {
     name: 'flyball_tasks_ended_total',
@@ -295,7 +295,7 @@ export const METRICS = {
     type: 'gauge',
     unit: '',
     labels: { upstream: 'open', certainty: ['sure', 'hint'] },
-    doc: 'In a pod, 1 for each upstream that the pod [connected to without the sidecar](../kubernetes/security.md#bypass-detection) in the last ten minutes. `hint`: the connection may have gone to another site at the same address',
+    doc: 'In a pod, 1 for each upstream that the pod [connected to without the sidecar](../kubernetes/security.md#bypass-detection) in the last ten minutes. `hint` means that the bypass is uncertain, because another site may have the same IP address as the upstream',
   },
   podSocketsVisible: {
     name: 'flyball_pod_sockets_visible',
@@ -309,7 +309,7 @@ export const METRICS = {
     type: 'counter',
     unit: '',
     labels: { reason: BAD_INPUT_REASONS },
-    doc: 'Requests that were rejected because they could not be parsed or governed',
+    doc: 'Requests that were rejected because the sidecar could not parse them, or could not check them against policies',
   },
   capacityDenials: {
     name: 'flyball_capacity_denials_total',
@@ -344,7 +344,7 @@ export const METRICS = {
     type: 'counter',
     unit: '',
     labels: { cause: ['queue_full', 'export_failed'] },
-    doc: 'Spans that were dropped because the OpenTelemetry collector was too slow, unavailable, or rejected them',
+    doc: 'Spans that were dropped because the OpenTelemetry collector was too slow, was unavailable, or rejected them',
   },
   logLinesDropped: {
     name: 'flyball_ledger_lines_dropped_total',
