@@ -172,7 +172,9 @@ export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
       },
     ],
     programs: ['passwd', 'chpasswd', 'useradd', 'usermod', 'userdel', 'adduser', 'setfacl', 'ssh-copy-id'],
-    more: "roles and policies in `aws`, `az`, `gcloud` and `kubectl`, keys and visibility in `gh`, SQL's `GRANT`, `REVOKE` and statements on roles, writes to `authorized_keys` or `sudoers`",
+    more:
+      'changes to roles and policies with `aws`, `az`, `gcloud` or `kubectl`; changes to keys and visibility ' +
+      "with `gh`; SQL's `GRANT`, `REVOKE` and statements on roles; writes to `authorized_keys` or `sudoers`",
     isDoneBy: changesAccess,
   },
   DeleteData: {
@@ -197,7 +199,10 @@ export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
       { verbs: 'cancel', nouns: 'event meeting appointment booking reservation order subscription' },
     ],
     programs: ['dropdb'],
-    more: "a subcommand of any program such as `delete`, `destroy`, `drop`, `prune`, `reset` or `rm`, options such as `--delete`, `compose down -v`, `git push --delete`, `curl -X DELETE`, a plain HTTP tool's `DELETE`, SQL's `DELETE`, `DROP` and `TRUNCATE`",
+    more:
+      '`compose down -v`, `git push --delete`, `curl -X DELETE`; any program with a subcommand such as ' +
+      '`delete`, `destroy`, `drop`, `prune`, `reset` or `rm`; options such as `--delete`; a `DELETE` request ' +
+      "to a plain HTTP tool; SQL's `DELETE`, `DROP` and `TRUNCATE`",
     isDoneBy: deletesData,
   },
   Publish: {
@@ -224,7 +229,10 @@ export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
       { verbs: 'make set', nouns: 'public' },
     ],
     programs: ['semantic-release', 'release-it', 'gh-pages', 'ansible-playbook'],
-    more: 'a subcommand of any program such as `publish`, `deploy`, `release`, `apply`, `upload` or `up`, options such as `--prod` and `--public`, a script such as `deploy.sh`, `helm install`, changes with `kubectl`, copies to a bucket, `gh` posts that name a repository',
+    more:
+      '`helm install`; any program with a subcommand such as `publish`, `deploy`, `release`, `apply`, ' +
+      '`upload` or `up`; options such as `--prod` and `--public`; scripts such as `deploy.sh`; `kubectl` ' +
+      'commands that make changes; commands that copy to a bucket; `gh` commands that post to a named repository',
     isDoneBy: publishes,
   },
 };

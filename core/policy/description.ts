@@ -49,9 +49,9 @@ const globs = (min: number) => list(glob, 'globs', min).check(distinct);
 const rate = z.strictObject({
   limit: required(
     amount,
-    'Amount that the bucket refills per window. 0 denies every call that the limit matches. Dollars are ' +
-      'quoted decimal strings. With unit Sessions: how many sessions may be active within the window, at most ' +
-      '10,000.',
+    'Amount that the bucket refills per window. 0 denies every call that the limit matches. Write ' +
+      'dollars as a quoted string, such as `"2.50"`. With unit Sessions, this is the number of sessions ' +
+      'that may be active within the window, and it may be at most 10,000.',
   ),
   window: required(
     duration,
@@ -63,15 +63,15 @@ const rate = z.strictObject({
     'Size of the bucket: the largest amount that is allowed at once. It must be at least what the ' +
       'bucket refills in half a second. With `strict`, it must be at least a fifth of `limit`, and less ' +
       'than `limit`.',
-    '`limit`, or a fifth of `limit` with `strict`',
+    '`limit`; if `strict` is set, a fifth of `limit`',
   ),
   strict: defaulted(
     z.boolean({ error: 'true or false' }),
     false,
-    'Allows no more than `limit` in any sliding window, and implies `reserve: Strict`. Unless the ' +
-      'limit is at most 100 Requests or ToolCalls, one call may use only `burst`. With ComputeSeconds, a ' +
-      'tool that runs longer than expected can still exceed the limit. See [Strict ' +
-      'rates](../explanation/limits.md#strict-rates).',
+    'Allows no more than `limit` in any sliding window, and implies `reserve: Strict`. No single call ' +
+      'may use more than `burst`. Limits of up to 100 Requests or ToolCalls are exempt from that ' +
+      'restriction. With ComputeSeconds, a tool that runs longer than expected can still exceed the ' +
+      'limit. See [Strict rates](../explanation/limits.md#strict-rates).',
   ),
 });
 
@@ -98,36 +98,37 @@ const budget = z.strictObject({
     z.strictObject({
       headStartPercent: required(
         integer(1, 99),
-        'How far spending may run ahead of an even pace, in percent of `limit`. This is also the amount that can ' +
-          'be spent at the start of a period.',
+        'How far spending may run ahead of an even pace, in percent of `limit`. For example, with 10 ' +
+          'and a budget of $3,000, agents can spend $300 as soon as the period begins.',
       ),
     }),
     'Spreads the budget over its period, so that it is not spent in the first hours. Cannot be combined with period Total. Example: [Budgets that last](#budgets-that-last).',
   ),
   tellModelAtPercent: optional(
     integer(1, 99),
-    'Once this percentage is spent, Flyball adds a [note](../explanation/limits.md#budget-notes) to ' +
-      'the prompt that tells the model to finish or save its work. The note comes earlier if only about ' +
-      'three more calls would fit. With `reserve: Strict`, each call before the note may use only half ' +
-      'of the remaining budget, which can truncate a response. Only with unit USD, Requests or a token ' +
-      'unit.',
+    'Once this percentage of the budget is spent, a [note](../explanation/limits.md#budget-notes) in ' +
+      'the prompt tells the model to finish or save its work. Flyball adds the note earlier if the budget ' +
+      'can pay for only about three more calls. With `reserve: Strict`, a call may use only half of the ' +
+      'remaining budget until the note is sent, so a response may be truncated. Only with unit USD, ' +
+      'Requests or a token unit.',
     'no note is added',
   ),
   assumeMaxCost: optional(
     z.enum(['Always', 'WhenUncertain', 'Never']),
-    'Keeps parallel calls from overspending: a new call waits if the running calls, at their [maximum ' +
-      'cost](../explanation/limits.md#maximum-costs), could use up the budget. Always: check every call, ' +
-      'so that the budget is exceeded by at most one call. WhenUncertain: check only while response ' +
-      'lengths are hard to predict, or unusually many calls are running. Never: rely on estimated costs. ' +
-      'Only with unit USD or a token unit, and not with `reserve: Strict`.',
+    'When to assume that each running call will reach its [maximum ' +
+      'cost](../explanation/limits.md#maximum-costs). If those costs would use up the budget, a new call ' +
+      'waits. Always: the budget is exceeded by at most one call. WhenUncertain: assume the maximum only ' +
+      'while response lengths are hard to predict, or while unusually many calls are running. Never: rely ' +
+      'on estimated costs. Only with unit USD or a token unit, and not with `reserve: Strict`.',
     '`WhenUncertain`',
   ),
   scope: optional(
     z.enum(['Cluster', 'AllClusters']),
     'Which clusters share the budget. AllClusters: all clusters that are connected to the same ' +
-      '[hub](../guides/teams-and-clusters.md), whose `limit` and `overrides` then apply. A cluster ' +
-      'without a hub denies the calls. AllClusters cannot be combined with `pace`, `resetAfterIdle` or ' +
-      'action Ask, and is ignored in mode Shadow or without a control plane.',
+      "[hub](../guides/teams-and-clusters.md). The `limit` and `overrides` then come from the hub's copy " +
+      'of the policy. A cluster that has no hub denies all calls under such a budget. AllClusters cannot ' +
+      'be combined with `pace`, `resetAfterIdle` or action Ask. It is ignored in Shadow mode, and by a ' +
+      'sidecar that runs without a control plane.',
     '`Cluster`',
   ),
 });
@@ -135,7 +136,9 @@ const budget = z.strictObject({
 const override = z.strictObject({
   key: required(
     byPart(keyPart, glob, 'key parts, each with a glob'),
-    'The keys that get this amount, such as `{user: ann}`. Each part must be listed in `per`, and all must match. To match calls that lack a value, write `unknown`, not `*`.',
+    'The keys that get this amount, such as `{user: ann}`. Each field that you use here must be listed ' +
+      'in `per`, and a call must match all of these fields. The glob `*` does not match a missing value. ' +
+      'To match a missing value, write `unknown`.',
   ),
   limit: required(
     amount,
@@ -144,7 +147,8 @@ const override = z.strictObject({
   ),
   until: optional(
     time,
-    'When the entry expires, in RFC 3339 format. Each process uses its local clock, even while it is disconnected.',
+    'When the entry expires, in RFC 3339 format. A sidecar checks this time against its own clock, so ' +
+      'the entry expires even while the control plane is unreachable.',
     'never expires',
   ),
 });
@@ -174,22 +178,24 @@ const match = z.strictObject({
   ),
   kinds: optional(
     list(z.enum(CALL_KINDS), 'call kinds', 1, CALL_KINDS.length).check(distinct),
-    'Kinds of call. LLM is a model call whose cost is measured, HTTP is any other HTTP call, and Tool ' +
-      'is a tool call. A tool call over HTTP is both Tool and HTTP. A call to `/upstream/NAME` is a tool ' +
-      'call unless NAME is a model provider. If absent, all kinds match.',
+    'The kinds of call that the limit counts. LLM: model calls whose cost Flyball measures. HTTP: all ' +
+      "other HTTP calls. Tool: tool calls. A request to the sidecar's path `/upstream/NAME` is a tool " +
+      'call unless NAME is a model provider. Such a tool call matches both Tool and HTTP. If absent, all ' +
+      'kinds match.',
   ),
   tools: optional(
     globs(1),
-    'Tool names or [actions](#actions), case-insensitive. See [Names of tools](#names-of-tools) for ' +
-      'how MCP and HTTP calls match. For tools inside the agent see `governAgentTools`. If absent, all ' +
-      'calls match.',
+    'Tool names or [actions](#actions), case-insensitive. See [Names of tools](#names-of-tools) for how ' +
+      'MCP and HTTP calls match. For tools that the agent runs itself, such as Bash, see ' +
+      '`governAgentTools`. If absent, all calls match.',
   ),
   models: optional(globs(1), 'Model names. If absent, all calls match.'),
   upstreams: optional(globs(1), 'Upstream names. If absent, all calls match.'),
   keys: optional(
     byPart(customPart, globs(1), 'custom parts, each with 1 to 32 globs'),
-    'Values of [Custom keys](#custom-keys), such as `{"claim:team": [sales]}`. To match calls that ' +
-      'lack the value, write `unknown`, because `*` does not match them. If absent, all calls match.',
+    'Matches calls by a label, claim or tag, as in `{"claim:team": [sales]}`. The glob `*` does not ' +
+      'match a missing value. To match a missing value, write `unknown`. If this field is absent, all ' +
+      'calls match. See [Custom keys](#custom-keys).',
   ),
   when: optional(
     expression,
@@ -209,7 +215,7 @@ const onLimit = z.strictObject({
   maxWait: optional(
     duration,
     'Longest wait of a held call, from 1ms to 60s; only with action Hold.',
-    '`2s`; if the client sends a deadline, a quarter of that, at most `60s`',
+    '`2s`; if the client announces its timeout, a quarter of the timeout, up to `60s`',
   ),
 });
 
@@ -220,16 +226,17 @@ const limit = z
     per: defaulted(
       list(keyPart, 'key parts', 0, KEY_PARTS.length).check(distinct),
       [],
-      `Keeps one bucket for each combination of these values: ${KEY_PARTS.join(', ')}, and [Custom ` +
-        'keys](#custom-keys) such as `label:team`. [] is one bucket for all calls.',
+      'What to count separately. For example, `[user, model]` keeps one bucket for each pair of user and ' +
+        `model. You can list ${KEY_PARTS.join(', ')}, and [Custom keys](#custom-keys) such as ` +
+        '`label:team`. With an empty list, all calls share one bucket.',
     ),
     unit: required(
       z.enum(UNITS),
       'What the limit counts. ToolCalls: one for each tool call. ComputeSeconds: the running time of ' +
         'tool calls, and of calls to Ollama, vLLM or llama.cpp, charged every second. Sessions: the ' +
-        'sessions that had an allowed call within the window. Such a limit denies only new sessions. ' +
-        'ArgumentSum: the sum of the tool argument named in `argument`. Its limit may be a quoted ' +
-        'decimal.',
+        'sessions that had an allowed call within the window. A Sessions limit denies only new sessions. ' +
+        'ArgumentSum: the total of one numeric tool argument, such as the amount of each refund. An ' +
+        'ArgumentSum limit may be a quoted decimal.',
     ),
     argument: optional(
       text('the name of an argument, such as amount or order.total', 128, /^[^.\s]+([.][^.\s]+)*$/),
@@ -267,8 +274,8 @@ const limit = z
       z.enum(['Strict', 'Learned']),
       'How much a call reserves while it runs. Strict: its maximum cost. If that does not fit, Flyball ' +
         "lowers the call's output cap, such as `max_tokens`. Learned: an " +
-        '[estimate](../explanation/limits.md#reservations) based on similar calls. With Learned, the ' +
-        'last calls under a budget may exceed it.',
+        '[estimate](../explanation/limits.md#reservations) based on similar calls. An estimate can be too ' +
+        'low, so with Learned the last calls may overspend a budget.',
       '`Learned`',
     ),
     cheaperModels: optional(
@@ -299,16 +306,16 @@ const adaptive = z.strictObject({
             percentile: defaulted(integer(1, 99), 95, 'Percentile that is compared with the objective.'),
             objective: required(duration, 'Latency that the percentile should stay below.'),
           }),
-          'Shrinks the limits when the target responds slower than this. For a model, latency is the ' +
-            'time to the first token. If this field is absent, the limits shrink when the 95th ' +
+          "Shrinks the limits when the upstream's latency exceeds `objective`. For a model, latency is " +
+            'the time to the first token. If this field is absent, the limits shrink when the 95th ' +
             'percentile of latency is 1.5 times its usual value.',
         ),
         errors: optional(
           z.strictObject({
             objective: required(integer(1, 100), 'Maximum acceptable percentage of failed calls.'),
           }),
-          'Shrinks the limits when the target fails more often than this. A failure is status 429, a status of 500 ' +
-            'or above, or no response. If absent, the objective is 5 %.',
+          'Shrinks the limits when the percentage of failed calls exceeds `objective`. A failure is ' +
+            'status 429, a status of 500 or above, or no response. If absent, the objective is 5 %.',
         ),
       }),
       'targets',
@@ -316,7 +323,12 @@ const adaptive = z.strictObject({
     ),
     'The upstreams to watch, and their objectives.',
   ),
-  minPercent: defaulted(integer(1, 100), 5, 'The limits never shrink below this percentage.'),
+  minPercent: defaulted(
+    integer(1, 100),
+    5,
+    'A limit never shrinks below this percentage of its amount. For shared limits and limits with `per`, ' +
+      'see [How adaptive limits shrink](../explanation/limits.md#how-adaptive-limits-shrink).',
+  ),
   mode: optional(
     mode,
     'Shadow leaves the limits unchanged, and reports how far they would have shrunk.',
@@ -328,8 +340,9 @@ const restrictedCall = z.strictObject({
   tools: required(globs(1), 'Tool names or actions, as in `restrictedTools`.'),
   when: required(
     expression,
-    'CEL expression over `call`: see [Expressions](#expressions). The call is denied if it is true or cannot ' +
-      'be evaluated, for example because it reads missing or unreadable arguments.',
+    'CEL expression over `call`: see [Expressions](#expressions). The call is denied if the expression ' +
+      'is true. It is also denied if evaluation fails, for example because an argument is missing or ' +
+      'unreadable.',
   ),
 });
 
@@ -337,8 +350,8 @@ const approvalRule = z.strictObject({
   tools: required(globs(1), 'Tool names or actions, as in `restrictedTools`.'),
   when: optional(
     expression,
-    'CEL expression over `call`: see [Expressions](#expressions). The call needs approval if it is true or ' +
-      'cannot be evaluated.',
+    'CEL expression over `call`: see [Expressions](#expressions). The call needs approval if the ' +
+      'expression is true or cannot be evaluated.',
     'every call',
   ),
 });
@@ -346,21 +359,22 @@ const approvalRule = z.strictObject({
 const sessions = z.strictObject({
   maxSubagentDepth: optional(
     integer(0, 32),
-    'Denies calls of subagents that are nested deeper than this. 0 allows no subagents, 1 only those that the ' +
-      'main agent starts. Flyball sees a subagent only if the client identifies it. Each delegation to another ' +
-      'agent over A2A also counts as one level.',
+    'Denies calls of subagents that are nested deeper than this. 0 allows no subagents, and 1 allows ' +
+      'only those that the main agent starts. Flyball recognizes a subagent only if the client identifies ' +
+      'it. Delegating to another agent over the Agent2Agent (A2A) protocol also adds one level.',
   ),
   maxAge: optional(
     duration,
-    'Denies new calls in a session this long after its first call, including idle time; from 1s to 744h. ' +
-      'Running calls are not interrupted.',
+    'Denies new calls once a session is older than this duration, from 1s to 744h. The age is measured ' +
+      "from the session's first call, and includes idle time. Running calls are not interrupted.",
   ),
 });
 
 const longRunning = z.strictObject({
   tools: required(
     list(glob, 'globs', 1),
-    'Names of tools behind an upstream, over HTTP or MCP, as in `restrictedTools`.',
+    'Names of tools that the agent calls through the sidecar, over HTTP or MCP. Names match as in ' +
+      '`restrictedTools`.',
   ),
   after: defaulted(
     duration,
@@ -371,8 +385,9 @@ const longRunning = z.strictObject({
   resultTTL: defaulted(
     duration,
     '1h',
-    'How long a task and its result are kept after it ends, from 1s to 24h. This is also the longest time ' +
-      'that a task waits for its limits. If several rules match a tool, the longest time applies.',
+    'How long Flyball keeps a finished task and its result, from 1s to 24h. This is also the longest ' +
+      'time that a limit can hold a task before it starts. If several rules match a tool, the longest ' +
+      'time applies.',
   ),
 });
 
@@ -381,7 +396,8 @@ const stop = z.strictObject({
   user: optional(glob, 'The user, verified or client-supplied; `unknown` for calls without a user.'),
   session: optional(
     glob,
-    'The session name that the caller supplies. It matches that session of every user.',
+    'The session name that the caller supplies. If several users have a session with this name, all of ' +
+      'those sessions are stopped.',
   ),
   tool: optional(
     glob,
@@ -391,8 +407,9 @@ const stop = z.strictObject({
   ),
   allCalls: optional(
     z.boolean({ error: 'true' }),
-    'Set to true to stop all calls of the agents that this policy selects. A stop has either this field, or ' +
-      'one or more of `agent`, `user`, `session` and `tool`, which must all match.',
+    'Set to true to stop all calls of the agents that this policy selects. A stop without this field ' +
+      'needs at least one of `agent`, `user`, `session` and `tool`, and applies to calls that match all ' +
+      'of the given fields. You cannot combine `allCalls` with those fields.',
   ),
   until: optional(
     time,
@@ -411,8 +428,9 @@ const anomaly = z.strictObject({
   action: defaulted(
     z.literal(['None', 'Alert', 'Throttle', 'Quarantine', 'Off', false]),
     'None',
-    'Alert sends a notification. Throttle also slows the agent down, and Quarantine also stops it. `Off` ' +
-      'means `None`, and so does `false`, because kubectl converts an unquoted `Off` to `false`.',
+    'Alert sends a notification. Throttle also slows the agent down, and Quarantine also stops it. ' +
+      '`Off` and `false` both mean `None`. The value `false` is accepted because kubectl converts an ' +
+      'unquoted `Off` to `false`.',
   ),
 });
 
@@ -446,29 +464,29 @@ const spec = z.strictObject({
   priority: defaulted(
     z.enum(['Critical', 'High', 'Normal', 'Low', 'Background']),
     'Normal',
-    'The weight of the selected agents when they compete with others for an exhausted shared limit: see ' +
-      '[Priorities](#priorities).',
+    'When agents together want more than a shared limit allows, those with a higher priority get a ' +
+      'larger part. See [Priorities](#priorities).',
   ),
   failureMode: defaulted(
     z.enum(['Closed', 'Share', 'Open']),
     'Share',
     'How much of a shared limit a sidecar may use while it [cannot reach the control ' +
-      'plane](../explanation/guarantees.md#failuremode). Closed: only the part that was set aside for ' +
-      'it. Share: that part, plus one extra call under a rate that was lightly used. Open: the full ' +
-      'limit, so N sidecars together may use N times the limit. This field never relaxes budgets or ' +
-      '`restrictedTools`.',
+      'plane](../explanation/guarantees.md#failuremode). Closed: only the part that the sidecar was given ' +
+      'in advance. Share: the same as Closed, plus one extra call under each rate that was less than half ' +
+      'used. Open: the full limit, so N sidecars together may use N times the limit. This field never ' +
+      'relaxes budgets or `restrictedTools`.',
   ),
   limits: optional(
     list(limit, 'limits', 1),
-    'The limits to enforce. A call must fit within every limit that matches it. A policy requires at ' +
-      'least one limit, tool rule, stop or `planCeilingPercent`.',
+    'The limits to enforce. A call must fit within every limit that matches it. You may omit this field ' +
+      'if the policy has a tool rule, a stop or `planCeilingPercent`.',
   ),
   restrictedTools: defaulted(
     globs(0),
     [],
     'Tools that are denied, wherever they run. Each entry is a case-insensitive [tool ' +
-      'name](#names-of-tools), or an [action](#actions) such as `action:Push`. The glob `*` covers tools ' +
-      'inside the agent, such as Bash, only with `governAgentTools: All`.',
+      'name](#names-of-tools), or an [action](#actions) such as `action:Push`. To make the glob `*` also ' +
+      'cover tools inside the agent, such as Bash, set `governAgentTools: All`.',
   ),
   restrictedCalls: optional(
     list(restrictedCall, 'rules', 1),
@@ -481,9 +499,9 @@ const spec = z.strictObject({
   ),
   knownDomains: optional(
     list(domain, 'domains', 0),
-    "Domains that you trust, including their subdomains. In this policy's expressions, " +
-      '`call.hasUnknownAddress` treats their hosts and mail addresses as known. The list allows and ' +
-      'denies nothing by itself.',
+    'Domains that you trust, including their subdomains. Hosts and mail addresses in these domains ' +
+      'count as known when this policy tests `call.hasUnknownAddress`. The list has no ' +
+      'other effect.',
   ),
   restrictedActions: optional(
     list(z.enum(ACTIONS), 'actions', 1, ACTIONS.length).check(distinct),
@@ -492,19 +510,19 @@ const spec = z.strictObject({
   ),
   allowedTools: optional(
     globs(0),
-    'Denies every unlisted tool that is called over MCP, HTTP or gRPC. Unlisted tools inside the ' +
-      'agent, such as Bash, are denied only with `governAgentTools: All`. An empty list allows no tool. ' +
-      '[Names](#names-of-tools) are case-insensitive. An HTTP call matches by its first path segment ' +
-      'after `/upstream/NAME`, so the entry `mcp` allows all tools of any server at ' +
-      '`/upstream/NAME/mcp`. Restricted tools and calls stay denied.',
+    'Denies every unlisted tool that is called over MCP, HTTP or gRPC. Unlisted tools inside the agent, ' +
+      'such as Bash, are denied only with `governAgentTools: All`. An empty list allows no tool. ' +
+      '[Names](#names-of-tools) are case-insensitive. For an HTTP call, Flyball compares the list with ' +
+      'the first path segment after `/upstream/NAME`. So if you list `mcp`, you allow every tool of every ' +
+      'server at `/upstream/NAME/mcp`. Restricted tools and calls stay denied.',
     'all tools',
   ),
   governAgentTools: optional(
     z.enum(['Named', 'All']),
     'Which rules apply to tools that run inside the agent or at the provider, such as Bash or web ' +
-      'search. Named: only rules that name the tool or its action. All: also rules for all tools, such ' +
-      'as `allowedTools`, the glob `*` or a limit on all ToolCalls. Tools that are called through the ' +
-      'sidecar, over MCP, HTTP or gRPC, are subject to every rule. See [Which tools are ' +
+      'search. Named: only rules that name the tool or its action. All: general rules apply too, such as ' +
+      '`allowedTools`, the glob `*`, or a ToolCalls limit that names no tool. Tools that are called ' +
+      'through the sidecar, over MCP, HTTP or gRPC, are subject to every rule. See [Which tools are ' +
       'covered](../explanation/tool-rules.md#which-tools-are-covered).',
     '`Named`',
   ),
@@ -512,24 +530,27 @@ const spec = z.strictObject({
     z.boolean({ error: 'true or false' }),
     false,
     'Removes denied tools from the `tools` of model requests, so that the model does not try to call ' +
-      'them. This covers tools that this policy denies by name or by `allowedTools`, but not ' +
-      "conditionally. When the set of hidden tools changes, prompts miss the provider's cache once. " +
-      'Calls to these tools are denied whether or not they are hidden.',
+      'them. A tool is hidden if this policy denies it by name, or omits it from `allowedTools`. A tool ' +
+      'that is denied only under a condition stays visible. Each change to the set of hidden tools causes ' +
+      "one miss in the provider's prompt cache. If the model calls a hidden tool anyway, the call is " +
+      'still denied.',
   ),
   uncountedToolCalls: optional(
     z.enum(['Deny', 'Allow']),
     'What happens if the model writes a ' +
-      '[program](../explanation/tool-rules.md#tools-called-from-a-program) whose tool calls cannot be ' +
-      'counted, as in a loop. Deny: the program is denied if this policy limits the tool or requires ' +
-      'approval for it. Allow: each call in the program is counted and approved once, however often it ' +
-      "runs. With Allow, a Codex program can also evade rules by computing a tool's name.",
+      '[program](../explanation/tool-rules.md#tools-called-from-a-program) that calls a tool an unknown ' +
+      'number of times, for example in a loop. Deny: the program is denied if this policy limits that ' +
+      'tool or requires approval for it. Allow: a call in a loop counts as a single call, and needs only ' +
+      "one approval. With Allow, a program in Codex can also evade your rules by building a tool's name " +
+      'at run time.',
     '`Deny`',
   ),
   stops: optional(
     list(stop, 'stops', 0),
     'Kill switches, which deny new calls regardless of limits, and end calls that are running through ' +
-      'the sidecar. A call is stopped if any entry matches. Remove the entry to resume, and use `[]` if ' +
-      'no entries remain. A policy in mode Shadow may not have stops. Example: [Stops](#stops).',
+      'the sidecar. A call is stopped if any entry matches. To lift a stop, remove its entry. If it was ' +
+      'the last entry, write `stops: []`. A policy in mode Shadow may not have stops. Example: ' +
+      '[Stops](#stops).',
   ),
   adaptive: optional(
     adaptive,
@@ -538,17 +559,17 @@ const spec = z.strictObject({
   ),
   longRunning: optional(
     list(longRunning, 'rules', 1),
-    'Tools whose slow calls may return a [task](../guides/long-tools.md): status 202 and a URL to ' +
-      'poll. A caller must ask for a task with `Prefer: respond-async` or MCP tasks; other callers wait ' +
-      'for the result. Has no effect in mode Shadow.',
+    'Lets a slow tool call continue in the background as a [task](../guides/long-tools.md). The caller ' +
+      'gets status 202 and a URL to poll. Callers opt in with the header `Prefer: respond-async`, or with ' +
+      'the tasks feature of MCP. Other callers wait for the result. Has no effect in mode Shadow.',
   ),
   sessions: optional(sessions, 'Bounds on each session of the selected agents: see [Sessions](#sessions).'),
   planCeilingPercent: optional(
     integer(1, 100),
     "For a Claude or ChatGPT subscription: denies model calls once this percentage of the plan's quota " +
       'is used in any window, such as the 5-hour or the weekly one. The percentage covers the whole ' +
-      'account, not only the selected agents. Calls are allowed again when the window resets. See ' +
-      'docs/explanation/limits.md#plan-ceilings.',
+      'account, not only the selected agents. Calls are allowed again when the window resets. See [Plan ' +
+      'ceilings](../explanation/limits.md#plan-ceilings).',
     'no ceiling',
   ),
   anomaly: nested(anomaly, 'How to handle runaway agents: see [Runaways](#runaways).'),
@@ -559,7 +580,7 @@ const metadata = z.strictObject({
   namespace: optional(
     label,
     'The namespace whose agents are governed. A sidecar that loads the policy from a file ' +
-      '(`--policies`) uses the namespace only to name the policy.',
+      "(`--policies`) applies it in any namespace, and uses this field only as part of the policy's name.",
     '`default`',
   ),
   labels: optional(labels, 'Labels of the policy itself.'),

@@ -23,10 +23,10 @@ const KEY_PART_NOTES: Readonly<Record<FixedPart, string>> = {
     '`ann` are counted separately',
   session:
     'the conversation, as the client names it. Two verified users never share a session, even if they use the same name',
-  tool: 'the tool, or `unknown` for calls of models',
+  tool: 'the tool, or `unknown` for a model call',
   model: 'the model, or `unknown` for other calls',
   upstream: 'the upstream: `openai`, `anthropic`, or a name given with `--upstream`',
-  pod: 'the pod, or the run outside a cluster',
+  pod: 'the pod. Outside a cluster, each run counts as a pod',
 };
 
 const CEL_TYPES = {
@@ -40,7 +40,7 @@ const CEL_TYPES = {
 
 function describeNames({ verbs, nouns, unless }: NamePattern): string {
   const list = (words: string): string => wordsIn(words).join(', ');
-  return `**${list(verbs)}**${nouns ? ` + ${list(nouns)}` : ''}${unless ? ` (not with ${list(unless)})` : ''}`;
+  return `**${list(verbs)}**${nouns ? ` + ${list(nouns)}` : ''}${unless ? ` (excluded words: ${list(unless)})` : ''}`;
 }
 
 const FIELDS = rowsOf('', schemaOf('RateLimitPolicy'));
@@ -64,9 +64,9 @@ export const POLICY_SECTIONS: Sections = {
 ${SHELL_TOOLS.map(code).join(', ')}.
 For a tool named \`exec\`, it reads only the argument \`command\`. It reads patches from the tool \`apply_patch\`.
 
-If Flyball cannot analyze a call, it assumes that the call performs every action that its tool could perform. This
-happens if the arguments are unreadable, or if the commands cannot be parsed, are nested too deeply or have more
-than ${MAX_SHELL_LENGTH / 1_024} Ki characters.`,
+If Flyball cannot analyze a call, it assumes the worst. For example, such a call to a shell tool matches every
+action. Analysis fails if the arguments are unreadable. It also fails if the commands cannot be parsed, are nested too
+deeply, or have more than ${MAX_SHELL_LENGTH / 1_024} Ki characters.`,
   attributes: table(
     ['attribute', 'type', 'meaning'],
     Object.entries(ATTRIBUTES).map(([name, [type, about]]) => [code(`call.${name}`), CEL_TYPES[type], about]),
@@ -76,9 +76,10 @@ than ${MAX_SHELL_LENGTH / 1_024} Ki characters.`,
   it equals a short string.
 - Lists and maps from arguments cannot be compared with each other.
 
-An expression has at most ${MAX_SOURCE_LENGTH} characters. All expressions of a policy together may have ${MAX_POLICY_PARTS} parts.
-A part is a name, an operator or a function. Inside a macro such as \`exists\`, each part counts once for each element
-of the list. If that list is a tool argument, its length is not known in advance, so each part counts ${MAX_ELEMENTS} times.`,
+An expression has at most ${MAX_SOURCE_LENGTH} characters. The expressions of one policy may have at most
+${MAX_POLICY_PARTS} parts in total. A part is a name, an operator or a function. A macro such as
+\`exists\` loops over a list, so each part inside the macro counts once for each element. If that list is a tool
+argument, its length is not known in advance, so each part counts ${MAX_ELEMENTS} times.`,
   'key-parts': table(
     ['part', 'value'],
     Object.entries(KEY_PART_NOTES).map(([part, note]) => [code(part), note]),

@@ -12,10 +12,11 @@ export const ATTRIBUTES = {
   namespace: ['string', 'Namespace of the agent.'],
   agent: ['string', 'Name of the agent.'],
   user: ['string', 'Name of the user; `""` if the caller does not specify one.'],
-  session: ['string', 'Name of the session; defaults to the pod if the caller does not specify one.'],
+  session: ['string', "Name of the session, or the pod's name if the caller does not specify a session."],
   tool: [
     'string',
-    'Name of the tool. If a call has [several names](#names-of-tools), this is only the main one. `""` for model calls.',
+    'Name of the tool. For a plain HTTP call, this is the [first path segment](#names-of-tools) after ' +
+      '`/upstream/NAME`. For a model call, it is `""`.',
   ],
   model: ['string', 'Name of the model; `""` if the call does not specify one.'],
   upstream: ['string', 'Name of the upstream.'],
@@ -27,29 +28,32 @@ export const ATTRIBUTES = {
   inputTokens: ['int', 'Input tokens as estimated before the call; 0 for calls that are not model calls.'],
   maxOutputTokens: [
     'int',
-    'The output token cap that the caller set, summed over all choices; 0 if none is set.',
+    'The cap that the caller set on output tokens, such as `max_tokens`, multiplied by the number of ' +
+      'completions that it requested. 0 if the caller set no cap.',
   ],
   keys: [
     'map<string, string>',
     'Values of [Custom keys](#custom-keys), which you must read in the form `call.keys["label:team"]`. ' +
-      'A missing value is `""`. For a [list](#claims), the expression is true if it is true for any ' +
-      'member.',
+      'A missing value is `""`. If a [claim is a list](#claims), Flyball evaluates the expression for ' +
+      'each value, and one true result is enough.',
   ],
   args: [
     'dyn',
-    'Arguments of a tool call, as a map of JSON values; for HTTP, the JSON body. `{}` if there are none, or an ' +
-      'error if they cannot be read. Never recorded.',
+    'The arguments of a tool call, or the JSON body of an HTTP call. The map is empty if the call has ' +
+      'no arguments. If the arguments are unreadable, evaluation fails. Flyball never records them.',
   ],
   hasUnknownAddress: [
     'bool',
-    'Whether the call can reach an unknown mail address, account number or host. An address is known ' +
-      'if a user or system message mentions it, or if `knownDomains` covers it. Unreadable arguments ' +
-      'cause an error. See [Unknown addresses](../explanation/tool-rules.md#unknown-addresses).',
+    'Whether the call can reach an unknown mail address, account number or host. An address is known if ' +
+      'a user or system message mentions it, or if `knownDomains` covers it. If the arguments are ' +
+      'unreadable, evaluation fails. See [Unknown ' +
+      'addresses](../explanation/tool-rules.md#unknown-addresses).',
   ],
   isUnrequestedWrite: [
     'bool',
-    'Whether the call may change something that the user did not ask for, with an argument copied from ' +
-      'an earlier tool result. See [Unrequested writes](../explanation/tool-rules.md#unrequested-writes).',
+    'True if the tool may change something, the user did not ask for that tool, and one of its ' +
+      'arguments was copied from an earlier tool result. See [Unrequested ' +
+      'writes](../explanation/tool-rules.md#unrequested-writes).',
   ],
   deletesOnlyScratchFiles: [
     'bool',
