@@ -13,7 +13,7 @@ export const CONTROL_SETTINGS = {
     flag: '--policies',
     env: 'FLYBALL_POLICIES',
     parser: paths(),
-    doc: 'A policy file, or a folder of .yaml, .yml and .json files. The flag may be repeated. One of the replicas publishes its policies for all; changes apply without a restart.',
+    doc: 'A policy file, or a folder of .yaml, .yml and .json files. The flag may be repeated. If there are several replicas, one is elected, and all of them use its policies. Changes apply without a restart.',
   },
   actor: {
     flag: '--actor',
@@ -76,7 +76,7 @@ export const CONTROL_SETTINGS = {
     env: 'FLYBALL_BUDGET_SHARES',
     parser: oneOf(BUDGET_SHARES),
     default: 'by-use',
-    doc: "How much of a budget each sidecar leases in advance. by-use: up to its spending in the last hour, or the cost of five calls if that is more. by-pace: like by-use, but a new sidecar's spending is extrapolated to an hour. large: a quarter of the remaining budget, divided among the sidecars. A larger lease lasts longer in an outage, but can be lost if its sidecar dies. Use the same value on all replicas.",
+    doc: "How much of a budget each sidecar leases in advance. With by-use, a sidecar leases up to what it spent in the last hour, or the cost of five calls if that is more. With by-pace, the same rule applies, but a new sidecar's spending so far is extrapolated to a full hour. With large, a quarter of the remaining budget is divided among the sidecars. A larger lease lasts longer in an outage, but can be lost if its sidecar dies. Use the same value on all replicas.",
   },
   concurrencyShares: {
     flag: '--concurrency-shares',

@@ -10,7 +10,7 @@ export const ALWAYS_ON = {
   env: 'FLYBALL_ALWAYS_ON',
   parser: boolean(),
   default: 'true',
-  doc: 'Also apply the policies in ~/.config/flyball/policies, unless flyball always-on off has turned them off: docs/guides/always-on.md#turn-it-on. Applies to every run, and to serve with --shared-state. If false, typing the name of an agent also starts it without Flyball.',
+  doc: 'Whether the always-on policies in ~/.config/flyball/policies apply to every run and to flyball serve --shared-state. If false, they do not apply, and a command such as claude starts the agent without Flyball. The command `flyball always-on off` also turns these policies off. See docs/guides/always-on.md#turn-it-on.',
 } as const;
 
 /** Relative to the home folder. The files in deploy/user/ name it too, and cannot read XDG_CONFIG_HOME. */

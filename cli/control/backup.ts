@@ -47,7 +47,7 @@ export const BACKUP_SETTINGS = {
 /** The help texts that both programs share. */
 export const BACKUP_HELP = {
   name: 'backup',
-  summary: 'save budgets, audit record and usage from etcd, and restore them',
+  summary: 'back up or restore budgets, usage and the audit record',
   group: 'operate',
   description:
     '`save` writes all control plane state from etcd to a file, without downtime. `restore` replaces the state in etcd with it;\n' +

@@ -33,7 +33,7 @@ export const CONTROL_PAGE_SETTINGS = {
   },
   confirmation: {
     ...CONFIRMATION,
-    doc: 'What actions in the web UI require. code: the code printed at startup. sha256:HASH: your own code, which has this hash. none: nothing, so any program on this machine can act.',
+    doc: 'How you confirm an action in the web UI. With code, you enter the code that is printed at startup. With sha256:HASH, you enter a code of your own, whose hash is HASH. With none, no code is needed, so any program on this machine can perform actions.',
   },
 } as const;
 
@@ -41,7 +41,7 @@ export const CONTROL_PAGE_SETTINGS = {
 export const CONTROL_POD_SETTINGS = {
   ownEtcd: {
     ...OPERATOR_SETTINGS.ownEtcd,
-    doc: "Set by the chart for a hub: the name of its etcd's Service and Secret. The hub creates and renews the certificates in that Secret.",
+    doc: "The name of the Service and the Secret of a hub's etcd, set by the Helm chart. The hub creates and renews the certificates in that Secret.",
   },
   namespace: { ...OPERATOR_SETTINGS.namespace, doc: 'The namespace of --own-etcd.' },
 } as const;

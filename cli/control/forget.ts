@@ -31,7 +31,7 @@ const TABLE = {
 /** Reports a dead sidecar to the control plane. */
 export const forget: Command<typeof TABLE> = reportingProblems({
   name: 'forget',
-  summary: 'release the allowances and slots of a dead sidecar',
+  summary: 'release the part of shared limits that a dead sidecar held',
   group: 'operate',
   exitCodes: { 1: 'the sidecar is connected or unknown, or the name is ambiguous' },
   usage: ['forget NAMESPACE/NAME --control URL [--instance ID]'],

@@ -15,7 +15,7 @@ const GUIDE = 'docs/guides/teams-and-clusters.md#one-budget-over-several-cluster
 const unreachable: Check = {
   name: 'hub-unreachable',
   title:
-    'An operator cannot reach the hub: budgets with scope AllClusters deny calls once this cluster has spent what it leased.',
+    'An operator cannot reach the hub: once this cluster has spent its share of an AllClusters budget, calls are denied.',
   severity: 'mistake',
   find: ({ replicas }) => {
     const failing = replicas.flatMap(({ pod, control }) =>
@@ -36,7 +36,7 @@ const unreachable: Check = {
 
 const missing: Check = {
   name: 'hub-missing',
-  title: 'A policy has a budget with scope AllClusters, but the cluster has no hub: its calls are denied.',
+  title: 'A budget has scope AllClusters, but the cluster has no hub: calls under that budget are denied.',
   severity: 'mistake',
   find: ({ policies }) =>
     policies

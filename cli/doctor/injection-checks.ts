@@ -135,7 +135,7 @@ const ungovernedCalls: Check = {
 const agentsOptedOut: Check = {
   name: 'agents-opted-out',
   title:
-    "A policy selects pods that set a provider's environment variable but opted out of injection: their calls are not limited.",
+    "Pods that a policy selects have opted out of injection, so their calls are not limited. They appear to be agents, because they set a provider's environment variable.",
   severity: 'mistake',
   find: (cluster) =>
     byWorkload(optedOut(cluster, isAgent)).map((group) =>
@@ -146,7 +146,7 @@ const agentsOptedOut: Check = {
 const unknownOptedOut: Check = {
   name: 'pods-opted-out',
   title:
-    'A policy selects pods that opted out of injection and may be agents: their `envFrom` may contain an API key.',
+    'Pods under a policy have opted out of injection. They may be agents, as their `envFrom` could supply an API key.',
   severity: 'risk',
   find: (cluster) =>
     byWorkload(

@@ -66,7 +66,7 @@ const selectsNothing: Check = {
 const unmatched: Check = {
   name: 'policy-part-without-effect',
   title:
-    'A model, upstream, agent or label in a policy matches nothing, or an override or a stop has expired.',
+    'A policy names a model, upstream, agent or label that matches nothing, or it has an expired override or stop.',
   severity: 'risk',
   // Rely on the status written by the operator, which also takes names in the usage history into account.
   find: (cluster) =>
@@ -87,7 +87,7 @@ const unmatched: Check = {
 const partitioned: Check = {
   name: 'limit-per-caller-only',
   title:
-    'A policy limits each user or session, but not their total: agents can evade it by inventing user or session names.',
+    'A policy limits each user or session, but not their total: agents can evade the limit by inventing user or session names.',
   severity: 'risk',
   find: (cluster) =>
     selectingPolicies(cluster)
@@ -118,7 +118,8 @@ const uncoveredTools: Check = {
 
 const unconfirmed: Check = {
   name: 'status-unconfirmed',
-  title: 'No operator has confirmed the status of policies for over a minute: `ENFORCED` may be out of date.',
+  title:
+    'No operator has confirmed the status of policies for over a minute: their `ENFORCED` column may be out of date.',
   severity: 'risk',
   find: (cluster) => {
     const nowMs = clusterTimeOf(cluster);

@@ -80,7 +80,7 @@ type Result = { readonly report: PrintedReport; readonly json: object } | { read
  */
 export const simulate: Command<typeof TABLE> = {
   name: 'simulate',
-  summary: 'test a policy against a decision log or a runaway agent',
+  summary: 'test a policy on logged calls or a simulated runaway agent',
   group: 'policies',
   exitCodes: { 1: 'a policy is invalid, or there is nothing to simulate' },
   usage: [

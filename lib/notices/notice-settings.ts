@@ -47,7 +47,7 @@ export const NOTICE_SETTINGS = {
   noticeSlack: {
     env: 'FLYBALL_NOTICE_SLACK',
     parser: secret(receivers('https://hooks.slack.com/services/T0/B0/XXXX', parseWebhook)),
-    doc: 'Slack-compatible webhooks that are notified of approval requests, budgets, runaways and stops: docs/kubernetes/alerts.md#notices-in-slack-and-alertmanager. NAMESPACE=URL gets only the notices of that namespace, which may be a glob. If sidecars use a control plane, set this only on the control plane.',
+    doc: 'Slack-compatible webhooks that receive notices about approval requests, budgets, runaways and stops. To send a webhook only the notices of one namespace, write NAMESPACE=URL. NAMESPACE may be a glob. If sidecars use a control plane, set this variable only on the control plane. See docs/kubernetes/alerts.md#notices-in-slack-and-alertmanager.',
   },
   noticeAlertmanager: {
     env: 'FLYBALL_NOTICE_ALERTMANAGER',
@@ -62,12 +62,12 @@ export const NOTICE_SETTINGS = {
   noticeSource: {
     env: 'FLYBALL_NOTICE_SOURCE',
     parser: string('NAME'),
-    doc: 'The sender name in notices; by default the host name, or flyball for a control plane.',
+    doc: 'The sender name in notices. By default, a sidecar uses its host name, and a control plane uses "flyball".',
   },
   noticeRunbook: {
     env: 'FLYBALL_NOTICE_RUNBOOK',
     parser: url('https://wiki.example.com/flyball/notices'),
-    doc: 'The URL of docs/help/runbook.md, or of your own version of it. Notices link to its sections.',
+    doc: 'The URL of the runbook to which notices link: either docs/help/runbook.md or your own version of it.',
   },
 } as const satisfies SettingsTable;
 

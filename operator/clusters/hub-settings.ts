@@ -19,7 +19,7 @@ export const HUB_SETTINGS = {
     flag: '--clusters',
     env: 'FLYBALL_CLUSTERS',
     parser: NAMES,
-    doc: 'Makes this control plane a hub, which serves these clusters instead of sidecars. Each name is the common name of a certificate signed by --tls-ca. Use the same value on all replicas.',
+    doc: "Makes this control plane a hub for the named clusters. A hub serves no sidecars. Each cluster needs a certificate that is signed by --tls-ca and has the cluster's name as its common name. Use the same value on all replicas.",
   },
   hubUrl: {
     flag: '--hub',

@@ -45,7 +45,7 @@ export const INJECTION_SETTINGS = {
     flag: '--sidecar-cpu-limit',
     env: 'FLYBALL_SIDECAR_CPU_LIMIT',
     parser: quantity(),
-    doc: 'The CPU limit of an injected sidecar. By default it has one only if every container of the pod has one: docs/kubernetes/sidecars.md#cpu-and-memory-of-sidecars.',
+    doc: 'The CPU limit of an injected sidecar. By default, the sidecar gets a CPU limit only if all other containers of the pod have CPU limits. See docs/kubernetes/sidecars.md#cpu-and-memory-of-sidecars.',
   },
   memory: {
     flag: '--sidecar-memory',
@@ -66,14 +66,14 @@ export const INJECTION_SETTINGS = {
     env: 'FLYBALL_SIDECAR_CAPTURE',
     parser: oneOf(['off', 'hooks', 'all'] as const),
     default: 'off',
-    doc: 'The capture mode for pods without the annotation flyball.dev/capture: docs/guides/agents-and-providers.md#capture-in-a-pod.',
+    doc: 'How sidecars intercept the calls of programs that ignore variables such as OPENAI_BASE_URL. The annotation flyball.dev/capture overrides this setting for a pod. See docs/guides/agents-and-providers.md#capture-in-a-pod.',
   },
   agentNames: {
     flag: '--sidecar-agent-names',
     env: 'FLYBALL_SIDECAR_AGENT_NAMES',
     parser: oneOf(['stable', 'per-run'] as const),
     default: 'stable',
-    doc: 'Whether all runs of a workflow, runner, sandbox or generated Job count as one agent: docs/reference/pods.md#agent-names.',
+    doc: 'How to name the agent of a workload with a generated name, such as the Job report-x7k2p. With stable, the generated suffix is removed, so all runs count as one agent. With per-run, each run is a separate agent. See docs/reference/pods.md#agent-names.',
   },
   lateContainers: {
     flag: '--sidecar-late-containers',
@@ -87,13 +87,13 @@ export const INJECTION_SETTINGS = {
     env: 'FLYBALL_SIDECAR_STARTUP_WAIT',
     parser: oneOf(['probe', 'hook'] as const),
     default: 'probe',
-    doc: "Whether a pod's containers wait for the sidecar using a startup probe or a postStart hook: docs/reference/pods.md#startup.",
+    doc: "What makes a pod's containers wait until the sidecar is ready: a startup probe or a postStart hook. See docs/reference/pods.md#startup.",
   },
   otlpEndpoint: {
     ...OTLP_SETTINGS.otlpEndpoint,
     flag: '--sidecar-otlp-endpoint',
     env: 'FLYBALL_SIDECAR_OTLP_ENDPOINT',
-    doc: 'The OpenTelemetry collector of injected sidecars; the operator sends its own metrics there too: docs/guides/opentelemetry.md.',
+    doc: 'The OpenTelemetry collector to which injected sidecars export. The operator sends its own metrics there too. See docs/guides/opentelemetry.md.',
   },
   otlpSignals: {
     ...OTLP_SETTINGS.otlpSignals,
@@ -104,7 +104,7 @@ export const INJECTION_SETTINGS = {
     ...OTLP_SETTINGS.traceRatio,
     flag: '--sidecar-trace-ratio',
     env: 'FLYBALL_SIDECAR_TRACE_RATIO',
-    doc: 'The fraction of calls without a traceparent that injected sidecars trace; by default all.',
+    doc: 'The fraction of calls that injected sidecars trace; by default all. Ignored if a call has a traceparent.',
   },
 } as const satisfies SettingsTable;
 

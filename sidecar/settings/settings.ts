@@ -109,7 +109,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--pod',
     env: 'FLYBALL_POD',
     parser: string('NAME'),
-    doc: 'The name of this process. It must be unique and stable across restarts; by default the host name and port. A name in the --control-cert certificate can also supply it.',
+    doc: 'A unique name for this sidecar, which must stay the same across restarts. The default is the host name and port. If the --control-cert certificate names a sidecar, you can omit this flag.',
   },
   namespace: {
     flag: '--namespace',
@@ -128,18 +128,18 @@ export const SIDECAR_SETTINGS = {
     flag: '--agent',
     env: 'FLYBALL_AGENT',
     parser: name(),
-    doc: 'The agent name for calls whose URL names no agent. By default, run uses the name of the command or its script, and serve uses unknown.',
+    doc: 'The agent name for calls, unless the URL of a call specifies another. By default, flyball run names the agent after the command or its script, and flyball serve uses the name "unknown".',
   },
   agentAlias: {
     env: 'FLYBALL_AGENT_ALIAS',
     parser: name(),
-    doc: 'For serve: a second name for the agent, which stops and policies also match. In a pod, injection sets it to the full name of the workload.',
+    doc: 'A second name for the agent of flyball serve. A stop or a policy can refer to the agent by either name. In a pod, Flyball sets this variable to the full name of the workload.',
   },
   agents: {
     flag: '--agents',
     env: 'FLYBALL_AGENTS',
     parser: names(),
-    doc: 'run: additional agents that the command starts, each with separate limits. serve: the only agents allowed to call; by default any.',
+    doc: 'With flyball run, the names of other agents that the command starts, so that each is counted separately. With flyball serve, the only agents that may make calls; by default, any agent may.',
   },
   user: {
     flag: '--user',
@@ -195,7 +195,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--upstream',
     env: 'FLYBALL_UPSTREAMS',
     parser: upstreams(),
-    doc: 'Services reached at /upstream/NAME/; the names openai, anthropic and gemini replace the built-in addresses. For a model server, write NAME=API+URL, where API is the provider whose API it serves, as in fast=vllm+http://gpu:8000/v1.',
+    doc: 'Adds an upstream, which agents call at /upstream/NAME/ on the sidecar. If NAME is openai, anthropic or gemini, the URL replaces the default address of that provider. For a model server, put its type of API before the URL, as in fast=vllm+http://gpu:8000/v1.',
   },
   forwardProxy: {
     flag: '--forward-proxy',
@@ -208,12 +208,12 @@ export const SIDECAR_SETTINGS = {
     env: 'FLYBALL_CONTAINERS',
     parser: count(0, 1_000),
     default: '0',
-    doc: 'Set by injection: the number of containers whose base URLs and proxies are passed to the sidecar, in numbered variables such as FLYBALL_1_OPENAI_BASE_URL.',
+    doc: 'Set by injection: the number of containers whose settings are passed to the sidecar. The base URLs and proxies of each container are in numbered variables, such as FLYBALL_1_OPENAI_BASE_URL.',
   },
   providerKeys: {
     env: 'FLYBALL_PROVIDER_KEYS',
     parser: pairs('NAME=FILE', 'openai=/var/run/flyball-keys/llm-keys/OPENAI_API_KEY'),
-    doc: "The file with the real API key of each provider or upstream. The sidecar sends this key in place of the caller's placeholder or gateway token. Set by injection in a pod. See docs/kubernetes/security.md#provider-keys.",
+    doc: 'The file with the real API key of each provider or upstream. A caller sends only a placeholder key or a gateway token, and the sidecar replaces that with the real key. Set by injection in a pod. See docs/kubernetes/security.md#provider-keys.',
   },
   podCas: {
     env: 'FLYBALL_POD_CAS',
@@ -224,7 +224,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--state',
     env: 'FLYBALL_STATE',
     parser: string('DIR'),
-    doc: 'A folder on a local disk in which only this process saves its tasks and usage across restarts. With --control, the saved state lets the sidecar start while the control plane is down. Without this flag, all your runs share their saved budgets. The value none saves nothing, not even a quarantine, but flyball stop still works.',
+    doc: 'A folder on a local disk, for this process alone, that keeps usage and long-running tool calls across restarts. With --control, the saved state lets the sidecar start while the control plane is down. Without this flag, all your runs share their saved budgets. With --state none, nothing is saved, not even the automatic stop of a looping session. You can still use flyball stop.',
   },
   podState: {
     env: 'FLYBALL_POD_STATE',
@@ -234,13 +234,13 @@ export const SIDECAR_SETTINGS = {
   podCapture: {
     env: 'FLYBALL_POD_CAPTURE',
     parser: oneOf(['hooks', 'all'] as const),
-    doc: "Set by injection: the capture mode of a pod's sidecar, for calls that ignore the base URLs. See docs/guides/agents-and-providers.md#capture-in-a-pod.",
+    doc: "Set by injection: how a pod's sidecar intercepts the calls of programs that ignore variables such as OPENAI_BASE_URL. See docs/guides/agents-and-providers.md#capture-in-a-pod.",
   },
   taskWebhooks: {
     flag: '--task-webhook',
     env: 'FLYBALL_TASK_WEBHOOKS',
     parser: urls('https://agent.example.com/hooks/tasks'),
-    doc: 'The URLs that callers may use as task completion webhooks. See docs/reference/api.md#task-webhook.',
+    doc: 'Allowed webhook URLs for the results of long tool calls. See docs/reference/api.md#task-webhook.',
   },
   taskWebhookKeys: {
     env: 'FLYBALL_TASK_WEBHOOK_KEYS',

@@ -44,7 +44,7 @@ export const LIMIT_FLAGS = {
   budget: {
     flag: '--budget',
     parser: BUDGETS,
-    doc: "Budget in dollars for this run or, with /day, this agent's daily budget. A daily budget is shared by all runs of the agent that have a daily --budget. Repeat the flag to set both. The last call can exceed a budget, because its cost is known only afterwards. Parallel calls that might not fit wait.",
+    doc: 'A budget in dollars for this run, or per day if you add /day. All runs of an agent that set a daily budget share it. To set both kinds of budget, repeat the flag. The last call can exceed a budget, because the cost of a call is known only when it ends. If parallel calls might exceed the budget together, some of them wait.',
   },
   planCeiling: {
     flag: '--plan-ceiling',
@@ -62,7 +62,7 @@ export const LIMIT_FLAGS = {
       ...string('GLOB,...'),
       hint: 'comma-separated tool names or actions, such as send_*,action:DeleteFiles',
     },
-    doc: 'Tools that the agent may not call, as globs. action:DeleteFiles denies file deletion, including common shell commands such as rm. The other actions are SendMail, MakePayments and ForcePush: docs/reference/policy.md#actions.',
+    doc: 'Tools that the agent may not call, as globs. You can also name an action: for example, action:DeleteFiles denies file deletion, even by common shell commands such as rm. Other actions include SendMail, MakePayments and ForcePush. See docs/reference/policy.md#actions.',
   },
 } as const;
 

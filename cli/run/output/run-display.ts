@@ -18,7 +18,7 @@ export const QUIET = {
   env: 'FLYBALL_QUIET',
   parser: boolean(),
   default: 'true',
-  doc: "Keep a run's own output short. If false, every run prints its notes, its code and its full summary: docs/reference/command-line.md#what-a-run-shows.",
+  doc: "Keep a run's own output short. If false, every run prints all of its messages, its confirmation code and its full summary. See docs/reference/command-line.md#what-a-run-shows.",
 } as const;
 
 /** With any of these settings or a limit flag, the user has set up this particular run, and gets the full report. */

@@ -60,7 +60,7 @@ export const OTLP_SETTINGS = {
     flag: '--trace-ratio',
     env: 'FLYBALL_TRACE_RATIO',
     parser: ratio(),
-    doc: "The fraction of calls without a traceparent that are traced. A call with a traceparent follows its caller's sampling decision. The default comes from OTEL_TRACES_SAMPLER, or is 1.",
+    doc: "The fraction of calls to trace, among those that have no traceparent header. A call with that header follows its caller's sampling decision. The default comes from OTEL_TRACES_SAMPLER, or is 1.",
   },
 } as const satisfies SettingsTable;
 

@@ -50,7 +50,7 @@ export const GATEWAY_SETTINGS = {
     env: 'FLYBALL_GATEWAY_SERVICE_ACCOUNTS',
     formerEnv: 'FLYBALL_TEAM_SERVICE_ACCOUNTS',
     parser: string('DIR'),
-    doc: `Accept the Kubernetes service account tokens of --namespace that have the audience ${SERVICE_ACCOUNT_AUDIENCE}. DIR has this pod's token and ca.crt for the API server.`,
+    doc: `Accept tokens of the Kubernetes service accounts in --namespace. A token must have the audience ${SERVICE_ACCOUNT_AUDIENCE}. DIR contains the files token and ca.crt, which the gateway uses to call the API server.`,
   },
   clientCa: {
     flag: '--client-ca',
@@ -64,20 +64,20 @@ export const GATEWAY_SETTINGS = {
     env: 'FLYBALL_GATEWAY_REVOKED',
     formerEnv: 'FLYBALL_TEAM_REVOKED',
     parser: string('FILE'),
-    doc: 'Revocation list for --listen, one entry per line: a user, a token, its id or email, or a certificate serial number.',
+    doc: 'Revocation list for --listen, with one entry per line. An entry is a user name, an email address, a token, a token id, or the serial number of a certificate.',
   },
   boundAgents: {
     flag: '--bound-agents',
     env: 'FLYBALL_GATEWAY_BOUND_AGENTS',
     parser: oneOf(['reserved', 'shared']),
     default: 'reserved',
-    doc: 'Who may use an agent name that was assigned with flyball token --agent. reserved: only tokens issued for that name. shared: any caller.',
+    doc: 'Who may use an agent name that was assigned with flyball token --agent. With reserved, only callers whose token was issued for that name may use it. With shared, any caller may.',
   },
   keyRoutes: {
     flag: '--key-routes',
     env: 'FLYBALL_GATEWAY_KEY_ROUTES',
     parser: globs('PATH', /^[/*][\x21-\x7e]*$/, '/v1/fine_tuning/*'),
-    doc: "Further API paths on which callers may use the gateway's provider keys. Callers can access each other's data under these paths. * opens every path.",
+    doc: "API paths on which callers may use the gateway's provider keys, in addition to the default paths. Because callers share those keys, they can access each other's data under the paths that you add. The value * allows every path.",
   },
   forwardHeaders: {
     flag: '--forward-headers',
@@ -103,7 +103,7 @@ export const GATEWAY_SETTINGS = {
     flag: '--drain-delay',
     env: 'FLYBALL_GATEWAY_DRAIN_DELAY',
     parser: duration(),
-    doc: 'How long --listen still accepts connections during a shutdown, while its health checks fail. The delay counts toward --grace. The default is 5s or half of --grace, whichever is less, and 0 if no other replica is ready.',
+    doc: 'How long --listen still accepts connections during a shutdown, while its health checks fail. The delay counts toward --grace. The default is 5s or half of --grace, whichever is less. If no other replica of the gateway is ready, the default is 0.',
   },
   peerListen: {
     flag: '--peer-listen',
@@ -117,7 +117,7 @@ export const GATEWAY_SETTINGS = {
     env: 'FLYBALL_GATEWAY_PEER_GROUP',
     formerEnv: 'FLYBALL_TEAM_PEER_GROUP',
     parser: string('NAME'),
-    doc: 'With --control, servers in a namespace that set the same NAME become replicas of one gateway. Outside Kubernetes, keep NAME secret. By default, servers become replicas if their keys, labels and upstreams match.',
+    doc: 'With --control, gateway processes act as replicas of one gateway if they have the same namespace and the same NAME. Outside Kubernetes, keep NAME secret, because any sidecar that knows it can join the group. Without this flag, processes form a group if their keys, labels and upstreams match.',
   },
 } as const satisfies SettingsTable;
 
