@@ -41,7 +41,7 @@ export const CONTROL_METRICS = {
     type: 'gauge',
     unit: '',
     labels: { state: ['unknown', 'in-force', 'publish', 'differs', 'broken'] },
-    doc: 'The state of the policies that this replica has loaded; the series of the current state is 1. `in-force`: they are the active policies. `publish`: they will become active. `differs`: they conflict with the active policies, and you must decide which are correct',
+    doc: 'The state of the policies that this replica has loaded; the series of the current state is 1. `in-force`: they are the active policies. `publish`: they will become active. `differs`: they differ from the active policies, for example while you update the replicas one at a time',
   },
   policyRevision: {
     name: 'flyball_control_policy_revision',

@@ -31,7 +31,7 @@ const TABLE = {
 /** Reports a dead sidecar to the control plane. */
 export const forget: Command<typeof TABLE> = reportingProblems({
   name: 'forget',
-  summary: 'release the part of shared limits that a dead sidecar held',
+  summary: "release a dead sidecar's part of rates and concurrency",
   group: 'operate',
   exitCodes: { 1: 'the sidecar is connected or unknown, or the name is ambiguous' },
   usage: ['forget NAMESPACE/NAME --control URL [--instance ID]'],

@@ -15,7 +15,7 @@ const GUIDE = 'docs/guides/teams-and-clusters.md#one-budget-over-several-cluster
 const unreachable: Check = {
   name: 'hub-unreachable',
   title:
-    'An operator cannot reach the hub: once this cluster has spent its share of an AllClusters budget, calls are denied.',
+    'An operator cannot lease budget from the hub: once this cluster has spent its share of an AllClusters budget, calls are denied.',
   severity: 'mistake',
   find: ({ replicas }) => {
     const failing = replicas.flatMap(({ pod, control }) =>

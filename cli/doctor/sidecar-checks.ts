@@ -153,7 +153,7 @@ const outdated: Check = {
 const labelsNotFollowed: Check = {
   name: 'labels-not-followed',
   title:
-    "A pod's labels have changed, so other policies now select it, but its outdated sidecar cannot detect the change.",
+    "A change to a pod's labels affects which policies select it, but its outdated sidecar cannot detect the change.",
   severity: 'mistake',
   find: (cluster) => {
     const misselected = findMisselectedPods(cluster);

@@ -16,7 +16,7 @@ import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
 
 export const clusterAgents = clusterCommand({
   name: 'agents',
-  summary: 'list agents with their pods, workload, policies and last call',
+  summary: 'list agents with their pods, owner, policies and last call',
   group: 'observe',
   usage: ['agents [-n NAMESPACE | -A] [--json]'],
   description:

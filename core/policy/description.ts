@@ -479,7 +479,7 @@ const spec = z.strictObject({
   limits: optional(
     list(limit, 'limits', 1),
     'The limits to enforce. A call must fit within every limit that matches it. You may omit this field ' +
-      'if the policy has a tool rule, a stop or `planCeilingPercent`.',
+      'if the policy does something else, for example with a tool rule, a stop or `priority`.',
   ),
   restrictedTools: defaulted(
     globs(0),

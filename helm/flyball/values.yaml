@@ -50,7 +50,7 @@ priorityClassName: ''
 hostNetwork: false
 
 # How much of a budget each sidecar may spend without asking the control plane: see
-# docs/explanation/guarantees.md#shares-of-budgets. by-use: as much as the sidecar spent in the last hour, or the cost of
+# docs/explanation/guarantees.md#shares-of-budgets. by-use: up to what the sidecar spent in the last hour, or the cost of
 # five calls if that is more. by-pace: like by-use, but a sidecar that is less than an hour old gets what it would spend
 # in a full hour at its pace so far. large: a quarter of the remaining budget, divided among the sidecars.
 # [by-use|by-pace|large]

@@ -333,7 +333,7 @@ export const CLIENTS: readonly Client[] = [
   },
   OPENCLAW,
   {
-    name: "Programs that use undici, including OpenClaw when it omits its system prompt",
+    name: 'Programs that use undici, including OpenClaw when it omits its system prompt',
     commands: [],
     userAgent: /^undici$/,
     denials: { DEFERRED: LONG_WINDOW, EXHAUSTED: LONG_WINDOW },

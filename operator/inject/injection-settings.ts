@@ -73,7 +73,7 @@ export const INJECTION_SETTINGS = {
     env: 'FLYBALL_SIDECAR_AGENT_NAMES',
     parser: oneOf(['stable', 'per-run'] as const),
     default: 'stable',
-    doc: 'How to name the agent of a workload with a generated name, such as the Job report-x7k2p. With stable, the generated suffix is removed, so all runs count as one agent. With per-run, each run is a separate agent. See docs/reference/pods.md#agent-names.',
+    doc: 'How to name the agent of a workload with a generated name, such as the Job report-x7k2p. With stable, all runs of the workload count as one agent. With per-run, each run is a separate agent. See docs/reference/pods.md#agent-names.',
   },
   lateContainers: {
     flag: '--sidecar-late-containers',

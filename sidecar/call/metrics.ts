@@ -118,7 +118,7 @@ export const METRICS = {
     unit: '',
     labels: { direction: ['input', 'output'], text: ['prose', 'code', 'non_ascii', 'unseen'] },
     buckets: [0.01, 0.02, 0.05, 0.1, 0.15, 0.2, 0.3, 0.5, 1, 2, 5, 10],
-    doc: 'Relative error of token estimates, compared with the tokens that the provider reported. `text` is the kind of text that makes up most of the prompt, or `unseen` if the request refers to input that it does not contain',
+    doc: 'Relative error of token estimates, compared with the tokens that the provider reported. `text` is the kind of text that makes up most of the prompt, or `unseen` if the sidecar could not see all of the input',
   },
   addedLatency: {
     name: 'flyball_added_latency_seconds',

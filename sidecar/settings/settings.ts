@@ -224,7 +224,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--state',
     env: 'FLYBALL_STATE',
     parser: string('DIR'),
-    doc: 'A folder on a local disk, for this process alone, that keeps usage and long-running tool calls across restarts. With --control, the saved state lets the sidecar start while the control plane is down. Without this flag, all your runs share their saved budgets. With --state none, nothing is saved, not even the automatic stop of a looping session. You can still use flyball stop.',
+    doc: 'A folder on a local disk, for this process alone, that keeps long-running tool calls and the usage of budgets and slowly refilling rates across restarts. With --control, the saved state lets the sidecar start while the control plane is down. Without this flag, all your flyball run processes share their saved budgets. With --state none, nothing is saved, not even the automatic stop of a looping session. You can still use flyball stop.',
   },
   podState: {
     env: 'FLYBALL_POD_STATE',
@@ -307,7 +307,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--upstream-ca',
     env: 'FLYBALL_UPSTREAM_CA',
     parser: string('FILE'),
-    doc: "PEM certificates to trust for upstreams, and for Flyball's own requests, such as webhooks, notices and telemetry.",
+    doc: "PEM certificates to trust for upstreams, and for Flyball's own requests for user keys, prices, webhooks, notices and telemetry.",
   },
 } as const satisfies SettingsTable;
 

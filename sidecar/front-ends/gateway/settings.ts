@@ -117,7 +117,7 @@ export const GATEWAY_SETTINGS = {
     env: 'FLYBALL_GATEWAY_PEER_GROUP',
     formerEnv: 'FLYBALL_TEAM_PEER_GROUP',
     parser: string('NAME'),
-    doc: 'With --control, gateway processes act as replicas of one gateway if they have the same namespace and the same NAME. Outside Kubernetes, keep NAME secret, because any sidecar that knows it can join the group. Without this flag, processes form a group if their keys, labels and upstreams match.',
+    doc: 'With --control, gateway processes act as replicas of one gateway if they have the same namespace and the same NAME. Outside Kubernetes, keep NAME secret, because any sidecar that knows it can join the group. Without this flag, processes form a group only if they have a TLS key or a provider key, and their keys, labels and upstreams match.',
   },
 } as const satisfies SettingsTable;
 
