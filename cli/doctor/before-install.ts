@@ -166,7 +166,8 @@ const denied: Check<ReadCluster> = {
 
 const volumeLeft: Check<ReadCluster> = {
   name: 'volume-left',
-  title: 'An earlier installation left an etcd volume: Flyball will reuse the budget usage and audit record on it.',
+  title:
+    'An earlier installation left an etcd volume: Flyball will reuse the budget usage and audit record on it.',
   severity: 'risk',
   find: (cluster) =>
     (operatorsIn(cluster).length > 0 ? [] : ownClaims(cluster)).map(({ metadata: { name, namespace } }) => ({

@@ -165,8 +165,8 @@ spec:
                     - Shadow
                   default: Enforce
                 priority:
-                  description: 'The weight of the selected agents when they compete with others for an exhausted shared limit: see
-                    "Priorities" in docs/reference/policy.md. Default: Normal.'
+                  description: 'When agents together want more than a shared limit allows, those with a higher priority get a larger part.
+                    See "Priorities" in docs/reference/policy.md. Default: Normal.'
                   type: string
                   enum:
                     - Critical
@@ -175,19 +175,19 @@ spec:
                     - Low
                     - Background
                 failureMode:
-                  description: "How much of a shared limit a sidecar may use while it [cannot reach the control
-                    plane](../explanation/guarantees.md#failuremode). Closed: only the part that was set aside for it.
-                    Share: that part, plus one extra call under a rate that was lightly used. Open: the full limit, so N
-                    sidecars together may use N times the limit. This field never relaxes budgets or `restrictedTools`.
-                    Default: Share."
+                  description: "How much of a shared limit a sidecar may use while it cannot reach the control plane
+                    (docs/explanation/guarantees.md#failuremode). Closed: only the part that the sidecar was given in
+                    advance. Share: the same as Closed, plus one extra call under each rate that was less than half
+                    used. Open: the full limit, so N sidecars together may use N times the limit. This field never
+                    relaxes budgets or `restrictedTools`. Default: Share."
                   type: string
                   enum:
                     - Closed
                     - Share
                     - Open
                 limits:
-                  description: The limits to enforce. A call must fit within every limit that matches it. A policy requires at least one
-                    limit, tool rule, stop or `planCeilingPercent`.
+                  description: The limits to enforce. A call must fit within every limit that matches it. You may omit this field if the
+                    policy does something else, for example with a tool rule, a stop or `priority`.
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -250,9 +250,10 @@ spec:
                               minLength: 1
                               maxLength: 128
                           kinds:
-                            description: Kinds of call. LLM is a model call whose cost is measured, HTTP is any other HTTP call, and Tool is a tool
-                              call. A tool call over HTTP is both Tool and HTTP. A call to `/upstream/NAME` is a tool
-                              call unless NAME is a model provider. If absent, all kinds match.
+                            description: "The kinds of call that the limit counts. LLM: model calls whose cost Flyball measures. HTTP: all other
+                              HTTP calls. Tool: tool calls. A request to the sidecar's path `/upstream/NAME` is a tool
+                              call unless NAME is a model provider. Such a tool call matches both Tool and HTTP. If
+                              absent, all kinds match."
                             type: array
                             minItems: 1
                             maxItems: 3
@@ -265,8 +266,8 @@ spec:
                                 - HTTP
                           tools:
                             description: Tool names or "actions" in docs/reference/policy.md, case-insensitive. See "Names of tools" in
-                              docs/reference/policy.md for how MCP and HTTP calls match. For tools inside the agent see
-                              `governAgentTools`. If absent, all calls match.
+                              docs/reference/policy.md for how MCP and HTTP calls match. For tools that the agent runs
+                              itself, such as Bash, see `governAgentTools`. If absent, all calls match.
                             type: array
                             minItems: 1
                             maxItems: 32
@@ -299,9 +300,9 @@ spec:
                               minLength: 1
                               maxLength: 128
                           keys:
-                            description: 'Values of "Custom keys" in docs/reference/policy.md, such as `{"claim:team": [sales]}`. To match calls
-                              that lack the value, write `unknown`, because `*` does not match them. If absent, all
-                              calls match.'
+                            description: 'Matches calls by a label, claim or tag, as in `{"claim:team": [sales]}`. The glob `*` does not match a
+                              missing value. To match a missing value, write `unknown`. If this field is absent, all
+                              calls match. See "Custom keys" in docs/reference/policy.md.'
                             type: object
                             minProperties: 1
                             maxProperties: 8
@@ -327,9 +328,10 @@ spec:
                             minLength: 1
                             maxLength: 1024
                       per:
-                        description: 'Keeps one bucket for each combination of these values: tenant, agent, user, session, tool, model,
-                          upstream, pod, and "Custom keys" in docs/reference/policy.md such as `label:team`. [] is one
-                          bucket for all calls. Default: [].'
+                        description: 'What to count separately. For example, `[user, model]` keeps one bucket for each pair of user and model.
+                          You can list tenant, agent, user, session, tool, model, upstream, pod, and "Custom keys" in
+                          docs/reference/policy.md such as `label:team`. With an empty list, all calls share one bucket.
+                          Default: [].'
                         type: array
                         minItems: 0
                         maxItems: 8
@@ -342,8 +344,9 @@ spec:
                       unit:
                         description: "What the limit counts. ToolCalls: one for each tool call. ComputeSeconds: the running time of tool calls,
                           and of calls to Ollama, vLLM or llama.cpp, charged every second. Sessions: the sessions that
-                          had an allowed call within the window. Such a limit denies only new sessions. ArgumentSum: the
-                          sum of the tool argument named in `argument`. Its limit may be a quoted decimal."
+                          had an allowed call within the window. A Sessions limit denies only new sessions. ArgumentSum:
+                          the total of one numeric tool argument, such as the amount of each refund. An ArgumentSum
+                          limit may be a quoted decimal."
                         type: string
                         enum:
                           - Requests
@@ -382,9 +385,9 @@ spec:
                             - window
                           properties:
                             limit:
-                              description: "Amount that the bucket refills per window. 0 denies every call that the limit matches. Dollars are quoted
-                                decimal strings. With unit Sessions: how many sessions may be active within the window,
-                                at most 10,000."
+                              description: Amount that the bucket refills per window. 0 denies every call that the limit matches. Write dollars as a
+                                quoted string, such as `"2.50"`. With unit Sessions, this is the number of sessions that
+                                may be active within the window, and it may be at most 10,000.
                               x-kubernetes-int-or-string: true
                               pattern: ^[0-9]{1,12}([kMG]|\.[0-9]{1,6})?$
                               minLength: 1
@@ -400,7 +403,7 @@ spec:
                             burst:
                               description: "Size of the bucket: the largest amount that is allowed at once. It must be at least what the bucket
                                 refills in half a second. With `strict`, it must be at least a fifth of `limit`, and
-                                less than `limit`. Default: `limit`, or a fifth of `limit` with `strict`."
+                                less than `limit`. Default: `limit`; if `strict` is set, a fifth of `limit`."
                               x-kubernetes-int-or-string: true
                               pattern: ^[0-9]{1,12}([kMG]|\.[0-9]{1,6})?$
                               minLength: 1
@@ -408,10 +411,10 @@ spec:
                               minimum: 0
                               maximum: 9007199254740991
                             strict:
-                              description: "Allows no more than `limit` in any sliding window, and implies `reserve: Strict`. Unless the limit is at
-                                most 100 Requests or ToolCalls, one call may use only `burst`. With ComputeSeconds, a
-                                tool that runs longer than expected can still exceed the limit. See [Strict
-                                rates](../explanation/limits.md#strict-rates). Default: false."
+                              description: "Allows no more than `limit` in any sliding window, and implies `reserve: Strict`. No single call may use
+                                more than `burst`. Limits of up to 100 Requests or ToolCalls are exempt from that
+                                restriction. With ComputeSeconds, a tool that runs longer than expected can still exceed
+                                the limit. See Strict rates (docs/explanation/limits.md#strict-rates). Default: false."
                               type: boolean
                       budget:
                         description: A fixed amount for each calendar period, such as $50 a day. Use it instead of `rates`.
@@ -476,38 +479,38 @@ spec:
                               - headStartPercent
                             properties:
                               headStartPercent:
-                                description: How far spending may run ahead of an even pace, in percent of `limit`. This is also the amount that can be
-                                  spent at the start of a period.
+                                description: How far spending may run ahead of an even pace, in percent of `limit`. For example, with 10 and a budget of
+                                  $3,000, agents can spend $300 as soon as the period begins.
                                 type: integer
                                 minimum: 1
                                 maximum: 99
                           tellModelAtPercent:
-                            description: "Once this percentage is spent, Flyball adds a [note](../explanation/limits.md#budget-notes) to the prompt
-                              that tells the model to finish or save its work. The note comes earlier if only about
-                              three more calls would fit. With `reserve: Strict`, each call before the note may use only
-                              half of the remaining budget, which can truncate a response. Only with unit USD, Requests
-                              or a token unit. Default: no note is added."
+                            description: "Once this percentage of the budget is spent, a note (docs/explanation/limits.md#budget-notes) in the
+                              prompt tells the model to finish or save its work. Flyball adds the note earlier if the
+                              budget can pay for only about three more calls. With `reserve: Strict`, a call may use
+                              only half of the remaining budget until the note is sent, so a response may be truncated.
+                              Only with unit USD, Requests or a token unit. Default: no note is added."
                             type: integer
                             minimum: 1
                             maximum: 99
                           assumeMaxCost:
-                            description: "Keeps parallel calls from overspending: a new call waits if the running calls, at their [maximum
-                              cost](../explanation/limits.md#maximum-costs), could use up the budget. Always: check
-                              every call, so that the budget is exceeded by at most one call. WhenUncertain: check only
-                              while response lengths are hard to predict, or unusually many calls are running. Never:
-                              rely on estimated costs. Only with unit USD or a token unit, and not with `reserve:
-                              Strict`. Default: `WhenUncertain`."
+                            description: "When to assume that each running call will reach its maximum cost
+                              (docs/explanation/limits.md#maximum-costs). If those costs would use up the budget, a new
+                              call waits. Always: the budget is exceeded by at most one call. WhenUncertain: assume the
+                              maximum only while response lengths are hard to predict, or while unusually many calls are
+                              running. Never: rely on estimated costs. Only with unit USD or a token unit, and not with
+                              `reserve: Strict`. Default: `WhenUncertain`."
                             type: string
                             enum:
                               - Always
                               - WhenUncertain
                               - Never
                           scope:
-                            description: "Which clusters share the budget. AllClusters: all clusters that are connected to the same
-                              [hub](../guides/teams-and-clusters.md), whose `limit` and `overrides` then apply. A
-                              cluster without a hub denies the calls. AllClusters cannot be combined with `pace`,
-                              `resetAfterIdle` or action Ask, and is ignored in mode Shadow or without a control plane.
-                              Default: `Cluster`."
+                            description: "Which clusters share the budget. AllClusters: all clusters that are connected to the same hub
+                              (docs/guides/teams-and-clusters.md). The `limit` and `overrides` then come from the hub's
+                              copy of the policy. A cluster that has no hub denies all calls under such a budget.
+                              AllClusters cannot be combined with `pace`, `resetAfterIdle` or action Ask. It is ignored
+                              in Shadow mode, and by a sidecar that runs without a control plane. Default: `Cluster`."
                             type: string
                             enum:
                               - Cluster
@@ -536,8 +539,9 @@ spec:
                             - limit
                           properties:
                             key:
-                              description: "The keys that get this amount, such as `{user: ann}`. Each part must be listed in `per`, and all must
-                                match. To match calls that lack a value, write `unknown`, not `*`."
+                              description: "The keys that get this amount, such as `{user: ann}`. Each field that you use here must be listed in
+                                `per`, and a call must match all of these fields. The glob `*` does not match a missing
+                                value. To match a missing value, write `unknown`."
                               type: object
                               minProperties: 1
                               maxProperties: 8
@@ -561,8 +565,8 @@ spec:
                               minimum: 0
                               maximum: 9007199254740991
                             until:
-                              description: "When the entry expires, in RFC 3339 format. Each process uses its local clock, even while it is
-                                disconnected. Default: never expires."
+                              description: "When the entry expires, in RFC 3339 format. A sidecar checks this time against its own clock, so the entry
+                                expires even while the control plane is unreachable. Default: never expires."
                               type: string
                               pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?(Z|[+-][0-9]{2}:[0-9]{2})$
                               minLength: 1
@@ -578,9 +582,9 @@ spec:
                           - Count
                       reserve:
                         description: "How much a call reserves while it runs. Strict: its maximum cost. If that does not fit, Flyball lowers the
-                          call's output cap, such as `max_tokens`. Learned: an
-                          [estimate](../explanation/limits.md#reservations) based on similar calls. With Learned, the
-                          last calls under a budget may exceed it. Default: `Learned`."
+                          call's output cap, such as `max_tokens`. Learned: an estimate
+                          (docs/explanation/limits.md#reservations) based on similar calls. An estimate can be too low,
+                          so with Learned the last calls may overspend a budget. Default: `Learned`."
                         type: string
                         enum:
                           - Strict
@@ -642,8 +646,8 @@ spec:
                               - Deny
                               - Ask
                           maxWait:
-                            description: "Longest wait of a held call, from 1ms to 60s; only with action Hold. Default: `2s`; if the client sends a
-                              deadline, a quarter of that, at most `60s`."
+                            description: "Longest wait of a held call, from 1ms to 60s; only with action Hold. Default: `2s`; if the client
+                              announces its timeout, a quarter of the timeout, up to `60s`."
                             type: string
                             pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                             minLength: 1
@@ -668,8 +672,9 @@ spec:
                           - Shadow
                 restrictedTools:
                   description: 'Tools that are denied, wherever they run. Each entry is a case-insensitive "tool name" in
-                    docs/reference/policy.md, or an "action" in docs/reference/policy.md such as `action:Push`. The glob
-                    `*` covers tools inside the agent, such as Bash, only with `governAgentTools: All`. Default: [].'
+                    docs/reference/policy.md, or an "action" in docs/reference/policy.md such as `action:Push`. To make
+                    the glob `*` also cover tools inside the agent, such as Bash, set `governAgentTools: All`. Default:
+                    [].'
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -707,8 +712,9 @@ spec:
                           minLength: 1
                           maxLength: 128
                       when:
-                        description: 'CEL expression over `call`: see "Expressions" in docs/reference/policy.md. The call is denied if it is
-                          true or cannot be evaluated, for example because it reads missing or unreadable arguments.'
+                        description: 'CEL expression over `call`: see "Expressions" in docs/reference/policy.md. The call is denied if the
+                          expression is true. It is also denied if evaluation fails, for example because an argument is
+                          missing or unreadable.'
                         type: string
                         pattern: \S
                         minLength: 1
@@ -740,15 +746,15 @@ spec:
                           minLength: 1
                           maxLength: 128
                       when:
-                        description: 'CEL expression over `call`: see "Expressions" in docs/reference/policy.md. The call needs approval if it
-                          is true or cannot be evaluated. Default: every call.'
+                        description: 'CEL expression over `call`: see "Expressions" in docs/reference/policy.md. The call needs approval if the
+                          expression is true or cannot be evaluated. Default: every call.'
                         type: string
                         pattern: \S
                         minLength: 1
                         maxLength: 1024
                 knownDomains:
-                  description: Domains that you trust, including their subdomains. In this policy's expressions, `call.hasUnknownAddress`
-                    treats their hosts and mail addresses as known. The list allows and denies nothing by itself.
+                  description: Domains that you trust, including their subdomains. Hosts and mail addresses in these domains count as
+                    known when this policy tests `call.hasUnknownAddress`. The list has no other effect.
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -779,9 +785,9 @@ spec:
                 allowedTools:
                   description: 'Denies every unlisted tool that is called over MCP, HTTP or gRPC. Unlisted tools inside the agent, such as
                     Bash, are denied only with `governAgentTools: All`. An empty list allows no tool. "Names" in
-                    docs/reference/policy.md are case-insensitive. An HTTP call matches by its first path segment after
-                    `/upstream/NAME`, so the entry `mcp` allows all tools of any server at `/upstream/NAME/mcp`.
-                    Restricted tools and calls stay denied. Default: all tools.'
+                    docs/reference/policy.md are case-insensitive. For an HTTP call, Flyball compares the list with the
+                    first path segment after `/upstream/NAME`. So if you list `mcp`, you allow every tool of every
+                    server at `/upstream/NAME/mcp`. Restricted tools and calls stay denied. Default: all tools.'
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -793,34 +799,35 @@ spec:
                     maxLength: 128
                 governAgentTools:
                   description: "Which rules apply to tools that run inside the agent or at the provider, such as Bash or web search.
-                    Named: only rules that name the tool or its action. All: also rules for all tools, such as
-                    `allowedTools`, the glob `*` or a limit on all ToolCalls. Tools that are called through the sidecar,
-                    over MCP, HTTP or gRPC, are subject to every rule. See [Which tools are
-                    covered](../explanation/tool-rules.md#which-tools-are-covered). Default: `Named`."
+                    Named: only rules that name the tool or its action. All: general rules apply too, such as
+                    `allowedTools`, the glob `*`, or a ToolCalls limit that names no tool. Tools that are called through
+                    the sidecar, over MCP, HTTP or gRPC, are subject to every rule. See Which tools are covered
+                    (docs/explanation/tool-rules.md#which-tools-are-covered). Default: `Named`."
                   type: string
                   enum:
                     - Named
                     - All
                 hideRestrictedTools:
-                  description: "Removes denied tools from the `tools` of model requests, so that the model does not try to call them. This
-                    covers tools that this policy denies by name or by `allowedTools`, but not conditionally. When the
-                    set of hidden tools changes, prompts miss the provider's cache once. Calls to these tools are denied
-                    whether or not they are hidden. Default: false."
+                  description: "Removes denied tools from the `tools` of model requests, so that the model does not try to call them. A
+                    tool is hidden if this policy denies it by name, or omits it from `allowedTools`. A tool that is
+                    denied only under a condition stays visible. Each change to the set of hidden tools causes one miss
+                    in the provider's prompt cache. If the model calls a hidden tool anyway, the call is still denied.
+                    Default: false."
                   type: boolean
                 uncountedToolCalls:
-                  description: "What happens if the model writes a [program](../explanation/tool-rules.md#tools-called-from-a-program)
-                    whose tool calls cannot be counted, as in a loop. Deny: the program is denied if this policy limits
-                    the tool or requires approval for it. Allow: each call in the program is counted and approved once,
-                    however often it runs. With Allow, a Codex program can also evade rules by computing a tool's name.
-                    Default: `Deny`."
+                  description: "What happens if the model writes a program (docs/explanation/tool-rules.md#tools-called-from-a-program)
+                    that calls a tool an unknown number of times, for example in a loop. Deny: the program is denied if
+                    this policy limits that tool or requires approval for it. Allow: a call in a loop counts as a single
+                    call, and needs only one approval. With Allow, a program in Codex can also evade your rules by
+                    building a tool's name at run time. Default: `Deny`."
                   type: string
                   enum:
                     - Deny
                     - Allow
                 stops:
                   description: 'Kill switches, which deny new calls regardless of limits, and end calls that are running through the
-                    sidecar. A call is stopped if any entry matches. Remove the entry to resume, and use `[]` if no
-                    entries remain. A policy in mode Shadow may not have stops. Example: "Stops" in
+                    sidecar. A call is stopped if any entry matches. To lift a stop, remove its entry. If it was the
+                    last entry, write `stops: []`. A policy in mode Shadow may not have stops. Example: "Stops" in
                     docs/reference/policy.md.'
                   type: array
                   minItems: 0
@@ -847,7 +854,8 @@ spec:
                         minLength: 1
                         maxLength: 128
                       session:
-                        description: The session name that the caller supplies. It matches that session of every user.
+                        description: The session name that the caller supplies. If several users have a session with this name, all of those
+                          sessions are stopped.
                         type: string
                         pattern: ^[^\s()[\]{}|^$\\]+$
                         minLength: 1
@@ -861,8 +869,9 @@ spec:
                         minLength: 1
                         maxLength: 128
                       allCalls:
-                        description: Set to true to stop all calls of the agents that this policy selects. A stop has either this field, or one
-                          or more of `agent`, `user`, `session` and `tool`, which must all match.
+                        description: Set to true to stop all calls of the agents that this policy selects. A stop without this field needs at
+                          least one of `agent`, `user`, `session` and `tool`, and applies to calls that match all of the
+                          given fields. You cannot combine `allCalls` with those fields.
                         type: boolean
                       until:
                         description: "When the stop expires, in RFC 3339 format. Each sidecar uses its local clock. An expired entry has no
@@ -915,9 +924,9 @@ spec:
                               minLength: 1
                               maxLength: 128
                           latency:
-                            description: Shrinks the limits when the target responds slower than this. For a model, latency is the time to the first
-                              token. If this field is absent, the limits shrink when the 95th percentile of latency is
-                              1.5 times its usual value.
+                            description: Shrinks the limits when the upstream's latency exceeds `objective`. For a model, latency is the time to the
+                              first token. If this field is absent, the limits shrink when the 95th percentile of
+                              latency is 1.5 times its usual value.
                             type: object
                             x-kubernetes-preserve-unknown-fields: true
                             x-kubernetes-validations:
@@ -938,8 +947,8 @@ spec:
                                 minLength: 1
                                 maxLength: 28
                           errors:
-                            description: Shrinks the limits when the target fails more often than this. A failure is status 429, a status of 500 or
-                              above, or no response. If absent, the objective is 5 %.
+                            description: Shrinks the limits when the percentage of failed calls exceeds `objective`. A failure is status 429, a
+                              status of 500 or above, or no response. If absent, the objective is 5 %.
                             type: object
                             x-kubernetes-preserve-unknown-fields: true
                             x-kubernetes-validations:
@@ -954,7 +963,8 @@ spec:
                                 minimum: 1
                                 maximum: 100
                     minPercent:
-                      description: "The limits never shrink below this percentage. Default: 5."
+                      description: "A limit never shrinks below this percentage of its amount. For shared limits and limits with `per`, see
+                        How adaptive limits shrink (docs/explanation/limits.md#how-adaptive-limits-shrink). Default: 5."
                       type: integer
                       minimum: 1
                       maximum: 100
@@ -966,9 +976,9 @@ spec:
                         - Enforce
                         - Shadow
                 longRunning:
-                  description: "Tools whose slow calls may return a [task](../guides/long-tools.md): status 202 and a URL to poll. A
-                    caller must ask for a task with `Prefer: respond-async` or MCP tasks; other callers wait for the
-                    result. Has no effect in mode Shadow."
+                  description: "Lets a slow tool call continue in the background as a task (docs/guides/long-tools.md). The caller gets
+                    status 202 and a URL to poll. Callers opt in with the header `Prefer: respond-async`, or with the
+                    tasks feature of MCP. Other callers wait for the result. Has no effect in mode Shadow."
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -983,7 +993,8 @@ spec:
                       - tools
                     properties:
                       tools:
-                        description: Names of tools behind an upstream, over HTTP or MCP, as in `restrictedTools`.
+                        description: Names of tools that the agent calls through the sidecar, over HTTP or MCP. Names match as in
+                          `restrictedTools`.
                         type: array
                         minItems: 1
                         maxItems: 32
@@ -1000,9 +1011,9 @@ spec:
                         minLength: 1
                         maxLength: 28
                       resultTTL:
-                        description: "How long a task and its result are kept after it ends, from 1s to 24h. This is also the longest time that
-                          a task waits for its limits. If several rules match a tool, the longest time applies. Default:
-                          1h."
+                        description: "How long Flyball keeps a finished task and its result, from 1s to 24h. This is also the longest time that
+                          a limit can hold a task before it starts. If several rules match a tool, the longest time
+                          applies. Default: 1h."
                         type: string
                         pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                         minLength: 1
@@ -1016,15 +1027,15 @@ spec:
                       message: "has an unknown field: valid fields are maxSubagentDepth, maxAge"
                   properties:
                     maxSubagentDepth:
-                      description: Denies calls of subagents that are nested deeper than this. 0 allows no subagents, 1 only those that the
-                        main agent starts. Flyball sees a subagent only if the client identifies it. Each delegation to
-                        another agent over A2A also counts as one level.
+                      description: Denies calls of subagents that are nested deeper than this. 0 allows no subagents, and 1 allows only those
+                        that the main agent starts. Flyball recognizes a subagent only if the client identifies it.
+                        Delegating to another agent over the Agent2Agent (A2A) protocol also adds one level.
                       type: integer
                       minimum: 0
                       maximum: 32
                     maxAge:
-                      description: Denies new calls in a session this long after its first call, including idle time; from 1s to 744h. Running
-                        calls are not interrupted.
+                      description: Denies new calls once a session is older than this duration, from 1s to 744h. The age is measured from the
+                        session's first call, and includes idle time. Running calls are not interrupted.
                       type: string
                       pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                       minLength: 1
@@ -1032,8 +1043,8 @@ spec:
                 planCeilingPercent:
                   description: "For a Claude or ChatGPT subscription: denies model calls once this percentage of the plan's quota is used
                     in any window, such as the 5-hour or the weekly one. The percentage covers the whole account, not
-                    only the selected agents. Calls are allowed again when the window resets. See
-                    docs/explanation/limits.md#plan-ceilings. Default: no ceiling."
+                    only the selected agents. Calls are allowed again when the window resets. See Plan ceilings
+                    (docs/explanation/limits.md#plan-ceilings). Default: no ceiling."
                   type: integer
                   minimum: 1
                   maximum: 100
@@ -1046,9 +1057,9 @@ spec:
                       message: "has an unknown field: valid fields are action"
                   properties:
                     action:
-                      description: "Alert sends a notification. Throttle also slows the agent down, and Quarantine also stops it. `Off` means
-                        `None`, and so does `false`, because kubectl converts an unquoted `Off` to `false`. Default:
-                        None."
+                      description: "Alert sends a notification. Throttle also slows the agent down, and Quarantine also stops it. `Off` and
+                        `false` both mean `None`. The value `false` is accepted because kubectl converts an unquoted
+                        `Off` to `false`. Default: None."
                       x-kubernetes-preserve-unknown-fields: true
                       enum:
                         - None
@@ -1324,8 +1335,8 @@ spec:
                     - Shadow
                   default: Enforce
                 priority:
-                  description: 'The weight of the selected agents when they compete with others for an exhausted shared limit: see
-                    "Priorities" in docs/reference/policy.md. Default: Normal.'
+                  description: 'When agents together want more than a shared limit allows, those with a higher priority get a larger part.
+                    See "Priorities" in docs/reference/policy.md. Default: Normal.'
                   type: string
                   enum:
                     - Critical
@@ -1334,19 +1345,19 @@ spec:
                     - Low
                     - Background
                 failureMode:
-                  description: "How much of a shared limit a sidecar may use while it [cannot reach the control
-                    plane](../explanation/guarantees.md#failuremode). Closed: only the part that was set aside for it.
-                    Share: that part, plus one extra call under a rate that was lightly used. Open: the full limit, so N
-                    sidecars together may use N times the limit. This field never relaxes budgets or `restrictedTools`.
-                    Default: Share."
+                  description: "How much of a shared limit a sidecar may use while it cannot reach the control plane
+                    (docs/explanation/guarantees.md#failuremode). Closed: only the part that the sidecar was given in
+                    advance. Share: the same as Closed, plus one extra call under each rate that was less than half
+                    used. Open: the full limit, so N sidecars together may use N times the limit. This field never
+                    relaxes budgets or `restrictedTools`. Default: Share."
                   type: string
                   enum:
                     - Closed
                     - Share
                     - Open
                 limits:
-                  description: The limits to enforce. A call must fit within every limit that matches it. A policy requires at least one
-                    limit, tool rule, stop or `planCeilingPercent`.
+                  description: The limits to enforce. A call must fit within every limit that matches it. You may omit this field if the
+                    policy does something else, for example with a tool rule, a stop or `priority`.
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -1409,9 +1420,10 @@ spec:
                               minLength: 1
                               maxLength: 128
                           kinds:
-                            description: Kinds of call. LLM is a model call whose cost is measured, HTTP is any other HTTP call, and Tool is a tool
-                              call. A tool call over HTTP is both Tool and HTTP. A call to `/upstream/NAME` is a tool
-                              call unless NAME is a model provider. If absent, all kinds match.
+                            description: "The kinds of call that the limit counts. LLM: model calls whose cost Flyball measures. HTTP: all other
+                              HTTP calls. Tool: tool calls. A request to the sidecar's path `/upstream/NAME` is a tool
+                              call unless NAME is a model provider. Such a tool call matches both Tool and HTTP. If
+                              absent, all kinds match."
                             type: array
                             minItems: 1
                             maxItems: 3
@@ -1424,8 +1436,8 @@ spec:
                                 - HTTP
                           tools:
                             description: Tool names or "actions" in docs/reference/policy.md, case-insensitive. See "Names of tools" in
-                              docs/reference/policy.md for how MCP and HTTP calls match. For tools inside the agent see
-                              `governAgentTools`. If absent, all calls match.
+                              docs/reference/policy.md for how MCP and HTTP calls match. For tools that the agent runs
+                              itself, such as Bash, see `governAgentTools`. If absent, all calls match.
                             type: array
                             minItems: 1
                             maxItems: 32
@@ -1458,9 +1470,9 @@ spec:
                               minLength: 1
                               maxLength: 128
                           keys:
-                            description: 'Values of "Custom keys" in docs/reference/policy.md, such as `{"claim:team": [sales]}`. To match calls
-                              that lack the value, write `unknown`, because `*` does not match them. If absent, all
-                              calls match.'
+                            description: 'Matches calls by a label, claim or tag, as in `{"claim:team": [sales]}`. The glob `*` does not match a
+                              missing value. To match a missing value, write `unknown`. If this field is absent, all
+                              calls match. See "Custom keys" in docs/reference/policy.md.'
                             type: object
                             minProperties: 1
                             maxProperties: 8
@@ -1486,9 +1498,10 @@ spec:
                             minLength: 1
                             maxLength: 1024
                       per:
-                        description: 'Keeps one bucket for each combination of these values: tenant, agent, user, session, tool, model,
-                          upstream, pod, and "Custom keys" in docs/reference/policy.md such as `label:team`. [] is one
-                          bucket for all calls. Default: [].'
+                        description: 'What to count separately. For example, `[user, model]` keeps one bucket for each pair of user and model.
+                          You can list tenant, agent, user, session, tool, model, upstream, pod, and "Custom keys" in
+                          docs/reference/policy.md such as `label:team`. With an empty list, all calls share one bucket.
+                          Default: [].'
                         type: array
                         minItems: 0
                         maxItems: 8
@@ -1501,8 +1514,9 @@ spec:
                       unit:
                         description: "What the limit counts. ToolCalls: one for each tool call. ComputeSeconds: the running time of tool calls,
                           and of calls to Ollama, vLLM or llama.cpp, charged every second. Sessions: the sessions that
-                          had an allowed call within the window. Such a limit denies only new sessions. ArgumentSum: the
-                          sum of the tool argument named in `argument`. Its limit may be a quoted decimal."
+                          had an allowed call within the window. A Sessions limit denies only new sessions. ArgumentSum:
+                          the total of one numeric tool argument, such as the amount of each refund. An ArgumentSum
+                          limit may be a quoted decimal."
                         type: string
                         enum:
                           - Requests
@@ -1541,9 +1555,9 @@ spec:
                             - window
                           properties:
                             limit:
-                              description: "Amount that the bucket refills per window. 0 denies every call that the limit matches. Dollars are quoted
-                                decimal strings. With unit Sessions: how many sessions may be active within the window,
-                                at most 10,000."
+                              description: Amount that the bucket refills per window. 0 denies every call that the limit matches. Write dollars as a
+                                quoted string, such as `"2.50"`. With unit Sessions, this is the number of sessions that
+                                may be active within the window, and it may be at most 10,000.
                               x-kubernetes-int-or-string: true
                               pattern: ^[0-9]{1,12}([kMG]|\.[0-9]{1,6})?$
                               minLength: 1
@@ -1559,7 +1573,7 @@ spec:
                             burst:
                               description: "Size of the bucket: the largest amount that is allowed at once. It must be at least what the bucket
                                 refills in half a second. With `strict`, it must be at least a fifth of `limit`, and
-                                less than `limit`. Default: `limit`, or a fifth of `limit` with `strict`."
+                                less than `limit`. Default: `limit`; if `strict` is set, a fifth of `limit`."
                               x-kubernetes-int-or-string: true
                               pattern: ^[0-9]{1,12}([kMG]|\.[0-9]{1,6})?$
                               minLength: 1
@@ -1567,10 +1581,10 @@ spec:
                               minimum: 0
                               maximum: 9007199254740991
                             strict:
-                              description: "Allows no more than `limit` in any sliding window, and implies `reserve: Strict`. Unless the limit is at
-                                most 100 Requests or ToolCalls, one call may use only `burst`. With ComputeSeconds, a
-                                tool that runs longer than expected can still exceed the limit. See [Strict
-                                rates](../explanation/limits.md#strict-rates). Default: false."
+                              description: "Allows no more than `limit` in any sliding window, and implies `reserve: Strict`. No single call may use
+                                more than `burst`. Limits of up to 100 Requests or ToolCalls are exempt from that
+                                restriction. With ComputeSeconds, a tool that runs longer than expected can still exceed
+                                the limit. See Strict rates (docs/explanation/limits.md#strict-rates). Default: false."
                               type: boolean
                       budget:
                         description: A fixed amount for each calendar period, such as $50 a day. Use it instead of `rates`.
@@ -1635,38 +1649,38 @@ spec:
                               - headStartPercent
                             properties:
                               headStartPercent:
-                                description: How far spending may run ahead of an even pace, in percent of `limit`. This is also the amount that can be
-                                  spent at the start of a period.
+                                description: How far spending may run ahead of an even pace, in percent of `limit`. For example, with 10 and a budget of
+                                  $3,000, agents can spend $300 as soon as the period begins.
                                 type: integer
                                 minimum: 1
                                 maximum: 99
                           tellModelAtPercent:
-                            description: "Once this percentage is spent, Flyball adds a [note](../explanation/limits.md#budget-notes) to the prompt
-                              that tells the model to finish or save its work. The note comes earlier if only about
-                              three more calls would fit. With `reserve: Strict`, each call before the note may use only
-                              half of the remaining budget, which can truncate a response. Only with unit USD, Requests
-                              or a token unit. Default: no note is added."
+                            description: "Once this percentage of the budget is spent, a note (docs/explanation/limits.md#budget-notes) in the
+                              prompt tells the model to finish or save its work. Flyball adds the note earlier if the
+                              budget can pay for only about three more calls. With `reserve: Strict`, a call may use
+                              only half of the remaining budget until the note is sent, so a response may be truncated.
+                              Only with unit USD, Requests or a token unit. Default: no note is added."
                             type: integer
                             minimum: 1
                             maximum: 99
                           assumeMaxCost:
-                            description: "Keeps parallel calls from overspending: a new call waits if the running calls, at their [maximum
-                              cost](../explanation/limits.md#maximum-costs), could use up the budget. Always: check
-                              every call, so that the budget is exceeded by at most one call. WhenUncertain: check only
-                              while response lengths are hard to predict, or unusually many calls are running. Never:
-                              rely on estimated costs. Only with unit USD or a token unit, and not with `reserve:
-                              Strict`. Default: `WhenUncertain`."
+                            description: "When to assume that each running call will reach its maximum cost
+                              (docs/explanation/limits.md#maximum-costs). If those costs would use up the budget, a new
+                              call waits. Always: the budget is exceeded by at most one call. WhenUncertain: assume the
+                              maximum only while response lengths are hard to predict, or while unusually many calls are
+                              running. Never: rely on estimated costs. Only with unit USD or a token unit, and not with
+                              `reserve: Strict`. Default: `WhenUncertain`."
                             type: string
                             enum:
                               - Always
                               - WhenUncertain
                               - Never
                           scope:
-                            description: "Which clusters share the budget. AllClusters: all clusters that are connected to the same
-                              [hub](../guides/teams-and-clusters.md), whose `limit` and `overrides` then apply. A
-                              cluster without a hub denies the calls. AllClusters cannot be combined with `pace`,
-                              `resetAfterIdle` or action Ask, and is ignored in mode Shadow or without a control plane.
-                              Default: `Cluster`."
+                            description: "Which clusters share the budget. AllClusters: all clusters that are connected to the same hub
+                              (docs/guides/teams-and-clusters.md). The `limit` and `overrides` then come from the hub's
+                              copy of the policy. A cluster that has no hub denies all calls under such a budget.
+                              AllClusters cannot be combined with `pace`, `resetAfterIdle` or action Ask. It is ignored
+                              in Shadow mode, and by a sidecar that runs without a control plane. Default: `Cluster`."
                             type: string
                             enum:
                               - Cluster
@@ -1695,8 +1709,9 @@ spec:
                             - limit
                           properties:
                             key:
-                              description: "The keys that get this amount, such as `{user: ann}`. Each part must be listed in `per`, and all must
-                                match. To match calls that lack a value, write `unknown`, not `*`."
+                              description: "The keys that get this amount, such as `{user: ann}`. Each field that you use here must be listed in
+                                `per`, and a call must match all of these fields. The glob `*` does not match a missing
+                                value. To match a missing value, write `unknown`."
                               type: object
                               minProperties: 1
                               maxProperties: 8
@@ -1720,8 +1735,8 @@ spec:
                               minimum: 0
                               maximum: 9007199254740991
                             until:
-                              description: "When the entry expires, in RFC 3339 format. Each process uses its local clock, even while it is
-                                disconnected. Default: never expires."
+                              description: "When the entry expires, in RFC 3339 format. A sidecar checks this time against its own clock, so the entry
+                                expires even while the control plane is unreachable. Default: never expires."
                               type: string
                               pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?(Z|[+-][0-9]{2}:[0-9]{2})$
                               minLength: 1
@@ -1737,9 +1752,9 @@ spec:
                           - Count
                       reserve:
                         description: "How much a call reserves while it runs. Strict: its maximum cost. If that does not fit, Flyball lowers the
-                          call's output cap, such as `max_tokens`. Learned: an
-                          [estimate](../explanation/limits.md#reservations) based on similar calls. With Learned, the
-                          last calls under a budget may exceed it. Default: `Learned`."
+                          call's output cap, such as `max_tokens`. Learned: an estimate
+                          (docs/explanation/limits.md#reservations) based on similar calls. An estimate can be too low,
+                          so with Learned the last calls may overspend a budget. Default: `Learned`."
                         type: string
                         enum:
                           - Strict
@@ -1801,8 +1816,8 @@ spec:
                               - Deny
                               - Ask
                           maxWait:
-                            description: "Longest wait of a held call, from 1ms to 60s; only with action Hold. Default: `2s`; if the client sends a
-                              deadline, a quarter of that, at most `60s`."
+                            description: "Longest wait of a held call, from 1ms to 60s; only with action Hold. Default: `2s`; if the client
+                              announces its timeout, a quarter of the timeout, up to `60s`."
                             type: string
                             pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                             minLength: 1
@@ -1827,8 +1842,9 @@ spec:
                           - Shadow
                 restrictedTools:
                   description: 'Tools that are denied, wherever they run. Each entry is a case-insensitive "tool name" in
-                    docs/reference/policy.md, or an "action" in docs/reference/policy.md such as `action:Push`. The glob
-                    `*` covers tools inside the agent, such as Bash, only with `governAgentTools: All`. Default: [].'
+                    docs/reference/policy.md, or an "action" in docs/reference/policy.md such as `action:Push`. To make
+                    the glob `*` also cover tools inside the agent, such as Bash, set `governAgentTools: All`. Default:
+                    [].'
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -1866,8 +1882,9 @@ spec:
                           minLength: 1
                           maxLength: 128
                       when:
-                        description: 'CEL expression over `call`: see "Expressions" in docs/reference/policy.md. The call is denied if it is
-                          true or cannot be evaluated, for example because it reads missing or unreadable arguments.'
+                        description: 'CEL expression over `call`: see "Expressions" in docs/reference/policy.md. The call is denied if the
+                          expression is true. It is also denied if evaluation fails, for example because an argument is
+                          missing or unreadable.'
                         type: string
                         pattern: \S
                         minLength: 1
@@ -1899,15 +1916,15 @@ spec:
                           minLength: 1
                           maxLength: 128
                       when:
-                        description: 'CEL expression over `call`: see "Expressions" in docs/reference/policy.md. The call needs approval if it
-                          is true or cannot be evaluated. Default: every call.'
+                        description: 'CEL expression over `call`: see "Expressions" in docs/reference/policy.md. The call needs approval if the
+                          expression is true or cannot be evaluated. Default: every call.'
                         type: string
                         pattern: \S
                         minLength: 1
                         maxLength: 1024
                 knownDomains:
-                  description: Domains that you trust, including their subdomains. In this policy's expressions, `call.hasUnknownAddress`
-                    treats their hosts and mail addresses as known. The list allows and denies nothing by itself.
+                  description: Domains that you trust, including their subdomains. Hosts and mail addresses in these domains count as
+                    known when this policy tests `call.hasUnknownAddress`. The list has no other effect.
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -1938,9 +1955,9 @@ spec:
                 allowedTools:
                   description: 'Denies every unlisted tool that is called over MCP, HTTP or gRPC. Unlisted tools inside the agent, such as
                     Bash, are denied only with `governAgentTools: All`. An empty list allows no tool. "Names" in
-                    docs/reference/policy.md are case-insensitive. An HTTP call matches by its first path segment after
-                    `/upstream/NAME`, so the entry `mcp` allows all tools of any server at `/upstream/NAME/mcp`.
-                    Restricted tools and calls stay denied. Default: all tools.'
+                    docs/reference/policy.md are case-insensitive. For an HTTP call, Flyball compares the list with the
+                    first path segment after `/upstream/NAME`. So if you list `mcp`, you allow every tool of every
+                    server at `/upstream/NAME/mcp`. Restricted tools and calls stay denied. Default: all tools.'
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -1952,34 +1969,35 @@ spec:
                     maxLength: 128
                 governAgentTools:
                   description: "Which rules apply to tools that run inside the agent or at the provider, such as Bash or web search.
-                    Named: only rules that name the tool or its action. All: also rules for all tools, such as
-                    `allowedTools`, the glob `*` or a limit on all ToolCalls. Tools that are called through the sidecar,
-                    over MCP, HTTP or gRPC, are subject to every rule. See [Which tools are
-                    covered](../explanation/tool-rules.md#which-tools-are-covered). Default: `Named`."
+                    Named: only rules that name the tool or its action. All: general rules apply too, such as
+                    `allowedTools`, the glob `*`, or a ToolCalls limit that names no tool. Tools that are called through
+                    the sidecar, over MCP, HTTP or gRPC, are subject to every rule. See Which tools are covered
+                    (docs/explanation/tool-rules.md#which-tools-are-covered). Default: `Named`."
                   type: string
                   enum:
                     - Named
                     - All
                 hideRestrictedTools:
-                  description: "Removes denied tools from the `tools` of model requests, so that the model does not try to call them. This
-                    covers tools that this policy denies by name or by `allowedTools`, but not conditionally. When the
-                    set of hidden tools changes, prompts miss the provider's cache once. Calls to these tools are denied
-                    whether or not they are hidden. Default: false."
+                  description: "Removes denied tools from the `tools` of model requests, so that the model does not try to call them. A
+                    tool is hidden if this policy denies it by name, or omits it from `allowedTools`. A tool that is
+                    denied only under a condition stays visible. Each change to the set of hidden tools causes one miss
+                    in the provider's prompt cache. If the model calls a hidden tool anyway, the call is still denied.
+                    Default: false."
                   type: boolean
                 uncountedToolCalls:
-                  description: "What happens if the model writes a [program](../explanation/tool-rules.md#tools-called-from-a-program)
-                    whose tool calls cannot be counted, as in a loop. Deny: the program is denied if this policy limits
-                    the tool or requires approval for it. Allow: each call in the program is counted and approved once,
-                    however often it runs. With Allow, a Codex program can also evade rules by computing a tool's name.
-                    Default: `Deny`."
+                  description: "What happens if the model writes a program (docs/explanation/tool-rules.md#tools-called-from-a-program)
+                    that calls a tool an unknown number of times, for example in a loop. Deny: the program is denied if
+                    this policy limits that tool or requires approval for it. Allow: a call in a loop counts as a single
+                    call, and needs only one approval. With Allow, a program in Codex can also evade your rules by
+                    building a tool's name at run time. Default: `Deny`."
                   type: string
                   enum:
                     - Deny
                     - Allow
                 stops:
                   description: 'Kill switches, which deny new calls regardless of limits, and end calls that are running through the
-                    sidecar. A call is stopped if any entry matches. Remove the entry to resume, and use `[]` if no
-                    entries remain. A policy in mode Shadow may not have stops. Example: "Stops" in
+                    sidecar. A call is stopped if any entry matches. To lift a stop, remove its entry. If it was the
+                    last entry, write `stops: []`. A policy in mode Shadow may not have stops. Example: "Stops" in
                     docs/reference/policy.md.'
                   type: array
                   minItems: 0
@@ -2006,7 +2024,8 @@ spec:
                         minLength: 1
                         maxLength: 128
                       session:
-                        description: The session name that the caller supplies. It matches that session of every user.
+                        description: The session name that the caller supplies. If several users have a session with this name, all of those
+                          sessions are stopped.
                         type: string
                         pattern: ^[^\s()[\]{}|^$\\]+$
                         minLength: 1
@@ -2020,8 +2039,9 @@ spec:
                         minLength: 1
                         maxLength: 128
                       allCalls:
-                        description: Set to true to stop all calls of the agents that this policy selects. A stop has either this field, or one
-                          or more of `agent`, `user`, `session` and `tool`, which must all match.
+                        description: Set to true to stop all calls of the agents that this policy selects. A stop without this field needs at
+                          least one of `agent`, `user`, `session` and `tool`, and applies to calls that match all of the
+                          given fields. You cannot combine `allCalls` with those fields.
                         type: boolean
                       until:
                         description: "When the stop expires, in RFC 3339 format. Each sidecar uses its local clock. An expired entry has no
@@ -2074,9 +2094,9 @@ spec:
                               minLength: 1
                               maxLength: 128
                           latency:
-                            description: Shrinks the limits when the target responds slower than this. For a model, latency is the time to the first
-                              token. If this field is absent, the limits shrink when the 95th percentile of latency is
-                              1.5 times its usual value.
+                            description: Shrinks the limits when the upstream's latency exceeds `objective`. For a model, latency is the time to the
+                              first token. If this field is absent, the limits shrink when the 95th percentile of
+                              latency is 1.5 times its usual value.
                             type: object
                             x-kubernetes-preserve-unknown-fields: true
                             x-kubernetes-validations:
@@ -2097,8 +2117,8 @@ spec:
                                 minLength: 1
                                 maxLength: 28
                           errors:
-                            description: Shrinks the limits when the target fails more often than this. A failure is status 429, a status of 500 or
-                              above, or no response. If absent, the objective is 5 %.
+                            description: Shrinks the limits when the percentage of failed calls exceeds `objective`. A failure is status 429, a
+                              status of 500 or above, or no response. If absent, the objective is 5 %.
                             type: object
                             x-kubernetes-preserve-unknown-fields: true
                             x-kubernetes-validations:
@@ -2113,7 +2133,8 @@ spec:
                                 minimum: 1
                                 maximum: 100
                     minPercent:
-                      description: "The limits never shrink below this percentage. Default: 5."
+                      description: "A limit never shrinks below this percentage of its amount. For shared limits and limits with `per`, see
+                        How adaptive limits shrink (docs/explanation/limits.md#how-adaptive-limits-shrink). Default: 5."
                       type: integer
                       minimum: 1
                       maximum: 100
@@ -2125,9 +2146,9 @@ spec:
                         - Enforce
                         - Shadow
                 longRunning:
-                  description: "Tools whose slow calls may return a [task](../guides/long-tools.md): status 202 and a URL to poll. A
-                    caller must ask for a task with `Prefer: respond-async` or MCP tasks; other callers wait for the
-                    result. Has no effect in mode Shadow."
+                  description: "Lets a slow tool call continue in the background as a task (docs/guides/long-tools.md). The caller gets
+                    status 202 and a URL to poll. Callers opt in with the header `Prefer: respond-async`, or with the
+                    tasks feature of MCP. Other callers wait for the result. Has no effect in mode Shadow."
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -2142,7 +2163,8 @@ spec:
                       - tools
                     properties:
                       tools:
-                        description: Names of tools behind an upstream, over HTTP or MCP, as in `restrictedTools`.
+                        description: Names of tools that the agent calls through the sidecar, over HTTP or MCP. Names match as in
+                          `restrictedTools`.
                         type: array
                         minItems: 1
                         maxItems: 32
@@ -2159,9 +2181,9 @@ spec:
                         minLength: 1
                         maxLength: 28
                       resultTTL:
-                        description: "How long a task and its result are kept after it ends, from 1s to 24h. This is also the longest time that
-                          a task waits for its limits. If several rules match a tool, the longest time applies. Default:
-                          1h."
+                        description: "How long Flyball keeps a finished task and its result, from 1s to 24h. This is also the longest time that
+                          a limit can hold a task before it starts. If several rules match a tool, the longest time
+                          applies. Default: 1h."
                         type: string
                         pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                         minLength: 1
@@ -2175,15 +2197,15 @@ spec:
                       message: "has an unknown field: valid fields are maxSubagentDepth, maxAge"
                   properties:
                     maxSubagentDepth:
-                      description: Denies calls of subagents that are nested deeper than this. 0 allows no subagents, 1 only those that the
-                        main agent starts. Flyball sees a subagent only if the client identifies it. Each delegation to
-                        another agent over A2A also counts as one level.
+                      description: Denies calls of subagents that are nested deeper than this. 0 allows no subagents, and 1 allows only those
+                        that the main agent starts. Flyball recognizes a subagent only if the client identifies it.
+                        Delegating to another agent over the Agent2Agent (A2A) protocol also adds one level.
                       type: integer
                       minimum: 0
                       maximum: 32
                     maxAge:
-                      description: Denies new calls in a session this long after its first call, including idle time; from 1s to 744h. Running
-                        calls are not interrupted.
+                      description: Denies new calls once a session is older than this duration, from 1s to 744h. The age is measured from the
+                        session's first call, and includes idle time. Running calls are not interrupted.
                       type: string
                       pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                       minLength: 1
@@ -2191,8 +2213,8 @@ spec:
                 planCeilingPercent:
                   description: "For a Claude or ChatGPT subscription: denies model calls once this percentage of the plan's quota is used
                     in any window, such as the 5-hour or the weekly one. The percentage covers the whole account, not
-                    only the selected agents. Calls are allowed again when the window resets. See
-                    docs/explanation/limits.md#plan-ceilings. Default: no ceiling."
+                    only the selected agents. Calls are allowed again when the window resets. See Plan ceilings
+                    (docs/explanation/limits.md#plan-ceilings). Default: no ceiling."
                   type: integer
                   minimum: 1
                   maximum: 100
@@ -2205,9 +2227,9 @@ spec:
                       message: "has an unknown field: valid fields are action"
                   properties:
                     action:
-                      description: "Alert sends a notification. Throttle also slows the agent down, and Quarantine also stops it. `Off` means
-                        `None`, and so does `false`, because kubectl converts an unquoted `Off` to `false`. Default:
-                        None."
+                      description: "Alert sends a notification. Throttle also slows the agent down, and Quarantine also stops it. `Off` and
+                        `false` both mean `None`. The value `false` is accepted because kubectl converts an unquoted
+                        `Off` to `false`. Default: None."
                       x-kubernetes-preserve-unknown-fields: true
                       enum:
                         - None
