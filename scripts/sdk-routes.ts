@@ -161,7 +161,7 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
       ),
   },
   vertex: {
-    source: "the package `@google/genai`, Vertex AI's embeddings API, and its OpenAI-compatible API",
+    source: "the package `@google/genai`, plus Vertex AI's embeddings and OpenAI-compatible APIs",
     routes: () => [
       ...vertex(),
       ...posts(
@@ -180,7 +180,7 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
     sockets: () => ['/openai/v1/responses', '/openai/v1/realtime'],
   },
   bedrock: {
-    source: 'the package `@aws-sdk/client-bedrock-runtime` and the OpenAI- and Anthropic-compatible APIs',
+    source: "`@aws-sdk/client-bedrock-runtime`, plus Bedrock's OpenAI- and Anthropic-compatible APIs",
     routes: () => [
       ...bedrock(),
       'POST /model/stability.MODEL/invoke',
@@ -201,7 +201,7 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
     routes: () => [...stainless('groq-sdk/resources'), 'POST /openai/v1/responses'],
   },
   ollama: {
-    source: 'the package `ollama` and the OpenAI- and Anthropic-compatible APIs',
+    source: "the package `ollama`, plus Ollama's OpenAI- and Anthropic-compatible APIs",
     routes: () => [...ollama(), ...posts('/v1', `${OF_OPENAI} /messages`)],
   },
   mistral: {

@@ -31,7 +31,7 @@ const MEDIA: ReadonlyMap<string, Route> = new Map<string, Route>([
     '/audio/speech',
     {
       kind: 'late',
-      billing: 'characters or tokens, depending on the model. Token billing needs `stream_format: "sse"`.',
+      billing: 'characters or tokens. If the model is billed by tokens, set `stream_format: "sse"`.',
       load: async () => (await import('./audio/speech.ts')).speech,
     },
   ],
