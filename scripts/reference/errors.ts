@@ -43,19 +43,21 @@ const EXPLANATIONS: Readonly<Partial<Record<Reason, string>>> = {
     'An approver denied the tool call. Flyball also denies it if nobody can approve it, or if its ' +
     'arguments cannot be shown to an approver.',
   COST_NOT_BOUNDED:
-    'Flyball cannot determine the most that the call could use. For example, the call uses web search ' +
-    'under a strict limit. Or the model wrote a program that calls a tool in a loop, and the tool has a ' +
-    'limit or needs approval.',
+    "Flyball cannot determine the call's maximum usage. Examples are a web search under a strict limit, " +
+    'and model-written code that calls a tool in a loop, if that tool has a limit or needs approval.',
   STATE_NOT_SAVED:
     'Usage cannot be saved at the moment, so Flyball denies calls that count toward a budget or an ' +
     '[always-on limit](../guides/always-on.md).',
+  STOPPED: 'A [stop](../guides/stops-and-runaways.md) applies to the call.',
+  ARGUMENT_NOT_SUMMED:
+    'A limit adds up the values of a tool argument. In this call, the value is missing, negative or not a number.',
+  TOO_MANY_TASKS: 'There are too many [tasks](api.md#tasks), or too many requests are waiting for them.',
   PLAN_CEILING_REACHED:
     'Usage of your [subscription plan](../guides/subscription.md) has reached the percentage that a policy allows.',
-  ROUTE_NOT_ALLOWED: "The gateway does not let callers use its provider's API key on this route.",
-  OBJECT_NOT_OWNED:
-    'The request refers to an object at the provider, such as a file, that belongs to another user of the gateway.',
+  ROUTE_NOT_ALLOWED: "Callers may not use the gateway's API key on this route.",
+  OBJECT_NOT_OWNED: 'Another user of the gateway owns the file or other object that the request refers to.',
   OWNERS_UNAVAILABLE:
-    'The gateway cannot look up or record which user owns an object at the provider, such as a file.',
+    'The gateway cannot look up or record which user owns a file or other object at the provider.',
   UPSTREAM_KEY_REJECTED:
     "The upstream rejected the gateway's API key. The token that the caller sent to the gateway is valid.",
 };
