@@ -13,7 +13,9 @@ export const CONTROL_SETTINGS = {
     flag: '--policies',
     env: 'FLYBALL_POLICIES',
     parser: paths(),
-    doc: 'A policy file, or a folder of .yaml, .yml and .json files. The flag may be repeated. If there are several replicas, one is elected, and all of them use its policies. Changes apply without a restart.',
+    doc:
+      'A policy file, or a folder of .yaml, .yml and .json files. The flag may be repeated. All replicas ' +
+      'use the policies of one elected replica. Changes apply without a restart.',
   },
   actor: {
     flag: '--actor',
@@ -51,7 +53,9 @@ export const CONTROL_SETTINGS = {
     flag: '--tls-cert',
     env: 'FLYBALL_TLS_CERT',
     parser: string('FILE'),
-    doc: 'The server certificate for sidecars, in PEM. This file and the next three are reloaded while running.',
+    doc:
+      'The PEM certificate that this replica presents to sidecars. Like --tls-key, --tls-ca and ' +
+      '--token-file, it is reloaded without a restart.',
   },
   tlsKey: {
     flag: '--tls-key',
@@ -63,7 +67,10 @@ export const CONTROL_SETTINGS = {
     flag: '--tls-ca',
     env: 'FLYBALL_TLS_CA',
     parser: string('FILE'),
-    doc: 'CA certificates in PEM. Only sidecars with a certificate signed by one of these CAs may connect. A certificate named like spiffe://example.com/ns/NAMESPACE/pod/NAME is valid only for that sidecar.',
+    doc:
+      'CA certificates in PEM. Only sidecars with a certificate signed by one of these CAs may connect. A ' +
+      'certificate with the SPIFFE ID spiffe://DOMAIN/ns/NAMESPACE/pod/NAME is valid only for the sidecar ' +
+      'NAME in NAMESPACE.',
   },
   tokenFile: {
     flag: '--token-file',
@@ -76,7 +83,12 @@ export const CONTROL_SETTINGS = {
     env: 'FLYBALL_BUDGET_SHARES',
     parser: oneOf(BUDGET_SHARES),
     default: 'by-use',
-    doc: "How much of a budget each sidecar leases in advance. With by-use, a sidecar leases up to what it spent in the last hour, or the cost of five calls if that is more. With by-pace, the same rule applies, but a new sidecar's spending so far is extrapolated to a full hour. With large, a quarter of the remaining budget is divided among the sidecars. A larger lease lasts longer in an outage, but can be lost if its sidecar dies. Use the same value on all replicas.",
+    doc:
+      'How much of a budget each sidecar leases in advance. With by-use, a sidecar leases up to what it ' +
+      'spent in the last hour, or the cost of five calls if that is more. by-pace is like by-use, but ' +
+      "extrapolates a new sidecar's spending to a full hour. With large, a quarter of the remaining " +
+      'budget is divided among the sidecars. A larger lease lasts longer in an outage, but can be lost if ' +
+      'its sidecar dies. Use the same value on all replicas.',
   },
   concurrencyShares: {
     flag: '--concurrency-shares',

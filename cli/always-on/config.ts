@@ -10,7 +10,10 @@ export const ALWAYS_ON = {
   env: 'FLYBALL_ALWAYS_ON',
   parser: boolean(),
   default: 'true',
-  doc: 'Whether the always-on policies in ~/.config/flyball/policies apply to every run and to flyball serve --shared-state. If false, they do not apply, and a command such as claude starts the agent without Flyball. The command `flyball always-on off` also turns these policies off. See docs/guides/always-on.md#turn-it-on.',
+  doc:
+    'Whether the always-on policies in ~/.config/flyball/policies apply to every run and to flyball serve ' +
+    '--shared-state. If false, typing a command such as claude starts the agent without Flyball. `flyball ' +
+    'always-on off` also turns the policies off. See docs/guides/always-on.md#turn-it-on.',
 } as const;
 
 /** Relative to the home folder. The files in deploy/user/ name it too, and cannot read XDG_CONFIG_HOME. */

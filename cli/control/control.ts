@@ -41,7 +41,9 @@ export const CONTROL_PAGE_SETTINGS = {
 export const CONTROL_POD_SETTINGS = {
   ownEtcd: {
     ...OPERATOR_SETTINGS.ownEtcd,
-    doc: "The name of the Service and the Secret of a hub's etcd, set by the Helm chart. The hub creates and renews the certificates in that Secret.",
+    doc:
+      "Set by the Helm chart for a hub: the name of both etcd's Service and its Secret. The hub creates " +
+      'and renews the certificates in that Secret.',
   },
   namespace: { ...OPERATOR_SETTINGS.namespace, doc: 'The namespace of --own-etcd.' },
 } as const;

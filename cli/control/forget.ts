@@ -31,7 +31,7 @@ const TABLE = {
 /** Reports a dead sidecar to the control plane. */
 export const forget: Command<typeof TABLE> = reportingProblems({
   name: 'forget',
-  summary: "release a dead sidecar's part of rates and concurrency",
+  summary: "release a dead sidecar's fallback allowances and slots",
   group: 'operate',
   exitCodes: { 1: 'the sidecar is connected or unknown, or the name is ambiguous' },
   usage: ['forget NAMESPACE/NAME --control URL [--instance ID]'],

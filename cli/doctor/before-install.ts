@@ -97,7 +97,8 @@ const installed: Check<ReadCluster> = {
 const leftover: Check<ReadCluster> = {
   name: 'leftover',
   title:
-    'A CustomResourceDefinition, role, webhook or admission policy is left over from another release: Helm will not adopt it.',
+    'A CustomResourceDefinition, role, webhook or admission policy is left over from another Helm ' +
+    'release: the new release cannot adopt it.',
   severity: 'mistake',
   find: (cluster) =>
     operatorsIn(cluster).length > 0 ? [] : cluster.resources.flatMap((each) => findLeftover(each, cluster)),

@@ -18,7 +18,8 @@ const RUNBOOK = 'docs/help/runbook.md#flyballoverloaded';
 export const OPERATOR_OVERLOADED: Check = {
   name: 'operator-overloaded',
   title:
-    'An operator has replied late to sidecars for a minute: calls under shared limits may wait or be denied.',
+    "An operator's replies to sidecars have been slow for at least a minute: calls under shared limits " +
+    'may wait or be denied.',
   severity: 'mistake',
   find: (cluster) =>
     operatorsOf(cluster).flatMap((operator) => {

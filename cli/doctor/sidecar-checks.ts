@@ -153,7 +153,7 @@ const outdated: Check = {
 const labelsNotFollowed: Check = {
   name: 'labels-not-followed',
   title:
-    "A change to a pod's labels affects which policies select it, but its outdated sidecar cannot detect the change.",
+    "A pod's labels have changed, but its outdated sidecar still selects policies by the original labels.",
   severity: 'mistake',
   find: (cluster) => {
     const misselected = findMisselectedPods(cluster);

@@ -38,14 +38,19 @@ export const CALL_SETTINGS = {
     env: 'FLYBALL_LONG_DENIALS',
     parser: oneOf(LONG_DENIALS),
     default: 'stop',
-    doc: 'The status that the agents pi, aider and smolagents get if a call is denied for a spent budget or a long wait. stop: 422 or 400, so that they give up. retry: 429, so that they sleep and try again.',
+    doc:
+      'How pi, aider and smolagents are told that a budget is spent or a wait is too long. With stop, ' +
+      'these agents get status 422 or 400 and give up. With retry, they get 429 and try again later.',
   },
   maxBody: {
     flag: '--max-body',
     env: 'FLYBALL_MAX_BODY',
     parser: bytes(1_024, 2 ** 30),
     default: '32MiB',
-    doc: 'Maximum body size of a model call to which a token or dollar limit applies. Other calls may be of any size. A sidecar without a memory limit buffers up to 512 MiB for all calls, or 8 times this size if that is more.',
+    doc:
+      'Maximum body size of a model call to which a token or dollar limit applies. Other calls may be of ' +
+      'any size. Without a memory limit, a sidecar buffers a total of up to 512 MiB or 8 times ' +
+      '--max-body, whichever is more.',
   },
   upstreamTimeout: {
     flag: '--upstream-timeout',

@@ -104,7 +104,9 @@ export const INJECTION_SETTINGS = {
     ...OTLP_SETTINGS.traceRatio,
     flag: '--sidecar-trace-ratio',
     env: 'FLYBALL_SIDECAR_TRACE_RATIO',
-    doc: 'The fraction of calls that injected sidecars trace; by default all. Ignored if a call has a traceparent.',
+    doc:
+      'The fraction of calls that injected sidecars trace; by default all. The fraction does not apply to ' +
+      'calls with a traceparent header.',
   },
 } as const satisfies SettingsTable;
 

@@ -60,7 +60,9 @@ export const ETCD_SETTINGS = {
     flag: '--etcd-ca',
     env: 'FLYBALL_ETCD_CA',
     parser: string('FILE'),
-    doc: 'CA certificates that verify etcd, in PEM; by default the public CAs. This file and the next two are reloaded for each connection.',
+    doc:
+      'CA certificates that verify etcd, in PEM; by default the public CAs. Like --etcd-cert and ' +
+      '--etcd-key, the file is reloaded for each connection.',
   },
   etcdCert: {
     flag: '--etcd-cert',

@@ -139,7 +139,9 @@ export const SIDECAR_SETTINGS = {
     flag: '--agents',
     env: 'FLYBALL_AGENTS',
     parser: names(),
-    doc: 'With flyball run, the names of other agents that the command starts, so that each is counted separately. With flyball serve, the only agents that may make calls; by default, any agent may.',
+    doc:
+      'With flyball run, list the other agents that your command starts, to count each separately. With ' +
+      'flyball serve, only the listed agents may make calls; by default, any agent may.',
   },
   user: {
     flag: '--user',
@@ -151,7 +153,10 @@ export const SIDECAR_SETTINGS = {
     flag: '--user-keys',
     env: 'FLYBALL_USER_KEYS',
     parser: string('FILE|URL'),
-    doc: 'Public keys for verifying user tokens (JWT): a JSON Web Key Set, or public keys or one certificate in PEM. A file is read at startup. An https URL is fetched every five minutes, and requires --user-audience.',
+    doc:
+      'Public keys that verify user tokens (JWT), as a JSON Web Key Set or in PEM. PEM may contain keys ' +
+      'or one certificate. A file is read at startup. An https URL is fetched every five minutes, and ' +
+      'requires --user-audience.',
   },
   userTokenHeader: {
     flag: '--user-token-header',
@@ -183,7 +188,10 @@ export const SIDECAR_SETTINGS = {
     flag: '--user-required-claim',
     env: 'FLYBALL_USER_REQUIRED_CLAIMS',
     parser: requiredClaims(),
-    doc: 'Claims that user tokens must have, such as hd=example.com. A token needs every listed claim. To allow several values, repeat the claim. If a claim is a list, one member must match. Put a GLOB with commas in double quotes: groups="cn=agents,dc=example".',
+    doc:
+      'A user token must have all of these claims, such as hd=example.com. To allow several values for a ' +
+      'claim, repeat the claim. If the claim in a token is a list, one member must match. If GLOB ' +
+      'contains commas, use double quotes: groups="cn=agents,dc=example".',
   },
   labels: {
     flag: '--label',
@@ -224,7 +232,12 @@ export const SIDECAR_SETTINGS = {
     flag: '--state',
     env: 'FLYBALL_STATE',
     parser: string('DIR'),
-    doc: 'A folder on a local disk, for this process alone, that keeps long-running tool calls and the usage of budgets and slowly refilling rates across restarts. With --control, the saved state lets the sidecar start while the control plane is down. Without this flag, all your flyball run processes share their saved budgets. With --state none, nothing is saved, not even the automatic stop of a looping session. You can still use flyball stop.',
+    doc:
+      'A folder that preserves budgets, slowly refilling rates and long-running tool calls across ' +
+      'restarts. It must be on a local disk, and no other process may use it. With --control, the saved ' +
+      'state lets the sidecar start while the control plane is down. Without this flag, all your flyball ' +
+      'run processes share their saved budgets. With --state none, nothing is saved, not even the ' +
+      'automatic stop of a looping session, but flyball stop still works.',
   },
   podState: {
     env: 'FLYBALL_POD_STATE',
@@ -240,7 +253,9 @@ export const SIDECAR_SETTINGS = {
     flag: '--task-webhook',
     env: 'FLYBALL_TASK_WEBHOOKS',
     parser: urls('https://agent.example.com/hooks/tasks'),
-    doc: 'Allowed webhook URLs for the results of long tool calls. See docs/reference/api.md#task-webhook.',
+    doc:
+      'The URLs at which clients may ask to be notified when a long tool call ends. See ' +
+      'docs/reference/api.md#task-webhook.',
   },
   taskWebhookKeys: {
     env: 'FLYBALL_TASK_WEBHOOK_KEYS',

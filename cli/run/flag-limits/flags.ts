@@ -44,7 +44,11 @@ export const LIMIT_FLAGS = {
   budget: {
     flag: '--budget',
     parser: BUDGETS,
-    doc: 'A budget in dollars for this run, or per day if you add /day. All runs of an agent that set a daily budget share it. To set both kinds of budget, repeat the flag. The last call can exceed a budget, because the cost of a call is known only when it ends. If parallel calls might exceed the budget together, some of them wait.',
+    doc:
+      'A budget in dollars for this run, or per day if you add /day. To set both, repeat the flag. An ' +
+      "agent's daily budget is shared by all runs that set one. The last call can exceed a budget, " +
+      'because the cost of a call is known only when it ends. If parallel calls might exceed the budget ' +
+      'together, some of them wait.',
   },
   planCeiling: {
     flag: '--plan-ceiling',

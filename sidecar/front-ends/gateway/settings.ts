@@ -14,7 +14,10 @@ export const GATEWAY_SETTINGS = {
     env: 'FLYBALL_GATEWAY_LISTEN',
     formerEnv: 'FLYBALL_TEAM_LISTEN',
     parser: hostPort(),
-    doc: 'Serve other machines at this address, such as *:15443. Requires TLS or --plain-http, and one of --token-keys, --user-keys, --service-accounts and --client-ca. See docs/guides/gateway-linux.md.',
+    doc:
+      'Serve other machines at this address, such as *:15443. Requires TLS or --plain-http. You must ' +
+      'also authenticate callers with --token-keys, --user-keys, --service-accounts or --client-ca. See ' +
+      'docs/guides/gateway-linux.md.',
   },
   tlsCert: {
     flag: '--tls-cert',
@@ -103,7 +106,10 @@ export const GATEWAY_SETTINGS = {
     flag: '--drain-delay',
     env: 'FLYBALL_GATEWAY_DRAIN_DELAY',
     parser: duration(),
-    doc: 'How long --listen still accepts connections during a shutdown, while its health checks fail. The delay counts toward --grace. The default is 5s or half of --grace, whichever is less. If no other replica of the gateway is ready, the default is 0.',
+    doc:
+      'During a shutdown, the gateway fails its health checks but accepts connections for this long. The ' +
+      'delay counts toward --grace. The default is 5s or half of --grace, whichever is less. If no other ' +
+      'replica is ready, the default is 0.',
   },
   peerListen: {
     flag: '--peer-listen',
@@ -117,7 +123,11 @@ export const GATEWAY_SETTINGS = {
     env: 'FLYBALL_GATEWAY_PEER_GROUP',
     formerEnv: 'FLYBALL_TEAM_PEER_GROUP',
     parser: string('NAME'),
-    doc: 'With --control, gateway processes act as replicas of one gateway if they have the same namespace and the same NAME. Outside Kubernetes, keep NAME secret, because any sidecar that knows it can join the group. Without this flag, processes form a group only if they have a TLS key or a provider key, and their keys, labels and upstreams match.',
+    doc:
+      'With --control, gateway processes act as replicas of one gateway if they have the same namespace ' +
+      'and the same NAME. Outside Kubernetes, keep NAME secret, because any sidecar that knows it can ' +
+      'join the group. Without this flag, replicas must have identical keys, labels and upstreams, ' +
+      'including at least one TLS key or provider key.',
   },
 } as const satisfies SettingsTable;
 
