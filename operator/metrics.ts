@@ -41,7 +41,9 @@ export const CONTROL_METRICS = {
     type: 'gauge',
     unit: '',
     labels: { state: ['unknown', 'in-force', 'publish', 'differs', 'broken'] },
-    doc: 'The state of the policies that this replica has loaded; the series of the current state is 1. `in-force`: they are the active policies. `publish`: they will become active. `differs`: they differ from the active policies, for example while you update the replicas one at a time',
+    doc:
+      "1 for the current state of this replica's copy of the policies. `in-force`: the copy is active. `publish`: " +
+      'it will become active. `differs`: a different copy is active, for example during a rolling update',
   },
   policyRevision: {
     name: 'flyball_control_policy_revision',
@@ -62,7 +64,10 @@ export const CONTROL_METRICS = {
     type: 'gauge',
     unit: 'seconds',
     labels: { observer: ['replica', 'sidecars'] },
-    doc: 'How late this replica replies to sidecars. The value is the lowest of the last three 5 s intervals, so short spikes do not count. `replica`: the mean delay that the replica measures itself. `sidecars`: the delay that the slowest quarter of its sidecars report, if at least two report it',
+    doc:
+      "Delay of this replica's replies to sidecars. `replica`: the mean, as measured by the replica. `sidecars`: " +
+      'the delay seen by the slowest quarter of its sidecars (at least two). To ignore spikes, each series shows ' +
+      'the lowest value of the last three 5 s intervals',
   },
   isOverloaded: {
     name: 'flyball_control_overloaded',

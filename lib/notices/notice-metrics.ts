@@ -15,14 +15,18 @@ export const NOTICE_METRICS = {
     type: 'gauge',
     unit: '',
     labels: { policy: 'open', limit: 'open' },
-    doc: 'For each enforced budget that this process counts, the fraction used by its busiest key, such as one user; 1 or more means exhausted',
+    doc:
+      'The fraction of a budget that its busiest key, such as one user, has used; 1 or more means exhausted. ' +
+      'Covers the enforced budgets that this process counts',
   },
   limitUse: {
     name: 'flyball_limit_used_ratio',
     type: 'gauge',
     unit: '',
     labels: { policy: 'open', limit: 'open', mode: ['Enforce', 'Shadow'] },
-    doc: 'For each rate, concurrency limit or Shadow mode budget that this process counts, the fraction used by its busiest key',
+    doc:
+      'The fraction of a limit that its busiest key has used. Covers the rates, concurrency limits and Shadow ' +
+      'mode budgets that this process counts',
   },
   creeps: {
     name: 'flyball_creeps_total',

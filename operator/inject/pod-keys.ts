@@ -111,7 +111,10 @@ export const POD_KEYS = {
     kind: 'annotation',
     parser: oneOf(BASE_URL_MODES),
     otherwise: 'override',
-    doc: "Whether injection points the containers' [base URL variables](../explanation/capture.md#base-urls) at the sidecar. With `keep`, the variables stay unchanged, so `flyball.dev/capture` must redirect the calls instead. That annotation then defaults to `all`, and may not be `off`.",
+    doc:
+      "Whether injection points the containers' [base URL variables](../explanation/capture.md#base-urls) at the " +
+      'sidecar. With `keep`, only `flyball.dev/capture` redirects calls, so it defaults to `all` and may not be ' +
+      '`off`.',
   },
   upstreamCa: {
     key: `${PREFIX}upstream-ca`,

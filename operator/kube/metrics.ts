@@ -38,7 +38,9 @@ export const OPERATOR_METRICS = {
     type: 'gauge',
     unit: '',
     labels: { policy: 'open', reason: 'open' },
-    doc: '1 for each policy whose `Ready` condition is false, and which is therefore not enforced. A policy is not listed merely for being in Shadow mode',
+    doc:
+      '1 for each policy that is not enforced because its `Ready` condition is false. Shadow mode does not make a ' +
+      'policy unready',
   },
 } as const satisfies MetricsTable;
 

@@ -17,11 +17,11 @@ export const METRIC_SECTIONS: Sections = {
   usage: renderMetrics(Object.values(USAGE_METRICS)),
   limits:
     `Each usage metric has at most ${COUNTER_LIMITS.named} series that name an agent, upstream and model. At most\n` +
-    `${COUNTER_LIMITS.perNamespace} of them can belong to one namespace. Usage that would need another series is\n` +
-    `counted with these three labels set to ${code(OTHER)}. Once the metric has ${COUNTER_LIMITS.total} series\n` +
-    `in all, such usage also gets the namespace ${code(OTHER)}.\n\n` +
-    `Long names use up these limits faster: a series counts once for every ${COUNTER_LIMITS.nameBytes} bytes\n` +
-    `of its label values. A series may be removed after ${COUNTER_LIMITS.idleMs / HOUR_MS} hours without usage.`,
+    `${COUNTER_LIMITS.perNamespace} of them can belong to one namespace. Beyond either limit, new series are merged\n` +
+    `into one whose agent, upstream and model are ${code(OTHER)}. Once the metric has ${COUNTER_LIMITS.total} series\n` +
+    `in all, the namespace of new series also becomes ${code(OTHER)}.\n\n` +
+    `Long names use up these limits faster: every ${COUNTER_LIMITS.nameBytes} bytes of label values\n` +
+    `count as one series. A series may be removed after ${COUNTER_LIMITS.idleMs / HOUR_MS} hours without usage.`,
   operator: renderMetrics(Object.values(OPERATOR_METRICS)),
 };
 

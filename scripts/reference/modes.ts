@@ -33,14 +33,14 @@ type ModePromise = { readonly title: string; readonly needs?: Omit<Cell, 'mode'>
 export const PROMISES = {
   requests: { title: 'a request limit is enforced' },
   budget: { title: 'a dollar budget is enforced' },
-  ceiling: { title: 'a limit on how much of a subscription plan an agent may use is enforced' },
+  ceiling: { title: 'a limit on subscription plan usage is enforced' },
   model: { title: 'a forbidden model is never called' },
   tool: { title: "a denied tool call is removed from the model's response" },
   history: { title: 'the usage history records each call exactly once' },
   keys: { title: 'with `--hold-keys`, the agent has no real API key', needs: { holdKeys: true } },
   bypass: { title: 'calls that bypass Flyball are reported', needs: { reportsBypasses: true } },
   flags: { title: 'flags such as `--deny-tools` apply on top of the policies', needs: { limitFlags: true } },
-  proxy: { title: 'policies cover model calls through `--forward-proxy`', needs: { forwardProxy: true } },
+  proxy: { title: 'policies also apply to model calls sent via `--forward-proxy`', needs: { forwardProxy: true } },
 } as const satisfies Readonly<Record<string, ModePromise>>;
 
 type Refusal = {
@@ -55,7 +55,7 @@ export const REFUSALS: readonly Refusal[] = [
   {
     applies: ({ mode, capture, baseUrls, holdKeys, limitFlags, reportsBypasses }) =>
       mode === 'serve' && [capture, baseUrls, holdKeys, limitFlags, reportsBypasses].some(Boolean),
-    what: '`flyball serve` with a flag that is only for `flyball run`, such as `--hold-keys`',
+    what: '`flyball serve` with a run-only flag, such as `--hold-keys`',
     cause: 'serve does not start the agent',
     fix: 'pass it to flyball run --join',
   },

@@ -96,21 +96,27 @@ export const METRICS = {
     type: 'counter',
     unit: '',
     labels: { policy: 'open', limit: 'open', band: 'open' },
-    doc: 'Times that the usage of a bucket reached a `warnAt` threshold. `band` is that threshold, in percent. Usage must fall back below the threshold before it is counted again',
+    doc:
+      'Times that the usage of a bucket reached a `warnAt` threshold. `band` is that threshold, in percent. A ' +
+      'bucket is counted again only after its usage has fallen below the threshold',
   },
   adaptiveLimit: {
     name: 'flyball_adaptive_limit_ratio',
     type: 'gauge',
     unit: '',
     labels: { policy: 'open', limit: 'open', upstream: 'open', mode: ['Enforce', 'Shadow'] },
-    doc: 'An adaptive limit shrinks while its upstream is overloaded. This is its current size as a fraction of its configured size; 0 means that calls are paused',
+    doc:
+      'Current size of an adaptive limit, as a fraction of its configured size. The limit shrinks while its ' +
+      'upstream is overloaded. At 0, calls are paused',
   },
   adaptations: {
     name: 'flyball_adaptations_total',
     type: 'counter',
     unit: '',
     labels: { policy: 'open', limit: 'open', upstream: 'open', cause: [...TROUBLES, 'paused'] },
-    doc: 'Times that an adaptive limit was reduced, including reductions that Shadow mode only reports. Each cause is counted only once until the limit is back at its configured size',
+    doc:
+      'Times that an adaptive limit was reduced, including reductions that Shadow mode only reports. A cause is ' +
+      'counted again only after the limit has returned to its configured size',
   },
   estimateError: {
     name: 'flyball_estimate_error_ratio',
@@ -209,7 +215,9 @@ export const METRICS = {
       rule: RUNAWAY_RULES,
       act: RUNAWAY_ACTS,
     },
-    doc: 'Calls that matched a runaway rule. `action` is the action that the policy sets, and `act` is what Flyball did with the call. The action `Alert` only reports, so `act` then shows what the action `Throttle` would have done',
+    doc:
+      'Calls that matched a runaway rule. `action` comes from the policy, and `act` is what happened to the call. ' +
+      'Under `Alert`, which only reports, `act` is what would have happened under `Throttle`',
   },
   cacheLoss: {
     name: 'flyball_cache_lost_micros_total',
@@ -223,14 +231,18 @@ export const METRICS = {
     type: 'gauge',
     unit: '',
     labels: { limits: ['namespace', 'cluster'] },
-    doc: "This sidecar's priority when it competes with other sidecars for a shared limit: 1 is Background, 4 is Normal and 16 is Critical. The limits of the namespace and of the cluster each have a series",
+    doc:
+      "This sidecar's priority when it competes with other sidecars for a shared limit: 1 is Background, 4 is " +
+      'Normal and 16 is Critical. The priority can differ between namespace limits and cluster-wide limits',
   },
   heldCalls: {
     name: 'flyball_held_calls',
     type: 'gauge',
     unit: '',
     labels: {},
-    doc: 'Calls that this sidecar is holding because of a runaway rule, or a limit that it counts itself. Calls that wait at the control plane for a shared limit are not included',
+    doc:
+      'Calls that this sidecar is holding because of a runaway rule or a locally counted limit. Calls that ' +
+      'wait at the control plane for a shared limit are not included',
   },
   controlReplicas: {
     name: 'flyball_control_replicas',
@@ -244,7 +256,9 @@ export const METRICS = {
     type: 'gauge',
     unit: '',
     labels: { policy: 'open', limit: 'open', calls: ['refused', 'unshared', 'part'] },
-    doc: '1 for each shared limit whose owner is unavailable. The label `calls` says what this sidecar does meanwhile: it denies calls (`refused`), enforces the limit alone under `failureMode: Open` (`unshared`), or uses its fallback allowance (`part`)',
+    doc:
+      '1 for each shared limit whose owner is unavailable. `refused`: this sidecar denies calls meanwhile. ' +
+      '`unshared`: it enforces the limit alone (`failureMode: Open`). `part`: it uses its fallback allowance',
   },
   ownerClient: {
     name: 'flyball_shared_ask_seconds',
@@ -259,7 +273,7 @@ export const METRICS = {
     type: 'gauge',
     unit: '',
     labels: {},
-    doc: '[Tasks](api.md#tasks) (calls that run in the background) that are open in this sidecar. A task is open until its final state has been stored',
+    doc: 'Background calls ([tasks](api.md#tasks)) whose final state this sidecar has not stored yet',
   },
   tasksEnded: {
     name: 'flyball_tasks_ended_total',
