@@ -112,7 +112,9 @@ export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
     partOf: 'Push',
     names: [{ verbs: 'push', nouns: 'force' }],
     programs: [],
-    more: '`git push` with `-f`, `--force`, `--force-with-lease`, `--mirror` or `+REF`; the tool `git_push` with `force`',
+    more:
+      '`git push` with `-f`, `--force`, `--force-with-lease`, `--mirror` or `+REF`; the tool `git_push` ' +
+      'with the argument `force`',
     isDoneBy: forcePushes,
   },
   Push: {
@@ -127,7 +129,9 @@ export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
       { verbs: 'merge', nouns: 'request', unless: 'approve unapprove resolve approval note thread diff' },
     ],
     programs: [],
-    more: '`git push`, `gh pr merge`, merges and commits through `gh api`, `svn commit`, and the `push` of `docker`, `podman`, `helm`, `hg` and `jj`',
+    more:
+      '`git push`, `gh pr merge`, `svn commit`; merges and commits through `gh api`; the `push` ' +
+      'subcommand of `docker`, `podman`, `helm`, `hg` and `jj`',
     isDoneBy: pushes,
   },
   SendMessage: {
@@ -145,7 +149,9 @@ export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
       },
     ],
     programs: [],
-    more: '`gh` comments and reviews, `curl` to the message APIs of Slack, Discord and Telegram; the tool `message` with a sending `action`',
+    more:
+      '`gh` comments and reviews; `curl` to the message APIs of Slack, Discord and Telegram; the tool ' +
+      '`message`, if its `action` argument sends a message',
     isDoneBy: sendsMessage,
   },
   ChangeAccess: {

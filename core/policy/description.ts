@@ -50,8 +50,8 @@ const rate = z.strictObject({
   limit: required(
     amount,
     'Amount that the bucket refills per window. 0 denies every call that the limit matches. Write ' +
-      'dollars as a quoted string, such as `"2.50"`. With unit Sessions, this is the number of sessions ' +
-      'that may be active within the window, and it may be at most 10,000.',
+      'dollars as a quoted string, such as `"2.50"`. With unit Sessions, `limit` is the number of ' +
+      'sessions that may be active within the window (at most 10,000).',
   ),
   window: required(
     duration,
@@ -69,9 +69,9 @@ const rate = z.strictObject({
     z.boolean({ error: 'true or false' }),
     false,
     'Allows no more than `limit` in any sliding window, and implies `reserve: Strict`. No single call ' +
-      'may use more than `burst`. Limits of up to 100 Requests or ToolCalls are exempt from that ' +
-      'restriction. With ComputeSeconds, a tool that runs longer than expected can still exceed the ' +
-      'limit. See [Strict rates](../explanation/limits.md#strict-rates).',
+      'may use more than `burst`, unless the limit is at most 100 Requests or ToolCalls. With ' +
+      'ComputeSeconds, a tool that runs longer than expected can still exceed the limit. See [Strict ' +
+      'rates](../explanation/limits.md#strict-rates).',
   ),
 });
 
@@ -90,16 +90,16 @@ const budget = z.strictObject({
   ),
   resetAfterIdle: optional(
     duration,
-    'Resets the usage of a key, such as a session, to 0 once the key has been idle for this long. A ' +
-      'denied call also counts as activity. From 1m to 744h; only with period Total.',
+    'Resets the usage of a session or other key after this long without calls. Even a denied call ' +
+      'restarts the timer. From 1m to 744h; only with period Total.',
     'never',
   ),
   pace: optional(
     z.strictObject({
       headStartPercent: required(
         integer(1, 99),
-        'How far spending may run ahead of an even pace, in percent of `limit`. For example, with 10 ' +
-          'and a budget of $3,000, agents can spend $300 as soon as the period begins.',
+        'How far spending may run ahead of an even pace, in percent of `limit`. For example, a value of ' +
+          '10 lets agents spend $300 of a $3,000 budget as soon as the period begins.',
       ),
     }),
     'Spreads the budget over its period, so that it is not spent in the first hours. Cannot be combined with period Total. Example: [Budgets that last](#budgets-that-last).',
@@ -108,18 +108,19 @@ const budget = z.strictObject({
     integer(1, 99),
     'Once this percentage of the budget is spent, a [note](../explanation/limits.md#budget-notes) in ' +
       'the prompt tells the model to finish or save its work. Flyball adds the note earlier if the budget ' +
-      'can pay for only about three more calls. With `reserve: Strict`, a call may use only half of the ' +
-      'remaining budget until the note is sent, so a response may be truncated. Only with unit USD, ' +
+      'can pay for only about three more calls. With `reserve: Strict`, responses before the note may be ' +
+      'truncated, because each call may use only half of the remaining budget. Only with unit USD, ' +
       'Requests or a token unit.',
     'no note is added',
   ),
   assumeMaxCost: optional(
     z.enum(['Always', 'WhenUncertain', 'Never']),
     'When to assume that each running call will reach its [maximum ' +
-      'cost](../explanation/limits.md#maximum-costs). If those costs would use up the budget, a new call ' +
-      'waits. Always: the budget is exceeded by at most one call. WhenUncertain: assume the maximum only ' +
-      'while response lengths are hard to predict, or while unusually many calls are running. Never: rely ' +
-      'on estimated costs. Only with unit USD or a token unit, and not with `reserve: Strict`.',
+      'cost](../explanation/limits.md#maximum-costs). A new call waits if the running calls could then ' +
+      'use up the budget. Always: assume the maximum for every call, so the budget is exceeded by at most ' +
+      'one call. WhenUncertain: assume it only while response lengths are hard to predict, or while ' +
+      'unusually many calls are running. Never: rely on estimated costs. Only with unit USD or a token ' +
+      'unit, and not with `reserve: Strict`.',
     '`WhenUncertain`',
   ),
   scope: optional(
@@ -127,8 +128,8 @@ const budget = z.strictObject({
     'Which clusters share the budget. AllClusters: all clusters that are connected to the same ' +
       "[hub](../guides/teams-and-clusters.md). The `limit` and `overrides` then come from the hub's copy " +
       'of the policy. A cluster that has no hub denies all calls under such a budget. AllClusters cannot ' +
-      'be combined with `pace`, `resetAfterIdle` or action Ask. It is ignored in Shadow mode, and by a ' +
-      'sidecar that runs without a control plane.',
+      'be combined with `pace`, `resetAfterIdle` or action Ask. This field has no effect in Shadow mode ' +
+      'or without a control plane.',
     '`Cluster`',
   ),
 });
@@ -136,14 +137,14 @@ const budget = z.strictObject({
 const override = z.strictObject({
   key: required(
     byPart(keyPart, glob, 'key parts, each with a glob'),
-    'The keys that get this amount, such as `{user: ann}`. Each field that you use here must be listed ' +
-      'in `per`, and a call must match all of these fields. The glob `*` does not match a missing value. ' +
-      'To match a missing value, write `unknown`.',
+    'The keys that get this amount, such as `{user: ann}`. Use only fields that are listed in `per`. If ' +
+      'you give several, all must match. The glob `*` does not match a missing value. To match a missing ' +
+      'value, write `unknown`.',
   ),
   limit: required(
     amount,
-    "Replaces `budget.limit`, `max` or the rate's `limit`; `burst` changes in proportion. Each matching key gets " +
-      'this amount for itself. 0 denies every call.',
+    "The amount that each matching key gets instead of `budget.limit`, `max` or the rate's `limit`. A " +
+      "rate's `burst` changes in proportion. 0 denies every call.",
   ),
   until: optional(
     time,
@@ -179,9 +180,8 @@ const match = z.strictObject({
   kinds: optional(
     list(z.enum(CALL_KINDS), 'call kinds', 1, CALL_KINDS.length).check(distinct),
     'The kinds of call that the limit counts. LLM: model calls whose cost Flyball measures. HTTP: all ' +
-      "other HTTP calls. Tool: tool calls. A request to the sidecar's path `/upstream/NAME` is a tool " +
-      'call unless NAME is a model provider. Such a tool call matches both Tool and HTTP. If absent, all ' +
-      'kinds match.',
+      "other HTTP calls. Tool: tool calls. A request to the sidecar's path `/upstream/NAME` matches both " +
+      'Tool and HTTP, unless NAME is a model provider. If absent, all kinds match.',
   ),
   tools: optional(
     globs(1),
@@ -209,13 +209,13 @@ const onLimit = z.strictObject({
   action: defaulted(
     z.enum(['Hold', 'Deny', 'Ask']),
     'Hold',
-    'Hold queues the call, in fair order and for at most `maxWait`. Deny denies it immediately. Ask, only for a ' +
-      '`budget`, holds the call until a person approves a top-up: see [Approvals](#approvals).',
+    'Hold puts the call in a fair queue for at most `maxWait`. Deny denies it immediately. Ask holds it ' +
+      'until a person approves a top-up, and requires a `budget`. See [Approvals](#approvals).',
   ),
   maxWait: optional(
     duration,
     'Longest wait of a held call, from 1ms to 60s; only with action Hold.',
-    '`2s`; if the client announces its timeout, a quarter of the timeout, up to `60s`',
+    "a quarter of the client's timeout, up to `60s`; usually `2s` if the timeout is unknown",
   ),
 });
 
@@ -232,11 +232,10 @@ const limit = z
     ),
     unit: required(
       z.enum(UNITS),
-      'What the limit counts. ToolCalls: one for each tool call. ComputeSeconds: the running time of ' +
-        'tool calls, and of calls to Ollama, vLLM or llama.cpp, charged every second. Sessions: the ' +
-        'sessions that had an allowed call within the window. A Sessions limit denies only new sessions. ' +
-        'ArgumentSum: the total of one numeric tool argument, such as the amount of each refund. An ' +
-        'ArgumentSum limit may be a quoted decimal.',
+      'What the limit counts. ComputeSeconds counts the duration of calls to tools, Ollama, vLLM and ' +
+        'llama.cpp, and is charged every second. Sessions counts the sessions that had an allowed call ' +
+        'within the window, and denies only new sessions. ArgumentSum adds up a numeric tool argument, ' +
+        'such as the amount of each refund. For ArgumentSum, `limit` may be a quoted decimal.',
     ),
     argument: optional(
       text('the name of an argument, such as amount or order.total', 128, /^[^.\s]+([.][^.\s]+)*$/),
@@ -255,8 +254,8 @@ const limit = z
     ),
     max: optional(
       integer(0, MOST_CONCURRENT),
-      'Maximum number of concurrent calls, instead of `rates`. Only with unit Concurrency, which supports neither ' +
-        '`rates` nor `budget`.',
+      'Maximum number of concurrent calls. Only with unit Concurrency, which uses this field instead of ' +
+        '`rates` or `budget`.',
     ),
     overrides: optional(
       list(override, 'overrides', 1),
@@ -265,9 +264,10 @@ const limit = z
     ),
     cacheReads: optional(
       z.enum(['Ignore', 'Count']),
-      'Whether to count input tokens that the provider read from its prompt cache. Ignore excludes them, as ' +
-        "Anthropic's limits do. Count includes them, as OpenAI's limits do. Tokens written to a cache always " +
-        'count. Only with units InputTokens and TotalTokens; with unit USD, each kind of token has its own price.',
+      'Whether to count input tokens that the provider read from its prompt cache. Ignore excludes ' +
+        "them, as Anthropic's limits do. Count includes them, as OpenAI's limits do. Tokens written to a " +
+        'cache always count. Only with units InputTokens and TotalTokens. A USD limit always charges each ' +
+        'kind of token at its own price.',
       '`Ignore`',
     ),
     reserve: optional(
@@ -314,8 +314,8 @@ const adaptive = z.strictObject({
           z.strictObject({
             objective: required(integer(1, 100), 'Maximum acceptable percentage of failed calls.'),
           }),
-          'Shrinks the limits when the percentage of failed calls exceeds `objective`. A failure is ' +
-            'status 429, a status of 500 or above, or no response. If absent, the objective is 5 %.',
+          'Shrinks the limits when the percentage of failed calls exceeds `objective`. A call fails if ' +
+            'it gets no response, status 429, or status 500 or above. The default objective is 5 %.',
         ),
       }),
       'targets',
@@ -326,8 +326,9 @@ const adaptive = z.strictObject({
   minPercent: defaulted(
     integer(1, 100),
     5,
-    'A limit never shrinks below this percentage of its amount. For shared limits and limits with `per`, ' +
-      'see [How adaptive limits shrink](../explanation/limits.md#how-adaptive-limits-shrink).',
+    'A limit never shrinks below this percentage of its amount. The minimum is calculated differently ' +
+      'for shared limits and limits with `per`: see [How adaptive limits ' +
+      'shrink](../explanation/limits.md#how-adaptive-limits-shrink).',
   ),
   mode: optional(
     mode,
@@ -379,15 +380,14 @@ const longRunning = z.strictObject({
   after: defaulted(
     duration,
     '30s',
-    "How long a call runs before it returns a task, from 0s (immediately) to 1h. The caller's `Prefer: " +
+    "How long a call runs before it becomes a task, from 0s (immediately) to 1h. The caller's `Prefer: " +
       'wait=N` overrides this time. If several rules match a tool, the shortest time applies.',
   ),
   resultTTL: defaulted(
     duration,
     '1h',
-    'How long Flyball keeps a finished task and its result, from 1s to 24h. This is also the longest ' +
-      'time that a limit can hold a task before it starts. If several rules match a tool, the longest ' +
-      'time applies.',
+    'How long Flyball keeps a finished task and its result, from 1s to 24h. A task that is waiting for ' +
+      'a limit also waits at most this long. If several rules match a tool, the longest time applies.',
   ),
 });
 
@@ -407,9 +407,9 @@ const stop = z.strictObject({
   ),
   allCalls: optional(
     z.boolean({ error: 'true' }),
-    'Set to true to stop all calls of the agents that this policy selects. A stop without this field ' +
-      'needs at least one of `agent`, `user`, `session` and `tool`, and applies to calls that match all ' +
-      'of the given fields. You cannot combine `allCalls` with those fields.',
+    'Set to true to stop all calls of the agents that this policy selects. Cannot be combined with ' +
+      '`agent`, `user`, `session` or `tool`. Every other stop needs at least one of those four fields, ' +
+      'and a call must match all that are set.',
   ),
   until: optional(
     time,
@@ -472,14 +472,14 @@ const spec = z.strictObject({
     'Share',
     'How much of a shared limit a sidecar may use while it [cannot reach the control ' +
       'plane](../explanation/guarantees.md#failuremode). Closed: only the part that the sidecar was given ' +
-      'in advance. Share: the same as Closed, plus one extra call under each rate that was less than half ' +
-      'used. Open: the full limit, so N sidecars together may use N times the limit. This field never ' +
-      'relaxes budgets or `restrictedTools`.',
+      'in advance. Share: like Closed, but a rate also allows one extra call if its usage was below 50 %. ' +
+      'Open: the full limit, so N sidecars together may use N times the limit. This field never relaxes ' +
+      'budgets or `restrictedTools`.',
   ),
   limits: optional(
     list(limit, 'limits', 1),
-    'The limits to enforce. A call must fit within every limit that matches it. You may omit this field ' +
-      'if the policy does something else, for example with a tool rule, a stop or `priority`.',
+    'The limits to enforce. Optional if the policy has other content, such as a tool rule, a stop or ' +
+      '`priority`.',
   ),
   restrictedTools: defaulted(
     globs(0),
@@ -494,8 +494,9 @@ const spec = z.strictObject({
   ),
   requireApproval: optional(
     list(approvalRule, 'rules', 1),
-    'Tool calls that wait until a person approves each one. A call requires approval if any rule matches. ' +
-      'Restricted tools and calls are still denied. Example: [Approvals](#approvals).',
+    'Tool calls that wait until a person approves each one. A call requires approval if any rule ' +
+      'matches. An approval cannot override `restrictedTools` or `restrictedCalls`. Example: ' +
+      '[Approvals](#approvals).',
   ),
   knownDomains: optional(
     list(domain, 'domains', 0),
@@ -510,11 +511,11 @@ const spec = z.strictObject({
   ),
   allowedTools: optional(
     globs(0),
-    'Denies every unlisted tool that is called over MCP, HTTP or gRPC. Unlisted tools inside the agent, ' +
-      'such as Bash, are denied only with `governAgentTools: All`. An empty list allows no tool. ' +
-      '[Names](#names-of-tools) are case-insensitive. For an HTTP call, Flyball compares the list with ' +
-      'the first path segment after `/upstream/NAME`. So if you list `mcp`, you allow every tool of every ' +
-      'server at `/upstream/NAME/mcp`. Restricted tools and calls stay denied.',
+    'The only tools that may be called over MCP, HTTP or gRPC. An empty list allows none. To also deny ' +
+      'unlisted tools inside the agent, such as Bash, set `governAgentTools: All`. ' +
+      "[Names](#names-of-tools) are case-insensitive. In an HTTP call, the tool's name is the first path " +
+      'segment after `/upstream/NAME`. Listing `mcp` therefore allows every tool behind any path ' +
+      '`/upstream/NAME/mcp`. This list cannot override `restrictedTools` or `restrictedCalls`.',
     'all tools',
   ),
   governAgentTools: optional(
@@ -541,16 +542,15 @@ const spec = z.strictObject({
       '[program](../explanation/tool-rules.md#tools-called-from-a-program) that calls a tool an unknown ' +
       'number of times, for example in a loop. Deny: the program is denied if this policy limits that ' +
       'tool or requires approval for it. Allow: a call in a loop counts as a single call, and needs only ' +
-      "one approval. With Allow, a program in Codex can also evade your rules by building a tool's name " +
-      'at run time.',
+      'one approval. Allow is less safe, because a program in Codex can evade your rules by building a ' +
+      "tool's name at run time.",
     '`Deny`',
   ),
   stops: optional(
     list(stop, 'stops', 0),
     'Kill switches, which deny new calls regardless of limits, and end calls that are running through ' +
-      'the sidecar. A call is stopped if any entry matches. To lift a stop, remove its entry. If it was ' +
-      'the last entry, write `stops: []`. A policy in mode Shadow may not have stops. Example: ' +
-      '[Stops](#stops).',
+      'the sidecar. A call is stopped if any entry matches. To lift a stop, remove its entry, leaving ' +
+      '`stops: []` if none remain. A policy in mode Shadow may not have stops. Example: [Stops](#stops).',
   ),
   adaptive: optional(
     adaptive,
@@ -559,16 +559,16 @@ const spec = z.strictObject({
   ),
   longRunning: optional(
     list(longRunning, 'rules', 1),
-    'Lets a slow tool call continue in the background as a [task](../guides/long-tools.md). The caller ' +
-      'gets status 202 and a URL to poll. Callers opt in with the header `Prefer: respond-async`, or with ' +
-      'the tasks feature of MCP. Other callers wait for the result. Has no effect in mode Shadow.',
+    'Lets a slow tool call continue in the background as a [task](../guides/long-tools.md). A caller ' +
+      "that sends `Prefer: respond-async` gets status 202 and a URL to poll. An MCP client can use MCP's " +
+      'tasks feature instead. Other callers wait for the result. Has no effect in mode Shadow.',
   ),
   sessions: optional(sessions, 'Bounds on each session of the selected agents: see [Sessions](#sessions).'),
   planCeilingPercent: optional(
     integer(1, 100),
-    "For a Claude or ChatGPT subscription: denies model calls once this percentage of the plan's quota " +
-      'is used in any window, such as the 5-hour or the weekly one. The percentage covers the whole ' +
-      'account, not only the selected agents. Calls are allowed again when the window resets. See [Plan ' +
+    'Denies model calls once this percentage of a Claude or ChatGPT subscription is used. Each quota ' +
+      'counts separately, such as the 5-hour or weekly quota. Usage is measured for the whole account, ' +
+      'not only the selected agents. Calls are allowed again when the quota resets. See [Plan ' +
       'ceilings](../explanation/limits.md#plan-ceilings).',
     'no ceiling',
   ),
@@ -579,8 +579,8 @@ const metadata = z.strictObject({
   name: required(subdomain, 'Name of the policy, unique in its namespace.'),
   namespace: optional(
     label,
-    'The namespace whose agents are governed. A sidecar that loads the policy from a file ' +
-      "(`--policies`) applies it in any namespace, and uses this field only as part of the policy's name.",
+    'The namespace whose agents are governed. If a sidecar loads the policy from a file ' +
+      '(`--policies`), the policy applies in any namespace, and this field only forms part of its name.',
     '`default`',
   ),
   labels: optional(labels, 'Labels of the policy itself.'),
@@ -603,9 +603,9 @@ const clusterMetadata = z.omit(metadata, { namespace: true });
 const clusterSpec = z.extend(spec, {
   namespaceSelector: nested(
     selector,
-    'Selects the namespaces whose agents are governed, by their labels. Outside a cluster, ' +
-      '`--namespace` sets the label `kubernetes.io/metadata.name`, and `--namespace-label` sets the ' +
-      'others. If absent, every namespace is selected.',
+    'Selects the governed namespaces by their labels. Outside a cluster, `--namespace` sets the label ' +
+      '`kubernetes.io/metadata.name`, and `--namespace-label` sets the others. If absent, every namespace ' +
+      'is selected.',
   ),
 });
 

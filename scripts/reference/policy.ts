@@ -24,7 +24,7 @@ const KEY_PART_NOTES: Readonly<Record<FixedPart, string>> = {
   session:
     'the conversation, as the client names it. Two verified users never share a session, even if they use the same name',
   tool: 'the tool, or `unknown` for a model call',
-  model: 'the model, or `unknown` for other calls',
+  model: 'the model, or `unknown` if the call has none',
   upstream: 'the upstream: `openai`, `anthropic`, or a name given with `--upstream`',
   pod: 'the pod. Outside a cluster, each run counts as a pod',
 };
@@ -64,22 +64,22 @@ export const POLICY_SECTIONS: Sections = {
 ${SHELL_TOOLS.map(code).join(', ')}.
 For a tool named \`exec\`, it reads only the argument \`command\`. It reads patches from the tool \`apply_patch\`.
 
-If Flyball cannot analyze a call, it assumes the worst. For example, such a call to a shell tool matches every
+If Flyball cannot analyze a call, it assumes the worst. For example, an unreadable shell call matches every
 action. Analysis fails if the arguments are unreadable. It also fails if the commands cannot be parsed, are nested too
 deeply, or have more than ${MAX_SHELL_LENGTH / 1_024} Ki characters.`,
   attributes: table(
     ['attribute', 'type', 'meaning'],
     Object.entries(ATTRIBUTES).map(([name, [type, about]]) => [code(`call.${name}`), CEL_TYPES[type], about]),
   ),
-  'large-values': `- If a list argument has more than ${MAX_ELEMENTS} elements, an expression can read only its size and individual elements.
-- If a string has more than ${MAX_TEXT} characters, an expression can test only its size, how it starts or ends, and whether
-  it equals a short string.
+  'large-values': `- A list argument with over ${MAX_ELEMENTS} elements can only be indexed or passed to \`size\`.
+- A string of over ${MAX_TEXT} characters supports only \`size\`, \`startsWith\`, \`endsWith\`, and equality with a
+  short string.
 - Lists and maps from arguments cannot be compared with each other.
 
 An expression has at most ${MAX_SOURCE_LENGTH} characters. The expressions of one policy may have at most
 ${MAX_POLICY_PARTS} parts in total. A part is a name, an operator or a function. A macro such as
-\`exists\` loops over a list, so each part inside the macro counts once for each element. If that list is a tool
-argument, its length is not known in advance, so each part counts ${MAX_ELEMENTS} times.`,
+\`exists\` loops over a list, so each part inside the macro counts once for each element. A list in a tool
+argument is assumed to have ${MAX_ELEMENTS} elements.`,
   'key-parts': table(
     ['part', 'value'],
     Object.entries(KEY_PART_NOTES).map(([part, note]) => [code(part), note]),

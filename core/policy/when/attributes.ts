@@ -28,19 +28,19 @@ export const ATTRIBUTES = {
   inputTokens: ['int', 'Input tokens as estimated before the call; 0 for calls that are not model calls.'],
   maxOutputTokens: [
     'int',
-    'The cap that the caller set on output tokens, such as `max_tokens`, multiplied by the number of ' +
-      'completions that it requested. 0 if the caller set no cap.',
+    "The request's cap on output tokens, such as `max_tokens`, times the number of requested " +
+      'completions. 0 if there is no cap.',
   ],
   keys: [
     'map<string, string>',
     'Values of [Custom keys](#custom-keys), which you must read in the form `call.keys["label:team"]`. ' +
-      'A missing value is `""`. If a [claim is a list](#claims), Flyball evaluates the expression for ' +
-      'each value, and one true result is enough.',
+      'A missing value is `""`. If a [claim is a list](#claims), the expression is true when any value ' +
+      'makes it true.',
   ],
   args: [
     'dyn',
     'The arguments of a tool call, or the JSON body of an HTTP call. The map is empty if the call has ' +
-      'no arguments. If the arguments are unreadable, evaluation fails. Flyball never records them.',
+      'no arguments. If the arguments are unreadable, evaluation fails. Flyball never records arguments.',
   ],
   hasUnknownAddress: [
     'bool',
@@ -57,7 +57,7 @@ export const ATTRIBUTES = {
   ],
   deletesOnlyScratchFiles: [
     'bool',
-    'Whether the call deletes files, and all of them are temporary or were written by the agent. See ' +
+    'True if the call deletes files and each file is temporary or was written by the agent. See ' +
       '[Scratch files](../explanation/tool-rules.md#scratch-files).',
   ],
 } as const;
