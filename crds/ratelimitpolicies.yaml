@@ -172,17 +172,16 @@ spec:
                 failureMode:
                   description: "How much of a shared limit a sidecar may use while it cannot reach the control plane
                     (docs/explanation/guarantees.md#failuremode). Closed: only the part that the sidecar was given in
-                    advance. Share: the same as Closed, plus one extra call under each rate that was less than half
-                    used. Open: the full limit, so N sidecars together may use N times the limit. This field never
-                    relaxes budgets or `restrictedTools`. Default: Share."
+                    advance. Share: like Closed, but a rate also allows one extra call if its usage was below 50 %.
+                    Open: the full limit, so N sidecars together may use N times the limit. This field never relaxes
+                    budgets or `restrictedTools`. Default: Share."
                   type: string
                   enum:
                     - Closed
                     - Share
                     - Open
                 limits:
-                  description: The limits to enforce. A call must fit within every limit that matches it. You may omit this field if the
-                    policy does something else, for example with a tool rule, a stop or `priority`.
+                  description: The limits to enforce. Optional if the policy has other content, such as a tool rule, a stop or `priority`.
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -246,9 +245,8 @@ spec:
                               maxLength: 128
                           kinds:
                             description: "The kinds of call that the limit counts. LLM: model calls whose cost Flyball measures. HTTP: all other
-                              HTTP calls. Tool: tool calls. A request to the sidecar's path `/upstream/NAME` is a tool
-                              call unless NAME is a model provider. Such a tool call matches both Tool and HTTP. If
-                              absent, all kinds match."
+                              HTTP calls. Tool: tool calls. A request to the sidecar's path `/upstream/NAME` matches
+                              both Tool and HTTP, unless NAME is a model provider. If absent, all kinds match."
                             type: array
                             minItems: 1
                             maxItems: 3
@@ -337,11 +335,10 @@ spec:
                           minLength: 1
                           maxLength: 69
                       unit:
-                        description: "What the limit counts. ToolCalls: one for each tool call. ComputeSeconds: the running time of tool calls,
-                          and of calls to Ollama, vLLM or llama.cpp, charged every second. Sessions: the sessions that
-                          had an allowed call within the window. A Sessions limit denies only new sessions. ArgumentSum:
-                          the total of one numeric tool argument, such as the amount of each refund. An ArgumentSum
-                          limit may be a quoted decimal."
+                        description: What the limit counts. ComputeSeconds counts the duration of calls to tools, Ollama, vLLM and llama.cpp,
+                          and is charged every second. Sessions counts the sessions that had an allowed call within the
+                          window, and denies only new sessions. ArgumentSum adds up a numeric tool argument, such as the
+                          amount of each refund. For ArgumentSum, `limit` may be a quoted decimal.
                         type: string
                         enum:
                           - Requests
@@ -381,8 +378,8 @@ spec:
                           properties:
                             limit:
                               description: Amount that the bucket refills per window. 0 denies every call that the limit matches. Write dollars as a
-                                quoted string, such as `"2.50"`. With unit Sessions, this is the number of sessions that
-                                may be active within the window, and it may be at most 10,000.
+                                quoted string, such as `"2.50"`. With unit Sessions, `limit` is the number of sessions
+                                that may be active within the window (at most 10,000).
                               x-kubernetes-int-or-string: true
                               pattern: ^[0-9]{1,12}([kMG]|\.[0-9]{1,6})?$
                               minLength: 1
@@ -407,9 +404,9 @@ spec:
                               maximum: 9007199254740991
                             strict:
                               description: "Allows no more than `limit` in any sliding window, and implies `reserve: Strict`. No single call may use
-                                more than `burst`. Limits of up to 100 Requests or ToolCalls are exempt from that
-                                restriction. With ComputeSeconds, a tool that runs longer than expected can still exceed
-                                the limit. See Strict rates (docs/explanation/limits.md#strict-rates). Default: false."
+                                more than `burst`, unless the limit is at most 100 Requests or ToolCalls. With
+                                ComputeSeconds, a tool that runs longer than expected can still exceed the limit. See
+                                Strict rates (docs/explanation/limits.md#strict-rates). Default: false."
                               type: boolean
                       budget:
                         description: A fixed amount for each calendar period, such as $50 a day. Use it instead of `rates`.
@@ -456,8 +453,8 @@ spec:
                             minLength: 1
                             maxLength: 64
                           resetAfterIdle:
-                            description: "Resets the usage of a key, such as a session, to 0 once the key has been idle for this long. A denied call
-                              also counts as activity. From 1m to 744h; only with period Total. Default: never."
+                            description: "Resets the usage of a session or other key after this long without calls. Even a denied call restarts the
+                              timer. From 1m to 744h; only with period Total. Default: never."
                             type: string
                             pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                             minLength: 1
@@ -474,27 +471,28 @@ spec:
                               - headStartPercent
                             properties:
                               headStartPercent:
-                                description: How far spending may run ahead of an even pace, in percent of `limit`. For example, with 10 and a budget of
-                                  $3,000, agents can spend $300 as soon as the period begins.
+                                description: How far spending may run ahead of an even pace, in percent of `limit`. For example, a value of 10 lets
+                                  agents spend $300 of a $3,000 budget as soon as the period begins.
                                 type: integer
                                 minimum: 1
                                 maximum: 99
                           tellModelAtPercent:
                             description: "Once this percentage of the budget is spent, a note (docs/explanation/limits.md#budget-notes) in the
                               prompt tells the model to finish or save its work. Flyball adds the note earlier if the
-                              budget can pay for only about three more calls. With `reserve: Strict`, a call may use
-                              only half of the remaining budget until the note is sent, so a response may be truncated.
+                              budget can pay for only about three more calls. With `reserve: Strict`, responses before
+                              the note may be truncated, because each call may use only half of the remaining budget.
                               Only with unit USD, Requests or a token unit. Default: no note is added."
                             type: integer
                             minimum: 1
                             maximum: 99
                           assumeMaxCost:
                             description: "When to assume that each running call will reach its maximum cost
-                              (docs/explanation/limits.md#maximum-costs). If those costs would use up the budget, a new
-                              call waits. Always: the budget is exceeded by at most one call. WhenUncertain: assume the
-                              maximum only while response lengths are hard to predict, or while unusually many calls are
-                              running. Never: rely on estimated costs. Only with unit USD or a token unit, and not with
-                              `reserve: Strict`. Default: `WhenUncertain`."
+                              (docs/explanation/limits.md#maximum-costs). A new call waits if the running calls could
+                              then use up the budget. Always: assume the maximum for every call, so the budget is
+                              exceeded by at most one call. WhenUncertain: assume it only while response lengths are
+                              hard to predict, or while unusually many calls are running. Never: rely on estimated
+                              costs. Only with unit USD or a token unit, and not with `reserve: Strict`. Default:
+                              `WhenUncertain`."
                             type: string
                             enum:
                               - Always
@@ -504,15 +502,15 @@ spec:
                             description: "Which clusters share the budget. AllClusters: all clusters that are connected to the same hub
                               (docs/guides/teams-and-clusters.md). The `limit` and `overrides` then come from the hub's
                               copy of the policy. A cluster that has no hub denies all calls under such a budget.
-                              AllClusters cannot be combined with `pace`, `resetAfterIdle` or action Ask. It is ignored
-                              in Shadow mode, and by a sidecar that runs without a control plane. Default: `Cluster`."
+                              AllClusters cannot be combined with `pace`, `resetAfterIdle` or action Ask. This field has
+                              no effect in Shadow mode or without a control plane. Default: `Cluster`."
                             type: string
                             enum:
                               - Cluster
                               - AllClusters
                       max:
-                        description: Maximum number of concurrent calls, instead of `rates`. Only with unit Concurrency, which supports neither
-                          `rates` nor `budget`.
+                        description: Maximum number of concurrent calls. Only with unit Concurrency, which uses this field instead of `rates` or
+                          `budget`.
                         type: integer
                         minimum: 0
                         maximum: 1000000
@@ -534,9 +532,9 @@ spec:
                             - limit
                           properties:
                             key:
-                              description: "The keys that get this amount, such as `{user: ann}`. Each field that you use here must be listed in
-                                `per`, and a call must match all of these fields. The glob `*` does not match a missing
-                                value. To match a missing value, write `unknown`."
+                              description: "The keys that get this amount, such as `{user: ann}`. Use only fields that are listed in `per`. If you
+                                give several, all must match. The glob `*` does not match a missing value. To match a
+                                missing value, write `unknown`."
                               type: object
                               minProperties: 1
                               maxProperties: 8
@@ -551,8 +549,8 @@ spec:
                                 minLength: 1
                                 maxLength: 128
                             limit:
-                              description: Replaces `budget.limit`, `max` or the rate's `limit`; `burst` changes in proportion. Each matching key gets
-                                this amount for itself. 0 denies every call.
+                              description: The amount that each matching key gets instead of `budget.limit`, `max` or the rate's `limit`. A rate's
+                                `burst` changes in proportion. 0 denies every call.
                               x-kubernetes-int-or-string: true
                               pattern: ^[0-9]{1,12}([kMG]|\.[0-9]{1,6})?$
                               minLength: 1
@@ -569,8 +567,8 @@ spec:
                       cacheReads:
                         description: "Whether to count input tokens that the provider read from its prompt cache. Ignore excludes them, as
                           Anthropic's limits do. Count includes them, as OpenAI's limits do. Tokens written to a cache
-                          always count. Only with units InputTokens and TotalTokens; with unit USD, each kind of token
-                          has its own price. Default: `Ignore`."
+                          always count. Only with units InputTokens and TotalTokens. A USD limit always charges each
+                          kind of token at its own price. Default: `Ignore`."
                         type: string
                         enum:
                           - Ignore
@@ -632,8 +630,8 @@ spec:
                             message: maxWait may only be set with action Hold
                         properties:
                           action:
-                            description: 'Hold queues the call, in fair order and for at most `maxWait`. Deny denies it immediately. Ask, only for a
-                              `budget`, holds the call until a person approves a top-up: see "Approvals" in
+                            description: 'Hold puts the call in a fair queue for at most `maxWait`. Deny denies it immediately. Ask holds it until a
+                              person approves a top-up, and requires a `budget`. See "Approvals" in
                               docs/reference/policy.md. Default: Hold.'
                             type: string
                             enum:
@@ -641,8 +639,8 @@ spec:
                               - Deny
                               - Ask
                           maxWait:
-                            description: "Longest wait of a held call, from 1ms to 60s; only with action Hold. Default: `2s`; if the client
-                              announces its timeout, a quarter of the timeout, up to `60s`."
+                            description: "Longest wait of a held call, from 1ms to 60s; only with action Hold. Default: a quarter of the client's
+                              timeout, up to `60s`; usually `2s` if the timeout is unknown."
                             type: string
                             pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                             minLength: 1
@@ -715,8 +713,9 @@ spec:
                         minLength: 1
                         maxLength: 1024
                 requireApproval:
-                  description: 'Tool calls that wait until a person approves each one. A call requires approval if any rule matches.
-                    Restricted tools and calls are still denied. Example: "Approvals" in docs/reference/policy.md.'
+                  description: 'Tool calls that wait until a person approves each one. A call requires approval if any rule matches. An
+                    approval cannot override `restrictedTools` or `restrictedCalls`. Example: "Approvals" in
+                    docs/reference/policy.md.'
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -778,11 +777,12 @@ spec:
                       - DeleteData
                       - Publish
                 allowedTools:
-                  description: 'Denies every unlisted tool that is called over MCP, HTTP or gRPC. Unlisted tools inside the agent, such as
-                    Bash, are denied only with `governAgentTools: All`. An empty list allows no tool. "Names" in
-                    docs/reference/policy.md are case-insensitive. For an HTTP call, Flyball compares the list with the
-                    first path segment after `/upstream/NAME`. So if you list `mcp`, you allow every tool of every
-                    server at `/upstream/NAME/mcp`. Restricted tools and calls stay denied. Default: all tools.'
+                  description: "The only tools that may be called over MCP, HTTP or gRPC. An empty list allows none. To also deny unlisted
+                    tools inside the agent, such as Bash, set `governAgentTools: All`. \"Names\" in
+                    docs/reference/policy.md are case-insensitive. In an HTTP call, the tool's name is the first path
+                    segment after `/upstream/NAME`. Listing `mcp` therefore allows every tool behind any path
+                    `/upstream/NAME/mcp`. This list cannot override `restrictedTools` or `restrictedCalls`. Default: all
+                    tools."
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -813,16 +813,16 @@ spec:
                   description: "What happens if the model writes a program (docs/explanation/tool-rules.md#tools-called-from-a-program)
                     that calls a tool an unknown number of times, for example in a loop. Deny: the program is denied if
                     this policy limits that tool or requires approval for it. Allow: a call in a loop counts as a single
-                    call, and needs only one approval. With Allow, a program in Codex can also evade your rules by
-                    building a tool's name at run time. Default: `Deny`."
+                    call, and needs only one approval. Allow is less safe, because a program in Codex can evade your
+                    rules by building a tool's name at run time. Default: `Deny`."
                   type: string
                   enum:
                     - Deny
                     - Allow
                 stops:
                   description: 'Kill switches, which deny new calls regardless of limits, and end calls that are running through the
-                    sidecar. A call is stopped if any entry matches. To lift a stop, remove its entry. If it was the
-                    last entry, write `stops: []`. A policy in mode Shadow may not have stops. Example: "Stops" in
+                    sidecar. A call is stopped if any entry matches. To lift a stop, remove its entry, leaving `stops:
+                    []` if none remain. A policy in mode Shadow may not have stops. Example: "Stops" in
                     docs/reference/policy.md.'
                   type: array
                   minItems: 0
@@ -864,9 +864,9 @@ spec:
                         minLength: 1
                         maxLength: 128
                       allCalls:
-                        description: Set to true to stop all calls of the agents that this policy selects. A stop without this field needs at
-                          least one of `agent`, `user`, `session` and `tool`, and applies to calls that match all of the
-                          given fields. You cannot combine `allCalls` with those fields.
+                        description: Set to true to stop all calls of the agents that this policy selects. Cannot be combined with `agent`,
+                          `user`, `session` or `tool`. Every other stop needs at least one of those four fields, and a
+                          call must match all that are set.
                         type: boolean
                       until:
                         description: "When the stop expires, in RFC 3339 format. Each sidecar uses its local clock. An expired entry has no
@@ -942,8 +942,8 @@ spec:
                                 minLength: 1
                                 maxLength: 28
                           errors:
-                            description: Shrinks the limits when the percentage of failed calls exceeds `objective`. A failure is status 429, a
-                              status of 500 or above, or no response. If absent, the objective is 5 %.
+                            description: Shrinks the limits when the percentage of failed calls exceeds `objective`. A call fails if it gets no
+                              response, status 429, or status 500 or above. The default objective is 5 %.
                             type: object
                             x-kubernetes-preserve-unknown-fields: true
                             x-kubernetes-validations:
@@ -958,8 +958,9 @@ spec:
                                 minimum: 1
                                 maximum: 100
                     minPercent:
-                      description: "A limit never shrinks below this percentage of its amount. For shared limits and limits with `per`, see
-                        How adaptive limits shrink (docs/explanation/limits.md#how-adaptive-limits-shrink). Default: 5."
+                      description: "A limit never shrinks below this percentage of its amount. The minimum is calculated differently for
+                        shared limits and limits with `per`: see How adaptive limits shrink
+                        (docs/explanation/limits.md#how-adaptive-limits-shrink). Default: 5."
                       type: integer
                       minimum: 1
                       maximum: 100
@@ -971,9 +972,9 @@ spec:
                         - Enforce
                         - Shadow
                 longRunning:
-                  description: "Lets a slow tool call continue in the background as a task (docs/guides/long-tools.md). The caller gets
-                    status 202 and a URL to poll. Callers opt in with the header `Prefer: respond-async`, or with the
-                    tasks feature of MCP. Other callers wait for the result. Has no effect in mode Shadow."
+                  description: "Lets a slow tool call continue in the background as a task (docs/guides/long-tools.md). A caller that
+                    sends `Prefer: respond-async` gets status 202 and a URL to poll. An MCP client can use MCP's tasks
+                    feature instead. Other callers wait for the result. Has no effect in mode Shadow."
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -999,16 +1000,16 @@ spec:
                           minLength: 1
                           maxLength: 128
                       after:
-                        description: "How long a call runs before it returns a task, from 0s (immediately) to 1h. The caller's `Prefer: wait=N`
+                        description: "How long a call runs before it becomes a task, from 0s (immediately) to 1h. The caller's `Prefer: wait=N`
                           overrides this time. If several rules match a tool, the shortest time applies. Default: 30s."
                         type: string
                         pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                         minLength: 1
                         maxLength: 28
                       resultTTL:
-                        description: "How long Flyball keeps a finished task and its result, from 1s to 24h. This is also the longest time that
-                          a limit can hold a task before it starts. If several rules match a tool, the longest time
-                          applies. Default: 1h."
+                        description: "How long Flyball keeps a finished task and its result, from 1s to 24h. A task that is waiting for a limit
+                          also waits at most this long. If several rules match a tool, the longest time applies.
+                          Default: 1h."
                         type: string
                         pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                         minLength: 1
@@ -1036,9 +1037,9 @@ spec:
                       minLength: 1
                       maxLength: 28
                 planCeilingPercent:
-                  description: "For a Claude or ChatGPT subscription: denies model calls once this percentage of the plan's quota is used
-                    in any window, such as the 5-hour or the weekly one. The percentage covers the whole account, not
-                    only the selected agents. Calls are allowed again when the window resets. See Plan ceilings
+                  description: "Denies model calls once this percentage of a Claude or ChatGPT subscription is used. Each quota counts
+                    separately, such as the 5-hour or weekly quota. Usage is measured for the whole account, not only
+                    the selected agents. Calls are allowed again when the quota resets. See Plan ceilings
                     (docs/explanation/limits.md#plan-ceilings). Default: no ceiling."
                   type: integer
                   minimum: 1

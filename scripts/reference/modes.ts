@@ -40,7 +40,10 @@ export const PROMISES = {
   keys: { title: 'with `--hold-keys`, the agent has no real API key', needs: { holdKeys: true } },
   bypass: { title: 'calls that bypass Flyball are reported', needs: { reportsBypasses: true } },
   flags: { title: 'flags such as `--deny-tools` apply on top of the policies', needs: { limitFlags: true } },
-  proxy: { title: 'policies also apply to model calls sent via `--forward-proxy`', needs: { forwardProxy: true } },
+  proxy: {
+    title: 'policies also apply to model calls sent via `--forward-proxy`',
+    needs: { forwardProxy: true },
+  },
 } as const satisfies Readonly<Record<string, ModePromise>>;
 
 type Refusal = {
