@@ -14,7 +14,7 @@
 //   the sidecar reports from a new session                free 500   leased  70
 
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
-import { BUDGET_MARGIN_MS, UNREPORTED_FRACTION } from '../protocol/safety.ts';
+import { BUDGET_MARGIN_MS, ROUNDING, UNREPORTED_FRACTION } from '../protocol/safety.ts';
 import { type ShareReply, type ShareReport, spentOf } from '../protocol/share-messages.ts';
 import { maxAllowanceUnits, refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
 import { AllowanceTable } from './allowance-table.ts';
@@ -387,6 +387,8 @@ export class BucketShares implements BucketStatus {
       inUse: [this.limitShares.allowances.inUse, this.allowances.inUse, missing],
       missingHeld: missingUnitsAt(nowMs),
       missingUncharged: Math.max(0, missingUnitsAt(this.#openedMs) - this.inheritance.roomLeft),
+      missingRoomAt: (atMs: number): number =>
+        Math.floor(allowance * (this.#limit.burst - refilledIn(this.#limit, atMs - sinceMs)) + ROUNDING),
       oldLeases: this.#oldLeases.sum,
     };
     this.free.update(elsewhere, returned, nowMs);

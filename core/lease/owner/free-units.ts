@@ -45,6 +45,8 @@ export type ExternalUnits = {
    * missing sidecars report.
    */
   readonly missingUncharged: number;
+  /** The whole units that fit into the buckets of the missing sidecars at some time, besides their refill. */
+  readonly missingRoomAt: (atMs: number) => number;
   /** The timed leases held by sidecars that run an older version. */
   readonly oldLeases: BucketPart;
 };
@@ -55,6 +57,7 @@ export const NO_EXTERNAL_UNITS: ExternalUnits = {
   inUse: [],
   missingHeld: 0,
   missingUncharged: 0,
+  missingRoomAt: () => 0,
   oldLeases: { milliPerS: 0, burst: 0 },
 };
 
@@ -216,14 +219,12 @@ export class FreeUnits {
 
   /**
    * How many of the `missingUncharged` units may return to the bucket. As missing sidecars refill, their refill takes the
-   * place of their shares in `missingHeld`. That part must not be released twice. See test/models/missing.pml.
+   * place of their shares in their own buckets. That part must not be released twice. See test/models/missing.pml.
    */
-  #freedOfMissing({ missingHeld, missingUncharged }: ExternalUnits, nowMs: number): number {
-    const { elsewhere: before, limit, atMs } = this.last;
-    const refilled =
-      Math.ceil(refilledBy(before.inUse, limit, nowMs)) - Math.floor(refilledBy(before.inUse, limit, atMs));
-    const held = Math.min(before.missingUncharged, before.missingHeld - refilled);
-    return Math.max(0, held - Math.min(missingUncharged, missingHeld));
+  #freedOfMissing(elsewhere: ExternalUnits, nowMs: number): number {
+    const releasableOf = ({ missingUncharged, missingRoomAt }: ExternalUnits): number =>
+      Math.min(missingUncharged, missingRoomAt(nowMs));
+    return Math.max(0, releasableOf(this.last.elsewhere) - releasableOf(elsewhere));
   }
 
   #carryRemainder(remainder: number, refilledFraction: number): void {
