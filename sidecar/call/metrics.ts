@@ -257,7 +257,7 @@ export const METRICS = {
     unit: '',
     labels: { policy: 'open', limit: 'open', calls: ['refused', 'unshared', 'part'] },
     doc:
-      '1 for each shared limit whose owner is unavailable. `refused`: this sidecar denies calls meanwhile. ' +
+      'Has the value 1 for each shared limit whose owner is unavailable. `refused`: this sidecar denies calls meanwhile. ' +
       '`unshared`: it enforces the limit alone (`failureMode: Open`). `part`: it uses its fallback allowance',
   },
   ownerClient: {

@@ -15,9 +15,8 @@ export const GATEWAY_SETTINGS = {
     formerEnv: 'FLYBALL_TEAM_LISTEN',
     parser: hostPort(),
     doc:
-      'Serve other machines at this address, such as *:15443. Requires TLS or --plain-http. You must ' +
-      'also authenticate callers with --token-keys, --user-keys, --service-accounts or --client-ca. See ' +
-      'docs/guides/gateway-linux.md.',
+      'Serve other machines at this address, such as *:15443. Requires TLS or --plain-http, and one of ' +
+      '--token-keys, --user-keys, --service-accounts and --client-ca. See docs/guides/gateway-linux.md.',
   },
   tlsCert: {
     flag: '--tls-cert',
@@ -80,7 +79,9 @@ export const GATEWAY_SETTINGS = {
     flag: '--key-routes',
     env: 'FLYBALL_GATEWAY_KEY_ROUTES',
     parser: globs('PATH', /^[/*][\x21-\x7e]*$/, '/v1/fine_tuning/*'),
-    doc: "API paths on which callers may use the gateway's provider keys, in addition to the default paths. Because callers share those keys, they can access each other's data under the paths that you add. The value * allows every path.",
+    doc:
+      "Further API paths on which callers may use the gateway's provider keys; * allows " +
+      "all. Because callers share those keys, they can access each other's data under these paths.",
   },
   forwardHeaders: {
     flag: '--forward-headers',
@@ -107,16 +108,17 @@ export const GATEWAY_SETTINGS = {
     env: 'FLYBALL_GATEWAY_DRAIN_DELAY',
     parser: duration(),
     doc:
-      'During a shutdown, the gateway fails its health checks but accepts connections for this long. The ' +
-      'delay counts toward --grace. The default is 5s or half of --grace, whichever is less. If no other ' +
-      'replica is ready, the default is 0.',
+      'How long a stopping gateway fails health checks but still accepts connections. The default is 5s, at ' +
+      'most half of --grace, and 0 if no other replica is ready. The delay counts toward --grace.',
   },
   peerListen: {
     flag: '--peer-listen',
     env: 'FLYBALL_GATEWAY_PEER_LISTEN',
     formerEnv: 'FLYBALL_TEAM_PEER_LISTEN',
     parser: hostPort(),
-    doc: "With --control, the address at which the gateway's other replicas reach this one. By default, a free port on the host of --listen. If the host is *, the other replicas connect to this machine's first network address.",
+    doc:
+      "With --control, the address at which the gateway's other replicas reach this one. The default is a " +
+      'free port on the host of --listen, or on the first network address if that host is *.',
   },
   peerGroup: {
     flag: '--peer-group',
@@ -124,10 +126,8 @@ export const GATEWAY_SETTINGS = {
     formerEnv: 'FLYBALL_TEAM_PEER_GROUP',
     parser: string('NAME'),
     doc:
-      'With --control, gateway processes act as replicas of one gateway if they have the same namespace ' +
-      'and the same NAME. Outside Kubernetes, keep NAME secret, because any sidecar that knows it can ' +
-      'join the group. Without this flag, replicas must have identical keys, labels and upstreams, ' +
-      'including at least one TLS key or provider key.',
+      'With --control, processes with the same namespace and NAME are replicas of one gateway. Outside ' +
+      'Kubernetes, keep NAME secret. By default, replicas are matched by their keys, labels and upstreams.',
   },
 } as const satisfies SettingsTable;
 

@@ -28,7 +28,7 @@ describe('the policy schema description', () => {
     );
     for (const { path } of fields)
       expect(reference).toContain(`| \`${path.slice(path.indexOf('.') + 1)}\` |`);
-    expect(reference).toContain('| `spec.limits[].onLimit.maxWait` | duration | `2s`; ');
+    expect(reference).toContain('| `spec.limits[].onLimit.maxWait` | duration | a quarter of ');
   });
 
   it('sets a maximum length for every string and list, with lists capped at 32 items', () => {
