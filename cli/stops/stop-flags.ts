@@ -141,11 +141,16 @@ function readGlob(part: string, glob = ''): string {
       `invalid --runaway "${glob}": must be the 8-character id that flyball stops shows`,
     );
   if (part === 'agent' && !NAME.test(glob.replaceAll(/[*?]/g, 'a')))
-    throw new Problem(
-      'INVALID',
-      `--agent "${glob}" cannot match any agent: names consist of ${name().hint}. Run flyball top to list agents`,
-    );
+    throw new Problem('INVALID', `--agent "${glob}" cannot match any agent: ${adviseOnAgent(glob)}`);
   return glob;
+}
+
+function adviseOnAgent(glob: string): string {
+  // Lists of several namespaces show agents as NAMESPACE/NAME.
+  const [, namespace, agent] = /^([a-z0-9-]+)\/([^/]+)$/.exec(glob) ?? [];
+  return namespace === undefined
+    ? `names consist of ${name().hint}. Run flyball top to list agents`
+    : `give the namespace separately, as in --namespace ${namespace} --agent ${agent}`;
 }
 
 /**

@@ -75,6 +75,7 @@ function seenText(unit: Unit, seen: UsageDistribution): string {
   // Round the amount, because a percentile is only accurate to 4 % and more digits would be misleading.
   const amount = (steps: number): string => write(Math.min(roundUp(steps), seen.max));
   const keys = `${seen.keys}${seen.keys >= 100 ? ' or more' : ''} ${seen.keys === 1 ? 'key' : 'keys'}`;
-  const thin = isThin(seen) ? ' (thin)' : '';
-  return `p50 ${amount(seen.p50)}, p99 ${amount(seen.p99)}, max ${write(seen.max)} in ${seen.windows} windows of ${keys}, agent ${seen.agent}${thin}`;
+  const windows = `${seen.windows} ${seen.windows === 1 ? 'window' : 'windows'}`;
+  const caveat = isThin(seen) ? ' (few samples)' : '';
+  return `p50 ${amount(seen.p50)}, p99 ${amount(seen.p99)}, max ${write(seen.max)} in ${windows} of ${keys}, agent ${seen.agent}${caveat}`;
 }

@@ -159,6 +159,7 @@ it.each([
   [['coder'], 'use --agent coder'],
   [['--agent', 'a', '--reason', 'it', 'loops'], 'Quote values'],
   [['--agent', './bin/coder'], 'cannot match any agent'],
+  [['--agent', 'agents/coder'], '--namespace agents --agent coder'],
   [['--tool', '“delete_*”'], 'use "delete_*"'],
   [['--runaway', 'coder'], 'must be the 8-character id'],
   [['--agent', 'a', '--agent', 'b'], 'must be a single name or glob'],

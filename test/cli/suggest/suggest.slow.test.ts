@@ -146,7 +146,7 @@ describe('the suggested policy', () => {
       /\n {4}# 1m: p50 \d+k, p99 \d+k, max \d+ in \d+ windows of 5 keys, agent coder\n {4}- \{limit: \d+k, window: 1m, burst: \d+k\}\n/,
     );
     // Nine hours of traffic triggers the small-sample note.
-    expect(out).toMatch(/# 1h: .* in 10 windows of 1 key, agent coder \(thin\)/);
+    expect(out).toMatch(/# 1h: .* in 10 windows of 1 key, agent coder \(few samples\)/);
     expect(out).not.toContain('window: 24h');
     expect(err).toMatch(
       /^flyball suggest: warning: \d+ of \d+ values are based on fewer than 100 windows \(as few as 10\), .*\n$/,
