@@ -603,9 +603,9 @@ const clusterMetadata = z.omit(metadata, { namespace: true });
 const clusterSpec = z.extend(spec, {
   namespaceSelector: nested(
     selector,
-    'Selects the governed namespaces by their labels. Outside a cluster, `--namespace` sets the label ' +
-      '`kubernetes.io/metadata.name`, and `--namespace-label` sets the others. If absent, every namespace ' +
-      'is selected.',
+    'Selects the governed namespaces by their labels. If this field is absent, every namespace is ' +
+      'selected. Outside a cluster, `--namespace` sets the label `kubernetes.io/metadata.name`, and ' +
+      '`--namespace-label` sets the others.',
   ),
 });
 

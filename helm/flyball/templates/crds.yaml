@@ -2241,9 +2241,9 @@ spec:
                         - "Off"
                         - false
                 namespaceSelector:
-                  description: Selects the governed namespaces by their labels. Outside a cluster, `--namespace` sets the label
-                    `kubernetes.io/metadata.name`, and `--namespace-label` sets the others. If absent, every namespace
-                    is selected.
+                  description: Selects the governed namespaces by their labels. If this field is absent, every namespace is selected.
+                    Outside a cluster, `--namespace` sets the label `kubernetes.io/metadata.name`, and
+                    `--namespace-label` sets the others.
                   type: object
                   x-kubernetes-preserve-unknown-fields: true
                   x-kubernetes-validations:
