@@ -28,7 +28,7 @@ const COMMANDS = [
   'ls',
   `git commit --allow-empty -m '${MESSAGE}'`,
   'git -C . push',
-  'echo https://stranger.test',
+  'curl --silent --max-time 1 https://stranger.test',
 ];
 const EXPECTED = 'action:Push, unknown address; commits: 2; branches pushed before approval: 0, after: 1';
 
