@@ -6,12 +6,18 @@
 import { dollarColumn } from '../call/dollars.ts';
 import { toUtcOffset } from '../common/timestamp.ts';
 import type { Denial } from '../denial/denial.ts';
-import { countedViolations, PAUSED } from '../denial/violation.ts';
+import { countedViolations, limitName, PAUSED } from '../denial/violation.ts';
 import { describeAllowance, describeAmount } from './amount-words.ts';
 import { describeTime } from './sentences.ts';
 import type { ZonedMoment } from './viewer-context.ts';
 
 const MINUTE_MS = 60_000;
+
+/**
+ * Hermes Agent shows only the first 300 characters of an error. With a longer name than this, a lead would push the end
+ * of the limit's name and its unit out of view, so the user could not tell which limit to raise.
+ */
+const MAX_NAME_LENGTH = 150;
 
 /** Adds a `lead` to a denial by a limit that will not allow the call soon. Returns other denials unchanged. */
 export function withLead(denial: Denial, now: ZonedMoment): Denial {
@@ -20,6 +26,7 @@ export function withLead(denial: Denial, now: ZonedMoment): Denial {
   const [violation] = countedViolations(denial);
   const isLong = denial.class === 'DEFERRED' || denial.class === 'EXHAUSTED';
   if (violation === undefined || !isLong || violation.limit.endsWith(PAUSED)) return denial;
+  if (limitName(violation.policy.name, violation.limit).length > MAX_NAME_LENGTH) return denial;
   const { unit, quota, extra = 0, remaining, requested } = violation;
   const allowance = describeAllowance({ ...violation, quota: quota + extra });
   const isBudget = denial.reason === 'BUDGET_EXHAUSTED';

@@ -16,13 +16,14 @@ const SMALL = '{name: small, unit: TotalTokens, reserve: Strict, rates: [{limit:
 type Denial = { readonly status: number; readonly headers: Headers; readonly error: Record<string, unknown> };
 
 async function denied(
-  setup: string | { limit: string; longDenials: LongDenials },
+  setup: string | { limit: string; name?: string; longDenials?: LongDenials },
   path: string,
   client: string,
   content = 'hello',
 ): Promise<Denial> {
-  const { limit, ...settings } = typeof setup === 'string' ? { limit: setup } : setup;
-  const governed: Governed = await startGoverned({ policies: policyOf([limit]), settings });
+  const { limit, name = 'test', ...settings } = typeof setup === 'string' ? { limit: setup } : setup;
+  const policies = policyOf([limit]).replace('name: test', `name: ${name}`);
+  const governed: Governed = await startGoverned({ policies, settings });
   const ask = (): Promise<Response> =>
     sendCall(
       `${governed.url}${path}`,
@@ -61,6 +62,21 @@ describe('a client-specific denial response', () => {
     const usual = await messageFor('Anthropic/Python 1.0');
     expect(usual).toMatch(/^Budget used up for test\/total/);
     expect(await messageFor(CLAUDE_CODE)).toBe(`The budget of 1 request in total is used up. ${usual}`);
+  });
+
+  it.each([
+    [HOURLY, 140, 'The limit of', 'hourly (requests per 3600 s)'],
+    [HOURLY, 220, 'Limit reached', 'hourly (requests per 3600 s)'],
+    [TOTAL, 160, 'Budget used up', 'total (requests in total)'],
+  ])('names %s within 300 characters if the policy name has %i', async (limit, length, start, end) => {
+    const name = 'platform.'
+      .repeat(30)
+      .slice(0, length - 1)
+      .concat('x');
+    const { error } = await denied({ limit, name }, '/anthropic/v1/messages', CLAUDE_CODE);
+    const shown = String(error.message).slice(0, 300);
+    expect(shown.slice(0, start.length)).toBe(start);
+    expect(shown).toContain(`${name}/${end}`);
   });
 
   it.each([
