@@ -217,7 +217,9 @@ export const stops = adminCommand({
             );
         if (listed.length > 0) terminal.out(`${lines.join('\n')}\n`);
         else
-          terminal.err(`no ${history ? 'stops' : 'active stops'} created by commands found ${placeOf(at)}\n`);
+          terminal.err(
+            `no ${history ? 'stops' : 'active stops'} found ${placeOf(at)}; stops in policies are not listed\n`,
+          );
         if (!history) terminal.err(listed.map(toListWarnings).join(''));
         return EXIT.ok;
       },
