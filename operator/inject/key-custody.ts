@@ -72,10 +72,7 @@ export function mountKeys(request: KeyRequest): KeyCustody {
     env: [{ name: 'FLYBALL_PROVIDER_KEYS', value: files.join(',') }],
     mounts: [{ name, mountPath: FOLDER, readOnly: true }],
     volumes: [{ name, projected: { sources } }],
-    warnings: [
-      ...containers.flatMap((routed) => keys.flatMap((key) => describeLeak(key, routed, volumes))),
-      ...keys.flatMap(describeUnused),
-    ],
+    warnings: [...warningsOf(keys, request), ...keys.flatMap(describeUnused)],
     placeholdersOf: (routed) => keys.flatMap((key) => placeholdersOf(key, routed)),
   };
 }
@@ -85,7 +82,7 @@ export function mountKeys(request: KeyRequest): KeyCustody {
  * FLYBALL_PROVIDER_KEYS. Existing keys keep their addresses.
  */
 export function shareKeys(request: KeyRequest, held: string): KeyCustody {
-  const { containers, volumes } = request;
+  const { containers } = request;
   const addresses = held.split(',').map((file) => file.split('=')[0]);
   const keys = keysOf(request).map((key) => {
     const routes = containers.flatMap((routed) => routed.routes[key.provider.name] ?? []);
@@ -93,7 +90,7 @@ export function shareKeys(request: KeyRequest, held: string): KeyCustody {
   });
   return {
     ...NO_ADDITIONS,
-    warnings: containers.flatMap((routed) => keys.flatMap((key) => describeLeak(key, routed, volumes))),
+    warnings: warningsOf(keys, request),
     placeholdersOf: (routed) => keys.flatMap((key) => placeholdersOf(key, routed)),
   };
 }
@@ -137,8 +134,8 @@ function describeUnused({ provider: { name }, route }: Key): string[] {
 }
 
 /**
- * Returns the container's variables to replace with a placeholder. A container that calls a different address keeps its
- * own key.
+ * Returns the container's variables to replace with a placeholder: all that refer to the Secret entry, or else the
+ * provider's key variable. In the latter case, a container that calls a different address keeps its own key.
  */
 function placeholdersOf(key: Key, { container, routes }: RoutedContainer): string[] {
   const { name, keyVariable } = key.provider;
@@ -159,6 +156,23 @@ function variablesOf({ secret, entry }: Omit<Key, 'route'>, { env, envFrom }: Co
     .filter(({ secretRef }) => secretRef?.name === secret)
     .map(({ prefix = '' }) => prefix + entry);
   return [...single.map(({ name }) => name), ...whole];
+}
+
+function warningsOf(keys: readonly Key[], { containers, volumes }: KeyRequest): string[] {
+  return containers.flatMap((routed) =>
+    keys.flatMap((key) => [...describeLeak(key, routed, volumes), ...describeOtherUrl(key, routed)]),
+  );
+}
+
+/** Such a container gets the placeholder, which the sidecar does not replace at that container's URL. */
+function describeOtherUrl(key: Key, { container, routes }: RoutedContainer): string[] {
+  const { name } = key.provider;
+  const route = routes[name];
+  if (route === undefined || route.baseUrl === key.route?.baseUrl) return [];
+  if (variablesOf(key, container).length === 0) return [];
+  return [
+    `the container ${container.name} cannot use the key for ${name}, because the key is sent only to another container's base URL; set the same base URL in both, or give this container its own Secret entry`,
+  ];
 }
 
 function describeLeak(

@@ -171,6 +171,23 @@ describe('a provider API key', () => {
     expect(agents.map(({ OPENAI_API_KEY }) => OPENAI_API_KEY)).toEqual(['own', KEY_PLACEHOLDER, 'public']);
   });
 
+  it.each<[string, Fields, string[]]>([
+    ['the same base URL', env({ OPENAI_BASE_URL: 'http://gateway/v1' }), []],
+    ['another base URL', env({ OPENAI_BASE_URL: 'http://vllm/v1' }), ['agent-1']],
+    ['no base URL', {}, ['agent-1']],
+  ])('triggers a warning only if a container loads it and cannot use it: %s', (_case, second, warned) => {
+    const envFrom = [{ secretRef: { name: 'llm' } }];
+    const first = env({ OPENAI_BASE_URL: 'http://gateway/v1' });
+    const { told, warnings } = inject(keys('openai=llm'), [
+      { ...first, envFrom },
+      { ...second, envFrom },
+    ]);
+    expect(told.FLYBALL_PROVIDER_KEYS).toMatch(/^openai\.1=[^,]+$/);
+    expect(warnings).toEqual(
+      warned.map((name) => expect.stringContaining(`the container ${name} cannot use the key for openai`)),
+    );
+  });
+
   it.each([
     ['http://gateway/v1', 'openai.1=/var/run/flyball-keys/llm/token'],
     ['http://$(HOST)/v1', ''],

@@ -68,6 +68,13 @@ it('an API key is not sent to the gateway of a container that is added later', (
   expect(daprd?.OPENAI_API_KEY).toBeUndefined();
 });
 
+it('a container that is added later gets a warning if it loads an API key for another gateway', () => {
+  const late = { ...DAPRD, env: gateway('b'), envFrom: [{ secretRef: { name: 'llm' } }] };
+  expect(injectSidecar(withContainer(injected(podOf(KEYS)), late), PLACE, SETTINGS)).toMatchObject({
+    warnings: [expect.stringContaining('cannot use the key for openai')],
+  });
+});
+
 it('an init container that is added later is governed only if it starts after the sidecar', () => {
   const pod = injected(podOf());
   const initContainers = [{ name: 'vault-agent-init' }, ...(pod.spec.initContainers ?? []), DAPRD];
