@@ -64,7 +64,7 @@ export class AbandonedCalls {
     if (this.#reported.has(paths)) return;
     this.#reported.add(paths);
     this.#log.warn(
-      'a call ended early, but the upstream may continue to generate and bill the response: such calls are charged their full reservation',
+      'a call ended early, but the upstream may continue to generate and bill the response: such calls are charged their estimated cost, or their maximum cost under a strict limit',
       { upstream: name },
     );
   }

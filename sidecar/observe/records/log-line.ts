@@ -66,7 +66,7 @@ export type SettlementRecord = {
   readonly isSubscription?: boolean | undefined;
   /** Whether the response was truncated at the output cap of a strict limit. */
   readonly cut?: boolean | undefined;
-  /** The time from parsing the request to the end of the response. */
+  /** The time from allowing the call to the end of the response. */
   readonly durationMs: number;
   /** Whether the upstream or the sidecar produced the response. */
   readonly origin: 'upstream' | 'flyball';
