@@ -4,49 +4,22 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { findFreePort } from '../../../examples/processes/free-port.ts';
 import { call as callTool, inTurn } from '../../../examples/provider/script/script.ts';
-import { type BackupEntry, parseBackup } from '../../../operator/backup/backup.ts';
-import { restore } from '../../../operator/backup/restore.ts';
-import type { StoreChange } from '../../../operator/store/store.ts';
 import { createAuthority } from '../../certificate.ts';
 import { actionOf } from '../../core/stops/actions.ts';
 import { writeHubTls } from '../../operator/clusters/hub-files.ts';
 import { ControlWorld, type StartOptions, type WorldReplica } from '../../operator/control-world.ts';
-import { createMemoryStore } from '../../operator/store/memory-store.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import type { GovernedOptions } from '../../sidecar/governed.ts';
 import { ask, PLAIN } from '../../sidecar/steps/model-tools/forms.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { settled, useVirtualTime } from '../../time/virtual-time.ts';
-import { copyState, EXPECTED, OPENED_MS, parseLines, readJson, readSample } from './sample.ts';
+import { createLoaders, type Load, urlOf } from '../released-control.ts';
+import { copyState, EXPECTED, OPENED_MS, readJson, readSample } from './sample.ts';
 
-type Load = (world: ControlWorld, name: string) => Promise<unknown>;
-
-const clock = useVirtualTime(OPENED_MS);
+useVirtualTime(OPENED_MS);
 
 const { hubStops, euStops, metrics, usage } = EXPECTED.clusters;
-const ETCD = parseLines<BackupEntry>(readSample('etcd.jsonl'));
-
-/** Writes each key at its original revision, because the usage history refers to revisions. */
-const loadEtcd: Load = async ({ keys }, name) => {
-  const own = ETCD.filter(({ key }) => key.startsWith(`/${name}/`));
-  for (const [at, entries] of [...Map.groupBy(own, ({ modRevision }) => modRevision)].sort(
-    ([a], [b]) => a - b,
-  )) {
-    while (keys.read('/filler').revision < at - 1)
-      keys.write([], [{ kind: 'put', key: '/filler', value: '' }]);
-    keys.write(
-      [],
-      entries.map(
-        ({ key, value }): StoreChange => ({ kind: 'put', key: key.replace(name, 'flyball'), value }),
-      ),
-    );
-  }
-};
-
-const loadBackup: Load = ({ keys }, name) => {
-  const from = parseBackup(readSample(`${name}.backup`), name);
-  return restore({ store: createMemoryStore(clock, keys), clock, from, spentPercent: 0, by: 'bob' });
-};
+const { loadEtcd, loadBackup } = createLoaders(readSample);
 
 /** Returns a function that starts the hub or the cluster on its data, with new certificates. */
 async function prepare(load: Load): Promise<(name: 'hub' | 'eu') => Promise<WorldReplica>> {
@@ -71,7 +44,6 @@ async function prepare(load: Load): Promise<(name: 'hub' | 'eu') => Promise<Worl
   };
 }
 
-const urlOf = ({ healthPort }: WorldReplica): string => `http://127.0.0.1:${healthPort}`;
 const stopsAt = (replica: WorldReplica) => readJson(`stops --control ${urlOf(replica)}`);
 
 /** Returns the status of one call by each of three agents. The hub has lifted its stop of the last. */
