@@ -37,7 +37,7 @@ export function openGatewayStores(
     return openObjectOwners(folder, context);
   }
   if (gateway !== undefined) {
-    followLocalRevocations(gateway.keys, keyFolder, context);
+    shareLocalKeys(gateway.keys, keyFolder, context);
     if (folder !== undefined && existsSync(join(folder, OWNERS_FILE)))
       context.log.warn(
         `a gateway with a control plane ignores ${OWNERS_FILE}: all callers now share the files and batches that were created without one, and the ids of those responses no longer work; delete the file to end this warning`,
@@ -61,17 +61,20 @@ function followLocalKeys(keys: GatewayKeys, folder: string | undefined, context:
 }
 
 /**
- * A server that ran without a control plane still has its records, and `flyball revoke` without --control still writes
- * there. Those revocations must hold too. If one cannot be stored now, it is sent after the next connection.
+ * A server that ran without a control plane still has its records, and commands without --control still write there.
+ * Those revocations, caps and agent names must hold too. If one cannot be stored now, it is sent after the next
+ * connection.
  */
-function followLocalRevocations(keys: GatewayKeys, folder: string | undefined, context: Context): void {
+function shareLocalKeys(keys: GatewayKeys, folder: string | undefined, context: Context): void {
   const store = new SqliteKeyStore(folder);
   if (folder === undefined || !store.exists) return;
   const apply = (records: readonly KeyRecord[]): void => {
-    const revocations = records.filter((record) => 'by' in record && !keys.index.covers(record));
-    keys.merge(revocations);
-    for (let at = 0; at < revocations.length; at += MAX_RECORDS_PER_WRITE)
-      keys.store(revocations.slice(at, at + MAX_RECORDS_PER_WRITE)).catch(() => undefined);
+    const unknown = records.filter((record) => !keys.index.covers(record));
+    keys.merge(unknown);
+    // A write is atomic, so a kind that has no room must not be written together with revocations.
+    for (const ofKind of Map.groupBy(unknown, ({ kind }) => kind).values())
+      for (let at = 0; at < ofKind.length; at += MAX_RECORDS_PER_WRITE)
+        keys.store(ofKind.slice(at, at + MAX_RECORDS_PER_WRITE)).catch(() => undefined);
   };
   follow(store, apply, context);
 }

@@ -87,12 +87,13 @@ async function startKeyedGateway(kind: 'machine' | 'control', policy = POLICY, w
       folder.pathOf('state'),
     ],
   ];
+  const serverEnv = {
+    ...env,
+    OPENAI_BASE_URL: providerUrl,
+    FLYBALL_PROVIDER_KEYS: `openai=${folder.pathOf('provider.key')}`,
+  };
   const start = async () => {
-    const server = await startServe(flags, {
-      ...env,
-      OPENAI_BASE_URL: providerUrl,
-      FLYBALL_PROVIDER_KEYS: `openai=${folder.pathOf('provider.key')}`,
-    });
+    const server = await startServe(flags, serverEnv);
     const said = await server.said('TOKEN COMMAND');
     return {
       server,
@@ -107,6 +108,7 @@ async function startKeyedGateway(kind: 'machine' | 'control', policy = POLICY, w
     ...(await start()),
     signer,
     env,
+    serverEnv,
     folder,
     world,
     control,
@@ -296,11 +298,15 @@ describe.each(['machine', 'control'] as const)('with the records of a %s', (kind
   });
 });
 
-it('revocations on the machine also hold once its gateway has a control plane', async () => {
+it('revocations, caps and agent names on the machine also hold once its gateway has a control plane', async () => {
   const alone = await startKeyedGateway('machine');
   onTestFinished(alone.close);
   const [before, after] = [await alone.issue('ann'), await alone.issue('ben')];
   await alone.run('revoke', before.id);
+  // Neither of the first two tokens is ever used, so only the machine's records can tell the gateway about them.
+  await alone.issue('carol', '--budget', '0.25');
+  await alone.issue('dan', '--agent', 'deployer');
+  const [uncapped, unbound] = [await alone.issue('carol'), await alone.issue('eve')];
   await alone.server.stop();
   const control = await alone.world.start(POLICY);
   const server = await startServe(
@@ -308,7 +314,7 @@ it('revocations on the machine also hold once its gateway has a control plane', 
       ...['--control', `http://${control.address}`, '--listen', '127.0.0.1:0', '--plain-http'],
       ...['--token-keys', alone.folder.pathOf('keys.pem'), '--state', alone.folder.pathOf('state')],
     ],
-    alone.env,
+    alone.serverEnv,
   );
   alone.server = server;
   alone.url = /can connect at (\S+)/.exec(await server.said('TOKEN COMMAND'))?.[1] ?? '';
@@ -321,6 +327,9 @@ it('revocations on the machine also hold once its gateway has a control plane', 
       each.kind === 'revocation' ? each.id : [],
     );
   await expect.poll(async () => (await revokedIds()).sort()).toEqual([before.id, after.id].sort());
+  expect([await alone.statusOf(uncapped.token), await alone.statusOf(uncapped.token)]).toEqual([200, 429]);
+  expect(await alone.statusOf(unbound.token, { prefix: '/@deployer' })).toBe(401);
+  expect(await alone.statusOf(unbound.token)).toBe(200);
 });
 
 describe('without a store', () => {
