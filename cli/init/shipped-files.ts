@@ -6,7 +6,10 @@ import { fileURLToPath } from 'node:url';
 const SCHEMA = new URL('../../docs/ratelimitpolicy.schema.json', import.meta.url);
 const RISKY_TOOLS = new URL('../../examples/policies/risky-tools.yaml', import.meta.url);
 
-/** Returns the line that points editors to the schema, or '' if the schema is not installed. */
+/**
+ * Returns the line that points editors to the schema, or '' if the schema is not installed. The line names a file in
+ * this installation, so it works only on this machine.
+ */
 export function schemaLine(): string {
   return existsSync(SCHEMA) ? `# yaml-language-server: $schema=${SCHEMA.href}\n` : '';
 }

@@ -16,7 +16,10 @@ import { ClaimList } from './claim-list.ts';
 /** Maximum number of custom parts that one policy may name. */
 export const MAX_CUSTOM_PARTS = 8;
 
-/** Tag names are lowercase, because they are part of a case-insensitive header name. */
+/**
+ * A name has at most 63 characters. Tag names are lowercase, because they are part of a case-insensitive header name.
+ * The name of a label or claim may also contain capitals, `.`, `_`, `/` and `:`.
+ */
 export const CUSTOM_PART = /^((label|claim):[A-Za-z0-9][\w./:-]{0,62}|tag:[a-z0-9][a-z0-9-]{0,62})$/;
 
 /** Validates the full syntax. Too slow for the request path. */

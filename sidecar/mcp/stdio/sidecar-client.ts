@@ -110,7 +110,8 @@ export class SidecarClient {
 
   /**
    * Reports a denial with TOO_MANY_CALLS. One report is in flight at a time, and the next one carries all denials since.
-   * A report that fails is not repeated.
+   * A report that fails is not repeated, so `flyball_capacity_denials_total` misses the denials of a process that has
+   * run out of file descriptors.
    */
   reportDenial(): void {
     this.#unreported += 1;
