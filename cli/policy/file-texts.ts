@@ -1,5 +1,6 @@
 // Caches the contents of policy files. A file is reread only if its size or timestamps suggest a change. Files are
-// polled, because network file systems do not emit change events.
+// polled, because network file systems do not emit change events. On NFS, an edit is seen only when the client's
+// attribute cache expires.
 
 import { type Stats, stat } from 'node:fs';
 import { readFile } from 'node:fs/promises';

@@ -56,7 +56,7 @@ type RunningCall = {
 
 /**
  * The decider's bounds. Each sweep visits fewer keys than in a real sidecar, because a simulated week has 120,000
- * sweeps.
+ * sweeps. With more keys than this, idle ones are forgotten later than in a real sidecar, so results may be inexact.
  */
 const BOUNDS = { ...DECIDER_BOUNDS, sweptAtOnce: 512 };
 

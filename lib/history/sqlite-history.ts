@@ -29,6 +29,7 @@ const RETENTION_DAYS = 800;
 /** If the last recorded day is more than this many days ago, the clock may be wrong, so pruning does not trust it. */
 const JUMP_DAYS = 100;
 
+/** Beyond this many rows, days are downsampled further than their age requires (see `GRAINS`). */
 const MAX_ROWS = 500_000;
 
 export type OpenHistory = UsageHistory & {

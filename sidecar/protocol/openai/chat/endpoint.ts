@@ -73,6 +73,7 @@ const CHAT_STREAM: StreamShape = {
 /**
  * Creates a usage reader for one response, streamed or not. If the sidecar asked for the usage event, the reader
  * removes it from the stream. That is impossible in a compressed response (see `EncodedReader`).
+ * llama-server streams its `timings` in the usage event, so they are removed with it.
  */
 function createUsageReader(requested: ResponseOptions, head: ResponseHeadInfo): UsageReader {
   const { answers = 1 } = requested;
