@@ -8,7 +8,10 @@ type TextFormat = 'bold' | 'dim' | 'cyan' | 'green' | 'yellow' | 'red';
 
 /** How text is laid out for one stream. */
 export type OutputStyle = {
-  /** The maximum table width. It is infinite for a pipe, because the reading program expects one line per row. */
+  /**
+   * The maximum table width. It is infinite for a pipe, because the reading program expects one line per row. A row
+   * with double-width characters, such as a Chinese or Japanese name, can exceed it.
+   */
   readonly columns: number;
   /** Applies a colour or style. Use only on Flyball's own text, never on user- or client-supplied text. */
   paint(format: TextFormat, text: string): string;

@@ -37,7 +37,7 @@ function truncate(rows: string[], maxRows: number, columns: number): string[] {
 
 /**
  * Fills the top rows in reverse video, and erases the rest of an earlier banner of `earlierRows`. The cursor and its
- * attributes are saved and restored.
+ * attributes are saved and restored. A banner that scrolls away may remain in the terminal's scrollback.
  */
 export function toBanner(rows: readonly string[], columns: number, earlierRows: number): string {
   const drawn = Array.from(

@@ -1,5 +1,6 @@
 // Shows urgent messages while a command has a full-screen UI: in the agent's status line if Flyball provides that, and
 // otherwise in the window title and a banner. Each message is removed after a while, so that none goes stale.
+// An approval request stays while its call waits, and the reminder of a policy error until the policy is fixed.
 
 import type { Terminal } from '../command/command.ts';
 import { errStyle } from '../command/output-style.ts';
@@ -19,7 +20,10 @@ const MAX_UNREAD_TICKS = 6;
 /** The columns that an agent leaves free beside its status line. It truncates longer rows. */
 const STATUS_MARGIN = 4;
 
-/** A part of the agent's own UI whose text Flyball supplies. Other programs of the user can read that text. */
+/**
+ * A part of the agent's own UI whose text Flyball supplies. Other programs of the user can read that text. Codex has
+ * none, because its status line cannot show another program's text.
+ */
 export type StatusLine = {
   write(text: string): void;
   /** Whether the agent has read the text since the last call. */

@@ -80,7 +80,7 @@ async function markPolicies(kubectl: Kubectl): Promise<void> {
 
 /**
  * Restarts a workload. Rejects with a Problem (UNAVAILABLE) that explains how to continue. `timeoutMs` applies to a
- * rollout, or to each deleted pod.
+ * rollout, or to each deleted pod. Workloads are restarted one at a time, and a failure ends the uninstall.
  */
 async function restartAgents(kubectl: Kubectl, restart: Restart, timeoutMs: number): Promise<void> {
   const { namespace, workload, way } = restart;

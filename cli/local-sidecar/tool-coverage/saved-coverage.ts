@@ -1,5 +1,6 @@
 // Keeps each agent's latest tool coverage in a state folder. No decision depends on the file: if it is damaged, or two
-// runs write it at once, the next run at worst misses one change.
+// runs write it at once, the next run at worst misses one change. A run with `--state none` has nothing to compare
+// with, so it prints the report whenever it prints a usage table.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,6 +13,8 @@ import type { ToolCoverage } from './coverage-tracker.ts';
 
 const FILE = 'tool-coverage.json';
 const FORMAT = 1;
+
+/** Only the agents whose coverage changed most recently are kept. */
 const MAX_AGENTS = 16;
 
 /** Returns the coverage of each agent, most recently changed first. Empty if the file is missing or unreadable. */
