@@ -62,6 +62,7 @@ export class ProviderHeadroom {
       readings.before = newest;
       // Ignore unchanged readings: some gateways report a constant value, so slowing down would have no effect on it.
       if (newest.remaining === before.remaining) continue;
+      // A daily limit is taken for a limit per minute too, so it slows calls earlier than necessary.
       const refill = perMinute / 60_000;
       const usage = refill + (before.remaining - newest.remaining) / (newest.atMs - before.atMs);
       if (newest.remaining > LOW_SHARE * perMinute || usage <= 0) continue;

@@ -3,6 +3,8 @@
 // The processes take turns under a lock. Each step loads what the others have changed, decides, and saves:
 // - A rate is one snapshot, which each process continues. Together they decide as one process would.
 // - A concurrency limit is one slot count for each process, so that a dead process's slots can be ignored.
+//
+// Each process has its own queue, so a newer call from a busy process can overtake an older call from another one.
 
 import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';

@@ -131,6 +131,7 @@ export class Conversation {
     const isBack = this.#seen.includes(failed.call === this.#failedCall ? failed.failure : failed.same);
     this.#relapses = isBack ? this.#relapses + 1 : 0;
     this.#failedCall = failed.call;
+    // From MEMORY failed calls in a row, the streak counts as a possible loop even if the errors differ.
     return Math.max(this.#relapses, this.#failures < MEMORY ? 0 : this.#failures);
   }
 

@@ -52,6 +52,7 @@ export class QuarantineRecorder {
     const action = toQuarantineAction(quarantine, namespace, this.#clock.wallMs());
     const active = activeAt(await this.#register.stops(), action.atMs);
     const own = active.filter(({ target }) => target.runaway !== undefined && target.namespace === namespace);
+    // The sidecar still enforces a quarantine that is not stored, but nobody can list it or lift it early.
     if (active.length >= MAX_STOPS / 2 || own.length >= MAX_OF_NAMESPACE) return;
     if (own.some(({ target }) => isSameTarget(target, action.target))) return;
     await this.#register.act(action);

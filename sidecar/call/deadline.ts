@@ -22,7 +22,8 @@ export const MAX_BUDGET_WAIT_MS = 300_000;
 
 /**
  * The longest wait for approval if the client times out after `timeoutMs`. It can exceed a regular hold, because
- * approvers need minutes to respond.
+ * approvers need minutes to respond. It leaves the client `DEADLINE_SHARE` of its timeout and at least
+ * `MIN_REMAINING_MS`, but is never shorter than a regular hold.
  */
 export function approvalWaitBoundMs(timeoutMs: number): number {
   const mostMs = Math.min(

@@ -32,6 +32,7 @@ const MAX_RECORD_BYTES = 1_024 * 1_024;
 const BLOCK_BYTES = 4_096;
 /** The most records that fit into memory. */
 export const MAX_RECORDS = MAX_BYTES / BLOCK_BYTES;
+/** A record is deleted after this long without use. */
 const MAX_UNUSED_MS = 30 * 24 * 3_600_000;
 /** How often a record is marked as used, on disk and at other replicas. */
 const TOUCH_MS = 60_000;

@@ -78,6 +78,7 @@ export class BodyClaim implements BodyGate, Claimant, ResponseMemory {
     this.#host = host;
   }
 
+  /** Sets aside `COPIES` times a large body's size before it is read. A compressed body counts as fully expanded. */
   reserve(sentBytes: number, granted: () => void): void {
     const { bodyMemory, maxBodyBytes, clock } = this.#context;
     const { request, body } = this.#messages;

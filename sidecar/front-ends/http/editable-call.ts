@@ -82,6 +82,7 @@ export class EditableCall implements EditableModelCall {
 
   withModel(from: string, model: string, maxOutputTokens: number | undefined): ModelVariant | undefined {
     const proxied = this.#request;
+    // When memory is too short for a copy of the body, the call keeps its model.
     if (this.#parsed.facts.isTiedToModel || !this.#mayCopy(this.#parsed.body.length)) return undefined;
     const original = { ...this.#parsed, model: from, target: this.#target };
     const changed = forOtherModel(original, proxied.upstream, model, maxOutputTokens);
