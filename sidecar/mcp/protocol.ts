@@ -104,7 +104,13 @@ function expectsMcp(head: ToolHead): boolean {
   return isEndpoint(head) || USUAL_MCP_PATH.test(head.target.path);
 }
 
-/** Whether the request may be MCP. A POST may reach an MCP endpoint through a different spelling of its path. */
+/**
+ * Whether the request may be MCP. A POST may reach an MCP endpoint through a different spelling of its path.
+ *
+ * The JSON body of such a request is read completely before it is forwarded. So a call hangs if it goes to a plain HTTP
+ * tool on the same upstream, and waits for the response before it finishes its request. That tool needs a separate
+ * upstream, without `mcp` in its name or URL.
+ */
 function mayBeMcp(head: ToolHead): boolean {
   const { upstream, target, request } = head;
   if (expectsMcp(head) || hasMcpHeader(request.fields)) return true;

@@ -34,7 +34,9 @@ export function createProxyDispatcher(
     proxyTls: tls,
   };
   const loading = import('undici').then(({ EnvHttpProxyAgent, Pool }) => {
-    // undici's agent does not pass its options to proxy connections.
+    // undici's agent does not pass its options to proxy connections. Two cases still get less than `maxHeadBytes`.
+    // Through a SOCKS proxy, undici ignores this factory, so a response's headers may total only 16 KiB. Over HTTP/2,
+    // Node's default limits a response to 128 headers.
     const factory = (at: string | URL, options: object) =>
       new Pool(at, { ...options, maxHeaderSize: maxHeadBytes });
     return new EnvHttpProxyAgent({

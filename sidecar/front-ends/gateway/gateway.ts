@@ -202,6 +202,7 @@ export class Gateway {
     );
     if (!connection.isOpen) return;
     const isOutdated = this.#isStopping || caDigest !== this.#caDigest;
+    // A request that fails to authenticate gets its denial, and then its connection is closed.
     if (this.#isDraining || isOutdated || caller.kind === 'rejected') response.keepsAlive = false;
     if (isOutdated) requestResend(messages);
     else if (caller.kind === 'rejected') denyHop(messages, toRejectionDenial(this.#counted(caller)));

@@ -23,6 +23,7 @@ import {
   tooManyCalls,
 } from './sidecar-client.ts';
 
+/** A longer line is dropped. */
 const MAX_LINE_BYTES = 128 * 1_024 * 1_024;
 
 /** Maximum open calls. Each has its own connection to the sidecar. */
