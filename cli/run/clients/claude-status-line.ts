@@ -1,5 +1,4 @@
 // Gives Claude Code a status line for one session with `--settings`, so that the user's files stay unchanged.
-// That option takes precedence, so a status line that the user adds during the session appears only after a restart.
 
 import { mkdtempSync, renameSync, rmSync, unlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

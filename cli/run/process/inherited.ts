@@ -1,6 +1,5 @@
 // What a command would have inherited from the caller, had Flyball not come between them. When Node starts, it resets
 // ignored signals and marks open descriptors close-on-exec. So bin/flyball records both before it starts Node.
-// Node also raises the soft limit on open files. That is not undone, so the command inherits the higher limit.
 
 import { fstatSync } from 'node:fs';
 import { attempt } from '../../../core/common/attempt.ts';
