@@ -62,19 +62,18 @@ function followLocalKeys(keys: GatewayKeys, folder: string | undefined, context:
 
 /**
  * A server that ran without a control plane still has its records, and commands without --control still write there.
- * Those revocations, caps and agent names must hold too. If one cannot be stored now, it is sent after the next
- * connection.
+ * Those revocations apply at once. If one cannot be stored now, it is sent after the next connection. The other records
+ * wait for a connection in `keys.local`.
  */
 function shareLocalKeys(keys: GatewayKeys, folder: string | undefined, context: Context): void {
   const store = new SqliteKeyStore(folder);
   if (folder === undefined || !store.exists) return;
   const apply = (records: readonly KeyRecord[]): void => {
-    const unknown = records.filter((record) => !keys.index.covers(record));
-    keys.merge(unknown);
-    // A write is atomic, so a kind that has no room must not be written together with revocations.
-    for (const ofKind of Map.groupBy(unknown, ({ kind }) => kind).values())
-      for (let at = 0; at < ofKind.length; at += MAX_RECORDS_PER_WRITE)
-        keys.store(ofKind.slice(at, at + MAX_RECORDS_PER_WRITE)).catch(() => undefined);
+    keys.local.merge(records);
+    const revocations = records.filter((record) => 'by' in record && !keys.index.covers(record));
+    keys.merge(revocations);
+    for (let at = 0; at < revocations.length; at += MAX_RECORDS_PER_WRITE)
+      keys.store(revocations.slice(at, at + MAX_RECORDS_PER_WRITE)).catch(() => undefined);
   };
   follow(store, apply, context);
 }
