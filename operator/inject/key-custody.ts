@@ -119,11 +119,11 @@ function routeOf(key: Omit<Key, 'route'>, containers: readonly RoutedContainer[]
   const routed = containers.filter(({ routes }) => routes[name] !== undefined);
   const referring = routed.find(({ container }) => variablesOf(key, container).length > 0);
   const isClear = new Set(routed.map(({ routes }) => routes[name]?.baseUrl)).size === 1;
-  // After an earlier injection, a placeholder has replaced the reference.
-  const replaced = routed.find(({ container }) =>
-    container.env?.some((each) => each.name === keyVariable && each.value === KEY_PLACEHOLDER),
-  );
-  return (referring ?? (isClear ? routed[0] : replaced))?.routes[name];
+  // After an earlier injection, a placeholder has replaced a reference in `env`, but one in `envFrom` is still there.
+  const hasPlaceholder = ({ container }: RoutedContainer): boolean =>
+    container.env?.some((each) => each.name === keyVariable && each.value === KEY_PLACEHOLDER) === true;
+  if (referring !== undefined && !hasPlaceholder(referring)) return referring.routes[name];
+  return (isClear ? routed[0] : routed.find(hasPlaceholder))?.routes[name];
 }
 
 function describeUnused({ provider: { name }, route }: Key): string[] {
@@ -159,20 +159,29 @@ function variablesOf({ secret, entry }: Omit<Key, 'route'>, { env, envFrom }: Co
 }
 
 function warningsOf(keys: readonly Key[], { containers, volumes }: KeyRequest): string[] {
-  return containers.flatMap((routed) =>
-    keys.flatMap((key) => [...describeLeak(key, routed, volumes), ...describeOtherUrl(key, routed)]),
-  );
+  return [
+    ...containers.flatMap((routed) => keys.flatMap((key) => describeLeak(key, routed, volumes))),
+    ...keys.flatMap((key) => describeOtherUrls(key, containers)),
+  ];
 }
 
-/** Such a container gets the placeholder, which the sidecar does not replace at that container's URL. */
-function describeOtherUrl(key: Key, { container, routes }: RoutedContainer): string[] {
-  const { name } = key.provider;
-  const route = routes[name];
-  if (route === undefined || route.baseUrl === key.route?.baseUrl) return [];
-  if (variablesOf(key, container).length === 0) return [];
-  return [
-    `the container ${container.name} cannot use the key for ${name}, because the key is sent only to another container's base URL; set the same base URL in both, or give this container its own Secret entry`,
-  ];
+/**
+ * A container that loads the key gets the placeholder, which the sidecar replaces only at the key's URL. This compares
+ * the base URLs in `env` alone, because containers with different `envFrom` sources usually have the same URL.
+ */
+function describeOtherUrls(key: Key, containers: readonly RoutedContainer[]): string[] {
+  const { name, baseUrlVariables } = key.provider;
+  const urlOf = (routed: RoutedContainer | undefined): string | undefined =>
+    routed?.container.env?.findLast((each) => baseUrlVariables.includes(each.name))?.value;
+  const routed = containers.filter(({ routes }) => routes[name] !== undefined);
+  const keyUrl = urlOf(routed.find(({ routes }) => routes[name] === key.route));
+  return routed
+    .filter((each) => variablesOf(key, each.container).length > 0 && urlOf(each) !== keyUrl)
+    .filter(({ routes }) => routes[name]?.baseUrl !== key.route?.baseUrl)
+    .map(
+      ({ container }) =>
+        `the container ${container.name} loads the key for ${name}, but the sidecar sends that key to only one URL; make sure that all containers that load it have the same base URL`,
+    );
 }
 
 function describeLeak(

@@ -6,6 +6,7 @@ import { injectYaml } from '../../../cli/inject/inject-yaml.ts';
 import { KEY_PLACEHOLDER } from '../../../lib/agent-env/key-placeholder.ts';
 import { injectSidecar, UNGOVERNED } from '../../../operator/inject/injection.ts';
 import type { Container, Pod, Volume } from '../../../operator/inject/pod.ts';
+import { injectOrUpdate } from '../../../operator/inject/reinjection.ts';
 import { environmentOf, patched } from './kubelet.ts';
 import { injectionSettings, PLACE } from './settings.ts';
 
@@ -171,21 +172,33 @@ describe('a provider API key', () => {
     expect(agents.map(({ OPENAI_API_KEY }) => OPENAI_API_KEY)).toEqual(['own', KEY_PLACEHOLDER, 'public']);
   });
 
-  it.each<[string, Fields, string[]]>([
-    ['the same base URL', env({ OPENAI_BASE_URL: 'http://gateway/v1' }), []],
-    ['another base URL', env({ OPENAI_BASE_URL: 'http://vllm/v1' }), ['agent-1']],
-    ['no base URL', {}, ['agent-1']],
-  ])('triggers a warning only if a container loads it and cannot use it: %s', (_case, second, warned) => {
+  describe('that two containers load', () => {
     const envFrom = [{ secretRef: { name: 'llm' } }];
-    const first = env({ OPENAI_BASE_URL: 'http://gateway/v1' });
-    const { told, warnings } = inject(keys('openai=llm'), [
-      { ...first, envFrom },
-      { ...second, envFrom },
-    ]);
-    expect(told.FLYBALL_PROVIDER_KEYS).toMatch(/^openai\.1=[^,]+$/);
-    expect(warnings).toEqual(
-      warned.map((name) => expect.stringContaining(`the container ${name} cannot use the key for openai`)),
-    );
+    const at = (url: string) => [{ name: 'OPENAI_BASE_URL', value: url }];
+    const first = { env: [...at('http://gateway/v1'), fromSecret('OPENAI_API_KEY', 'OPENAI_API_KEY')] };
+    const WARNING = expect.stringContaining('the container agent-1 loads the key for openai');
+
+    it.each<[string, Fields[], unknown[]]>([
+      ['the same base URL', [first, { envFrom, env: at('http://gateway/v1') }], []],
+      ['different base URLs', [first, { envFrom, env: at('http://vllm/v1') }], [WARNING]],
+      ['one base URL', [first, { envFrom }], [WARNING]],
+      ['no base URL', [{ env: [fromSecret('OPENAI_API_KEY', 'OPENAI_API_KEY')] }, { envFrom }], []],
+    ])('triggers a warning only if one of them may not get it: %s', (_case, containers, expected) => {
+      expect(inject(keys('openai=llm'), containers).warnings).toEqual(expected);
+    });
+
+    it("stays bound to the first container's URL when a file is injected again", () => {
+      const { pod } = decide(keys('openai=llm'), [first, { envFrom, env: at('http://vllm/v1') }]);
+      const injectText = (text: string): string => {
+        const injected = injectYaml(text, ({ pod }) => injectOrUpdate(pod, PLACE, SETTINGS));
+        return injected.kind === 'read' ? injected.text : expect.fail(JSON.stringify(injected));
+      };
+      const twice = injectText(injectText(stringify({ apiVersion: 'v1', kind: 'Pod', ...pod })));
+      expect(environmentOf(parse(twice).spec.initContainers[0], DATA)).toMatchObject({
+        FLYBALL_PROVIDER_KEYS: expect.stringMatching(/^openai\.1=/),
+        FLYBALL_1_OPENAI_BASE_URL: 'http://gateway/v1',
+      });
+    });
   });
 
   it.each([

@@ -71,7 +71,7 @@ it('an API key is not sent to the gateway of a container that is added later', (
 it('a container that is added later gets a warning if it loads an API key for another gateway', () => {
   const late = { ...DAPRD, env: gateway('b'), envFrom: [{ secretRef: { name: 'llm' } }] };
   expect(injectSidecar(withContainer(injected(podOf(KEYS)), late), PLACE, SETTINGS)).toMatchObject({
-    warnings: [expect.stringContaining('cannot use the key for openai')],
+    warnings: [expect.stringContaining('loads the key for openai')],
   });
 });
 
