@@ -55,6 +55,12 @@ export function bodyTooLarge(maxBytes: number, sentBytes = maxBytes): Denial {
   return denial('TOO_LARGE', 'BODY_TOO_LARGE', detail);
 }
 
+/** Denies a body that is too large to buffer, although the sidecar needs all of it for an AWS signature. */
+export function signedBodyTooLarge(maxBytes: number): Denial {
+  const detail = `The request body is larger than ${maxBytes} bytes, so the sidecar cannot sign it: send less, or raise --max-body (FLYBALL_MAX_BODY).`;
+  return denial('TOO_LARGE', 'BODY_TOO_LARGE', detail);
+}
+
 /** Denies a request whose body does not fit in the memory budget. */
 export function tooMuchBuffered(): Denial {
   const detail = 'Send fewer large requests at once and without pauses, or give the sidecar more memory.';

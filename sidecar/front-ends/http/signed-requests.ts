@@ -8,7 +8,7 @@ import { fieldValue, withoutFields } from '../../transport/http1/fields.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
 import type { AwsSigner, SigningSettings } from '../../upstream/aws/aws-signer.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
-import { bodyTooLarge } from './http-denials.ts';
+import { signedBodyTooLarge } from './http-denials.ts';
 
 /** `start` or `deny` is called once, unless the client disconnects first. */
 type Outcomes = {
@@ -57,7 +57,7 @@ export class SignedRequests {
     body.watch(() => {
       const isTooLarge = body.waitingBytes > this.#maxBodyBytes;
       if (isTooLarge || body.isComplete) body.unwatch();
-      if (isTooLarge) outcomes.deny(bodyTooLarge(this.#maxBodyBytes));
+      if (isTooLarge) outcomes.deny(signedBodyTooLarge(this.#maxBodyBytes));
       else if (body.isComplete)
         inSlices(
           body.takeInSteps(),

@@ -134,6 +134,13 @@ it('a call that is signed for another region is not sent', async () => {
   );
 });
 
+it('a body that is too large to sign is denied, with the reason', async () => {
+  const { client, mock } = await governBedrock({ settings: { maxBody: 100_000 } });
+  const long = { ...HELLO, system: [{ text: 'word '.repeat(200_000) }] };
+  await expect(converse(client(), long, false)).rejects.toThrow('the sidecar cannot sign it');
+  expect(mock.calls).toEqual([]);
+});
+
 it('a bidirectional stream is denied immediately, with the reason', async () => {
   const { client } = await governBedrock();
   const body = (async function* () {
