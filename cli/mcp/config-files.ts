@@ -65,7 +65,7 @@ function describeSidecar({ policies, join }: McpInvocation['settings']): string 
     return `These servers start only while flyball serve at ${join.origin} is running.\n`;
   return policies === undefined
     ? 'Without --policies, these servers start only under flyball run or while flyball serve is running.\n'
-    : `Rate limits reset each time a server starts. To persist those with a window of over a minute, ${OWN_STATE}.\n`;
+    : `Rate limits reset each time a server starts. To persist those that take over a minute to refill, ${OWN_STATE}.\n`;
 }
 
 function toWrapper({ policies = [], join, agent }: McpInvocation['settings']): Wrapper {
