@@ -66,8 +66,14 @@ it("the machine's records are stored only if the control plane has none of that 
     atMs,
   });
   const token: KeyRecord = {
-    ...{ kind: 'token', id: 'one', user: 'dan', agent: 'deployer', claims: { team: 'red' } },
-    ...{ issuer: 'root', issuedMs: 1, expiresMs },
+    kind: 'token',
+    id: 'one',
+    user: 'dan',
+    agent: 'deployer',
+    claims: { team: 'red' },
+    issuer: 'root',
+    issuedMs: 1,
+    expiresMs,
   };
   const keys = new GatewayKeys('default', clock);
   keys.local.merge([capOf('ann', undefined, 2), capOf('ben', 5, 2), token]);
