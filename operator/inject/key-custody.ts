@@ -119,11 +119,11 @@ function routeOf(key: Omit<Key, 'route'>, containers: readonly RoutedContainer[]
   const routed = containers.filter(({ routes }) => routes[name] !== undefined);
   const referring = routed.find(({ container }) => variablesOf(key, container).length > 0);
   const isClear = new Set(routed.map(({ routes }) => routes[name]?.baseUrl)).size === 1;
-  // After an earlier injection, a placeholder has replaced a reference in `env`, but one in `envFrom` is still there.
-  const hasPlaceholder = ({ container }: RoutedContainer): boolean =>
-    container.env?.some((each) => each.name === keyVariable && each.value === KEY_PLACEHOLDER) === true;
-  if (referring !== undefined && !hasPlaceholder(referring)) return referring.routes[name];
-  return (isClear ? routed[0] : routed.find(hasPlaceholder))?.routes[name];
+  // After an earlier injection, a placeholder has replaced the reference.
+  const replaced = routed.find(({ container }) =>
+    container.env?.some((each) => each.name === keyVariable && each.value === KEY_PLACEHOLDER),
+  );
+  return (referring ?? (isClear ? routed[0] : replaced))?.routes[name];
 }
 
 function describeUnused({ provider: { name }, route }: Key): string[] {

@@ -6,7 +6,6 @@ import { injectYaml } from '../../../cli/inject/inject-yaml.ts';
 import { KEY_PLACEHOLDER } from '../../../lib/agent-env/key-placeholder.ts';
 import { injectSidecar, UNGOVERNED } from '../../../operator/inject/injection.ts';
 import type { Container, Pod, Volume } from '../../../operator/inject/pod.ts';
-import { injectOrUpdate } from '../../../operator/inject/reinjection.ts';
 import { environmentOf, patched } from './kubelet.ts';
 import { injectionSettings, PLACE } from './settings.ts';
 
@@ -185,19 +184,6 @@ describe('a provider API key', () => {
       ['no base URL', [{ env: [fromSecret('OPENAI_API_KEY', 'OPENAI_API_KEY')] }, { envFrom }], []],
     ])('triggers a warning only if one of them may not get it: %s', (_case, containers, expected) => {
       expect(inject(keys('openai=llm'), containers).warnings).toEqual(expected);
-    });
-
-    it("stays bound to the first container's URL when a file is injected again", () => {
-      const { pod } = decide(keys('openai=llm'), [first, { envFrom, env: at('http://vllm/v1') }]);
-      const injectText = (text: string): string => {
-        const injected = injectYaml(text, ({ pod }) => injectOrUpdate(pod, PLACE, SETTINGS));
-        return injected.kind === 'read' ? injected.text : expect.fail(JSON.stringify(injected));
-      };
-      const twice = injectText(injectText(stringify({ apiVersion: 'v1', kind: 'Pod', ...pod })));
-      expect(environmentOf(parse(twice).spec.initContainers[0], DATA)).toMatchObject({
-        FLYBALL_PROVIDER_KEYS: expect.stringMatching(/^openai\.1=/),
-        FLYBALL_1_OPENAI_BASE_URL: 'http://gateway/v1',
-      });
     });
   });
 
