@@ -52,14 +52,9 @@ export class KeyIndex {
     return !supersedes(record, this.#records.get(nameOf(record)));
   }
 
-  /** Whether there is a record with the same name, whatever its rank. */
-  has(record: KeyRecord): boolean {
-    return this.#records.has(nameOf(record));
-  }
-
   /** Whether merging this record would keep its kind within MAX_RECORDS_OF_KIND. */
   hasRoomFor(record: KeyRecord): boolean {
-    return this.has(record) || (this.#counts.get(record.kind) ?? 0) < MAX_RECORDS_OF_KIND;
+    return this.#records.has(nameOf(record)) || (this.#counts.get(record.kind) ?? 0) < MAX_RECORDS_OF_KIND;
   }
 
   /** Returns the records that were new, or that replaced another. */

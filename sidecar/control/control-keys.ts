@@ -1,5 +1,5 @@
 // Keeps a gateway's key records in step with the control plane's. They persist across restarts, and the gateway sends
-// back any that the control plane has lost. It also sends the caps and agent names from before it had a control plane.
+// back any that the control plane has lost.
 //
 // Each replica learns of a cap from its own watch of etcd, so the gateway may know a cap before the owner of the caps'
 // budget does. A replica enforces a cap by the time that it has sent it, or has replied to a request that stores it.
@@ -9,13 +9,7 @@ import { CAP_POLICY } from '../../core/common/cap-names.ts';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
 import { KeyIndex } from '../../core/gateway/key-index.ts';
-import {
-  KEYS_FORMAT,
-  type KeyRecord,
-  obsoleteAtMs,
-  parseKeyRecords,
-  toEnforced,
-} from '../../core/gateway/key-record.ts';
+import { KEYS_FORMAT, type KeyRecord, obsoleteAtMs, parseKeyRecords } from '../../core/gateway/key-record.ts';
 import { shardOf } from '../../core/lease/protocol/shard.ts';
 import { MAX_RECORDS_PER_WRITE } from '../../lib/admin/key-requests.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
@@ -53,8 +47,6 @@ export class ControlKeys {
    * a write is atomic, and a kind that has no room must not keep revocations from being stored.
    */
   #lost: KeyRecord[][] = [];
-  /** False while the file may still be read, because saving would replace its records. */
-  #maySave = false;
   #isSending = false;
   #isClosed = false;
 
@@ -72,10 +64,9 @@ export class ControlKeys {
       const owner = context.streamOf(this.#capShard);
       return !owner?.storesGatewayRecords || this.#capsAt.get(owner)?.covers(cap) === true;
     };
-    keys.onChange(() => {
-      if (this.#maySave)
-        this.#file?.keep(JSON.stringify({ format: KEYS_FORMAT, records: keys.index.records }));
-    });
+    keys.onChange(() =>
+      this.#file?.keep(JSON.stringify({ format: KEYS_FORMAT, records: keys.index.records })),
+    );
   }
 
   /** Whether the gateway enforces the budget of the caps, and the connected owner of its shard does not. */
@@ -93,7 +84,6 @@ export class ControlKeys {
         throw new Problem('INVALID', `unsupported file format: expected format ${KEYS_FORMAT}`);
       this.#keys.merge(parseKeyRecords(records));
     });
-    this.#maySave = true;
   }
 
   /** Applies a replica's message. */
@@ -104,13 +94,12 @@ export class ControlKeys {
     const { namespace } = this.#keys.index;
     if (isComplete) this.#capsAt.set(stream, new KeyIndex(namespace));
     this.#capsAt.get(stream)?.merge(records.filter(isCap));
-    this.#maySave = true;
     this.#keys.merge(records);
     if (!isComplete) return;
     const [stored, wallMs] = [new KeyIndex(namespace, records), this.#context.clock.wallMs()];
-    // The index keeps a token without its claims, so the complete local record takes its place.
-    const own = new KeyIndex(namespace, [...this.#adoptLocal(), ...this.#keys.index.records]);
-    const lost = own.records.filter((each) => !stored.covers(each) && obsoleteAtMs(each) > wallMs);
+    const lost = this.#keys.index.records.filter(
+      (each) => !stored.covers(each) && obsoleteAtMs(each) > wallMs,
+    );
     this.#lost = [...Map.groupBy(lost, ({ kind }) => kind).values()];
     void this.#sendLost();
   }
@@ -119,17 +108,6 @@ export class ControlKeys {
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#file?.close();
-  }
-
-  /**
-   * Enforces the local records whose names the control plane lacks, and returns them. They never replace one of its
-   * records, because they may be meant for another gateway on this machine.
-   */
-  #adoptLocal(): KeyRecord[] {
-    const { index, local } = this.#keys;
-    const adopted = local.records.filter((each) => !index.has(each) && toEnforced([each]).length > 0);
-    this.#keys.merge(adopted);
-    return adopted;
   }
 
   async #sendLost(): Promise<void> {

@@ -31,19 +31,15 @@ export function openGatewayStores(
   folder: string | undefined,
   context: Context,
 ): OwnerStore {
-  const keyFolder = stopFolder ?? folder;
   if (control === undefined) {
-    if (gateway !== undefined) followLocalKeys(gateway.keys, keyFolder, context);
+    if (gateway !== undefined) followLocalKeys(gateway.keys, stopFolder ?? folder, context);
     return openObjectOwners(folder, context);
   }
-  if (gateway !== undefined) {
-    shareLocalKeys(gateway.keys, keyFolder, context);
-    if (folder !== undefined && existsSync(join(folder, OWNERS_FILE)))
-      context.log.warn(
-        `a gateway with a control plane ignores ${OWNERS_FILE}: all callers now share the files and batches that were created without one, and the ids of those responses no longer work; delete the file to end this warning`,
-        { file: join(folder, OWNERS_FILE) },
-      );
-  }
+  if (gateway !== undefined && folder !== undefined && existsSync(join(folder, OWNERS_FILE)))
+    context.log.warn(
+      `a gateway with a control plane ignores ${OWNERS_FILE}: all callers now share the files and batches that were created without one, and the ids of those responses no longer work; delete the file to end this warning`,
+      { file: join(folder, OWNERS_FILE) },
+    );
   return control.gatewayStore;
 }
 
@@ -61,21 +57,42 @@ function followLocalKeys(keys: GatewayKeys, folder: string | undefined, context:
 }
 
 /**
- * A server that ran without a control plane still has its records, and commands without --control still write there.
- * Those revocations apply at once. If one cannot be stored now, it is sent after the next connection. The other records
- * wait for a connection in `keys.local`.
+ * For a gateway with a control plane, also enforces the revocations and caps on this machine. A server that ran without
+ * a control plane still has them, and commands without --control still write there. If one cannot be stored now, it is
+ * sent after the next connection.
+ *
+ * Call it only after the control plane has started. Each new record is saved, which would otherwise replace the saved
+ * records before they are read.
+ *
+ * @throws Problem if the key records exist, but cannot be read.
  */
-function shareLocalKeys(keys: GatewayKeys, folder: string | undefined, context: Context): void {
-  const store = new SqliteKeyStore(folder);
-  if (folder === undefined || !store.exists) return;
+export function followLocalRestrictions(
+  { gateway, stopFolder }: SidecarParts,
+  folder: string | undefined,
+  context: Context,
+): void {
+  if (gateway === undefined || (stopFolder ?? folder) === undefined) return;
+  const { keys } = gateway;
+  const store = new SqliteKeyStore(stopFolder ?? folder);
+  if (!store.exists) return;
   const apply = (records: readonly KeyRecord[]): void => {
-    keys.local.merge(records);
-    const revocations = records.filter((record) => 'by' in record && !keys.index.covers(record));
-    keys.merge(revocations);
-    for (let at = 0; at < revocations.length; at += MAX_RECORDS_PER_WRITE)
-      keys.store(revocations.slice(at, at + MAX_RECORDS_PER_WRITE)).catch(() => undefined);
+    const unknown = records.flatMap(toRestriction).filter((record) => !keys.index.covers(record));
+    keys.merge(unknown);
+    // A write is atomic, so caps that have no room must not be written together with revocations.
+    for (const ofKind of Map.groupBy(unknown, ({ kind }) => kind).values())
+      for (let at = 0; at < ofKind.length; at += MAX_RECORDS_PER_WRITE)
+        keys.store(ofKind.slice(at, at + MAX_RECORDS_PER_WRITE)).catch(() => undefined);
   };
   follow(store, apply, context);
+}
+
+/**
+ * A local record may be meant for another gateway on this machine, so it must never loosen anything. A cap therefore
+ * gets the lowest rank, and applies only to a user who has no other.
+ */
+function toRestriction(record: KeyRecord): KeyRecord[] {
+  if (record.kind === 'cap') return record.micros === undefined ? [] : [{ ...record, atMs: 0 }];
+  return 'by' in record ? [record] : [];
 }
 
 /** Passes all records to `apply` now, and new ones as they are written. */

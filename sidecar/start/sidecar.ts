@@ -50,7 +50,7 @@ import { mergeNotes } from '../steps/notes/note-record.ts';
 import { RecordStore } from '../steps/record-store.ts';
 import { openUpstreams, toEgress, type UpstreamTable, withStoredKeys } from '../upstream/upstream-table.ts';
 import { createGate } from './create-gate.ts';
-import { openGatewayStores } from './gateway-stores.ts';
+import { followLocalRestrictions, openGatewayStores } from './gateway-stores.ts';
 import { openGovernor, watchPolicies } from './open-governor.ts';
 import { serveCalls, serveGrpc, serveHealth, servePage } from './side-servers.ts';
 import { toAdminRoutes } from './sidecar-admin.ts';
@@ -145,6 +145,7 @@ async function start(
   const records = openRecords(settings, parts, { ...governorParts, ...context });
   governor.toolFacts.onListed = parts.onToolListed;
   await watchPolicies(settings, parts, { ...governorParts, metrics, lifecycle, saved });
+  if (control !== undefined) followLocalRestrictions(parts, stateFolder(settings, parts), context);
   const { table, forward, relay } = await openDestinations(settings, parts, lifecycle);
   const { upstreams, catalog, providers } = table;
   const shared = await shareForCalls(settings, parts, {

@@ -8,8 +8,6 @@ import { Problem } from '../../lib/runtime/problem.ts';
 export class GatewayKeys {
   /** Change it only through `merge`. */
   readonly index: KeyIndex;
-  /** If there is a control plane, the records that commands have written to this machine instead. */
-  readonly local: KeyIndex;
   /** Writes records to the store that the replicas share. Rejects with a Problem. Set when the sidecar starts. */
   store: (records: readonly KeyRecord[]) => Promise<void> = () =>
     Promise.reject(new Problem('UNAVAILABLE', 'the gateway has not started yet'));
@@ -24,7 +22,6 @@ export class GatewayKeys {
 
   constructor(namespace: string, clock: Pick<Clock, 'wallMs'>) {
     this.index = new KeyIndex(namespace);
-    this.local = new KeyIndex(namespace);
     this.#clock = clock;
   }
 

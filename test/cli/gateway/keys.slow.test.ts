@@ -298,15 +298,14 @@ describe.each(['machine', 'control'] as const)('with the records of a %s', (kind
   });
 });
 
-it('revocations, caps and agent names on the machine also hold once its gateway has a control plane', async () => {
+it('revocations and caps on the machine also hold once its gateway has a control plane', async () => {
   const alone = await startKeyedGateway('machine');
   onTestFinished(alone.close);
   const [before, after] = [await alone.issue('ann'), await alone.issue('ben')];
   await alone.run('revoke', before.id);
-  // Neither of the first two tokens is ever used, so only the machine's records can tell the gateway about them.
+  // The token with carol's cap is never used, so only the machine's records can tell the gateway about it.
   await alone.issue('carol', '--budget', '0.25');
-  await alone.issue('dan', '--agent', 'deployer');
-  const [uncapped, unbound] = [await alone.issue('carol'), await alone.issue('eve')];
+  const uncapped = await alone.issue('carol');
   await alone.server.stop();
   const control = await alone.world.start(POLICY);
   const server = await startServe(
@@ -328,8 +327,29 @@ it('revocations, caps and agent names on the machine also hold once its gateway 
     );
   await expect.poll(async () => (await revokedIds()).sort()).toEqual([before.id, after.id].sort());
   expect([await alone.statusOf(uncapped.token), await alone.statusOf(uncapped.token)]).toEqual([200, 429]);
-  expect(await alone.statusOf(unbound.token, { prefix: '/@deployer' })).toBe(401);
-  expect(await alone.statusOf(unbound.token)).toBe(200);
+});
+
+it("the machine's records never replace those of the control plane, even in a restart during an outage", async () => {
+  const gateway = await startKeyedGateway('control');
+  onTestFinished(gateway.close);
+  const revoked = await gateway.issue('ann');
+  const [ben, carol] = [await gateway.issue('ben'), await gateway.issue('carol')];
+  for (const user of ['ben', 'carol']) await gateway.issue(user, '--budget', '0.25');
+  await gateway.run('revoke', revoked.id);
+  await gateway.untilRejected(revoked.token);
+  await gateway.server.stop();
+  await gateway.world.close();
+  const key = ['--key', gateway.folder.pathOf('signing.key')];
+  for (const [user, budget] of Object.entries({ ben: 'none', carol: '500', dan: '7' }))
+    await flyball(['token', user, '--budget', budget, ...key], { env: gateway.env });
+  await gateway.restart();
+  expect(await gateway.statusOf(revoked.token)).toBe(401);
+  for (const { token } of [ben, carol]) {
+    const limits = await fetch(`${gateway.url}/v1/limits`, { headers: { authorization: `Bearer ${token}` } });
+    expect((await limits.json()).limits).toContainEqual(
+      expect.objectContaining({ limit: 'user-cap', quota: '0.25' }),
+    );
+  }
 });
 
 describe('without a store', () => {

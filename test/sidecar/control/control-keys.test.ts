@@ -10,7 +10,6 @@ import { ControlKeys } from '../../../sidecar/control/control-keys.ts';
 import type { ReplicaStream } from '../../../sidecar/control/link/replica-stream.ts';
 import { GatewayKeys } from '../../../sidecar/state/gateway-keys.ts';
 import { SILENT } from '../../silent-log.ts';
-import { temporaryFolder } from '../../temporary-folder.ts';
 import { idle, useVirtualTime } from '../../time/virtual-time.ts';
 
 const clock = useVirtualTime();
@@ -55,51 +54,4 @@ it('a list of records that exceeds one message arrives in parts, and none of it 
   );
   await idle();
   expect({ size: keys.index.size, sentBack }).toEqual({ size: records.length, sentBack: [] });
-});
-
-it("the machine's records are stored only if the control plane has none of that name", async () => {
-  const expiresMs = Math.floor(clock.wallMs());
-  const capOf = (user: string, micros: number | undefined, atMs: number): KeyRecord => ({
-    kind: 'cap',
-    user,
-    micros,
-    atMs,
-  });
-  const token: KeyRecord = {
-    kind: 'token',
-    id: 'one',
-    user: 'dan',
-    agent: 'deployer',
-    claims: { team: 'red' },
-    issuer: 'root',
-    issuedMs: 1,
-    expiresMs,
-  };
-  const keys = new GatewayKeys('default', clock);
-  keys.local.merge([capOf('ann', undefined, 2), capOf('ben', 5, 2), token]);
-  const stored: KeyRecord[] = [];
-  const store = { recordKeys: async (records: readonly KeyRecord[]) => void stored.push(...records) };
-  const list = create(KeyRecordsSchema, { records: JSON.stringify([capOf('ann', 7, 1)]), isComplete: true });
-  const context = { clock, log: SILENT, store, streamOf: () => undefined };
-  new ControlKeys(keys, undefined, context).receive({} as ReplicaStream, list);
-  expect(['ann', 'ben'].map((user) => keys.index.capOf(user)?.micros)).toEqual([7, 5]);
-  await idle();
-  expect(stored).toEqual([capOf('ben', 5, 2), token]);
-});
-
-it('a record that arrives before the saved ones are read does not replace them', async () => {
-  const [folder, expiresMs] = [temporaryFolder(), Math.floor(clock.wallMs())];
-  const startWith = async (id: string): Promise<GatewayKeys> => {
-    const keys = new GatewayKeys('default', clock);
-    const context = { clock, log: SILENT, store: { recordKeys: async () => {} }, streamOf: () => undefined };
-    const gateway = new ControlKeys(keys, folder, context);
-    keys.merge([{ kind: 'revocation', id: `early-${id}`, by: 'root', atMs: 1, expiresMs }]);
-    await idle();
-    await gateway.resume();
-    keys.merge([{ kind: 'revocation', id, by: 'root', atMs: 1, expiresMs }]);
-    await gateway.close();
-    return keys;
-  };
-  await startWith('first');
-  expect((await startWith('second')).index.isRevoked({ id: 'first', user: 'ann', issuedMs: 2 })).toBe(true);
 });
