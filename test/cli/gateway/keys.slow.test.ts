@@ -16,6 +16,7 @@ import { scriptOf } from '../../../e2e/manual.ts';
 import { MAX_RECORDS_PER_WRITE } from '../../../lib/admin/key-requests.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
 import { SharedKeys } from '../../../operator/gateway/shared-keys.ts';
+import { SqliteKeyStore } from '../../../sidecar/state/sqlite-key-store.ts';
 import { createFolder } from '../../folder.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { createMemoryStore } from '../../operator/store/memory-store.ts';
@@ -339,15 +340,24 @@ it("the machine's records never replace those of the control plane, even in a re
   await gateway.untilRejected(revoked.token);
   await gateway.server.stop();
   await gateway.world.close();
-  const key = ['--key', gateway.folder.pathOf('signing.key')];
-  for (const [user, budget] of Object.entries({ ben: 'none', carol: '500', dan: '7' }))
-    await flyball(['token', user, '--budget', budget, ...key], { env: gateway.env });
+  const local = new SqliteKeyStore(gateway.folder.pathOf('home/flyball'));
+  const atMs = Date.now() + 60_000;
+  const caps = Object.entries({ ben: undefined, carol: 500e6, dan: 7e6 });
+  local.record(
+    caps.map(([user, micros]) => ({ kind: 'cap', user, micros, atMs })),
+    atMs,
+  );
+  local.close();
   await gateway.restart();
   expect(await gateway.statusOf(revoked.token)).toBe(401);
-  for (const { token } of [ben, carol]) {
+  for (const [{ token }, quota] of [
+    [ben, '0.25'],
+    [carol, '0.25'],
+    [await gateway.signer.sign({ user: 'dan' }), '7.00'],
+  ] as const) {
     const limits = await fetch(`${gateway.url}/v1/limits`, { headers: { authorization: `Bearer ${token}` } });
     expect((await limits.json()).limits).toContainEqual(
-      expect.objectContaining({ limit: 'user-cap', quota: '0.25' }),
+      expect.objectContaining({ limit: 'user-cap', quota }),
     );
   }
 });
