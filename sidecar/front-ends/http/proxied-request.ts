@@ -44,9 +44,13 @@ import { requestUncompressed, toExactTarget } from './upstream-request.ts';
 const REQUEST_COST = createRequestCost();
 const REPORT_COST = createReportCost();
 
+const READABLE_APIS = "use Gemini's generateContent or Bedrock's Converse API";
+
 const UNREAD_TOOLS = {
-  why: 'Tool rules apply, but Flyball cannot read tool calls in the responses of this route: use generateContent, or omit `tools`.',
+  why: `Tool rules apply, but Flyball cannot read tool calls in the responses of this route: ${READABLE_APIS}, or omit \`tools\`.`,
 };
+
+const UNREAD_TOOLS_WARNING = `tool rules do not apply to a route that an agent uses, because Flyball cannot read its tool calls: ${READABLE_APIS}`;
 
 /** A call for the requested model, with its meters. */
 type MeteredOwnModel = {
@@ -198,6 +202,7 @@ export class ProxiedRequest {
     const cost = withComputeTime(untimed, timed?.cost);
     const call = this.identify(facts, isUnreadable, cost[LEARNED + UNIT_INDEX.InputTokens]);
     const unread = this.#unreadCost(facts, isUnreadable);
+    if (facts.hasUnreadTools) this.#warnOfUnreadTools();
     return {
       request: {
         call: withGuessMarked(call, metered),
@@ -273,14 +278,21 @@ export class ProxiedRequest {
 
   /**
    * Returns why the call cannot be metered, or undefined if it can. A call also counts as unmetered if its tool calls
-   * would bypass the tool rules.
+   * would bypass an enforced tool rule.
    */
   #unreadCost(facts: CallFacts, isUnreadable: boolean): { readonly why?: string } | undefined {
     if (this.whyUnmetered !== undefined) return { why: this.whyUnmetered };
     if (isUnreadable) return unmeteredRouteAt(this.target.path) ?? {};
-    return facts.hasUnreadTools && this.#context.governor.active.readsToolCallsInResponses
+    return facts.hasUnreadTools && this.#context.governor.active.enforcesToolCallsInResponses
       ? UNREAD_TOOLS
       : undefined;
+  }
+
+  /** Only a limit on tokens or dollars denies a call with unreadable tool calls, so the gap must also be logged. */
+  #warnOfUnreadTools(): void {
+    const { governor, toolServers } = this.#context;
+    if (governor.active.readsToolCallsInResponses)
+      toolServers.warnOfUnreadModel(this.upstream.name, UNREAD_TOOLS_WARNING);
   }
 
   /** Renders a denial in the client's protocol. */

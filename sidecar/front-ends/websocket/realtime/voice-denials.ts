@@ -22,7 +22,7 @@ const TOOLS_UNGOVERNED = denial(
  * because they would bypass that rule.
  */
 export function toolDenialOf({ governor }: Handshake['context']): Denial | undefined {
-  return governor.active.readsToolCallsInResponses && governor.active.hasEnforcedToolRules
+  return governor.active.enforcesToolCallsInResponses && governor.active.hasEnforcedToolRules
     ? TOOLS_UNGOVERNED
     : undefined;
 }

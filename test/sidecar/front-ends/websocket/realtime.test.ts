@@ -197,6 +197,15 @@ describe('a Gemini Live session', () => {
     expect((await refusalOf(world, Live)).status).toBe(426);
   });
 
+  it('is allowed if only a Shadow rule applies to its tool calls', async () => {
+    // By default, an allowlist applies only to tool servers.
+    const forServers = policyOf([CALLS], '  allowedTools: [read_file]\n');
+    const shadow = `${RESTRICTED.replace('name: test', 'name: trial')}  mode: Shadow\n`;
+    const agent = await connect(await startWorld({ policies: `${forServers}---\n${shadow}` }), Live);
+    agent.socket.send(Buffer.from([0, 255]));
+    expect(await once(agent.socket, 'message')).toEqual([Buffer.from([0, 255]), true]);
+  });
+
   it('counts as one request, and is allowed until a token limit is added', async () => {
     const world = await startWorld({ policies: policyOf([CALLS]) });
     const agent = await connect(world, Live);

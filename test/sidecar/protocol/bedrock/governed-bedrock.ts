@@ -10,6 +10,7 @@ import {
   InvokeModelWithResponseStreamCommand,
 } from '@aws-sdk/client-bedrock-runtime';
 import { onTestFinished, vi } from 'vitest';
+import type { Log } from '../../../../lib/runtime/log.ts';
 import type { SidecarSettings } from '../../../../sidecar/settings/settings.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { type MockBedrock, startBedrock } from './mock/bedrock.ts';
@@ -53,6 +54,7 @@ export type GovernedBedrock = {
 type Options = {
   readonly policies?: string;
   readonly settings?: Partial<SidecarSettings>;
+  readonly log?: Log;
   /** The sidecar's environment variables. */
   readonly env?: Readonly<Record<string, string | undefined>>;
 };
@@ -64,6 +66,7 @@ export async function governBedrock(options: Options = {}): Promise<GovernedBedr
   const at = (api: string, path = '') => [api, Object.assign(new URL(mock.url + path), { api })] as const;
   const governed = await startGoverned({
     policies: options.policies ?? policyOf([ROOMY]),
+    ...(options.log && { log: options.log }),
     settings: {
       upstreams: new Map([
         at('bedrock'),
