@@ -356,9 +356,9 @@ it("the machine's records never replace those of the control plane, even in a re
     [await gateway.signer.sign({ user: 'dan' }), '7.00'],
   ] as const) {
     const limits = await fetch(`${gateway.url}/v1/limits`, { headers: { authorization: `Bearer ${token}` } });
-    expect((await limits.json()).limits).toContainEqual(
-      expect.objectContaining({ limit: 'user-cap', quota }),
-    );
+    expect(await limits.json()).toMatchObject({
+      limits: expect.arrayContaining([expect.objectContaining({ limit: 'user-cap', quota })]),
+    });
   }
 });
 
