@@ -1,5 +1,6 @@
 // Turns the proxy in System Settings into environment variables. The sidecar reads only those, and Python ignores System
-// Settings as soon as a run sets NO_PROXY.
+// Settings as soon as a run sets NO_PROXY. The settings are read only at startup, so `flyball serve` must be restarted
+// after they change.
 
 import { execFile } from 'node:child_process';
 import { isIP } from 'node:net';

@@ -1,4 +1,6 @@
 // Parses documents as kubectl does: YAML separated by `---`, or concatenated JSON objects.
+// Flyball is stricter than kubectl in three ways. A key must not appear twice in a map, continuation lines inside
+// `[...]` and `{...}` must be indented, and a string that begins with `!` must be quoted (yaml-finding.ts).
 
 import {
   type Document,

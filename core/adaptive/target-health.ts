@@ -303,7 +303,10 @@ const FIRST_LATENCIES = 4;
 const MEMORY_MS = 300_000;
 const MOST_WEIGHT = 0.1;
 
-/** The learned baseline latency. Times are in milliseconds. */
+/**
+ * The learned baseline latency. Times are in milliseconds. If the target is already overloaded when the sidecar starts,
+ * its slow responses become the baseline. Only a latency objective prevents that.
+ */
 export class UsualLatency {
   /** The latest latencies, as a ring buffer. */
   readonly #recent: number[] = [];

@@ -196,6 +196,10 @@ function findRequests(
   });
 }
 
+/**
+ * Finds the denials that still block an agent. Any later allowed call ends the block. So if only one of an agent's
+ * users has reached a limit, the agent alternates between Denied and Running.
+ */
 function findDenials(seen: CauseInputs, context: ViewerContext): BlockCause[] {
   const denied = seen.agents.flatMap((activity) => {
     const denial = activity.decisions.find(({ reason }) => BLOCKING.has(reason));

@@ -84,7 +84,10 @@ function total(drafts: readonly Draft[], name: keyof Draft['counts']): number {
   return drafts.reduce((sum, { counts }) => sum + counts[name], 0);
 }
 
-/** Whether so many models are affected that the file itself must be faulty. */
+/**
+ * Whether so many models are affected that the file itself must be faulty: at least ten, and more than a fifth of the
+ * total `of`. The whole file is then rejected.
+ */
 function isMany(models: number, of: number): boolean {
   return models >= 10 && models * 5 > of;
 }

@@ -102,6 +102,7 @@ export class BodyClaim implements BodyGate, Claimant, ResponseMemory {
     });
   }
 
+  /** The whole buffer counts toward the budget, although a reused buffer can be twice as large as the body. */
   allocate(length: number): Buffer {
     this.#buffer = this.#context.bodyMemory.allocate(length);
     this.#unusedBytes = this.#buffer.buffer.byteLength - length;

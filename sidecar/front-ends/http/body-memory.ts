@@ -186,7 +186,7 @@ export class BodyMemory {
 
   /**
    * Returns the responses that may keep growing. Responses share half of the budget. Above that, only the largest may
-   * grow, so that it finishes and frees memory.
+   * grow, so that it finishes and frees memory. The others are paused, with no time limit.
    */
   #growing(): ReadonlySet<Claim> {
     const responses = [...this.#responses];

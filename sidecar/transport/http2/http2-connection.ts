@@ -30,7 +30,8 @@ export class Http2Connection implements HandedOverConnection {
     const settings = {
       maxConcurrentStreams: MAX_STREAMS,
       // Node resets a stream without an error message if its headers exceed this size. HTTP/2 adds 32 bytes per field
-      // when it computes the size.
+      // when it computes the size. Whatever this setting is, Node closes the whole connection without an error message
+      // if a single header exceeds 64 KiB after compression.
       maxHeaderListSize: 8 * maxHeadBytes,
       initialWindowSize: WINDOW_BYTES,
     };
