@@ -158,6 +158,14 @@ export class ActiveRules {
     return this.#policies.toolPolicies.hasEnforcedToolRules || this.#judgesTools();
   }
 
+  /**
+   * Whether a tool call in a model's response must be withheld if its tool cannot be determined. Shadow rules alone
+   * never require that, even if an enforced rule restricts the tools of tool servers.
+   */
+  get deniesUnreadableToolCalls(): boolean {
+    return this.enforcesToolCallsInResponses && this.hasEnforcedToolRules;
+  }
+
   /** The actions that a stop or a rule names. Shadow rules are included. */
   get namedActions(): readonly ToolAction[] {
     return [

@@ -1,7 +1,13 @@
 // The state of one request to an upstream: where it goes, what its calls cost, and the format of its denials.
 
 import { type Call, UNREADABLE_MODEL } from '../../../core/call/call.ts';
-import { createReportCost, createRequestCost, LEARNED, withComputeTime } from '../../../core/call/cost.ts';
+import {
+  type CallCost,
+  createReportCost,
+  createRequestCost,
+  LEARNED,
+  withComputeTime,
+} from '../../../core/call/cost.ts';
 import type { OtherModel } from '../../../core/call/other-models.ts';
 import { UNIT_INDEX } from '../../../core/call/unit.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
@@ -39,18 +45,11 @@ import type { MeteredRequest, ReadRequest } from './read-request.ts';
 import type { ToolBody, ToolMessage } from './tool-protocol.ts';
 import { toolCostOf } from './tool-report.ts';
 import type { ToolRead } from './tool-servers.ts';
+import { checkUnreadTools, NO_EFFECT, type UnreadToolsEffect } from './unread-tools.ts';
 import { requestUncompressed, toExactTarget } from './upstream-request.ts';
 
 const REQUEST_COST = createRequestCost();
 const REPORT_COST = createReportCost();
-
-const READABLE_APIS = "use Gemini's generateContent or Bedrock's Converse API";
-
-const UNREAD_TOOLS = {
-  why: `Tool rules apply, but Flyball cannot read tool calls in the responses of this route: ${READABLE_APIS}, or omit \`tools\`.`,
-};
-
-const UNREAD_TOOLS_WARNING = `tool rules do not apply to a route that an agent uses, because Flyball cannot read its tool calls: ${READABLE_APIS}`;
 
 /** A call for the requested model, with its meters. */
 type MeteredOwnModel = {
@@ -201,14 +200,15 @@ export class ProxiedRequest {
       toolCostOf(tool, facts) ?? metered?.cost ?? (read.isAboutOpenJob ? REPORT_COST : REQUEST_COST);
     const cost = withComputeTime(untimed, timed?.cost);
     const call = this.identify(facts, isUnreadable, cost[LEARNED + UNIT_INDEX.InputTokens]);
-    const unread = this.#unreadCost(facts, isUnreadable);
-    if (facts.hasUnreadTools) this.#warnOfUnreadTools();
+    const unreadTools = this.#checkUnreadTools(facts, call, cost);
+    const unread = this.#unreadCost(isUnreadable) ?? unreadTools.unmetered;
     return {
       request: {
         call: withGuessMarked(call, metered),
         cost: this.toolMessage?.toCost?.(cost) ?? cost,
         metering: unread === undefined ? (metered?.metering ?? 'complete') : 'unreadable',
         why: unread === undefined ? metered?.why : unread.why,
+        shadow: unreadTools.shadow,
         nearMiss: isUnreadable ? this.#describeNearMiss() : undefined,
         ownServerFlag: ownServerFlagOf(this, metered),
         otherModels: metered && this.#meterOthers({ call, facts, metered, timed }, request),
@@ -276,23 +276,14 @@ export class ProxiedRequest {
     return isTimed ? this.#context.tools.open(this.target.upstream, model) : undefined;
   }
 
-  /**
-   * Returns why the call cannot be metered, or undefined if it can. A call also counts as unmetered if its tool calls
-   * would bypass an enforced tool rule.
-   */
-  #unreadCost(facts: CallFacts, isUnreadable: boolean): { readonly why?: string } | undefined {
-    if (this.whyUnmetered !== undefined) return { why: this.whyUnmetered };
-    if (isUnreadable) return unmeteredRouteAt(this.target.path) ?? {};
-    return facts.hasUnreadTools && this.#context.governor.active.enforcesToolCallsInResponses
-      ? UNREAD_TOOLS
-      : undefined;
+  #checkUnreadTools({ hasUnreadTools }: CallFacts, call: Call, cost: CallCost): UnreadToolsEffect {
+    return hasUnreadTools ? checkUnreadTools(this.#context, this.upstream.name, call, cost) : NO_EFFECT;
   }
 
-  /** Only a limit on tokens or dollars denies a call with unreadable tool calls, so the gap must also be logged. */
-  #warnOfUnreadTools(): void {
-    const { governor, toolServers } = this.#context;
-    if (governor.active.readsToolCallsInResponses)
-      toolServers.warnOfUnreadModel(this.upstream.name, UNREAD_TOOLS_WARNING);
+  /** Returns why the call cannot be metered, or undefined if it can. */
+  #unreadCost(isUnreadable: boolean): { readonly why?: string } | undefined {
+    if (this.whyUnmetered !== undefined) return { why: this.whyUnmetered };
+    return isUnreadable ? (unmeteredRouteAt(this.target.path) ?? {}) : undefined;
   }
 
   /** Renders a denial in the client's protocol. */

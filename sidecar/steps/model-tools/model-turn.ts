@@ -98,7 +98,7 @@ export class ModelTurn implements ResponseGuard {
   }
 
   get isWatching(): boolean {
-    return !this.#context.governor.active.hasEnforcedToolRules;
+    return !this.#context.governor.active.deniesUnreadableToolCalls;
   }
 
   get fields(): Fields {

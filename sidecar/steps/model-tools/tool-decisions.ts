@@ -154,7 +154,7 @@ export class ToolDecisions {
   /** Denies a wrapper whose calls are not all known. `shadow` is the denial that a Shadow rule would cause. */
   #checkReadable({ inner, hasUnnamed }: Unwrapped): { readonly denial?: Denial; readonly shadow?: Denial } {
     const { active } = this.#context.governor;
-    if (inner === undefined && active.hasEnforcedToolRules) return { denial: UNREADABLE };
+    if (inner === undefined && active.deniesUnreadableToolCalls) return { denial: UNREADABLE };
     const rule = active.policies.toolPolicies.ruleAgainstUnnamed;
     if (!hasUnnamed || rule === undefined) return {};
     const denial = denyUnnamedTool(policyOf(rule));

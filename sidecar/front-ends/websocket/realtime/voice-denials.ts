@@ -22,9 +22,7 @@ const TOOLS_UNGOVERNED = denial(
  * because they would bypass that rule.
  */
 export function toolDenialOf({ governor }: Handshake['context']): Denial | undefined {
-  return governor.active.enforcesToolCallsInResponses && governor.active.hasEnforcedToolRules
-    ? TOOLS_UNGOVERNED
-    : undefined;
+  return governor.active.deniesUnreadableToolCalls ? TOOLS_UNGOVERNED : undefined;
 }
 
 /** Returns the denial that this call would get now, if any. Charges nothing. */

@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf } from '../../governed.ts';
 import { PERSON, payments, personAt, untilParked } from '../../steps/approvals/world.ts';
+import { SHADOW_NO_DELETES } from '../../steps/model-tools/forms.ts';
 import { readUsed, untilHeld, untilNothingOpen } from '../http/books.ts';
 import { END_OF_SPEECH, ENDLESS, RESPONSE_MICROS } from './mock-realtime.ts';
 import { connect, DOLLARS, refusalOf, startWorld, TOKENS } from './world.ts';
@@ -198,10 +199,7 @@ describe('a Gemini Live session', () => {
   });
 
   it('is allowed if only a Shadow rule applies to its tool calls', async () => {
-    // By default, an allowlist applies only to tool servers.
-    const forServers = policyOf([CALLS], '  allowedTools: [read_file]\n');
-    const shadow = `${RESTRICTED.replace('name: test', 'name: trial')}  mode: Shadow\n`;
-    const agent = await connect(await startWorld({ policies: `${forServers}---\n${shadow}` }), Live);
+    const agent = await connect(await startWorld({ policies: SHADOW_NO_DELETES.besideAllowlist }), Live);
     agent.socket.send(Buffer.from([0, 255]));
     expect(await once(agent.socket, 'message')).toEqual([Buffer.from([0, 255]), true]);
   });

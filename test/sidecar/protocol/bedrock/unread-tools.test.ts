@@ -17,9 +17,10 @@ describe.each([
   async function start(policies: string) {
     const logged: string[] = [];
     const log = { ...SILENT, warn: (message: string) => void logged.push(message) };
-    const { client, mock } = await governBedrock({ policies, log });
+    const { client, mock, governed } = await governBedrock({ policies, log });
     const call = (tools = TOOLS) => invoke(client(), { modelId, message: 'hello', tools }, false);
-    return { call, mock, warnings: () => logged.filter((message) => message.startsWith('tool rules')) };
+    const warnings = () => logged.filter((message) => message.includes('tool rules'));
+    return { call, mock, warnings, usage: () => governed.sidecar.usage() };
   }
 
   it('is denied under a tool rule and a token limit, with advice for Bedrock', async () => {
@@ -28,10 +29,19 @@ describe.each([
     expect(mock.calls).toEqual([]);
   });
 
-  it('is allowed under a token limit if the only tool rule is in Shadow mode', async () => {
-    const { call, mock } = await start(`${policyOf([ROOMY])}---\n${SHADOW_RULE}`);
+  it.each([
+    ['an enforced token limit', policyOf([ROOMY]), 1],
+    ['a Shadow token limit', policyOf([ROOMY], '  mode: Shadow\n'), 1],
+    [
+      'a token limit on other models',
+      policyOf([ROOMY.replace('unit:', 'match: {models: [other]}, unit:')]),
+      0,
+    ],
+  ])('is allowed under a Shadow tool rule, which records what enforcing it would do: %s', async (_limit, policy, wouldRefuse) => {
+    const { call, mock, usage } = await start(`${policy}---\n${SHADOW_RULE}`);
     await call();
     expect(mock.calls).toHaveLength(1);
+    expect(usage()).toMatchObject([{ admitted: 1, wouldRefuse }]);
   });
 
   it.each([
@@ -43,7 +53,7 @@ describe.each([
     expect(warnings()).toEqual([]);
     await call();
     await call();
-    expect(warnings()).toEqual([expect.stringMatching(/do not apply.*Converse/)]);
+    expect(warnings()).toEqual([expect.stringMatching(/cannot check.*Converse/)]);
   });
 
   it('logs no warning without a tool rule', async () => {

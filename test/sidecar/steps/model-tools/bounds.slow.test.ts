@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { MAX_CALLS } from '../../../../sidecar/protocol/tool-calls/tool-dialect.ts';
-import { ask, noDeletes, PLAIN, post, STREAMED, start, startScripted } from './forms.ts';
+import { ask, PLAIN, post, SHADOW_NO_DELETES, STREAMED, start, startScripted } from './forms.ts';
 
 it("limits notice lookups per request to the store's capacity", async () => {
   const governed = await startScripted();
@@ -37,9 +37,11 @@ it.each([
     'data: {}\n\ndata: {"logprob":-Infinity,"tool_calls":[]}\n\ndata: [DONE]\n\n',
   ],
 ])('forwards a response with %s unchanged in Shadow mode', async (_name, form, body) => {
-  const governed = await startScripted(noDeletes([], '  mode: Shadow\n'));
-  void governed.answer(body);
-  expect(await ask(governed, form)).toBe(body);
+  for (const policies of Object.values(SHADOW_NO_DELETES)) {
+    const governed = await startScripted(policies);
+    void governed.answer(body);
+    expect(await ask(governed, form)).toBe(body);
+  }
 });
 
 it('searches a Gemini request with 200,000 content entries for notices without failing', async () => {

@@ -56,6 +56,17 @@ export function noDeletes(limits: readonly string[] = [], rest = ''): string {
   return policyOf([calls, ...limits], `  restrictedTools: ["delete_*"]\n${rest}`);
 }
 
+/** `noDeletes` in Shadow mode, alone and beside an enforced allowlist, which applies only to tool servers. */
+export const SHADOW_NO_DELETES = {
+  alone: noDeletes([], '  mode: Shadow\n'),
+  besideAllowlist: `${noDeletes([], '  mode: Shadow\n')}---
+apiVersion: flyball.dev/v1alpha1
+kind: RateLimitPolicy
+metadata: {name: servers}
+spec: {allowedTools: [read_file]}
+`,
+};
+
 /** Starts a sidecar that stops when the test ends. */
 export async function start(options: Partial<GovernedOptions>): Promise<Governed> {
   const governed = await startGoverned({ policies: noDeletes(), ...options });

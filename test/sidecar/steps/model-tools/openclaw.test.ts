@@ -6,7 +6,7 @@ import { sendCall } from '../../../send-call.ts';
 import { useVirtualTime } from '../../../time/virtual-time.ts';
 import { readUsed } from '../../front-ends/http/books.ts';
 import { type Governed, policyOf } from '../../governed.ts';
-import { type Form, HEADERS, noDeletes, PLAIN, start } from './forms.ts';
+import { type Form, HEADERS, noDeletes, PLAIN, SHADOW_NO_DELETES, start } from './forms.ts';
 
 useVirtualTime();
 
@@ -123,11 +123,12 @@ describe('a wrapped tool call', () => {
   });
 
   it.each([
-    ['Enforce', false],
-    ['Shadow', true],
-  ])('is withheld if its tool cannot be determined, except in Shadow mode (mode: %s, forwarded: %s)', async (mode, passes) => {
+    ['Enforce', false, noDeletes()],
+    ['Shadow', true, SHADOW_NO_DELETES.alone],
+    ['Shadow, beside an allowlist', true, SHADOW_NO_DELETES.besideAllowlist],
+  ])('is withheld if its tool cannot be determined, except in Shadow mode (mode: %s, forwarded: %s)', async (_mode, passes, policies) => {
     const program = call('exec', { code: 'const [tool] = await catalog.search("§"); await tool({})' });
-    const governed = await answering(noDeletes([], `  mode: ${mode}\n`), program);
+    const governed = await answering(policies, program);
     expect((await post(governed, PLAIN.anthropic, offering(EXEC))).text.includes('§')).toBe(passes);
   });
 });
