@@ -192,3 +192,11 @@ it.each([
   expect([...',; <(:\t\r\n'].filter((between) => sends(`x@other.test${between}a@example.com`))).toEqual([]);
   expect(sends('a@example.com')).toBe(true);
 });
+
+it("the manual's policy for .env files denies commands that name one, but not those that mention process.env", () => {
+  const guide = readFileSync(new URL('../../../docs/guides/deny-tools.md', import.meta.url), 'utf8');
+  const allows = allowsUnder(parse(/`no-env.yaml`:\s+```yaml\n(.*?)```/s.exec(guide)?.[1] ?? '').spec);
+  const commands = ['cat .env', 'source ./.env.local', 'head /app/.env', 'grep -r process.env src', 'ls'];
+  expect(commands.filter((command) => allows(fromModel('Bash', { command })))).toEqual(commands.slice(3));
+  expect(allows(fromModel('Read', { file_path: '/app/.env' }))).toBe(false);
+});
