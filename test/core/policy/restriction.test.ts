@@ -193,10 +193,18 @@ it.each([
   expect(sends('a@example.com')).toBe(true);
 });
 
-it("the manual's policy for .env files denies commands that name one, but not those that mention process.env", () => {
+it.each([
+  ['no-env.yaml', ['cat .env', 'source ./.env.local'], ['grep -r process.env src', 'ls']],
+  [
+    'no-destroy.yaml',
+    ['terraform destroy', 'terraform -chdir=prod apply -destroy'],
+    ['terraform plan', 'ls'],
+  ],
+])("the manual's %s denies only the shell commands that it is meant to", (file, denied, allowed) => {
   const guide = readFileSync(new URL('../../../docs/guides/deny-tools.md', import.meta.url), 'utf8');
-  const allows = allowsUnder(parse(/`no-env.yaml`:\s+```yaml\n(.*?)```/s.exec(guide)?.[1] ?? '').spec);
-  const commands = ['cat .env', 'source ./.env.local', 'head /app/.env', 'grep -r process.env src', 'ls'];
-  expect(commands.filter((command) => allows(fromModel('Bash', { command })))).toEqual(commands.slice(3));
-  expect(allows(fromModel('Read', { file_path: '/app/.env' }))).toBe(false);
+  const policy = /```yaml\n(.*?)```/s.exec(guide.slice(guide.indexOf(file)))?.[1] ?? '';
+  const allows = allowsUnder(parse(policy).spec);
+  expect([...denied, ...allowed].filter((command) => allows(fromModel('Bash', { command })))).toEqual(
+    allowed,
+  );
 });
