@@ -13,18 +13,28 @@ export function unitsOf(calls: Calls): number {
   return calls.reduce((sum, { used }) => sum + used, 0);
 }
 
+/**
+ * The time between two calls. No limit can be more exact than the clock that times it, so a sidecar that refills on its
+ * own is measured by its own clock, if that is faster.
+ */
+function elapsedMs(earlier: DecidedCall | undefined, { atMs, ownClock }: DecidedCall): number {
+  const trueMs = atMs - (earlier?.atMs ?? 0);
+  if (ownClock === undefined || earlier?.ownClock?.instance !== ownClock.instance) return trueMs;
+  return Math.max(trueMs, ownClock.nowMs - earlier.ownClock.nowMs);
+}
+
 /** Replays the calls that `takes` selects against one bucket per user. `left` is the resulting level. */
 function replay(
   { shape }: LimitRule,
   calls: Calls,
   takes: (call: DecidedCall, left: number) => boolean,
 ): void {
-  const buckets = new Map<string, { readonly level: number; readonly atMs: number }>();
+  const buckets = new Map<string, { readonly level: number; readonly last?: DecidedCall }>();
   for (const call of calls) {
-    const { level, atMs } = buckets.get(call.user) ?? { level: shape.capacity, atMs: 0 };
+    const { level, last } = buckets.get(call.user) ?? { level: shape.capacity };
     const left =
-      Math.min(shape.capacity, level + (shape.limit * (call.atMs - atMs)) / shape.windowMs) - call.used;
-    if (takes(call, left)) buckets.set(call.user, { level: left, atMs: call.atMs });
+      Math.min(shape.capacity, level + (shape.limit * elapsedMs(last, call)) / shape.windowMs) - call.used;
+    if (takes(call, left)) buckets.set(call.user, { level: left, last: call });
   }
 }
 
@@ -41,7 +51,9 @@ export function excessOf(rule: LimitRule, calls: Calls): number {
 /** The units that a single ideal bucket, seeing every call immediately, would have allowed since `fromMs`. */
 export function idealOf(rule: LimitRule, calls: Calls, fromMs: number): number {
   let units = 0;
-  const arrivals = calls.map((call) => ({ ...call, atMs: call.cameMs })).sort((a, b) => a.atMs - b.atMs);
+  const arrivals = calls
+    .map((call) => ({ ...call, atMs: call.cameMs, ownClock: undefined }))
+    .sort((a, b) => a.atMs - b.atMs);
   replay(rule, arrivals, ({ atMs, used }, left) => {
     if (left >= 0 && atMs >= fromMs) units += used;
     return left >= 0;

@@ -81,6 +81,8 @@ export type DecidedCall = {
   readonly reason: string;
   readonly denial?: Denial | undefined;
   readonly hasAsked: boolean;
+  /** The time on the sidecar's clock, if it could not reach an owner. That clock then times the refill. */
+  readonly ownClock?: { readonly instance: string; readonly nowMs: number } | undefined;
 };
 
 const PRIORITY_RULES = (Object.keys(WEIGHTS) as Priority[]).map((priority) => ({
@@ -202,6 +204,7 @@ export class SharedWorld {
       callerHash: () => hash,
     } as const;
     sidecar.call(request, ({ reason, denial, hasAsked, isLocal = false, end, topUp }) => {
+      const isAlone = this.#owner === undefined || this.mute.has(at) || this.deaf.has(at);
       this.calls.push({
         sidecar: at,
         user,
@@ -212,6 +215,7 @@ export class SharedWorld {
         reason,
         denial,
         hasAsked,
+        ownClock: isAlone ? { instance: sidecar.instance, nowMs: sidecar.clockMs } : undefined,
       });
       this.#transcript?.add(this.nowMs, `sidecar ${at} ${denial ? 'denies' : 'allows'}`, {
         user,

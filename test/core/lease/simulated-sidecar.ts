@@ -169,10 +169,15 @@ export class SimulatedSidecar {
     return this.#decider.ownerBuckets.tables.buckets.capacityOf(name.row);
   }
 
+  /** The time on this sidecar's own clock. */
+  get clockMs(): number {
+    return Math.floor(1_000 + this.#start.agenda.nowMs * this.#start.clockRate);
+  }
+
   /** Expires overrides before returning the time, as `DeciderClock` does. The wall clock is assumed to be accurate. */
   get #nowMs(): number {
     const wallMs = this.#start.agenda.nowMs;
-    const nowMs = Math.floor(1_000 + wallMs * this.#start.clockRate);
+    const nowMs = this.clockMs;
     if (wallMs >= this.#decider.wallClock.nextExpiryWallMs) this.#decider.setWallClock(nowMs, wallMs);
     return nowMs;
   }

@@ -26,7 +26,10 @@ function varied<Values extends object>(values: Values, choices: Choices): Values
 }
 
 /** Runs `check` with a few seeds, each with random tuning. `make fuzz` tries others. */
-function forRandomTunings(check: (seed: number, tuning: WorldOptions['tuning']) => void): void {
+function forRandomTunings(
+  check: (seed: number, tuning: WorldOptions['tuning']) => void,
+  regressionSeeds: readonly number[] = [],
+): void {
   const property = fc.property(fc.noShrink(fc.nat()), (seed) => {
     const choices = createChoices(seed + 1);
     check(seed, {
@@ -34,16 +37,25 @@ function forRandomTunings(check: (seed: number, tuning: WorldOptions['tuning']) 
       sidecar: () => varied(SIDECAR_TUNING, choices),
     });
   });
-  fc.assert(property, { numRuns: Number(process.env.TUNINGS ?? 3) });
+  fc.assert(property, {
+    numRuns: Number(process.env.TUNINGS ?? 3) + regressionSeeds.length,
+    examples: regressionSeeds.map((seed): [number] => [seed]),
+  });
 }
+
+/** With this seed, one sidecar has the whole rate as its fallback allowance, and its clock is 0.05 % fast. */
+const WHOLE_RATE_ON_FAST_CLOCK = 3;
 
 describe('with random tuning parameters and faults', () => {
   it.each(Object.entries(FAULTY_LIMITS))('%s is not exceeded', (_, limit) => {
-    forRandomTunings((seed, tuning) => {
-      const { world, rule, story } = runFaultyWorld(limit, seed, { tuning });
-      expect(allowedOf(world.calls).length).toBeGreaterThan(0);
-      expect(excessOf(rule, world.calls), story.join('\n')).toBe(0);
-    });
+    forRandomTunings(
+      (seed, tuning) => {
+        const { world, rule, story } = runFaultyWorld(limit, seed, { tuning });
+        expect(allowedOf(world.calls).length).toBeGreaterThan(0);
+        expect(excessOf(rule, world.calls), story.join('\n')).toBe(0);
+      },
+      [WHOLE_RATE_ON_FAST_CLOCK],
+    );
   });
 
   it('a concurrency limit is not exceeded', () => {
