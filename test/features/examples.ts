@@ -20,6 +20,8 @@ const budget = (name: string, amount: NonNullable<Limit['budget']>, fields: Part
 
 const LONG = { outputTokens: 12_000 };
 const LEAVES = { ...LONG, thinkMs: 1_000, restMs: 3_000, leavesAfterMs: 2_345 };
+const TOKENS = { limit: 100_000, period: 'Month' };
+const ALWAYS = { ...TOKENS, assumeMaxCost: 'Always' };
 
 export const EXAMPLES: Record<string, Scenario> = {
   'clients leave calls under a strict budget': {
@@ -43,6 +45,18 @@ export const EXAMPLES: Record<string, Scenario> = {
       main: { limits: [budget('strict', { limit: '0.05', period: 'Month' }, { reserve: 'Strict' })] },
     },
     steps: [call('background', LONG), call('chat', LONG, 1_000)],
+  },
+  'a job that nobody fetches reserves its maximum cost in only one unit': {
+    policies: {
+      main: {
+        limits: [
+          budget('strict', TOKENS, { unit: 'OutputTokens', reserve: 'Strict', match: { agents: ['coder'] } }),
+          budget('always', ALWAYS, { unit: 'OutputTokens', match: { agents: ['helper'] } }),
+          budget('total', TOKENS, { unit: 'TotalTokens' }),
+        ],
+      },
+    },
+    steps: ['coder', 'helper'].map((agent) => call('background', { ...LONG, agent, claim: [agent] })),
   },
   'jobs that cost more and less than their estimates are fetched on the next day': {
     policies: {

@@ -85,6 +85,10 @@ function guessedCharge(limit: Pick<Limit, 'unit' | 'reserve'>, { trip, usage, se
   return [inUnit(limit, isCovered ? usage : sent), inUnit(limit, most)];
 }
 
+/** docs/explanation/limits.md#open-jobs: whether the limit charges an open job its maximum cost instead of an estimate. */
+const chargesMaximum = ({ reserve, budget }: Limit): boolean =>
+  reserve === 'Strict' || budget?.assumeMaxCost === 'Always';
+
 /** The estimate with which a job was listed. A job that started during an outage may never have been listed. */
 function estimatedCharge(story: Story, limit: Limit, item: Item): Range {
   const estimate = story.run.estimates[responseIdOf(item.id)];
@@ -93,9 +97,14 @@ function estimatedCharge(story: Story, limit: Limit, item: Item): Range {
   const listed = inUnit(limit, estimate);
   if (limit.unit === 'USD' || limit.unit === 'OutputTokens') return [Math.max(least, listed), listed];
   // Each unit has its own estimate of the input, which is not listed, and is capped at its smallest budget.
-  const amounts = story
-    .rules(0, item.at)
-    .flatMap((rules) => [...limitsOf(rules).values()])
+  const limits = story.rules(0, item.at).flatMap((rules) => [...limitsOf(rules).values()]);
+  // If the listed output is the job's maximum, it says nothing about a limit that charges an estimate.
+  const listsMaximum = limits.some(
+    (each) =>
+      each.unit === 'OutputTokens' && chargesMaximum(each) && matches(each, item.trip.call, undefined),
+  );
+  if (listsMaximum && !chargesMaximum(limit)) return [least, most];
+  const amounts = limits
     .filter(({ unit }) => unit === limit.unit)
     .flatMap((each) => [amountOf(each), ...(each.overrides ?? []).map(({ limit }) => Number(limit))]);
   const output = Math.min(inUnit(limit, { ...estimate, input: 0 }), item.usage.output, ...amounts);
