@@ -394,6 +394,14 @@ export class Engine {
     return row === NO_ROW ? undefined : this.#reservations.chainOf(row);
   }
 
+  /**
+   * Whether the bucket belongs to an open call that an owner has granted. Such a call reserves nothing in the local
+   * bucket, but reads it later for response headers and warnings, so the bucket must not be evicted.
+   */
+  isPinned(bucketRow: BucketIndex): boolean {
+    return this.#reservations.isPinned(bucketRow);
+  }
+
   /** When the reservation was made; undefined if it has ended. */
   startedAtMs(reservation: ReservationId): number | undefined {
     const row = this.#reservations.find(reservation);

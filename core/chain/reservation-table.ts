@@ -61,6 +61,8 @@ export class ReservationTable {
   readonly #releasedMarks: (number | undefined)[] = [];
   readonly #margins: (readonly (CallMargin | undefined)[] | undefined)[] = [];
   readonly #stalled = new Map<ReservationRow, number>();
+  /** For each bucket, how many open reservations have it in `chain.whole`. */
+  readonly #wholeCounts = new Map<BucketIndex, number>();
   readonly #free: ReservationRow[] = [];
   #changes = 0;
   /** The number of scans since `changes` was last incremented, and the index that is built to avoid further scans. */
@@ -83,6 +85,7 @@ export class ReservationTable {
     const row = this.#free.pop() ?? this.#newRow(cost);
     this.#changes += 1;
     this.#chains[row] = chain;
+    if (chain.whole !== undefined) this.#countWhole(chain.whole, 1);
     this.#costs[row] = cost;
     this.#marks[row] = mark;
     this.#startedAtMs[row] = nowMs;
@@ -99,6 +102,8 @@ export class ReservationTable {
   /** Ends the reservation. Its id is stale from now on. */
   close(row: ReservationRow): void {
     this.#changes += 1;
+    const { whole } = this.chainOf(row);
+    if (whole !== undefined) this.#countWhole(whole, -1);
     this.#chains[row] = undefined;
     this.#adjusted[row] = undefined;
     this.#toppedUp[row] = undefined;
@@ -108,6 +113,19 @@ export class ReservationTable {
     if (this.#stalled.size > 0) this.#stalled.delete(row);
     this.#ids[row] = this.idOf(row) + MAX_ROWS;
     this.#free.push(row);
+  }
+
+  /** See `Engine.isPinned`. */
+  isPinned(bucketRow: BucketIndex): boolean {
+    return this.#wholeCounts.has(bucketRow);
+  }
+
+  #countWhole({ rows }: Chain, change: 1 | -1): void {
+    for (const bucketRow of rows) {
+      const count = (this.#wholeCounts.get(bucketRow) ?? 0) + change;
+      if (count === 0) this.#wholeCounts.delete(bucketRow);
+      else this.#wholeCounts.set(bucketRow, count);
+    }
   }
 
   idOf(row: ReservationRow): ReservationId {

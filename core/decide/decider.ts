@@ -469,6 +469,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
       swept: (row, rule, nowMs) => this.idle.sweep(row, rule, nowMs),
       isPinned: (row) =>
         this.#queue.isPinned(row) ||
+        this.#engine.isPinned(row) ||
         this.shared?.isPinned(row) === true ||
         this.ownerBuckets.isLeased(row) ||
         this.durable?.isPinned(row) === true,

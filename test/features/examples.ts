@@ -58,6 +58,17 @@ export const EXAMPLES: Record<string, Scenario> = {
     },
     steps: ['coder', 'helper'].map((agent) => call('background', { ...LONG, agent, claim: [agent] })),
   },
+  'a slow tool call runs under a shared budget that nobody has used': {
+    hasControl: true,
+    policies: {
+      main: {
+        limits: [
+          budget('paced', { limit: '1.00', period: 'Day', pace: { headStartPercent: 50 } }, { per: [] }),
+        ],
+      },
+    },
+    steps: [call('mcp', { uses: [{ tool: 'delete_file', amount: 500 }], thinkMs: 6_000 })],
+  },
   'jobs that cost more and less than their estimates are fetched on the next day': {
     policies: {
       main: {

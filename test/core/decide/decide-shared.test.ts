@@ -62,6 +62,21 @@ describe('a call under a shared limit', () => {
       denial: { waitMs: 200 },
     });
   });
+
+  it('keeps its bucket from being evicted and reused until the last such call ends', () => {
+    const perAgent = createRule({ ...shared, per: ['agent'] });
+    const decider = createDecider([perAgent]);
+    const terms: SharedTerms = { kind: 'granted', rules: new Set([perAgent.id]) };
+    const allow = () => allowedOf(decider.decide(tokenRequest(1, 1, { terms }), 0));
+    const [first, second] = [allow(), allow()];
+    decider.settle(first.reservation, undefined, 0);
+    decider.sweep(5_000);
+    decider.noteShared(createCall({ agent: 'other' }), new Map([[perAgent.id, 20]]), 5_000);
+    expect(decider.statuses.ofChain(second.chain, 5_000)).toMatchObject([{ remaining: 100 }]);
+    decider.settle(second.reservation, undefined, 5_000);
+    decider.sweep(10_000);
+    expect(decider.counts.keys).toEqual({ trusted: 0, claimed: 0 });
+  });
 });
 
 describe('a shared limit enforced locally while its owner is unavailable', () => {
