@@ -3,6 +3,7 @@
 import { CALL_KINDS, type Call, UNKNOWN } from '../../core/call/call.ts';
 import { toAmount } from '../../core/call/cost.ts';
 import { namesOfTool } from '../../core/call/tool-name.ts';
+import { hashString } from '../../core/common/hash-string.ts';
 import type { LimitScope } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { ApprovalCounts } from '../../core/simulate/approval-counts.ts';
@@ -151,9 +152,13 @@ class Replayer {
     if (call.tenant !== this.#first.call.tenant) this.#processReplay = undefined;
     this.#lastMs = Math.max(this.#lastMs, atMs);
     const given = { call, use: use ?? NO_USAGE };
-    // Logs do not record which calls are retries, so each call gets its own caller.
+    // A sidecar recognizes the retry of a tool call by its name, and that of any other call by its body. Logs have no
+    // bodies, so each of those calls gets its own caller.
     const number = this.#callers++;
-    const caller = { hold: this.#holdOf(call), toRepeatable: () => toRepeatable(number) };
+    const caller = {
+      hold: this.#holdOf(call),
+      toRepeatable: () => toRepeatable(call.tool === UNKNOWN ? number : hashToolCall(call)),
+    };
     for (const { sidecar, sums, approvals } of this.#processReplay
       ? [this.#clusterReplay, this.#processReplay]
       : [this.#clusterReplay]) {
@@ -170,6 +175,11 @@ class Replayer {
     sidecar.decideHeld();
     return { sums, approvals, reach, counts: this.#counts, firstMs: this.#first.atMs, lastMs: this.#lastMs };
   }
+}
+
+/** Hashes the logged attributes that a tool call shares with its retries. */
+function hashToolCall({ agent, user, session, tool, isFromModel }: Call): number {
+  return hashString([agent, user, session, tool, isFromModel].join('\n'));
 }
 
 function toCall(line: DecisionLine): Call {

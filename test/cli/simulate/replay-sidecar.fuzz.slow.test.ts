@@ -1,8 +1,8 @@
 // Compares the predictions of `simulate --from` with a real sidecar. The same generated calls go through two sidecars:
 // one that denies nothing and writes the log to replay, and one that enforces the generated policy.
 //
-// The calls match the assumptions that a simulation makes about data missing from the log: no call is a retry, prompts
-// have four bytes per token, and tools are called over MCP.
+// The calls match the assumptions that a simulation makes about data missing from the log: no model call is a retry,
+// prompts have four bytes per token, and tools are called over MCP.
 
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
@@ -107,6 +107,17 @@ const ENDS_AT_CAP: Scenario = {
   rest: ['stops: [{user: cid}]'],
 };
 
+/** A user calls a tool again after a denial. The sidecar treats that as a retry, which keeps its queue position. */
+const REPEATED_TOOL: Scenario = {
+  trafficSeed: 1,
+  hasTimeout: false,
+  limits: [
+    'per: [user], unit: Requests, rates: [{limit: 6, window: 1m, burst: 1}]',
+    'per: [], unit: Concurrency, max: 1',
+  ],
+  rest: [],
+};
+
 /** Generates one minute of overlapping model and tool calls from two agents with three users. */
 function createCalls({ trafficSeed, hasTimeout }: Scenario): (Sent & { atMs: number })[] {
   const { between, pick } = createChoices(trafficSeed);
@@ -121,7 +132,7 @@ function createCalls({ trafficSeed, hasTimeout }: Scenario): (Sent & { atMs: num
       return { ...common, ...chat(agent, between(200, 3_000)), headers: { ...user, ...timeout } };
     const params = { name: pick(['search', 'delete_all']), arguments: {} };
     const body = { jsonrpc: '2.0', id: at, method: 'tools/call', params };
-    return { ...common, path: `/@${agent}/upstream/raw/mcp?call=${at}`, body, inputTokens: 0, headers: user };
+    return { ...common, path: `/@${agent}/upstream/raw/mcp`, body, inputTokens: 0, headers: user };
   });
 }
 
@@ -189,6 +200,7 @@ it('a replay holds, denies and modifies the same calls as a sidecar', async () =
     [EVICTED_BUCKET],
     [SAME_MILLISECOND],
     [ENDS_AT_CAP],
+    [REPEATED_TOOL],
   ];
   await fc.assert(
     fc.asyncProperty(SCENARIO, async (scenario) => {
