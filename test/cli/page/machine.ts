@@ -2,6 +2,7 @@
 
 import { hash } from 'node:crypto';
 import { onTestFinished } from 'vitest';
+import { getView } from '../../../lib/admin/view-client.ts';
 import { createFolder } from '../../folder.ts';
 import { sendCall } from '../../send-call.ts';
 import { pageAt } from '../../web/server/page-client.ts';
@@ -48,7 +49,10 @@ export function createMachine(policy: string, variables: NodeJS.ProcessEnv) {
           { model: 'claude-haiku-4-5', max_tokens: 1, messages: [{ role: 'user', content: 'Hi' }], ...body },
           { 'x-api-key': 'k', ...headers },
         );
-        return { status: response.status, text: await response.text() };
+        const text = await response.text();
+        // A run settles a call right after it responds, so its next response shows that other runs can see the cost.
+        await getView(new URL(url), '/v1/limits');
+        return { status: response.status, text };
       };
       return { ...running, call };
     },
