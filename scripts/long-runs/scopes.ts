@@ -84,6 +84,7 @@ export const SCOPES: readonly Scope[] = [
       'scripts/long-runs',
       'scripts/reference',
       'scripts/make/long-runs.mk',
+      'stryker.config.json',
     ],
     suites: [],
   },
