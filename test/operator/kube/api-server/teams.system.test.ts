@@ -72,11 +72,17 @@ async function startCluster() {
     expect(created.status, String(created.body.message)).toBe(201);
     return created.body;
   };
-  const addPolicy = (namespace: string | undefined, name: string, spec: object) => {
+  /** Waits until the policy is published. A sidecar that started earlier would allow its first calls uncounted. */
+  const addPolicy = async (namespace: string | undefined, name: string, spec: object) => {
     const kind = namespace === undefined ? 'ClusterRateLimitPolicy' : 'RateLimitPolicy';
     const place = namespace === undefined ? 'cluster' : `namespaces/${namespace}/`;
     const body = { apiVersion: 'flyball.dev/v1alpha1', kind, metadata: { name }, spec };
-    return create(`/apis/flyball.dev/v1alpha1/${place}ratelimitpolicies`, body);
+    const path = `/apis/flyball.dev/v1alpha1/${place}ratelimitpolicies`;
+    await create(path, body);
+    await until(
+      async () => mapOf((await server.call({ method: 'GET', path: `${path}/${name}` })).body.status),
+      ({ revision }) => revision !== undefined,
+    );
   };
   /** Starts the sidecar of the pod `AGENT-1`, which belongs to the Job `AGENT`. */
   const startAgent = async (agent: string) => {
@@ -193,7 +199,11 @@ it('every kind of notice reaches the channel of its namespace, and its commands 
   /** Waits for a notice in the team's channel, and runs its commands as the team's lead. */
   const follow = async (kind: keyof typeof NOTICE_KINDS, part: string) => {
     const isWanted = (text: string) => text.endsWith(`#${kind.toLowerCase()}`) && text.includes(part);
-    const text = (await until(() => slack.own.texts.find(isWanted), Boolean)) ?? '';
+    const texts = await until(
+      () => slack.own.texts,
+      (all) => all.some(isWanted),
+    );
+    const text = texts.find(isWanted) ?? '';
     expect(text).toContain('\nNamespace: team-a\nWeb UI: https://flyball.example.com/?namespace=team-a');
     kinds.add(kind);
     return pasteAll(text, as('lead'));
