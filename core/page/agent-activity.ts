@@ -12,6 +12,9 @@ export type LimitedDecision = {
   readonly outcome: 'deny' | 'hold';
   readonly user: string;
   readonly session: string;
+  /** Sidecars of 0.7.0 and earlier report neither the pod nor the upstream. */
+  readonly pod?: string | undefined;
+  readonly upstream?: string | undefined;
   readonly keys?: CustomValues | undefined;
   /** The model, or the tool for calls without a model. */
   readonly subject: string;

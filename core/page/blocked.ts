@@ -9,6 +9,7 @@ import { needsClusterRights } from '../stops/stop-action.ts';
 import { toResetMinute } from '../subscriptions/plan-window.ts';
 import {
   type BlockCause,
+  groupOfDenial,
   groupOfRequest,
   idOfTarget,
   isAnyWaiting,
@@ -173,7 +174,7 @@ function toDenied(
     reason,
     since: toIso(denial.atMs),
     until: toIso(untilMs),
-    id: context.toId([reason, denial.policy, denial.limit].join('\n')),
+    id: context.toId(groupOfDenial(denial, limit)),
     sentence: toDeniedSentence(
       { reason, cause: describeCause({ ...denial, reason }), untilMs },
       allowance,

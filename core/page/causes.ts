@@ -4,6 +4,7 @@ import type { Approval } from '../approvals/approval.ts';
 import { requestIdOf } from '../approvals/approval-denials.ts';
 import { partsOfRule } from '../budgets/budget-name.ts';
 import { valuesOf } from '../budgets/budget-search.ts';
+import type { FixedPart } from '../call/call.ts';
 import { UNIT_TABLE, UNITS } from '../call/unit.ts';
 import type { Reason } from '../denial/denial.ts';
 import { type Stop, type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
@@ -97,6 +98,15 @@ export function namespaceOfRequest({ budget, policy, namespace }: Approval): str
  */
 export function groupOfRequest({ budget, id }: Approval): string {
   return budget?.rule ?? id;
+}
+
+/**
+ * Returns a key that groups the denials that one sentence can describe. It includes the quota, because each run has its
+ * own `--budget` under the same limit name.
+ */
+export function groupOfDenial(denial: LimitedDecision, limit: ShownLimit | undefined): string {
+  const quota = limit === undefined ? denial.violation?.quota : toSteps(limit.row.unit, limit.view.quota);
+  return [denial.reason, denial.policy, denial.limit, quota].join('\n');
 }
 
 /** Whether a call is waiting for one of these requests; undefined if that is unknown. */
@@ -212,7 +222,7 @@ function findDenials(seen: CauseInputs, context: ViewerContext): BlockCause[] {
       isRemoved(denial, seen, context);
     return isOver ? [] : [{ activity, denial, limit, untilMs: Math.min(endOf(denial, limit), refilledMs) }];
   });
-  const groups = groupBy(denied, ({ denial }) => [denial.reason, denial.policy, denial.limit].join('\n'));
+  const groups = groupBy(denied, ({ denial, limit }) => groupOfDenial(denial, limit));
   return [...groups.values()].map((group): BlockCause => {
     const { denial, untilMs, limit } = group.reduce((a, b) => (b.untilMs < a.untilMs ? b : a));
     return {
@@ -231,9 +241,19 @@ function findDenials(seen: CauseInputs, context: ViewerContext): BlockCause[] {
 export function limitOfDecision(
   limits: ShownLimits,
   { namespace: tenant, agent }: AgentActivity,
-  { policy, limit, user, session, subject, keys }: LimitedDecision,
+  { policy, limit, user, session, subject, pod, upstream, keys }: LimitedDecision,
 ): ShownLimit | undefined {
-  return limits.find(policy, limit, { tenant, agent, user, session, tool: subject, model: subject, ...keys });
+  const fixed: Record<FixedPart, string | undefined> = {
+    tenant,
+    agent,
+    user,
+    session,
+    tool: subject,
+    model: subject,
+    upstream,
+    pod,
+  };
+  return limits.find(policy, limit, { ...fixed, ...keys });
 }
 
 /**

@@ -1,6 +1,5 @@
 // The limits that a viewer sees, and which of them belong to a row or to a call.
 
-import { isCustomPart } from '../call/custom-parts.ts';
 import { toPartName } from '../call/pod-name.ts';
 import { UNITS, type Unit } from '../call/unit.ts';
 import { PERIODS, periodAt } from '../common/calendar.ts';
@@ -19,8 +18,8 @@ export type ShownLimit = {
   readonly endMs: number | undefined;
 };
 
-/** The key parts that a decision contains, in addition to the custom ones. */
-const DECISION_PARTS = ['tenant', 'agent', 'user', 'session', 'tool', 'model'];
+/** The value of each key part; undefined if it is not known. */
+type KeyValues = Readonly<Record<string, string | undefined>>;
 
 export class ShownLimits {
   /** All limits, most used first. */
@@ -49,10 +48,15 @@ export class ShownLimits {
     return this.#byName.has(toNameKey(policy, name));
   }
 
-  /** Finds the key of the named limit that has these values. If several keys match, returns the most used one. */
-  find(policy: string, name: string, values: Readonly<Record<string, string>>): ShownLimit | undefined {
+  /**
+   * Finds the key of the named limit that has these values. Returns undefined if the value of one of its parts is not
+   * known, because a top-up of a guessed key could go to someone else.
+   */
+  find(policy: string, name: string, values: KeyValues): ShownLimit | undefined {
     const named = this.#byName.get(toNameKey(policy, name));
-    return named?.keys.get(named.parts.map((part) => values[part]).join('\n'));
+    if (named === undefined) return undefined;
+    const { parts, keys } = named;
+    return keys.get(toKeyText(parts, values, values.user)) ?? keys.get(toKeyText(parts, values, undefined));
   }
 
   /** The limits with this value in their key, most used first. `namespace` is '' for any. */
@@ -64,15 +68,19 @@ export class ShownLimits {
   #index(limit: ShownLimit): void {
     const { policy, name, key } = limit.row;
     const named = this.#byName.getOrInsertComputed(toNameKey(policy, name), () => ({
-      parts: Object.keys(key).filter((part) => DECISION_PARTS.includes(part) || isCustomPart(part)),
+      parts: Object.keys(key),
       keys: new Map<string, ShownLimit>(),
     }));
-    const values = named.parts.map((part) => key[part]).join('\n');
-    if (!named.keys.has(values)) named.keys.set(values, limit);
+    named.keys.getOrInsert(toKeyText(named.parts, key, limit.view.verifiedUser), limit);
     const owner = isCommon(limit.row) ? { namespace: limit.namespace ?? '' } : {};
     for (const [part, value] of Object.entries({ ...key, ...owner }))
       this.#byValue.getOrInsert(toNameKey(part, value), []).push(limit);
   }
+}
+
+/** Identifies a key within its limit. Verified users have separate keys, even if they choose the same session name. */
+function toKeyText(parts: readonly string[], values: KeyValues, verifiedUser: string | undefined): string {
+  return [verifiedUser, ...parts.map((part) => values[part])].join('\n');
 }
 
 /** The used fraction of a limit; 1 means used up. */

@@ -83,6 +83,8 @@ const DECISION = z.object({
   outcome: z.enum(['deny', 'hold']),
   user: NAME,
   session: NAME,
+  pod: z.optional(NAME),
+  upstream: z.optional(NAME),
   keys: z.optional(z.pipe(z.unknown(), z.transform(parseCustomValues))),
   subject: NAME,
   reason: z.optional(z.enum(REASONS)),

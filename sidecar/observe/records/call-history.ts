@@ -145,6 +145,8 @@ function toLimited(decided: DecidedCall, atMs: number, binding: Binding | undefi
     outcome: denial === undefined ? 'hold' : 'deny',
     user: call.user,
     session: call.session,
+    pod: call.pod,
+    upstream: call.upstream,
     keys: call.keys && toRecordedValues(call.keys, denial?.violations[0]?.members),
     subject: call.kind === 'LLM' ? call.model : call.tool,
     reason: denial?.reason,

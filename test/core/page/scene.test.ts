@@ -234,6 +234,46 @@ it('groups agents by cause, counts each once, and sorts approvals first, then by
   expect([blocked[1]?.agents.length, headline]).toEqual([3, { blocked: 7, asking: 2 }]);
 });
 
+describe('a denial refers to the key that denied the call', () => {
+  const spent = (quota: string, given: Partial<KeyView>) =>
+    budgetOf('', '0', { quota, burst: quota, ...given });
+  /** More used than the key of any agent, so it comes first. */
+  const overdrawn = (given: Partial<KeyView>) => spent('0.50', { remaining: '-0.30', ...given });
+
+  it.each<[string, Partial<LimitedDecision>, Partial<KeyView>, Partial<KeyView>]>([
+    ['run', { pod: 'vm:pid-1' }, { key: { pod: 'vm:pid-1' } }, { key: { pod: 'vm:pid-2' } }],
+    ['upstream', { upstream: 'openai' }, { key: { upstream: 'openai' } }, { key: { upstream: 'groq' } }],
+    [
+      'verified user with the same session name',
+      { user: 'ann', session: 's' },
+      { key: { session: 's' }, verifiedUser: 'ann' },
+      { key: { session: 's' }, verifiedUser: 'ben' },
+    ],
+  ])('and not to that of another %s', (_, decision, own, other) => {
+    const { blocked, scene } = look(denied(decision, [overdrawn(other), spent('2.00', own)]));
+    const row = { key: own.key, quota: 2 * USD, used: 2 * USD };
+    expect(blocked).toMatchObject([{ limit: row, mayAct: true, sentence: expect.stringContaining('$2.00') }]);
+    expect(scene.limitsOf('a', 'x')).toMatchObject([row]);
+  });
+
+  it('or to no key, if an earlier version did not report the pod', () => {
+    const { blocked } = look(denied({}, [overdrawn({ key: { pod: 'vm:pid-2' } })]));
+    expect(blocked).toMatchObject([{ limit: null, mayAct: false }]);
+  });
+
+  it('so runs with different budgets get separate rows', () => {
+    const { blocked } = look({
+      agents: ['x', 'y'].map((name) => agentOf(name, { decisions: [denialOf({ pod: name })] })),
+      limits: [spent('2.00', { key: { pod: 'x' } }), overdrawn({ key: { pod: 'y' } })],
+    });
+    expect(blocked).toMatchObject([
+      { agents: [{ name: 'x' }], limit: { quota: 2 * USD }, mayAct: true },
+      { agents: [{ name: 'y' }], limit: { quota: USD / 2 }, mayAct: true },
+    ]);
+    expect(blocked[0]?.id).not.toBe(blocked[1]?.id);
+  });
+});
+
 it("shows a policy's stop as one line, however many parts it has", () => {
   const stops = ['x', 'y'].map((agent) => ({ ...stopOf({ namespace: 'a', agent }), by: POLICY }));
   expect(look({ agents: [agentOf('x'), agentOf('y')], stops }).blocked).toMatchObject([
