@@ -96,6 +96,21 @@ describe('using only the keyboard', () => {
     expect(extras(stage)).toEqual([7_500_000]);
   });
 
+  it.each([
+    ['7', 7_000_000],
+    ['0.5', 500_000],
+    ['', 5_000_000],
+  ])('a typed amount replaces the suggested top-up: "%s" grants %d micro-dollars', async (typed, micros) => {
+    const stage = await open(busyScene());
+    const { page } = stage;
+    await stage.visit();
+    await pressByKeys(page, 'Allow more… for code-review');
+    await page.getByLabel('More dollars today').waitFor();
+    await page.keyboard.type(`${typed}\n`);
+    await said(stage, 'more for code-review');
+    expect(extras(stage)).toEqual([micros]);
+  });
+
   it('focus is kept as rows change, and moves to the heading when its row is removed', async () => {
     const stage = await open(busyScene());
     const { page, source } = stage;

@@ -11,7 +11,8 @@ type DialogProps = {
 };
 
 /**
- * A dialog that is modal while mounted. It focuses its first field on open and restores the previous focus on close.
+ * A dialog that is modal while mounted. On open it focuses its first field and selects that field's text. On close it
+ * restores the previous focus.
  */
 export function Dialog({ kind, title, onClose, children }: DialogProps) {
   const ref = useRef<HTMLDialogElement>(null);
@@ -19,7 +20,10 @@ export function Dialog({ kind, title, onClose, children }: DialogProps) {
   useLayoutEffect(() => {
     const dialog = ref.current;
     dialog?.showModal();
-    dialog?.querySelector('input')?.focus();
+    const field = dialog?.querySelector('input');
+    field?.focus();
+    // Otherwise typed text is inserted before a prefilled value, which turns 5 into 50.20.
+    field?.select();
     return () => dialog?.close();
   }, []);
   // Check that the dialog is still connected, because the close event can also fire after it has been unmounted.
