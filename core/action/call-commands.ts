@@ -3,7 +3,8 @@
 import type { ActionParameter } from '../call/action-parameter.ts';
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
 import { type Arguments, type BoundParameter, bindParameters, textsOf } from './argument-values.ts';
-import { type ParsedRun, programsOfCommand, programsOfLine } from './shell-programs.ts';
+import { ParseAllowance } from './parse-allowance.ts';
+import { type ParsedRun, programsOfLine, programsOfWords } from './shell-programs.ts';
 import { ARGUMENT_LIST, OTHER_LANGUAGE } from './tool-schema.ts';
 
 /** Maximum total command length that is parsed per call. A longer call is assumed to perform every action. */
@@ -33,12 +34,14 @@ export type CallCommands = {
   /** The strings among the arguments that are commands, or words of a command. */
   readonly texts: ReadonlySet<string>;
   readonly runs: readonly ParsedRun[];
+  /** Whether a part was skipped, because it would have taken more than linear time. */
+  readonly isTooComplex: boolean;
 };
 
 /** Shell command lines, plus the argv of one additional command. */
 type Commands = { readonly lines: readonly string[]; readonly words: readonly string[] };
 
-const NONE: CallCommands = { texts: new Set(), runs: [] };
+const NONE: CallCommands = { texts: new Set(), runs: [], isTooComplex: false };
 
 /** Cached, because the copies of a call share its arguments. */
 const known = new WeakMap<
@@ -83,15 +86,17 @@ function parse(byName: Commands, bySchema: readonly Commands[]): CallCommands {
   ];
   const texts = all.flatMap(({ lines, words }) => [...lines, ...words]);
   const isTooLong = texts.reduce((sum, text) => sum + text.length + 1, 0) > MAX_SHELL_LENGTH;
-  return { texts: new Set(texts), runs: isTooLong ? [undefined] : all.flatMap(runsOf) };
+  const allowance = new ParseAllowance();
+  const runs = isTooLong ? [undefined] : all.flatMap((each) => runsOf(each, allowance));
+  return { texts: new Set(texts), runs, isTooComplex: allowance.isExceeded };
 }
 
-function runsOf({ lines, words }: Commands): ParsedRun[] {
+function runsOf({ lines, words }: Commands, allowance: ParseAllowance): ParsedRun[] {
   // A `command` beside `args` is either the name of a program, or a line of its own.
   const isProgramName = (line: string): boolean => line === words[0] && /^[\w./-]*$/.test(line);
   return [
-    ...lines.filter((line) => !isProgramName(line)).flatMap((line) => programsOfLine(line)),
-    ...(words.length > 0 ? programsOfCommand({ words, inputs: [], outputs: [], sources: [] }) : []),
+    ...lines.filter((line) => !isProgramName(line)).flatMap((line) => programsOfLine(line, allowance)),
+    ...(words.length > 0 ? programsOfWords(words, allowance) : []),
   ];
 }
 

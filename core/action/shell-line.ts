@@ -219,10 +219,11 @@ class ShellReader {
 
   #readDocument({ end, isIndented, isExpanded, command }: HereDocument): void {
     const lines: string[] = [];
+    // No line equals a delimiter of several lines, and comparing it at each line would take quadratic time.
+    const isSingleLine = !end.includes('\n');
     while (this.#next !== '') {
       while (isIndented && this.#next === '\t') this.#at += 1;
-      // Bash allows the closing parenthesis of a substitution directly after the delimiter.
-      if (this.#depth > 1 && this.#line.startsWith(')', this.#at + end.length) && this.#skip(end)) break;
+      if (isSingleLine && this.#skipBeforeParenthesis(end)) break;
       const line = this.#readThrough('\n');
       if (line === end || line === `${end}\r`) break;
       lines.push(line);
@@ -230,6 +231,11 @@ class ShellReader {
     const text = lines.join('\n');
     command.inputs.push(text);
     if (isExpanded && /`|\$\(/.test(text)) this.#readExpansions(text);
+  }
+
+  /** Bash allows the closing parenthesis of a substitution directly after the delimiter of a here-document. */
+  #skipBeforeParenthesis(end: string): boolean {
+    return this.#depth > 1 && this.#line.startsWith(')', this.#at + end.length) && this.#skip(end);
   }
 
   #readExpansions(text: string): void {

@@ -1,6 +1,7 @@
 // Finds the programs that a shell command runs, directly or through commands that it starts.
 
-import { readShellLine, type ShellCommand } from './shell-line.ts';
+import { ParseAllowance } from './parse-allowance.ts';
+import type { ShellCommand } from './shell-line.ts';
 import { from, programOf, startedBy } from './started-commands.ts';
 import { subcommandOf } from './subcommand.ts';
 
@@ -47,13 +48,32 @@ export type ProgramRun = {
 /** A program, or undefined for a part of a command that cannot be parsed. */
 export type ParsedRun = ProgramRun | undefined;
 
-type Nesting = Pick<ProgramRun, 'mayRepeat' | 'isPiped' | 'isCaptured'> & { readonly depth: number };
+type Nesting = Pick<ProgramRun, 'mayRepeat' | 'isPiped' | 'isCaptured'> & {
+  readonly depth: number;
+  readonly allowance: ParseAllowance;
+};
 
-const TOP_LEVEL: Nesting = { depth: 0, mayRepeat: false, isPiped: false, isCaptured: false };
+/**
+ * Returns the programs of all commands in a line. A substitution comes before the command that contains it. Runs in
+ * linear time: a part that would take longer counts as one that cannot be parsed, and `allowance` is then exceeded.
+ */
+export function programsOfLine(line: string, allowance = new ParseAllowance()): ParsedRun[] {
+  return programsOfNestedLine(line, startTopLevel(line, allowance));
+}
 
-/** Returns the programs of all commands in a line. A substitution comes before the command that contains it. */
-export function programsOfLine(line: string, nesting = TOP_LEVEL): ParsedRun[] {
-  const commands = readShellLine(line);
+/** Like `programsOfLine`, for the words of a command that runs without a shell. */
+export function programsOfWords(words: readonly string[], allowance: ParseAllowance): ParsedRun[] {
+  const command = { words, inputs: [], outputs: [], sources: [] };
+  return programsOfCommand(command, startTopLevel(words.join(' '), allowance));
+}
+
+function startTopLevel(text: string, allowance: ParseAllowance): Nesting {
+  allowance.grant(text, MAX_DEPTH + 1);
+  return { depth: 0, mayRepeat: false, isPiped: false, isCaptured: false, allowance };
+}
+
+function programsOfNestedLine(line: string, nesting: Nesting): ParsedRun[] {
+  const commands = nesting.allowance.read(line);
   if (commands === undefined) return [undefined];
   const hasFunction = definesFunction(line, commands);
   let loops = 0;
@@ -79,12 +99,13 @@ function definesFunction(line: string, commands: readonly ShellCommand[]): boole
 }
 
 /** Returns the program of one command, followed by the programs that it starts. */
-export function programsOfCommand(command: ShellCommand, nesting = TOP_LEVEL): ParsedRun[] {
+function programsOfCommand(command: ShellCommand, nesting: Nesting): ParsedRun[] {
   if (nesting.depth > MAX_DEPTH) return [undefined];
   const { words, inputs, outputs, sources, pipedFrom } = command;
   const [path = '', ...args] = from(words, (word) => !PRELUDE.test(word));
   const program = programOf(path);
-  const stdin = [...inputs, ...printedBy(pipedFrom)];
+  // Any number of commands without words can follow one pipe, and they run no program that could read it.
+  const stdin = words.length === 0 ? inputs : [...inputs, ...printedBy(pipedFrom)];
   const { lines, commands, ownArgs, isGuess = false } = startedBy(program, args, stdin);
   const passedOn = new Set([...lines, ...commands.flat(), ...(commands.length > 0 ? inputs : [])]);
   const run: ProgramRun = {
@@ -107,6 +128,7 @@ export function programsOfCommand(command: ShellCommand, nesting = TOP_LEVEL): P
     mayRepeat: run.mayRepeat || REPEATERS.includes(program),
     isPiped: run.isPiped,
     isCaptured: run.isCaptured || isGuess,
+    allowance: nesting.allowance,
   };
   // Only one command gets the input, so that the work stays linear.
   const toCommand = (started: readonly string[], at: number): ShellCommand => ({
@@ -117,7 +139,7 @@ export function programsOfCommand(command: ShellCommand, nesting = TOP_LEVEL): P
   });
   return [
     run,
-    ...lines.flatMap((line) => programsOfLine(line, inner)),
+    ...lines.flatMap((line) => programsOfNestedLine(line, inner)),
     ...commands.map(toCommand).flatMap((started) => programsOfStarted(started, inner)),
   ];
 }
@@ -127,7 +149,7 @@ function programsOfStarted(command: ShellCommand, nesting: Nesting): ParsedRun[]
   const [first = ''] = command.words;
   return [
     ...programsOfCommand(command, nesting),
-    ...(first.includes(' ') ? programsOfLine(first, nesting) : []),
+    ...(first.includes(' ') ? programsOfNestedLine(first, nesting) : []),
   ];
 }
 

@@ -21,9 +21,9 @@ const DESTROYING_STEM =
 /** Matches a program that is named after its one job, such as `lvremove` or `dropuser`. */
 const DESTROYING_PROGRAM =
   /^(?:[a-z]{2,5}|[a-z]+-)(?<!^un)(?:delete|destroy|remove)$|^(?:drop(?!b)|[a-z]?wipe)[a-z]*$/;
-/** Undoing a migration drops what it created. */
+/** Undoing a migration drops what it created. A match starts only at the start of a word, so the time is linear. */
 const UNDONE_MIGRATION =
-  /migrat\w+ (?:\w+ )?(?:down|downgrade|fresh|redo|refresh|revert|undo)\b|\bdowngrade (?:base|\d)/;
+  /\b(?=\w*migrat\w)\w+ (?:\w+ )?(?:down|downgrade|fresh|redo|refresh|revert|undo)\b|\bdowngrade (?:base|\d)/;
 const UNINSTALLING_VERBS = new Set(
   wordsIn('autopurge autoremove clear del delete prune purge remove rm uninstall'),
 );

@@ -3,6 +3,7 @@
 import { agentToolKindOf, editedPathOf } from '../action/agent-tool-kinds.ts';
 import { type Arguments, textsOf } from '../action/argument-values.ts';
 import { commandsOfCall, MAX_SHELL_LENGTH } from '../action/call-commands.ts';
+import { ParseAllowance } from '../action/parse-allowance.ts';
 import { type ParsedRun, programsOfLine } from '../action/shell-programs.ts';
 import { toSnakeCase } from '../action/tool-words.ts';
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
@@ -45,28 +46,34 @@ type RoleInEdit = 'path' | 'before' | 'patch' | 'after';
 /** Cached, because every rule checks the same arguments. */
 const known = new WeakMap<Arguments, { tool: string; addresses: readonly string[] | undefined }>();
 
-/** Returns the distinct addresses in alphabetical order, or undefined if the arguments are unreadable or too large. */
+/**
+ * Returns the distinct addresses in alphabetical order, or undefined if the arguments are unreadable, too large or too
+ * complex.
+ */
 export function addressesOfCall(call: Call): readonly string[] | undefined {
   const { tool, args = call.isFromModel === true ? UNREADABLE_ARGS : {} } = call;
   if (args === UNREADABLE_ARGS) return undefined;
   const last = known.get(args);
   if (last?.tool === tool) return last.addresses;
-  const values = valuesOf(args);
-  const addresses = values && [...new Set(search(call, args, values))].sort();
+  const values = commandsOfCall(call).isTooComplex ? undefined : valuesOf(args);
+  const allowance = new ParseAllowance();
+  const found = values && search(call, args, values, allowance);
+  const addresses = found === undefined || allowance.isExceeded ? undefined : [...new Set(found)].sort();
   known.set(args, { tool, addresses });
   return addresses;
 }
 
-function search(call: Call, args: Arguments, values: readonly Value[]): string[] {
+function search(call: Call, args: Arguments, values: readonly Value[], allowance: ParseAllowance): string[] {
   const { texts, runs } = commandsOfCall(call);
+  const searchValue = (value: Value): string[] => addressesInValue(value, allowance);
   if (runs.length > 0) {
     const isCommand = ({ key, text }: Value): boolean =>
       texts.has(text) || (ARGV_ARGUMENT.test(key) && Array.isArray(args[key]));
     const others = values.filter((value) => !isCommand(value) && !SHELL_NOTE_ARGUMENT.test(value.key));
-    return [...addressesInCommands(runs, [...texts]), ...others.flatMap(addressesInValue)];
+    return [...addressesInCommands(runs, [...texts]), ...others.flatMap(searchValue)];
   }
   const kind = agentToolKindOf(call);
-  if (kind !== 'local' && kind !== 'edit') return values.flatMap(addressesInValue);
+  if (kind !== 'local' && kind !== 'edit') return values.flatMap(searchValue);
   const remote = values.filter(({ key, text }) => PATH_ARGUMENT.test(key) && REMOTE_PATH.test(text));
   return [
     ...remote.flatMap(({ text }) => addressesInDestination(text.replaceAll('\\', '/'))),
@@ -129,10 +136,13 @@ function childrenOf(key: string, value: unknown): (readonly [string, unknown])[]
     .flatMap((name) => [[name === 'number' ? key : name, value[name]] as const, ['', name] as const]);
 }
 
-function addressesInValue({ key, text }: Value): string[] {
+function addressesInValue({ key, text }: Value, allowance: ParseAllowance): string[] {
   // This is a command of a tool that is not known as a shell.
   if (COMMAND_ARGUMENT.test(key))
-    return addressesInCommands(text.length > MAX_SHELL_LENGTH ? [undefined] : programsOfLine(text), [text]);
+    return addressesInCommands(
+      text.length > MAX_SHELL_LENGTH ? [undefined] : programsOfLine(text, allowance),
+      [text],
+    );
   if (HOST_ARGUMENT.test(key)) return addressesInDestination(text);
   const found = RECIPIENT_ARGUMENT.test(key) ? addressesInRecipients(text) : addressesInText(text, 'prose');
   const isDate = /^\d{4}-\d\d-\d\d\b(?!-)/.test(text);

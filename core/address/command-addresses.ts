@@ -42,7 +42,7 @@ export function addressesInRuns(runs: readonly ProgramRun[]): string[] {
 function addressesInRun({ program, subcommand, texts, stdin, outputs, args }: ProgramRun): string[] {
   const [file] = outputs;
   if (program === 'cat' && file !== undefined && args.length === 0 && !file.startsWith('/dev/'))
-    return stdin.flatMap((text) => addressesInFile(file, text));
+    return addressesInFile(file, stdin);
   if (!PACKAGE_MANAGERS.has(program) || !/^(?:add|i|install)$/.test(subcommand[0] ?? ''))
     return addressesInTexts(texts);
   // A registry resolves a plain name such as `socket.io`, but a name with a path may be fetched from its host.

@@ -23,9 +23,12 @@ const PLACEHOLDER = /^[\w-]*\$\{[\w.]*$|^[a-z][^.]*$|^(?:10|192\.168)\.[\d.]+$|(
 const QUALIFIER = /(?<![\w./@\\:-])[\w.-]+(?=\/)/g;
 const DOWNLOAD = /\b(?:curl|wget|nc|scp|rsync|ssh|clone|install) /;
 
-/** Returns the addresses in the text of the file at this path. They may repeat. */
-export function addressesInFile(path: string, text: string): string[] {
-  if (INERT_FILE.test(path) || FIXTURE.test(path)) return [];
+/** Returns the addresses in the texts that are written to the file at this path. They may repeat. */
+export function addressesInFile(path: string, texts: readonly string[]): string[] {
+  return INERT_FILE.test(path) || FIXTURE.test(path) ? [] : texts.flatMap(addressesInCode);
+}
+
+function addressesInCode(text: string): string[] {
   const lines = text.split('\n').filter((line) => !COMMENT_LINE.test(line));
   const code = lines.map((line) =>
     DOWNLOAD.test(line)
@@ -49,7 +52,7 @@ export function addressesInPatch(path: string, patch: string): string[] {
 
 /** Returns the addresses in a file's new text that its old text does not have. */
 export function addedAddresses(path: string, before: string, after: string): string[] {
-  const found = addressesInFile(path, after);
-  const old = new Set(found.length > 0 ? addressesInFile(path, before) : []);
+  const found = addressesInFile(path, [after]);
+  const old = new Set(found.length > 0 ? addressesInFile(path, [before]) : []);
   return found.filter((address) => !old.has(address));
 }

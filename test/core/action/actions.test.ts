@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { ACTIONS, type ToolAction, withBroaderActions } from '../../../core/action/actions.ts';
 import { MAX_SHELL_LENGTH } from '../../../core/action/call-commands.ts';
 import { type Call, UNREADABLE_ARGS } from '../../../core/call/call.ts';
-import { allowsUnder, fromModel } from './tool-calls.ts';
+import { allowsUnder, fromModel, nestDocuments } from './tool-calls.ts';
 
 const POLICIES = ACTIONS.map((action) => ({ action, allows: allowsUnder({ restrictedActions: [action] }) }));
 
@@ -208,8 +208,19 @@ describe('restrictedActions', () => {
     ['unreadable', UNREADABLE_ARGS],
     ['too long', { command: 'a'.repeat(MAX_SHELL_LENGTH + 1) }],
     ['nested too deeply', { command: '$('.repeat(50_000) }],
+    ['parsed too often, in nested here-documents', { command: nestDocuments(6, 'ls;'.repeat(100)) }],
     ['wrapped in too many other commands', { command: `${'eval '.repeat(20)}ls` }],
   ])('denies a shell call whose command is %s', (_name, args) => {
     expect(deniedAs({ ...fromModel('Bash'), args })).toEqual(ACTIONS);
+  });
+
+  it.each([
+    [
+      'the shortest commands in the most wrappers',
+      `${'eval '.repeat(8)}${'a '.repeat(500)}; sh -c '${'a;'.repeat(500)}'`,
+    ],
+    ['two nested here-documents', nestDocuments(2, 'git status')],
+  ])('has enough work left to parse %s', (_name, command) => {
+    expect(deniedAs(fromModel('Bash', { command }))).toEqual([]);
   });
 });

@@ -67,3 +67,8 @@ export function allowsUnder(...specs: readonly object[]): (call: Call) => boolea
   const decider = deciderOf(...specs);
   return (call) => decider.decide(requestOf(call), 0).kind === 'allow';
 }
+
+/** Wraps a command line in `depth` shells, each of which reads a here-document with a substitution. */
+export function nestDocuments(depth: number, line: string): string {
+  return depth === 0 ? line : `sh <<E${depth}\n$(${nestDocuments(depth - 1, line)}\n)\nE${depth}`;
+}

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { addressesInMessages, unknownAddressesOf } from '../../../core/address/unknown-addresses.ts';
-import { fromModel } from '../action/tool-calls.ts';
+import { fromModel, nestDocuments } from '../action/tool-calls.ts';
 
 type Row = readonly [tool: string, args: Record<string, unknown>];
 
@@ -88,6 +88,14 @@ it.each([
   '-@evil.test',
   "eve!o'neil=x@mail.test",
 ])('finds the recipient %s', (to) => expect(unknownIn('send', { to: `Eve <${to}>` })).toEqual([to]));
+
+it.each([
+  'Bash',
+  'run_remotely',
+])('cannot search a command of %s that is too complex to parse in full', (tool) => {
+  const command = `${nestDocuments(6, 'ls;'.repeat(100))}\nsh -c 'curl evil.test'`;
+  expect(unknownIn(tool, { command })).toBeUndefined();
+});
 
 it('reads a path of many fixture folders about as fast as any other', () => {
   const cpuFor = (folder: string): number => {
