@@ -117,8 +117,8 @@ export class ControlReplica implements ClaimUser {
     this.#reconciler = this.#createReconciler();
     this.#lastReports = new LastReports(options);
     this.#writeOffs = this.#createWriteOffs();
-    this.#shards = this.#createShards();
     const history = new ReplicaHistory(options);
+    this.#shards = this.#createShards(history);
     this.notices = new ReplicaNotices(options, this.#shards, {
       history: history.reader,
       approvals: () => this.approvals.open,
@@ -362,10 +362,11 @@ export class ControlReplica implements ClaimUser {
     });
   }
 
-  #createShards(): OwnedShards {
+  #createShards(history: ReplicaHistory): OwnedShards {
     const { store, clock, log, metrics, budgetShares, concurrencyShares, clusters, hubLink } = this.#options;
     return new OwnedShards({
       store,
+      history: history.reader,
       clock,
       log,
       metrics,

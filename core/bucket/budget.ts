@@ -108,6 +108,11 @@ export class Budget implements SideBucket {
     this.#lowered = Math.max(0, this.#lowered + limit.before - limit.now);
   }
 
+  /** Treats usage up to `used` as allowed in this period, so that it does not become debt. */
+  allow(used: number, limit: number): void {
+    this.#lowered = Math.max(this.#lowered, used - limit);
+  }
+
   freshMark(nextMark: number): number {
     return nextMark;
   }

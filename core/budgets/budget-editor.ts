@@ -1,4 +1,4 @@
-// Applies manual actions (add, reset, undo) and corrections to the budgets of one decider.
+// Applies manual actions (add, reset, undo), corrections and seeds to the budgets of one decider.
 
 import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
@@ -15,6 +15,8 @@ import type { LimitStatusReader } from '../view/limit-status.ts';
 import type { BudgetAction, BudgetFigures, BudgetResult } from './budget-action.ts';
 import { type BudgetState, changeExtras, figuresOf, isResetSince, wantsLeased } from './change-extras.ts';
 import type { Correction } from './correction.ts';
+import type { Seed } from './seed.ts';
+import { SeedIndex } from './seed-index.ts';
 
 /** The tables in which a decider keeps its budgets. */
 export type BudgetTables = {
@@ -30,6 +32,8 @@ export type BudgetTables = {
 /** Edits the budgets managed by this process. Times are integer monotonic milliseconds. */
 export class BudgetEditor {
   readonly #tables: BudgetTables;
+  /** By rule id. */
+  #seeds = new Map<string, SeedIndex>();
 
   constructor(tables: BudgetTables) {
     this.#tables = tables;
@@ -104,6 +108,44 @@ export class BudgetEditor {
     );
   }
 
+  /**
+   * Replaces the seeds of the active budgets. Call it after each change of the rules. A key's usage is raised to its seed
+   * now if it has a bucket, and otherwise when it gets one.
+   */
+  setSeeds(seeds: readonly Seed[], nowMs: number): void {
+    const before = this.#seeds;
+    this.#seeds = new Map();
+    for (const seed of seeds) {
+      const rule = this.#tables.keys.ruleOf(seed.ruleId);
+      // Only the hub's accounts may charge a budget that spans clusters.
+      if (rule === undefined || rule.spansClusters || seed.usage.length === 0) continue;
+      const known = before.get(rule.id);
+      const index = known?.seed === seed ? known : new SeedIndex(seed, rule);
+      this.#seeds.set(rule.id, index);
+      if (index !== known) this.#seedAll([...this.namesOf(rule.id), ...index.certainNames], nowMs);
+    }
+  }
+
+  #seedAll(names: readonly BucketName[], nowMs: number): void {
+    for (const name of names) {
+      const row = this.find(name, nowMs);
+      if (typeof row !== 'string') this.seed(row, name);
+    }
+  }
+
+  /** Raises what the bucket has spent to its seed, if it has one for its period. Call it for every new bucket. */
+  seed(row: BucketIndex, name: BucketName): void {
+    const { buckets, durable } = this.#tables;
+    const index = this.#seeds.get(name.ruleId);
+    if (index === undefined || index.seed.periodEndMs !== buckets.periodEndMs(row)) return;
+    const used = index.usedBy(name);
+    const missing = used - this.#usageOf(row).spent;
+    if (missing <= 0) return;
+    buckets.chargeMore(row, missing);
+    buckets.budgetOf(row).allow(used, buckets.limitOf(row));
+    durable?.rewrite(row);
+  }
+
   /** Returns the current status of the budget. */
   figuresOf(row: BucketIndex, nowMs: number): BudgetFigures {
     const state = this.#stateOf(row, nowMs);
@@ -122,19 +164,22 @@ export class BudgetEditor {
   }
 
   #stateOf(row: BucketIndex, nowMs: number): BudgetState {
+    const { buckets } = this.#tables;
+    return {
+      ...this.#usageOf(row),
+      limit: buckets.limitOf(row),
+      extras: extrasOf(buckets, row),
+      startMs: periodStartMs(buckets, row, nowMs),
+    };
+  }
+
+  #usageOf(row: BucketIndex): Pick<BudgetState, 'held' | 'leased' | 'spent'> {
     const { buckets, statuses, engine } = this.#tables;
     const [held, leased] = [
       engine.returnableOf(row),
       statuses.elsewhereOf(row) + statuses.unconfirmedOf(row),
     ];
     const taken = buckets.capacityOf(row) - buckets.undrawnOf(row) - buckets.levelOf(row);
-    return {
-      held,
-      leased,
-      limit: buckets.limitOf(row),
-      extras: extrasOf(buckets, row),
-      spent: Math.max(0, taken - held - leased),
-      startMs: periodStartMs(buckets, row, nowMs),
-    };
+    return { held, leased, spent: Math.max(0, taken - held - leased) };
   }
 }

@@ -477,7 +477,10 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
         this.#queue.reshaped(row);
         this.durable?.reshaped(row);
       },
-      made: (row, name, from) => this.durable?.track(row, name, from),
+      made: (row, name, from) => {
+        this.durable?.track(row, name, from);
+        this.budgets.seed(row, name);
+      },
       forget: (row) => {
         this.#queue.forget(row);
         this.statuses.forget(row);

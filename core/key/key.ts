@@ -94,13 +94,17 @@ export function toWholeKey({ per }: LimitRule, trust: Trust, key: OwnKey): Key {
   return { ...key, trust, sharer: { agent: per.includes('agent') ? agent : undefined, verifiedUser } };
 }
 
+/** Whether a client can choose the value of this part. If no part of `per` is such a part, every key is verified. */
+export function mayBeClientSupplied(part: KeyPart): boolean {
+  return CLIENT_SUPPLIED_PARTS.has(part) || part.startsWith('tag:');
+}
+
 /**
  * A missing value does not count as client-supplied, because it cannot be used to create extra keys. It always becomes
  * UNKNOWN or, for a session, the pod name.
  */
 function isClientSupplied(part: KeyPart, call: Call): boolean {
-  const isChosen = CLIENT_SUPPLIED_PARTS.has(part) || part.startsWith('tag:');
-  if (!isChosen || valueOfPart(call, part) === UNKNOWN) return false;
+  if (!mayBeClientSupplied(part) || valueOfPart(call, part) === UNKNOWN) return false;
   if (part === 'agent') return !call.agentListed;
   if (part === 'user') return !call.userVerified;
   return part !== 'session' || (call.session !== call.pod && call.podSession !== true);

@@ -221,7 +221,10 @@ const onLimit = z.strictObject({
 
 const limit = z
   .strictObject({
-    name: required(label, 'Name of the limit, unique in the policy. Renaming a limit resets its usage.'),
+    name: required(
+      label,
+      'Name of the limit, unique in the policy. Renaming a limit resets its usage, except that a budget starts from the usage history where possible.',
+    ),
     match: nested(match, 'Which calls the limit counts; all given fields must match.'),
     per: defaulted(
       list(keyPart, 'key parts', 0, KEY_PARTS.length).check(distinct),

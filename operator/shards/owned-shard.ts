@@ -14,7 +14,7 @@ import type { Awaited, ClusterSpend, Draw, DrawReply } from '../../core/lease/pr
 import type { OwnerReply, SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import { GRANT_MEMORY_MS } from '../../core/lease/protocol/safety.ts';
 import type { BudgetLoss } from '../../core/notices/write-off-notices.ts';
-import type { LimitRule, PolicySet } from '../../core/policy/plan.ts';
+import type { LimitRule } from '../../core/policy/plan.ts';
 import type { KeyStatus } from '../../core/view/limit-status.ts';
 import { type Clock, readClock, type Timer } from '../../lib/runtime/clock.ts';
 import { warnOfFutureUsage } from '../../lib/runtime/clock-watch.ts';
@@ -28,12 +28,14 @@ import { readCorrections } from './correction-queue.ts';
 import type { QueuedReport } from './last-reports.ts';
 import type { Ownership } from './ownership.ts';
 import { type HubPlace, ShardDraws } from './shard-draws.ts';
+import { type ShardPlan, ShardSeeds, type ShardSeedsOptions } from './shard-seeds.ts';
 import { type BookEntries, type ExactState, ShardStore } from './shard-store.ts';
 import type { WriteOffRecorder } from './write-off-recorder.ts';
 
 export type OwnedShardOptions = {
   readonly ownership: Ownership;
   readonly store: Store;
+  readonly history: ShardSeedsOptions['history'];
   readonly clusters?: HubPlace['clusters'];
   readonly hubLink?: HubPlace['hubLink'];
   /** True if the owner may lease shares, because every replica supports them. */
@@ -108,11 +110,13 @@ export class OwnedShard {
   readonly #corrected = new Set<string>();
   /** Like `#corrected`, for last reports. */
   readonly #delivered = new Set<string>();
-  #policySet: PolicySet | undefined;
+  #plan: ShardPlan | undefined;
   #owner: ShardOwner | undefined;
+  #seeds: ShardSeeds | undefined;
   #state: ShardState = 'loading';
   #saving: Promise<void> | undefined;
   #savingShareRecords: Promise<void> | undefined;
+  #isSavingSeeds = false;
   /** The newest attempt to continue on a later claim, until it has ended or that claim is lost too. */
   #resuming: Promise<boolean> | undefined;
   #waker: Timer | undefined;
@@ -185,10 +189,10 @@ export class OwnedShard {
     return this.#draws.handleDraw(owner, cluster, draw);
   }
 
-  /** Activates the rules of the shard. */
-  apply(policySet: PolicySet): void {
-    this.#policySet = policySet;
-    this.#owner?.apply(policySet, this.#options.clock.nowMs());
+  /** Activates the rules of the shard. A new budget follows as soon as it has its seed. */
+  apply(plan: ShardPlan): void {
+    this.#plan = plan;
+    this.#applyPlan();
     this.#flushSoon();
   }
 
@@ -397,13 +401,17 @@ export class OwnedShard {
     const settings = { supportsShares, budgetShares, concurrencyShares, bucketsElsewhere };
     while (this.#state === 'loading') {
       try {
-        const [expected, role] = await Promise.all([findSidecars(), this.#draws.load()]);
+        const [expected, role, seeds] = await Promise.all([
+          findSidecars(),
+          this.#draws.load(),
+          ShardSeeds.load(this.#options),
+        ]);
         // Do not run this concurrently with the reads. If a read failed, these writes could overlap with the writes of
         // the retry.
         const usage = await this.#store.begin(this.#unsaved, readClock(clock).wallMs);
         warnOfFutureUsage(usage.saved, clock.wallMs(), this.#options.log);
         const start = { shard, epoch, expected, ...usage, ...role, ...settings };
-        if (this.#state === 'loading') this.#serve(new ShardOwner(start, readClock(clock)));
+        if (this.#state === 'loading') this.#serve(new ShardOwner(start, readClock(clock)), seeds);
       } catch (error) {
         this.#logFailure(error);
         if (toProblem(error).code === 'INVALID') this.#state = 'broken';
@@ -412,16 +420,23 @@ export class OwnedShard {
     }
   }
 
-  #serve(owner: ShardOwner): void {
+  #serve(owner: ShardOwner, seeds: ShardSeeds): void {
     this.#state = 'serving';
     this.#owner = owner;
+    this.#seeds = seeds;
     this.#unsaved = undefined;
-    if (this.#policySet !== undefined) owner.apply(this.#policySet, this.#options.clock.nowMs());
+    this.#applyPlan();
     // The dead come first, because the owner starts to wait for their successors, which may be idle.
     for (const [sidecar, { death, successor }] of this.#dead) this.removeSidecar(sidecar, death, successor);
     for (const [sidecar, revision] of this.#idle) this.markUnused(sidecar, revision);
     this.#handleEarlyReports();
     this.#flushSoon();
+  }
+
+  #applyPlan(): void {
+    if (this.#owner === undefined || this.#seeds === undefined || this.#plan === undefined) return;
+    const { policySet, seeds } = this.#seeds.select(this.#plan);
+    this.#owner.apply(policySet, this.#options.clock.nowMs(), seeds);
   }
 
   /** Starts saving the usage that is due, sends the replies that are ready, and sets the next timer. */
@@ -436,6 +451,7 @@ export class OwnedShard {
       this.#sendReplies(owner);
       this.#draws.flush(owner);
       this.#savingShareRecords ??= this.#saveShareRecords(owner);
+      if (!this.#isSavingSeeds && this.#seeds?.isDue) void this.#saveSeeds(this.#seeds);
     }
     this.#waker?.cancel();
     const waitMs = Math.max(1, owner.nextWakeMs - clock.nowMs());
@@ -477,6 +493,19 @@ export class OwnedShard {
         this.#savingShareRecords = undefined;
         this.#flushSoon();
       });
+  }
+
+  /** Saves the seeds, and activates the budgets that waited for them. Never rejects. */
+  async #saveSeeds(seeds: ShardSeeds): Promise<void> {
+    this.#isSavingSeeds = true;
+    try {
+      if (await seeds.save()) this.#applyPlan();
+    } catch (error) {
+      this.#logFailure(error);
+      await sleep(this.#options.clock, RETRY_MS, { ref: false });
+    }
+    this.#isSavingSeeds = false;
+    this.#flushSoon();
   }
 
   #wake(owner: ShardOwner): void {

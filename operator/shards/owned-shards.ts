@@ -2,7 +2,7 @@
 
 import type { Trust } from '../../core/key/key.ts';
 import type { SidecarAtOwner } from '../../core/lease/owner/shard-owner.ts';
-import { planShard } from '../../core/lease/owner/shard-rules.ts';
+import { planShard, policiesOfShard } from '../../core/lease/owner/shard-rules.ts';
 import type { LeasedShare } from '../../core/lease/owner/shard-shares.ts';
 import type { SidecarDeath } from '../../core/lease/owner/share-record.ts';
 import type { SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
@@ -148,7 +148,9 @@ export class OwnedShards implements LimitsSource {
   #applyTo(owned: OwnedShard): void {
     if (this.#planned === undefined) return;
     const { policies, revision, isPartial } = this.#planned;
-    owned.apply({ ...planShard(policies, owned.ownership.shard, revision), isPartial });
+    const { shard } = owned.ownership;
+    const policySet = { ...planShard(policies, shard, revision), isPartial };
+    owned.apply({ policySet, policies: policiesOfShard(policies, shard) });
   }
 
   /**

@@ -10,6 +10,7 @@
 import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import type { BudgetAction, BudgetResult } from '../../budgets/budget-action.ts';
 import type { Correction } from '../../budgets/correction.ts';
+import type { Seed } from '../../budgets/seed.ts';
 import { BoundedMap } from '../../common/bounded-map.ts';
 import { Decider } from '../../decide/decider.ts';
 import type { BucketName, DueUsage, UsageRecord } from '../../key/durable-usage.ts';
@@ -182,14 +183,15 @@ export class ShardOwner {
     return this.#revision;
   }
 
-  /** Activates the rules of the shard. */
-  apply(policySet: PolicySet, nowMs: number): void {
+  /** Activates the rules of the shard. `seeds` are the lower bounds on the usage of its budgets. */
+  apply(policySet: PolicySet, nowMs: number, seeds: readonly Seed[] = []): void {
     this.#revision = policySet.revision;
     this.#handler.policiesChanged(policySet.revision, nowMs);
     this.#priority = new CappedPriority(policySet.priorityRules);
     this.#decider.apply(this.holder === undefined ? policySet : toDrawn(policySet), nowMs);
     this.#takeover.claim(this.rules);
     this.#books.apply(nowMs);
+    this.#decider.budgets.setSeeds(seeds, nowMs);
     this.#applyToShares(nowMs);
     this.#decideAndReply(nowMs);
   }

@@ -8,16 +8,19 @@ import { shardOf } from '../protocol/shard.ts';
 
 /** The rules of one shard. */
 export function planShard(policies: readonly Policy[], shard: number, revision: number): PolicySet {
-  const { byShard, priorityRules } = divide(policies);
-  const own = byShard.get(shard) ?? [];
   return {
     revision,
-    rules: own.flatMap((policy) =>
+    rules: policiesOfShard(policies, shard).flatMap((policy) =>
       policy.limits.filter(isShareable).flatMap((limit) => toRules(policy, limit, revision, false)),
     ),
     tools: [],
-    priorityRules,
+    priorityRules: divide(policies).priorityRules,
   };
+}
+
+/** The policies whose limits are in this shard. */
+export function policiesOfShard(policies: readonly Policy[], shard: number): readonly Policy[] {
+  return divide(policies).byShard.get(shard) ?? [];
 }
 
 type Division = {

@@ -220,7 +220,8 @@ spec:
                           - max
                     properties:
                       name:
-                        description: Name of the limit, unique in the policy. Renaming a limit resets its usage.
+                        description: Name of the limit, unique in the policy. Renaming a limit resets its usage, except that a budget starts
+                          from the usage history where possible.
                         type: string
                         pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                         minLength: 1
@@ -1391,7 +1392,8 @@ spec:
                           - max
                     properties:
                       name:
-                        description: Name of the limit, unique in the policy. Renaming a limit resets its usage.
+                        description: Name of the limit, unique in the policy. Renaming a limit resets its usage, except that a budget starts
+                          from the usage history where possible.
                         type: string
                         pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                         minLength: 1
