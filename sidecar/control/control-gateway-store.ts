@@ -2,9 +2,11 @@
 
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import type { KeyRecord } from '../../core/gateway/key-record.ts';
-import { objectKeysProblem } from '../../core/gateway/owner-bounds.ts';
+import { objectKeysProblem, SECRET_BYTES } from '../../core/gateway/owner-bounds.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
-import { Problem } from '../../lib/runtime/problem.ts';
+import { Problem, toProblem } from '../../lib/runtime/problem.ts';
+import { sleep } from '../../lib/runtime/wait.ts';
+import type { SavedFile } from '../../lib/state-file/saved-file.ts';
 import type {
   GatewayStoreReply,
   GatewayStoreRequestSchema,
@@ -17,12 +19,24 @@ type Operation = NonNullable<MessageInitShape<typeof GatewayStoreRequestSchema>[
 /** The failures that a retry does not fix. */
 const LASTING = ['INVALID', 'EXHAUSTED', 'FORBIDDEN'] as const;
 
+/** A call fails without its claim or the secret, so these requests outlast the replacement of a replica. */
+const PATIENCE_MS = 3_000;
+const RETRY_MS = 200;
+
 /** Implements a gateway's `OwnerStore`, which documents the methods, and writes key records. */
 export class ControlGatewayStore {
   readonly #requests: ReplicaRequests<Operation, GatewayStoreReply>;
+  readonly #clock: Clock;
+  readonly #secretFile: SavedFile | undefined;
+  #savedSecret: Uint8Array | undefined;
 
-  /** `streams` returns the streams to the replicas that store the records of gateways. */
-  constructor(streams: () => readonly ReplicaStream[], clock: Clock) {
+  /**
+   * `streams` returns the streams to the replicas that store the records of gateways. `secretFile` keeps the secret for
+   * a start during an outage.
+   */
+  constructor(streams: () => readonly ReplicaStream[], clock: Clock, secretFile?: SavedFile) {
+    this.#clock = clock;
+    this.#secretFile = secretFile;
     this.#requests = new ReplicaRequests({
       clock,
       streams,
@@ -34,7 +48,8 @@ export class ControlGatewayStore {
   }
 
   async claim(key: string, user: string, obsoleteMs = 0): Promise<void> {
-    await this.#requestAbout([key], { case: 'claim', value: { key, user, obsoleteMs: BigInt(obsoleteMs) } });
+    const value = { key, user, obsoleteMs: BigInt(obsoleteMs) };
+    await this.#retrying(() => this.#requestAbout([key], { case: 'claim', value }));
   }
 
   async ownersOf(keys: readonly string[]): Promise<readonly (string | undefined)[]> {
@@ -47,7 +62,28 @@ export class ControlGatewayStore {
   }
 
   async secret(): Promise<Uint8Array> {
-    return (await this.#requests.request({ case: 'secret', value: true })).secret;
+    try {
+      const { secret } = await this.#retrying(() => this.#requests.request({ case: 'secret', value: true }));
+      this.#secretFile?.keep(Buffer.from(secret).toString('hex'));
+      return secret;
+    } catch (error) {
+      if (this.#savedSecret === undefined) throw error;
+      return this.#savedSecret;
+    }
+  }
+
+  /** Reads the secret that an earlier process saved. An unusable file is logged and ignored. Never rejects. */
+  async resume(): Promise<void> {
+    await this.#secretFile?.resume((text) => {
+      const secret = Buffer.from(text, 'hex');
+      if (secret.length !== SECRET_BYTES) throw new Problem('INVALID', 'the file is corrupt');
+      this.#savedSecret = secret;
+    });
+  }
+
+  /** Resolves once all pending writes have finished. Never rejects. */
+  async close(): Promise<void> {
+    await this.#secretFile?.close();
   }
 
   /** Merges records into those of the namespace, through the `preferred` replica if possible. Rejects with a Problem. */
@@ -65,6 +101,15 @@ export class ControlGatewayStore {
   /** Fails requests on closed streams, and sends queued ones. Call it when the streams change. */
   advance(): void {
     this.#requests.advance();
+  }
+
+  async #retrying(request: () => Promise<GatewayStoreReply>): Promise<GatewayStoreReply> {
+    const endMs = this.#clock.nowMs() + PATIENCE_MS;
+    for (; ; await sleep(this.#clock, RETRY_MS, { ref: false })) {
+      const reply = await request().catch(toProblem);
+      if (!(reply instanceof Problem)) return reply;
+      if (reply.code !== 'UNAVAILABLE' || this.#clock.nowMs() >= endMs) throw reply;
+    }
   }
 
   /** Checks the keys first, because a replica closes a stream on which a message is too large. */

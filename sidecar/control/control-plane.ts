@@ -1,6 +1,7 @@
 // The sidecar's control plane client, which receives policies and reserves shared limits.
 
 import { randomUUID } from 'node:crypto';
+import { join } from 'node:path';
 import { policyLabel } from '../../core/denial/denial.ts';
 import type { SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import { shardOf } from '../../core/lease/protocol/shard.ts';
@@ -15,6 +16,7 @@ import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import type { ReadinessCheck } from '../../lib/runtime/health-server.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
+import { SavedFile } from '../../lib/state-file/saved-file.ts';
 import { digestOf } from '../../lib/wire/digest.ts';
 import { MAX_REPEAT_PAUSE_MS, repeatPauseMs } from '../../lib/wire/fleet-pace.ts';
 import type { PolicyRevision } from '../../lib/wire/policies-message.ts';
@@ -138,6 +140,9 @@ export class ControlPlane {
     this.gatewayStore = new ControlGatewayStore(
       () => this.#link?.streams.filter(({ storesGatewayRecords }) => storesGatewayRecords) ?? [],
       options.clock,
+      folder === undefined
+        ? undefined
+        : new SavedFile(join(folder, 'control-secret'), 'sealing keys', options.log),
     );
     this.#keys =
       options.gatewayKeys &&
@@ -205,6 +210,7 @@ export class ControlPlane {
         this.sent.resume(),
         this.prices.resume(),
         this.#keys?.resume(),
+        this.gatewayStore.resume(),
       ]);
     const owners = this.#owners;
     await new Promise<void>((resolve) => {
@@ -276,6 +282,7 @@ export class ControlPlane {
       this.#saved?.close(),
       this.#stops.close(),
       this.#keys?.close(),
+      this.gatewayStore.close(),
       this.sent.close(),
       this.prices.close(),
       this.labels.saved(),

@@ -16,6 +16,11 @@ export function isPieceOfFile({ messages: { request }, target }: Crossing): bool
   return continuesUpload(target) && !isWhole;
 }
 
+/** Whether the request adds content to an upload without finishing it, and so creates no file. */
+export function isMiddleOfFile({ messages: { request }, target }: Crossing): boolean {
+  return continuesUpload(target) && fieldValue(request.fields, 'x-goog-upload-command') === 'upload';
+}
+
 /** The id that the caller has chosen for a new file; undefined if the provider chooses it. */
 export function chosenIdOf({ target }: Crossing, body: Buffer): string | undefined {
   if (continuesUpload(target) || body.length > MAX_DESCRIPTION_BYTES) return undefined;

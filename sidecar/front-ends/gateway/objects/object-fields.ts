@@ -27,6 +27,12 @@ export function obsoleteMsOf(response: JsonObject): number | undefined {
   return expiresMs > 0 && Number.isSafeInteger(expiresMs + KEPT_MS) ? expiresMs + KEPT_MS : undefined;
 }
 
+/** When the provider has created an object, in Unix milliseconds; NaN if it does not say. */
+export function createdMsOf({ created_at: created, createTime, metadata }: JsonObject): number {
+  if (typeof created === 'number') return created * 1_000;
+  return Date.parse(textOf(created ?? createTime ?? mapOf(metadata).createTime));
+}
+
 /** The objects that the response to a creation describes. A completed upload also has its file. */
 export function createdIdsOf(response: JsonObject): string[] {
   return [idOf(response), idOf(mapOf(response.file))].flatMap((id) => id ?? []);

@@ -6,17 +6,14 @@ import type { JsonObject } from '../../../protocol/json/json.ts';
 import type { Crossing } from '../../http/boundary.ts';
 import type { KeyRouteKind } from '../key-routes.ts';
 import type { CheckedRequest } from './checked-body.ts';
-import { chosenIdOf, isPieceOfFile } from './file-pieces.ts';
-import { INPUT_NOT_CHECKED, NOT_OWNED, ownersUnavailable } from './object-denials.ts';
+import { chosenIdOf, isMiddleOfFile, isPieceOfFile } from './file-pieces.ts';
+import { INPUT_NOT_CHECKED, NOT_OWNED } from './object-denials.ts';
 import { createdIdsOf, obsoleteMsOf, resultFilesOf } from './object-fields.ts';
 import { OwnedResponses } from './owned-responses.ts';
 import type { Owners } from './owners.ts';
 
 const MAX_BUFFERED_BYTES = 64 * 2 ** 20;
 const CREATING: ReadonlySet<KeyRouteKind> = new Set(['create', 'upload', 'complete', 'batch']);
-
-/** Updates the records from a successful response. Never rejects. */
-type Recorder = (response: JsonObject) => Promise<unknown>;
 
 /** Each method rejects with a Problem if it needs a record while the store is unavailable. */
 export class OwnedObjects {
@@ -39,8 +36,6 @@ export class OwnedObjects {
     { route: { kind, id }, body }: CheckedRequest,
   ): Promise<Denial | undefined> {
     const { user } = crossing.caller;
-    const unsaved = CREATING.has(kind) ? this.#owners.unsavedProblemOf(user) : undefined;
-    if (unsaved !== undefined) return ownersUnavailable(unsaved);
     // A file may have any content. Its references count only if it becomes the input of a batch.
     if (kind === 'upload') return this.#denialOfName(crossing, body);
     if (body.kind === 'unreadable') return kind === 'opened' ? undefined : body.denial;
@@ -57,34 +52,50 @@ export class OwnedObjects {
     return id !== undefined && (await this.hasForeign(crossing.caller.user, [id])) ? NOT_OWNED : undefined;
   }
 
-  /** Passes a request that `denialOf` allows. */
+  /** Passes a request that `denialOf` allows. If it rejects, the caller has learned no new id. */
   async pass(crossing: Crossing, request: CheckedRequest): Promise<void> {
-    const { user } = crossing.caller;
-    const toResponses = () => new OwnedResponses(crossing, this.#owners, this.#memory.shareOf(user));
-    if (request.route.kind === 'list') return toResponses().passList();
-    const record = await this.#recorderOf(crossing, request);
-    if (record === undefined) crossing.pass(crossing.messages, crossing.target);
-    else await toResponses().passAndRecord(record);
-  }
-
-  async #recorderOf(crossing: Crossing, request: CheckedRequest): Promise<Recorder | undefined> {
     const { user } = crossing.caller;
     const { kind, id = '' } = request.route;
     const owners = this.#owners;
-    const claim = (keys: readonly string[], obsoleteMs?: number) =>
-      Promise.all(keys.map((key) => owners.claim(key, user, obsoleteMs)));
-    if (kind === 'delete')
-      return () => Promise.all([id, toUncheckedKey(id)].map((key) => owners.release(key)));
+    const toResponses = () => new OwnedResponses(crossing, owners, this.#memory.shareOf(user));
+    if (CREATING.has(kind)) return this.#passCreation(crossing, request, toResponses());
+    if (kind === 'list') return toResponses().passList();
+    if (kind === 'delete') return toResponses().passAndRecord(() => this.#release(id));
     // The results of a shared batch are shared too.
-    if (kind === 'poll')
-      return (await owners.find([id])).has(id) ? (batch) => claim(resultFilesOf(batch)) : undefined;
-    if (!CREATING.has(kind)) return undefined;
+    if (kind === 'poll' && (await owners.find([id])).has(id))
+      return toResponses().passAndRecord((batch) => owners.claimUnowned(resultFilesOf(batch), user));
+    crossing.pass(crossing.messages, crossing.target);
+  }
+
+  async #passCreation(crossing: Crossing, request: CheckedRequest, responses: OwnedResponses): Promise<void> {
+    const { user } = crossing.caller;
+    const { kind } = request.route;
     const isUnchecked = await this.#isUnchecked(crossing, request);
-    return (response) => {
+    const records = isUnchecked ? 2 : 1;
+    const reservation = await this.#owners.reserve(user, isMiddleOfFile(crossing) ? 0 : records);
+    const record = async (response: JsonObject): Promise<void> => {
       const ids = createdIdsOf(response);
+      const created = ids.at(-1);
+      if (created === undefined) return;
+      // The mark comes first, so that a file never has an owner without it.
+      const keys = [...(isUnchecked ? [toUncheckedKey(created)] : []), ...ids, ...resultFilesOf(response)];
       const obsoleteMs = kind === 'upload' || kind === 'complete' ? obsoleteMsOf(response) : undefined;
-      return claim(isUnchecked ? [...ids, ...ids.slice(-1).map(toUncheckedKey)] : ids, obsoleteMs);
+      try {
+        await this.#owners.claimCreated(keys, { user, obsoleteMs }, reservation);
+      } catch (error) {
+        if (await responses.remove(created)) void this.#release(created);
+        throw error;
+      }
     };
+    try {
+      await responses.passCreation(record);
+    } finally {
+      void reservation.release();
+    }
+  }
+
+  async #release(id: string): Promise<void> {
+    await Promise.all([id, toUncheckedKey(id)].map((key) => this.#owners.release(key)));
   }
 
   /** Whether the request creates a file whose content may refer to the objects of other users. */

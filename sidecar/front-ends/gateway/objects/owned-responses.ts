@@ -1,7 +1,8 @@
 // Serves the requests whose responses change or reveal who owns what: creations, polls, deletions and lists. Such a
-// response is buffered, so that an object has its owner before its creator learns its id.
+// response is buffered, so that an object's owner is durable before its creator learns its id.
 
 import type { CapacityShare } from '../../../../core/common/member-share.ts';
+import { Problem } from '../../../../lib/runtime/problem.ts';
 import { isMap, type JsonObject, mapOf, parseExactly } from '../../../protocol/json/json.ts';
 import { BufferedResponse, MAX_RESULT_BYTES } from '../../../tasks/buffered-response.ts';
 import { NO_BYTES } from '../../../transport/http1/body-piece.ts';
@@ -10,15 +11,21 @@ import { IncomingBody } from '../../../transport/http1/incoming-body.ts';
 import type { Messages } from '../../../transport/http1/request-handler.ts';
 import type { Crossing } from '../../http/boundary.ts';
 import { ownersUnavailable } from './object-denials.ts';
-import { idOf, mayBeUnrecorded, resultFilesOf } from './object-fields.ts';
+import { createdMsOf, idOf, mayBeUnrecorded, resultFilesOf } from './object-fields.ts';
 import { nextQueryOf, type Page, toOwnPage, toPage } from './own-list.ts';
 import type { Owners } from './owners.ts';
+import { toRemoval } from './removal.ts';
 
 /** The number of pages that one request for a list may read. */
 const MAX_PAGES = 100;
 
 const TOO_LARGE = `the provider's list is not a JSON object of at most ${MAX_RESULT_BYTES} bytes; request a smaller page`;
 const TOO_LONG = `the next ${MAX_PAGES} pages of the list have only objects of other users; filter the list, or fetch your objects by id`;
+
+const UNREADABLE = `the provider's response is not a JSON object of at most ${MAX_RESULT_BYTES} bytes; use your own API key for this call`;
+
+/** Updates the records from a successful response. */
+type Recorder = (body: JsonObject) => Promise<void>;
 
 export class OwnedResponses {
   readonly #crossing: Crossing;
@@ -32,19 +39,62 @@ export class OwnedResponses {
     this.#memory = memory;
   }
 
-  /** Passes the request. If it succeeds, its response waits for `record`, which must not reject. */
-  async passAndRecord(record: (body: JsonObject) => Promise<unknown>): Promise<void> {
+  /**
+   * Passes a request about an existing object. If it succeeds, its response waits for `record`.
+   * @throws The error of `record` (as a rejection). Nothing has been sent then.
+   */
+  async passAndRecord(record: Recorder): Promise<void> {
     const { messages, target } = this.#crossing;
     // Only the results inside a batch can overflow, and they name no new object.
     const response = await this.#fetch(messages, target, () => messages.response);
     if (response === undefined) return;
-    if (!messages.response.hasBegun) {
+    try {
+      if (messages.response.hasBegun) return;
       // Deleting an object that has expired frees its record too.
       const isGone = response.status === 404 && messages.request.method === 'DELETE';
       if (isSuccess(response) || isGone) await record(mapOf(parseBody(response)));
       response.sendTo(messages.response);
+    } finally {
+      response.release();
     }
+  }
+
+  /**
+   * Like `passAndRecord`, for a request that creates an object. It also rejects if the response cannot be read, because
+   * that may have the id.
+   */
+  async passCreation(record: Recorder): Promise<void> {
+    const { messages, target } = this.#crossing;
+    let hasOverflowed = false;
+    const response = await this.#fetch(messages, target, () => {
+      hasOverflowed = true;
+      return undefined;
+    });
+    if (response === undefined) return;
+    try {
+      // The steps of a resumable upload have no body, except for the last one.
+      const body = isSuccess(response) && response.body.length > 0 ? parseBody(response) : {};
+      if (hasOverflowed || !isMap(body)) throw new Problem('UNAVAILABLE', UNREADABLE);
+      await record(body);
+      response.sendTo(messages.response);
+    } finally {
+      response.release();
+    }
+  }
+
+  /** Deletes or cancels the object that the request has created, if possible. Resolves to whether it is gone. */
+  async remove(id: string): Promise<boolean> {
+    const removal = toRemoval(this.#crossing, id);
+    if (removal === undefined) return false;
+    const ended = Promise.withResolvers<string>();
+    const response = new BufferedResponse(this.#memory, {
+      overflowed: () => undefined,
+      ended: ended.resolve,
+    });
+    this.#crossing.pass({ ...removal.messages, response }, removal.target);
+    await ended.promise;
     response.release();
+    return removal.deletes && isSuccess(response);
   }
 
   /**
@@ -85,13 +135,18 @@ export class OwnedResponses {
   }
 
   /** The caller's own objects, and those that all callers share. */
-  async #shownOf({ items }: Page): Promise<JsonObject[]> {
+  async #shownOf(page: Page): Promise<JsonObject[]> {
     const { user } = this.#crossing.caller;
+    const items = page.items.filter((item) => !this.#owners.isUnsaved(idOf(item) ?? ''));
     const owners = await this.#owners.find(items.flatMap((item) => idOf(item) ?? []));
     const ownerOf = (item: JsonObject) => owners.get(idOf(item) ?? '');
-    const own = items.filter((item) => ownerOf(item) === user);
-    await Promise.all(own.flatMap(resultFilesOf).map((file) => this.#owners.claim(file, user)));
-    return items.filter((item) => (ownerOf(item) ?? (mayBeUnrecorded(item) ? undefined : user)) === user);
+    const isShared = (item: JsonObject) =>
+      ownerOf(item) === undefined && !mayBeUnrecorded(item) && !this.#owners.isRecent(createdMsOf(item));
+    await this.#owners.claimUnowned(
+      items.filter((item) => ownerOf(item) === user).flatMap(resultFilesOf),
+      user,
+    );
+    return items.filter((item) => ownerOf(item) === user || isShared(item));
   }
 
   /** Resolves to undefined if the request was aborted or the response broke off. Otherwise it must be released. */

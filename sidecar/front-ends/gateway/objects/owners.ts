@@ -1,5 +1,6 @@
 // A replica's view of who owns which stored object. It spares the store most lookups, and outlasts a store's outage.
 
+import { randomUUID } from 'node:crypto';
 import { BoundedMap } from '../../../../core/common/bounded-map.ts';
 import { MAX_KEYS_PER_LOOKUP } from '../../../../core/gateway/owner-bounds.ts';
 import type { Clock } from '../../../../lib/runtime/clock.ts';
@@ -14,10 +15,17 @@ const FRESH_MS = 60_000;
 /** How often a replica checks that the store still has its newest claim. A restore from a backup loses that one first. */
 const AUDIT_MS = 10_000;
 const RETRY_MS = 5_000;
+/** A reservation that is not released, as after a crash, counts for this long. */
+const RESERVED_MS = 600_000;
+/** A new object has its owner within this time, which includes a margin for the provider's clock. */
+const RECORDING_MS = 60_000;
 /** In the cache, stands for an object that had no owner at its last lookup. */
 const NOBODY = '';
 
 type Claim = { readonly user: string; readonly obsoleteMs: number | undefined };
+
+/** Room in the store for the records of a new object. `release` never rejects, and may be called again. */
+export type ReservedRoom = { release(): Promise<void> };
 
 export type OwnersParts = {
   readonly clock: Clock;
@@ -32,8 +40,8 @@ export class Owners {
   readonly #parts: OwnersParts;
   /** NOBODY, and an entry that is no longer fresh, are used only while the store is unavailable. */
   readonly #cache = new BoundedMap<{ readonly owner: string; readonly atMs: number }>(MAX_CACHED);
-  /** The claims that the store has not accepted yet. A user with one cannot create objects, which bounds them. */
-  readonly #unsaved = new Map<string, Claim & { problem: string }>();
+  /** The new objects whose claims the store has not accepted yet. Each needed a reservation, which bounds them. */
+  readonly #unsaved = new Map<string, Claim>();
   /** The claims that this replica has saved, oldest first. */
   readonly #saved = new BoundedMap<Claim>(MAX_CACHED);
 
@@ -48,7 +56,7 @@ export class Owners {
    * @throws Problem (as a rejection) if the store is unavailable, and this replica has not looked up one of them before.
    */
   async find(ids: readonly string[]): Promise<ReadonlyMap<string, string>> {
-    const owners = new Map(ids.map((id) => [id, this.#unsaved.get(id)?.user ?? this.#freshOwnerOf(id)]));
+    const owners = new Map(ids.map((id) => [id, this.#freshOwnerOf(id) || this.#unsaved.get(id)?.user]));
     const unknown = [...owners].flatMap(([id, owner]) => (owner ? [] : [id]));
     for (let at = 0; at < unknown.length; at += MAX_KEYS_PER_LOOKUP) {
       const some = unknown.slice(at, at + MAX_KEYS_PER_LOOKUP);
@@ -64,23 +72,69 @@ export class Owners {
     return new Map([...owners].flatMap(([id, owner]) => (owner ? [[id, owner]] : [])));
   }
 
-  /** Explains why an object of this user has no record yet; undefined if all have one. */
-  unsavedProblemOf(user: string): string | undefined {
-    return [...this.#unsaved.values()].find((claim) => claim.user === user)?.problem;
+  /** Whether this replica has yet to record the owner of this new object. */
+  isUnsaved(id: string): boolean {
+    return this.#unsaved.has(id);
+  }
+
+  /** Whether another replica may have yet to record the owner of an object that was created at this time. */
+  isRecent(createdMs: number): boolean {
+    return this.#parts.clock.wallMs() - createdMs < RECORDING_MS;
   }
 
   /**
-   * Makes the user the owner of an object that has none. Never rejects, because the object exists by now: if the store
-   * fails, this replica knows the owner, and keeps retrying.
+   * Reserves room for `count` records. A reservation is a record too, so it proves that the store accepts writes, and
+   * parallel calls at any replica cannot count on the same room.
+   * @throws Problem (as a rejection) if the store is unavailable or has no room.
    */
-  async claim(id: string, user: string, obsoleteMs?: number): Promise<void> {
-    if ((obsoleteMs === undefined && this.#freshOwnerOf(id)) || this.#unsaved.has(id)) return;
-    const problem = await this.#save(id, { user, obsoleteMs });
-    if (problem === undefined) return;
-    if (this.unsavedProblemOf(user) === undefined)
-      this.#parts.say(`warning: failed to record the owner of a stored object: ${problem}; retrying`);
-    this.#unsaved.set(id, { user, obsoleteMs, problem });
-    void this.#retry(id);
+  async reserve(user: string, count: number): Promise<ReservedRoom> {
+    const keys: string[] = [];
+    const release = async (): Promise<void> => {
+      await Promise.allSettled(keys.splice(0).map((key) => this.#store.release(key)));
+    };
+    const obsoleteMs = Math.ceil(this.#parts.clock.wallMs()) + RESERVED_MS;
+    try {
+      while (keys.length < count) {
+        const key = `reserved/${randomUUID()}`;
+        keys.push(key);
+        await this.#store.claim(key, user, obsoleteMs);
+      }
+    } catch (error) {
+      void release();
+      throw error;
+    }
+    return { release };
+  }
+
+  /**
+   * Makes the user the owner of a new object, under each of these keys in turn. Resolves once that is durable.
+   * @throws Problem (as a rejection) otherwise. This replica then treats the user as the owner, and keeps retrying until
+   * the key is released.
+   */
+  async claimCreated(keys: readonly string[], claim: Claim, reservation: ReservedRoom): Promise<void> {
+    for (const key of keys) this.#unsaved.set(key, claim);
+    try {
+      for (const key of keys)
+        await this.#save(key, claim).catch(async (error: unknown) => {
+          if (toProblem(error).code !== 'EXHAUSTED') throw error;
+          await reservation.release();
+          await this.#save(key, claim);
+        });
+    } catch (error) {
+      this.#parts.say(`warning: failed to record the owner of a stored object: ${toProblem(error).message}`);
+      void this.#retry(keys);
+      throw error;
+    }
+  }
+
+  /**
+   * Makes the user the owner of those objects that have none. Resolves once that is durable.
+   * @throws Problem (as a rejection) otherwise.
+   */
+  async claimUnowned(ids: readonly string[], user: string): Promise<void> {
+    const owners = await this.find(ids);
+    const due = ids.filter((id) => !owners.has(id) || this.#unsaved.has(id));
+    await Promise.all(due.map((id) => this.#save(id, { user, obsoleteMs: undefined })));
   }
 
   /** Forgets a deleted object. If the store fails, the record stays, which is harmless. */
@@ -126,28 +180,22 @@ export class Owners {
     }
   }
 
-  async #retry(id: string): Promise<void> {
+  async #retry(keys: readonly string[]): Promise<void> {
     const { clock, signal } = this.#parts;
-    for (;;) {
-      await sleep(clock, RETRY_MS, { signal, ref: false });
-      const claim = this.#unsaved.get(id);
-      if (claim === undefined || signal.aborted) return;
-      const problem = await this.#save(id, claim);
-      if (problem === undefined) this.#unsaved.delete(id);
-      else claim.problem = problem;
-    }
+    for (const key of keys)
+      while (this.#unsaved.has(key) && !signal.aborted) {
+        await sleep(clock, RETRY_MS, { signal, ref: false });
+        const claim = this.#unsaved.get(key);
+        if (claim !== undefined && !signal.aborted) await this.#save(key, claim).catch(() => undefined);
+      }
   }
 
-  /** Returns an error message if the record was not saved. It is read back, because the first claim wins. */
-  async #save(id: string, { user, obsoleteMs }: Claim): Promise<string | undefined> {
-    try {
-      await this.#store.claim(id, user, obsoleteMs);
-      const [owner] = await this.#store.ownersOf([id]);
-      this.#remember(id, owner);
-      if (owner === user) this.#saved.setNewest(id, { user, obsoleteMs });
-      return undefined;
-    } catch (error) {
-      return toProblem(error).message;
-    }
+  async #save(id: string, claim: Claim): Promise<void> {
+    await this.#store.claim(id, claim.user, claim.obsoleteMs);
+    // The first claim wins, so the owner is read back. If that fails, the record is durable all the same.
+    const [owner] = await this.#store.ownersOf([id]).catch(() => [claim.user]);
+    this.#remember(id, owner);
+    this.#unsaved.delete(id);
+    if (owner === claim.user) this.#saved.setNewest(id, claim);
   }
 }

@@ -1,13 +1,17 @@
 // Opens the sealed ids in a request, and arranges for those in its response to be sealed. The sidecar in between sees
 // only the upstream's own ids.
 
+import { Problem, toProblem } from '../../../../lib/runtime/problem.ts';
 import { EditedResponse } from '../../../protocol/response/edited-response.ts';
+import { SharedResponse } from '../../../protocol/response/shared-response.ts';
 import { type Fields, fieldValue, withoutFields } from '../../../transport/http1/fields.ts';
+import type { ResponseWriter } from '../../../transport/http1/request-handler.ts';
 import type { Crossing } from '../../http/boundary.ts';
 import { CallerResponse } from '../caller-response.ts';
 import type { KeyRouteKind } from '../key-routes.ts';
 import { type CheckedRequest, withBody } from './checked-body.ts';
 import { isSealed } from './id-seal.ts';
+import { ownersUnavailable } from './object-denials.ts';
 import type { SealedIds } from './sealed-ids.ts';
 import type { Seals } from './seals.ts';
 
@@ -19,7 +23,7 @@ const CONTAINER = /^container_\w{16}/;
 
 /**
  * Returns the call as the provider gets it.
- * @throws Problem (as a rejection) if it has sealed ids while the secret is unavailable.
+ * @throws Problem (as a rejection) if it has or may return sealed ids while the secret is unavailable.
  */
 export async function withSealedIds(
   crossing: Crossing,
@@ -54,12 +58,54 @@ export async function withSealedSession(crossing: Crossing, seals: Seals): Promi
   const name = fieldValue(messages.request.fields, SESSION_HEADER);
   // An older session keeps its plain id, because some clients fail if it changes.
   if (name !== undefined && !isSealed(name)) return crossing;
-  const ids = await seals.idsOf(caller.user, name !== undefined);
+  const ids = await seals.idsOf(caller.user, name !== undefined).catch(toProblem);
   if (ids === undefined) return crossing;
+  if (ids instanceof Problem) {
+    if (name !== undefined) throw ids;
+    // Most calls to tools begin no session, and only the response shows which do.
+    const deny = () => crossing.deny(messages, ownersUnavailable(ids.message));
+    return {
+      ...crossing,
+      messages: { ...messages, response: new SessionlessResponse(messages.response, deny) },
+    };
+  }
   const request = { ...messages.request, fields: withSession(messages.request.fields, (id) => ids.open(id)) };
   const response = new CallerResponse(messages.response);
   response.editFields((fields) => withSession(fields, (id) => (id === name ? id : ids.seal(id))));
   return { ...crossing, messages: { ...messages, request, response } };
+}
+
+/** Forwards a response, unless it begins an MCP session. Then nothing is written, and `onSession` must respond instead. */
+class SessionlessResponse extends SharedResponse {
+  readonly #onSession: () => void;
+  #hasSession = false;
+
+  constructor(inner: ResponseWriter, onSession: () => void) {
+    super(inner);
+    this.#onSession = onSession;
+  }
+
+  override get hasBegun(): boolean {
+    return this.#hasSession || super.hasBegun;
+  }
+
+  override begin(status: number, fields: Fields, reason?: string): void {
+    this.#hasSession = fieldValue(fields, SESSION_HEADER) !== undefined;
+    if (!this.#hasSession) super.begin(status, fields, reason);
+  }
+
+  override flushHead(): void {
+    if (!this.#hasSession) super.flushHead();
+  }
+
+  override write(data: Buffer): void {
+    if (!this.#hasSession) super.write(data);
+  }
+
+  override end(data: Buffer, trailers?: Fields): void {
+    if (this.#hasSession) this.#onSession();
+    else super.end(data, trailers);
+  }
 }
 
 /** Of all files, only the input of a batch consists of requests. Any other must be stored as it is. */

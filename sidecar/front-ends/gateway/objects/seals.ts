@@ -37,20 +37,20 @@ export class Seals {
   }
 
   /**
-   * Starts the ids of one request. Without the secret, resolves to undefined: the call proceeds, and its ids stay plain.
-   * @throws Problem (as a rejection) instead, if the request has sealed ids.
+   * Starts the ids of one request. Resolves to undefined if the secret is unavailable, and the request does not need it.
+   * @throws Problem (as a rejection) instead, if the request has sealed ids, or new ids must be sealed.
    */
   async idsOf(user: string, hasSealed: boolean): Promise<SealedIds | undefined> {
     try {
       return new SealedIds(await this.#load(), user, this.#parts.maySeal());
     } catch (error) {
+      if (!hasSealed && !this.#parts.maySeal()) return undefined;
       if (!this.#hasWarned)
         this.#parts.say(
-          `warning: the ids of new responses and MCP sessions are not sealed to their creators: ${toProblem(error).message}`,
+          `warning: failed to load the gateway's secret, so calls that create or use a response or an MCP session are denied: ${toProblem(error).message}`,
         );
       this.#hasWarned = true;
-      if (hasSealed) throw error;
-      return undefined;
+      throw error;
     }
   }
 

@@ -53,7 +53,12 @@ function toReply(answer: object | string | undefined): [number, string, string] 
 export async function startAccount() {
   const objects: Stored[] = [];
   const received: Received[] = [];
-  const state = { key: ACCOUNT_KEY, beforeReply: undefined as (() => Promise<void>) | undefined };
+  const state = {
+    key: ACCOUNT_KEY,
+    beforeReply: undefined as (() => Promise<void>) | undefined,
+    /** Replaces the body of the next response. */
+    nextReply: undefined as string | undefined,
+  };
 
   function create(path: string, content: string, more: object = {}): Stored {
     const last = path.split(/[/:]/).at(-1) ?? '';
@@ -142,7 +147,10 @@ export async function startAccount() {
     await state.beforeReply?.();
     if (uploads.serve({ method, url, headers, body }, response)) return;
     const [status, type, text] = reply({ method, url, headers, body });
-    response.writeHead(status, { 'content-type': type, 'set-cookie': 'session=of-the-account' }).end(text);
+    if (url.endsWith('/session')) response.setHeader('mcp-session-id', 'of-the-account');
+    response.writeHead(status, { 'content-type': type, 'set-cookie': 'session=of-the-account' });
+    response.end(state.nextReply ?? text);
+    state.nextReply = undefined;
   }
 
   const server = createServer(serve);

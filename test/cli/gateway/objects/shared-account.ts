@@ -19,8 +19,11 @@ export async function startSharedAccount(upstreams: Record<string, string>, flag
     key: ACCOUNT_KEY,
   });
   const words = [
-    ...['--policies', folder.pathOf('policy.yaml'), '--user-keys', folder.pathOf('keys.pem')],
-    ...['--listen', '127.0.0.1:0', '--plain-http', '--page-port', 'off', '--state', folder.pathOf('state')],
+    ...(flags.includes('--control')
+      ? []
+      : ['--policies', folder.pathOf('policy.yaml'), '--page-port', 'off']),
+    ...['--user-keys', folder.pathOf('keys.pem')],
+    ...['--listen', '127.0.0.1:0', '--plain-http', '--state', folder.pathOf('state')],
     ...Object.entries(upstreams).flatMap(([name, value]) => [
       '--upstream',
       `${name}=${value.replace('URL', account.url)}`,

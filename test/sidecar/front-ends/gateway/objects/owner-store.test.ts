@@ -7,6 +7,7 @@ import { serveGatewayRequest } from '../../../../../operator/gateway/gateway-req
 import { SharedKeys } from '../../../../../operator/gateway/shared-keys.ts';
 import { type GatewayScope, SharedOwners } from '../../../../../operator/gateway/shared-owners.ts';
 import { ConnectRequestSchema } from '../../../../../proto/gen/flyball/v1/control_service_pb.ts';
+import { GatewayStoreReplySchema } from '../../../../../proto/gen/flyball/v1/gateway_store_pb.ts';
 import { ControlGatewayStore } from '../../../../../sidecar/control/control-gateway-store.ts';
 import type { ReplicaStream } from '../../../../../sidecar/control/link/replica-stream.ts';
 import type { OwnerStore } from '../../../../../sidecar/front-ends/gateway/objects/owner-store.ts';
@@ -14,6 +15,7 @@ import { SqliteOwnerStore } from '../../../../../sidecar/front-ends/gateway/obje
 import { createFolder } from '../../../../folder.ts';
 import { createMemoryStore, MemoryKeys } from '../../../../operator/store/memory-store.ts';
 import { testClock } from '../../../../time/test-clock.ts';
+import { useVirtualTime } from '../../../../time/virtual-time.ts';
 
 const BOUNDS = { user: 2, gateway: 6, all: 48 };
 const SCOPE = { namespace: 'agents', serviceAccount: 'flyball-gateway' };
@@ -159,8 +161,28 @@ it('records in etcd are in backups, and one of a newer format does not count as 
   await expect(store.ownersOf(['a'])).rejects.toThrow('upgrade the control plane');
 });
 
-it('a control plane that does not store owners causes an error at once', async () => {
-  await expect(new ControlGatewayStore(() => [], testClock()).secret()).rejects.toThrow(
-    'older than version 0.7',
-  );
+describe('without a replica that stores owners', () => {
+  const clock = useVirtualTime();
+
+  it('a lookup fails at once', async () => {
+    const startMs = clock.nowMs();
+    await expect(new ControlGatewayStore(() => [], clock).ownersOf(['a'])).rejects.toThrow(
+      'older than version 0.7',
+    );
+    expect(clock.nowMs()).toBe(startMs);
+  });
+
+  it('a claim waits for one for three seconds', async () => {
+    const reply = create(GatewayStoreReplySchema);
+    const send: ReplicaStream['send'] = (request) => {
+      const { message } = create(ConnectRequestSchema, request);
+      if (message.case === 'gatewayRequest')
+        queueMicrotask(() => store.receive({ ...reply, number: message.value.number }));
+    };
+    const streams: ReplicaStream[] = [];
+    const store = new ControlGatewayStore(() => streams, clock);
+    await expect(store.claim('a', 'ann')).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+    clock.after(2_000, () => streams.push({ isFull: false, send } as ReplicaStream));
+    await expect(store.claim('a', 'ann')).resolves.toBeUndefined();
+  });
 });

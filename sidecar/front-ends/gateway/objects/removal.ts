@@ -1,0 +1,59 @@
+// Builds the request that undoes a creation at the provider.
+
+import { NO_BYTES } from '../../../transport/http1/body-piece.ts';
+import { withoutFields } from '../../../transport/http1/fields.ts';
+import { IncomingBody } from '../../../transport/http1/incoming-body.ts';
+import type { Messages } from '../../../transport/http1/request-handler.ts';
+import type { Crossing } from '../../http/boundary.ts';
+import { BODY_HEADERS } from '../../http/header-pass.ts';
+
+/** The end of a creation's path, and the method and the path that replace it. The first match wins. */
+const REMOVALS: readonly (readonly [ending: RegExp, method: 'DELETE' | 'POST', path: string])[] = [
+  [/\/upload(\/v\d\w*)\/files$/, 'DELETE', '$1/files/ID'],
+  [/\/uploads\/[\w-]+\/complete$/, 'DELETE', '/files/ID'],
+  [/\/videos(?:\/[\w-]+){0,2}$/, 'DELETE', '/videos/ID'],
+  [/\/(?:files|vector_stores|cachedContents)$/, 'DELETE', '$&/ID'],
+  [/\/(?:uploads|batches|batch\/jobs)$/, 'POST', '$&/ID/cancel'],
+  [/\/models\/[\w.@-]+:(?:batchGenerateContent|asyncBatchEmbedContent)$/, 'POST', '/batches/ID:cancel'],
+];
+
+/** The headers and the query parameters that describe the creation alone. */
+const CREATION_HEADERS = [
+  ...BODY_HEADERS,
+  ...['content-type', 'content-length', 'expect', 'idempotency-key'],
+  ...['command', 'offset', 'protocol'].map((name) => `x-goog-upload-${name}`),
+];
+const CREATION_PARAMETER = /^upload(?:_id|_protocol|Type)=/;
+
+/** `deletes` is false if the object is only cancelled, and so stays at the provider. */
+export type Removal = {
+  readonly messages: Omit<Messages, 'response'>;
+  readonly target: Crossing['target'];
+  readonly deletes: boolean;
+};
+
+/** Returns the request that deletes or cancels the object that `crossing` has created; undefined if there is none. */
+export function toRemoval({ messages, target }: Crossing, id: string): Removal | undefined {
+  const [sent = '', query = ''] = target.pathAndQuery.split(/\?(.*)/s);
+  const found = REMOVALS.find(([ending]) => ending.test(target.path) && ending.test(sent));
+  if (found === undefined) return undefined;
+  const [ending, method, template] = found;
+  const toPath = (path: string): string => path.replace(ending, template.replace('ID', id));
+  const kept = query.split('&').filter((parameter) => parameter && !CREATION_PARAMETER.test(parameter));
+  const fields = withoutFields(messages.request.fields, CREATION_HEADERS);
+  return {
+    messages: {
+      request: { ...messages.request, method, fields, framing: 0, expectation: undefined },
+      body: IncomingBody.of(NO_BYTES),
+      // The object must also be removed if its creator has disconnected.
+      connection: { id: messages.connection.id, isOpen: true },
+    },
+    target: {
+      ...target,
+      followed: undefined,
+      path: toPath(target.path),
+      pathAndQuery: toPath(sent) + (kept.length > 0 ? `?${kept.join('&')}` : ''),
+    },
+    deletes: method === 'DELETE',
+  };
+}
