@@ -35,6 +35,14 @@ export function findScopeProblem(
     : 'cannot be "always": the call has no unknown address, or only a shared host without an owner';
 }
 
+/**
+ * Returns the approvals that outlast a restore: those that are remembered. Each counts as used, because its own call may
+ * have run since the backup.
+ */
+export function toRestorable(list: readonly Approval[]): Approval[] {
+  return list.flatMap((each) => (each.remember === undefined ? [] : { ...each, state: 'used', claim: '' }));
+}
+
 /** Returns a remembered approval that allows the call, if there is one. Each address may have its own. */
 export function findRemembered(list: readonly Approval[], question: Question): Approval | undefined {
   const { agent, user, session, repeatKey, addresses = [], isOnlyAddresses } = question;

@@ -7,6 +7,7 @@ import type { Approval } from '../../core/approvals/approval.ts';
 import { type ApprovalList, type ApprovalStep, withoutEnded } from '../../core/approvals/approval-list.ts';
 import { toExtraAmount } from '../../core/approvals/budget-question.ts';
 import { parseApprovals } from '../../core/approvals/parse-approval.ts';
+import { toRestorable } from '../../core/approvals/remembered.ts';
 import type { ApprovalStore } from '../../lib/admin/approval-keeper.ts';
 import { toPendingWrite } from '../budgets/budget-register.ts';
 import { parseJsonMap } from '../store/json-map.ts';
@@ -89,10 +90,7 @@ export class EtcdApprovalStore implements ApprovalStore {
       const before = toBook(entry);
       const { list, result, answered } = step(before);
       if (list === before) return result;
-      const change: StoreChange =
-        list.length === 0
-          ? { kind: 'delete', key }
-          : { kind: 'put', key, value: JSON.stringify({ requests: list }) };
+      const change = toBookChange(key, list);
       const { kind } = await this.#store.write(
         [isAsRead(key, entry)],
         answered === undefined ? [change] : [change, ...toChanges(answered)],
@@ -111,6 +109,18 @@ function toChanges(answered: Approval): StoreChange[] {
   const key = `${VERDICTS_PREFIX}${String(answeredMs).padStart(15, '0')}-${id}-${state}`;
   const extra = toExtraAmount(answered);
   return [{ kind: 'put', key, value: JSON.stringify(answered) }, ...(extra ? [toPendingWrite(extra)] : [])];
+}
+
+/** Returns the write that leaves only the remembered approvals in a book, except for the `withdrawn` ids. */
+export function toRestoredBook(book: StoreEntry, withdrawn: ReadonlySet<string> = new Set()): StoreChange {
+  const kept = toRestorable(toBook(book)).filter(({ id }) => !withdrawn.has(id));
+  return toBookChange(book.key, kept);
+}
+
+function toBookChange(key: string, list: ApprovalList): StoreChange {
+  return list.length === 0
+    ? { kind: 'delete', key }
+    : { kind: 'put', key, value: JSON.stringify({ requests: list }) };
 }
 
 function toBook(entry: StoreEntry | undefined): ApprovalList {

@@ -1,9 +1,11 @@
-// A backup of Flyball's keys in etcd, and its file format: a header line, then one line for each key.
+// A backup of Flyball's keys in etcd, and its file format: a header line, then one line for each key. The keys of
+// remembered approvals are in the header instead, because version 0.7 rejects a file that has lines for them.
 
+import { listOf } from '../../core/common/plain-value.ts';
 import { oddCharacterHint } from '../../lib/runtime/odd-character.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { digestOf } from '../../lib/wire/digest.ts';
-import { BOOKS } from '../approvals/etcd-approval-store.ts';
+import { BOOKS, toRestoredBook } from '../approvals/etcd-approval-store.ts';
 import { OUTAGES_PREFIX } from '../clusters/outage-exchange.ts';
 import { COUNTERS_KEY } from '../history/history-layout.ts';
 import { CLUSTER_PREFIX, readCluster } from '../membership/cluster-layout.ts';
@@ -29,8 +31,8 @@ const FORMAT = 'flyball-backup/1';
 export const RESTORE_HOLDER = 'unfinished-restore';
 
 /**
- * Keys that are not restored. Keys of running replicas would be stale. Open approval requests could have their verdicts
- * used twice. The list of clusters that have reported to a hub is dropped, so that the hub waits for all of them again.
+ * Keys that are not restored. Keys of running replicas would be stale. The list of clusters that have reported to a hub
+ * is dropped, so that the hub waits for all of them again.
  * The usage counters would decrease, so they begin again as new series.
  */
 const TRANSIENT = [
@@ -38,7 +40,6 @@ const TRANSIENT = [
   `${KEY_PREFIX}v1/page/`,
   SHARE_RECORDS_PREFIX,
   LAST_REPORTS_PREFIX,
-  BOOKS,
   AWAITED_PREFIX,
   OUTAGES_PREFIX,
   COUNTERS_KEY,
@@ -68,14 +69,33 @@ export async function takeBackup(store: Pick<Store, 'read'>, takenMs: number): P
       'NOT_FOUND',
       'no Flyball data found in this etcd, so no backup was saved: check that it is the right etcd',
     );
-  return { takenMs, entries: entries.filter(({ key }) => !isTransient(key)) };
+  return { takenMs, entries: entries.filter(({ key }) => !isTransient(key)).flatMap(withoutRequests) };
+}
+
+/** Keeps only the remembered approvals of a book. The verdict of any other request could be used twice. */
+function withoutRequests(entry: StoreEntry): BackupEntry[] {
+  if (!isBook(entry)) return [entry];
+  const change = toRestoredBook(entry);
+  return change.kind === 'put' ? [{ ...entry, value: change.value }] : [];
+}
+
+function isBook({ key }: BackupEntry): boolean {
+  return key.startsWith(BOOKS);
 }
 
 /** The text of the backup file. */
 export function formatBackup({ takenMs, entries }: Backup): string {
-  const lines = entries.map(({ key, value, modRevision }) => JSON.stringify({ key, modRevision, value }));
+  const toLine = ({ key, value, modRevision }: BackupEntry) => JSON.stringify({ key, modRevision, value });
+  const lines = entries.filter((entry) => !isBook(entry)).map(toLine);
+  const books = entries.filter(isBook).map(toLine);
   const taken = new Date(takenMs).toISOString();
-  const head = { format: FORMAT, taken, digest: digestOf([taken, ...lines]) };
+  const head = {
+    format: FORMAT,
+    taken,
+    digest: digestOf([taken, ...lines]),
+    books,
+    booksDigest: digestOf(books),
+  };
   return [JSON.stringify(head), ...lines, ''].join('\n');
 }
 
@@ -86,19 +106,22 @@ export function formatBackup({ takenMs, entries }: Backup): string {
  */
 export function parseBackup(text: string, name: string): Backup {
   const [first = '', ...lines] = text.trimEnd().split('\n');
-  const { format, taken, digest } = parseJsonMap(first);
+  const { format, taken, digest, books, booksDigest = digestOf([]) } = parseJsonMap(first);
   if (format !== FORMAT || typeof taken !== 'string')
     throw new Problem(
       'INVALID',
       `${name} is not a backup that this version can read: use a file written by \`backup save\``,
     );
-  const entries = lines.flatMap((line) => {
+  const bookLines = listOf(books).map(String);
+  const all = [...lines, ...bookLines];
+  const entries = all.flatMap((line) => {
     const { key, value, modRevision } = parseJsonMap(line);
     const isEntry = typeof key === 'string' && typeof value === 'string' && typeof modRevision === 'number';
     return isEntry && key.startsWith(KEY_PREFIX) && !isTransient(key) ? [{ key, value, modRevision }] : [];
   });
   const takenMs = Date.parse(taken);
-  if (digest !== digestOf([taken, ...lines]) || entries.length < lines.length || Number.isNaN(takenMs))
+  const isIntact = digest === digestOf([taken, ...lines]) && booksDigest === digestOf(bookLines);
+  if (!isIntact || entries.length < all.length || Number.isNaN(takenMs))
     throw new Problem(
       'INVALID',
       `${name} is truncated or was modified: use another backup${oddCharacterHint(text)}`,

@@ -10,6 +10,7 @@ import type { Policy } from '../../core/policy/policy.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { sleep } from '../../lib/runtime/wait.ts';
+import { BOOKS, EtcdApprovalStore, toRestoredBook } from '../approvals/etcd-approval-store.ts';
 import { readCapPolicies } from '../gateway/shared-keys.ts';
 import { HEAD_KEY, readHead } from '../history/history-layout.ts';
 import { SALT_KEY } from '../kube/page/passes.ts';
@@ -88,8 +89,12 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
   const published = toPolicies(registry);
   const epoch = await acquireClaims(store, cluster, clock.wallMs());
   const write = toWrite(store, epoch);
+  // Read before the backup replaces the verdicts.
+  const withdrawn = await readDeniedIds(store);
   if ('entries' in from) await loadBackup(store, write, from);
   await dropTransient(store, write);
+  const books = (await store.read(BOOKS)).entries.map((book) => toRestoredBook(book, withdrawn));
+  for (const part of toWriteParts(books)) await write(part);
   const policies = [...published, ...(await readCapPolicies(store))];
   let budgetKeys = 0;
   for (let shard = 0; shard < SHARDS; shard++) {
@@ -184,6 +189,11 @@ function toWrite(store: Store, epoch: number): Write {
     if (written.kind === 'written') return written.revision;
     throw new Problem('CONFLICT', 'restore aborted: another restore has started');
   };
+}
+
+async function readDeniedIds(store: Store): Promise<ReadonlySet<string>> {
+  const verdicts = await new EtcdApprovalStore(store).history();
+  return new Set(verdicts.filter(({ state }) => state === 'denied').map(({ id }) => id));
 }
 
 async function dropTransient(store: Store, write: Write): Promise<void> {
