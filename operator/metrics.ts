@@ -104,6 +104,13 @@ export const CONTROL_METRICS = {
     labels: { outcome: ['saved', 'failed'] },
     doc: 'Attempts to save usage in etcd. If an attempt fails, the calls that were waiting for it are denied',
   },
+  lastBackup: {
+    name: 'flyball_control_last_backup_timestamp_seconds',
+    type: 'gauge',
+    unit: 'seconds',
+    labels: { outcome: ['saved', 'failed'] },
+    doc: 'The Unix time at which a backup was last saved, or a scheduled backup last failed; 0 for never',
+  },
   openApprovals: {
     name: 'flyball_control_open_approvals',
     type: 'gauge',

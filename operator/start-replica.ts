@@ -17,6 +17,7 @@ import { type HostPort, writeHostPort } from '../lib/runtime/setting-parsers.ts'
 import { createTelemetry, type Telemetry } from '../lib/runtime/telemetry.ts';
 import type { PageSource } from '../web/server/page-source.ts';
 import type { WebhookSettings } from './approvals/webhook-settings.ts';
+import { observeBackups } from './backup-status.ts';
 import { type CertificateSources, observeCertificates } from './certificate-metrics.ts';
 import { HubLink } from './clusters/hub-link.ts';
 import type { HubSettings } from './clusters/hub-settings.ts';
@@ -148,6 +149,7 @@ async function start(
   const metrics = createInstruments(CONTROL_METRICS, telemetry);
   const usage = new UsageExporter(telemetry, { store, clock: scrapeClock, log });
   observeProcess(metrics);
+  lifecycle.onStop('backup status', observeBackups(metrics, store), 0);
   observeCertificates(metrics, { ...certificates, ...settings.hubLink?.certificates }, () => clock.wallMs());
   const toCommand: ToCommand = (words, scope) =>
     settings.isOnCluster

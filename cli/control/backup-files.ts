@@ -3,10 +3,11 @@
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createClock } from '../../lib/runtime/clock.ts';
-import { Problem } from '../../lib/runtime/problem.ts';
+import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { readTextFile } from '../../lib/runtime/text-file.ts';
 import { replaceFile } from '../../lib/state-file/replace-file.ts';
 import type { Backup } from '../../operator/backup/backup.ts';
+import type { BackupOutcome } from '../../operator/backup-status.ts';
 import type { Store } from '../../operator/store/store.ts';
 
 /** Matches the file names that `saveInFolder` generates, which sort chronologically. */
@@ -23,11 +24,21 @@ export function save(store: Store, file: string): Promise<string> {
 
 /**
  * Adds a backup to `folder`, and then deletes all but the newest `keep` backups. Files with other names are left alone.
- * Resolves to the text to print.
+ * Resolves to the text to print. Nobody watches a scheduled backup, so a failure is also recorded for the alerts.
  *
  * @throws Problem on failure. Nothing is deleted unless the new backup was written.
  */
 export async function saveInFolder(store: Store, folder: string, keep: number): Promise<string> {
+  try {
+    return await rotate(store, folder, keep);
+  } catch (error) {
+    // If etcd is the cause, the alert on a missing backup fires instead.
+    await record(store, 'failed', createClock().wallMs()).catch(() => undefined);
+    throw error;
+  }
+}
+
+async function rotate(store: Store, folder: string, keep: number): Promise<string> {
   const names = await readdir(folder).catch((error: NodeJS.ErrnoException) => {
     throw new Problem('INVALID', `cannot read ${folder} (${error.code}): --keep requires an existing folder`);
   });
@@ -83,5 +94,15 @@ async function saveAfter(store: Store, file: string, earlier: readonly string[])
   await replaceFile(file, formatBackup(taken)).catch((error: NodeJS.ErrnoException) => {
     throw new Problem('INVALID', `cannot write ${file} (${error.code}): choose a writable path`);
   });
-  return `saved ${taken.entries.length} keys to ${file}\n`;
+  const warning = await record(store, 'saved', taken.takenMs).then(
+    () => '',
+    (error: unknown) =>
+      `warning: failed to record the backup in etcd, so the alerts count it as missing: ${toProblem(error).message}\n`,
+  );
+  return `saved ${taken.entries.length} keys to ${file}\n${warning}`;
+}
+
+async function record(store: Store, outcome: BackupOutcome, atMs: number): Promise<void> {
+  const { toBackupRecord } = await import('../../operator/backup-status.ts');
+  await store.write([], [toBackupRecord(outcome, atMs)]);
 }

@@ -185,6 +185,26 @@ groups:
       summary: '{{ with $labels.pod }}The etcd member {{ . }}{{ else }}etcd{{ end }} has used {{ $value | humanizePercentage }} of its storage quota'
       description: Once etcd is full, policies and budgets cannot be written.
       runbook_url: docs/help/runbook.md#flyballetcdnearlyfull
+  - alert: FlyballBackupFailed
+    # The Job retries twice before this fires.
+    expr: >-
+      max(flyball_control_last_backup_timestamp_seconds{outcome="failed",control_plane!="hub"})
+      > max(flyball_control_last_backup_timestamp_seconds{outcome="saved",control_plane!="hub"})
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: The last scheduled backup of Flyball failed
+      description: The earlier backups are kept. The log of the backup Job shows the cause.
+      runbook_url: docs/help/runbook.md#flyballbackupfailed
+  - alert: FlyballBackupMissing
+    # The time is 0 if there has never been a backup. The chart fits the number of hours to backup.schedule.
+    expr: time() - max(flyball_control_last_backup_timestamp_seconds{outcome="saved",control_plane!="hub"}) > 26 * 3600
+    for: 1h
+    labels: {severity: warning}
+    annotations:
+      summary: Flyball has no recent backup
+      description: If etcd loses its data, budgets forget their usage and gateways forget who owns which file. Schedule backups, or check the backup Jobs.
+      runbook_url: docs/help/runbook.md#flyballbackupmissing
 # Slow growth of usage across all sidecars: docs/guides/detect-loops.md.
 - name: flyball-creep
   interval: 15m

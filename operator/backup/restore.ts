@@ -11,6 +11,7 @@ import type { Clock } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { sleep } from '../../lib/runtime/wait.ts';
 import { BOOKS, EtcdApprovalStore, toRestoredBook } from '../approvals/etcd-approval-store.ts';
+import { toBackupRecord } from '../backup-status.ts';
 import { readCapPolicies } from '../gateway/shared-keys.ts';
 import { HEAD_KEY, readHead } from '../history/history-layout.ts';
 import { SALT_KEY } from '../kube/page/passes.ts';
@@ -115,6 +116,8 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
     // Web UI links that were revoked after the backup must stay revoked.
     { kind: 'put', key: SALT_KEY, value: randomUUID() },
     toRecoveryStart(clock.wallMs()),
+    // A backup is recorded only after it has been taken, so it lacks its own record.
+    toBackupRecord('saved', from.takenMs),
     // The data now belongs to the installation that starts next, which may be in a new cluster.
     { kind: 'delete', key: INSTALLATION_KEY },
     ...CLAIMS.map((claim): StoreChange => ({ kind: 'delete', key: claimKey(claim) })),

@@ -22,6 +22,7 @@ const ETCD = 'etcd_mvcc_db_total_size_in_bytes{pod="flyball-etcd-0"}';
 const STORE_USED = 'flyball_control_store_used_ratio{pod="flyball-a"}';
 const HUB_OUTAGE = 'flyball_control_hub_outage_seconds';
 const OVERLOADED = 'flyball_control_overloaded';
+const backup = (outcome: string) => `flyball_control_last_backup_timestamp_seconds{outcome="${outcome}"}`;
 const DAY_S = 86_400;
 
 function certificate(name: string, lifetimeDays: number, remainingDays: number): Record<string, string> {
@@ -227,6 +228,16 @@ const CASES: readonly (readonly [name: string, series: Record<string, string>, f
     { [OVERLOADED]: '1 stale '.repeat(20).trim() },
     { FlyballOverloaded: ['1 replicas of the Flyball control plane are overloaded'] },
   ],
+  [
+    'a backup fails, and its retry succeeds',
+    { [backup('failed')]: '0x5 300x35', [backup('saved')]: '1x7 420x33' },
+    {},
+  ],
+  [
+    'a backup fails',
+    { [backup('failed')]: '0x5 300x35', [backup('saved')]: '1x40' },
+    { FlyballBackupFailed: ['The last scheduled backup of Flyball failed'] },
+  ],
   ['writes fail', { [UNSAVED]: '0+1x40' }, { FlyballUseNotSaved: ['Flyball cannot save budget usage'] }],
   [
     'etcd fills up',
@@ -272,8 +283,35 @@ function toTest([name, series, fired]: (typeof CASES)[number]): object {
 
 it('each alert fires on its condition, describes the cause, and ignores transient problems', async () => {
   expect(await playRules('flyball', '1m', CASES.map(toTest))).toContain('SUCCESS');
-  const played = new Set([...CASES.flatMap(([, , fired]) => Object.keys(fired)), 'FlyballUseCreeps']);
+  const played = new Set([
+    ...CASES.flatMap(([, , fired]) => Object.keys(fired)),
+    'FlyballUseCreeps',
+    'FlyballBackupMissing',
+  ]);
   expect(played).toEqual(new Set(RULES.map(({ alert }) => alert)));
+});
+
+it('a backup counts as missing if there has never been one, or none for more than a day', async () => {
+  const timesByHour: readonly (readonly [name: string, saved: string, isMissing: boolean])[] = [
+    ['never', '0x48', true],
+    ['once', '3600x48', true],
+    ['daily', `3600x24 ${3_600 + DAY_S}x24`, false],
+  ];
+  const expr =
+    'group by (alertname) (count_over_time(ALERTS{alertname="FlyballBackupMissing",alertstate="firing"}[2d]))';
+  const tests = timesByHour.map(([name, values, isMissing]) => ({
+    name,
+    interval: '1h',
+    input_series: [{ series: backup('saved'), values }],
+    promql_expr_test: [
+      {
+        expr,
+        eval_time: '48h',
+        exp_samples: isMissing ? [{ labels: '{alertname="FlyballBackupMissing"}', value: 1 }] : [],
+      },
+    ],
+  }));
+  expect(await playRules('flyball', '1h', tests)).toContain('SUCCESS');
 });
 
 it('every alert and notice has a runbook section', () => {

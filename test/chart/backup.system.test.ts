@@ -1,6 +1,7 @@
 // The chart's scheduled backups, without a cluster. e2e/faults/etcd.test.ts runs them.
 
 import { expect, it } from 'vitest';
+import type { Rule } from './alert-rules.ts';
 import { find, render } from './chart.ts';
 
 const BACKUP = ['backup.schedule=@hourly', 'backup.claim=backups'];
@@ -46,4 +47,33 @@ it("the NetworkPolicies let the backup job reach the chart's etcd, on both sides
   expect(etcd).toMatchObject(etcdPods.matchLabels);
   expect(egress).toContainEqual({ to: [{ podSelector: etcdPods }], ports: [{ port: 2379 }] });
   expect(ingress).toEqual([{ from: [{ podSelector: jobPods }], ports: [{ port: 'client' }] }]);
+});
+
+/** The age in hours at which the chart's alert counts a backup as missing; undefined if it has no such alert. */
+function missingAfter(...values: readonly string[]): number | undefined {
+  const { groups } = find(render('monitoring.alerts=true', ...values), 'PrometheusRule', 'limits').spec;
+  const rule = groups[0].rules.find(({ alert }: Rule) => alert === 'FlyballBackupMissing');
+  return rule && Number(/> (\d+) \* 3600/.exec(rule.expr)?.[1]);
+}
+
+it.each([
+  ['@hourly', 3],
+  ['*/10 * * * *', 3],
+  ['0 */6 * * *', 26],
+  ['@daily', 26],
+  ['@weekly', 170],
+  ['0 * * * 1-5', 170],
+  ['@monthly', 746],
+  ['0 3 1 * ?', 746],
+])('with the schedule %s, a backup counts as missing after %i hours', (schedule, hours) => {
+  expect(missingAfter(`backup.schedule=${schedule}`, 'backup.claim=backups')).toBe(hours);
+});
+
+it("without a schedule, a missing backup raises an alert for the chart's etcd, but not for your own", () => {
+  const external = 'etcd.endpoints={https://etcd:2379}';
+  expect([missingAfter(), missingAfter(external), missingAfter(external, ...BACKUP)]).toEqual([
+    26,
+    undefined,
+    3,
+  ]);
 });

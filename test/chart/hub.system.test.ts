@@ -53,8 +53,8 @@ it("the hub's alerts select only series labelled by the hub's PodMonitor", () =>
   const manifests = render(...HUB, ...EVERYTHING);
   const rules: readonly Rule[] = find(manifests, 'PrometheusRule', 'limits').spec.groups[0].rules;
   expect(rules.map(({ alert }) => alert?.replace('Flyball', '')).sort()).toEqual([
-    ...['ApprovalsOpen', 'CertificateExpiring', 'EtcdNearlyFull', 'Overloaded', 'ShardsWithoutOwner'],
-    ...['UseNotSaved', 'WithoutEtcd', 'WithoutPublisher'],
+    ...['ApprovalsOpen', 'BackupFailed', 'BackupMissing', 'CertificateExpiring', 'EtcdNearlyFull'],
+    ...['Overloaded', 'ShardsWithoutOwner', 'UseNotSaved', 'WithoutEtcd', 'WithoutPublisher'],
   ]);
   for (const rule of rules)
     expect(rule).toMatchObject({

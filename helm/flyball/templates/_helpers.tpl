@@ -148,3 +148,16 @@ topologySpreadConstraints:
 {{- end }}
 {{- end }}
 {{- end }}
+
+{{- /* The hours to allow between two runs of this cron schedule, by its coarsest field. Without a schedule, it is a day. */}}
+{{- define "flyball.backupGapHours" -}}
+{{- $named := dict "" "0 0 * * *" "@hourly" "0 * * * *" "@weekly" "0 0 * * 0" "@monthly" "0 0 1 * *" "@yearly" "0 0 1 1 *" "@annually" "0 0 1 1 *" }}
+{{- $fields := regexSplit " +" (get $named . | default . | trim | replace "?" "*") -1 }}
+{{- if ne (len $fields) 5 }}24
+{{- else if ne (index $fields 3) "*" }}8784
+{{- else if ne (index $fields 2) "*" }}744
+{{- else if ne (index $fields 4) "*" }}168
+{{- else if ne (index $fields 1) "*" }}24
+{{- else }}1
+{{- end }}
+{{- end }}

@@ -44,20 +44,30 @@ metadata:
   name: {{ $.Release.Name }}
   namespace: {{ $.Release.Namespace | quote }}
   labels: {{- $labels | nindent 4 }}
+{{- $schedule := ($.Values.backup).schedule | default "" }}
 {{- $alerts := $.Files.Get "alerts.yaml" | replace "docs/help/runbook.md#" (printf "%s#" (($.Values.notices).runbookUrl | default "docs/help/runbook.md")) }}
+{{- $groups := ($alerts | replace "> 26 * 3600" (printf "> %d * 3600" (include "flyball.backupGapHours" $schedule | int | add 2)) | fromYaml).groups }}
+{{- $rules := list }}
+{{- range (first $groups).rules }}
+{{- /* Whoever runs their own etcd may back it up with etcd's tools, which Flyball cannot see. */}}
+{{- if or (ne .alert "FlyballBackupMissing") $schedule (not $.Values.etcd.endpoints) }}
+{{- $rules = append $rules . }}
+{{- end }}
+{{- end }}
 {{- if $isHub }}
 spec:
   groups:
   - name: flyball-hub
     rules:
-    {{- range (first (fromYaml $alerts).groups).rules }}
+    {{- range $rules }}
     {{- if contains `control_plane!="hub"` .expr }}
     {{- $own := dict "expr" (replace `control_plane!="hub"` `control_plane="hub"` .expr) "labels" (dict "control_plane" "hub") }}
     - {{ merge $own . | toJson }}
     {{- end }}
     {{- end }}
 {{- else }}
-spec: {{- $alerts | nindent 2 }}
+{{- $_ := set (first $groups) "rules" $rules }}
+spec: {{- dict "groups" $groups | toYaml | nindent 2 }}
 {{- end }}
 {{- end }}
 {{- if .dashboard }}

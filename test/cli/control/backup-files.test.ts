@@ -37,7 +37,9 @@ it.each([
   await saveInFolder(store, folder.path, keep);
   const names = readdirSync(folder.path).sort();
   expect(names.slice(0, -1)).toEqual(['before-upgrade.backup', ...days.map(nameOf)]);
-  expect((await readBackup(folder.pathOf(names.at(-1) ?? ''))).entries).toHaveLength(1);
+  expect((await readBackup(folder.pathOf(names.at(-1) ?? ''))).entries).toContainEqual(
+    expect.objectContaining({ key: HEAD_KEY }),
+  );
 });
 
 it('backups of an emptied etcd never replace older ones, even if the newest is corrupt', async () => {
@@ -55,7 +57,7 @@ it('a future-dated file does not cause the new backup to be deleted', async () =
   const folder = await createBackups(store);
   renameSync(folder.pathOf(nameOf(3)), folder.pathOf(nameOf(3).replace('2020', '2999')));
   const [, saved = ''] = /keys to (.+)\n/.exec(await saveInFolder(store, folder.path, 1)) ?? [];
-  expect((await readBackup(saved)).entries).toHaveLength(1);
+  expect((await readBackup(saved)).entries).toContainEqual(expect.objectContaining({ key: HEAD_KEY }));
 });
 
 it('--keep requires a folder', async () => {
