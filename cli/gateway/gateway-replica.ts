@@ -12,6 +12,7 @@ import type { Peers } from '../../sidecar/front-ends/gateway/peers/peers.ts';
 import type { GatewaySettings } from '../../sidecar/front-ends/gateway/settings.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import type { Sidecar } from '../../sidecar/start/sidecar.ts';
+import type { GatewayKeys } from '../../sidecar/state/gateway-keys.ts';
 
 type Settings = SidecarSettings & GatewaySettings;
 
@@ -19,6 +20,7 @@ export type GatewayReplica = {
   readonly gateway: Gateway;
   readonly sidecar: Sidecar;
   readonly peers: Peers;
+  readonly keys: Pick<GatewayKeys, 'areKnown'>;
   readonly clock: Clock;
 };
 
@@ -60,7 +62,7 @@ export function drainReplica(
 
 /** Finds the other replicas, if there is a control plane, and then serves clients. Resolves to their port. */
 async function listen(
-  { gateway, sidecar, peers }: GatewayReplica,
+  { gateway, sidecar, peers, keys }: GatewayReplica,
   address: HostPort,
   settings: Settings,
 ): Promise<number> {
@@ -76,7 +78,7 @@ async function listen(
     await peers.discover({ port, discovery, group: createPeerGroup(settings, upstreams) });
   }
   const port = await gateway.listen(address).catch(failToListen('--listen', address));
-  await peers.join(sidecar.hasPolicies);
+  await peers.join(() => sidecar.hasPolicies() && keys.areKnown);
   return port;
 }
 

@@ -93,7 +93,7 @@ export async function prepareGateway(
       pems.current,
     );
     access.followRevocations(sidecar.active, () => gateway.endRevoked());
-    running = { gateway, sidecar, peers, clock: watching.clock };
+    running = { gateway, sidecar, peers, keys, clock: watching.clock };
     const { port, close } = await startServing(running, address, settings, stopped);
     void prepare();
     const lines = await describe({ ...address, port }, settings, sidecar);

@@ -14,6 +14,7 @@ export class SavedFile {
   #due: string | undefined;
   #writing: Promise<void> | undefined;
   #isFailing = false;
+  #content: 'none' | 'unusable' | 'present' = 'none';
 
   /** `what` names the content in log messages, as a plural noun. */
   constructor(path: string, what: string, log: Log) {
@@ -22,20 +23,29 @@ export class SavedFile {
     this.#log = log;
   }
 
+  /** What this process has last read from the file, or passed to `keep`. A missing file and an empty text are `none`. */
+  get content(): 'none' | 'unusable' | 'present' {
+    return this.#content;
+  }
+
   /**
    * Passes the saved text to `callback`. If reading fails or `callback` throws, the file is logged and ignored. Never rejects.
    */
   async resume(callback: (text: string) => unknown): Promise<void> {
     try {
-      callback(await readFile(this.path, 'utf8'));
+      const text = await readFile(this.path, 'utf8');
+      callback(text);
+      if (text !== '') this.#content = 'present';
     } catch (error) {
-      if (!isMissing(error))
-        this.#log.warn(`failed to load saved ${this.#what}: ignoring them`, { file: this.path, error });
+      if (isMissing(error)) return;
+      this.#content = 'unusable';
+      this.#log.warn(`failed to load saved ${this.#what}: ignoring them`, { file: this.path, error });
     }
   }
 
   /** Replaces the text in the background. A failure is logged once, and the old file stays. */
   keep(text: string): void {
+    this.#content = text === '' ? 'none' : 'present';
     this.#due = text;
     this.#writing ??= this.#write();
   }

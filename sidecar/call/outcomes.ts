@@ -25,7 +25,10 @@ export type DecisionOutcome = (typeof DECISION_OUTCOMES)[number];
 /** How an allowed call ended. */
 export const SETTLE_OUTCOMES = ['ok', 'failed', 'aborted'] as const;
 
-/** Why a gateway rejected a credential. `cap_not_recorded` means that the cap of a valid caller could not be stored. */
+/**
+ * Why a gateway rejected a credential. `cap_not_recorded` means that the cap of a valid caller could not be stored, and
+ * `revocations_unknown` that the gateway has yet to get its key records.
+ */
 export const AUTH_FAILURES = [
   'missing',
   'unknown_key',
@@ -33,4 +36,5 @@ export const AUTH_FAILURES = [
   'certificate',
   'revoked',
   'cap_not_recorded',
+  'revocations_unknown',
 ] as const;

@@ -13,9 +13,11 @@ import { KEYS_FORMAT, type KeyRecord, obsoleteAtMs, parseKeyRecords } from '../.
 import { shardOf } from '../../core/lease/protocol/shard.ts';
 import { MAX_RECORDS_PER_WRITE } from '../../lib/admin/key-requests.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
+import type { ReadinessCheck } from '../../lib/runtime/health-server.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { SavedFile } from '../../lib/state-file/saved-file.ts';
+import { digestOf } from '../../lib/wire/digest.ts';
 import type { KeyRecords } from '../../proto/gen/flyball/v1/gateway_store_pb.ts';
 import type { GatewayKeys } from '../state/gateway-keys.ts';
 import type { ControlGatewayStore } from './control-gateway-store.ts';
@@ -36,7 +38,7 @@ export class ControlKeys {
   readonly #keys: GatewayKeys;
   readonly #context: Context;
   /** Undefined if nothing is persisted. */
-  readonly #file: SavedFile | undefined;
+  readonly file: SavedFile | undefined;
   readonly #capShard: number;
   /** The caps that each replica has sent. A replica of version 0.6 sends none. */
   readonly #capsAt = new WeakMap<ReplicaStream, KeyIndex>();
@@ -53,7 +55,7 @@ export class ControlKeys {
   constructor(keys: GatewayKeys, folder: string | undefined, context: Context) {
     this.#keys = keys;
     this.#context = context;
-    this.#file =
+    this.file =
       folder === undefined
         ? undefined
         : new SavedFile(join(folder, 'control-keys.json'), 'key records', context.log);
@@ -64,9 +66,17 @@ export class ControlKeys {
       const owner = context.streamOf(this.#capShard);
       return !owner?.storesGatewayRecords || this.#capsAt.get(owner)?.covers(cap) === true;
     };
-    keys.onChange(() =>
-      this.#file?.keep(JSON.stringify({ format: KEYS_FORMAT, records: keys.index.records })),
-    );
+    keys.areKnown = false;
+    keys.onChange(() => this.#save());
+  }
+
+  /** The check for `/readyz`. */
+  get readiness(): ReadinessCheck {
+    const ok = this.#keys.areKnown;
+    const detail = ok
+      ? 'The revocations and caps are known.'
+      : 'The revocations and caps are unknown: no caller is accepted until a control replica sends them.';
+    return { name: 'key records', ok, detail };
   }
 
   /** Whether the gateway enforces the budget of the caps, and the connected owner of its shard does not. */
@@ -76,13 +86,14 @@ export class ControlKeys {
     return owner !== undefined && (this.#capsAt.get(owner)?.capPolicies.length ?? 0) === 0;
   }
 
-  /** Applies the records that an earlier process saved. An unusable file is logged and ignored. Never rejects. */
+  /**
+   * Applies the records that an earlier process saved. If the file is missing or unusable, they stay unknown. Never
+   * rejects.
+   */
   async resume(): Promise<void> {
-    await this.#file?.resume((text) => {
-      const { format, records } = mapOf(parseJsonText(text));
-      if (format !== KEYS_FORMAT)
-        throw new Problem('INVALID', `unsupported file format: expected format ${KEYS_FORMAT}`);
-      this.#keys.merge(parseKeyRecords(records));
+    await this.file?.resume((text) => {
+      this.#keys.merge(parseSaved(text));
+      this.#keys.areKnown = true;
     });
   }
 
@@ -96,6 +107,10 @@ export class ControlKeys {
     this.#capsAt.get(stream)?.merge(records.filter(isCap));
     this.#keys.merge(records);
     if (!isComplete) return;
+    if (!this.#keys.areKnown) {
+      this.#keys.areKnown = true;
+      this.#save();
+    }
     const [stored, wallMs] = [new KeyIndex(namespace, records), this.#context.clock.wallMs()];
     const lost = this.#keys.index.records.filter(
       (each) => !stored.covers(each) && obsoleteAtMs(each) > wallMs,
@@ -107,7 +122,14 @@ export class ControlKeys {
   /** Resolves once all pending writes have finished. Never rejects. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    await this.#file?.close();
+    await this.file?.close();
+  }
+
+  /** An incomplete copy is never saved, because the next process would take it for all records. */
+  #save(): void {
+    if (!this.#keys.areKnown) return;
+    const { records } = this.#keys.index;
+    this.file?.keep(JSON.stringify({ format: KEYS_FORMAT, records, digest: digestOfRecords(records) }));
   }
 
   async #sendLost(): Promise<void> {
@@ -129,6 +151,22 @@ export class ControlKeys {
     }
     this.#isSending = false;
   }
+}
+
+/** Throws a Problem (INVALID) unless every record is intact. A file of version 0.7 has no digest. */
+function parseSaved(text: string): KeyRecord[] {
+  const { format, records: data, digest } = mapOf(parseJsonText(text));
+  if (format !== KEYS_FORMAT)
+    throw new Problem('INVALID', `unsupported file format: expected format ${KEYS_FORMAT}`);
+  const records = parseKeyRecords(data);
+  const isComplete = Array.isArray(data) && data.length === records.length;
+  if (!isComplete || (digest !== undefined && digest !== digestOfRecords(data)))
+    throw new Problem('INVALID', 'the file is corrupt');
+  return records;
+}
+
+function digestOfRecords(records: unknown): string {
+  return digestOf([JSON.stringify(records)]);
 }
 
 function isCap({ kind }: KeyRecord): boolean {

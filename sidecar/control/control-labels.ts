@@ -44,14 +44,15 @@ const FORMAT = 1;
 /** Tracks the newest labels that any replica has sent. */
 export class ControlLabels {
   readonly #options: ControlLabelsOptions;
-  readonly #file: SavedFile | undefined;
+  /** Undefined if nothing is persisted. */
+  readonly file: SavedFile | undefined;
   #newest: PodLabels | undefined;
   #change: LabelChange | undefined;
 
   constructor(options: ControlLabelsOptions) {
     const { folder, log } = options;
     this.#options = options;
-    this.#file =
+    this.file =
       folder === undefined ? undefined : new SavedFile(join(folder, OWN_FILES.labels), 'labels', log);
   }
 
@@ -65,7 +66,7 @@ export class ControlLabels {
    * rejects.
    */
   async resume(): Promise<void> {
-    await this.#file?.resume((text) => {
+    await this.file?.resume((text) => {
       this.#newest = parse(text);
       this.#record(this.#newest, Promise.resolve());
     });
@@ -86,7 +87,7 @@ export class ControlLabels {
       namespace: newer(before?.namespace, namespace),
       ...(names && { claimed: names }),
     };
-    this.#file?.keep(format(this.#newest));
+    this.file?.keep(format(this.#newest));
     const digest = digestOfLabels(toSelectable(this.#newest));
     const { activated, ...applied } =
       this.#change?.digest === digest && this.#change.claimed === names
@@ -98,7 +99,7 @@ export class ControlLabels {
 
   /** Resolves once all pending writes have finished. Never rejects. */
   async saved(): Promise<void> {
-    await this.#file?.close();
+    await this.file?.close();
   }
 
   #record(labels: PodLabels, activating: Promise<void>): LabelChange {

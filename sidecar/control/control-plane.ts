@@ -47,7 +47,7 @@ import type { Hello } from './link/replica-stream.ts';
 import { OwnerClient } from './reserve/owner-client.ts';
 import { effectWithoutOwner } from './reserve/owner-unavailable.ts';
 import type { ReserveOutcome } from './reserve/reserve-outcome.ts';
-import { SavedPolicies, type SavedRevision } from './state/saved-policies.ts';
+import { type ReadRevision, SavedPolicies } from './state/saved-policies.ts';
 import { SavedShareFile } from './state/saved-shares.ts';
 import { TrafficReporter } from './traffic-reporter.ts';
 import { UsageReporter } from './usage-reporter.ts';
@@ -123,7 +123,6 @@ export class ControlPlane {
     this.#options = options;
     const { podState, state } = options.settings;
     const folder = podState ?? state;
-    this.#saved = folder === undefined ? undefined : new SavedPolicies(folder, options.log);
     this.#savedShares = folder === undefined ? undefined : new SavedShareFile(folder, options.log);
     this.#stops = new ControlStops(folder, options.log, options.stopsChanged);
     this.sent = new SentSettings(folder, options.log);
@@ -152,6 +151,10 @@ export class ControlPlane {
         store: this.gatewayStore,
         streamOf: (shard) => this.#link?.streamOf(shard),
       });
+    const companions = [this.#stops, this.#keys, this.labels, this.sent, this.prices].flatMap(
+      (part) => part?.file ?? [],
+    );
+    this.#saved = folder === undefined ? undefined : new SavedPolicies(folder, options.log, companions);
     this.#tasks = new ControlTaskStore(() => this.#link?.taskStreams ?? [], options.clock);
     this.peers = new ControlPeers(() => this.#link?.streams ?? [], options.log);
     this.usage = new UsageReporter(() => this.#link?.streams ?? [], options.clock);
@@ -185,7 +188,13 @@ export class ControlPlane {
     const newest = this.#policies?.applied ?? { revision: 0, problem: '' };
     const saved = this.#saved && { file: this.#saved.path, revision: this.#savedRevision };
     const replicas = checkReplicas(this.#replicas, this.#revision, saved);
-    return [replicas, checkNewest(newest, this.#revision), checkOwners(this.#revision, this.#ownerless)];
+    const keys = this.#keys === undefined ? [] : [this.#keys.readiness];
+    return [
+      ...keys,
+      replicas,
+      checkNewest(newest, this.#revision),
+      checkOwners(this.#revision, this.#ownerless),
+    ];
   }
 
   /**
@@ -220,7 +229,9 @@ export class ControlPlane {
         resolve();
       });
       this.#policies = policies;
-      this.#connect(policies, this.#resume(policies, saved));
+      const lineage = this.#resume(policies, saved);
+      if (this.#savedRevision === 0) this.#savedShares?.discard();
+      this.#connect(policies, lineage);
       this.#startTimer = this.#options.clock
         .after(START_TIMEOUT_MS, () => {
           this.#reportAbsence();
@@ -323,16 +334,25 @@ export class ControlPlane {
   }
 
   /**
-   * Applies the saved policies and shares. Returns the lineage of their registry, or '' if nothing usable was saved.
+   * Applies the saved policies and shares, unless something that was saved with them is lost. Returns the lineage of
+   * their registry, or '' if no usable policies were saved.
    */
-  #resume(policies: ControlPolicies, saved: SavedRevision | undefined): string {
+  #resume(policies: ControlPolicies, saved: ReadRevision | undefined): string {
     if (saved === undefined) return '';
+    const lost = this.#saved?.findLost(saved) ?? [];
+    for (const file of lost)
+      this.#options.log.error(
+        'saved state is missing or damaged: denying all calls until a control replica is reachable',
+        { file },
+      );
+    if (lost.length > 0) return saved.lineage;
     if (!policies.resume(saved)) {
       this.#saved?.reportUnusable(
         new Problem('INVALID', 'this version of flyball cannot parse some of the saved policies'),
       );
       return '';
     }
+    this.#saved?.resumed(saved);
     this.#savedRevision = saved.revision;
     for (const [shard, shareState] of this.#savedShares?.read() ?? [])
       this.#sharesOf(shard)?.resume(shareState, this.#options.workload, this.#options.clock.nowMs());
@@ -367,19 +387,20 @@ export class ControlPlane {
       keptIn: this.#saved?.path,
       listener: {
         policies: (received, of) => this.#applyPolicies(policies, received, of),
-        stops: (list) => this.#stops.applyUpdate(list),
-        labels: (received) => this.labels.apply(received),
-        prices: (compressed) => this.prices.applyUpdate(compressed),
+        stops: (list) => this.#listed(this.#stops.applyUpdate(list)),
+        labels: (received) => this.#listed(this.labels.apply(received)),
+        prices: (compressed) => this.#listed(this.prices.applyUpdate(compressed)),
         reply: (reply) => this.#owners.handleReply(reply),
         taskReply: (reply) => this.#tasks.handleReply(reply),
         lateReply: (reply) => this.late.receive(reply),
         approvalReply: (reply) => this.approvals.handleReply(reply),
         gatewayPeers: (stream, peers) => this.peers.receive(stream, peers),
         gatewayReply: (reply) => this.gatewayStore.receive(reply),
-        keyRecords: (stream, received) => this.#keys?.receive(stream, received),
+        keyRecords: (stream, received) => this.#listed(this.#keys?.receive(stream, received)),
         usageStored: (stored) => this.usage.stored(stored),
         changed: () => {
           this.sent.applyOffered(this.#link?.streams.map(({ sidecarSettings }) => sidecarSettings) ?? []);
+          this.#saved?.listCompanions();
           this.#owners.connect();
           this.#tasks.advance();
           this.late.advance();
@@ -393,6 +414,12 @@ export class ControlPlane {
       clock,
       log,
     });
+  }
+
+  /** Passes on the result of an update, which may have saved a file for the first time. */
+  #listed<Result>(result: Result): Result {
+    this.#saved?.listCompanions();
+    return result;
   }
 
   #hello(): Hello {

@@ -8,13 +8,13 @@ import { SavedFile } from '../../lib/state-file/saved-file.ts';
 export class ControlPrices {
   readonly #log: Log;
   /** The saved prices file; undefined if there is no state folder. */
-  readonly #file: SavedFile | undefined;
+  readonly file: SavedFile | undefined;
   #activate: (update: PriceUpdate) => void = () => undefined;
   #digest = '';
 
   constructor(folder: string | undefined, log: Log) {
     this.#log = log;
-    this.#file =
+    this.file =
       folder === undefined ? undefined : new SavedFile(join(folder, 'control-prices.txt'), 'prices', log);
   }
 
@@ -30,7 +30,7 @@ export class ControlPrices {
 
   /** Applies the update that an earlier process saved. Never rejects. */
   async resume(): Promise<void> {
-    await this.#file?.resume((text) => this.#apply(parsePriceUpdate(text)));
+    await this.file?.resume((text) => this.#apply(parsePriceUpdate(text)));
   }
 
   /** Applies a price update from a replica. An invalid update is logged and ignored. */
@@ -39,7 +39,7 @@ export class ControlPrices {
       const update = decompressPrices(compressed);
       if (update.digest === this.#digest) return;
       this.#apply(update);
-      this.#file?.keep(update.text);
+      this.file?.keep(update.text);
     } catch (error) {
       this.#log.error('failed to apply prices from the control plane: upgrade this sidecar', { error });
     }
@@ -47,7 +47,7 @@ export class ControlPrices {
 
   /** Resolves once all pending writes have finished. Never rejects. */
   async close(): Promise<void> {
-    await this.#file?.close();
+    await this.file?.close();
   }
 
   #apply(update: PriceUpdate): void {

@@ -7,6 +7,7 @@ import { parseStopList } from '../../core/stops/stop-list.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { SavedFile } from '../../lib/state-file/saved-file.ts';
+import { STOPS_FILE } from './state/saved-policies.ts';
 
 /**
  * Maximum size of the reported list of stops. A longer list is omitted, because a replica would reject the entire hello
@@ -17,14 +18,13 @@ const MAX_REPORT_BYTES = 2 ** 18;
 export class ControlStops {
   readonly #changed: (stops: readonly StopAction[]) => void;
   /** The saved stops file; undefined if nothing is persisted. */
-  readonly #file: SavedFile | undefined;
+  readonly file: SavedFile | undefined;
   #revision = -1;
   #text = '';
 
   constructor(folder: string | undefined, log: Log, changed: (stops: readonly StopAction[]) => void) {
     this.#changed = changed;
-    this.#file =
-      folder === undefined ? undefined : new SavedFile(join(folder, 'control-stops.json'), 'stops', log);
+    this.file = folder === undefined ? undefined : new SavedFile(join(folder, STOPS_FILE), 'stops', log);
   }
 
   /** The active list as it was received, for `Hello.stops`; empty if there is none. */
@@ -34,7 +34,7 @@ export class ControlStops {
 
   /** Applies the stops that an earlier process saved. An unusable file is logged and ignored. Never rejects. */
   async resume(): Promise<void> {
-    await this.#file?.resume((text) => this.#apply(text));
+    await this.file?.resume((text) => this.#apply(text));
   }
 
   /**
@@ -42,13 +42,13 @@ export class ControlStops {
    * @throws Problem (INVALID) if the text is not a list of stops.
    */
   applyUpdate(text: string): number {
-    if (this.#apply(text)) this.#file?.keep(text);
+    if (this.#apply(text)) this.file?.keep(text);
     return this.#revision;
   }
 
   /** Resolves once all pending writes have finished. Never rejects. */
   async close(): Promise<void> {
-    await this.#file?.close();
+    await this.file?.close();
   }
 
   /** Applies the list. Returns false if it is not newer and has no new signature. */

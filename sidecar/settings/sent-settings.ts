@@ -3,18 +3,19 @@
 
 import { join } from 'node:path';
 import type { Log } from '../../lib/runtime/log.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { SavedFile } from '../../lib/state-file/saved-file.ts';
 
 export class SentSettings {
   readonly #log: Log;
   /** The saved settings file; undefined if there is no state folder. */
-  readonly #file: SavedFile | undefined;
+  readonly file: SavedFile | undefined;
   #activate: (text: string) => void = () => undefined;
   #text = '';
 
   constructor(folder: string | undefined, log: Log) {
     this.#log = log;
-    this.#file =
+    this.file =
       folder === undefined
         ? undefined
         : new SavedFile(join(folder, 'control-settings.json'), 'settings', log);
@@ -30,7 +31,9 @@ export class SentSettings {
 
   /** Applies the settings that an earlier process saved. Never rejects. */
   async resume(): Promise<void> {
-    await this.#file?.resume((text) => this.#apply(text));
+    await this.file?.resume((text) => {
+      if (!this.#apply(text)) throw new Problem('INVALID', 'the settings are invalid');
+    });
   }
 
   /**
@@ -39,12 +42,12 @@ export class SentSettings {
    */
   applyOffered(offered: readonly string[]): void {
     const [text] = offered;
-    if (text !== undefined && !offered.includes(this.#text) && this.#apply(text)) this.#file?.keep(text);
+    if (text !== undefined && !offered.includes(this.#text) && this.#apply(text)) this.file?.keep(text);
   }
 
   /** Resolves once all pending writes have finished. Never rejects. */
   async close(): Promise<void> {
-    await this.#file?.close();
+    await this.file?.close();
   }
 
   #apply(text: string): boolean {

@@ -8,6 +8,8 @@ import { Problem } from '../../lib/runtime/problem.ts';
 export class GatewayKeys {
   /** Change it only through `merge`. */
   readonly index: KeyIndex;
+  /** False while the copy may lack revocations and caps, because it has been neither restored nor received. */
+  areKnown = true;
   /** Writes records to the store that the replicas share. Rejects with a Problem. Set when the sidecar starts. */
   store: (records: readonly KeyRecord[]) => Promise<void> = () =>
     Promise.reject(new Problem('UNAVAILABLE', 'the gateway has not started yet'));

@@ -53,18 +53,18 @@ export class SavedShareFile {
       renameSync(`${path}.new`, path);
       if (flush) flushFolder(this.#folder);
     } catch (error) {
-      this.#remove(path);
+      this.discard();
       // Log at debug level, because saving the policies to the same folder also fails and already logs a warning.
       this.#log.debug('failed to save shares and allowances for the next start', { file: path, error });
     }
   }
 
   /** Removes an outdated file, because the units that it records may have been leased to other sidecars since. */
-  #remove(path: string): void {
+  discard(): void {
     try {
-      rmSync(path, { force: true });
+      rmSync(join(this.#folder, FILE), { force: true });
     } catch {
-      // The caller logs the failed write.
+      // Saving the policies to the same folder fails too, and logs a warning.
     }
   }
 }

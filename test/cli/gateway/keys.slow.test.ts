@@ -299,6 +299,32 @@ describe.each(['machine', 'control'] as const)('with the records of a %s', (kind
   });
 });
 
+it('a replica that has lost its key records accepts no token, until the control plane is back', async () => {
+  const gateway = await startKeyedGateway('control');
+  onTestFinished(gateway.close);
+  const [revoked, valid] = [await gateway.issue('ann'), await gateway.issue('ben')];
+  await gateway.run('revoke', revoked.id);
+  await gateway.untilRejected(revoked.token);
+  await gateway.server.stop();
+  await gateway.world.close();
+  gateway.folder.write('state/control-keys.json', '');
+  await gateway.restart();
+  for (const { token } of [revoked, valid]) {
+    const response = await fetch(`${gateway.url}/v1/usage`, {
+      headers: { authorization: `Bearer ${token}` },
+    });
+    expect([response.status, response.headers.has('retry-after')]).toEqual([503, true]);
+    expect(await response.text()).toContain('restore its connection to the control plane');
+  }
+  const readyStatus = () => readStatus(fetch(`${gateway.url}/readyz`));
+  expect([await readyStatus(), await gateway.statusOf('not.a.token')]).toEqual([503, 401]);
+
+  const port = Number(gateway.control?.address.split(':')[1]);
+  await gateway.world.start(POLICY, { settings: { listen: { host: '127.0.0.1', port } } });
+  await until(readyStatus, (status) => status === 200);
+  expect([await gateway.statusOf(revoked.token), await gateway.statusOf(valid.token)]).toEqual([401, 200]);
+}, 60_000);
+
 it('revocations and caps on the machine also hold once its gateway has a control plane', async () => {
   const alone = await startKeyedGateway('machine');
   onTestFinished(alone.close);

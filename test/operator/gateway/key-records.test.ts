@@ -12,11 +12,9 @@ import { SharedOwners } from '../../../operator/gateway/shared-owners.ts';
 import { userAdmin } from '../../../operator/kube/admin/user-admin.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { GatewayStoreRequestSchema } from '../../../proto/gen/flyball/v1/gateway_store_pb.ts';
-import { CallerTotals } from '../../../sidecar/front-ends/gateway/callers/caller-totals.ts';
-import { AgentRoster } from '../../../sidecar/identity/agent-roster.ts';
 import { GatewayKeys } from '../../../sidecar/state/gateway-keys.ts';
 import { readStatus, sendCall } from '../../send-call.ts';
-import { startControlled } from '../../sidecar/control/controlled.ts';
+import { gatewayPartsOf, startControlled } from '../../sidecar/control/controlled.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { advance, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';
@@ -54,17 +52,9 @@ async function record(...records: KeyRecord[]) {
 }
 
 async function startGateway(keys = new GatewayKeys('default', clock), replicas = [replica]) {
-  const gateway = {
-    keys,
-    totals: new CallerTotals(),
-    roster: new AgentRoster(undefined),
-    shareRecords: () => undefined,
-    readiness: () => ({ name: 'peers', ok: true, detail: '' }),
-    drain: async () => undefined,
-  };
   const governed = await startControlled(
     replicas.map(({ address }) => address),
-    { parts: { gateway } },
+    { parts: { gateway: gatewayPartsOf(keys) } },
   );
   const body = {
     model: 'gpt-5-mini',

@@ -170,7 +170,7 @@ describe('a sidecar that restarts', () => {
     '{',
     '{"format": 2}',
     '{"format": 1, "pod": {"labels": {"a": 1}, "version": "1"}}',
-  ])('logs and ignores an invalid labels file: %s', async (text) => {
+  ])('logs an invalid labels file, and waits for the control plane: %s', async (text) => {
     const { control, folder, settings } = await stopAndEnd();
     folder.write('control-labels.json', text);
     const warnings: string[] = [];

@@ -1,6 +1,10 @@
 // Sidecars with a control plane, and calls through them. Everything is stopped when the test ends.
 
 import { onTestFinished } from 'vitest';
+import { CallerTotals } from '../../../sidecar/front-ends/gateway/callers/caller-totals.ts';
+import { AgentRoster } from '../../../sidecar/identity/agent-roster.ts';
+import type { SidecarParts } from '../../../sidecar/start/sidecar-parts.ts';
+import type { GatewayKeys } from '../../../sidecar/state/gateway-keys.ts';
 import { type Governed, type GovernedOptions, startGoverned } from '../governed.ts';
 import { ScriptedControl } from './scripted-control.ts';
 
@@ -24,6 +28,18 @@ export async function startControlled(
   });
   onTestFinished(() => governed.close());
   return governed;
+}
+
+/** The parts that make a sidecar follow a gateway's key records, without a port for callers. */
+export function gatewayPartsOf(keys: GatewayKeys): NonNullable<SidecarParts['gateway']> {
+  return {
+    keys,
+    totals: new CallerTotals(),
+    roster: new AgentRoster(undefined),
+    shareRecords: () => undefined,
+    readiness: () => ({ name: 'peers', ok: true, detail: '' }),
+    drain: async () => undefined,
+  };
 }
 
 /** Makes one call and returns the response, with its body read. */

@@ -66,6 +66,10 @@ const NO_CREDENTIAL = reject(
   'This gateway requires a token or a client certificate: use your token as the API key, or send it in the flyball-user-token header.',
 );
 const REVOKED = reject('revoked', "Your access has been revoked: contact the gateway's administrator.");
+const REVOCATIONS_UNKNOWN = reject(
+  'revocations_unknown',
+  'This gateway replica does not know which tokens are revoked. If that lasts, ask its administrator to restore its connection to the control plane.',
+);
 
 /**
  * Watches the keys and the --revoked file. See `openTokenIssuers` for `sidecarTokens`.
@@ -110,6 +114,8 @@ export async function openCallerAccess(
       const caller = await identify(request, readCertificate, verify);
       if (caller.kind === 'rejected') return caller;
       if (isRevoked(caller)) return REVOKED;
+      // This includes certificates, because the records also have the caps of their users.
+      if (!keys.areKnown) return REVOCATIONS_UNKNOWN;
       return seen.admit(caller)?.then(() => (isRevoked(caller) ? REVOKED : caller), toCapRejection) ?? caller;
     },
     recheck: (caller) => {
@@ -126,11 +132,11 @@ export async function openCallerAccess(
   };
 }
 
-/** The response to a rejected request. A caller whose cap could not be stored has a valid token, and should retry. */
+/** The response to a rejected request. If the fault is the gateway's, the caller should retry. */
 export function toRejectionDenial({ reason, detail }: Rejection): Denial {
-  return reason === 'cap_not_recorded'
-    ? unavailable('STATE_NOT_SAVED', randomJitter(), detail)
-    : identityInvalid(detail);
+  if (reason === 'cap_not_recorded') return unavailable('STATE_NOT_SAVED', randomJitter(), detail);
+  if (reason === 'revocations_unknown') return unavailable('POLICIES_MISSING', randomJitter(), detail);
+  return identityInvalid(detail);
 }
 
 function toCapRejection(error: unknown): Rejection {

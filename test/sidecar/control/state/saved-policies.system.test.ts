@@ -168,7 +168,7 @@ it('saved files are readable only by their owner', async () => {
 });
 
 describe('an unusable saved policies file', () => {
-  const HEAD = '{"format":1,"lineage":"registry","revision":7,"digest":';
+  const HEAD = '{"format":1,"lineage":"registry","revision":7,"files":[],"digest":';
   it.each([
     ['an empty file', ''],
     ['unrelated content', 'hello\n'],
