@@ -44,7 +44,7 @@ function tier(
       name,
       include,
       exclude,
-      setupFiles: ['test/seed.ts', 'test/midnight.ts', 'test/cpu-time.ts'],
+      setupFiles: ['test/seed.ts', 'test/midnight.ts', 'test/cpu-time.ts', 'test/state-home.ts'],
       testTimeout: timeoutMs,
       hookTimeout: timeoutMs,
       expect: { poll: { timeout: 50_000 } },
@@ -53,7 +53,7 @@ function tier(
       execArgv,
       experimental: { viteModuleRunner: false, nodeLoader: false },
       env: {
-        XDG_STATE_HOME: state,
+        TEST_STATE_ROOT: state,
         // Messages show local times.
         TZ: 'UTC',
         // The developer's own policies must not apply to the tests.

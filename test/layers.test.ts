@@ -14,14 +14,14 @@ const LAYERS: Readonly<Record<string, string>> = {
   '.': 'core|proto|clients|examples lib web sidecar|operator cli scripts e2e bench test',
   core: `common call action address estimate history bucket denial providers policy prices suggest stops names runaways tasks key
     chain queue view budgets decide subscriptions budget-notes late lease adaptive approvals simulate page notices gateway`,
-  lib: 'runtime wire state-file|history|admin agent-env|notices|prices',
+  lib: 'runtime wire state-file history|admin agent-env|notices|prices',
   web: 'browser|server',
   sidecar: `transport protocol identity settings upstream call state late tasks control steps observe front-ends mcp a2a start`,
   operator: `inject store etcd-member membership stops tasks prices registry clusters shards budgets late gateway notices approvals
     sidecars history page kube backup`,
   'operator/kube': 'api policies page certificates pods status admin admission',
   cli: `launcher command macos terminal machine confirm policy policy-process completion inject prices simulate suggest stops approvals
-    budgets always-on history gateway local-sidecar capture naming init import run|serve explain top page mcp control doctor
+    budgets always-on history gateway local-sidecar capture naming accept-loss init import run|serve explain top page mcp control doctor
     always-on-setup kube`,
 };
 

@@ -9,7 +9,7 @@ import { LocalApprovalStore, readVerdicts } from '../../sidecar/steps/approvals/
 import { TrustFiles } from '../../sidecar/steps/approvals/trust-files.ts';
 import type { Terminal } from '../command/command.ts';
 import { errStyle } from '../command/output-style.ts';
-import { userStateFolder } from '../command/state-folder.ts';
+import { knownFolders } from '../command/state-folder.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
 import {
   askAll,
@@ -50,21 +50,32 @@ function describeUnresponsive({ sidecar: { name, isSuspended } }: SidecarReply):
 }
 
 function readTrusted({ env }: Terminal): Approval[] {
-  const folder = userStateFolder(env);
-  return folder === undefined ? [] : new TrustFiles(folder).read();
+  return knownFolders(env).flatMap((folder) => new TrustFiles(folder).read());
+}
+
+/** Returns the verdicts in these folders, oldest first. A verdict that several folders have is listed once. */
+export async function readAllVerdicts(folders: readonly string[]): Promise<Approval[]> {
+  const all = (await Promise.all(folders.map(readVerdicts))).flat();
+  return [...new Map(all.map((each) => [JSON.stringify(each), each])).values()].sort(
+    (a, b) => a.answeredMs - b.answeredMs,
+  );
 }
 
 /**
- * Applies a verdict to a saved approval. It can only withdraw it, so it needs neither a running process nor a
- * confirmation code.
+ * Applies a verdict to a saved approval, in each folder that has it. It can only withdraw it, so it needs neither a
+ * running process nor a confirmation code.
  */
-function decideTrusted(
-  { namespace }: Approval,
+async function decideTrusted(
+  { id, namespace }: Approval,
   verdict: ApproverVerdict,
   terminal: Terminal,
 ): Promise<VerdictOutcome> {
-  const store = new LocalApprovalStore(userStateFolder(terminal.env), createTextLog(terminal));
-  return store.update(namespace, (list) => applyVerdict(list, verdict, Date.now()));
+  const nowMs = Date.now();
+  const outcomes = knownFolders(terminal.env)
+    .filter((folder) => new TrustFiles(folder).ids().includes(id))
+    .map((folder) => new LocalApprovalStore(folder, createTextLog(terminal)))
+    .map((store) => store.update(namespace, (list) => applyVerdict(list, verdict, nowMs)));
+  return (await Promise.all(outcomes))[0] ?? { outcome: 'unknown' };
 }
 
 /**
@@ -82,7 +93,7 @@ export function machineApprovals(terminal: Terminal, post = postConfirmed): Appr
       const all = [...readTrusted(terminal), ...replies.flatMap(approvalsIn)];
       return [...new Map(all.map((each) => [each.id, each])).values()];
     },
-    approvalHistory: () => readVerdicts(userStateFolder(terminal.env)),
+    approvalHistory: () => readAllVerdicts(knownFolders(terminal.env)),
     answer: async (verdict) => {
       const trusted = readTrusted(terminal).find(({ id }) => id === verdict.id);
       if (trusted !== undefined) return decideTrusted(trusted, verdict, terminal);

@@ -9,12 +9,13 @@ import type { BucketName } from '../../core/key/durable-usage.ts';
 import { type Admin, ROUTES } from '../../lib/admin/admin.ts';
 import { getRawView } from '../../lib/admin/view-client.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
-import { appendBudgetHistory, readBudgetHistory } from '../../sidecar/state/budget-history.ts';
-import { changeSavedUsage } from '../../sidecar/state/usage-list.ts';
+import { realPathOf } from '../../sidecar/state/known-folders.ts';
+import { appendBudgetHistory, readBudgetHistory } from '../../sidecar/state/usage/budget-history.ts';
+import { changeSavedUsage } from '../../sidecar/state/usage/usage-list.ts';
 import type { Terminal } from '../command/command.ts';
-import { userStateFolder } from '../command/state-folder.ts';
+import { knownFolders, userStateFolder } from '../command/state-folder.ts';
 import { type ConfirmedPost, postConfirmed } from '../confirm/confirmed-action.ts';
-import { askAll, checkResponded, realPathOf } from '../machine/machine.ts';
+import { askAll, checkResponded, savesIn } from '../machine/machine.ts';
 import { findLocalSidecars, type LocalSidecar } from '../machine/registry.ts';
 import { runOf } from '../machine/run-budgets.ts';
 import { readSavedBudgets } from '../machine/saved-budgets.ts';
@@ -49,8 +50,7 @@ export function machineBudgets(
   { state, pid }: MachineFilter,
   post = postConfirmed,
 ): BudgetAdmin {
-  const home = userStateFolder(terminal.env);
-  const folder = state ?? home ?? '';
+  const folder = state ?? userStateFolder(terminal.env) ?? '';
   let sharing: readonly BudgetHolder[] = [];
   return {
     findBudgets: async (search) => {
@@ -58,12 +58,12 @@ export function machineBudgets(
       const asked = all.filter(({ sidecar }) => pid === undefined || String(sidecar.pid) === pid);
       const running = asked.filter(({ place }) => state === undefined || place === placeOf(state));
       const holders = pid === undefined ? withSaved(running, search, folder) : running;
-      const found = await selectBudgets(holders, search.limit, home);
+      const found = await selectBudgets(holders, search.limit, folder);
       sharing = all.filter(({ place }) => place === found.place);
       // A suspended run does not matter if a responding process shares the budget with it.
       const isServed = found.buckets.some((each) => !runOf(each) && enforcing(sharing, each).length > 0);
       const isShared = isServed && found.place === placeOf(folder);
-      checkResponded(asked.filter(({ sidecar }) => !(isShared && sidecar.books === 'shared')));
+      checkResponded(asked.filter(({ sidecar }) => !(isShared && savesIn(sidecar, folder))));
       if (pid === undefined || hasLimit(found, search.limit)) return found;
       throw notAtPid(pid, asked.length > 0);
     },
@@ -75,7 +75,7 @@ export function machineBudgets(
       Promise.reject(
         new Problem('INVALID', 'only a control plane has write-offs to refund: pass --control URL'),
       ),
-    budgetHistory: async () => (home === undefined ? [] : wrapErrors(home, () => readBudgetHistory(home))),
+    budgetHistory: async () => readHistories(state === undefined ? knownFolders(terminal.env) : [state]),
   };
 }
 
@@ -108,14 +108,15 @@ function withSaved(running: BudgetHolder[], search: BudgetSearch, folder: string
   if (folder === '') throw new Problem('INVALID', 'neither HOME nor XDG_STATE_HOME is set: pass --state DIR');
   const place = placeOf(folder);
   const here = running.filter((each) => each.place === place);
-  // The folder may be locked or unusable, which does not matter if a process answers for it.
-  const read = () => readSavedBudgets({ folder, sidecars: [] });
+  // The folder may be unusable, which does not matter if a process answers for it.
+  const read = () => readSavedBudgets(folder);
   const isOptional = here.length > 0 || running.some((each) => hasLimit(each, search.limit));
   const saved = isOptional ? (attempt(read) ?? []) : read();
   // A limit may have several ids, because editing its unit or period leaves records behind under the old id.
   const ids = saved.toSorted((a, b) => a.wallMs - b.wallMs).map(({ ruleId }) => ruleId);
-  const newest = new Map(ids.map((id) => [partsOfRule(id).name, id]));
-  for (const id of here.flatMap(({ rules }) => rules)) newest.delete(partsOfRule(id).name);
+  const limitOf = (id: string): string => `${partsOfRule(id).project} ${partsOfRule(id).name}`;
+  const newest = new Map(ids.map((id) => [limitOf(id), id]));
+  for (const id of here.flatMap(({ rules }) => rules)) newest.delete(limitOf(id));
   return [...running, { ...findBudgets([...newest.values()], () => saved, search), place }];
 }
 
@@ -158,23 +159,33 @@ export async function actOnFolder(
       throw new Problem('UNAVAILABLE', `failed to confirm the change: ${problems.join('; ')}`);
     records.push({ act: action, result: parseBody(answers[0], action) });
   }
-  return [...records, ...actInFile(folder, unenforced, terminal)];
+  return [...records, ...actInFile(folder, unenforced)];
 }
 
-function actInFile(folder: string, actions: readonly BudgetAction[], { env }: Terminal): BudgetRecord[] {
+function actInFile(folder: string, actions: readonly BudgetAction[]): BudgetRecord[] {
   const records = actions.length === 0 ? [] : changeSavedUsage(folder, actions, Date.now());
   const done = records.filter(({ result }) => result.outcome === 'done');
-  const home = userStateFolder(env);
-  if (home !== undefined && done.length > 0)
-    wrapErrors(home, () => appendBudgetHistory(home, done), 'applied the change, but ');
+  if (done.length > 0)
+    wrapErrors(folder, () => appendBudgetHistory(folder, done), 'applied the change, but ');
   return records;
 }
 
-function wrapErrors<T>(home: string, step: () => T, before = ''): T {
+/**
+ * Returns the changes in these folders, oldest first. A change that several folders have is listed once.
+ * @throws Problem if a history cannot be read.
+ */
+export function readHistories(folders: readonly string[]): BudgetRecord[] {
+  const records = folders.flatMap((folder) => wrapErrors(folder, () => readBudgetHistory(folder)));
+  return [...new Map(records.map((record) => [record.act.id, record])).values()].sort(
+    (a, b) => a.act.atMs - b.act.atMs,
+  );
+}
+
+function wrapErrors<T>(folder: string, step: () => T, before = ''): T {
   try {
     return step();
   } catch (error) {
-    const message = `${before}failed to access the budget history in ${home}: check its permissions and the disk`;
+    const message = `${before}failed to access the budget history in ${folder}: check its permissions and the disk`;
     throw new Problem('UNAVAILABLE', message, error);
   }
 }

@@ -8,6 +8,7 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import { findDecision } from '../machine/decisions.ts';
 import { isRunOfAgent, type LocalSidecar } from '../machine/registry.ts';
 import { isFlagPolicy } from '../policy/flag-policy-name.ts';
+import { selectProject } from './budget-projects.ts';
 
 /**
  * The budgets of one process, or of a state folder if `sidecar` is absent. `place` is the same for all that share their
@@ -17,14 +18,14 @@ export type BudgetHolder = FoundBudgets & { readonly place: string; readonly sid
 
 /**
  * Prefers a policy file's limit to that of a flag, the agent of a run that is the only holder (as under --pid), the
- * agent that this budget has just denied, and a running process to a saved copy of the same key.
+ * agent that this budget has just denied, the project in the current folder, and a running process to a saved copy of the same key.
  *
  * @throws Problem (INVALID) if processes that do not share their budgets still match.
  */
 export async function selectBudgets(
   holders: readonly BudgetHolder[],
   limit: string,
-  home: string | undefined,
+  folder: string,
 ): Promise<BudgetHolder> {
   const all = holders.flatMap((each) => each.rules);
   const isOfFile = (id: string): boolean => isNamed(id, limit) && !isFlagPolicy(partsOfRule(id).policy);
@@ -35,12 +36,17 @@ export async function selectBudgets(
   if (holders.length === 1) matches = prefer(matches, ({ sidecar, bucket }) => isRunOf(sidecar, bucket));
   if (new Set(matches.map(({ bucket }) => agentOf(bucket))).size > 1) {
     const sidecars = [...new Set(matches.flatMap(({ sidecar }) => sidecar ?? []))];
-    const { agent, ts = 0, limits = [] } = (await findDecision({ sidecars, folder: home }))?.decision ?? {};
+    const { agent, ts = 0, limits = [] } = (await findDecision({ sidecars, folder }))?.decision ?? {};
     const denied = (id: string): boolean =>
       limits.some((each) => isNamed(id, `${each.policy}/${each.limit}`));
     if (Date.now() - ts < DAY_MS)
       matches = prefer(matches, ({ bucket }) => agentOf(bucket) === agent && denied(bucket.ruleId));
   }
+  const ofProject = selectProject(
+    matches.map(({ bucket }) => bucket),
+    folder,
+  );
+  matches = matches.filter(({ bucket }) => ofProject.includes(bucket));
   const buckets = new Map(matches.map(({ bucket }) => [JSON.stringify([bucket.ruleId, bucket.key]), bucket]));
   matches = prefer(matches, ({ sidecar }) => sidecar !== undefined);
   if (new Set(matches.map(({ place }) => place)).size > 1) {

@@ -4,9 +4,8 @@ import { accessSync, constants } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { string } from '../../lib/runtime/setting-parsers.ts';
-
-/** The value of `--state` that turns saving off. For a directory of that name, write `./none`. */
-export const NO_STATE = 'none';
+import { listKnownFolders } from '../../sidecar/state/known-folders.ts';
+import { NO_STATE, type StateSettings, toStatePlace } from '../../sidecar/state/open-state.ts';
 
 /** The --state flag for commands that read the state saved by `run` or `serve`. */
 export const SAVED_STATE = {
@@ -63,8 +62,13 @@ export function stateFolderOf({
   settings,
   env,
 }: {
-  readonly settings: { readonly state: string | undefined };
+  readonly settings: StateSettings;
   readonly env: NodeJS.ProcessEnv;
 }): string | undefined {
-  return settings.state === NO_STATE ? undefined : (settings.state ?? userStateFolder(env));
+  return toStatePlace(settings, userStateFolder(env)).folder;
+}
+
+/** Returns the user's state folder, and then every folder that the user's processes have named with `--state`. */
+export function knownFolders(env: NodeJS.ProcessEnv): string[] {
+  return listKnownFolders(userStateFolder(env));
 }

@@ -21,15 +21,15 @@ import type { SignedToken } from './sign-token.ts';
 export async function recordToken(
   { id, claims }: SignedToken,
   at: Target,
-  namespace: string,
+  { namespace, state }: { readonly namespace: string; readonly state?: string | undefined },
   { terminal, program }: Pick<Invocation<never>, 'terminal' | 'program'>,
 ): Promise<string[]> {
   const cap = toCapRecord(claims);
-  const place = toPlaceFlags(at, namespace);
+  const place = toPlaceFlags(at, namespace, state);
   const store = async (): Promise<number> => {
     const records = [toTokenRecord(claims, toApproverName(await at.user())) ?? [], cap ?? []].flat();
     return at.withAdmin(
-      () => machineKeys(terminal),
+      () => machineKeys(terminal, state, 'one'),
       async (admin) => {
         if (cap !== undefined) checkIsNewest(cap, await admin.keyRecords({ namespace }));
         await storeRecords(admin, { namespace, records }, terminal);
@@ -47,7 +47,7 @@ export async function recordToken(
     );
   const limit =
     at.kind === 'control' && namespace !== 'default' ? `${namespace}/${CAP_POLICY}/${CAP_LIMIT}` : CAP_LIMIT;
-  const budgetPlace = at.kind === 'control' ? toPlaceFlags(at, 'default') : place;
+  const budgetPlace = at.kind === 'control' ? toPlaceFlags(at, 'default', state) : place;
   const capLines =
     cap?.micros === undefined
       ? []

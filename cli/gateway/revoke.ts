@@ -14,8 +14,10 @@ import {
   CLUSTER_PLACE_FLAGS,
   gatewayNamespace,
   type KeyAdmin,
+  type MachineKeys,
   machineKeys,
   PLACE_FLAGS,
+  stateOf,
   storeRecords,
   toPlaceFlags,
 } from './key-admin.ts';
@@ -43,7 +45,10 @@ export const revoke = adminCommand({
   group: 'share',
   exitCodes: { 1: 'the token id or the user was not found' },
   flyball: {
-    usage: ['revoke ID|TOKEN [--control URL]', 'revoke --user NAME [--control URL]'],
+    usage: [
+      'revoke ID|TOKEN [--state DIR | --control URL]',
+      'revoke --user NAME [--state DIR | --control URL]',
+    ],
     description: DESCRIPTION,
     examples: [
       ['flyball revoke 0b9d6c1e-7f0a-4c55-9a3e-2f6d8e41c7b2', 'one token, by its id'],
@@ -69,10 +74,11 @@ export const revoke = adminCommand({
     if (user !== undefined && !CLEAN_ID.test(user))
       throw new Problem('INVALID', '--user is not a valid user name');
     const namespace = await gatewayNamespace(settings.namespace, at);
+    const state = stateOf(settings);
     const by = toApproverName(await at.user());
-    const run = async (admin: KeyAdmin): Promise<number> => {
+    const run = async (admin: KeyAdmin | MachineKeys): Promise<number> => {
       const author = { by, atMs: Date.now() };
-      const list = `${program} tokens${toPlaceFlags(at, namespace)}`;
+      const list = `${program} tokens${toPlaceFlags(at, namespace, state)}`;
       const revocation =
         user === undefined ? await ofToken(admin, namespace, word, author) : ofUser(user, author);
       if (revocation === undefined)
@@ -88,13 +94,13 @@ export const revoke = adminCommand({
           EXIT.problems,
         );
       const reach =
-        at.kind === 'machine'
-          ? "this user's gateways on this machine"
+        'folders' in admin
+          ? `the gateways whose state is in ${admin.folders.join(' or ')}`
           : `the gateway of the namespace ${namespace}`;
       terminal.out(`revoked ${revocation.subject}\nThis applies to ${reach}.\n`);
       return EXIT.ok;
     };
-    return at.withAdmin(() => machineKeys(terminal), run, namespace);
+    return at.withAdmin(() => machineKeys(terminal, state, 'all'), run, namespace);
   },
 });
 

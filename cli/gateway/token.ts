@@ -27,7 +27,7 @@ export const token: Command<typeof TABLE> = {
   summary: 'sign a token for a caller of a gateway',
   group: 'share',
   usage: [
-    'token USER --key FILE [--budget DOLLARS] [--claim NAME=VALUE] [--agent NAME] [--days N] [--control URL]',
+    'token USER --key FILE [--budget DOLLARS] [--claim NAME=VALUE] [--agent NAME] [--days N] [--state DIR | --control URL]',
   ],
   description:
     'Prints a JSON Web Token for USER. Use it as the API key at a gateway, or with flyball run --join https://HOST --token FILE.\n' +
@@ -50,7 +50,12 @@ export const token: Command<typeof TABLE> = {
       const at = toTarget(settings.control);
       const namespace = await gatewayNamespace(settings.namespace, at);
       const signed = await signToken({ ...settings, user }, await readKey(key), key);
-      const lines = await recordToken(signed, at, namespace, { terminal, program });
+      const lines = await recordToken(
+        signed,
+        at,
+        { namespace, state: settings.state },
+        { terminal, program },
+      );
       const until = new Date(signed.expiresMs).toISOString().slice(0, 10);
       terminal.out(`${signed.token}\n`);
       terminal.err(

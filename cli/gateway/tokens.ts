@@ -21,6 +21,7 @@ import {
   type KeyAdmin,
   machineKeys,
   PLACE_FLAGS,
+  stateOf,
 } from './key-admin.ts';
 
 const JSON_FLAG = {
@@ -59,9 +60,9 @@ export const tokens = adminCommand({
   summary: "list a gateway's tokens, with last use and spend",
   group: 'share',
   flyball: {
-    usage: ['tokens [--json] [--control URL]'],
+    usage: ['tokens [--json] [--state DIR | --control URL]'],
     description: DESCRIPTION,
-    examples: [['flyball tokens', "the tokens of this user's gateway on this machine"]],
+    examples: [['flyball tokens', "the tokens of this user's gateways on this machine"]],
     table: { ...JSON_FLAG, ...PLACE_FLAGS },
   },
   kubectl: {
@@ -88,7 +89,7 @@ export const tokens = adminCommand({
         terminal.err(`no tokens found${at.kind === 'machine' ? '' : ` in the namespace "${namespace}"`}\n`);
       return EXIT.ok;
     };
-    return at.withAdmin(() => machineKeys(terminal), run, namespace);
+    return at.withAdmin(() => machineKeys(terminal, stateOf(settings), 'all'), run, namespace);
   },
 });
 

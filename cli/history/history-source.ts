@@ -1,6 +1,5 @@
 // The sources of usage history: a state folder, a running sidecar or a control plane.
 
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { NO_LOCAL_NAMES, sumAmounts } from '../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryRow } from '../../core/history/usage-history.ts';
@@ -12,7 +11,7 @@ import { HISTORY_FILE, openHistory } from '../../lib/history/sqlite-history.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { listOpenJobs } from '../../sidecar/late/sqlite-late-store.ts';
 import { fetchViews } from '../machine/live-view.ts';
-import { askAll, locks, type Machine, type SidecarReply } from '../machine/machine.ts';
+import { askAll, foldersOf, type Machine, type SidecarReply, savesIn } from '../machine/machine.ts';
 import { listPlans } from '../machine/machine-plans.ts';
 
 export type HistorySource = {
@@ -39,37 +38,44 @@ export type HistorySource = {
 
 /** The history in a state folder. A missing file is not created. */
 export function folderHistory(folder: string): HistorySource {
-  const file = join(folder, HISTORY_FILE);
   return {
     name: `in ${folder}`,
     elsewhere: 'For another state folder, pass --state DIR. For a control plane, pass --control URL.',
-    query: async (query) => {
-      if (!existsSync(file)) return [];
-      const history = openHistory(file);
+    query: (query) => {
+      const history = openHistory(join(folder, HISTORY_FILE));
       return history.query(query).finally(() => history.close());
     },
     openJobs: async () => listOpenJobs(folder),
   };
 }
 
-/** Merges the history in the machine's folder with that of each process that keeps its own. `saved` reads a folder. */
+/** Merges the history in the machine's folders with that of each process that saves none. `saved` reads a folder. */
 export function machineHistory(machine: Machine, timeoutMs?: number, saved = folderHistory): HistorySource {
-  const inFolder = machine.folder === undefined ? [] : [saved(machine.folder)];
-  const collect = async <Row>(read: (source: HistorySource) => Promise<readonly Row[]>): Promise<Row[]> => {
+  const inFolder = foldersOf({
+    ...machine,
+    sidecars: machine.sidecars.filter(({ overlaps }) => !overlaps),
+  }).map(saved);
+  const findSources = async (): Promise<HistorySource[]> => {
     const included = (await probeSeparate(machine)).filter((reply) => whyLeftOut(reply) === undefined);
-    const running = included.map(({ sidecar }) => sidecarHistory(sidecar.origin, timeoutMs));
-    return (await Promise.all([...inFolder, ...running].map(read))).flat();
+    return [...inFolder, ...included.map(({ sidecar }) => sidecarHistory(sidecar.origin, timeoutMs))];
   };
   return {
     ...(inFolder[0] ?? { name: `at ${machine.sidecars[0]?.name}` }),
-    query: async (query) => {
-      const rows = await collect((source) => source.query(query));
-      const groups = Map.groupBy(rows, (row) => JSON.stringify(query.by.map((name) => row[name])));
-      return Array.from(groups.values(), (own) => ({ ...own[0], ...sumAmounts(own) }));
-    },
-    openJobs: () => collect((source) => source.openJobs()),
+    query: async (query) => queryAll(await findSources(), query),
+    openJobs: async () =>
+      (await Promise.all((await findSources()).map((source) => source.openJobs()))).flat(),
     plans: async () => listPlans(machine, await fetchViews(machine)),
   };
+}
+
+/** Sums the rows of several sources. Throws as `HistorySource.query` does. */
+export async function queryAll(
+  sources: readonly HistorySource[],
+  query: HistoryQuery,
+): Promise<HistoryRow[]> {
+  const rows = (await Promise.all(sources.map((source) => source.query(query)))).flat();
+  const groups = Map.groupBy(rows, (row) => JSON.stringify(query.by.map((name) => row[name])));
+  return Array.from(groups.values(), (own) => ({ ...own[0], ...sumAmounts(own) }));
 }
 
 /** Returns a sentence for each process that `machineHistory` leaves out. */
@@ -79,12 +85,14 @@ export async function describeLeftOut(machine: Machine): Promise<string[]> {
 }
 
 function probeSeparate({ sidecars, folder }: Machine): Promise<SidecarReply[]> {
-  const separate = sidecars.filter((each) => each.books !== 'shared' && !locks(each, folder));
+  const separate = sidecars.filter(
+    (each) => (each.storage !== 'folder' || each.overlaps) && !savesIn(each, folder),
+  );
   return askAll({ sidecars: separate }, '/v1/about');
 }
 
-function whyLeftOut({ sidecar: { books, overlaps, origin, pid }, body }: SidecarReply): string | undefined {
-  if (books === 'control') return 'reports its usage to a control plane: see flyball usage --control URL';
+function whyLeftOut({ sidecar: { storage, overlaps, origin, pid }, body }: SidecarReply): string | undefined {
+  if (storage === 'control') return 'reports its usage to a control plane: see flyball usage --control URL';
   if (overlaps)
     return `has calls that another process recorded too: see flyball usage --url ${origin.origin}`;
   // The sidecar at --url is the only source, so its failure is an error.

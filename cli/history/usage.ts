@@ -4,16 +4,24 @@ import { isDone } from '../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { isNamed } from '../../core/budgets/budget-search.ts';
 import { dollarColumn } from '../../core/call/dollars.ts';
+import { parseRunName } from '../../core/call/pod-name.ts';
 import type { UsageRecord } from '../../core/key/durable-usage.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
+import type { KeyView } from '../../core/view/limit-view.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { string, url } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import { listCorrections } from '../../sidecar/late/sqlite-late-store.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
-import { isRunning, listUsage } from '../../sidecar/state/usage-list.ts';
+import { isRunning, listUsage } from '../../sidecar/state/usage/usage-list.ts';
 import { isTurnedOff } from '../always-on/config.ts';
 import { createActionId, describeAmbiguity } from '../budgets/budget-actions.ts';
+import {
+  hasEqualNames,
+  type PolicyFileFinder,
+  readPolicyFileFinder,
+  selectProject,
+} from '../budgets/budget-projects.ts';
 import { describeFailure } from '../budgets/budget-words.ts';
 import { actOnFolder } from '../budgets/machine-budgets.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
@@ -22,7 +30,7 @@ import { checkSavedFolder, SAVED_STATE, userStateFolder } from '../command/state
 import { systemUser } from '../command/system-user.ts';
 import { controlFlag } from '../command/target.ts';
 import { fetchViews } from '../machine/live-view.ts';
-import { findMachine, type Machine, machineAt } from '../machine/machine.ts';
+import { findMachine, foldersOf, type Machine, machineAt } from '../machine/machine.ts';
 import { belongsToRun } from '../machine/run-budgets.ts';
 import { endOfBudget, readSavedBudgets } from '../machine/saved-budgets.ts';
 import { LIMITS, limitRows } from '../machine/top-page.ts';
@@ -42,7 +50,7 @@ const TABLE = {
   url: {
     flag: '--url',
     parser: url(DEFAULT_ORIGIN),
-    doc: 'Query only this run or serve. If it was started without --state or --shared-state, its history begins at its last start.',
+    doc: 'Query only this run or serve. If it was started with --state none, its history begins at its last start.',
   },
   ...controlFlag("Or query a control plane, at any replica's health address."),
   reset: {
@@ -66,8 +74,8 @@ export const usage: Command<typeof TABLE> = {
   ],
   description:
     "With --since, --period, --by, --json or --csv, reports spending by day in this machine's time zone (TZ).\nWithout them, lists budgets, subscription plans, recent spending and the latest sessions.\n" +
-    'flyball run saves budget usage in $XDG_STATE_HOME/flyball or ~/.local/state/flyball, and it carries over to all of this\n' +
-    "user's later runs; flyball serve saves it with --shared-state or --state DIR. A reset applies immediately, including to running processes,\n" +
+    'flyball run and serve save budget usage in $XDG_STATE_HOME/flyball or ~/.local/state/flyball, unless they get\n' +
+    '--state. A reset applies immediately, including to running processes,\n' +
     'which require their confirmation code. To reset one key or top up a budget, see flyball budget.',
   examples: [
     ['flyball usage --since 7d --by agent,model,user', 'spending today and in the previous six days'],
@@ -95,8 +103,7 @@ export const usage: Command<typeof TABLE> = {
       return await showHistory(source, request, terminal);
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
-      const inUse = `${folder} is locked by a running flyball process: use flyball top to view its budgets, or flyball budget to change them`;
-      return fail(error.code === 'CONFLICT' ? inUse : error.message, EXIT.failed);
+      return fail(error.message, EXIT.failed);
     }
   },
 };
@@ -126,13 +133,12 @@ function readArguments(settings: Settings, folder: string): UsageRequest | undef
 async function showBudgets(machine: Machine, settings: Settings, terminal: Terminal): Promise<number> {
   const [{ folder = '' }, source, style] = [machine, machineHistory(machine), outStyle(terminal)];
   if (settings.reset !== undefined && !(await reset(folder, settings.reset, terminal))) return EXIT.problems;
-  const saved = readSavedBudgets(machine).filter(hasUsage);
-  const tables = saved.length === 0 ? [] : [await renderSaved(saved, terminal)];
-  const sidecars = machine.sidecars.filter(({ books, state }) => books === 'own' || state !== undefined);
-  for (const { sidecar, view } of await fetchViews({ sidecars })) {
-    const rows = limitRows(view.limits.filter(({ period }) => period !== undefined));
-    if (rows.length > 0) tables.push(`${sidecar.name}:\n${tableLines(LIMITS, rows, style).join('\n')}\n`);
-  }
+  const folders = foldersOf(machine);
+  const [saved = [], ...elsewhere] = folders.map((each) => readSavedBudgets(each).filter(hasUsage));
+  const tables = saved.length === 0 ? [] : [await renderSaved(folder, saved, terminal)];
+  for (const [at, records] of elsewhere.entries())
+    if (records.length > 0) tables.push(`In ${folders[at + 1]}:\n${render(records, style)}`);
+  tables.push(...(await renderUnsaved(machine, style)));
   terminal.out(tables.join('\n') || `No saved budget usage found in ${folder}.\n`);
   const late =
     describeCorrections(listCorrections(folder)) + describeOpenJobs(await source.openJobs(), style);
@@ -149,11 +155,29 @@ async function showBudgets(machine: Machine, settings: Settings, terminal: Termi
   return EXIT.ok;
 }
 
-async function renderSaved(saved: readonly UsageRecord[], terminal: Terminal): Promise<string> {
+/** Returns a table for each process that has budgets in memory. */
+async function renderUnsaved(machine: Machine, style: OutputStyle): Promise<string[]> {
+  const tables: string[] = [];
+  const sidecars = machine.sidecars.filter(({ storage }) => storage !== 'control');
+  for (const { sidecar, view } of await fetchViews({ sidecars })) {
+    const isUnsaved = (limit: KeyView): boolean =>
+      sidecar.storage === 'memory' || parseRunName(limit.key.pod ?? '') !== undefined;
+    const rows = limitRows(view.limits.filter((limit) => limit.period !== undefined && isUnsaved(limit)));
+    if (rows.length > 0) tables.push(`${sidecar.name}:\n${tableLines(LIMITS, rows, style).join('\n')}\n`);
+  }
+  return tables;
+}
+
+async function renderSaved(
+  folder: string,
+  saved: readonly UsageRecord[],
+  terminal: Terminal,
+): Promise<string> {
   const note = isTurnedOff(terminal.env)
     ? 'Always-on is off, so its budgets do not apply to new runs.\n'
     : '';
-  return render(await withCurrentLimits(saved, terminal.env), outStyle(terminal)) + note;
+  const fileOf = readPolicyFileFinder(folder);
+  return render(await withCurrentLimits(saved, fileOf, terminal.env), outStyle(terminal), fileOf) + note;
 }
 
 /** Whether a budget counts dollars per day, under one key. */
@@ -173,7 +197,8 @@ function hasUsage(record: UsageRecord): boolean {
  */
 async function reset(folder: string, limit: string, terminal: Terminal): Promise<boolean> {
   const saved = listUsage(folder);
-  const chosen = saved.filter(hasUsage).filter(({ ruleId }) => limit === 'all' || isNamed(ruleId, limit));
+  const named = saved.filter(hasUsage).filter(({ ruleId }) => limit === 'all' || isNamed(ruleId, limit));
+  const chosen = limit === 'all' ? named : selectProject(named, folder);
   const ids = limit === 'all' ? [] : saved.map(({ ruleId }) => ruleId);
   const unused = `no usage found for ${JSON.stringify(limit)} in ${folder}`;
   const problem = chosen.length === 0 ? unused : describeAmbiguity(ids, limit);
@@ -193,10 +218,20 @@ async function reset(folder: string, limit: string, terminal: Terminal): Promise
   return records.every(({ result }) => isDone(result));
 }
 
-/** Renders the budget table. Top-ups have their own column, so that the real usage stays visible. */
-function render(budgets: readonly UsageRecord[], style: OutputStyle): string {
+/** Renders the budget table. Top-ups have their own column, so that the real usage stays visible. The policy files are shown if they tell budgets apart. */
+function render(budgets: readonly UsageRecord[], style: OutputStyle, fileOf?: PolicyFileFinder): string {
+  const files = hasEqualNames(budgets.map(({ ruleId }) => ruleId)) ? fileOf : undefined;
   const hasExtras = budgets.some(({ extras }) => extras !== undefined);
-  const head = ['limit', 'key', 'used', 'of', ...(hasExtras ? ['extra'] : []), 'unit', 'until'];
+  const head = [
+    'limit',
+    'key',
+    'used',
+    'of',
+    ...(hasExtras ? ['extra'] : []),
+    'unit',
+    'until',
+    ...(files ? ['policy file'] : []),
+  ];
   const columns = [
     amountColumn(budgets, ({ used }) => used),
     amountColumn(budgets, ({ mostAllowed }) => mostAllowed),
@@ -210,9 +245,10 @@ function render(budgets: readonly UsageRecord[], style: OutputStyle): string {
       ...columns.map((cellOf) => cellOf(record)),
       unit ?? '',
       describeEnd(record),
+      ...(files ? [files(record.ruleId) ?? ''] : []),
     ];
   });
-  return `${tableLines({ head, words: 2, lastWords: 2 }, rows, style).join('\n')}\n`;
+  return `${tableLines({ head, words: 2, lastWords: files ? 3 : 2 }, rows, style).join('\n')}\n`;
 }
 
 function amountColumn(

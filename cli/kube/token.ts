@@ -42,7 +42,7 @@ export const clusterToken = clusterCommand({
       gateway.policies.length === 0
         ? 'warning: no policy selects the gateway, so no limit applies to this token: run kubectl flyball doctor'
         : `Policies that apply: ${gateway.policies.join(', ')}`,
-      ...(await recordToken(signed, toClusterTarget(kubectl), namespace, { terminal, program })),
+      ...(await recordToken(signed, toClusterTarget(kubectl), { namespace }, { terminal, program })),
     ];
     terminal.out(`${signed.token}\n`);
     terminal.err(`${lines.join('\n')}\n`);

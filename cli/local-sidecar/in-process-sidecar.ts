@@ -16,16 +16,17 @@ import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { type Sidecar, startSidecar } from '../../sidecar/start/sidecar.ts';
 import type { SidecarParts } from '../../sidecar/start/sidecar-parts.ts';
-import type { BudgetFolder } from '../../sidecar/state/persistent-usage.ts';
+import { NO_STATE, toStatePlace } from '../../sidecar/state/open-state.ts';
 import type { Terminal } from '../command/command.ts';
-import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
+import { userStateFolder } from '../command/state-folder.ts';
 import { type ConfirmationSetting, chooseConfirmation, describeCode } from '../confirm/shown-code.ts';
+import { savesIn } from '../machine/machine.ts';
 import {
   markOverlap,
+  type Registration,
   registerApprovals,
   registerPagePort,
   registerThisProcess,
-  type StorageKind,
 } from '../machine/registry.ts';
 import type { PolicyFile } from '../policy/policy-yaml.ts';
 import { writerOf } from '../terminal/terminal-writer.ts';
@@ -55,17 +56,12 @@ export type StandaloneOptions = {
   readonly terminal: Terminal;
   /** The terminal log format: human-readable text or JSON lines. */
   readonly logForm: 'text' | 'json';
-  /**
-   * Whether to save quarantines and admin actions to the user's state folder. Defaults to true unless the state is
-   * `none`.
-   */
-  readonly savesRecords?: boolean | undefined;
   /** A policy that applies in addition to the policy files. */
   readonly flagPolicy?: PolicyFile | undefined;
   /** The folder of the user's always-on policies, if they apply too. */
   readonly alwaysOnFolder?: string | undefined;
   /** Passed to the sidecar: see `SidecarParts`. */
-  readonly budgets?: BudgetFolder | undefined;
+  readonly isSavedElsewhere?: SidecarParts['isSavedElsewhere'];
   /** Passed to the sidecar: see `SidecarParts`. */
   readonly measuresCacheLoss?: boolean | undefined;
   /** Passed to the sidecar: see `SidecarParts`. */
@@ -112,21 +108,20 @@ export function podName({ pod, port }: Pick<SidecarSettings, 'pod' | 'port'>): s
 export async function startStandalone(standalone: StandaloneOptions): Promise<StandaloneStart> {
   const upstreams = allUpstreams(standalone.terminal.env, standalone.settings.containers);
   if (upstreams.kind === 'invalid') return { kind: 'failed', problems: upstreams.problems };
-  const state = standalone.settings.state === NO_STATE ? undefined : standalone.settings.state;
-  const hang = await probeStateFolder(state ?? standalone.budgets?.path);
+  const place = toStatePlace(standalone.settings, userFolderOf(standalone));
+  const hang = await probeStateFolder(place.folder);
   if (hang !== undefined) return { kind: 'failed', problems: [hang] };
   const { terminal, settings, joined } = standalone;
-  if (joined !== undefined) return startOnFreePorts(standalone, toJoinedRoutes(joined, terminal.env), state);
+  if (joined !== undefined) return startOnFreePorts(standalone, toJoinedRoutes(joined, terminal.env));
   const outer = settings.podState ? [] : findOuterSidecars(terminal.env, upstreams.urls, settings.upstreams);
-  const recording =
-    storageKindOf(standalone) === 'shared' ? outer.filter(({ books }) => books === 'shared') : [];
+  const recording = place.kind === 'folder' ? outer.filter((each) => savesIn(each, place.folder)) : [];
   const routes = {
     upstreams: upstreams.urls,
     isRecordedTwice: outer.length > recording.length,
     isRecordedElsewhere: (call: Call) => recording.some((sidecar) => receives(sidecar, call)),
     outerPids: outer.flatMap(({ pid, outerPids }) => [pid, ...outerPids]),
   };
-  const started = await startOnFreePorts(standalone, routes, state);
+  const started = await startOnFreePorts(standalone, routes);
   if (started.kind === 'started' && standalone.logForm === 'text')
     for (const sidecar of outer)
       terminal.err(describeOuter(sidecar, (settings.policies ?? standalone.alwaysOnFolder) !== undefined));
@@ -148,11 +143,7 @@ function toJoinedRoutes(joined: NonNullable<Routes['joined']>, env: NodeJS.Proce
   };
 }
 
-async function startOnFreePorts(
-  standalone: StandaloneOptions,
-  routes: Routes,
-  state: string | undefined,
-): Promise<StandaloneStart> {
+async function startOnFreePorts(standalone: StandaloneOptions, routes: Routes): Promise<StandaloneStart> {
   const announce = announcePolicies(standalone);
   let policies: readonly Policy[] = [];
   const confirmation = confirmationOf(standalone);
@@ -170,22 +161,17 @@ async function startOnFreePorts(
       standalone.matches?.loaded(load.policies, agent, reach, standalone.workload.agent);
     announce(load, revision, agent);
   };
-  const machine =
-    standalone.alwaysOnFolder === undefined
-      ? undefined
-      : (await import('../../sidecar/state/machine-sharing.ts')).MACHINE_SHARING;
   let failure: unknown;
   for (const ports of standalone.ports) {
     try {
       const parts: SidecarParts = {
         ...toParts(standalone, routes, onEvent),
         confirmation,
-        machine,
         namesAgent: standalone.settings.control
           ? undefined
           : (agent) => policies.some((policy) => namesAgent(policy, agent)),
       };
-      sidecar = await startSidecar({ ...standalone.settings, ...ports, state }, parts);
+      sidecar = await startSidecar({ ...standalone.settings, ...ports }, parts);
       standalone.onStarted?.(policies);
       const offered = confirmation ? offer(sidecar, confirmation, standalone, routes) : sidecar;
       return { kind: 'started', sidecar: offered, policies };
@@ -225,12 +211,20 @@ function offer(
 ): Sidecar {
   const { terminal, name, settings } = standalone;
   if (!standalone.showsCodeOnDemand) terminal.err(describeCode(confirmation));
-  const state = settings.state === NO_STATE ? undefined : settings.state && resolve(settings.state);
+  const { kind, folder } = sidecar.state;
+  const storage = kind === 'unusable' ? 'memory' : kind;
   const isAlwaysOn = standalone.alwaysOnFolder !== undefined;
-  const self = { name, books: storageKindOf(standalone), state, isAlwaysOn, outerPids };
-  const unlist = registerThisProcess(terminal.env, sidecar.port, self, savesRecords(standalone));
-  if (isRecordedTwice && self.books !== 'control')
-    markOverlap(terminal.env, self.books === 'own' ? [process.pid] : outerPids);
+  const self: Registration = {
+    name,
+    storage,
+    folder,
+    isAlwaysOn,
+    isGateway: standalone.gateway !== undefined,
+    outerPids,
+  };
+  const unlist = registerThisProcess(terminal.env, sidecar.port, self, settings.state !== NO_STATE);
+  if (isRecordedTwice && storage !== 'control')
+    markOverlap(terminal.env, folder === userFolderOf(standalone) ? outerPids : [process.pid]);
   const { close, servePage } = sidecar;
   const serveAndRegister: Sidecar['servePage'] = async (options) => {
     const port = await servePage(options);
@@ -240,21 +234,12 @@ function offer(
   return Object.assign(sidecar, { close: () => close().finally(unlist), servePage: serveAndRegister });
 }
 
-function storageKindOf({ settings: { state, control }, budgets, terminal }: StandaloneOptions): StorageKind {
-  if (control !== undefined) return 'control';
-  const isShared =
-    state === undefined ? budgets !== undefined : resolve(state) === userStateFolder(terminal.env);
-  return isShared ? 'shared' : 'own';
-}
-
-function savesRecords(standalone: StandaloneOptions): boolean {
-  return standalone.savesRecords ?? standalone.settings.state !== NO_STATE;
+function userFolderOf({ settings, terminal }: StandaloneOptions): string | undefined {
+  return settings.podState === undefined ? userStateFolder(terminal.env) : undefined;
 }
 
 function toParts(standalone: StandaloneOptions, routes: Routes, onEvent: OnEvent): SidecarParts {
-  const { settings, workload, version, terminal, logForm, budgets, gateway, capture, heldKeys, matches } =
-    standalone;
-  const stopFolder = settings.podState === undefined ? userStateFolder(terminal.env) : undefined;
+  const { settings, workload, version, terminal, logForm, gateway, capture, heldKeys, matches } = standalone;
   return {
     clock: createClock(),
     version,
@@ -264,8 +249,8 @@ function toParts(standalone: StandaloneOptions, routes: Routes, onEvent: OnEvent
     log: logOf(terminal, logForm),
     providers: PROVIDERS,
     ...routes,
-    stopFolder,
-    recordFolder: savesRecords(standalone) ? stopFolder : undefined,
+    userFolder: userFolderOf(standalone),
+    policyPaths: settings.policies?.map((path) => resolve(path)),
     lacksApprover: (settings.confirmation ?? settings.control ?? settings.podState) === undefined,
     onEvent,
     onDecided:
@@ -276,7 +261,7 @@ function toParts(standalone: StandaloneOptions, routes: Routes, onEvent: OnEvent
       }),
     onToolsOffered: matches && ((tools) => matches.offered(tools)),
     onToolListed: matches && ((tool) => matches.toolCoverage.add(tool)),
-    budgets,
+    isSavedElsewhere: standalone.isSavedElsewhere,
     measuresCacheLoss: standalone.measuresCacheLoss,
     projectOf: standalone.projectOf,
     remedyOf: standalone.remedyOf,

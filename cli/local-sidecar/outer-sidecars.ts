@@ -56,9 +56,7 @@ export function describeOuter(
   hasPolicyFiles: boolean,
 ): string {
   const twice =
-    hasPolicyFiles || !name.startsWith(SERVE_NAME)
-      ? '. A budget or always-on limit defined in both is charged twice'
-      : '';
+    hasPolicyFiles || !name.startsWith(SERVE_NAME) ? '. A saved limit that both load is charged twice' : '';
   const route = captures
     ? `calls also pass through ${name}, so its limits apply too`
     : `the limits of ${name} apply only to calls that use the base URL of ${upstreams.join(', ')}`;

@@ -4,7 +4,7 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import { LAST_DENIAL, type LogEntry } from '../../sidecar/observe/records/decision-log.ts';
 import { readLogFile, readLogLines } from '../../sidecar/observe/records/log-file.ts';
 import { isDenialLine } from '../../sidecar/observe/records/log-line.ts';
-import { askAll, checkResponded, type Machine } from './machine.ts';
+import { allFoldersOf, askAll, checkResponded, type Machine } from './machine.ts';
 import { savedDecisionFiles } from './saved-decisions.ts';
 
 /** Explains why a decision of a finished run may be missing. */
@@ -34,7 +34,7 @@ export async function findInLogs(files: readonly string[], id?: string): Promise
  */
 export async function findDecision(machine: Machine, id?: string): Promise<LogEntry | undefined> {
   const replies = await askAll(machine, `/v1/decisions/${encodeURIComponent(id ?? LAST_DENIAL)}`);
-  const saved = await findInLogs(savedDecisionFiles(machine.folder), id);
+  const saved = await findInLogs(allFoldersOf(machine).flatMap(savedDecisionFiles), id);
   // The cast is safe: this route always returns this type.
   const found = replies.map(({ body }) => body as LogEntry | undefined).reduce(later, saved);
   if (id === undefined || found === undefined) checkResponded(replies);

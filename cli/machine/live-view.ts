@@ -5,7 +5,8 @@ import { mapOf } from '../../core/common/plain-value.ts';
 import type { KeyView } from '../../core/view/limit-view.ts';
 import { sumUsage } from '../../sidecar/observe/records/usage-totals.ts';
 import type { AgentView, TopView } from '../../sidecar/observe/views/top-view.ts';
-import { askAll, type Machine } from './machine.ts';
+import { realPathOf } from '../../sidecar/state/known-folders.ts';
+import { askAll, foldersOf, type Machine } from './machine.ts';
 import { isUsed, toKeyId } from './merge-views.ts';
 import type { LocalSidecar } from './registry.ts';
 import { readSavedBudgets, toLimit, withSavedUsage } from './saved-budgets.ts';
@@ -21,21 +22,28 @@ export async function fetchViews(machine: Machine): Promise<LiveView[]> {
 
 /** Prepares views for `mergeViews`. A key that several processes count separately gets the part `pid`. */
 export function reconcileViews(machine: Machine, live: readonly LiveView[]): TopView[] {
-  const records = attempt(() => readSavedBudgets(machine)) ?? [];
-  const saved = new Map(records.map((record) => [toKeyId(toLimit(record)), record]));
+  const saved = new Map(
+    foldersOf(machine).map((folder) => {
+      const records = attempt(() => readSavedBudgets(folder)) ?? [];
+      return [realPathOf(folder), new Map(records.map((record) => [toKeyId(toLimit(record)), record]))];
+    }),
+  );
+  const home = realPathOf(machine.folder ?? '');
   const copies = Map.groupBy(live.flatMap(({ view }) => view.limits).filter(isUsed), toKeyId);
-  const reconcile = (limit: KeyView, { books, pid }: LocalSidecar): KeyView => {
-    const record = saved.get(toKeyId(limit));
+  const reconcile = (given: KeyView, { storage, pid }: LocalSidecar, folder: string | undefined): KeyView => {
+    const id = toKeyId(given);
+    const record = folder === undefined ? undefined : saved.get(folder)?.get(id);
     // An idle process has not seen what the others spent or added since its last call.
-    if (books === 'shared' && record !== undefined) return withSavedUsage(limit, record);
-    if (books === 'shared' && limit.machineWide) return limit;
-    const hasTwin = record !== undefined || copies.get(toKeyId(limit))?.length !== 1;
-    const isSeparate = hasTwin && isUsed(limit) && books !== 'control';
+    const limit = record === undefined ? given : withSavedUsage(given, record);
+    if (folder === home && (record !== undefined || limit.machineWide)) return limit;
+    const hasTwin = saved.get(home)?.has(id) === true || copies.get(id)?.length !== 1;
+    const isSeparate = hasTwin && isUsed(limit) && storage !== 'control';
     return isSeparate ? { ...limit, key: { ...limit.key, pid: String(pid) } } : limit;
   };
   return live.map(({ sidecar, view }) => {
     const forwards = live.some((outer) => sidecar.outerPids.includes(outer.sidecar.pid));
-    const limits = view.limits.map((limit) => reconcile(limit, sidecar));
+    const folder = sidecar.storage === 'folder' ? realPathOf(sidecar.folder ?? '') : undefined;
+    const limits = view.limits.map((limit) => reconcile(limit, sidecar, folder));
     return { ...view, limits, agents: forwards ? view.agents.map(withoutForwarded) : view.agents };
   });
 }

@@ -1,12 +1,12 @@
 // What the user's commands see on this machine: the running processes and the saved state.
 
-import { realpathSync } from 'node:fs';
-import { attempt } from '../../core/common/attempt.ts';
+import { resolve } from 'node:path';
 import { getView, type ViewResponse } from '../../lib/admin/view-client.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { url } from '../../lib/runtime/setting-parsers.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
-import { userStateFolder } from '../command/state-folder.ts';
+import { distinctFolders, realPathOf } from '../../sidecar/state/known-folders.ts';
+import { knownFolders } from '../command/state-folder.ts';
 import { findLocalSidecars, type LocalSidecar } from './registry.ts';
 
 /** The --url flag of the commands that an agent may call under a run. */
@@ -17,38 +17,56 @@ export const URL_FILTER = {
   doc: 'Query only this sidecar. Defaults to all your runs and services.',
 } as const;
 
-/** `folder` is the state folder, or undefined if saved state is not part of the view. */
-export type Machine = { readonly sidecars: readonly LocalSidecar[]; readonly folder?: string | undefined };
+/**
+ * `folder` is the selected state folder, or undefined if saved state is not part of the view. `others` are the user's
+ * other known folders.
+ */
+export type Machine = {
+  readonly sidecars: readonly LocalSidecar[];
+  readonly folder?: string | undefined;
+  readonly others?: readonly string[];
+};
 
 /** Returns everything, or only the folder `state` and the processes that save there. */
 export function findMachine(env: NodeJS.ProcessEnv, state?: string): Machine {
-  const [home, all] = [userStateFolder(env), findLocalSidecars(env, state)];
-  if (state === undefined) return { sidecars: all, folder: home };
-  const isHome = realPathOf(state) === realPathOf(home ?? '');
-  const sidecars = all.filter((each) => locks(each, state) || (isHome && each.books === 'shared'));
-  return { sidecars, folder: state };
+  const all = findLocalSidecars(env, state);
+  if (state !== undefined) return { sidecars: all.filter((each) => savesIn(each, state)), folder: state };
+  const [folder, ...others] = knownFolders(env);
+  return { sidecars: all, folder, others };
 }
 
-/** Whether this process was started with `--state folder`. Only it can then read the budgets there. */
-export function locks({ state }: LocalSidecar, folder = ''): boolean {
-  return state !== undefined && realPathOf(state) === realPathOf(folder);
+/** Whether this process saves its usage in this folder. */
+export function savesIn({ storage, folder }: LocalSidecar, other = ''): boolean {
+  return storage === 'folder' && realPathOf(folder ?? '') === realPathOf(resolve(other));
+}
+
+/** The selected folder, and then those in which the machine's processes save their usage. */
+export function foldersOf({ folder, sidecars }: Machine): string[] {
+  const inUse = sidecars.map((each) => (each.storage === 'folder' ? each.folder : undefined));
+  return distinctFolders([folder, ...inUse].filter((each) => each !== undefined));
+}
+
+/** Like `foldersOf`, and also the folders that no process uses now. */
+export function allFoldersOf(machine: Machine): string[] {
+  return distinctFolders([...foldersOf(machine), ...(machine.others ?? [])]);
 }
 
 /** Returns only the sidecars at these addresses, which need not be registered. Their pid is given as 0. */
 export function machineAt(...urls: readonly URL[]): Machine {
   return {
-    sidecars: urls.map((origin) => ({ origin, name: origin.origin, pid: 0, books: 'own', outerPids: [] })),
+    sidecars: urls.map((origin) => ({
+      origin,
+      name: origin.origin,
+      pid: 0,
+      storage: 'memory',
+      outerPids: [],
+    })),
   };
 }
 
 /** Tries the default port if nothing is registered, because a sidecar in a container or of another user never is. */
 export function orDefaultPort(machine: Machine): Machine {
   return machine.sidecars.length > 0 ? machine : { ...machine, ...machineAt(new URL(DEFAULT_ORIGIN)) };
-}
-
-/** Resolves symbolic links, if the folder exists. */
-export function realPathOf(folder: string): string {
-  return folder && (attempt(() => realpathSync(folder)) ?? folder);
 }
 
 /** `body` is undefined unless the request succeeded. */

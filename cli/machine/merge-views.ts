@@ -44,9 +44,10 @@ export function isUsed({ key, remaining, burst }: KeyView): boolean {
 }
 
 /** Identifies one key of one limit across sidecars. */
-export function toKeyId({ policy, limit, unit, windowSeconds, period, verifiedUser, key }: KeyView): string {
+export function toKeyId(view: KeyView): string {
+  const { policy, project, limit, unit, windowSeconds, period, verifiedUser, key } = view;
   const user = Object.keys(key).length > 0 && verifiedUser;
-  return JSON.stringify([policy, limit, unit, period ?? windowSeconds, key, user]);
+  return JSON.stringify([policy, project, limit, unit, period ?? windowSeconds, key, user]);
 }
 
 function withRates(agent: AgentView): RatedAgent {

@@ -21,15 +21,14 @@ import { readProcStat } from '../command/proc-stat.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import { writeEntry } from './write-entry.ts';
 
-/** Where a process stores budgets and history: in the user's state folder, in private storage, or in a control plane. */
-export type StorageKind = 'shared' | 'own' | 'control';
-
-type Registration = {
+export type Registration = {
   /** The display name, such as `flyball run of coder`. */
   readonly name: string;
-  readonly books: StorageKind;
-  /** The absolute path of --state. Version 0.4 does not register it. */
-  readonly state?: string | undefined;
+  /** Where it stores budgets and history. */
+  readonly storage: 'folder' | 'memory' | 'control';
+  /** The absolute path of its state folder, if it has one. */
+  readonly folder?: string | undefined;
+  readonly isGateway?: boolean | undefined;
   /** Whether it has loaded the always-on policies. Version 0.4 does not register it. */
   readonly isAlwaysOn?: boolean | undefined;
   /** The sidecars that this one's calls also pass through, directly or not. */
@@ -60,16 +59,18 @@ const FOLDER = 'running';
 export function registerThisProcess(
   env: NodeJS.ProcessEnv,
   port: number,
-  { name, books, ...details }: Registration,
+  { name, storage, folder, ...details }: Registration,
   maySave: boolean,
 ): () => void {
   const [home, id] = [userStateFolder(env), `${process.pid}-${port}`];
   if (home === undefined) return () => undefined;
   const started = attempt(() => readProcess(process.pid, 'UTC').started);
+  const isInHome = storage === 'folder' && folder === home;
+  const ownBooks = isInHome ? 'shared' : 'own';
   // The name is written last, so that readers see a complete entry.
   const files = {
-    '.books': books,
-    '.json': JSON.stringify({ ...details, started }),
+    '.books': storage === 'control' ? storage : ownBooks,
+    '.json': JSON.stringify({ ...details, state: isInHome ? undefined : folder, started }),
     '.overlaps': '',
     '.page': '',
     '.approvals': '',
@@ -144,27 +145,30 @@ function prefixOf(state: string): string {
   return `running-${hashString(state)}-`;
 }
 
-type Entry = { readonly path: string; readonly pid: number; readonly port: string };
+/** `home` is the user's folder of the process. */
+type Entry = { readonly path: string; readonly pid: number; readonly port: string; readonly home: string };
 
 function listEntries(states: readonly (string | undefined)[]): Entry[] {
-  const listIn = (folder: string, prefix: string): Entry[] =>
+  const listIn = (home: string, folder: string, prefix: string): Entry[] =>
     (attempt(() => readdirSync(folder)) ?? []).flatMap((file) => {
       const { pid, port } = FILE_NAME.exec(file.slice(prefix.length))?.groups ?? {};
-      return port && file.startsWith(prefix) ? [{ path: join(folder, file), pid: Number(pid), port }] : [];
+      return port && file.startsWith(prefix)
+        ? [{ path: join(folder, file), pid: Number(pid), port, home }]
+        : [];
     });
   return states
     .filter((state) => state !== undefined)
     .flatMap((state) => [
-      ...listIn(join(state, FOLDER), ''),
-      ...(attempt(ownFolders) ?? []).flatMap((folder) => listIn(folder, prefixOf(state))),
+      ...listIn(state, join(state, FOLDER), ''),
+      ...(attempt(ownFolders) ?? []).flatMap((folder) => listIn(state, folder, prefixOf(state))),
     ]);
 }
 
 /** Throws if the user has no process with this pid. */
-function readEntry({ path, pid, port }: Entry): LocalSidecar | undefined {
+function readEntry({ path, pid, port, home }: Entry): LocalSidecar | undefined {
   process.kill(pid, 0);
   const read = (suffix: string): string => attempt(() => readFileSync(path + suffix, 'utf8')) ?? '';
-  const { started, state, isAlwaysOn, outerPids } = mapOf(parseJsonText(read('.json')));
+  const { started, state, isAlwaysOn, isGateway, outerPids } = mapOf(parseJsonText(read('.json')));
   const [now, books] = [attempt(() => readProcess(pid, 'UTC')), read('.books')];
   // Version 0.4 registers no start time.
   if (now !== undefined && (started ?? now.started) !== now.started) return undefined;
@@ -173,8 +177,8 @@ function readEntry({ path, pid, port }: Entry): LocalSidecar | undefined {
     name: `${toPrintable(read(''), MAX_NAME)} (pid ${pid})`,
     origin: new URL(`http://127.0.0.1:${port}`),
     pid,
-    books: books === 'own' || books === 'control' ? books : 'shared',
-    state: typeof state === 'string' ? state : undefined,
+    ...toStorage(books, typeof state === 'string' ? state : undefined, home),
+    isGateway: isGateway === true,
     isAlwaysOn: typeof isAlwaysOn === 'boolean' ? isAlwaysOn : undefined,
     outerPids: listOf(outerPids).map(Number),
     isSuspended: now?.isStopped === true,
@@ -184,6 +188,17 @@ function readEntry({ path, pid, port }: Entry): LocalSidecar | undefined {
     overlaps: read('.overlaps') !== '',
     pageUrl: pagePort > 0 ? `http://127.0.0.1:${pagePort}/` : undefined,
   };
+}
+
+/** `books` is `shared` for the user's folder, `control`, or `own` for the folder `named` or for memory. */
+function toStorage(
+  books: string,
+  named: string | undefined,
+  home: string,
+): Pick<Registration, 'storage' | 'folder'> {
+  if (books === 'control') return { storage: books, folder: named };
+  const folder = books === 'own' ? named : home;
+  return { storage: folder === undefined ? 'memory' : 'folder', folder };
 }
 
 /** Outside Linux, `started` is in `timeZone`, or else in the machine's zone, which changes when a laptop travels. */

@@ -8,14 +8,12 @@ import type { PageLimit } from '../../core/page/page-source.ts';
 import { toSteps } from '../../core/page/shown-limits.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { toSeconds } from '../../core/view/limit-view.ts';
-import { isRunning, readSavedUsage } from '../../sidecar/state/usage-list.ts';
-import { locks, type Machine } from './machine.ts';
+import { isRunning, listUsage } from '../../sidecar/state/usage/usage-list.ts';
 import { belongsToEndedRun } from './run-budgets.ts';
 
-/** Reads the budgets of the current periods, unless one of the processes has locked them. Throws a Problem on failure. */
-export function readSavedBudgets({ folder, sidecars }: Machine): UsageRecord[] {
-  if (folder === undefined || sidecars.some((each) => locks(each, folder))) return [];
-  return readSavedUsage(folder).filter((each) => isRunning(each, Date.now()) && !belongsToEndedRun(each));
+/** Reads a folder's budgets of the current periods. Throws a Problem on failure. */
+export function readSavedBudgets(folder: string): UsageRecord[] {
+  return listUsage(folder).filter((each) => isRunning(each, Date.now()) && !belongsToEndedRun(each));
 }
 
 /** The wall-clock time at which a budget resets; Infinity if it never does. */
@@ -43,7 +41,7 @@ export function withSavedUsage(
 /** The view of a saved budget. */
 export function toLimit(record: UsageRecord): PageLimit {
   const { ruleId, kind, key, mostAllowed } = record;
-  const { namespace, policy, limit, per, unit = 'Requests' } = partsOfRule(ruleId);
+  const { namespace, policy, project, limit, per, unit = 'Requests' } = partsOfRule(ruleId);
   const [, verifiedUser = '', ...values] = key;
   const quota = toAmountOf(unit, mostAllowed);
   const view = {
@@ -54,6 +52,7 @@ export function toLimit(record: UsageRecord): PageLimit {
     match: {},
     per,
     key: Object.fromEntries(per.map((part, at) => [part, kind === 'key' ? (values[at] ?? '') : OTHERS])),
+    ...(project !== undefined && { project }),
     ...(verifiedUser !== '' && { verifiedUser }),
     quota,
     burst: quota,

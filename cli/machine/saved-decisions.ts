@@ -1,5 +1,5 @@
 // Saves the decisions for held and denied calls, so that `flyball explain` can find them after `flyball run` has ended.
-// They are stored in two size-limited files in the user's state folder. The files use the decision log format, so they
+// They are stored in two size-limited files in the state folder. The files use the decision log format, so they
 // contain no prompts, arguments or keys.
 
 import { appendFileSync, existsSync, renameSync, statSync } from 'node:fs';
@@ -72,6 +72,6 @@ export class SavedDecisions {
 }
 
 /** Returns the saved decision files that exist, newest first. */
-export function savedDecisionFiles(folder: string | undefined): string[] {
-  return folder === undefined ? [] : FILES.map((name) => join(folder, name)).filter(existsSync);
+export function savedDecisionFiles(folder: string): string[] {
+  return FILES.map((name) => join(folder, name)).filter(existsSync);
 }

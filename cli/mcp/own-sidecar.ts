@@ -2,24 +2,18 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { isMap } from '../../core/common/plain-value.ts';
-import { limitLabel, policyLabel, policyName } from '../../core/denial/denial.ts';
-import { type LimitRule, type PolicySet, planPolicySet, policyOf } from '../../core/policy/plan.ts';
+import { policyLabel, policyName } from '../../core/denial/denial.ts';
+import { type PolicySet, planPolicySet, policyOf } from '../../core/policy/plan.ts';
 import { type LimitView, toView } from '../../core/view/limit-view.ts';
 import { getRawView } from '../../lib/admin/view-client.ts';
 import { readSettings } from '../../lib/runtime/settings.ts';
 import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import { SIDECAR_SETTINGS, type SidecarSettings } from '../../sidecar/settings/settings.ts';
-import { NO_STATE } from '../command/state-folder.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
 import { createProcessParser } from '../policy-process/process-parser.ts';
 import { findGovernor } from '../run/command-governor.ts';
 import type { CommandGovernor } from '../run/governor-types.ts';
 import type { McpInvocation } from './settings.ts';
-
-/** Where budgets are kept, as a value of `--state`. */
-type BudgetPlace =
-  | { readonly kind: 'chosen'; readonly state: string | undefined }
-  | Extract<CommandGovernor, { kind: 'none' }>;
 
 /** Starts a dedicated sidecar. `ofAgent` is the agent's sidecar, which checks each call first. */
 export async function startOwnSidecar(
@@ -29,7 +23,7 @@ export async function startOwnSidecar(
   const defaults = readSettings(SIDECAR_SETTINGS, { flag: new Map(), env: new Map() });
   if (defaults.kind === 'invalid') return { kind: 'none', problems: defaults.problems };
   const settings = { ...defaults.settings, ...given, port: 0, healthPort: 0, summary: 'text' } as const;
-  const { rules, tools } = await readRules(settings);
+  const { tools } = await readRules(settings);
   for (const rule of tools.filter(({ longRunning }) => longRunning.length > 0))
     terminal.err(
       `flyball mcp: warning: ${policyName(policyLabel(policyOf(rule)))}: longRunning does not create tasks over stdio; ` +
@@ -42,17 +36,19 @@ export async function startOwnSidecar(
       `flyball mcp: warning: ${policyName(policyLabel(policyOf(rule)))}: requireApproval denies its calls here, because nobody can approve them; ` +
         'to be asked, pass --policies to flyball run instead, or use --join\n',
     );
-  const place: BudgetPlace =
-    ofAgent === undefined || given.state !== undefined
-      ? { kind: 'chosen', state: given.state }
-      : await placeBudgets(rules, ofAgent);
-  if (place.kind === 'none') return place;
+  const there = ofAgent === undefined || given.state !== undefined ? [] : await fetchLimits(ofAgent);
+  if (there === undefined)
+    return {
+      kind: 'none',
+      problems: [`the sidecar at ${ofAgent?.origin} did not return its limits; try again`],
+    };
   // Drop the providers' base URLs. They belong to the server, which does not call providers through this sidecar.
   const { HOME, XDG_STATE_HOME } = terminal.env;
   return findGovernor(
     {
-      settings: { ...settings, state: place.state },
-      savesRecords: given.state !== NO_STATE,
+      settings,
+      isSavedElsewhere: (rule) =>
+        there.some((other) => isSameLimit(toView(rule, rule.per, undefined), other)),
       terminal: { ...terminal, env: { HOME, XDG_STATE_HOME } },
       version,
     },
@@ -64,30 +60,6 @@ export async function startOwnSidecar(
 async function readRules(settings: SidecarSettings): Promise<PolicySet> {
   const load = await createPolicyDirectory(settings.policies ?? [], createProcessParser()).load();
   return planPolicySet(load.kind === 'loaded' ? load.policies : [], agentLabels(settings), 1);
-}
-
-/**
- * Chooses where this sidecar stores its budgets. All of a user's runs store budgets by name in one folder. If this
- * sidecar and the agent's sidecar both stored the same budget there, each call would be charged twice.
- */
-async function placeBudgets(rules: readonly LimitRule[], ofAgent: URL): Promise<BudgetPlace> {
-  const budgets = rules.flatMap((rule) =>
-    rule.shape.calendar === undefined ? [] : [toView(rule, rule.per, undefined)],
-  );
-  const there = await fetchLimits(ofAgent);
-  if (there === undefined)
-    return {
-      kind: 'none',
-      problems: [`the sidecar at ${ofAgent.origin} did not return its limits; try again`],
-    };
-  if (budgets.every((own) => there.some((other) => isSameBudget(own, other))))
-    return { kind: 'chosen', state: NO_STATE };
-  const twice = budgets.find((own) => there.some((other) => hasSameName(own, other)));
-  if (twice === undefined) return { kind: 'chosen', state: undefined };
-  const problem =
-    `the budget ${limitLabel(twice.policy, twice.limit)} would count each call twice: the agent's sidecar has a budget with the same name, ` +
-    'but its budgets do not all match those in --policies. Rename the budget, or pass --state DIR for this server';
-  return { kind: 'none', problems: [problem] };
 }
 
 /** Returns the limits that apply at the agent's URL, or undefined if a sidecar does not list them. */
@@ -104,14 +76,9 @@ async function fetchLimits(ofAgent: URL): Promise<Partial<LimitView>[] | undefin
   return limits;
 }
 
-function hasSameName(own: LimitView, other: Partial<LimitView>): boolean {
-  return own.policy === other.policy && own.limit === other.limit;
-}
-
-function isSameBudget(own: LimitView, other: Partial<LimitView>): boolean {
-  const fields = ['unit', 'mode', 'quota', 'period', 'timeZone'] as const;
+function isSameLimit(own: LimitView, other: Partial<LimitView>): boolean {
+  const fields = ['policy', 'limit', 'unit', 'mode', 'quota', 'windowSeconds', 'period', 'timeZone'] as const;
   return (
-    hasSameName(own, other) &&
     fields.every((field) => own[field] === other[field]) &&
     isDeepStrictEqual(Object.keys(own.key), Object.keys(other.key ?? {})) &&
     // Round-trip through JSON to drop undefined fields, because `other` also came from JSON.

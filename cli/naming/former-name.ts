@@ -8,10 +8,11 @@ import { namesAgent, stopsAgent } from '../../core/policy/named-agent.ts';
 import { activeAt, parseActions, type StopAction } from '../../core/stops/stop-action.ts';
 import { getView } from '../../lib/admin/view-client.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
-import { listAgentUsage } from '../../sidecar/state/agent-usage.ts';
+import { NO_STATE } from '../../sidecar/state/open-state.ts';
+import { listAgentUsage } from '../../sidecar/state/usage/agent-usage.ts';
 import { replay, StopFile } from '../../sidecar/steps/stops/stop-file.ts';
 import { toShellWord } from '../command/shell-word.ts';
-import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
+import { userStateFolder } from '../command/state-folder.ts';
 import type { HistorySource } from '../history/history-source.ts';
 import { probeStateFolder } from '../local-sidecar/state-probe.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
@@ -101,7 +102,7 @@ function describeSaved(
     return `${start} policies or budgets that cannot be inspected may refer to that name. ${goal} add --agent ${to} when its budgets begin a new period\n`;
   const command = `flyball rename ${from} ${to}`;
   const own = state === undefined ? command : `${command} --state ${toShellWord(state)}`;
-  const rename = join === undefined ? own : `${command} --state DIR while flyball serve is stopped`;
+  const rename = join === undefined ? own : `${command}, with the --state of flyball serve`;
   const steps = [
     ...(holder.kind === 'rule' ? [`add "${to}" there`] : []),
     ...(holder.kind === 'rule' || join !== undefined ? [`pass --agent ${to}`] : []),

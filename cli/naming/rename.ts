@@ -3,7 +3,7 @@
 import { NAME } from '../../lib/runtime/name-parsers.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { string } from '../../lib/runtime/setting-parsers.ts';
-import { copyAgentUsage } from '../../sidecar/state/agent-usage.ts';
+import { copyAgentUsage } from '../../sidecar/state/usage/agent-usage.ts';
 import { type Command, EXIT } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { checkHasState, userStateFolder } from '../command/state-folder.ts';
@@ -14,7 +14,7 @@ const TABLE = {
     flag: '--state',
     env: 'FLYBALL_STATE',
     parser: string('DIR'),
-    doc: 'The --state folder of a flyball run or serve that has exited. Defaults to the folder shared by all runs.',
+    doc: 'The --state folder of the flyball run or serve. Defaults to your own state folder.',
   },
 } as const;
 
@@ -61,16 +61,10 @@ function copy(folder: string, change: NameChange): number {
     recordChange(folder, change, 'named');
     return count;
   } catch (error) {
-    if (!(error instanceof Problem))
-      throw new Problem(
-        'UNAVAILABLE',
-        `failed to write to ${folder}: check its permissions and the disk`,
-        error,
-      );
-    if (error.code !== 'CONFLICT') throw error;
+    if (error instanceof Problem) throw error;
     throw new Problem(
-      'CONFLICT',
-      `${folder} is in use by a running flyball process: shut it down first`,
+      'UNAVAILABLE',
+      `failed to write to ${folder}: check its permissions and the disk`,
       error,
     );
   }

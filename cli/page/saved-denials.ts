@@ -12,11 +12,11 @@ import { savedDecisionFiles } from '../machine/saved-decisions.ts';
 
 /** Caches the parsed files until they change. File sizes are bounded, so memory use is too. */
 export class SavedDenials {
-  readonly #folder: string;
+  readonly #findFolders: () => readonly string[];
   #read: { readonly version: string; readonly agents: readonly AgentActivity[] } | undefined;
 
-  constructor(folder: string) {
-    this.#folder = folder;
+  constructor(findFolders: () => readonly string[]) {
+    this.#findFolders = findFolders;
   }
 
   /**
@@ -25,7 +25,7 @@ export class SavedDenials {
    * @throws If a file cannot be read.
    */
   async since(fromMs: number): Promise<AgentActivity[]> {
-    const files = savedDecisionFiles(this.#folder);
+    const files = this.#findFolders().flatMap(savedDecisionFiles);
     const version = files.map((file) => statSync(file, { throwIfNoEntry: false })?.size).join();
     if (this.#read?.version !== version) this.#read = { version, agents: await readAgents(files) };
     return this.#read.agents

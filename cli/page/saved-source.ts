@@ -1,6 +1,5 @@
 // The web UI's data source for a state folder and the running processes. It holds no lock between requests.
 
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { withoutGeneratedUser } from '../../core/approvals/approval.ts';
 import { DAY_MS } from '../../core/history/coarse-sums.ts';
@@ -10,22 +9,27 @@ import { PAST_DAYS } from '../../core/page/spend-table.ts';
 import { MAX_KEYS } from '../../core/view/limit-view.ts';
 import { HISTORY_FILE, type OpenHistory, openHistory } from '../../lib/history/sqlite-history.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
-import { readBudgetHistory } from '../../sidecar/state/budget-history.ts';
-import { readVerdicts } from '../../sidecar/steps/approvals/local-approval-store.ts';
-import { replay, StopFile } from '../../sidecar/steps/stops/stop-file.ts';
+import { replay } from '../../sidecar/steps/stops/stop-file.ts';
 import type { PageSource } from '../../web/server/page-source.ts';
-import { listApprovals } from '../approvals/machine-approvals.ts';
+import { listApprovals, readAllVerdicts } from '../approvals/machine-approvals.ts';
+import { readHistories } from '../budgets/machine-budgets.ts';
 import { userStateFolder } from '../command/state-folder.ts';
-import { describeLeftOut, folderHistory, machineHistory } from '../history/history-source.ts';
+import {
+  describeLeftOut,
+  folderHistory,
+  type HistorySource,
+  machineHistory,
+} from '../history/history-source.ts';
 import { fetchViews, reconcileViews } from '../machine/live-view.ts';
-import type { Machine } from '../machine/machine.ts';
+import { allFoldersOf, foldersOf, type Machine, savesIn } from '../machine/machine.ts';
 import { listPlans } from '../machine/machine-plans.ts';
 import { mergeLimits, mergeViews } from '../machine/merge-views.ts';
 import { readSavedBudgets, toLimit } from '../machine/saved-budgets.ts';
+import { readStopHistory } from '../stops/machine-stops.ts';
 import { findRunningAgents, mergeAgents } from './running-agents.ts';
 import { SavedDenials } from './saved-denials.ts';
 
-/** Serves what `find` returns at each request. Stops, verdicts and denied calls are always in the user's state folder. */
+/** Serves what `find` returns at each request. The user's stops are always included. */
 export function openSavedSource(
   find: () => Machine,
   env: NodeJS.ProcessEnv,
@@ -33,23 +37,24 @@ export function openSavedSource(
   const { folder = '' } = find();
   const history = openMachineHistory(find, folder);
   const home = userStateFolder(env) ?? folder;
-  const [stopFile, denials] = [new StopFile(home), new SavedDenials(home)];
+  const denials = new SavedDenials(() => foldersOf(find()));
+  const readStops = () => readStopHistory([home, ...allFoldersOf(find())]);
   const readAgents = async (toMs: number): Promise<AgentActivity[]> => {
     const fromMs = toMs - PAST_DAYS * DAY_MS;
     const rows = await history.query({ fromMs, toMs, by: ['namespace', 'agent'] });
-    // Filter by agent, because these files also contain the denied calls of runs that use a different state folder.
+    // Filter by agent, because the user's folder may also contain the denied calls of runs that used another one.
     return (await denials.since(fromMs)).filter(({ namespace, agent }) =>
       rows.some((row) => row.namespace === namespace && row.agent === agent && row.denied + row.held > 0),
     );
   };
   const readState = async (): Promise<PageState> => ({
     ...(await readLiveState(find(), await readAgents(Date.now()))),
-    stops: replay(await stopFile.read()),
+    stops: replay(await readStops()),
   });
   const readActions = async () => ({
-    stops: await stopFile.read(),
-    answers: await readVerdicts(home),
-    budgets: readBudgetHistory(home),
+    stops: await readStops(),
+    answers: await readAllVerdicts(allFoldersOf(find())),
+    budgets: readHistories(allFoldersOf(find())),
     policies: [],
   });
   const fail = (error: NodeJS.ErrnoException): never => {
@@ -72,17 +77,19 @@ export function openSavedSource(
 }
 
 function openMachineHistory(find: () => Machine, folder: string): Omit<OpenHistory, 'add'> {
-  const file = join(folder, HISTORY_FILE);
-  const opened = openHistory(file);
-  // Check that the history file exists first, because reading it would create it.
-  const query: OpenHistory['query'] = async (asked) => (existsSync(file) ? opened.query(asked) : []);
-  const saved = () => ({ ...folderHistory(folder), query });
+  const opened = openHistory(join(folder, HISTORY_FILE));
+  const saved = (each: string): HistorySource => ({
+    ...folderHistory(each),
+    ...(each === folder && { query: (asked) => opened.query(asked) }),
+  });
   return {
     query: async (asked) => [...(await machineHistory(find(), undefined, saved).query(asked))],
     revisions: async (spans) => {
-      const revisions = existsSync(file) ? await opened.revisions(spans) : [];
-      // Processes serve no revisions, so while they run, cached totals expire after 5 s.
-      const tick = find().sidecars.some(({ books }) => books === 'own') ? Math.floor(Date.now() / 5_000) : 0;
+      const revisions = await opened.revisions(spans);
+      // Only this folder's revisions are known, so while a process saves elsewhere, cached totals expire after 5 s.
+      const tick = find().sidecars.some((each) => !savesIn(each, folder))
+        ? Math.floor(Date.now() / 5_000)
+        : 0;
       return spans.map((_, at) => (revisions[at] ?? 0) + tick);
     },
     close: () => opened.close(),
@@ -97,7 +104,10 @@ async function readLiveState(machine: Machine, denied: AgentActivity[]): Promise
   const gaps = await describeLeftOut(machine);
   let { limits, omittedKeys } = mergeViews(views);
   try {
-    limits = mergeLimits([...limits, ...readSavedBudgets(machine).map(toLimit)]);
+    limits = mergeLimits([
+      ...limits,
+      ...(machine.folder === undefined ? [] : readSavedBudgets(machine.folder)).map(toLimit),
+    ]);
   } catch (error) {
     gaps.push(`Saved budgets are not shown: ${toProblem(error).message}`);
   }

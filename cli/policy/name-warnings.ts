@@ -1,6 +1,5 @@
 // The warnings of `flyball check` about names that match nothing, and about expired entries.
 
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { policyLabel, policyName } from '../../core/denial/denial.ts';
 import type { HistoryRow } from '../../core/history/usage-history.ts';
@@ -58,7 +57,7 @@ export async function warnAboutPolicies(
 /** Reads recently used names from the usage history. A missing or unreadable history is ignored. */
 async function readRecentNames(env: NodeJS.ProcessEnv, wallMs: number): Promise<readonly HistoryRow[]> {
   const folder = userStateFolder(env);
-  if (folder === undefined || !existsSync(join(folder, HISTORY_FILE))) return [];
+  if (folder === undefined) return [];
   const history = openHistory(join(folder, HISTORY_FILE));
   return history
     .query(recentNamesQuery(wallMs))

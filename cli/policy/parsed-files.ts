@@ -1,5 +1,6 @@
 // Caches parsed policy files, so that a file is reparsed only when it changes.
 
+import { resolve } from 'node:path';
 import type { PolicyAge } from '../../core/policy/parse.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
 import type { ParsedGroup, PolicyFile } from './policy-yaml.ts';
@@ -30,7 +31,8 @@ export class ParsedFiles {
   async load(files: readonly PolicyFile[]): Promise<PolicyLoad> {
     const changed = files.filter((file) => !this.#known.has(file));
     const parsed = await this.#parseAll(changed.map((file) => [file]));
-    for (const [at, file] of changed.entries()) this.#known.set(file, parsed[at] as ParsedGroup);
+    for (const [at, file] of changed.entries())
+      this.#known.set(file, withFile(parsed[at] as ParsedGroup, file));
     // Files need to be parsed together only to report a duplicate name.
     const clashing = this.#findClashing(files);
     const together = await this.#parseAll(
@@ -55,6 +57,16 @@ export class ParsedFiles {
       }
     return clashing;
   }
+}
+
+/** Records the file in its policies. A name in angle brackets, such as `<command line>`, is not a path. */
+function withFile(group: ParsedGroup, { name }: PolicyFile): ParsedGroup {
+  const { load } = group;
+  if (load.kind === 'broken' || name.startsWith('<')) return group;
+  return {
+    ...group,
+    load: { ...load, policies: load.policies.map((policy) => ({ ...policy, file: resolve(name) })) },
+  };
 }
 
 /** Merges several loads. If any is broken, the result is broken and includes only the warnings of the broken loads. */

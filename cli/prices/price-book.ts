@@ -4,7 +4,8 @@ import { PriceBook } from '../../core/prices/list/price-book.ts';
 import { BUILT_IN, PriceList } from '../../core/prices/list/price-list.ts';
 import { readPriceTable } from '../../sidecar/protocol/meter/price-file.ts';
 import { readSavedPrices } from '../../sidecar/protocol/meter/saved-prices.ts';
-import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
+import { NO_STATE } from '../../sidecar/state/open-state.ts';
+import { userStateFolder } from '../command/state-folder.ts';
 
 export type BookSettings = { readonly prices?: string | undefined; readonly state?: string | undefined };
 

@@ -11,6 +11,8 @@ import {
   restoreBaseUrls,
 } from '../always-on/service.ts';
 import type { CaptureMode } from '../capture/capture-setting.ts';
+import { userStateFolder } from '../command/state-folder.ts';
+import { savesIn } from '../machine/machine.ts';
 import { findLocalSidecars, type LocalSidecar } from '../machine/registry.ts';
 
 export type AlwaysOnRun = {
@@ -69,7 +71,7 @@ export function planAlwaysOn(
 /** Returns the sidecar at `url`, if it has the user's state. */
 function findSharingSidecar(url: URL, env: NodeJS.ProcessEnv): LocalSidecar | undefined {
   return findLocalSidecars(env).find(
-    ({ books, origin }) => books === 'shared' && isSidecarAt(url, Number(origin.port)),
+    (each) => savesIn(each, userStateFolder(env)) && isSidecarAt(url, Number(each.origin.port)),
   );
 }
 

@@ -6,7 +6,7 @@ import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import type { Sidecar } from '../../sidecar/start/sidecar.ts';
 import { type Terminal, TRANSIENT } from '../command/command.ts';
 import { errStyle } from '../command/output-style.ts';
-import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
+import { stateFolderOf } from '../command/state-folder.ts';
 import { wrapMessages } from '../command/wrap.ts';
 import { overriddenProviders } from '../local-sidecar/environment.ts';
 import { podName, type StandaloneOptions, startStandalone } from '../local-sidecar/in-process-sidecar.ts';
@@ -20,7 +20,6 @@ import { LimitNotes } from './output/limit-notes.ts';
 import { hintAtSubscription } from './output/subscription-hint.ts';
 import { findProject } from './project.ts';
 import { openPrompts } from './prompts/run-prompts.ts';
-import { runStateOf } from './run-state.ts';
 
 /**
  * Joins the sidecar specified in the settings, or starts a new one. A descendant `flyball mcp` process can find the
@@ -57,9 +56,11 @@ async function joinOrStart(options: GovernorOptions, agent: string): Promise<Com
 
 async function startOwn(options: GovernorOptions, agent: string): Promise<CommandGovernor> {
   const { settings, terminal, flagPolicy } = options;
-  const state = runStateOf(settings, terminal);
   let sidecar: Sidecar | undefined;
-  const saved = new SavedDecisions(decisionFolderOf(options), (id) => sidecar?.decision(id));
+  const saved = new SavedDecisions(
+    stateFolderOf({ settings: { state: settings.state }, env: terminal.env }),
+    (id) => sidecar?.decision(id),
+  );
   // Print no notes with a JSON summary, because a program parses standard error.
   const say = settings.summary === 'text' ? terminal.err : () => undefined;
   const notes = openLimitNotes(say, terminal, saved);
@@ -70,7 +71,6 @@ async function startOwn(options: GovernorOptions, agent: string): Promise<Comman
     ...describeRun(workload, findProject(terminal.env)),
     ports: portChoices(settings),
     logForm: settings.summary === 'json' ? 'json' : 'text',
-    budgets: state.budgets,
     measuresCacheLoss: true,
     topUps,
     approvals,
@@ -85,8 +85,6 @@ async function startOwn(options: GovernorOptions, agent: string): Promise<Comman
   const own = started.sidecar;
   sidecar = own;
   const origin = `http://127.0.0.1:${own.port}`;
-  if (options.joined === undefined)
-    for (const note of state.describeSeparate(started.policies)) say(`flyball: ${note}\n`);
   return {
     kind: 'found',
     origin,
@@ -106,7 +104,6 @@ async function startOwn(options: GovernorOptions, agent: string): Promise<Comman
       prompts.close();
       await own.close();
       saved.end();
-      await state.forgetBudgets();
       return usageOf(own);
     },
   };
@@ -117,10 +114,6 @@ function openLimitNotes(say: Terminal['err'], terminal: Terminal, saved: SavedDe
     (text) => say(wrapMessages(text, errStyle(terminal).columns), 'info', TRANSIENT),
     saved,
   );
-}
-
-function decisionFolderOf({ settings, terminal }: GovernorOptions): string | undefined {
-  return settings.state === NO_STATE ? undefined : userStateFolder(terminal.env);
 }
 
 function describeRun(

@@ -52,7 +52,7 @@ export type CommandGovernor =
 /** The options of `findGovernor`. */
 export type GovernorOptions = Pick<
   StandaloneOptions,
-  | 'savesRecords'
+  | 'isSavedElsewhere'
   | 'flagPolicy'
   | 'alwaysOnFolder'
   | 'capture'

@@ -13,9 +13,11 @@ import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import type { Sidecar } from '../../sidecar/start/sidecar.ts';
+import { toStatePlace } from '../../sidecar/state/open-state.ts';
 import { ALWAYS_ON, findAlwaysOnPolicies } from '../always-on/config.ts';
 import { type Command, EXIT, type Invocation, type Terminal } from '../command/command.ts';
 import { errStyle } from '../command/output-style.ts';
+import { userStateFolder } from '../command/state-folder.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
 import { describePlainUpstreams, grpcEnvironment } from '../local-sidecar/environment.ts';
@@ -23,12 +25,7 @@ import { podName, type StandaloneStart, startStandalone } from '../local-sidecar
 import { PAGE_PORT, pageProblem, servePage } from '../local-sidecar/local-page.ts';
 import { renderSummary, SUMMARY, usageOf } from '../local-sidecar/output/summary.ts';
 import { settingsProblem } from '../local-sidecar/settings-problem.ts';
-import {
-  SERVE_NAME,
-  SHARED_STATE,
-  sharedBudgetFolder,
-  sharedStateProblem,
-} from '../local-sidecar/shared-state.ts';
+import { SERVE_NAME, SHARED_STATE, sharedStateProblem } from '../local-sidecar/shared-state.ts';
 import { createProjectLookup } from '../machine/run-projects.ts';
 import { applySystemSettings } from '../macos/system-settings.ts';
 
@@ -71,21 +68,13 @@ export const serve: Command<typeof TABLE> = {
     'With --listen, it also serves other machines over TLS, for authenticated users only: docs/guides/gateway-linux.md.',
   examples: [
     [
-      'flyball serve --policies policies/ --shared-state',
+      'flyball serve --policies policies/',
       'then: flyball run --join http://127.0.0.1:15580 -- python agent.py',
     ],
     ['flyball serve --policies p.yaml --agents coder,reviewer', 'other names are rejected'],
   ],
   table: TABLE,
-  commonFlags: [
-    '--policies',
-    '--shared-state',
-    '--port',
-    '--page-port',
-    '--upstream',
-    '--listen',
-    '--control',
-  ],
+  commonFlags: ['--policies', '--state', '--port', '--page-port', '--upstream', '--listen', '--control'],
   explainFlag: (flag) =>
     AGENT_FLAGS.has(flag)
       ? `${flag} cannot be used here, because serve does not start the agent: pass it to flyball run --join URL`
@@ -146,7 +135,7 @@ async function start({
       agent,
       agentAlias: settings.agentAlias,
       agents,
-      listsAllAgents: settings.sharedState,
+      listsAllAgents: listsAllAgents(settings, terminal),
       user: settings.user,
       pod: podName(settings),
       ...(settings.control && isInWarmPool(agentLabels(settings).labels) && { claim: new PoolClaim() }),
@@ -159,7 +148,6 @@ async function start({
         : 'json',
     version,
     terminal,
-    budgets: settings.sharedState ? sharedBudgetFolder(terminal, 'start') : undefined,
     alwaysOnFolder:
       settings.sharedState && settings.alwaysOn ? findAlwaysOnPolicies(terminal.env) : undefined,
     measuresCacheLoss: settings.sharedState,
@@ -168,6 +156,15 @@ async function start({
   return started.kind === 'failed' || gateway === undefined
     ? started
     : { ...started, ...(await gateway.open(started.sidecar)) };
+}
+
+/** Runs list their agents, so a limit per agent needs the same keys here to be shared with them. */
+function listsAllAgents(settings: SettingsOf<typeof TABLE>, { env }: Terminal): boolean {
+  const hasVerifiedUsers = (settings.listen ?? settings.userKeys) !== undefined;
+  return (
+    settings.sharedState ||
+    (toStatePlace(settings, userStateFolder(env)).kind === 'folder' && !hasVerifiedUsers)
+  );
 }
 
 /** Serves until a stop signal arrives, and resolves to the exit code. */
@@ -190,10 +187,7 @@ async function serveUntilStopped(
   terminal.err(
     isInPod
       ? `listening on http://127.0.0.1:${sidecar.port}`
-      : describeServing(sidecar, page, forwardProxy) +
-          describeState(settings) +
-          lines +
-          describePlainUpstreams(upstreams),
+      : describeServing(sidecar, page, forwardProxy) + lines + describePlainUpstreams(upstreams),
   );
   await stopped;
   stopWatching();
@@ -209,16 +203,6 @@ function exitAsCopy(terminal: Terminal): never {
     "this sidecar was restored from a snapshot of another pod: exiting, so that it restarts without that pod's shares\n",
   );
   process.exit(EXIT.failed);
-}
-
-/**
- * Returns a note if budgets are not shared with `flyball run` on this machine. It is omitted for a control plane or
- * gateway, where sharing is not expected.
- */
-function describeState({ sharedState, control, listen }: SettingsOf<typeof TABLE>): string {
-  return sharedState || control !== undefined || listen !== undefined
-    ? ''
-    : "This sidecar's budgets and history are separate from those of flyball run; use --shared-state to share them.\n";
 }
 
 function describeServing(

@@ -7,9 +7,10 @@ import { type Admin, ROUTES } from '../../lib/admin/admin.ts';
 import { getView } from '../../lib/admin/view-client.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { FullDisk, isOutOfSpace } from '../../lib/state-file/full-disk.ts';
+import { mergeStops } from '../../sidecar/steps/stops/stop-copies.ts';
 import { replay, StopFile } from '../../sidecar/steps/stops/stop-file.ts';
 import type { Terminal } from '../command/command.ts';
-import { userStateFolder } from '../command/state-folder.ts';
+import { knownFolders, userStateFolder } from '../command/state-folder.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
 import { askAll, checkResponded, findMachine } from '../machine/machine.ts';
 import { findLocalSidecars, type LocalSidecar } from '../machine/registry.ts';
@@ -32,6 +33,7 @@ export function machineStops(terminal: Terminal, post = postConfirmed): StopAdmi
     );
   const file = new StopFile(folder);
   const fail = (error: NodeJS.ErrnoException): never => {
+    if (error instanceof Problem) throw error;
     if (isOutOfSpace(error)) throw new FullDisk(file.path, error);
     throw new Problem(
       'UNAVAILABLE',
@@ -39,7 +41,7 @@ export function machineStops(terminal: Terminal, post = postConfirmed): StopAdmi
       error,
     );
   };
-  const history = (): Promise<StopAction[]> => file.read().catch(fail);
+  const history = (): Promise<StopAction[]> => readStopHistory(knownFolders(terminal.env)).catch(fail);
   const append = async (action: StopAction): Promise<void> => {
     if ((await file.append(action).catch(fail)) === 'disk') return;
     terminal.err(
@@ -76,6 +78,20 @@ export function machineStops(terminal: Terminal, post = postConfirmed): StopAdmi
       return { outcome: 'done', ...(!isMatched && { unmatched: true }) };
     },
   };
+}
+
+/**
+ * Returns the actions in the first folder, which is the user's, and those that only the other folders have.
+ * @throws LostFile or an error from the file system (as a rejection) if the user's actions may be incomplete.
+ */
+export async function readStopHistory([home = '', ...others]: readonly string[]): Promise<StopAction[]> {
+  const copies = others.map((folder) =>
+    new StopFile(folder).inspect().then(
+      ({ actions }) => actions,
+      () => [],
+    ),
+  );
+  return [...mergeStops((await Promise.all(copies)).flat(), await new StopFile(home).read())];
 }
 
 /**

@@ -9,7 +9,7 @@
 import { forgiveDebt } from './bucket-lifecycle.ts';
 import type { BucketIndex } from './bucket-shape.ts';
 import { type BucketTable, FIELDS } from './bucket-table.ts';
-import { expectReset, setExtras, setIdleEnd } from './budget-rows.ts';
+import { expectReset, setExtras, setIdleEnd, wasSetBack } from './budget-rows.ts';
 import { setAccounts, setChunk } from './chunk-rows.ts';
 import { returnLeased, shapeOf } from './lease-rows.ts';
 import { regained, type SavedUsage } from './saved-usage.ts';
@@ -53,6 +53,15 @@ export function usedSince(table: BucketTable, row: BucketIndex, saved: SavedUsag
 /** True if `saved` is out of date, meaning that a process restored from it would lose later charges. */
 export function isStale(table: BucketTable, row: BucketIndex, saved: SavedUsage, nowMs: number): boolean {
   return table.sides[row]?.isStale(saved, table.wallMs(nowMs)) === true;
+}
+
+/**
+ * True if the clock was set back and the budget's period end differs from the saved one. The new end must be saved even
+ * if no call is made. Otherwise every later process would move the end again, based on its own current period, and the
+ * budget would never reset.
+ */
+export function isMoved(table: BucketTable, row: BucketIndex, saved: SavedUsage): boolean {
+  return wasSetBack(table, row) && saved.periodEndMs !== table.periodEndMs(row);
 }
 
 /** Restores usage that an earlier run, or another process, has saved. */

@@ -69,3 +69,11 @@ export function regained(
   if (shape.side === undefined) return refilledUnits(shape, Math.max(0, nowWallMs - saved.wallMs));
   return { units: hasExpired(saved, shape.windowMs, nowWallMs) ? Number.POSITIVE_INFINITY : 0, part: 0 };
 }
+
+/**
+ * Returns the usage that a bucket with this capacity inherits. The usage is capped so that the policy edit adds no
+ * debt, as when a limit is lowered.
+ */
+export function fitUsage(use: SavedUsage, capacity: number): SavedUsage {
+  return { ...use, used: Math.min(use.used, capacity + Math.max(0, use.used - use.mostAllowed)) };
+}

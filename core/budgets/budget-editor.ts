@@ -8,8 +8,9 @@ import { NO_COST } from '../call/cost.ts';
 import { createCostVector } from '../call/unit.ts';
 import { createChain } from '../chain/chain.ts';
 import type { Engine } from '../chain/engine.ts';
-import type { BucketName, DurableUsage } from '../key/durable-usage.ts';
+import type { BucketName } from '../key/durable-usage.ts';
 import type { KeyTable } from '../key/key-table.ts';
+import type { UsageTracker } from '../key/usage-tracker.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { LimitStatusReader } from '../view/limit-status.ts';
 import type { BudgetAction, BudgetFigures, BudgetResult } from './budget-action.ts';
@@ -23,7 +24,7 @@ export type BudgetTables = {
   readonly buckets: BucketTable;
   readonly keys: KeyTable;
   readonly statuses: LimitStatusReader;
-  readonly durable: DurableUsage | undefined;
+  readonly tracker: UsageTracker | undefined;
   readonly engine: Pick<Engine, 'returnableOf' | 'resume' | 'settle'>;
   /** Called when the budget has changed, so that held calls are retried. */
   changed(row: BucketIndex, nowMs: number): void;
@@ -41,10 +42,13 @@ export class BudgetEditor {
 
   /** Returns the bucket of a budget managed by this process, creating it if necessary. */
   find(name: BucketName, nowMs: number): BucketIndex | 'unknown' | 'overflow' {
-    const { keys } = this.#tables;
+    const { keys, tracker } = this.#tables;
     const rule = keys.ruleOf(name.ruleId);
     if (rule === undefined || rule.shape.calendar === undefined || rule.shared) return 'unknown';
-    return keys.rowOfName(rule, name, nowMs) ?? 'overflow';
+    const row = keys.rowOfName(rule, name, nowMs);
+    if (row === undefined) return 'overflow';
+    tracker?.refresh?.([row]);
+    return row;
   }
 
   /** See `KeyTable.namesOf`. */
@@ -60,7 +64,7 @@ export class BudgetEditor {
     const { result, extras } = changeExtras(this.#stateOf(row, nowMs), action);
     if (extras === undefined) return result;
     setExtras(this.#tables.buckets, row, extras);
-    this.#tables.durable?.touch([row]);
+    this.#tables.tracker?.touch([row]);
     this.#tables.changed(row, nowMs);
     return result;
   }
@@ -70,7 +74,7 @@ export class BudgetEditor {
    * and only within the period that was charged. Returns the bucket if it changed.
    */
   correct({ bucket, units, atMs }: Correction, nowMs: number): BucketIndex | undefined {
-    const { keys, buckets, engine, durable } = this.#tables;
+    const { keys, buckets, engine, tracker } = this.#tables;
     const rule = keys.ruleOf(bucket.ruleId);
     if (rule === undefined || rule.shared) return undefined;
     // An overflow bucket gets no refund, because this key may have been charged elsewhere.
@@ -78,12 +82,13 @@ export class BudgetEditor {
       keys.rowOfName(rule, bucket, nowMs) ??
       (units > 0 ? keys.overflowOfName(rule, bucket, nowMs) : undefined);
     if (row === undefined) return undefined;
+    tracker?.refresh?.([row]);
     if (units > 0) {
       const overrun = createCostVector().with(rule.unitIndex, units);
       engine.settle(engine.resume(createChain([rule], [row]), NO_COST, nowMs), overrun, nowMs);
     } else if (this.#isStillCharged(rule, row, atMs, nowMs)) returnLeased(buckets, row, -units);
     else return undefined;
-    durable?.rewrite(row);
+    tracker?.rewrite(row);
     this.#tables.changed(row, nowMs);
     return row;
   }
@@ -135,7 +140,7 @@ export class BudgetEditor {
 
   /** Raises what the bucket has spent to its seed, if it has one for its period. Call it for every new bucket. */
   seed(row: BucketIndex, name: BucketName): void {
-    const { buckets, durable } = this.#tables;
+    const { buckets, tracker } = this.#tables;
     const index = this.#seeds.get(name.ruleId);
     if (index === undefined || index.seed.periodEndMs !== buckets.periodEndMs(row)) return;
     const used = index.usedBy(name);
@@ -143,7 +148,7 @@ export class BudgetEditor {
     if (missing <= 0) return;
     buckets.chargeMore(row, missing);
     buckets.budgetOf(row).allow(used, buckets.limitOf(row));
-    durable?.rewrite(row);
+    tracker?.rewrite(row);
   }
 
   /** Returns the current status of the budget. */
@@ -160,7 +165,7 @@ export class BudgetEditor {
   /** True if all actions on this bucket are saved, or if this process saves nothing. */
   isSaved(name: BucketName, nowMs: number): boolean {
     const row = this.find(name, nowMs);
-    return typeof row === 'string' || this.#tables.durable?.hasUnsavedExtras(row) !== true;
+    return typeof row === 'string' || this.#tables.tracker?.hasUnsavedExtras(row) !== true;
   }
 
   #stateOf(row: BucketIndex, nowMs: number): BudgetState {

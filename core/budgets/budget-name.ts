@@ -15,6 +15,8 @@ export type RuleParts = Pick<LimitRule, 'namespace' | 'policy' | 'limit'> & {
   readonly name: string;
   /** The display name. See `limitLabel`. */
   readonly label: string;
+  /** See `Policy.project`. */
+  readonly project: string | undefined;
   readonly unit: Unit | undefined;
   readonly per: readonly string[];
 };
@@ -25,7 +27,7 @@ export function bucketOfCall(rule: LimitRule, call: Call): BucketName {
   return toBucketName(rule, { kind: 'key', trust: key.trust, key });
 }
 
-/** The id of a rule is `KIND/[NAMESPACE/]POLICY/LIMIT/UNIT/PER/PERIOD`. */
+/** The id of a rule is `KIND/[NAMESPACE/][@PROJECT/]POLICY/LIMIT/UNIT/PER/PERIOD`. */
 export function partsOfRule(ruleId: string): RuleParts {
   const parts = ruleId.split('/');
   const [policy = '', limit = '', unit, per = ''] = parts.slice(-5);
@@ -37,6 +39,7 @@ export function partsOfRule(ruleId: string): RuleParts {
     limit,
     name: `${labeled}/${limit}`,
     label: limitLabel(labeled, limit),
+    project: parts.at(-6)?.startsWith('@') ? parts.at(-6)?.slice(1) : undefined,
     unit: UNITS.find((known) => known === unit),
     per: per === '' ? [] : per.replaceAll('~', '/').split('+'),
   };

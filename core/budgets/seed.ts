@@ -49,10 +49,14 @@ export function toSeed(budget: PolicyBudget, rows: readonly HistoryRow[], wallMs
   return { ruleId: id, periodEndMs: periodAt(shape.calendar, wallMs).endMs, usage };
 }
 
-function toHistoryRule({ policy, rule }: PolicyBudget): LimitRule {
-  // Verified users who use the same session id have separate keys.
+/** Appends the user to `per` if it has only the session, because verified users with one session id have separate keys. */
+export function splitByUser(rule: LimitRule): LimitRule {
   const isSplit = rule.per.includes('session') && !rule.per.includes('user');
-  const split: LimitRule = isSplit ? { ...rule, per: [...rule.per, 'user'] } : rule;
+  return isSplit ? { ...rule, per: [...rule.per, 'user'] } : rule;
+}
+
+function toHistoryRule({ policy, rule }: PolicyBudget): LimitRule {
+  const split = splitByUser(rule);
   if (policy.namespace === undefined && policy.namespaceSelector.length === 0) return split;
   const appliesToTenant = (tenant: string): boolean =>
     selects(policy, { labels: {}, namespaceLabels: { [NAMESPACE_NAME_LABEL]: tenant } }, 'cluster');

@@ -10,7 +10,7 @@ import { isSpending } from '../bucket/bucket-usage.ts';
 import { idleEndOf, restartBudget, setIdleEnd } from '../bucket/budget-rows.ts';
 import type { IdleEnd } from '../bucket/saved-usage.ts';
 import { isMap } from '../common/plain-value.ts';
-import type { DurableUsage } from '../key/durable-usage.ts';
+import type { UsageTracker } from '../key/usage-tracker.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { Chain } from './chain.ts';
 
@@ -36,7 +36,7 @@ export class IdleBudgets {
   /** Whether some calls may not have been reported to this process yet. No key is reset while this is true. */
   isInDoubt = false;
   readonly #buckets: BucketTable;
-  readonly #durable: DurableUsage | undefined;
+  readonly #tracker: UsageTracker | undefined;
   readonly #isInUse: (row: BucketIndex) => boolean;
   /** The buckets that had a call since the last `catchUp`, with their idle times. */
   readonly #called = new Map<BucketIndex, number>();
@@ -44,11 +44,11 @@ export class IdleBudgets {
   /** `isInUse` reports whether a bucket has held calls or leased shares. */
   constructor(
     buckets: BucketTable,
-    durable: DurableUsage | undefined,
+    tracker: UsageTracker | undefined,
     isInUse: (row: BucketIndex) => boolean,
   ) {
     this.#buckets = buckets;
-    this.#durable = durable;
+    this.#tracker = tracker;
     this.#isInUse = isInUse;
   }
 
@@ -58,7 +58,8 @@ export class IdleBudgets {
       const row = rows[at] as BucketIndex;
       const { idleMs } = rules[at] as LimitRule;
       if (idleMs === undefined || !this.#buckets.isBudget(row)) continue;
-      if (this.#isOver(row, idleMs, nowMs)) this.#restart(row, nowMs);
+      if (this.#isOver(row, idleMs, nowMs) && this.#tracker?.tryRefresh?.(row) !== false)
+        this.#restart(row, nowMs);
       this.#keep(row, idleMs, nowMs);
       this.#called.set(row, idleMs);
     }
@@ -74,14 +75,23 @@ export class IdleBudgets {
 
   /** Resets the bucket if its idle time is over. Editing `resetAfterIdle` restarts the idle time. */
   sweep(row: BucketIndex, { idleMs }: LimitRule, nowMs: number): void {
-    if (!this.#buckets.isBudget(row)) return;
+    if (!this.#buckets.isBudget(row) || !this.#needsChange(row, idleMs, nowMs)) return;
+    // Another process may have used the key since this one last did.
+    if (this.#tracker?.tryRefresh?.(row) === false || !this.#needsChange(row, idleMs, nowMs)) return;
+    if (idleMs === undefined) this.#set(row, undefined);
+    else if (this.#isOver(row, idleMs, nowMs)) this.#restart(row, nowMs);
+    else this.#keep(row, idleMs, nowMs);
+  }
+
+  #needsChange(row: BucketIndex, idleMs: number | undefined, nowMs: number): boolean {
     const end = idleEndOf(this.#buckets, row);
-    if (idleMs === undefined) {
-      if (end !== undefined) this.#set(row, undefined);
-    } else if (this.#isOver(row, idleMs, nowMs)) this.#restart(row, nowMs);
-    else if (this.#isBusy(row) || (end?.afterMs !== idleMs && !isForgettable(this.#buckets, row, nowMs)))
-      this.#keep(row, idleMs, nowMs);
-    else if (end !== undefined && isTooLate(end, this.#buckets.wallMs(nowMs))) this.#keep(row, idleMs, nowMs);
+    if (idleMs === undefined) return end !== undefined;
+    return (
+      this.#isOver(row, idleMs, nowMs) ||
+      this.#isBusy(row) ||
+      (end?.afterMs !== idleMs && !isForgettable(this.#buckets, row, nowMs)) ||
+      (end !== undefined && isTooLate(end, this.#buckets.wallMs(nowMs)))
+    );
   }
 
   /** Call when the bucket is evicted. */
@@ -97,8 +107,7 @@ export class IdleBudgets {
     // idle.
     const { formerMs = wallMs } = end;
     if (wallMs < formerMs && !isTooLate({ ...end, atMs: formerMs }, wallMs)) return false;
-    const isKnown = !this.isInDoubt && this.#durable?.isUpToDate(row) !== false;
-    return isKnown && !this.#called.has(row) && !this.#isBusy(row);
+    return !this.isInDoubt && !this.#called.has(row) && !this.#isBusy(row);
   }
 
   #isBusy(row: BucketIndex): boolean {
@@ -118,11 +127,11 @@ export class IdleBudgets {
 
   #set(row: BucketIndex, end: IdleEnd | undefined): void {
     setIdleEnd(this.#buckets, row, end);
-    this.#durable?.touch([row]);
+    this.#tracker?.touch([row]);
   }
 
   #restart(row: BucketIndex, nowMs: number): void {
     restartBudget(this.#buckets, row, nowMs);
-    this.#durable?.touch([row]);
+    this.#tracker?.touch([row]);
   }
 }

@@ -12,6 +12,7 @@ import type { DecideRequest, SharedTerms } from '../chain/decide-request.ts';
 import type { IdleBudgets } from '../chain/idle-budgets.ts';
 import { chainOfSession } from '../chain/session-chain.ts';
 import { memberIdOf } from '../key/member-rules.ts';
+import type { UsageTracker } from '../key/usage-tracker.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { SharedBuckets } from './shared-buckets.ts';
 
@@ -26,17 +27,22 @@ export class ChainSelector {
   readonly #chains: ChainCache;
   readonly #idle: IdleBudgets;
   readonly #shared: SharedBuckets | undefined;
+  readonly #tracker: UsageTracker | undefined;
 
   constructor(
     buckets: BucketTable,
     chains: ChainCache,
     idle: IdleBudgets,
-    shared: SharedBuckets | undefined,
+    {
+      shared,
+      tracker,
+    }: { readonly shared: SharedBuckets | undefined; readonly tracker: UsageTracker | undefined },
   ) {
     this.#buckets = buckets;
     this.#chains = chains;
     this.#idle = idle;
     this.#shared = shared;
+    this.#tracker = tracker;
   }
 
   /** Returns the chain of buckets that this process checks locally. `isNew` is true on the call's first attempt. */
@@ -59,6 +65,7 @@ export class ChainSelector {
   #fullChainOf({ call, terms, countedBy }: ChainRequest, nowMs: number): Chain {
     if (terms?.kind === 'requested') return this.#chains.chainOfRules(terms.rules, call, nowMs);
     const chain = this.#chains.chainOf(call, nowMs);
+    this.#tracker?.refresh?.(chain.rows);
     return countedBy === undefined ? chain : chainUncounted(chain, countedBy);
   }
 

@@ -9,6 +9,7 @@
 import { BucketTable } from '../bucket/bucket-table.ts';
 import { setWallClock } from '../bucket/budget-rows.ts';
 import { mirrorLevel } from '../bucket/lease-rows.ts';
+import type { SavedUsage } from '../bucket/saved-usage.ts';
 import { BudgetEditor } from '../budgets/budget-editor.ts';
 import type { Call } from '../call/call.ts';
 import { toAmount } from '../call/cost.ts';
@@ -22,10 +23,14 @@ import { NO_HOLD } from '../chain/hold-policy.ts';
 import { IdleBudgets } from '../chain/idle-budgets.ts';
 import { addSession } from '../chain/session-chain.ts';
 import type { Denial } from '../denial/denial.ts';
-import { DurableUsage, type SharedReader, type UsageRecord } from '../key/durable-usage.ts';
+import { DurableUsage } from '../key/durable-usage.ts';
 import type { Trust } from '../key/key.ts';
+import type { BucketName } from '../key/key-name.ts';
 import { type InheritedState, type KeyBounds, KeyTable, type RowHooks } from '../key/key-table.ts';
+import type { MachineReader } from '../key/machine-buckets.ts';
+import type { MachineUsage } from '../key/machine-usage.ts';
 import { memberIdOf } from '../key/member-rules.ts';
+import type { UsageTracker } from '../key/usage-tracker.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import { AdmissionQueue, type Attempt, type HeldAttempt, type Shortage } from '../queue/admission-queue.ts';
 import type { HeldCall } from '../queue/hold-queue.ts';
@@ -85,7 +90,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     this.#clock;
   readonly statuses = new LimitStatusReader(this.#buckets, {
     returnableOf: (row) => this.#engine.returnableOf(row),
-    isResumed: (row) => this.durable?.isResumed(row) === true,
+    isResumed: (row) => this.#tracker?.isResumed(row) === true,
   });
   /**
    * The shares leased to this process. If this is undefined, every call under a shared limit needs a reserve request to
@@ -93,27 +98,31 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
    */
   readonly shared: Shared | undefined;
   /**
-   * Tracks usage to persist; undefined if persistence is off. `due` records must be saved atomically before an allowed
-   * call is sent.
+   * Tracks the usage that an owner persists. `due` records must be saved atomically before an allowed call is sent.
    */
   readonly durable: DurableUsage | undefined;
+  /** Tracks the usage in a state folder. Every change of a bucket must be part of a step: see `beginStep`. */
+  readonly machine: MachineUsage | undefined;
+  /** Whichever of the two is in use. */
+  readonly #tracker: UsageTracker | undefined;
   #policySet: PolicySet | undefined;
 
   /**
    * `inherited.saved` is the usage saved by the previous run, and is empty on the first run. Passing it enables
    * persistence for budgets and slow-refilling buckets. The caller must then save the records that `durable.due`
-   * returns.
+   * returns. A process with a state folder passes `inherited.Machine` instead.
    */
   constructor(
     bounds: DeciderBounds,
-    inherited: InheritedState = {},
+    inherited: InheritedState & { readonly Machine?: typeof MachineUsage | undefined } = {},
     Shared?: new (tables: LimitTables) => Shared,
   ) {
-    const sharing = inherited.isShared === true ? this.#engine : undefined;
-    const machine = inherited.MachineLimits && new inherited.MachineLimits(this.#buckets, this.#engine);
-    this.durable = inherited.saved && new DurableUsage(this.#buckets, sharing, machine);
+    this.durable = inherited.saved && new DurableUsage(this.#buckets);
+    this.machine =
+      inherited.Machine && new inherited.Machine({ buckets: this.#buckets, calls: this.#engine });
+    this.#tracker = this.durable ?? this.machine;
     const isInUse = (row: number): boolean => this.#queue.isPinned(row) || this.ownerBuckets.isLeased(row);
-    this.idle = new IdleBudgets(this.#buckets, this.durable, isInUse);
+    this.idle = new IdleBudgets(this.#buckets, this.#tracker, isInUse);
     this.#keys = new KeyTable(this.#buckets, bounds, this.#createRowHooks(), inherited);
     this.#chains = new ChainCache(this.#keys, bounds.maxChains);
     const tables = {
@@ -123,10 +132,13 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
       reservedOf: (row: number, sinceMs: number) => this.#engine.reservedOf(row, sinceMs),
     };
     this.shared = Shared && new Shared(tables);
-    this.#selector = new ChainSelector(this.#buckets, this.#chains, this.idle, this.shared);
+    this.#selector = new ChainSelector(this.#buckets, this.#chains, this.idle, {
+      shared: this.shared,
+      tracker: this.#tracker,
+    });
     this.budgets = new BudgetEditor({
       ...tables,
-      durable: this.durable,
+      tracker: this.#tracker,
       engine: this.#engine,
       changed: (row, nowMs) => {
         this.#queue.reshaped(row);
@@ -140,7 +152,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
       freed: (row, nowMs) => {
         if (this.#queue.isPinned(row)) this.#queue.tryAll(nowMs);
       },
-      touch: (row) => this.durable?.touch([row]),
+      touch: (row) => this.#tracker?.touch([row]),
     });
   }
 
@@ -185,7 +197,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   /** Charges a call that is already running, into debt if necessary. Settle it like an allowed call. */
   resume(request: DecideRequest, nowMs: number): Extract<FinalDecision, { kind: 'allow' }> {
     const chain = this.#selector.localChainOf(request, false, nowMs);
-    this.durable?.touch(chain.rows);
+    this.#tracker?.touch(chain.rows);
     return {
       kind: 'allow',
       reservation: this.#engine.resume(chain, withSums(request, chain).cost, nowMs),
@@ -253,7 +265,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     reservation: ReservationId,
     shadow: Denial | undefined,
   ): Attempt<FinalDecision> {
-    this.durable?.touch(chain.rows);
+    this.#tracker?.touch(chain.rows);
     const final = {
       kind: 'allow',
       reservation,
@@ -368,13 +380,14 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     const chain = this.#engine.chainOf(reservation);
     const startedAtMs = this.#engine.startedAtMs(reservation);
     if (chain === undefined || startedAtMs === undefined) return false;
+    this.machine?.refresh(chain.rows);
     const shares = chain.shared.length === 0 ? undefined : this.shared;
     shares?.beforeSettling(chain.rows, nowMs);
     if (this.durable !== undefined) this.#countBudgetUsage(this.durable, reservation, chain, actual);
     this.#engine.settle(reservation, actual, nowMs);
     shares?.afterSettling(chain.rows, startedAtMs, nowMs);
     this.#queue.ended(chain, nowMs - startedAtMs, nowMs);
-    this.durable?.touch(chain.rows);
+    this.#tracker?.touch(chain.rows);
     return true;
   }
 
@@ -395,7 +408,9 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   /** Reports the progress of an open call. See `Engine.topUp`. */
   topUp(reservation: ReservationId, usedSoFar: CostVector, nowMs: number, held?: CostVector): boolean {
     const chain = this.#engine.chainOf(reservation);
-    if (chain !== undefined) this.durable?.touch(chain.rows);
+    if (chain === undefined) return false;
+    this.machine?.refresh(chain.rows);
+    this.#tracker?.touch(chain.rows);
     return this.#engine.topUp(reservation, usedSoFar, nowMs, held);
   }
 
@@ -409,7 +424,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
 
   /** Charges running tool calls for their elapsed time. Call it every second. */
   chargeRunning(nowMs: number): void {
-    for (const chain of this.#engine.chargeRunning(nowMs)) this.durable?.touch(chain.rows);
+    for (const chain of this.#engine.chargeRunning(nowMs)) this.#tracker?.touch(chain.rows);
   }
 
   // Policies and time
@@ -425,8 +440,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   #activate(policySet: PolicySet, nowMs: number): void {
-    this.durable?.apply(policySet.rules);
     this.#keys.apply(policySet.rules, nowMs);
+    this.machine?.apply(policySet.rules, this.#keys);
     this.#chains.apply(policySet);
     this.shared?.apply(policySet.rules, nowMs);
     this.#policySet = policySet;
@@ -445,7 +460,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     if (changed !== undefined) this.#activate(changed, nowMs);
     const isNewPeriod = wallMs >= this.#buckets.nextResetWallMs;
     const moved = setWallClock(this.#buckets, nowMs, wallMs);
-    this.durable?.touch(moved);
+    this.#tracker?.touch(moved);
     if (isNewPeriod || moved.length > 0) this.#queue.tryAll(nowMs);
   }
 
@@ -460,6 +475,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     this.#keys.sweep(nowMs);
     this.#queue.sweep(nowMs);
     this.durable?.sweep(nowMs);
+    this.machine?.sweep();
     return overdue;
   }
 
@@ -472,41 +488,39 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
         this.#engine.isPinned(row) ||
         this.shared?.isPinned(row) === true ||
         this.ownerBuckets.isLeased(row) ||
-        this.durable?.isPinned(row) === true,
+        this.machine?.isPinned(row) === true,
       reshaped: (row) => {
         this.#queue.reshaped(row);
-        this.durable?.reshaped(row);
+        this.#tracker?.reshaped(row);
       },
       made: (row, name, from) => {
-        this.durable?.track(row, name, from);
+        this.#tracker?.track(row, name, from);
         this.budgets.seed(row, name);
       },
       forget: (row) => {
         this.#queue.forget(row);
         this.statuses.forget(row);
         this.idle.forget(row);
-        this.durable?.forget(row);
+        this.#tracker?.forget(row);
       },
     };
   }
 
-  // Persisting usage
+  // Sharing usage with other processes
 
-  /**
-   * Loads the saved usage of budgets shared with other processes. Call it before `apply`, which creates the buckets.
-   */
-  remember(saved: readonly UsageRecord[]): void {
-    this.#keys.remember(saved);
+  /** Begins a step of `machine`. Other processes must not change the storage until its `due` records are saved. */
+  beginStep(reader: MachineReader, isChanged: boolean, nowMs: number): void {
+    this.machine?.begin(reader, isChanged, nowMs);
+    // Retry held calls, because they may be waiting for refunds or slots from calls in other processes.
+    if (isChanged) this.#queue.tryAll(nowMs);
   }
 
-  /**
-   * Loads the saved usage of buckets that are shared with other processes. If `isAll` is true, it loads all of them.
-   * Buckets created before the next `durable.due` call are always loaded. Other processes must not modify these buckets
-   * until this process has saved its usage.
-   */
-  adoptUsage(reader: SharedReader, isAll: boolean, nowMs: number): void {
-    // Retry held calls, because they may be waiting for refunds or slots from calls in other processes.
-    if (this.durable?.adopt(reader, isAll, nowMs)) this.#queue.tryAll(nowMs);
+  /** Creates a bucket from the storage during a step, unless it exists. Without `saved`, its state is loaded. */
+  restore(name: BucketName, saved: SavedUsage | undefined, nowMs: number): void {
+    const row = this.#keys.restore(name, saved, nowMs);
+    if (row === undefined) return;
+    if (saved === undefined) this.machine?.refresh([row]);
+    else this.machine?.touch([row]);
   }
 
   // The status of limits

@@ -203,9 +203,10 @@ export function denyMissingPolicies(callerHash: number): Denial {
 }
 
 /** Denies a call because the usage of one of its budgets or always-on limits cannot be saved. */
-export function denyUnsaved(callerHash: number): Denial {
-  const detail =
-    'Usage cannot be saved, so calls under a budget or an always-on limit are denied: check for a full disk.';
+export function denyUnsaved(callerHash: number, isLost: boolean): Denial {
+  const detail = isLost
+    ? 'Saved usage is lost, so calls under this limit are denied until an administrator restores it or runs flyball accept-loss.'
+    : 'Usage cannot be saved, so calls under this limit are denied: check for a full disk.';
   return unavailable('STATE_NOT_SAVED', callerHash, detail);
 }
 

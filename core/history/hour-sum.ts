@@ -12,9 +12,10 @@ export type CustomColumn = (typeof CUSTOM_COLUMNS)[number];
  *
  * - project: the name of the folder in which the run started.
  * - client: the command of a known agent program, if the agent has another name.
+ * - policies: the policy files and folders of the process, as a JSON array of absolute paths.
  */
-export const LOCAL_COLUMNS = ['project', 'client'] as const;
-export const NO_LOCAL_NAMES = { project: '', client: '' };
+export const LOCAL_COLUMNS = ['project', 'client', 'policies'] as const;
+export const NO_LOCAL_NAMES = { project: '', client: '', policies: '' };
 
 /** The dimensions to group sums by. */
 export const DIMENSIONS = [...NAME_COLUMNS, ...CUSTOM_COLUMNS, ...LOCAL_COLUMNS] as const;

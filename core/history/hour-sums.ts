@@ -87,6 +87,7 @@ export class HourSums {
       tags,
       project: names.project,
       client: names.client,
+      policies: names.policies,
       ...NO_AMOUNTS,
     };
     this.#rows.set(key, row);
@@ -113,12 +114,13 @@ function isSame(a: Names, b: Names): boolean {
     a.claims === b.claims &&
     a.tags === b.tags &&
     a.project === b.project &&
-    a.client === b.client
+    a.client === b.client &&
+    a.policies === b.policies
   );
 }
 
 /** Names cannot contain control characters, so the separator is unambiguous. */
 function keyOf(names: Names, hourMs: number): string {
   const { namespace, agent, user, session, tool, model, upstream, labels, claims, tags } = names;
-  return `${hourMs}\n${namespace}\n${agent}\n${user}\n${session}\n${tool}\n${model}\n${upstream}\n${labels}\n${claims}\n${tags}\n${names.project}\n${names.client}`;
+  return `${hourMs}\n${namespace}\n${agent}\n${user}\n${session}\n${tool}\n${model}\n${upstream}\n${labels}\n${claims}\n${tags}\n${names.project}\n${names.client}\n${names.policies}`;
 }

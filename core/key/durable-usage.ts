@@ -1,5 +1,5 @@
-// Tracks the usage of budgets and slow-refilling buckets, which must persist across restarts because they would
-// otherwise start full.
+// Tracks the usage of an owner's budgets and slow-refilling buckets, which must persist across restarts because they
+// would otherwise start full.
 //
 // Usage is saved ahead in steps, as in the hi/lo algorithm. Before a call is sent, the saved usage covers its charge
 // plus half a step, so most calls need no write. After a crash the saved usage counts as spent. No spending is ever
@@ -8,49 +8,23 @@
 
 import type { BucketIndex, BucketShape } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
-import { chargeExternalUsage, isStale, resumeUsage, usageOf, usedSince } from '../bucket/bucket-usage.ts';
-import { extrasOf, restartBudget, wasSetBack } from '../bucket/budget-rows.ts';
+import { isMoved, isStale, usageOf, usedSince } from '../bucket/bucket-usage.ts';
+import { extrasOf } from '../bucket/budget-rows.ts';
 import { shapeOf } from '../bucket/lease-rows.ts';
 import type { SavedUsage } from '../bucket/saved-usage.ts';
-import type { LimitRule } from '../policy/plan.ts';
 import type { BucketName } from './key-name.ts';
-import type { MachineLimits, MachineReader, MachineRecord } from './machine-limits.ts';
 import { RecentUsage } from './recent-usage.ts';
 import type { SavedBooks } from './saved-books.ts';
+import type { UsageTracker } from './usage-tracker.ts';
 
 export type { BucketName };
 
 /** The persisted usage of one bucket. */
 export type UsageRecord = BucketName &
   SavedUsage & {
-    /**
-     * Units that this process's open calls may refund. Set only if several processes share the budget and this process
-     * has an open call.
-     */
-    readonly held?: number | undefined;
-    /** The margins of those calls. See core/bucket/margins.ts. */
-    readonly margin?: number | undefined;
     /** For a budget: the breakdown of `used`. Earlier versions did not save it. */
     readonly books?: SavedBooks | undefined;
   };
-
-/** The saved state of a budget that several processes share. */
-export type SharedUsage = {
-  /** The usage of all processes together; undefined if none is saved. */
-  readonly saved: SavedUsage | undefined;
-  /** Units that the open calls of other processes may refund; undefined if none is open. */
-  readonly held: number | undefined;
-  /** The margins of those calls; 0 if absent. */
-  readonly margin?: number | undefined;
-  /** True if the record of this process's open calls still exists. A reset deletes it. */
-  readonly hasOwn: boolean;
-};
-
-/** The dependencies for saving budgets that several processes share. */
-export type Sharing = {
-  /** Units that this process's open calls may refund; undefined if none is open. */
-  refundableOf(row: BucketIndex): number | undefined;
-};
 
 /** A bucket is persisted if it takes longer than this to refill completely. */
 export const SLOW_MS = 60_000;
@@ -69,8 +43,6 @@ export type DueUsage = {
   readonly rows: readonly BucketIndex[];
   /** The write includes every charge made before `DurableUsage.version` reached this value. */
   readonly version: number;
-  /** The changes to machine-wide rates and concurrency limits. */
-  readonly machine?: readonly MachineRecord[] | undefined;
 };
 
 type TrackedBucket = {
@@ -79,21 +51,11 @@ type TrackedBucket = {
   isResumed: boolean;
   /** The saved usage, if any. */
   saved: SavedUsage | undefined;
-  /** The refundable amount of this process's open calls, as last saved. */
-  held: number | undefined;
-  /** The margins of those calls, as last saved. */
-  margin?: number | undefined;
   /** The value of `version` when `rewrite` was last called. It is cleared once a later write succeeds. */
   rewriteAt?: number | undefined;
   /** The lowest usage sent in any write since the last confirmed one. Any of those writes may have replaced `saved`. */
   lowestSent?: SavedUsage | undefined;
 };
-
-/** Reads a budget's current saved state. Returns undefined if the read fails. */
-type FindUsage = (name: BucketName) => SharedUsage | undefined;
-
-/** Reads the storage that several processes share, while this process has the lock. */
-export type SharedReader = MachineReader & { readonly budgetOf: FindUsage };
 
 /**
  * True if buckets of this shape must persist their usage across restarts. Active sessions are not saved, so no session
@@ -120,49 +82,27 @@ export function saveStepOf(capacity: number): number {
   return Math.ceil(capacity / SAVE_STEPS);
 }
 
-/**
- * Tracks each bucket's saved usage to determine which writes are due. If several processes share the storage, only
- * budgets and machine-wide limits are saved. Their exact usage is then saved, because any margin saved ahead by one
- * process would be unavailable to the others.
- */
-export class DurableUsage {
+/** Tracks each bucket's saved usage to determine which writes are due. Only this process writes the storage. */
+export class DurableUsage implements UsageTracker {
   readonly #buckets: BucketTable;
-  readonly #sharing: Sharing | undefined;
   readonly #names = new Map<BucketIndex, BucketName>();
   readonly #tracked = new Map<BucketIndex, TrackedBucket>();
   readonly #touched = new Set<BucketIndex>();
-  /** New budgets whose saved usage has not been read yet. Other processes may have spent from them. */
-  readonly #unknown = new Set<BucketIndex>();
-  /** Set while this process has the lock on the shared storage. */
-  #locked: { readonly find: FindUsage; readonly nowMs: number } | undefined;
   #forgotten: BucketName[] = [];
   readonly #recent = new RecentUsage();
-  readonly #machine: MachineLimits | undefined;
   #version = 0;
   #savedVersion = 0;
 
-  constructor(buckets: BucketTable, sharing?: Sharing, machine?: MachineLimits) {
-    this.#machine = machine;
+  constructor(buckets: BucketTable) {
     this.#buckets = buckets;
-    this.#sharing = sharing;
-  }
-
-  /** Call before these rules are activated. */
-  apply(rules: readonly LimitRule[]): void {
-    this.#machine?.apply(rules, this.#names);
   }
 
   /** Tracks a new bucket, which may have been used before. `saved` is its saved usage. */
   track(row: BucketIndex, name: BucketName, saved: SavedUsage | undefined): void {
     this.#names.set(row, name);
-    this.#machine?.track(row, name);
-    const isShared = this.#sharing !== undefined;
-    if (isShared ? !this.#buckets.isBudget(row) : !isDurable(shapeOf(this.#buckets, row))) return;
-    this.#tracked.set(row, { name, isResumed: saved !== undefined, saved, held: undefined });
-    if (saved === undefined || this.#isMoved(row, saved)) this.#touched.add(row);
-    if (!isShared) return;
-    this.#unknown.add(row);
-    if (this.#locked !== undefined) this.#adopt(row, this.#locked.find, this.#locked.nowMs);
+    if (!isDurable(shapeOf(this.#buckets, row))) return;
+    this.#tracked.set(row, { name, isResumed: saved !== undefined, saved });
+    if (saved === undefined || isMoved(this.#buckets, row, saved)) this.#touched.add(row);
   }
 
   /**
@@ -174,33 +114,21 @@ export class DurableUsage {
     if (name === undefined) return;
     if (!this.#tracked.has(row)) this.track(row, name, undefined);
     if (this.#tracked.has(row)) this.#touched.add(row);
-    this.#machine?.reshaped(row);
   }
 
-  /** True while this bucket has a refund that is not yet visible to other processes. */
-  isPinned(row: BucketIndex): boolean {
-    return this.#sharing !== undefined && (this.#touched.has(row) || this.#machine?.isPinned(row) === true);
-  }
-
-  /**
-   * Call when the bucket is evicted. An evicted bucket is full, so its record can be deleted. A shared record is kept,
-   * because another process may use the budget before the deletion is written.
-   */
+  /** Call when the bucket is evicted. An evicted bucket is full, so its record can be deleted. */
   forget(row: BucketIndex): void {
     this.#names.delete(row);
-    this.#machine?.forget(row);
     const tracked = this.#tracked.get(row);
     if (tracked === undefined) return;
     this.#tracked.delete(row);
     this.#touched.delete(row);
-    this.#unknown.delete(row);
     this.#recent.forget(row);
-    if (tracked.saved !== undefined && this.#sharing === undefined) this.#forgotten.push(tracked.name);
+    if (tracked.saved !== undefined) this.#forgotten.push(tracked.name);
   }
 
   /** Marks these buckets as charged or refunded. */
   touch(rows: ArrayLike<BucketIndex>): void {
-    this.#machine?.touch(rows);
     if (this.#tracked.size === 0) return;
     for (let i = 0; i < rows.length; i++) {
       const row = rows[i] as BucketIndex;
@@ -213,7 +141,6 @@ export class DurableUsage {
    * usage.
    */
   rewrite(row: BucketIndex): void {
-    this.#machine?.touch([row]);
     const tracked = this.#tracked.get(row);
     if (tracked === undefined) return;
     tracked.rewriteAt = this.#version;
@@ -222,25 +149,12 @@ export class DurableUsage {
 
   /** Counts units of a budget that calls have used. A refund is negative. */
   countUsage(row: BucketIndex, units: number): void {
-    if (this.#sharing === undefined && units !== 0) this.#recent.add(row, units);
+    if (units !== 0) this.#recent.add(row, units);
   }
 
   /** Reduces the save-ahead margin of budgets whose usage has slowed. Call it every few seconds. */
   sweep(nowMs: number): void {
     this.touch(this.#recent.advance(nowMs));
-  }
-
-  /**
-   * Loads saved usage for all shared buckets if `isAll`, otherwise for new ones. Buckets created before the
-   * next `due` are loaded too. True if a bucket has changed.
-   */
-  adopt(reader: SharedReader, isAll: boolean, nowMs: number): boolean {
-    const find = reader.budgetOf;
-    let isChanged = this.#machine?.adopt(reader, isAll, nowMs) === true;
-    for (const row of isAll ? this.#tracked.keys() : this.#unknown)
-      isChanged = this.#adopt(row, find, nowMs) || isChanged;
-    this.#locked = { find, nowMs };
-    return isChanged;
   }
 
   /** A counter that each `due` increments. See `isUnsaved`. */
@@ -258,16 +172,6 @@ export class DurableUsage {
     return false;
   }
 
-  /** True if a budget among these buckets has unsaved usage. */
-  isBudgetUnsaved(rows: Int32Array): boolean {
-    return rows.some((row) => this.#touched.has(row) && this.#buckets.isBudget(row));
-  }
-
-  /** True if an enforced machine-wide limit among these buckets has unsaved usage. `rules` has the rule of each. */
-  isMachineUnsaved(rows: Int32Array, rules: readonly LimitRule[]): boolean {
-    return rows.some((row, at) => !rules[at]?.shadow && this.#machine?.hasUnsavedCalls(row));
-  }
-
   /** The bucket's currently saved usage. */
   savedOf(row: BucketIndex): SavedUsage | undefined {
     return this.#tracked.get(row)?.saved;
@@ -276,13 +180,6 @@ export class DurableUsage {
   /** True if the bucket began with usage that was saved earlier, or by another process. */
   isResumed(row: BucketIndex): boolean {
     return this.#tracked.get(row)?.isResumed === true;
-  }
-
-  /** Whether all changes to this bucket by other processes have been loaded. */
-  isUpToDate(row: BucketIndex): boolean {
-    return (
-      this.#sharing === undefined || this.#locked !== undefined || this.#tracked.get(row)?.saved === undefined
-    );
   }
 
   /** True if this budget's top-ups differ from the saved ones. */
@@ -309,15 +206,13 @@ export class DurableUsage {
 
   /** Returns the usage that must be saved, or undefined if there is none. It remains due until `written` is called. */
   due(nowMs: number): DueUsage | undefined {
-    this.#locked = undefined;
     for (const row of this.#touched) if (!this.#isDue(row, nowMs)) this.#touched.delete(row);
-    const machine = this.#machine?.due();
-    if (this.#touched.size + this.#forgotten.length === 0 && machine === undefined) return undefined;
-    const rows = [...this.#touched].filter((row) => !this.#unknown.has(row));
+    if (this.#touched.size + this.#forgotten.length === 0) return undefined;
+    const rows = [...this.#touched];
     // Copy the list, because a bucket that is evicted during the write must still be deleted by a later write.
     const forgotten = [...this.#forgotten];
     const records = rows.map((row) => this.#ahead(row, nowMs));
-    return { forgotten, records, rows, version: ++this.#version, machine };
+    return { forgotten, records, rows, version: ++this.#version };
   }
 
   /** Returns the exact usage, without the save-ahead margin, and the records to delete. Used on graceful shutdown. */
@@ -355,8 +250,7 @@ export class DurableUsage {
   }
 
   /** Records that this usage was saved. */
-  written({ forgotten, records, rows, version, machine }: DueUsage): void {
-    if (machine !== undefined) this.#machine?.written(machine);
+  written({ forgotten, records, rows, version }: DueUsage): void {
     this.#savedVersion = version;
     this.#forgotten = this.#forgotten.slice(forgotten.length);
     rows.forEach((row, at) => {
@@ -366,40 +260,8 @@ export class DurableUsage {
       this.#touched.add(row);
       tracked.lowestSent = undefined;
       tracked.saved = records[at];
-      tracked.held = records[at]?.held;
-      tracked.margin = records[at]?.margin;
       if ((tracked.rewriteAt ?? version) < version) tracked.rewriteAt = undefined;
     });
-  }
-
-  #adopt(row: BucketIndex, find: FindUsage, nowMs: number): boolean {
-    // The cast is safe because only tracked buckets are adopted.
-    const tracked = this.#tracked.get(row) as TrackedBucket;
-    const found = find(tracked.name);
-    if (found === undefined) return false;
-    const { saved, held, margin, hasOwn } = found;
-    const isNew = this.#unknown.delete(row);
-    if (isNew && saved !== undefined) tracked.isResumed = true;
-    const isReset = tracked.held !== undefined && !hasOwn;
-    if (isReset) {
-      restartBudget(this.#buckets, row, nowMs);
-      tracked.saved = undefined;
-      tracked.held = undefined;
-    }
-    // A call that was charged before the saved usage was loaded may still be refunded.
-    if (saved !== undefined && (isReset || (isNew && !this.#buckets.isOpen(row)))) {
-      resumeUsage(this.#buckets, row, saved, nowMs);
-      tracked.saved = saved;
-    }
-    const isOther = chargeExternalUsage(
-      this.#buckets,
-      row,
-      { before: tracked.saved, saved, held, margin },
-      nowMs,
-    );
-    tracked.saved = saved;
-    if (saved !== undefined && this.#isMoved(row, saved)) this.#touched.add(row);
-    return isOther || isReset || isNew;
   }
 
   #isDue(row: BucketIndex, nowMs: number): boolean {
@@ -407,16 +269,13 @@ export class DurableUsage {
     const { used, idleEnd } = this.#usageOf(row, nowMs);
     // The cast is safe because only tracked buckets are touched.
     const tracked = this.#tracked.get(row) as TrackedBucket;
-    const { saved, held, margin = 0, rewriteAt } = tracked;
+    const { saved, rewriteAt } = tracked;
     if (
       saved !== undefined &&
-      (rewriteAt !== undefined || saved.idleEnd?.atMs !== idleEnd?.atMs || this.#isMoved(row, saved))
+      (rewriteAt !== undefined || saved.idleEnd?.atMs !== idleEnd?.atMs || isMoved(this.#buckets, row, saved))
     )
       return true;
-    if (this.#sharing === undefined) return !this.#isCovered(row, tracked, used, nowMs);
-    const savedNow = saved === undefined ? 0 : usedSince(this.#buckets, row, saved, nowMs);
-    if (used !== savedNow || margin !== this.#buckets.margins.ownOf(row)) return true;
-    return (this.#sharing.refundableOf(row) === undefined) !== (held === undefined);
+    return !this.#isCovered(row, tracked, used, nowMs);
   }
 
   /**
@@ -445,15 +304,6 @@ export class DurableUsage {
   }
 
   /**
-   * True if the clock was set back and the budget's period end differs from the saved one. The new end must be saved
-   * even if no call is made. Otherwise every later process would move the end again, based on its own current period,
-   * and the budget would never reset.
-   */
-  #isMoved(row: BucketIndex, saved: SavedUsage): boolean {
-    return wasSetBack(this.#buckets, row) && saved.periodEndMs !== this.#buckets.periodEndMs(row);
-  }
-
-  /**
    * Returns a record of the usage plus half a save-ahead step. With this margin, neither the next charge nor the next
    * refund needs a write.
    */
@@ -461,13 +311,6 @@ export class DurableUsage {
     // The cast is safe because only tracked buckets are touched.
     const tracked = this.#tracked.get(row) as TrackedBucket;
     const usage = this.#usageOf(row, nowMs);
-    if (this.#sharing !== undefined)
-      return {
-        ...tracked.name,
-        ...usage,
-        held: this.#sharing.refundableOf(row),
-        margin: this.#buckets.margins.ownOf(row),
-      };
     const capacity = this.#buckets.limitOf(row);
     const most = Math.max(usage.used, Math.max(capacity, usage.mostAllowed) + (usage.extras?.units ?? 0));
     const ahead = Math.ceil(this.#mostAhead(row) / 2);

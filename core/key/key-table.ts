@@ -11,15 +11,15 @@ import { allocateBucket, isForgettable, reshapeBucket } from '../bucket/bucket-l
 import { type BucketIndex, type BucketShape, isSameShape } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import { resumeUsage, usageOf, usedSince } from '../bucket/bucket-usage.ts';
-import { regained, type SavedUsage } from '../bucket/saved-usage.ts';
+import { fitUsage, regained, type SavedUsage } from '../bucket/saved-usage.ts';
 import type { Call } from '../call/call.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import { type BucketName, isRemembered, type UsageRecord } from './durable-usage.ts';
 import { type Key, keyOf, TRUSTS, type Trust, toWholeKey } from './key.ts';
 import { type BucketAddress, fromBucketName, toBucketName } from './key-name.ts';
 import { type KeyEntry, KeyPool } from './key-pool.ts';
-import type { MachineLimits } from './machine-limits.ts';
 import { overrideAt, ruleAtAddress } from './overrides.ts';
+import { ReplacedRates } from './replaced-rates.ts';
 import { WithheldSlots } from './withheld-slots.ts';
 
 /** Bounds of the key table. */
@@ -79,10 +79,6 @@ export type RowHooks = {
 export type InheritedState = {
   /** The usage of slow buckets and budgets, as it was saved. */
   readonly saved?: readonly UsageRecord[] | undefined;
-  /** True if the saved budgets are shared with other processes. See `Decider.adoptUsage`. */
-  readonly isShared?: boolean;
-  /** Shares the machine-wide rules too. Requires `isShared`. */
-  readonly MachineLimits?: typeof MachineLimits | undefined;
   /** The usage of other buckets, if a predecessor handed it over. It is not persisted. */
   readonly handedOver?: readonly UsageRecord[] | undefined;
   /**
@@ -148,13 +144,8 @@ export class KeyTable {
     this.#hooks = hooks;
     this.#withheld = new WithheldSlots(buckets);
     this.#emptyAtMs = emptyAtMs;
-    this.#remember([...saved.map((use) => ({ use, saved: use })), ...handedOver.map((use) => ({ use }))]);
-  }
-
-  /** Replaces the earlier usage with `saved`, for rules that are applied from now on. */
-  remember(saved: readonly UsageRecord[]): void {
-    this.#earlier.clear();
-    this.#remember(saved.map((use) => ({ use, saved: use })));
+    const earlier = [...saved.map((use) => ({ use, saved: use })), ...handedOver.map((use) => ({ use }))];
+    for (const each of earlier) this.#earlier.getOrInsert(each.use.ruleId, []).push(each);
   }
 
   /** The number of verified or unverified keys that have their own bucket. */
@@ -227,6 +218,27 @@ export class KeyTable {
       for (const key of keys.pools[trust].keys()) yield toBucketName(keys.rule, { kind: 'key', trust, key });
   }
 
+  /** Every bucket of this rule, with its name. */
+  *bucketsOf(ruleId: string): Iterable<readonly [BucketIndex, BucketName]> {
+    const keys = this.#rules.get(ruleId);
+    if (keys === undefined) return;
+    for (const trust of TRUSTS)
+      for (const [address, row] of keys.pools[trust].addresses())
+        yield [row, toBucketName(keys.rule, address)];
+  }
+
+  /**
+   * Creates a bucket that has been saved, regardless of the bounds. It starts with the usage `saved`, or else full.
+   * Returns undefined if the bucket exists or its rule is not active.
+   */
+  restore(name: BucketName, saved: SavedUsage | undefined, nowMs: number): BucketIndex | undefined {
+    const [keys, address] = [this.#rules.get(name.ruleId), fromBucketName(name)];
+    if (keys?.live !== true || keys.pools[address.trust].find(address) !== undefined) return undefined;
+    const row = this.#resume(keys, address, saved, nowMs);
+    this.#put(keys, row, address, saved);
+    return row;
+  }
+
   /** The bucket with this name. A key's own bucket is created if there is room. */
   rowOfName(rule: LimitRule, name: BucketName, nowMs: number): BucketIndex | undefined {
     const keys = this.#rules.get(rule.id);
@@ -287,10 +299,6 @@ export class KeyTable {
     const pools = this.#rules.get(rule.id)?.pools;
     const only = call && keyOf(rule, call);
     if (pools !== undefined) for (const trust of TRUSTS) yield* pools[trust].entries(rule.per, only);
-  }
-
-  #remember(earlier: readonly EarlierUsage[]): void {
-    for (const each of earlier) this.#earlier.getOrInsert(each.use.ruleId, []).push(each);
   }
 
   #isFull(pool: KeyPool, { trust, payer, verifiedUser }: Key): boolean {
@@ -363,12 +371,21 @@ export class KeyTable {
     this.#rules.set(rule.id, keys);
     for (const { use, saved } of this.#earlier.get(rule.id) ?? []) {
       const address = fromBucketName(use);
-      const shape = ruleAtAddress(rule, address).shape;
-      const row = allocateBucket(this.#buckets, shape, shape.capacity, nowMs);
-      resumeUsage(this.#buckets, row, use, nowMs);
-      this.#put(keys, row, address, saved);
+      this.#put(keys, this.#resume(keys, address, use, nowMs), address, saved);
     }
     this.#earlier.delete(rule.id);
+  }
+
+  #resume(
+    { rule }: RuleKeys,
+    address: BucketAddress,
+    use: SavedUsage | undefined,
+    nowMs: number,
+  ): BucketIndex {
+    const { shape } = ruleAtAddress(rule, address);
+    const row = allocateBucket(this.#buckets, shape, shape.capacity, nowMs);
+    if (use !== undefined) resumeUsage(this.#buckets, row, use, nowMs);
+    return row;
   }
 
   /** `added` maps the id of each new rule to the time at which that rule's usage was saved. */
@@ -474,46 +491,4 @@ function newestOf(earlier: readonly EarlierUsage[]): number {
 
 function createRuleKeys(rule: LimitRule): RuleKeys {
   return { rule, live: true, pools: { trusted: new KeyPool('trusted'), claimed: new KeyPool('claimed') } };
-}
-
-const RATE_ID = /^(?<limit>.*)\/(?<windowMs>[1-9]\d*)$/;
-
-// Finds the rate that was replaced when a window was edited.
-//
-// The window is the last part of a rule's id, because one limit may have several rates. Editing the window therefore
-// creates a new rule, which must inherit the old rule's usage.
-
-/** The ids of rates that were removed from the policies. */
-class ReplacedRates {
-  readonly #byLimit = new Map<string, { readonly id: string; readonly windowMs: number }[]>();
-
-  /** Ids of budgets and gauges are ignored. */
-  constructor(ids: Iterable<string>) {
-    for (const id of ids) {
-      const { limit, windowMs } = RATE_ID.exec(id)?.groups ?? {};
-      if (limit === undefined) continue;
-      this.#byLimit.getOrInsert(limit, []).push({ id, windowMs: Number(windowMs) });
-    }
-  }
-
-  /**
-   * Returns the removed rates that belonged to the same limit as the rate `id`. The rate with the closest window comes
-   * first.
-   */
-  of(id: string): string[] {
-    if (this.#byLimit.size === 0) return [];
-    const { limit = '', windowMs } = RATE_ID.exec(id)?.groups ?? {};
-    const distanceOf = (other: number): number => Math.abs(Math.log(other / Number(windowMs)));
-    return (this.#byLimit.get(limit) ?? [])
-      .toSorted((a, b) => distanceOf(a.windowMs) - distanceOf(b.windowMs))
-      .map((rate) => rate.id);
-  }
-}
-
-/**
- * Returns the usage that a bucket with this capacity inherits. The usage is capped so that the policy edit adds no
- * debt, as when a limit is lowered.
- */
-function fitUsage(use: SavedUsage, capacity: number): SavedUsage {
-  return { ...use, used: Math.min(use.used, capacity + Math.max(0, use.used - use.mostAllowed)) };
 }

@@ -37,6 +37,8 @@ export type LimitRule = TenantScope & {
   /** The policy's namespace, or undefined for a ClusterRateLimitPolicy. */
   readonly namespace: string | undefined;
   readonly policy: string;
+  /** See `Policy.project`. */
+  readonly project?: string;
   readonly revision: number;
   readonly limit: string;
   readonly unit: Unit;
@@ -87,7 +89,7 @@ export type LimitRule = TenantScope & {
   readonly isDelegated?: true;
   /** An enforced budget with scope AllClusters: a hub owns it, and clusters draw from it. */
   readonly spansClusters?: true;
-  /** True for a rate or concurrency limit that holds across all processes that share their budgets on this machine. */
+  /** True if the buckets are saved in the state folder, so that the limit holds across all processes that use it. */
   readonly isMachineWide?: boolean;
   /** The `resetAfterIdle` of a budget. */
   readonly idleMs?: number;
@@ -235,6 +237,16 @@ export function selects(
   return isNear && matchesLabels(selector, labels) && matchesLabels(namespaceSelector, namespaceLabels);
 }
 
+/** The start of the ids of a policy's rules, including the last slash. */
+export function ruleIdPrefixOf({
+  namespace,
+  name,
+  project,
+}: Pick<Policy, 'namespace' | 'name' | 'project'>): string {
+  const kind = namespace === undefined ? 'ClusterRateLimitPolicy' : `RateLimitPolicy/${namespace}`;
+  return `${kind}/${project ? `@${project}/` : ''}${name}/`;
+}
+
 /** Extracts the namespace from a rule id. Returns undefined if the rule belongs to a ClusterRateLimitPolicy. */
 export function namespaceOfRule(id: string): string | undefined {
   const [kind, namespace] = id.split('/', 2);
@@ -264,17 +276,14 @@ export function toRules(policy: Policy, limit: Limit, revision: number, shared: 
   const rules = toBuckets(limit.unit, limit.bound).map(
     ({ shape, quota, strict }, at): LimitRule => ({
       id: [
-        ...(policy.namespace === undefined
-          ? ['ClusterRateLimitPolicy']
-          : ['RateLimitPolicy', policy.namespace]),
-        policy.name,
-        limit.name,
+        ruleIdPrefixOf(policy) + limit.name,
         limit.unit,
         limit.per.join('+').replaceAll('/', '~'),
         shape.calendar?.period ?? shape.windowMs,
       ].join('/'),
       namespace: policy.namespace,
       policy: policy.name,
+      ...(policy.project !== undefined && { project: policy.project }),
       revision,
       limit: limit.name,
       unit: limit.unit,

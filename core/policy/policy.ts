@@ -198,6 +198,10 @@ export type Policy = {
   readonly anomaly: AnomalyAction;
   /** Set for the user's always-on policies. It comes from the file's location, and is not a field of the document. */
   readonly isAlwaysOn?: true;
+  /** The absolute path of the file that defines it, if there is one. */
+  readonly file?: string;
+  /** Separates its saved usage from that of equally named policies in other files. Absent for the first of them. */
+  readonly project?: string;
 };
 
 /** A validation error in a policy. */

@@ -27,8 +27,10 @@ export type LimitView = {
    * Set for a strict rate. Its units become available again when they leave the window, instead of refilling evenly.
    */
   readonly strict?: true;
-  /** Set for a rate or concurrency limit of an always-on policy. All processes with the user's state share it. */
+  /** Set for a rate or concurrency limit that all processes with the same state folder share. */
   readonly machineWide?: true;
+  /** Tells this limit from an equally named one in another policy file. */
+  readonly project?: string;
   readonly burst: number | string;
   readonly remaining: number | string;
   /** The top-up amount, if a user has raised or reset the budget. */
@@ -158,7 +160,8 @@ export function toView(
     windowSeconds: windowSecondsOf(rule.shape),
     ...(calendar === undefined ? {} : { period: calendar.period, timeZone: calendar.timeZone }),
     ...(rule.shape.side !== undefined && { strict: true }),
-    ...(written.isMachineWide && { machineWide: true }),
+    ...(written.isMachineWide && calendar === undefined && { machineWide: true }),
+    ...(rule.project !== undefined && { project: rule.project }),
     burst: amount(capacity),
     remaining: amount(status?.remaining ?? capacity),
     ...(status?.extra !== undefined && {

@@ -1,4 +1,4 @@
-// The schema and SQL statements for the usage history (format 5 in docs/reference/compatibility.md).
+// The schema and SQL statements for the usage history (format 6 in docs/reference/compatibility.md).
 
 import { DAY_MS } from '../../core/history/coarse-sums.ts';
 import {
@@ -51,7 +51,7 @@ const SINCE_FORMAT_5 = [...LOCAL_COLUMNS, ...TIMES, 'subscriptionMicros', 'cache
 export const FORMAT: Omit<SqlFile, 'path' | 'waitMs'> = {
   // "Flyh" in ASCII.
   applicationId: 0x46_6c_79_68,
-  version: 5,
+  version: 6,
   schema: `${SUM_TABLE}
     CREATE TABLE hour (hourMs INTEGER PRIMARY KEY, revision INTEGER NOT NULL, grain INTEGER NOT NULL) STRICT;`,
   earlier: {
@@ -59,6 +59,7 @@ export const FORMAT: Omit<SqlFile, 'path' | 'waitMs'> = {
     2: lacking([...SINCE_FORMAT_5, ...CACHE_AMOUNTS, ...CUSTOM_COLUMNS]),
     3: lacking([...SINCE_FORMAT_5, ...CACHE_AMOUNTS]),
     4: lacking(SINCE_FORMAT_5),
+    5: lacking(['policies']),
   },
 };
 
@@ -73,7 +74,7 @@ export const GRAINS: readonly {
   { afterDays: 62, joins: ['session', 'client'] },
   { afterDays: 100, joins: ['hourMs'] },
   { afterDays: Number.POSITIVE_INFINITY, joins: ['user', 'tool', 'tags'] },
-  { afterDays: Number.POSITIVE_INFINITY, joins: ['agent', 'project'] },
+  { afterDays: Number.POSITIVE_INFINITY, joins: ['agent', 'project', 'policies'] },
   { afterDays: Number.POSITIVE_INFINITY, joins: ['claims'] },
 ];
 

@@ -1,12 +1,14 @@
 // The usage history in SQLite. Several processes may add to one file.
 
 import { writeFile } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { basename, dirname } from 'node:path';
+import { attempt } from '../../core/common/attempt.ts';
 import { DAY_MS } from '../../core/history/coarse-sums.ts';
 import { HOUR_MS, type HourSum } from '../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryRow, Span, UsageHistory } from '../../core/history/usage-history.ts';
 import { makeFolder } from '../runtime/make-folder.ts';
 import { Problem } from '../runtime/problem.ts';
+import { ACCEPTED, LostFile, ManifestEntry } from '../state-file/manifest.ts';
 import {
   DAYS,
   FORMAT,
@@ -23,6 +25,9 @@ import { type SqlFailure, type SqlRow, type SqlStep, SqlThread } from './sql-thr
 /** The name of the file in a state folder. */
 export const HISTORY_FILE = 'usage.db';
 
+/** The file has no log that could be lost, so its mark says only that it exists. */
+const MARK = { id: 'history', writes: 0 };
+
 /** The retention period. It is long enough to keep all of last year's usage until the end of this year. */
 const RETENTION_DAYS = 800;
 
@@ -38,7 +43,7 @@ export type OpenHistory = UsageHistory & {
 };
 
 /**
- * Opens the history in this file, or in memory if no file is given. The file is created on first access, readable only
+ * Opens the history in this file, or in memory if no file is given. The file is created by the first write, readable only
  * by its owner. Old days are downsampled (see `GRAINS`). Newer days are downsampled too if there are more than
  * `maxRows` rows.
  */
@@ -49,14 +54,14 @@ export function openHistory(file: string | undefined, maxRows = MAX_ROWS): OpenH
 type Day = { readonly dayMs: number; grain: number };
 
 class SqliteHistory implements OpenHistory {
-  readonly #file: string | undefined;
+  readonly #entry: ManifestEntry | undefined;
   readonly #maxRows: number;
   readonly #thread: SqlThread;
   /** The newest hour at the last pruning, and the rows added since then. */
   #pruned = { hourMs: 0, added: 0 };
 
   constructor(file: string | undefined, maxRows: number) {
-    this.#file = file;
+    this.#entry = file === undefined ? undefined : new ManifestEntry(dirname(file), basename(file));
     this.#maxRows = maxRows;
     this.#thread = new SqlThread({ ...FORMAT, path: file ?? ':memory:', waitMs: 5_000 });
   }
@@ -77,7 +82,8 @@ class SqliteHistory implements OpenHistory {
   }
 
   async revisions(spans: readonly Span[]): Promise<number[]> {
-    return (await this.#run(false, [toRevisions(spans)])).map(({ revision }) => Number(revision));
+    const rows = await this.#run(false, [toRevisions(spans)]);
+    return spans.map((_, at) => Number(rows[at]?.revision ?? 0));
   }
 
   close(): Promise<void> {
@@ -106,10 +112,16 @@ class SqliteHistory implements OpenHistory {
   }
 
   async #run(isWrite: boolean, steps: readonly SqlStep[]): Promise<SqlRow[]> {
-    if (this.#file !== undefined) await makeFile(this.#file, isWrite);
+    const entry = this.#entry;
+    const mark = entry?.read();
+    if (entry?.hasContent(mark) === false) {
+      if (!isWrite) return [];
+      await makeFile(entry.path);
+    }
     const result = await this.#thread.run({ isWrite, steps });
-    if (result.kind === 'done') return result.rows;
-    throw toProblem(result, `the usage history${this.#file === undefined ? '' : ` ${this.#file}`}`);
+    if (result.kind !== 'done') throw toProblem(result, entry);
+    if (isWrite && (mark === undefined || mark === ACCEPTED)) attempt(() => entry?.write(MARK));
+    return result.rows;
   }
 }
 
@@ -126,17 +138,16 @@ function inOrderOfLoss(days: readonly Day[], nowMs: number): { day: Day; grain: 
 }
 
 /**
- * Creates the file with mode 0600, because it contains user names and SQLite would make it world-readable. A process
- * that only reads the history may lack the permission to create it.
+ * Creates the file with mode 0600, because it contains user names and SQLite would make it world-readable.
  */
-async function makeFile(file: string, isNeeded: boolean): Promise<void> {
+async function makeFile(file: string): Promise<void> {
   try {
     await makeFolder(dirname(file));
     // Never open an existing file: closing it would drop SQLite's locks on it.
     await writeFile(file, '', { mode: 0o600, flag: 'wx' });
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    if (isNeeded && code !== 'EEXIST')
+    if (code !== 'EEXIST')
       throw new Problem('UNAVAILABLE', `failed to write the usage history ${file} (${code})`, error);
   }
 }
@@ -144,17 +155,18 @@ async function makeFile(file: string, isNeeded: boolean): Promise<void> {
 /** SQLITE_CORRUPT and SQLITE_NOTADB. */
 const DAMAGED: readonly number[] = [11, 26];
 
-const MOVE_AWAY = 'move the file aside to start a new history; budgets are stored separately';
-
-function toProblem(failure: SqlFailure, name: string): Problem {
-  if (failure.kind === 'foreign')
-    return new Problem('INVALID', `${name} belongs to another program: ${MOVE_AWAY}`);
+function toProblem(failure: SqlFailure, entry: ManifestEntry | undefined): Problem {
+  const name = entry === undefined ? 'the usage history' : `the usage history ${entry.path}`;
   if (failure.kind === 'version')
     return new Problem(
       'INVALID',
       `${name} has format ${failure.version}, but this version of flyball reads format ${FORMAT.version}: upgrade flyball`,
     );
-  return DAMAGED.includes(failure.code)
-    ? new Problem('INVALID', `${name} is corrupt: ${MOVE_AWAY}`)
-    : new Problem('UNAVAILABLE', `failed to access ${name}: ${failure.message}`);
+  const isDamaged = failure.kind === 'foreign' || DAMAGED.includes(failure.code);
+  const symptom = failure.kind === 'foreign' ? 'belongs to another program' : 'is corrupt';
+  if (entry !== undefined && isDamaged) return new LostFile(entry, symptom);
+  return new Problem(
+    'UNAVAILABLE',
+    `failed to access ${name}: ${failure.kind === 'error' ? failure.message : symptom}`,
+  );
 }

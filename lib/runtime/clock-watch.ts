@@ -25,14 +25,15 @@ export function watchClock(clock: Clock, log: Pick<Log, 'info' | 'warn'>): () =>
 
 /**
  * Warns if the saved usage has a timestamp later than `wallMs`. That means that the clock was set back since the
- * previous process ran.
+ * previous process ran. Returns whether it has warned.
  */
 export function warnOfFutureUsage(
   saved: readonly { readonly wallMs: number }[],
   wallMs: number,
   log: Pick<Log, 'warn'>,
-): void {
+): boolean {
   const durationMs = saved.reduce((most, usage) => Math.max(most, usage.wallMs - wallMs), 0);
   if (durationMs > NOTABLE_MS)
     log.warn(`the clock is earlier than the timestamp of the saved usage: ${EFFECT}`, { durationMs });
+  return durationMs > NOTABLE_MS;
 }

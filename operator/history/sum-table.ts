@@ -77,6 +77,7 @@ export function toSums({ names, columns }: SumTable): HourSum[] {
     tags: tags(row),
     project: '',
     client: '',
+    policies: '',
     calls: amount(columns.calls, row),
     held: amount(columns.held, row),
     denied: amount(columns.denied, row),

@@ -70,10 +70,11 @@ function toActivePolicies(planned: PlannedPolicies): ActivePolicies {
  *
  * - machine: `flyball stop`, run by this user.
  * - control: `flyball stop`, run against the control plane.
+ * - lost: a stop of everything, while the stops of `machine` are unknown.
  * - runaways: quarantines created by this process that are not yet in `machine` or `control`.
  * - unsaved: quarantines and web UI stops in a process that does not persist them.
  */
-export type StopSource = 'machine' | 'control' | 'runaways' | 'unsaved';
+export type StopSource = 'machine' | 'control' | 'lost' | 'runaways' | 'unsaved';
 
 /**
  * Denies agents that no policy selects. Modeled as a stop, so that it also covers held and open calls, sockets, tunnels

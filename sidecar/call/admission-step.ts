@@ -78,7 +78,7 @@ export interface StepRun {
   /**
    * Called when the calls are not being sent now. Releases the resources that the step has acquired, except those named
    * by `kept`. It must be idempotent, because it may be called repeatedly, before anything was acquired, and after a
-   * denial. It is not called for a `lookup` wait.
+   * denial. It is not called for a `lookup` or `disk` wait.
    */
   release?(kept: Retained): void;
   /**

@@ -58,6 +58,7 @@ type Wait = Extract<Objection, { kind: 'wait' }> & {
 
 /** The resources that calls retain during each kind of wait. */
 const RETAINED_DURING: Readonly<Record<WaitKind, Retained | 'everything'>> = {
+  disk: 'everything',
   lookup: 'everything',
   limit: 'reservations',
   person: 'nothing',
@@ -97,7 +98,8 @@ export class Admissions {
   /** Denies all waiting requests for a graceful shutdown. Later requests are never held. */
   drain(): void {
     this.isDraining = true;
-    for (const admission of [...this.held].toReversed()) admission.deny(toShutdownDenial);
+    for (const admission of [...this.held].toReversed())
+      if (!admission.isSaving) admission.deny(toShutdownDenial);
   }
 }
 
@@ -126,6 +128,11 @@ export class Admission implements OpenAdmission {
 
   get isHeld(): boolean {
     return this.#wait !== undefined;
+  }
+
+  /** True while the calls have been charged, and only wait for the disk. */
+  get isSaving(): boolean {
+    return this.#wait?.waitsFor === 'disk';
   }
 
   get content(): AdmittedContent {
@@ -252,7 +259,8 @@ export class Admission implements OpenAdmission {
 
   #countWait(): void {
     const wait = this.#wait;
-    if (wait === undefined) return;
+    // Saving is part of deciding, so it does not count as a hold.
+    if (wait === undefined || wait.waitsFor === 'disk') return;
     const { call, waitsFor, sinceMs } = wait;
     wait.sinceMs = this.#context.clock.nowMs();
     const ms = wait.sinceMs - sinceMs;

@@ -56,12 +56,13 @@ export const ASSUMED_TIMEOUT_MS = 20_000;
 
 /**
  * What a request waits for:
+ * - disk: a write of its own usage
  * - limit: capacity under a limit, or the reply of its owner
  * - lookup: one reply from a store
  * - person: a person's verdict
  * - rule: a delay imposed by a rule
  */
-export type WaitKind = 'limit' | 'lookup' | 'person' | 'rule';
+export type WaitKind = 'disk' | 'limit' | 'lookup' | 'person' | 'rule';
 
 /** The maximum time that a request may wait for approval, if it has not waited yet. */
 export function longestApprovalWaitMs({ maxHoldMs, maxApprovalWaitMs }: HoldPolicy): number {

@@ -29,12 +29,14 @@ import { DeciderClock } from './decider-clock.ts';
 import { LimitViews } from './limit-views.ts';
 import type { SharedLimits } from './shared-limits.ts';
 import { ToolFacts } from './tool-facts.ts';
-import { initialStateOf, UsagePersistence, type UsageStorage } from './usage-persistence.ts';
+import { UsagePersistence, type UsageStorage } from './usage-persistence.ts';
 import { toTerms, type WaitingCall } from './waiting-call.ts';
 import { type Hold, WaitingCalls } from './waiting-calls.ts';
 
 /** The governor's dependencies. */
-type GovernorPorts = UsageStorage & {
+type GovernorPorts = {
+  /** Without it, all buckets start full. */
+  readonly storage?: UsageStorage | undefined;
   /** Required if a policy has limits that several sidecars share. */
   readonly shared?: SharedLimits | undefined;
   /**
@@ -58,6 +60,7 @@ export class Governor {
   readonly adaptive: Omit<AdaptiveLimits, 'apply' | 'step'>;
   readonly active: ActiveRules;
   readonly views: LimitViews;
+  readonly persistence: Pick<UsagePersistence, 'isShared' | 'sync' | 'denyUnsaved'>;
 
   readonly #clock: Clock;
   readonly #decider: Decider<SidecarShares>;
@@ -75,10 +78,11 @@ export class Governor {
   constructor(bounds: DeciderBounds, clock: Clock, ports: GovernorPorts = {}) {
     this.#clock = clock;
     this.#owners = ports.shared;
-    this.#decider = new Decider(bounds, initialStateOf(ports), ports.Shares);
+    this.#decider = new Decider(bounds, { Machine: ports.storage?.Machine }, ports.Shares);
     this.#deciderClock = new DeciderClock(clock, this.#decider);
     const clocked = { decider: this.#decider, clock, deciderClock: this.#deciderClock };
-    this.#persistence = new UsagePersistence(clocked, ports);
+    this.#persistence = new UsagePersistence(clocked, ports.storage);
+    this.persistence = this.#persistence;
     this.#waiting = new WaitingCalls(clocked, this.#persistence, ports.shared);
     this.countedCalls = new CountedCalls(clock);
     this.toolFacts = new ToolFacts(clock);
@@ -98,14 +102,15 @@ export class Governor {
   decide(request: DecideRequest, decided: WaitingCall['decided']): FinalDecision | Hold {
     const nowMs = this.#now();
     const decision = this.#persistence.locked(() => this.#decider.decide(request, nowMs));
-    if (isFinal(decision)) return this.#persistence.onceSaved(decision, request.callerHash);
+    if (isFinal(decision)) return this.#persistence.unlessUnsaved(decision, request.callerHash);
     return this.#waiting.add(request, decision, decided, nowMs);
   }
 
   /** A dry run of `decide`: charges nothing, holds nothing and takes no queue position. */
   check(request: UnqueuedRequest): Preview {
     const { countedBy = this.countedCalls.peek(request.call) } = request;
-    return this.#decider.check({ callerHash: () => 0, ...request, countedBy }, this.#now());
+    const dryRun = { callerHash: () => 0, ...request, countedBy };
+    return this.#persistence.locked(() => this.#decider.check(dryRun, this.#now()));
   }
 
   /**
@@ -162,7 +167,6 @@ export class Governor {
     if (reservation === NOT_RESERVED) return false;
     const settled = this.#persistence.locked(() => this.#decider.settle(reservation, actual, this.#now()));
     this.#waiting.settleGrants(reservation, actual);
-    this.#persistence.save();
     this.#waiting.wakeIfHeld();
     return settled;
   }
@@ -174,7 +178,6 @@ export class Governor {
   topUp(reservation: ReservationId, usedSoFar: CostVector, toReserve = usedSoFar): void {
     this.#persistence.locked(() => this.#decider.topUp(reservation, usedSoFar, this.#now(), toReserve));
     this.#waiting.topUpGrants(reservation, usedSoFar, toReserve);
-    this.#persistence.save();
   }
 
   /**
@@ -199,9 +202,9 @@ export class Governor {
   }
 
   #activate(planned: PlannedPolicies): void {
-    this.#persistence.loadShared();
     // The adaptive limits also pass the policies to the decider.
     this.#adaptive.apply(planned, this.#now());
+    this.#persistence.activate(planned.rules);
     this.#adaptTimer?.cancel();
     if (this.#adaptive.isOn) this.#adaptTimer = this.#clock.every(STEP_MS, () => this.#adapt());
     this.active.setPolicies(planned);
@@ -214,8 +217,8 @@ export class Governor {
   changeBudget(action: BudgetAction): BudgetResult {
     const { budgets } = this.#decider;
     const result = this.#persistence.locked(() => budgets.change(action, this.#now()));
-    this.#persistence.save();
-    const isSaved = !isDone(result) || budgets.isSaved(action.bucket, this.#now());
+    const isSaved =
+      !isDone(result) || (budgets.isSaved(action.bucket, this.#now()) && this.#persistence.syncNow());
     this.#waiting.wakeIfHeld();
     return isSaved ? result : { outcome: 'pending' };
   }
@@ -223,7 +226,6 @@ export class Governor {
   /** Corrects the amount that a finished call was charged under a local limit, and saves the result. */
   correct(correction: Correction): void {
     this.#persistence.locked(() => this.#decider.budgets.correct(correction, this.#now()));
-    this.#persistence.save();
     this.#waiting.wakeIfHeld();
   }
 
@@ -234,11 +236,11 @@ export class Governor {
 
   // Time
 
-  /** Stops the timers and saves the exact usage. Cancel all held calls first. */
+  /** Stops the timers. Cancel all held calls first. */
   close(): void {
-    // Taking the lock loads what other processes have spent, so that a run reports the current balance at its end.
-    this.#persistence.locked(() => undefined);
-    this.#persistence.saveExactly();
+    // Load what other processes have spent, so that a run reports the current balance at its end.
+    this.#persistence.locked(() => this.#decider.machine?.sweep());
+    this.#persistence.close();
     this.#sweepTimer.cancel();
     this.#chargeTimer.cancel();
     this.#adaptTimer?.cancel();
@@ -255,7 +257,6 @@ export class Governor {
 
   #chargeRunning(): void {
     this.#persistence.locked(() => this.#decider.chargeRunning(this.#now()));
-    this.#persistence.save();
   }
 
   #sweep(): void {
@@ -266,7 +267,6 @@ export class Governor {
     this.#decider.setWallClock(nowMs, this.#clock.wallMs());
     const overdue = this.#persistence.locked(() => this.#decider.sweep(nowMs));
     for (const reservation of overdue) this.#waiting.settleGrants(reservation, undefined);
-    this.#persistence.save();
     this.#waiting.wakeIfHeld();
   }
 }

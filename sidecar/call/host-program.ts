@@ -26,13 +26,8 @@ export type HostProgram = {
   readonly workload: Workload;
   readonly log: Log;
   readonly providers: readonly Provider[];
-  /** The user's state folder, to which `flyball stop` writes. If undefined, no stops are read from disk. */
-  readonly stopFolder?: string | undefined;
-  /**
-   * The state folder, if this process may write to it. It stores quarantines, stops from the web UI, approval verdicts,
-   * budget changes and sent notices. If undefined, these are lost when the process exits.
-   */
-  readonly recordFolder?: string | undefined;
+  /** The user's default state folder, to which `flyball stop` writes. A pod has none. */
+  readonly userFolder?: string | undefined;
   /**
    * Verifies that a request comes from a human. It guards the routes that lift a stop or allow more usage. If
    * undefined, those routes are not served.

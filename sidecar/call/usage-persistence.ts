@@ -1,133 +1,154 @@
-// Saves the usage of a decider's budgets and slowly refilling buckets. Also shares budgets and machine-wide limits with
-// other processes.
+// Saves a decider's usage in a state folder, and shares it with the other processes that use the folder.
 //
-// core/key/durable-usage.ts computes which usage must be saved. `sidecar/state/` implements the two storage interfaces.
+// Each step is one short transaction, which other processes see at once. It reaches the disk later, together with the
+// steps of other calls, and an allowed call waits for that (sidecar/steps/saved-usage.ts).
+//
+// core/key/machine-usage.ts computes what must be saved. `sidecar/state/usage/` implements the storage.
 
+import type { SavedUsage } from '../../core/bucket/saved-usage.ts';
 import type { Decider } from '../../core/decide/decider.ts';
 import type { FinalDecision } from '../../core/decide/decision.ts';
 import { denyUnsaved } from '../../core/decide/deny.ts';
 import { UNSENT } from '../../core/decide/settlement.ts';
-import type { DueUsage, SharedReader, UsageRecord } from '../../core/key/durable-usage.ts';
-import type { InheritedState } from '../../core/key/key-table.ts';
-import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Denial } from '../../core/denial/denial.ts';
+import type { BucketName } from '../../core/key/key-name.ts';
+import type { MachineReader, MachineRecord } from '../../core/key/machine-buckets.ts';
+import type { MachineUsage } from '../../core/key/machine-usage.ts';
+import type { LimitRule } from '../../core/policy/plan.ts';
+import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import type { ClockedDecider, DeciderClock } from './decider-clock.ts';
 
-/** Persists the usage of budgets and slowly refilling buckets across restarts. */
-export type PersistentStorage = {
-  /** The usage saved by the previous run. */
-  readonly saved: readonly UsageRecord[];
-  /** Saves atomically and durably before returning. Returns false on failure. */
-  save(due: DueUsage): boolean;
-};
+/** A bucket in the storage. `saved` is set for a budget. */
+export type SavedBucket = { readonly name: BucketName; readonly saved: SavedUsage | undefined };
 
-/** Storage for limits shared with other processes on this machine. Only one process may decide or settle at a time. */
-export interface SharedSpending extends Pick<InheritedState, 'MachineLimits'> {
-  /** Whether any active limit is shared with other processes. */
+/** The storage of machine-wide limits. Only one process may decide or settle at a time. No method throws. */
+export interface UsageStorage {
+  /** It is injected, so that a sidecar in a pod does not load it. */
+  readonly Machine: typeof MachineUsage;
+  /** Whether any rule has been machine-wide so far. */
   readonly isOn: boolean;
-  /** Returns all saved usage. */
-  load(): readonly UsageRecord[];
+  /** Whether the last failure means that saved usage is lost, so that waiting does not help. */
+  readonly isLost: boolean;
+  /** Use it only between `begin` and `end`. */
+  readonly reader: MachineReader;
+  /** Call before these rules are enforced. */
+  activate(rules: readonly LimitRule[]): void;
   /**
-   * Acquires the lock until `end`, and calls `adopt` to load other processes' usage. `isAll` means that any bucket may
-   * have changed. Returns false on failure, in which case `end` must not be called.
+   * Takes the lock until `end`. `isChanged` means that any bucket may have changed. Returns undefined on failure, in
+   * which case `end` must not be called.
    */
-  begin(adopt: (reader: SharedReader, isAll: boolean) => void): boolean;
-  /** Saves atomically and releases the lock. False if saving fails. */
-  end(due: DueUsage | undefined): boolean;
+  begin(): { readonly isChanged: boolean } | undefined;
+  /** Yields the saved buckets of a rule in small pages. */
+  bucketsOf(rule: LimitRule): Iterable<readonly SavedBucket[]>;
+  /** Saves atomically and releases the lock. Returns false on failure. */
+  end(records: readonly MachineRecord[]): boolean;
+  /** Resolves to true once everything that was saved so far is on disk, or to false on failure. */
+  sync(): Promise<boolean>;
+  /** Like `sync`, but it blocks. */
+  syncNow(): boolean;
 }
 
-/**
- * The storage for usage. If `saving` is absent, all buckets start full, except for the budgets stored in `spending`.
- */
-export type UsageStorage = {
-  readonly saving?: PersistentStorage | undefined;
-  readonly spending?: SharedSpending | undefined;
-};
+/** Saved buckets are restored in the background, about this many at a time and with this pause between. */
+const RESTORED_ROWS = 300;
+const RESTORE_PAUSE_MS = 20;
 
-/** The initial state of a new decider. Shared budgets are loaded later, by `UsagePersistence.loadShared`. */
-export function initialStateOf({ saving, spending }: UsageStorage): InheritedState {
-  const isShared = spending !== undefined;
-  return { saved: isShared ? [] : saving?.saved, isShared, MachineLimits: spending?.MachineLimits };
-}
-
-/**
- * Persists usage. Wrap each step that changes budgets in `locked`, then call `save`. Without storage, the step simply
- * runs.
- */
+/** Wrap each use of the decider's buckets in `locked`. Without storage, the step simply runs. */
 export class UsagePersistence {
   readonly #decider: Decider;
   readonly #clock: Clock;
   readonly #deciderClock: DeciderClock;
-  readonly #saving: PersistentStorage | undefined;
-  readonly #spending: SharedSpending | undefined;
+  readonly #storage: UsageStorage | undefined;
+  /** The ids of the active rules whose buckets have been restored, or are waiting for that. */
+  #knownIds: ReadonlySet<string> = new Set();
+  /** The pages that remain to be restored, for each rule. */
+  readonly #unrestored: Iterator<readonly SavedBucket[]>[] = [];
+  #restoreTimer: Timer | undefined;
 
-  constructor({ decider, clock, deciderClock }: ClockedDecider, { saving, spending }: UsageStorage) {
+  constructor({ decider, clock, deciderClock }: ClockedDecider, storage: UsageStorage | undefined) {
     this.#decider = decider;
     this.#clock = clock;
     this.#deciderClock = deciderClock;
-    this.#saving = saving;
-    this.#spending = spending;
+    this.#storage = storage;
   }
 
-  /** True if other processes spend some of the active limits too. */
+  /** True if other processes may spend some of the active limits too. */
   get isShared(): boolean {
-    return this.#spending?.isOn === true;
-  }
-
-  /** Loads the saved usage of shared budgets. Call it before new policies are applied. */
-  loadShared(): void {
-    if (this.#spending?.isOn) this.#decider.remember(this.#spending.load());
+    return this.#storage?.isOn === true;
   }
 
   /**
-   * Runs `step` while holding the lock on shared budgets. It loads the usage of other processes first, and saves the
-   * result afterwards.
+   * Call after the decider has applied these rules. A call loads its own buckets, so it never waits for the others. They
+   * are restored only for the views and for the bounds on keys.
    */
+  activate(rules: readonly LimitRule[]): void {
+    const storage = this.#storage;
+    if (storage === undefined) return;
+    storage.activate(rules);
+    const saved = rules.filter(({ isMachineWide }) => isMachineWide);
+    for (const rule of saved)
+      if (!this.#knownIds.has(rule.id)) this.#unrestored.push(storage.bucketsOf(rule)[Symbol.iterator]());
+    this.#knownIds = new Set(saved.map(({ id }) => id));
+    this.#restoreSome();
+  }
+
+  /** Runs `step` with the lock on the storage, and saves the result. */
   locked<T>(step: () => T): T {
-    const spending = this.#spending;
-    const isLocked = spending?.begin((reader, isAll) =>
-      this.#decider.adoptUsage(reader, isAll, this.#deciderClock.nowMs()),
-    );
-    // If the lock could not be acquired, charges are not saved. `onceSaved` then denies every call that is charged to a
-    // budget or a machine-wide limit.
-    if (spending === undefined || isLocked !== true) return step();
-    let due: DueUsage | undefined;
+    const [storage, { machine }] = [this.#storage, this.#decider];
+    const begun = storage?.isOn ? storage.begin() : undefined;
+    // Without the lock, nothing is saved. `unlessUnsaved` then denies every call that is charged to a saved limit.
+    if (storage === undefined || machine === undefined || begun === undefined) return step();
+    let records: readonly MachineRecord[] = [];
     try {
+      this.#decider.beginStep(storage.reader, begun.isChanged, this.#deciderClock.nowMs());
       const result = step();
-      due = this.#decider.durable?.due(this.#clock.nowMs());
+      records = machine.due(this.#deciderClock.nowMs());
       return result;
     } finally {
-      if (spending.end(due) && due !== undefined) this.#decider.durable?.written(due);
+      if (storage.end(records)) machine.written(records);
     }
   }
 
-  /** Saves pending usage. Returns false if any of it could not be saved. */
-  save(): boolean {
-    // With shared budgets, only check for unsaved usage. `locked` already saves after each step, and usage that was
-    // charged without the lock must not be saved later.
-    if (this.#spending?.isOn) return this.#decider.durable?.due(this.#clock.nowMs()) === undefined;
-    const due = this.#saving && this.#decider.durable?.due(this.#clock.nowMs());
-    if (due === undefined) return true;
-    if (this.#saving?.save(due) !== true) return false;
-    this.#decider.durable?.written(due);
-    return true;
-  }
-
-  /**
-   * Saves an allowed call's usage. If the usage of a budget or a machine-wide limit cannot be saved, the call is denied.
-   * A failure to save the usage of other limits is ignored.
-   */
-  onceSaved(decision: FinalDecision, callerHash: () => number): FinalDecision {
-    if (decision.kind !== 'allow' || this.save()) return decision;
-    const { durable } = this.#decider;
-    const { rows, rules } = decision.chain;
-    if (!durable?.isBudgetUnsaved(rows) && !durable?.isMachineUnsaved(rows, rules)) return decision;
+  /** Returns the decision, or a denial if the call was allowed but its charge could not be saved. */
+  unlessUnsaved(decision: FinalDecision, callerHash: () => number): FinalDecision {
+    if (decision.kind !== 'allow') return decision;
+    if (this.#decider.machine?.isUnsaved(decision.chain.rows, decision.chain.rules) !== true) return decision;
+    const denial = this.denyUnsaved(callerHash());
     this.locked(() => this.#decider.settle(decision.reservation, UNSENT, this.#deciderClock.nowMs()));
-    return { kind: 'deny', denial: denyUnsaved(callerHash()) };
+    return { kind: 'deny', denial };
   }
 
-  /** Saves the exact usage at a graceful shutdown, without the margin that is normally saved in advance. */
-  saveExactly(): void {
-    const exact = this.#saving && this.#decider.durable?.exact(this.#deciderClock.nowMs());
-    if (exact !== undefined) this.#saving?.save(exact);
+  /** The denial of a call whose usage is not saved. */
+  denyUnsaved(callerHash: number): Denial {
+    return denyUnsaved(callerHash, this.#storage?.isLost === true);
+  }
+
+  /** See `UsageStorage.sync`. */
+  sync(): Promise<boolean> {
+    return this.#storage?.sync() ?? Promise.resolve(true);
+  }
+
+  /** See `UsageStorage.syncNow`. */
+  syncNow(): boolean {
+    return this.#storage?.syncNow() ?? true;
+  }
+
+  /** Stops restoring buckets. */
+  close(): void {
+    this.#restoreTimer?.cancel();
+  }
+
+  #restoreSome(): void {
+    this.#restoreTimer?.cancel();
+    if (this.#unrestored.length === 0) return;
+    this.locked(() => {
+      for (let rows = 0; rows < RESTORED_ROWS && this.#unrestored.length > 0; ) {
+        const page = this.#unrestored[0]?.next();
+        if (page?.done !== false) this.#unrestored.shift();
+        const buckets = page?.value ?? [];
+        for (const { name, saved } of buckets) this.#decider.restore(name, saved, this.#deciderClock.nowMs());
+        rows += 1 + buckets.length;
+      }
+    });
+    this.#restoreTimer = this.#clock.after(RESTORE_PAUSE_MS, () => this.#restoreSome()).unref();
   }
 }

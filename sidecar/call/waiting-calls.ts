@@ -142,7 +142,7 @@ export class WaitingCalls {
         return;
       }
     }
-    const final = this.#persistence.onceSaved(waiting.withShadow(decision), waiting.request.callerHash);
+    const final = this.#persistence.unlessUnsaved(waiting.withShadow(decision), waiting.request.callerHash);
     if (final.kind === 'deny') waiting.release();
     else if (waiting.grants.length > 0) this.#grants.set(final.reservation, waiting.grants);
     waiting.conclude(final, nowMs);

@@ -55,6 +55,8 @@ import { UsageReporter } from './usage-reporter.ts';
 export type ControlPlaneOptions = {
   readonly control: ControlAddresses;
   readonly settings: SidecarSettings;
+  /** Caches what the control plane sends. Without it, nothing is saved. */
+  readonly folder?: string | undefined;
   readonly workload: Workload;
   /** The version of this build. */
   readonly version: string;
@@ -121,8 +123,7 @@ export class ControlPlane {
 
   constructor(options: ControlPlaneOptions) {
     this.#options = options;
-    const { podState, state } = options.settings;
-    const folder = podState ?? state;
+    const { folder } = options;
     this.#savedShares = folder === undefined ? undefined : new SavedShareFile(folder, options.log);
     this.#stops = new ControlStops(folder, options.log, options.stopsChanged);
     this.sent = new SentSettings(folder, options.log);
@@ -204,9 +205,8 @@ export class ControlPlane {
   async start(governor: PolicyConsumer, changed: PolicyListener): Promise<void> {
     this.#governor = governor;
     const { tenant, pod } = this.#options.workload;
-    const { podState, state } = this.#options.settings;
     const [lock, saved] = await Promise.all([
-      lockInstance(`${tenant}/${pod}`, podState ?? state),
+      lockInstance(`${tenant}/${pod}`, this.#options.folder),
       this.#saved?.read(),
       this.labels.resume(),
     ]);

@@ -8,9 +8,11 @@ import { toProblem } from '../../lib/runtime/problem.ts';
 import type { CallObserver } from '../call/call-observer.ts';
 import type { Governor } from '../call/governor.ts';
 import type { OnEvent } from '../call/host-program.ts';
+import type { CallRecordPlace } from '../state/open-state.ts';
+import { SqliteFile } from '../state/sqlite-file.ts';
 import { reportJob } from './job-usage.ts';
 import { LateSettlements } from './late-settlements.ts';
-import { SqliteLateStore } from './sqlite-late-store.ts';
+import { JOBS_LAYOUT, SqliteLateStore } from './sqlite-late-store.ts';
 
 export type LateContext = ProcessContext & {
   readonly governor: Pick<Governor, 'active' | 'correct'>;
@@ -37,8 +39,8 @@ export function openSharedLate(store: LateStore, context: LateContext): OpenedLa
 }
 
 /** Keeps open jobs in the state folder. Without one, they are lost when this process exits. */
-export function openLocalLate(folder: string | undefined, context: LateContext): OpenedLate {
-  const store = openOwnStore(folder, context);
+export function openLocalLate(place: CallRecordPlace, context: LateContext): OpenedLate {
+  const store = openOwnStore(place, context);
   return { late: startSettlements(store, context), openJobs: () => toOpenJobs(store.list()) };
 }
 
@@ -49,7 +51,7 @@ function startSettlements(store: LateStore, context: LateContext): LateSettlemen
 }
 
 function openOwnStore(
-  folder: string | undefined,
+  { folder, prefix }: CallRecordPlace,
   { governor, observer, clock, lifecycle, log, onEvent }: LateContext,
 ): SqliteLateStore {
   let isFailing = false;
@@ -63,7 +65,11 @@ function openOwnStore(
       isFailing = true;
     }
   };
-  const store = new SqliteLateStore(folder, clock, applyCorrections);
+  const store = new SqliteLateStore(
+    new SqliteFile(folder, { ...JOBS_LAYOUT, name: prefix + JOBS_LAYOUT.name }),
+    clock,
+    applyCorrections,
+  );
   applyCorrections();
   const timer = clock.every(CORRECTIONS_MS, applyCorrections);
   const sinceMs = Math.floor(clock.wallMs());

@@ -1,7 +1,6 @@
 // Stores open jobs in `late.db` in a state folder, which several processes may share, or in memory. The file is created
 // with the first job or note. Each write is on disk before it returns.
 
-import { join } from 'node:path';
 import type { SQLInputValue } from 'node:sqlite';
 import { type Correction, parseCorrection } from '../../core/budgets/correction.ts';
 import { parseJsonText } from '../../core/common/json-text.ts';
@@ -25,6 +24,7 @@ import { type OpenJob, toOpenJobs } from '../../core/late/open-job.ts';
 import { formatJob, parseJob } from '../../core/late/parse-job.ts';
 import { type Clock, createClock } from '../../lib/runtime/clock.ts';
 import { toProblem } from '../../lib/runtime/problem.ts';
+import type { SqliteLayout } from '../state/sqlite-connection.ts';
 import { type Row, SqliteFile } from '../state/sqlite-file.ts';
 
 const SCHEMA = `
@@ -36,8 +36,7 @@ const SCHEMA = `
   CREATE TABLE IF NOT EXISTS correction (rule_id TEXT NOT NULL, wall_ms INTEGER NOT NULL, json TEXT NOT NULL) STRICT;
 `;
 
-const FIX =
-  'check the disk, or move the file aside (its open jobs then remain charged at their estimated cost)';
+export const JOBS_LAYOUT: SqliteLayout = { name: 'late.db', format: LATE_FORMAT, schema: SCHEMA };
 
 const RULES_CONDITION = 'rule_id IN (SELECT value FROM json_each(?))';
 
@@ -50,13 +49,9 @@ export class SqliteLateStore implements LateStore {
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #onCorrections: (() => void) | undefined;
 
-  /** Without a `folder`, jobs are kept in memory. `onCorrections` is called after `close` has queued corrections. */
-  constructor(folder: string | undefined, clock: Pick<Clock, 'wallMs'>, onCorrections?: () => void) {
-    this.#file = new SqliteFile(folder && join(folder, 'late.db'), {
-      format: LATE_FORMAT,
-      schema: SCHEMA,
-      fix: FIX,
-    });
+  /** `file` has the layout `JOBS_LAYOUT`. `onCorrections` is called after `close` has queued corrections. */
+  constructor(file: SqliteFile, clock: Pick<Clock, 'wallMs'>, onCorrections?: () => void) {
+    this.#file = file;
     this.#clock = clock;
     this.#onCorrections = onCorrections;
   }
@@ -141,10 +136,11 @@ export class SqliteLateStore implements LateStore {
   /** Removes and returns the queued corrections of these limits. No other process gets them. */
   drainCorrections(ruleIds: readonly string[]): Correction[] {
     // Check with a read first, to avoid taking the write lock.
-    if (this.#file.run('SELECT 1 FROM correction LIMIT 1').length === 0) return [];
-    const rows = this.#file.run(
-      `DELETE FROM correction WHERE ${RULES_CONDITION} RETURNING json`,
-      JSON.stringify(ruleIds),
+    const ids = JSON.stringify(ruleIds);
+    if (this.#file.run(`SELECT 1 FROM correction WHERE ${RULES_CONDITION} LIMIT 1`, ids).length === 0)
+      return [];
+    const rows = this.#file.inTransaction(() =>
+      this.#file.run(`DELETE FROM correction WHERE ${RULES_CONDITION} RETURNING json`, ids),
     );
     return toCorrections(rows);
   }
@@ -165,7 +161,7 @@ export class SqliteLateStore implements LateStore {
   #select(condition: string, ...values: SQLInputValue[]): StoredJob[] {
     return this.#file.run(`SELECT key, json FROM job WHERE ${condition}`, ...values).map(({ key, json }) => {
       const job = parseJob(String(json));
-      if (job === undefined) throw this.#file.toProblem(new Error('the database contains an invalid row'));
+      if (job === undefined) throw this.#file.invalidRow();
       return { key: String(key), job };
     });
   }
@@ -189,7 +185,7 @@ export function listCorrections(folder: string): Correction[] {
 
 function readFolder<Result>(folder: string, read: (store: SqliteLateStore) => Result): Result {
   // biome-ignore lint/plugin: only commands read a folder in this way, outside any sidecar.
-  const store = new SqliteLateStore(folder, createClock());
+  const store = new SqliteLateStore(new SqliteFile(folder, JOBS_LAYOUT, 'read'), createClock());
   try {
     return read(store);
   } finally {

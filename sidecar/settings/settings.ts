@@ -233,10 +233,9 @@ export const SIDECAR_SETTINGS = {
     env: 'FLYBALL_STATE',
     parser: string('DIR'),
     doc:
-      'A folder that preserves budgets, slowly refilling rates and long-running tool calls across ' +
-      'restarts. It must be on a local disk, and no other process may use it. With --control, the saved ' +
-      'state lets the sidecar start while the control plane is down. Without this flag, all your flyball ' +
-      'run processes share their saved budgets. With --state none, nothing is saved, not even the ' +
+      'The folder in which all state is saved, instead of $XDG_STATE_HOME/flyball or ~/.local/state/flyball. It must be ' +
+      'on a local disk. Processes that name the same folder share the limits that have the same names. With --control, ' +
+      'it lets one sidecar start while the control plane is down. With --state none, nothing is saved, not even the ' +
       'automatic stop of a looping session, but flyball stop still works.',
   },
   podState: {

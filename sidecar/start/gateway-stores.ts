@@ -1,18 +1,22 @@
-// Opens the stores of a gateway: at its control plane if it has one, and otherwise on this machine.
+// Opens the stores of a gateway: at its control plane if it has one, and otherwise in its state folder.
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { attempt } from '../../core/common/attempt.ts';
 import type { KeyRecord } from '../../core/gateway/key-record.ts';
 import { MAX_RECORDS_PER_WRITE } from '../../lib/admin/key-requests.ts';
 import type { ProcessContext } from '../../lib/runtime/lifecycle.ts';
 import type { Log } from '../../lib/runtime/log.ts';
-import { toProblem } from '../../lib/runtime/problem.ts';
+import { type Problem, toProblem } from '../../lib/runtime/problem.ts';
+import { LostFile, ManifestEntry } from '../../lib/state-file/manifest.ts';
 import type { ControlPlane } from '../control/control-plane.ts';
 import type { OwnerStore } from '../front-ends/gateway/objects/owner-store.ts';
-import { OWNERS_FILE, SqliteOwnerStore } from '../front-ends/gateway/objects/sqlite-owner-store.ts';
+import { OWNERS_LAYOUT, SqliteOwnerStore } from '../front-ends/gateway/objects/sqlite-owner-store.ts';
 import type { GatewayKeys } from '../state/gateway-keys.ts';
-import { SqliteKeyStore } from '../state/sqlite-key-store.ts';
-import type { SidecarParts } from './sidecar-parts.ts';
+import { distinctFolders, listKnownFolders } from '../state/known-folders.ts';
+import type { State } from '../state/open-state.ts';
+import { KEYS_LAYOUT, SqliteKeyStore } from '../state/sqlite-key-store.ts';
+import type { OpenedParts } from './sidecar-parts.ts';
 
 /** How often a gateway looks for the records that commands have written. */
 const POLL_MS = 500;
@@ -20,40 +24,79 @@ const POLL_MS = 500;
 type Context = ProcessContext & { readonly log: Log };
 
 /**
- * Returns the store of owners. Without a control plane, they are in the state `folder`, and this also connects a
- * gateway's keys to their store. That is beside the user's stops, where commands find it.
- *
- * @throws Problem if the key records exist, but cannot be read.
+ * Returns the store of owners. Without a control plane, this also connects a gateway's keys to their store.
+ * @throws Problem if a gateway has no usable state folder.
  */
 export function openGatewayStores(
-  { gateway, stopFolder }: SidecarParts,
+  { gateway, state }: OpenedParts,
   control: ControlPlane | undefined,
-  folder: string | undefined,
   context: Context,
 ): OwnerStore {
   if (control === undefined) {
-    if (gateway !== undefined) followLocalKeys(gateway.keys, stopFolder ?? folder, context);
-    return openObjectOwners(folder, context);
+    if (gateway !== undefined) followOwnKeys(gateway.keys, state, context);
+    const owners = new SqliteOwnerStore(state.folder, context.clock);
+    context.lifecycle.onStop('object owners', () => owners.close(), 0);
+    return owners;
   }
-  if (gateway !== undefined && folder !== undefined && existsSync(join(folder, OWNERS_FILE)))
+  const file = state.folder && join(state.folder, OWNERS_LAYOUT.name);
+  if (gateway !== undefined && file !== undefined && existsSync(file))
     context.log.warn(
-      `a gateway with a control plane ignores ${OWNERS_FILE}: all callers now share the files and batches that were created without one, and the ids of those responses no longer work; delete the file to end this warning`,
-      { file: join(folder, OWNERS_FILE) },
+      `a gateway with a control plane ignores ${OWNERS_LAYOUT.name}: all callers now share the files and batches that were created without one, and the ids of those responses no longer work; delete the file to end this warning`,
+      { file },
     );
   return control.gatewayStore;
 }
 
-/** Keeps the owners in `folder`, or in memory without one. No file is created until the store is used. */
-function openObjectOwners(folder: string | undefined, { clock, lifecycle }: Context): OwnerStore {
-  const owners = new SqliteOwnerStore(folder, clock);
-  lifecycle.onStop('object owners', () => owners.close(), 0);
-  return owners;
+/**
+ * Version 0.7 kept a gateway's keys in the user's folder, so its state folder may have moved without them.
+ * @throws LostFile if the folder has the owners of such a gateway, but no keys.
+ */
+export function checkKeysHaveMoved(folder: string): void {
+  const keys = new ManifestEntry(folder, KEYS_LAYOUT.name);
+  const isAbsent = keys.read() === undefined && !keys.hasContent();
+  if (isAbsent && existsSync(join(folder, OWNERS_LAYOUT.name)))
+    throw new LostFile(
+      keys,
+      "is missing: version 0.7 kept it in the default state folder of the gateway's user",
+    );
 }
 
-function followLocalKeys(keys: GatewayKeys, folder: string | undefined, context: Context): void {
-  const store = createKeyStore(folder, context.log);
+/** While the records cannot be read, the gateway serves nobody, because any token may have been revoked. */
+function followOwnKeys(keys: GatewayKeys, state: State, context: Context): void {
+  if (state.kind === 'unusable') throw state.problem;
+  const { userFolder } = state;
+  // With --state none, the keys are beside the stops, so that flyball revoke works as flyball stop does.
+  const folder = state.folder ?? (canCreateKeys(userFolder) ? userFolder : undefined);
+  const store = openKeyStore(folder, context);
+  const ofUser = distinctFolders([folder ?? '', userFolder ?? ''])[1]
+    ? openKeyStore(userFolder, context)
+    : undefined;
   keys.store = async (records) => store.record(records, context.clock.wallMs());
-  follow(store, (records) => keys.merge(records), context);
+  const read = (): void => {
+    if (!store.exists) {
+      const imported = ofUser?.exists ? ofUser.read() : undefined;
+      if (imported === undefined && folder !== undefined) checkKeysHaveMoved(folder);
+      store.record(imported ?? [], context.clock.wallMs());
+    }
+    keys.merge(store.readNew());
+    // The file may have been restored from a backup that lacks what this process knows.
+    if (!keys.areKnown) store.record(keys.index.records, context.clock.wallMs());
+  };
+  const onChange = (problem: Problem | undefined): void => {
+    keys.areKnown = problem === undefined;
+    if (problem === undefined) context.log.warn('the key records are readable again');
+    else context.log.error(`all callers are rejected: ${problem.message}`);
+  };
+  poll(read, onChange, context);
+  if (ofUser !== undefined)
+    followRestrictions(keys, ofUser, (record) => ('by' in record ? [record] : []), context);
+}
+
+function canCreateKeys(folder: string | undefined): boolean {
+  const store = new SqliteKeyStore(folder);
+  const isUsable = attempt(() => store.exists) !== false || attempt(() => store.create() ?? true) === true;
+  store.close();
+  return isUsable;
 }
 
 /**
@@ -64,26 +107,17 @@ function followLocalKeys(keys: GatewayKeys, folder: string | undefined, context:
  * Call it only after the control plane has started. Each new record is saved, which would otherwise replace the saved
  * records before they are read.
  *
- * @throws Problem if the key records exist, but cannot be read.
+ * @throws Problem if the key records in its own folder or the user's exist, but cannot be read.
  */
-export function followLocalRestrictions(
-  { gateway, stopFolder }: SidecarParts,
-  folder: string | undefined,
-  context: Context,
-): void {
-  if (gateway === undefined || (stopFolder ?? folder) === undefined) return;
-  const { keys } = gateway;
-  const store = new SqliteKeyStore(stopFolder ?? folder);
-  if (!store.exists) return;
-  const apply = (records: readonly KeyRecord[]): void => {
-    const unknown = records.flatMap(toRestriction).filter((record) => !keys.index.covers(record));
-    keys.merge(unknown);
-    // A write is atomic, so caps that have no room must not be written together with revocations.
-    for (const ofKind of Map.groupBy(unknown, ({ kind }) => kind).values())
-      for (let at = 0; at < ofKind.length; at += MAX_RECORDS_PER_WRITE)
-        keys.store(ofKind.slice(at, at + MAX_RECORDS_PER_WRITE)).catch(() => undefined);
-  };
-  follow(store, apply, context);
+export function followLocalRestrictions({ gateway, state }: OpenedParts, context: Context): void {
+  if (gateway === undefined) return;
+  const own = [state.userFolder, state.folder].filter((folder) => folder !== undefined);
+  for (const folder of distinctFolders([...own, ...listKnownFolders(state.userFolder)])) {
+    const store = openKeyStore(folder, context);
+    if (own.includes(folder)) store.read();
+    if (attempt(() => store.exists) !== false)
+      followRestrictions(gateway.keys, store, toRestriction, context);
+  }
 }
 
 /**
@@ -95,48 +129,55 @@ function toRestriction(record: KeyRecord): KeyRecord[] {
   return 'by' in record ? [record] : [];
 }
 
-/** Passes all records to `apply` now, and new ones as they are written. */
-function follow(
-  store: SqliteKeyStore,
-  apply: (records: readonly KeyRecord[]) => void,
-  { clock, lifecycle, log }: Context,
+/** Enforces and stores what `select` returns for the records of another store. */
+function followRestrictions(
+  keys: GatewayKeys,
+  other: SqliteKeyStore,
+  select: (record: KeyRecord) => KeyRecord[],
+  context: Context,
 ): void {
-  apply(store.readNew());
-  let isFailing = false;
-  const timer = clock.every(POLL_MS, () => {
-    try {
-      apply(store.readNew());
-      isFailing = false;
-    } catch (error) {
-      if (!isFailing)
-        log.error('failed to read new key records: new revocations do not apply', {
-          problem: toProblem(error).message,
-        });
-      isFailing = true;
-    }
-  });
-  lifecycle.onStop(
-    'key records',
-    () => {
-      timer.cancel();
-      store.close();
-    },
-    0,
-  );
+  const read = (): void => {
+    const unknown = other
+      .readNew()
+      .flatMap(select)
+      .filter((record) => !keys.index.covers(record));
+    keys.merge(unknown);
+    // A write is atomic, so caps that have no room must not be written together with revocations.
+    for (const ofKind of Map.groupBy(unknown, ({ kind }) => kind).values())
+      for (let at = 0; at < ofKind.length; at += MAX_RECORDS_PER_WRITE)
+        keys.store(ofKind.slice(at, at + MAX_RECORDS_PER_WRITE)).catch(() => undefined);
+  };
+  const onChange = (problem: Problem | undefined): void => {
+    if (problem !== undefined)
+      context.log.error(`new revocations in another file do not apply: ${problem.message}`);
+  };
+  poll(read, onChange, context);
 }
 
-/** Falls back to memory if the file cannot be created, because a gateway's home may be read-only. */
-function createKeyStore(folder: string | undefined, log: Log): SqliteKeyStore {
+function openKeyStore(folder: string | undefined, { lifecycle }: Context): SqliteKeyStore {
   const store = new SqliteKeyStore(folder);
-  if (store.exists) return store;
-  try {
-    store.create();
-    return store;
-  } catch (error) {
-    log.warn(
-      'failed to create the key records, so flyball tokens and revoke cannot be used: set XDG_STATE_HOME to a writable folder',
-      { problem: toProblem(error).message },
-    );
-    return new SqliteKeyStore(undefined);
-  }
+  lifecycle.onStop('key records', () => store.close(), 0);
+  return store;
+}
+
+/** Calls `read` now and periodically. `onChange` is called when it begins to fail, and when it succeeds again. */
+function poll(
+  read: () => void,
+  onChange: (problem: Problem | undefined) => void,
+  { clock, lifecycle }: Context,
+): void {
+  let isFailing = false;
+  const tryReading = (): void => {
+    let problem: Problem | undefined;
+    try {
+      read();
+    } catch (error) {
+      problem = toProblem(error);
+    }
+    if (isFailing !== (problem !== undefined)) onChange(problem);
+    isFailing = problem !== undefined;
+  };
+  tryReading();
+  const timer = clock.every(POLL_MS, tryReading);
+  lifecycle.onStop('key polling', () => timer.cancel(), 0);
 }

@@ -27,8 +27,8 @@ import { openNotices } from '../observe/notices/open-notices.ts';
 import { PolicyEdits } from '../observe/views/policy-edits.ts';
 import { agentLabels } from '../settings/agent-labels.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
-import { OwnBudgets } from '../state/own-budgets.ts';
-import type { PersistentUsage } from '../state/persistent-usage.ts';
+import { OwnBudgets } from '../state/usage/own-budgets.ts';
+import type { SavedLimits } from '../state/usage/saved-limits.ts';
 import { reportAdaptations } from '../steps/adaptive/adaptation-report.ts';
 import { openApprovals } from '../steps/approvals/open-approvals.ts';
 import type { RecordStore } from '../steps/record-store.ts';
@@ -38,12 +38,12 @@ import { StopSources } from '../steps/stops/stop-sources.ts';
 import { PlanWatch } from '../steps/subscriptions/plan-watch.ts';
 import { SavedPlans } from '../steps/subscriptions/saved-plans.ts';
 import { DECIDER_BOUNDS } from './bounds.ts';
-import type { SidecarParts } from './sidecar-parts.ts';
+import type { OpenedParts, SidecarParts } from './sidecar-parts.ts';
 
 /** Creates the governor, with this machine's stops and the control plane client. It has no policies yet. */
 export async function openGovernor(
   settings: SidecarSettings,
-  parts: SidecarParts,
+  parts: OpenedParts,
   {
     clock,
     lifecycle,
@@ -55,13 +55,13 @@ export async function openGovernor(
     readonly notes: RecordStore;
     readonly egress: Egress;
     readonly metrics: Metrics;
-    readonly saved: PersistentUsage;
+    readonly saved: SavedLimits;
   },
 ) {
   const stopsChanged = (all: readonly StopAction[]): void => stops.setActions('control', all);
   const control = await openControl(settings, parts, { clock, lifecycle }, { metrics, stopsChanged });
   const governor = new Governor(DECIDER_BOUNDS, clock, {
-    ...saved,
+    storage: saved.storage,
     shared: control?.limits,
     Shares: control?.Shares,
   });
@@ -70,7 +70,12 @@ export async function openGovernor(
   governor.active.onClaimProblem = reportClaimProblems(parts.log);
   const stops = new StopSources(governor.active, clock, parts, control);
   await stops.watchMachine(lifecycle);
-  const budgets = new OwnBudgets({ ...parts, governor, savedUsage: saved, metrics });
+  const budgets = new OwnBudgets({
+    ...parts,
+    governor,
+    metrics,
+    folder: saved.storage && parts.state.folder,
+  });
   const { parked, keeper, approvals, openRequests } = openApprovals(
     parts,
     { clock, metrics, budgets },
@@ -96,8 +101,7 @@ export async function openGovernor(
   });
   observeGovernor(metrics, governor, runaways.held);
   const edits = new PolicyEdits(clock);
-  const planFolder = settings.state ?? parts.budgets?.path;
-  const savedPlans = new SavedPlans(planFolder, clock, parts.log);
+  const savedPlans = new SavedPlans(parts.state.folder, clock, parts.log);
   const plans = new PlanWatch({ saved: savedPlans, active: governor.active, clock, onEvent: parts.onEvent });
   const steps = createSteps({
     governor,
@@ -119,18 +123,18 @@ export async function openGovernor(
     budgets,
     edits,
     plans,
-    planFolder,
+    state: parts.state,
   };
 }
 
 /** Creates the control plane client without connecting it. Undefined for a standalone sidecar. */
 async function openControl(
   settings: SidecarSettings,
-  { workload, version, log, gateway }: SidecarParts,
+  { workload, version, log, gateway, state: { folder: state } }: OpenedParts,
   { clock, lifecycle }: ProcessContext,
   callbacks: Pick<ControlPlaneOptions, 'metrics' | 'stopsChanged'>,
 ): Promise<ControlPlane | undefined> {
-  const { control, state } = settings;
+  const { control } = settings;
   if (control === undefined) return undefined;
   if (state !== undefined) lifecycle.onStop('state lock', lockState(state), 0);
   const folder = settings.podState ?? state;
@@ -140,6 +144,7 @@ async function openControl(
   const plane = new ControlPlane({
     control,
     settings,
+    folder,
     workload,
     version,
     clock,
@@ -160,7 +165,7 @@ export async function watchPolicies(
     readonly metrics: Metrics;
     readonly lifecycle: Lifecycle;
     readonly control: ControlPlane | undefined;
-    readonly saved: PersistentUsage;
+    readonly saved: SavedLimits;
     readonly edits: PolicyEdits;
   },
 ): Promise<void> {
@@ -176,8 +181,7 @@ export async function watchPolicies(
     const [before, caps] = [governor.active.policies, gateway?.keys.index.capPolicies];
     const selected = load.policies.filter((policy) => selects(policy, agent, reach));
     const planned = yield* planAll(load.policies, { agent, revision, reach, selected, caps });
-    saved.prepare(planned.rules, before.revision === 0);
-    governor.apply(planned);
+    governor.apply({ ...planned, rules: saved.mark(planned.rules, before.revision === 0) });
     targets.edits.record(load, revision);
     logPriorities(log, before.priorities, governor.active.policies.priorities);
     if (revision === before.revision && caps === applied?.caps) logSelection(log, selected);

@@ -15,7 +15,7 @@ import type { UserTokens } from '../identity/user-tokens.ts';
 import type { CallRecords } from '../observe/records/call-records.ts';
 import type { OwnPageOptions, OwnPageParts } from '../observe/views/own-page.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
-import type { PersistentUsage } from '../state/persistent-usage.ts';
+import type { SavedLimits } from '../state/usage/saved-limits.ts';
 import { takeOverAfter } from '../transport/http1/socket-reads.ts';
 import { checkNoLoop } from '../upstream/forwarding-loop.ts';
 import type { UpstreamTable } from '../upstream/upstream-table.ts';
@@ -109,7 +109,7 @@ export async function serveHealth(
   }: {
     proxy: HttpProxy;
     governor: Governor;
-    saved: PersistentUsage;
+    saved: SavedLimits;
     telemetry: Telemetry;
     control: ControlPlane | undefined;
     userTokens: UserTokens;
@@ -129,7 +129,7 @@ export async function serveHealth(
         ? { name: 'policies', ok: true, detail: `Revision ${governor.active.policies.revision} is active.` }
         : { name: 'policies', ok: false, detail: 'No policies have been received yet.' },
       ...(parts.gateway === undefined ? [] : [parts.gateway.readiness()]),
-      ...saved.checks,
+      ...saved.checks(),
       ...(userTokens.readiness === undefined ? [] : [userTokens.readiness]),
       ...(control?.checks ?? []),
     ],

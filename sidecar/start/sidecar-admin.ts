@@ -6,7 +6,7 @@ import { type AdminAction, adminRoutes, type SidecarAdmin } from '../../lib/admi
 import type { ApprovalKeeper } from '../../lib/admin/approval-keeper.ts';
 import type { SidecarAdminRoutes } from '../front-ends/http/admin-routes.ts';
 import type { Confirmation } from '../identity/confirmation.ts';
-import type { OwnBudgets } from '../state/own-budgets.ts';
+import type { OwnBudgets } from '../state/usage/own-budgets.ts';
 import type { StopSources } from '../steps/stops/stop-sources.ts';
 
 /** Actions that CLI commands perform directly in the state folder. Only the web UI sends them to a sidecar. */

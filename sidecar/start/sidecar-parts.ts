@@ -1,6 +1,7 @@
 // The dependencies needed to start a sidecar.
 
 import type { Call } from '../../core/call/call.ts';
+import type { LimitRule } from '../../core/policy/plan.ts';
 import type { PolicySource } from '../../core/policy/policy-source.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { ReadinessCheck } from '../../lib/runtime/health-server.ts';
@@ -12,8 +13,7 @@ import type { AgentRoster } from '../identity/agent-roster.ts';
 import type { ProjectOf } from '../observe/records/call-history.ts';
 import type { UsageTotals } from '../observe/records/usage-totals.ts';
 import type { GatewayKeys } from '../state/gateway-keys.ts';
-import type { MachineSharing } from '../state/machine-sharing.ts';
-import type { BudgetFolder } from '../state/persistent-usage.ts';
+import type { State } from '../state/open-state.ts';
 import type { OnToolsOffered } from '../steps/model-tools/offered-tools.ts';
 import type { MergeRecords, RecordStore } from '../steps/record-store.ts';
 import type { StoredKey } from '../upstream/stored-keys.ts';
@@ -28,13 +28,10 @@ export type SidecarParts = HostProgram & {
   readonly namesAgent?: ((agent: string) => boolean) | undefined;
   /** The URLs of the built-in upstreams, by name. Settings may replace them. */
   readonly upstreams: ReadonlyMap<string, URL>;
-  /**
-   * The folder in which all of this user's `flyball run` processes share their budgets. The `state` setting overrides
-   * it. If undefined, budgets are not saved.
-   */
-  readonly budgets?: BudgetFolder | undefined;
-  /** Required to share the rates and concurrency limits of always-on policies through that folder. */
-  readonly machine?: MachineSharing | undefined;
+  /** The absolute paths of the policy files and folders that the user has named. */
+  readonly policyPaths?: readonly string[] | undefined;
+  /** Whether another sidecar saves this limit for the same calls. Saving it here too would charge them twice. */
+  readonly isSavedElsewhere?: ((rule: LimitRule) => boolean) | undefined;
   /** Measure the cost of cache misses even if no policy detects runaways. That takes some CPU time in each model call. */
   readonly measuresCacheLoss?: boolean | undefined;
   /** Whether a call also passes through another sidecar, which then adds it to the usage history. */
@@ -74,3 +71,6 @@ export type SidecarParts = HostProgram & {
       }
     | undefined;
 };
+
+/** The parts of a sidecar whose state is open. */
+export type OpenedParts = SidecarParts & { readonly state: State };

@@ -43,8 +43,9 @@ import { createModelMeter } from '../protocol/meter/model-meter.ts';
 import { ToolMeter } from '../protocol/meter/tool-meter.ts';
 import { openSettings } from '../settings/open-settings.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
-import type { OwnBudgets } from '../state/own-budgets.ts';
-import { openPersistentUsage } from '../state/persistent-usage.ts';
+import { type CallRecordPlace, JOINED, openState, type State } from '../state/open-state.ts';
+import type { OwnBudgets } from '../state/usage/own-budgets.ts';
+import { openSavedLimits } from '../state/usage/saved-limits.ts';
 import type { OwnApprovals } from '../steps/approvals/open-approvals.ts';
 import { mergeNotes } from '../steps/notes/note-record.ts';
 import { RecordStore } from '../steps/record-store.ts';
@@ -54,7 +55,7 @@ import { followLocalRestrictions, openGatewayStores } from './gateway-stores.ts'
 import { openGovernor, watchPolicies } from './open-governor.ts';
 import { serveCalls, serveGrpc, serveHealth, servePage } from './side-servers.ts';
 import { toAdminRoutes } from './sidecar-admin.ts';
-import type { SidecarParts } from './sidecar-parts.ts';
+import type { OpenedParts, SidecarParts } from './sidecar-parts.ts';
 import { openTools } from './tool-protocols.ts';
 
 /** A running sidecar. */
@@ -66,6 +67,7 @@ export type Sidecar = {
   /** The running capture; undefined unless capture is enabled. */
   readonly captured: Captured | undefined;
   readonly upstreams: UpstreamTable['upstreams'];
+  readonly state: State;
   readonly requestPath: RequestPath;
   readonly userTokens: UserTokens;
   readonly recordCapacityDenial: RecordCapacityDenial;
@@ -118,7 +120,11 @@ export async function startSidecar(settings: SidecarSettings, parts: SidecarPart
   const lifecycle = createLifecycle(clock);
   lifecycle.onStop('clock', watchClock(clock, parts.log), 0);
   try {
-    return await start(settings, parts, { clock, lifecycle });
+    return await start(
+      settings,
+      { ...parts, state: openState(settings, parts.userFolder) },
+      { clock, lifecycle },
+    );
   } catch (error) {
     await lifecycle.stop(CLOSE_GRACE_MS);
     throw error;
@@ -127,25 +133,35 @@ export async function startSidecar(settings: SidecarSettings, parts: SidecarPart
 
 async function start(
   settings: SidecarSettings,
-  parts: SidecarParts,
+  parts: OpenedParts,
   { clock, lifecycle }: ProcessContext,
 ): Promise<Sidecar> {
   const { metrics, telemetry } = createMetricsFor(clock);
   const context = { clock, lifecycle, metrics, log: parts.log, egress: toEgress(settings, parts.log) };
   const bypass = openBypassWatch(settings, parts, context);
-  const saved = openPersistentUsage(usageFolder(settings, parts), { ...parts, ...context });
-  const { notes, withheld } = openRecordStores(settings, parts, clock);
+  const { state, policyPaths: paths = [] } = parts;
+  const project = parts.projectOf?.({ pod: parts.workload.pod, run: undefined });
+  const saved = openSavedLimits(state, { ...parts, ...context, paths, project });
+  const { notes, withheld } = openRecordStores(parts, clock);
   const governorParts = await openGovernor(settings, parts, { ...context, saved, notes });
   const { governor, control } = governorParts;
-  const objectOwners = openGatewayStores(parts, control, stateFolder(settings, parts), context);
+  const objectOwners = openGatewayStores(parts, control, context);
   const { prices, userTokens } = await openSettings(settings, parts, control, {
     ...context,
     requirePolicy: (needsPolicy) => governor.active.requirePolicy(needsPolicy),
   });
   const records = openRecords(settings, parts, { ...governorParts, ...context });
   governor.toolFacts.onListed = parts.onToolListed;
-  await watchPolicies(settings, parts, { ...governorParts, metrics, lifecycle, saved });
-  if (control !== undefined) followLocalRestrictions(parts, stateFolder(settings, parts), context);
+  const source =
+    parts.source && records.history ? saved.prepare(parts.source, records.history) : parts.source;
+  await watchPolicies(settings, { ...parts, source }, { ...governorParts, metrics, lifecycle, saved });
+  if (control !== undefined) followLocalRestrictions(parts, context);
+  if (state.kind === 'unusable')
+    parts.onEvent({
+      kind: 'saving-changed',
+      level: 'warn',
+      sentence: `the usage history is not saved: ${state.problem.message}`,
+    });
   const { table, forward, relay } = await openDestinations(settings, parts, lifecycle);
   const { upstreams, catalog, providers } = table;
   const shared = await shareForCalls(settings, parts, {
@@ -157,7 +173,7 @@ async function start(
   const lateContext = { ...parts, ...shared, ...context };
   const { late, openJobs } =
     control === undefined
-      ? openLocalLate(stateFolder(settings, parts), lateContext)
+      ? openLocalLate(callRecordPlaceOf(parts), lateContext)
       : openSharedLate(control.late, lateContext);
   const usage = () => withSellers(records.usage(), upstreams);
   const plans = () => governorParts.plans.views();
@@ -207,6 +223,7 @@ async function start(
     ...openTools(settings, control?.tasks, {
       ...shared,
       ...context,
+      state,
       upstreams,
       own,
       isGateway: !!parts.gateway,
@@ -235,6 +252,7 @@ async function start(
     port,
     captured,
     upstreams,
+    state,
     requestPath: proxy.requestPath,
     userTokens,
     recordCapacityDenial: shared.recordCapacityDenial,
@@ -309,21 +327,8 @@ async function stop({ grace }: SidecarSettings, { log }: SidecarParts, lifecycle
     log.error('failed to stop a component', { name, error });
 }
 
-/** The folder where usage is saved. There is none when using a control plane, which stores usage itself. */
-function usageFolder(
-  { control, state }: SidecarSettings,
-  { budgets }: SidecarParts,
-): Parameters<typeof openPersistentUsage>[0] {
-  return control === undefined ? (state ?? budgets) : undefined;
-}
-
-/**
- * The folder for open jobs and other records about calls: this process's state folder, falling back to the user's. A
- * joined sidecar may use that folder for its own records about the same calls, so a subfolder keeps them apart.
- */
-function stateFolder({ state }: SidecarSettings, { budgets, joined }: SidecarParts): string | undefined {
-  const folder = state ?? budgets?.path;
-  return folder !== undefined && joined !== undefined ? resolve(folder, 'joined') : folder;
+function callRecordPlaceOf({ state, joined }: OpenedParts): CallRecordPlace {
+  return { folder: state.folder, prefix: joined === undefined ? '' : JOINED };
 }
 
 /**
@@ -331,8 +336,8 @@ function stateFolder({ state }: SidecarSettings, { budgets, joined }: SidecarPar
  * control plane, the control plane stores both.
  */
 function openRecords(
-  { decisionLog, control, state }: SidecarSettings,
-  parts: SidecarParts,
+  { decisionLog }: SidecarSettings,
+  parts: OpenedParts,
   {
     clock,
     lifecycle,
@@ -342,8 +347,8 @@ function openRecords(
     plans,
   }: ProcessContext & Awaited<ReturnType<typeof openGovernor>>,
 ): CallRecords {
-  const folder = state ?? parts.budgets?.path;
-  const historyStorage = control === undefined ? { folder } : undefined;
+  const { kind, folder } = parts.state;
+  const historyStorage = kind === 'control' ? undefined : { folder };
   const { workload, log, onEvent, onDecided: decided, isRecordedElsewhere } = parts;
   const records = openCallRecords({
     clock,
@@ -360,6 +365,7 @@ function openRecords(
     coveredByPlan: parts.onCoveredByPlan,
     isRecordedElsewhere,
     projectOf: historyStorage && parts.projectOf,
+    policyPaths: parts.policyPaths,
   });
   runaways.onCacheLoss = records.lostToCache;
   plans.onGap = records.lackedPlanReading;
@@ -369,15 +375,11 @@ function openRecords(
 }
 
 /** Opens the stores of what Flyball has changed in conversations. */
-function openRecordStores(
-  settings: SidecarSettings,
-  parts: SidecarParts,
-  clock: Clock,
-): Record<'notes' | 'withheld', RecordStore> {
+function openRecordStores(parts: OpenedParts, clock: Clock): Record<'notes' | 'withheld', RecordStore> {
   // Nested sidecars use separate folders, or each would also add the other's notes to a call.
-  const notesFolder = recordsFolder(settings, parts, parts.outerPids?.length ? 'notes/nested' : 'notes');
+  const notesFolder = recordsFolder(parts, parts.outerPids?.length ? 'notes/nested' : 'notes');
   const notes = new RecordStore(notesFolder, clock, parts.log, 'notes for models');
-  const withheld = new RecordStore(recordsFolder(settings, parts, 'withheld'), clock, parts.log);
+  const withheld = new RecordStore(recordsFolder(parts, 'withheld'), clock, parts.log);
   parts.gateway?.shareRecords('notes', notes, mergeNotes);
   parts.gateway?.shareRecords('withheld', withheld);
   return { notes, withheld };
@@ -386,9 +388,9 @@ function openRecordStores(
 /**
  * The folder for withheld tool calls or notes. `flyball run` saves them because a later run may resume the session.
  */
-function recordsFolder(settings: SidecarSettings, parts: SidecarParts, name: string): string | undefined {
-  const folder = stateFolder(settings, parts);
-  return folder === undefined ? undefined : resolve(folder, name);
+function recordsFolder(parts: OpenedParts, name: string): string | undefined {
+  const { folder, prefix } = callRecordPlaceOf(parts);
+  return folder === undefined ? undefined : resolve(folder, prefix + name);
 }
 
 /** The dependencies that the HTTP proxy and the gRPC API share. */

@@ -1,39 +1,58 @@
-// A SQLite database in a state folder, which several processes may share, or in memory. The file is created by the
-// first transaction. Each write is on disk before it returns.
+// A SQLite database in a state folder, which several processes may share, or in memory. The first transaction creates
+// the file. Node's built-in SQLite needs no installation, and is the embedded store with the best-tested durability.
+//
+// The file is reopened whenever it is no longer in place, so a process follows a restore without a restart.
 
-import { appendFileSync, existsSync } from 'node:fs';
-import { dirname } from 'node:path';
-import type { DatabaseSync, SQLInputValue, SQLOutputValue } from 'node:sqlite';
-import { makeFolderSync } from '../../lib/runtime/make-folder.ts';
-import { Problem } from '../../lib/runtime/problem.ts';
-import { LOCK_WAIT_MS } from './usage-database.ts';
-
-export type SqliteLayout = {
-  /** A file with a higher format is rejected. */
-  readonly format: number;
-  /** The statements that create the tables if they do not exist. */
-  readonly schema: string;
-  /** What to do if the file cannot be used. */
-  readonly fix: string;
-};
+import type { SQLInputValue, SQLOutputValue } from 'node:sqlite';
+import { attempt } from '../../core/common/attempt.ts';
+import { type Problem, toProblem } from '../../lib/runtime/problem.ts';
+import { LostFile, ManifestEntry } from '../../lib/state-file/manifest.ts';
+import { type Access, SqliteConnection, type SqliteLayout } from './sqlite-connection.ts';
+import { toSqliteProblem } from './sqlite-problem.ts';
 
 export type Row = Record<string, SQLOutputValue>;
 
-/** @throws Problem (UNAVAILABLE) from `run` and `inTransaction` if the file cannot be used. */
+/** @throws Problem from any method if the file cannot be used. It is a LostFile if its records are unknown. */
 export class SqliteFile {
-  readonly #path: string | undefined;
+  readonly #entry: ManifestEntry | undefined;
+  readonly #problem: Problem | undefined;
   readonly #layout: SqliteLayout;
-  #database: DatabaseSync | undefined;
+  readonly #access: Access;
+  #connection: SqliteConnection | undefined;
+  #connections = 0;
+  #id: string | undefined;
+  #hasUnsyncedCommits = false;
+  /** The sync in progress or, if there is none, the last one. */
+  #sync = Promise.resolve();
+  /** The sync that starts when that one ends. It covers all commits made until then. */
+  #nextSync: Promise<void> | undefined;
 
-  /** Without a `path`, the data is kept in memory. */
-  constructor(path: string | undefined, layout: SqliteLayout) {
-    this.#path = path;
+  /** Without a `folder`, the data is kept in memory. If it is a Problem, every attempt to write throws that. */
+  constructor(folder: string | Problem | undefined, layout: SqliteLayout, access: Access = 'write') {
+    this.#entry = typeof folder === 'string' ? new ManifestEntry(folder, layout.name) : undefined;
+    this.#problem = typeof folder === 'string' ? undefined : folder;
     this.#layout = layout;
+    this.#access = access;
   }
 
   /** Whether any process has created the database. */
   get exists(): boolean {
-    return this.#database !== undefined || (this.#path !== undefined && existsSync(this.#path));
+    return this.#id !== undefined || this.#entry?.hasContent() === true;
+  }
+
+  /** Identifies the file that was opened last, and its copies. */
+  get id(): string | undefined {
+    return this.#id;
+  }
+
+  /** How often the file has been opened. What was read through an earlier connection may be outdated. */
+  get connections(): number {
+    return this.#connections;
+  }
+
+  /** Opens the file, and creates it if necessary. */
+  open(): void {
+    this.#guarded(() => this.#connect());
   }
 
   /** Runs a statement. Returns no rows if the database does not exist. */
@@ -46,59 +65,108 @@ export class SqliteFile {
     );
   }
 
-  /** Runs `step` with the write lock. Its writes are discarded if it throws. */
+  /** Runs `step` with the write lock. Its writes are on disk when this returns, and are discarded if it throws. */
   inTransaction<Result>(step: () => Result): Result {
-    const database = this.#guarded(() => this.#connect());
-    this.run('BEGIN IMMEDIATE');
+    this.begin();
     try {
       const result = step();
-      this.run('COMMIT');
+      this.commit(true);
+      this.syncNow();
       return result;
     } finally {
-      if (database.isTransaction) database.exec('ROLLBACK');
+      this.rollBack();
     }
   }
 
+  /** Takes the write lock until `commit` or `rollBack`. */
+  begin(): void {
+    this.#guarded(() => this.#connect().prepare('BEGIN IMMEDIATE').run());
+  }
+
+  /** Releases the lock. A commit survives the crash of this process at once, and a power failure after a sync. */
+  commit(hasWritten: boolean): void {
+    this.#guarded(() =>
+      hasWritten ? this.#connect().commitWrite() : this.#connect().prepare('COMMIT').run(),
+    );
+    this.#hasUnsyncedCommits ||= hasWritten;
+  }
+
+  /** Discards the open transaction, if there is one. SQLite does that by itself after some errors. */
+  rollBack(): void {
+    const database = this.#connection?.database;
+    if (database?.isTransaction) database.exec('ROLLBACK');
+  }
+
+  /** Blocks until all commits so far are on disk. */
+  syncNow(): void {
+    this.#guarded(() => this.#connection?.syncNow());
+  }
+
+  /** Resolves once all commits so far are on disk. Concurrent callers share one sync, which runs on another thread. */
+  sync(): Promise<void> {
+    if (!this.#hasUnsyncedCommits) return this.#sync;
+    const start = (): Promise<void> => {
+      this.#nextSync = undefined;
+      this.#hasUnsyncedCommits = false;
+      this.#sync = this.#syncConnection();
+      return this.#sync;
+    };
+    this.#nextSync ??= this.#sync.then(start, start);
+    return this.#nextSync;
+  }
+
+  /** Returns the error for a row that cannot be parsed. */
+  invalidRow(): Problem {
+    const symptom = 'has an invalid row';
+    return this.#entry === undefined ? toProblem(new Error(symptom)) : new LostFile(this.#entry, symptom);
+  }
+
   close(): void {
-    this.#database?.close();
-    this.#database = undefined;
+    if (this.#hasUnsyncedCommits) attempt(() => this.syncNow());
+    this.#hasUnsyncedCommits = false;
+    this.#disconnect();
   }
 
-  /** Describes a failure, with the file's name and the fix. */
-  toProblem(error: unknown): Problem {
-    const cause = error instanceof Error ? error.message : 'unknown error';
-    return new Problem('UNAVAILABLE', `cannot use ${this.#path}: ${cause}; ${this.#layout.fix}`, error);
+  async #syncConnection(): Promise<void> {
+    try {
+      await this.#connection?.sync();
+    } catch (error) {
+      this.#hasUnsyncedCommits = true;
+      throw this.#toProblem(error);
+    }
   }
 
-  #connect(): DatabaseSync {
-    this.#database ??= openDatabase(this.#path, this.#layout);
-    return this.#database;
+  #connect(): SqliteConnection {
+    const current = this.#connection;
+    if (current !== undefined && (current.database.isTransaction || current.isInPlace)) return current;
+    if (this.#problem !== undefined) throw this.#problem;
+    this.close();
+    const entry = this.#entry;
+    // If the manifest was deleted together with the file, only this process knows that there was one.
+    if (entry !== undefined && this.#id !== undefined)
+      entry.hasContent(entry.read() ?? { id: this.#id, writes: 0 });
+    const connection = new SqliteConnection(entry, this.#layout, this.#access);
+    this.#connection = connection;
+    this.#connections += 1;
+    this.#id = connection.id;
+    return connection;
+  }
+
+  #disconnect(): void {
+    const connection = this.#connection;
+    this.#connection = undefined;
+    connection?.close();
   }
 
   #guarded<Result>(step: () => Result): Result {
     try {
       return step();
     } catch (error) {
-      throw this.toProblem(error);
+      throw this.#toProblem(error);
     }
   }
-}
 
-function openDatabase(file: string | undefined, { format, schema }: SqliteLayout): DatabaseSync {
-  if (file !== undefined) makeFolderSync(dirname(file));
-  // Create the file with private permissions, because it contains user names. SQLite gives its write-ahead log the
-  // same mode.
-  if (file !== undefined && !existsSync(file)) appendFileSync(file, '', { mode: 0o600 });
-  const { DatabaseSync } = process.getBuiltinModule('node:sqlite');
-  const database = new DatabaseSync(file ?? ':memory:', { timeout: LOCK_WAIT_MS });
-  try {
-    const found = Number(database.prepare('PRAGMA user_version').get()?.user_version);
-    if (found > format) throw new Error(`the file was written by a newer flyball (format ${found})`);
-    database.exec('PRAGMA synchronous = FULL');
-    if (found === 0) database.exec(`PRAGMA journal_mode = WAL; ${schema} PRAGMA user_version = ${format};`);
-    return database;
-  } catch (error) {
-    database.close();
-    throw error;
+  #toProblem(error: unknown): Problem {
+    return this.#entry === undefined ? toProblem(error) : toSqliteProblem(error, this.#entry);
   }
 }

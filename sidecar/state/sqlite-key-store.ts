@@ -1,7 +1,6 @@
 // Stores key records in `gateway-keys.db`, for gateways without a control plane. A gateway creates the file. Commands
 // only use an existing one, so that they never report a revocation that no gateway will read.
 
-import { join } from 'node:path';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import {
   describeFull,
@@ -10,14 +9,16 @@ import {
   MAX_RECORDS_OF_KIND,
   nameOf,
   obsoleteAtMs,
-  parseKeyRecords,
+  parseKeyRecord,
   supersedes,
   toRecordName,
 } from '../../core/gateway/key-record.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
+import type { SqliteLayout } from './sqlite-connection.ts';
 import { type Row, SqliteFile } from './sqlite-file.ts';
 
-const LAYOUT = {
+export const KEYS_LAYOUT: SqliteLayout = {
+  name: 'gateway-keys.db',
   format: KEYS_FORMAT,
   schema: `
     CREATE TABLE IF NOT EXISTS record (
@@ -27,7 +28,6 @@ const LAYOUT = {
     CREATE INDEX IF NOT EXISTS record_kind ON record (kind);
     CREATE INDEX IF NOT EXISTS record_age ON record (obsolete_ms);
   `,
-  fix: 'check its permissions and the disk, or restore it from a backup, because it contains the revocations',
 };
 
 /** @throws Problem (UNAVAILABLE) from any method if the file cannot be used. */
@@ -35,10 +35,12 @@ export class SqliteKeyStore {
   readonly #file: SqliteFile;
   /** The position of the last record that `readNew` has returned. */
   #position = 0;
+  /** The connection through which it was read. */
+  #connection = 0;
 
   /** Without a `folder`, the records are kept in memory. */
   constructor(folder: string | undefined) {
-    this.#file = new SqliteFile(folder && join(folder, 'gateway-keys.db'), LAYOUT);
+    this.#file = new SqliteFile(folder, KEYS_LAYOUT);
   }
 
   get exists(): boolean {
@@ -46,24 +48,26 @@ export class SqliteKeyStore {
   }
 
   create(): void {
-    this.#file.inTransaction(() => undefined);
+    this.#file.open();
   }
 
   /** All records or, with `id`, only the record of that token. */
   read(id?: string): KeyRecord[] {
     return id === undefined
-      ? toRecords(this.#file.run('SELECT json FROM record'))
+      ? this.#toRecords(this.#file.run('SELECT * FROM record'))
       : this.#named(toRecordName('token', id));
   }
 
   /** The records that any process has written since the last call. */
   readNew(): KeyRecord[] {
-    const rows = this.#file.run(
-      'SELECT position, json FROM record WHERE position > ? ORDER BY position',
-      this.#position,
-    );
-    this.#position = Number(rows.at(-1)?.position ?? this.#position);
-    return toRecords(rows);
+    const file = this.#file;
+    if (file.exists) file.open();
+    // A file that was reopened may be another one, with other positions.
+    const after = this.#connection === file.connections ? this.#position : 0;
+    const rows = file.run('SELECT * FROM record WHERE position > ? ORDER BY position', after);
+    const records = this.#toRecords(rows);
+    [this.#connection, this.#position] = [file.connections, Number(rows.at(-1)?.position ?? after)];
+    return records;
   }
 
   /** Merges records atomically, and deletes obsolete ones. Throws a Problem (EXHAUSTED) if one of them does not fit. */
@@ -91,10 +95,21 @@ export class SqliteKeyStore {
   }
 
   #named(name: string): KeyRecord[] {
-    return toRecords(this.#file.run('SELECT json FROM record WHERE name = ?', name));
+    return this.#toRecords(this.#file.run('SELECT * FROM record WHERE name = ?', name));
+  }
+
+  /** An invalid row is not skipped, because it may have been a revocation. */
+  #toRecords(rows: readonly Row[]): KeyRecord[] {
+    return rows.map((row) => {
+      const record = parseKeyRow(row);
+      if (record === undefined) throw this.#file.invalidRow();
+      return record;
+    });
   }
 }
 
-function toRecords(rows: readonly Row[]): KeyRecord[] {
-  return parseKeyRecords(rows.map(({ json }) => parseJsonText(String(json))));
+/** Returns the record in a row of the table `record`, or undefined if it is invalid or does not match its name. */
+export function parseKeyRow({ name, json }: Row): KeyRecord | undefined {
+  const record = parseKeyRecord(parseJsonText(String(json)));
+  return record !== undefined && nameOf(record) === name ? record : undefined;
 }

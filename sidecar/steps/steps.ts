@@ -12,6 +12,7 @@ import { modelNotes, type NoteParts } from './notes/note-step.ts';
 import { cacheMisses } from './runaways/cache-step.ts';
 import { conversations, earlyRetries } from './runaways/runaway-steps.ts';
 import type { RunawayWatch } from './runaways/runaway-watch.ts';
+import { savedUsage } from './saved-usage.ts';
 import { sessionsAndStops } from './stops/stop-step.ts';
 import { planCeilings } from './subscriptions/ceiling-step.ts';
 import type { PlanWatch } from './subscriptions/plan-watch.ts';
@@ -45,5 +46,6 @@ export function createSteps({ governor, clock, runaways, parked, notes, plans }:
     { begin: (admission) => admission.content.batch?.begin(admission) },
     ownLimits(governor),
     payerLimits(governor),
+    savedUsage(governor.persistence),
   ];
 }

@@ -7,7 +7,8 @@ import { CLOSE_GRACE_MS, type Lifecycle } from '../../lib/runtime/lifecycle.ts';
 import type { Egress } from '../../lib/runtime/outbound/egress.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
-import { SqliteTaskStore } from './store/sqlite-task-store.ts';
+import type { State } from '../state/open-state.ts';
+import { localWorkerPlace, SqliteTaskStore } from './store/sqlite-task-store.ts';
 import { TaskRecords, type TaskStorage } from './store/task-records.ts';
 import { Tasks, type TasksContext } from './tasks.ts';
 import { Webhooks } from './webhooks.ts';
@@ -18,8 +19,6 @@ export type OpenedTasks = {
   readonly callbacks: readonly string[];
 };
 
-/** Time allowed for final writes and webhooks at shutdown. */
-
 /** Maximum length of a webhook URL, which is stored with each task. */
 const MAX_URL_LENGTH = 512;
 
@@ -28,19 +27,19 @@ const MAX_URL_LENGTH = 512;
  * @throws Problem (INVALID) if the webhook settings are invalid.
  */
 export function openTasks(
-  { state, namespace, taskWebhooks = [], taskWebhookKeys: keys }: SidecarSettings,
+  { namespace, taskWebhooks = [], taskWebhookKeys: keys }: SidecarSettings,
   shared: TaskStorage | undefined,
-  context: TasksContext & { readonly lifecycle: Lifecycle; readonly egress: Egress },
+  context: TasksContext & { readonly lifecycle: Lifecycle; readonly egress: Egress; readonly state: State },
 ): OpenedTasks {
-  const { clock, lifecycle, metrics } = context;
+  const { clock, lifecycle, metrics, state } = context;
   const callbacks = taskWebhooks.map(({ href }) => href);
   if (callbacks.length > 0 && keys === undefined)
     throw new Problem('INVALID', '--task-webhook requires a signing key: set FLYBALL_TASK_WEBHOOK_KEYS');
   if (callbacks.some(({ length }) => length > MAX_URL_LENGTH))
     throw new Problem('INVALID', `--task-webhook URLs must be at most ${MAX_URL_LENGTH} characters`);
-  const store = new SqliteTaskStore(state, clock);
+  const store = new SqliteTaskStore(state.folder, clock);
   lifecycle.onStop('task store', () => store.close(), 0);
-  const records = new TaskRecords(shared ?? toOwnStorage(store, state !== undefined), context);
+  const records = new TaskRecords(shared ?? toOwnStorage(store, state.folder !== undefined), context);
   const tasks = new Tasks(records, context);
   metrics.openTasks.observe((set) => set({}, tasks.open));
   const webhooks = keys && new Webhooks(tasks, { ...context, callbacks, keys, namespace });
@@ -64,7 +63,7 @@ function toOwnStorage(store: TaskStore, isDurable: boolean): TaskStorage {
     store,
     isDurable,
     get worker() {
-      worker ??= { place: 'local', instance: randomUUID() };
+      worker ??= { place: localWorkerPlace(), instance: randomUUID() };
       return worker;
     },
   };

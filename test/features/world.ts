@@ -182,7 +182,7 @@ class World {
         // The minimum memory budget for bodies: 16 MiB.
         memoryLimitBytes: 1,
         // The file is polled, which is slow.
-        stopFolder: !control && steps.some((step) => step.do === 'stop') ? this.#folder : undefined,
+        userFolder: !control && steps.some((step) => step.do === 'stop') ? this.#folder : undefined,
       },
     });
     while (control && !(await this.#ask('GET /readyz', this.#governed.sidecar.healthPort)).isOk)

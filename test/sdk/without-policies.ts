@@ -44,15 +44,25 @@ export async function startProxy(dialect: string, url: URL, toolProtocols: reado
   const { prices } = startPrices();
   const proxy = new HttpProxy({
     withheld: new RecordStore(undefined, clock, SILENT),
-    ...openTasks(defaultSettings(), undefined, { egress: DIRECT, clock, lifecycle, metrics, log: SILENT }),
-    ...openLocalLate(undefined, {
-      governor,
-      observer: { settled: () => undefined },
-      onEvent: () => undefined,
+    ...openTasks(defaultSettings(), undefined, {
+      egress: DIRECT,
       clock,
       lifecycle,
+      metrics,
       log: SILENT,
+      state: { kind: 'memory', userFolder: undefined },
     }),
+    ...openLocalLate(
+      { folder: undefined, prefix: '' },
+      {
+        governor,
+        observer: { settled: () => undefined },
+        onEvent: () => undefined,
+        clock,
+        lifecycle,
+        log: SILENT,
+      },
+    ),
     toolProtocols,
     recordCapacityDenial: () => undefined,
     governor,

@@ -86,12 +86,9 @@ function billOf(sidecars: Governed[]): number {
 }
 
 async function startRuns(policies: string): Promise<Governed[]> {
-  const budgets = {
-    path: folder.pathOf(randomUUID()),
-    forgotten: ({ message }: Error) => expect.unreachable(message),
-  };
+  const userFolder = folder.pathOf(randomUUID());
   const runs = [];
-  while (runs.length < 3) runs.push(await start({ policies, parts: { budgets } }));
+  while (runs.length < 3) runs.push(await start({ policies, parts: { userFolder } }));
   return runs;
 }
 

@@ -10,6 +10,7 @@ import { type Provider as ModelProvider, PROVIDERS } from '../../sidecar/protoco
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { type Sidecar, startSidecar } from '../../sidecar/start/sidecar.ts';
 import type { SidecarParts } from '../../sidecar/start/sidecar-parts.ts';
+import { NO_STATE } from '../../sidecar/state/open-state.ts';
 import { SILENT } from '../silent-log.ts';
 import { createTextSource } from '../text-source.ts';
 import { testClock } from '../time/test-clock.ts';
@@ -20,7 +21,7 @@ export type GovernedOptions = {
   readonly policies: string | PolicySource | undefined;
   readonly policiesChanged?: (load: PolicyLoad, revision: number) => void;
   readonly onEvent?: SidecarParts['onEvent'];
-  /** Overrides the default components. */
+  /** Overrides the default components. With `userFolder`, the sidecar saves its state there. */
   readonly parts?: Partial<SidecarParts>;
   /** Logs nothing by default. */
   readonly log?: Log;
@@ -75,8 +76,9 @@ export async function startGoverned(options: GovernedOptions): Promise<Governed>
   const named = Object.entries(options.upstreams ?? {}).map(
     ([name, path]) => [name, new URL(provider.url + path)] as const,
   );
+  const state = options.parts?.userFolder === undefined ? NO_STATE : undefined;
   const sidecar = await startSidecar(
-    { ...defaultSettings(), port: 0, healthPort: 0, grace: 2_000, ...options.settings },
+    { ...defaultSettings(), port: 0, healthPort: 0, grace: 2_000, state, ...options.settings },
     {
       version: '0.0.0',
       clock,

@@ -9,7 +9,8 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import type { BudgetResult } from '../../core/budgets/budget-action.ts';
 import type { UsageRecord } from '../../core/key/durable-usage.ts';
 import { entriesOf, readAuditLog, verifyAuditLog } from '../../operator/registry/audit-log.ts';
-import { openSqliteUsageStore } from '../../sidecar/state/persistent-usage.ts';
+import { listUsage, withUsageFile } from '../../sidecar/state/usage/usage-list.ts';
+import { toRow, UPSERT } from '../../sidecar/state/usage/usage-rows.ts';
 import { budgetAct } from '../core/budgets/actions.ts';
 import { ControlWorld } from '../operator/control-world.ts';
 import { createMemoryStore } from '../operator/store/memory-store.ts';
@@ -100,19 +101,12 @@ it('a state folder from the released version keeps the 27 unused calls of a 90-c
 it('a state folder stays writable by the released version after this version saves top-ups and idle times in it', () => {
   const state = temporaryFolder();
   copyFileSync(new URL('released/use.db', import.meta.url), join(state, 'use.db'));
-  const load = (): UsageRecord | undefined => {
-    const store = openSqliteUsageStore(state);
-    const found = store.load().find(({ ruleId }) => ruleId === BUCKET.ruleId);
-    store.close();
-    return found;
-  };
+  const load = (): UsageRecord | undefined => listUsage(state, BUCKET.ruleId)[0];
   const before = load() as UsageRecord;
   expect(before).toMatchObject({ ...BUCKET, used: 63 });
   const extras = { units: 5, resetUnits: 0, fromMs: 0, entries: [] };
   const record = { ...before, extras, idleEnd: { afterMs: 60_000, atMs: before.wallMs + 60_000 } };
-  const store = openSqliteUsageStore(state);
-  store.save({ records: [record], forgotten: [] });
-  store.close();
+  withUsageFile(state, 'write', (file) => file.inTransaction(() => file.run(UPSERT, ...toRow(record))));
   expect(load()).toEqual(record);
 
   // Check what the released version reads, and the columns that it writes.

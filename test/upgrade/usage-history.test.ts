@@ -83,7 +83,8 @@ it.each([
   [2, 'c1a7f773'],
   [3, '1e33acdf'],
   [4, 'b15f33cd'],
-])('usage.db in format %i keeps every row, and accepts projects, times and subscriptions', async (format, commit) => {
+  [5, '7c1023e6/gateway-state'],
+])('usage.db in format %i keeps every row, and accepts the columns of later formats', async (format, commit) => {
   const file = join(temporaryFolder(), 'usage.db');
   copyFileSync(new URL(`released/${commit}/usage.db`, import.meta.url), file);
   const [database, history] = [new DatabaseSync(file), openHistory(file)];
@@ -93,13 +94,13 @@ it.each([
   const rows = database
     .prepare('SELECT * FROM hour_sum')
     .all()
-    .map((row) => ({ ...row, firstMs: 0, subscriptionMicros: 0 }));
+    .map((row) => ({ firstMs: 0, subscriptionMicros: 0, ...row, policies: '' }));
   const rowsOf = (project: string) =>
     history.query({ ...EVER, by: ['hourMs', ...DIMENSIONS], where: { project: [project] } });
   expect([await rowsOf(''), readFormat()]).toMatchObject([rows, format]);
-  const added = { ...GUESSED, ...SINCE_FORMAT_5, project: 'shop' };
+  const added = { ...GUESSED, ...SINCE_FORMAT_5, project: 'shop', policies: '["/shop/limits.yaml"]' };
   await history.add([added]);
-  expect([await rowsOf(''), await rowsOf('shop'), readFormat()]).toMatchObject([rows, [added], 5]);
+  expect([await rowsOf(''), await rowsOf('shop'), readFormat()]).toMatchObject([rows, [added], 6]);
 });
 
 it('the history in etcd is intact after an upgrade, and accepts labels and spend at guessed prices', async () => {

@@ -9,10 +9,11 @@ import type { PriceBook } from '../../../core/prices/list/price-book.ts';
 import { activeAt } from '../../../core/stops/stop-action.ts';
 import { toProblem } from '../../../lib/runtime/problem.ts';
 import { agentLabels } from '../../../sidecar/settings/agent-labels.ts';
-import { listUsage } from '../../../sidecar/state/usage-list.ts';
+import { NO_STATE } from '../../../sidecar/state/open-state.ts';
 import { replay, StopFile } from '../../../sidecar/steps/stops/stop-file.ts';
+import { findLoss, STATE_FILES } from '../../accept-loss/state-files.ts';
 import { toShellWord } from '../../command/shell-word.ts';
-import { NO_STATE, stateFolderOf, userStateFolder } from '../../command/state-folder.ts';
+import { stateFolderOf, userStateFolder } from '../../command/state-folder.ts';
 import { readPriceBook } from '../../prices/price-book.ts';
 import { describeTarget, withoutDefaultNamespace } from '../../stops/stop-words.ts';
 import type { CheckFinding } from '../check.ts';
@@ -134,14 +135,14 @@ async function findOldPrices(laptop: Laptop): Promise<CheckFinding[]> {
   return findings;
 }
 
-function findUnusableState(laptop: Laptop): CheckFinding[] {
+async function findUnusableState(laptop: Laptop): Promise<CheckFinding[]> {
   if (laptop.settings.state === NO_STATE) return [];
   const where = stateFolderOf(laptop);
   if (where === undefined)
     return [
       {
         where: 'state folder',
-        problem: 'no state folder is available, so budgets reset on every run',
+        problem: 'no state folder is available, so a run with a budget does not start',
         fix: 'set HOME',
       },
     ];
@@ -157,12 +158,10 @@ function findUnusableState(laptop: Laptop): CheckFinding[] {
         fix: `change its permissions, or ${OTHER_FOLDER}`,
       },
     ];
-  try {
-    listUsage(where);
-    return [];
-  } catch (error) {
-    return [fromMessage('state folder', toProblem(error).message, OTHER_FOLDER)];
-  }
+  const problems = await Promise.all(STATE_FILES.map((file) => findLoss(where, file).catch(toProblem)));
+  return problems.flatMap((problem) =>
+    problem ? fromMessage('state folder', problem.message, OTHER_FOLDER) : [],
+  );
 }
 
 function findLowDisk(laptop: Laptop): CheckFinding[] {

@@ -13,7 +13,6 @@ import {
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import { agentLabels } from '../../../sidecar/settings/agent-labels.ts';
 import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
-import type { BudgetFolder } from '../../../sidecar/state/persistent-usage.ts';
 import { type Terminal, TRANSIENT } from '../../command/command.ts';
 import { describeProblems } from '../../policy/load-words.ts';
 
@@ -21,7 +20,6 @@ import { describeProblems } from '../../policy/load-words.ts';
 type PolicyNotesOptions = {
   readonly settings: SidecarSettings;
   readonly terminal: Terminal;
-  readonly budgets?: BudgetFolder | undefined;
 };
 
 /** Each load makes the messages about earlier loads obsolete. */
@@ -34,7 +32,6 @@ const LATEST_LOAD = { topic: 'policies' };
 export function announcePolicies({
   settings,
   terminal,
-  budgets,
 }: PolicyNotesOptions): (load: PolicyLoad, revision: number, agent?: Selectable) => void {
   let isBroken = false;
   let reportedRevision = 0;
@@ -62,7 +59,7 @@ export function announcePolicies({
       announceReceived(load, revision, agent);
       return;
     }
-    terminal.err(describeLoaded(load, { settings, budgets }, revision), undefined, LATEST_LOAD);
+    terminal.err(describeLoaded(load, settings, revision), undefined, LATEST_LOAD);
     if (revision > 1)
       terminal.err(`flyball: policies changed, revision ${revision} is active\n`, undefined, TRANSIENT);
   };
@@ -97,14 +94,6 @@ const MAX_LINES_AGAIN = 100;
 
 const MAX_WARNING = 1_024;
 
-const UNSAVED_BUDGETS =
-  'flyball: warning: budgets are reset at each start: use --state DIR or --shared-state to persist them across restarts\n';
-
-/** Whether any limit of the policy is a budget. */
-export function hasBudget({ limits }: Policy): boolean {
-  return limits.some(({ bound }) => bound.kind === 'budget');
-}
-
 function describeUnread(problems: readonly SourceProblem[]): string {
   const what = 'failed to parse some policies; their last valid versions, if any, remain active';
   return `flyball: ${what}:\n${describeProblems({ kind: 'broken', problems })}`;
@@ -128,19 +117,17 @@ function describeReceived(
 
 function describeLoaded(
   { policies, warnings }: Extract<PolicyLoad, { kind: 'loaded' }>,
-  { settings, budgets }: Omit<PolicyNotesOptions, 'terminal'>,
+  settings: SidecarSettings,
   revision: number,
 ): string {
   const most = revision > 1 ? MAX_LINES_AGAIN : Number.POSITIVE_INFINITY;
   const agent = agentLabels(settings);
-  const isUnsaved = settings.state === undefined && budgets === undefined;
   const idle = policies.filter((policy) => !selects(policy, agent, 'process'));
   return [
     ...warnings.slice(0, most).map((warning) => `flyball: warning: ${warning}\n`),
     warnings.length > most
       ? `flyball: ${warnings.length - most} more warnings: run flyball check to list all\n`
       : '',
-    ...(isUnsaved && policies.some(hasBudget) ? [UNSAVED_BUDGETS] : []),
     ...idle
       .slice(0, most)
       .map(

@@ -114,7 +114,7 @@ export class ReserveHandler {
   usageSaveFailed(nowMs: number): void {
     for (const open of this.#owner.grants.usageSaveFailed()) {
       this.close(open, UNSENT, nowMs);
-      this.#deny(open, denyUnsaved(open.request.callerHash), nowMs);
+      this.#deny(open, denyUnsaved(open.request.callerHash, false), nowMs);
     }
   }
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
 import { makeFolderSync } from '../../../lib/runtime/make-folder.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
-import { LOCK_WAIT_MS, toStateProblem } from '../../state/usage-database.ts';
+import { isLocked, LOCK_WAIT_MS } from '../../state/sqlite-problem.ts';
 
 /**
  * Locks the folder and returns a function that unlocks it. An unwritable folder is not locked, because nothing can be
@@ -27,7 +27,7 @@ export function lockState(folder: string): () => void {
     return () => lock?.close();
   } catch (error) {
     lock?.close();
-    if (toStateProblem(error, file).code !== 'CONFLICT') return () => undefined;
+    if (!isLocked(error)) return () => undefined;
     const message = `the state folder ${folder} is in use by another flyball process; use a separate --state DIR for each process`;
     throw new Problem('CONFLICT', message, error);
   }

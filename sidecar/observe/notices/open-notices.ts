@@ -16,7 +16,7 @@ import type { HostProgram } from '../../call/host-program.ts';
 import type { Metrics } from '../../call/metrics.ts';
 import type { ControlPlane } from '../../control/control-plane.ts';
 import type { SidecarSettings } from '../../settings/settings.ts';
-import type { BudgetFolder } from '../../state/persistent-usage.ts';
+import type { State } from '../../state/open-state.ts';
 import type { StopSources } from '../../steps/stops/stop-sources.ts';
 import { SentFiles } from './sent-files.ts';
 
@@ -35,7 +35,7 @@ type Context = {
 /** Returns the handler for runaway reports, or undefined if no notice receiver is configured. */
 export async function openNotices(
   settings: SidecarSettings,
-  { budgets, recordFolder, workload, log }: HostProgram & { readonly budgets?: BudgetFolder | undefined },
+  { state: { folder }, workload, log }: HostProgram & { readonly state: State },
   { egress, clock, lifecycle, metrics, governor, stops, approvals, control }: Context,
 ): Promise<((report: RunawayReport) => void) | undefined> {
   observeBudgetUsage(metrics, governor.views, ({ shared }) => control === undefined || !shared);
@@ -43,8 +43,6 @@ export async function openNotices(
   if (!hasReceivers(settings)) return undefined;
   // Loaded lazily to save memory, because most sidecars send no notices.
   const { NoticeSender } = await import('../../../lib/notices/notice-sender.ts');
-  const place = settings.state ?? budgets?.path;
-  const folder = recordFolder ?? place;
   const sender = new NoticeSender(settings, {
     egress,
     clock,
@@ -53,7 +51,7 @@ export async function openNotices(
     limits: governor.views,
     source: hostname(),
     // Unsaved budgets start from zero in each process, so each process gets its own id.
-    keeper: place === undefined ? randomUUID() : resolve(place),
+    keeper: folder ?? randomUUID(),
     sent: folder === undefined ? new SentInMemory() : new SentFiles(resolve(folder, 'notices'), clock),
     elsewhere: () => new Set(),
     stops: () => stops.acts,

@@ -31,18 +31,22 @@ export class CallHistory {
   readonly #namespace: string;
   readonly #isRecordedElsewhere: (call: Call) => boolean;
   readonly #projectOf: ProjectOf | undefined;
+  readonly #policies: string;
   readonly #agents = new Map<string, Agent>();
   readonly #toColumns = rememberLast((keys: CallKeys) => toColumns(toRecordedValues(keys)));
 
   /**
    * `isRecordedElsewhere` selects the calls that another sidecar records. To avoid double counting, their sums
-   * include only what the upstream sidecar cannot see, such as holds.
+   * include only what the upstream sidecar cannot see, such as holds. `policyPaths` are this process's policy
+   * files and folders.
    */
   constructor(
     namespace: string,
     isRecordedElsewhere: (call: Call) => boolean = () => false,
     projectOf?: ProjectOf,
+    policyPaths: readonly string[] = [],
   ) {
+    this.#policies = policyPaths.length === 0 ? '' : JSON.stringify(policyPaths);
     this.#projectOf = projectOf;
     this.#namespace = namespace;
     this.#isRecordedElsewhere = isRecordedElsewhere;
@@ -116,7 +120,21 @@ export class CallHistory {
     const project = this.#projectOf?.(call) ?? '';
     const client = call.client === agent ? '' : (call.client ?? '');
     const amounts = this.sums.at(
-      { namespace, agent, user, session, tool, model, upstream, labels, claims, tags, project, client },
+      {
+        namespace,
+        agent,
+        user,
+        session,
+        tool,
+        model,
+        upstream,
+        labels,
+        claims,
+        tags,
+        project,
+        client,
+        policies: this.#policies,
+      },
       wallMs,
     );
     includeTime(amounts, wallMs);

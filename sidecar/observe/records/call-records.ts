@@ -56,6 +56,7 @@ export type CallRecordsContext = {
   /** See `SidecarParts.isRecordedElsewhere`. */
   readonly isRecordedElsewhere?: ((call: Call) => boolean) | undefined;
   readonly projectOf?: ProjectOf | undefined;
+  readonly policyPaths?: readonly string[] | undefined;
   /** The totals to add to. Defaults to a new instance. */
   readonly totals?: UsageTotals | undefined;
   readonly namespace: string;
@@ -92,7 +93,12 @@ export function openCallRecords(context: CallRecordsContext): CallRecords {
   const failed = (sentence: string): void => onEvent({ kind: 'saving-changed', sentence, level: 'warn' });
   const { decisionLogger, reopenLog } = openDecisionLogger(context, failed);
   const totals = context.totals ?? new UsageTotals();
-  const calls = new CallHistory(context.namespace, context.isRecordedElsewhere, context.projectOf);
+  const calls = new CallHistory(
+    context.namespace,
+    context.isRecordedElsewhere,
+    context.projectOf,
+    context.policyPaths,
+  );
   const { historyStorage } = context;
   const history =
     historyStorage &&

@@ -15,6 +15,7 @@ import type { PageSource } from '../../../web/server/page-source.ts';
 import type { Governor } from '../../call/governor.ts';
 import type { HostProgram } from '../../call/host-program.ts';
 import { createLoopbackAccess } from '../../identity/loopback-access.ts';
+import type { State } from '../../state/open-state.ts';
 import { replay } from '../../steps/stops/stop-file.ts';
 import type { StopSources } from '../../steps/stops/stop-sources.ts';
 import type { PlanWatch } from '../../steps/subscriptions/plan-watch.ts';
@@ -34,7 +35,7 @@ export type OwnPageParts = {
   readonly history: HistoryReader;
   readonly plans: Pick<PlanWatch, 'views'>;
   /** The state folder with the plan readings of other processes, if there is one. */
-  readonly planFolder: string | undefined;
+  readonly state: Pick<State, 'folder'>;
   activity(): readonly AgentActivity[];
 };
 
@@ -92,7 +93,7 @@ function toSource(page: OwnPageParts, limits: LimitSampler): PageSource {
         stops: [...active, ...ofOthers],
         agents: page.activity(),
         toolRules: governor.active.policies.tools.flatMap(toToolRuleRows),
-        plans: withSavedPlans(toPlanRows(page.plans.views()), page.planFolder, page.clock.wallMs()),
+        plans: withSavedPlans(toPlanRows(page.plans.views()), page.state.folder, page.clock.wallMs()),
         approvals: (await admin.approvals())
           .filter(({ state }) => state === 'open')
           .map(withoutGeneratedUser),

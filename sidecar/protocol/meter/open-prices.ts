@@ -23,19 +23,14 @@ type ClusterPrices = {
 type OwnSettings = PriceSettings & {
   readonly prices: string | undefined;
   readonly unpricedModels: UnpricedModels;
-  readonly state: string | undefined;
 };
 
 export type PriceContext = { readonly clock: Clock; readonly lifecycle: Lifecycle; readonly egress: Egress };
 
 export type PriceParts = {
   readonly log: Log;
-  /**
-   * The user's state folder. `stopFolder` is used for reading. `recordFolder` is used for writing, and is set only if
-   * this process may write there.
-   */
-  readonly stopFolder?: string | undefined;
-  readonly recordFolder?: string | undefined;
+  /** Prices are read from both folders, and saved in the process's own. */
+  readonly state: { readonly folder?: string | undefined; readonly userFolder: string | undefined };
 };
 
 type OpenPrices = {
@@ -53,11 +48,11 @@ type OpenPrices = {
  */
 export async function openPrices(
   settings: OwnSettings,
-  { log, stopFolder, recordFolder }: PriceParts,
+  { log, state }: PriceParts,
   { clock, lifecycle, egress }: PriceContext,
 ): Promise<OpenPrices> {
-  const folders = [settings.state, stopFolder].filter((folder) => folder !== undefined);
-  const local = new LocalPrices(folders, settings.state ?? recordFolder, log, () => apply());
+  const folders = [...new Set([state.folder, state.userFolder])].filter((folder) => folder !== undefined);
+  const local = new LocalPrices(folders, state.folder, log, () => apply());
   await local.read();
   let table: PriceTable | undefined;
   if (settings.prices !== undefined) {

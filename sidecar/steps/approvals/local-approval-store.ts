@@ -15,7 +15,7 @@ import { TrustFiles } from './trust-files.ts';
 const RECORD = 'approvals.jsonl';
 
 /**
- * Returns every verdict that this user's processes recorded in the state folder, oldest first. These records are only a
+ * Returns every verdict that was recorded in the state folder, oldest first. These records are only a
  * history, and grant no approval. Never rejects.
  */
 export async function readVerdicts(folder: string | undefined): Promise<Approval[]> {
@@ -31,7 +31,7 @@ export class LocalApprovalStore implements ApprovalStore {
   /** The ids of the approvals that have a file. */
   readonly #saved = new Set<string>();
 
-  /** `folder` is the user's state folder. If undefined, verdicts are not recorded. */
+  /** `folder` is a state folder. If undefined, verdicts are not recorded. */
   constructor(folder: string | undefined, log: Pick<Log, 'warn'>) {
     this.#folder = folder;
     this.#log = log;

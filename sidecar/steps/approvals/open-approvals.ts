@@ -17,6 +17,7 @@ import {
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { HostProgram } from '../../call/host-program.ts';
 import type { Metrics } from '../../call/metrics.ts';
+import type { State } from '../../state/open-state.ts';
 import { LocalApprovalStore } from './local-approval-store.ts';
 import { ParkedCalls } from './parked-calls.ts';
 
@@ -40,7 +41,10 @@ export type OwnApprovals = {
  * submitted to the sidecar.
  */
 export function openApprovals(
-  parts: Pick<HostProgram, 'log' | 'recordFolder' | 'onEvent'> & { readonly gateway?: object | undefined },
+  parts: Pick<HostProgram, 'log' | 'onEvent'> & {
+    readonly state: State;
+    readonly gateway?: object | undefined;
+  },
   { clock, metrics, budgets }: ApprovalsContext,
   control: { readonly approvals: ApprovalService; readonly usage: { reportActivity(): void } } | undefined,
 ): {
@@ -49,7 +53,7 @@ export function openApprovals(
   readonly approvals: OwnApprovals;
   openRequests(): readonly Approval[];
 } {
-  const local = new LocalApprovalStore(parts.recordFolder, parts.log);
+  const local = new LocalApprovalStore(parts.state.folder, parts.log);
   const own: ApprovalKeeper = new ApprovalKeeper({
     clock,
     store: local,

@@ -1,6 +1,6 @@
 // The stop file, which stores a user's stops on this machine. It has one line per stop or resume, and all of the user's
 // flyball processes watch it. Each line is appended in one write, so writers need no lock. The file also serves as the
-// history.
+// history. The folder's manifest has a digest of its lines, so a line that disappears is noticed.
 //
 // While the disk is full, lines go to a spare file in shared memory, which is read as a continuation of the main file.
 // The next successful append moves them to disk.
@@ -8,37 +8,86 @@
 import type { Stats } from 'node:fs';
 import { appendFile, lstat, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { attempt } from '../../../core/common/attempt.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
 import { applyAction, parseAction, type StopAction, toActionData } from '../../../core/stops/stop-action.ts';
-import type { Clock } from '../../../lib/runtime/clock.ts';
-import type { Log } from '../../../lib/runtime/log.ts';
 import { isOutOfSpace } from '../../../lib/state-file/full-disk.ts';
 import { appendLines, parseJsonLines } from '../../../lib/state-file/json-lines.ts';
+import { ACCEPTED, type FileMark, LostFile, ManifestEntry } from '../../../lib/state-file/manifest.ts';
 import { isMissing } from '../../../lib/state-file/replace-file.ts';
 
-/** The interval for polling the file. */
-const POLL_MS = 200;
+export const STOPS_FILE = 'stops.jsonl';
 
 /** An in-memory file system on Linux. /tmp is not used, because it is often on the same disk as the state folder. */
 const MEMORY = '/dev/shm';
 
+export type StopFileContent = {
+  /** The readable actions, oldest first. */
+  readonly actions: StopAction[];
+  /** Set if the file cannot be read, or lacks actions that it once had. */
+  readonly loss: LostFile | undefined;
+  /** The mark of the lines on disk, if the manifest lags behind them. */
+  readonly newMark: FileMark | undefined;
+};
+
 export class StopFile {
   readonly path: string;
+  readonly #entry: ManifestEntry;
   readonly #sparePath: string;
 
-  /** `folder` is the user's state folder. */
   constructor(folder: string) {
-    this.path = join(folder, 'stops.jsonl');
+    this.#entry = new ManifestEntry(folder, STOPS_FILE);
+    this.path = this.#entry.path;
     this.#sparePath = join(MEMORY, `flyball-stops-${process.getuid?.()}-${hashString(this.path)}.jsonl`);
   }
 
   /**
-   * Returns every action, oldest first, or none if the file is missing. Corrupt lines are skipped.
-   * @throws Error (as a rejection) from the file system if the file cannot be read.
+   * Returns every action, oldest first, or none if there has never been a file.
+   * @throws LostFile or an error from the file system (as a rejection) if some actions may be missing.
    */
   async read(): Promise<StopAction[]> {
-    const { saved, unsaved } = await this.#texts();
-    return parseJsonLines(`${saved}\n${unsaved}`).flatMap((value) => parseAction(value) ?? []);
+    const { actions, loss } = await this.inspect();
+    if (loss !== undefined) throw loss;
+    return actions;
+  }
+
+  /**
+   * Reads what is readable. A corrupt line that was never confirmed, such as one that a crash has torn, is skipped.
+   * @throws Error (as a rejection) from the file system if the folder cannot be accessed.
+   */
+  async inspect(): Promise<StopFileContent> {
+    const mark = this.#entry.read();
+    const texts = await this.#texts().catch(async (error: NodeJS.ErrnoException) => {
+      await stat(this.path);
+      return new LostFile(this.#entry, `cannot be read (${error.code})`, error);
+    });
+    if (texts instanceof LostFile) return { actions: [], loss: texts, newMark: undefined };
+    const lines = parseJsonLines(texts.saved);
+    const actions = [...lines, ...parseJsonLines(texts.unsaved)].flatMap((value) => parseAction(value) ?? []);
+    const isIntact =
+      mark === undefined || mark === ACCEPTED || toMark(lines.slice(0, mark.writes)).id === mark.id;
+    if (isIntact)
+      return {
+        actions,
+        loss: undefined,
+        newMark: lines.length > (mark?.writes ?? 0) ? toMark(lines) : undefined,
+      };
+    const symptom = texts.saved === '' ? 'is missing or empty' : 'lacks some of its lines';
+    return { actions, loss: new LostFile(this.#entry, symptom), newMark: undefined };
+  }
+
+  /** Records in the manifest that the file has this content. A failure is ignored, because the manifest may lag. */
+  adopt({ newMark }: StopFileContent): void {
+    if (newMark !== undefined) attempt(() => this.#entry.write(newMark));
+  }
+
+  /**
+   * Returns a string that changes whenever the content does.
+   * @throws Error (as a rejection) from the file system if the folder cannot be accessed.
+   */
+  async version(): Promise<string> {
+    const files = [await stat(this.path).catch(orWhenMissing(undefined)), await this.#findSpare()];
+    return files.map((file) => file && `${file.ino} ${file.size} ${file.mtimeMs} ${file.mode}`).join();
   }
 
   /**
@@ -57,41 +106,8 @@ export class StopFile {
       throw error;
     }
     if ((await this.#findSpare()) !== undefined) await rm(this.#sparePath, { force: true });
+    this.adopt(await this.inspect());
     return 'disk';
-  }
-
-  /**
-   * Watches the file, and resolves to a function that ends the watch. Calls `changed` with all actions once before
-   * resolving, and again whenever the file changes. If the file becomes unreadable, the error is logged once and the
-   * stops stay unchanged.
-   */
-  async watch(
-    changed: (actions: readonly StopAction[]) => void,
-    log: Pick<Log, 'warn'>,
-    clock: Clock,
-  ): Promise<() => void> {
-    let version = versionOf(undefined, undefined);
-    let isFailing = false;
-    let isWatching = true;
-    const poll = async (): Promise<void> => {
-      if (!isWatching) return;
-      try {
-        const found = await stat(this.path).catch(orWhenMissing(undefined));
-        const now = versionOf(found, await this.#findSpare());
-        if (now !== version) changed(await this.read());
-        version = now;
-        isFailing = false;
-      } catch (error) {
-        if (!isFailing)
-          log.warn('failed to read stops: the current stops remain active', { file: this.path, error });
-        isFailing = true;
-      }
-      clock.after(POLL_MS, () => void poll()).unref();
-    };
-    await poll();
-    return () => {
-      isWatching = false;
-    };
   }
 
   /** Reads the spare file first, so that lines moved to disk in the meantime are seen exactly once. */
@@ -121,8 +137,9 @@ export class StopFile {
   }
 }
 
-function versionOf(...files: readonly (Stats | undefined)[]): string {
-  return files.map((file) => file && `${file.ino} ${file.size} ${file.mtimeMs}`).join();
+/** It depends only on the values, so an editor may change the spacing and the line endings. */
+function toMark(lines: readonly unknown[]): FileMark {
+  return { id: hashString(JSON.stringify(lines)).toString(36), writes: lines.length };
 }
 
 /** The stops that remain after these actions. Some may have expired since the last action. */

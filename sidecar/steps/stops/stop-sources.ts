@@ -14,22 +14,33 @@ import {
   type StopAction,
 } from '../../../core/stops/stop-action.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
-import type { Lifecycle } from '../../../lib/runtime/lifecycle.ts';
+import { CLOSE_GRACE_MS, type Lifecycle } from '../../../lib/runtime/lifecycle.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
+import type { LostFile } from '../../../lib/state-file/manifest.ts';
 import type { ActiveRules, StopSource } from '../../call/active-rules.ts';
 import type { HostProgram } from '../../call/host-program.ts';
-import { replay, StopFile } from './stop-file.ts';
+import type { State } from '../../state/open-state.ts';
+import { MachineStopFiles } from './machine-stop-files.ts';
+import { mergeStops } from './stop-copies.ts';
+import { replay } from './stop-file.ts';
 
-type StopParts = Pick<
-  HostProgram,
-  'workload' | 'log' | 'stopFolder' | 'recordFolder' | 'onEvent' | 'confirmation'
->;
+type StopParts = Pick<HostProgram, 'workload' | 'log' | 'onEvent' | 'confirmation'> & {
+  readonly state: State;
+};
 
 /** Sends a quarantine to the control plane, if the control plane is reachable. */
 type Control = { quarantine(quarantine: Quarantine): void; toResume(flags: string): string };
 
 /** Maximum number of active quarantines per process. It is bounded because each call is compared with each stop. */
 const MAX_QUARANTINES = 64;
+
+/** Denies every call while it is unknown which stops exist. As a stop, it also covers sockets, tunnels and tools. */
+const UNKNOWN_STOPS: Stop = {
+  target: {},
+  untilMs: Number.POSITIVE_INFINITY,
+  by: 'Flyball',
+  reason: 'the saved stops are lost. An administrator must restore them or run flyball accept-loss',
+};
 
 export class StopSources {
   readonly #active: Pick<ActiveRules, 'setStops'>;
@@ -41,7 +52,11 @@ export class StopSources {
   /** The quarantines that neither the stop file nor the control plane has confirmed. */
   #unconfirmed: readonly StopAction[] = [];
   readonly #actions = new Map<StopSource, readonly StopAction[]>();
+  readonly #files: MachineStopFiles | undefined;
   #inFile: readonly StopAction[] = [];
+  /** Whether the files have been read whole, so that a later loss hides nothing from this process. */
+  #areKnown = false;
+  #loss: LostFile | undefined;
   /** This machine's stops. Set only if lifting a stop requires the confirmation code. */
   #guarded: GuardedStops | undefined;
 
@@ -50,6 +65,12 @@ export class StopSources {
     this.#clock = clock;
     this.#parts = parts;
     this.#control = control;
+    this.#files = MachineStopFiles.of(parts.state, {
+      clock,
+      log: parts.log,
+      applies: (stop) => this.#appliesHere(stop),
+      onChange: (actions, loss) => this.#onFileChange(actions, loss),
+    });
   }
 
   /** The stops created by commands and quarantines. Stops from policies are not included. Some may have expired. */
@@ -68,15 +89,15 @@ export class StopSources {
    * expires. A process without persistence stores the quarantine in memory, where `resume` can also lift it.
    */
   quarantine(quarantine: Quarantine): Stop {
-    const { workload, recordFolder, log } = this.#parts;
+    const { workload, state, log } = this.#parts;
     const action = toQuarantineAction(quarantine, this.#control && workload.tenant, this.#clock.wallMs());
     this.#quarantines = [...activeAt(this.#quarantines, action.atMs), action];
     this.#unconfirmed = [...activeAt(this.#unconfirmed, action.atMs), action];
     this.#active.setStops('runaways', this.#unconfirmed);
     if (this.#control !== undefined) this.#control.quarantine(quarantine);
-    else if (recordFolder === undefined) this.#applyUnsaved(action);
+    else if (state.kind !== 'folder') this.#applyUnsaved(action);
     else
-      new StopFile(recordFolder)
+      this.#files?.primary
         .append(action)
         .catch((error) =>
           log.warn('failed to store a quarantine: it remains active until it expires', { error }),
@@ -95,11 +116,11 @@ export class StopSources {
 
   /** Watches this machine's stop file. Resolves once its stops are active. */
   async watchMachine(lifecycle: Lifecycle): Promise<void> {
-    const { stopFolder, log, confirmation } = this.#parts;
-    if (stopFolder === undefined) return;
-    const end = await new StopFile(stopFolder).watch((actions) => this.#applyFile(actions), log, this.#clock);
+    const { confirmation } = this.#parts;
+    if (this.#files === undefined) return;
+    const end = await this.#files.watch();
     if ((confirmation?.kind ?? 'none') !== 'none') this.#guarded = new GuardedStops(this.#inFile);
-    lifecycle.onStop('stops', end, 0);
+    lifecycle.onStop('stops', end, CLOSE_GRACE_MS);
   }
 
   /** The active stops that require the confirmation code, and cannot be lifted by appending to the file. */
@@ -127,18 +148,15 @@ export class StopSources {
    * @throws Problem or a system error (as a rejection) if the action cannot be stored.
    */
   async actConfirmed(action: StopAction): Promise<void> {
-    const { stopFolder, recordFolder } = this.#parts;
-    if (stopFolder === undefined)
+    const file = this.#files?.primary;
+    if (file === undefined)
       throw new Problem(
         'UNAVAILABLE',
         'No state folder is available to store stops: set HOME or XDG_STATE_HOME.',
       );
-    const file = new StopFile(stopFolder);
-    if (recordFolder === undefined) this.#applyUnsaved(action);
-    if (
-      recordFolder !== undefined ||
-      (action.kind === 'resume' && hasEffect(replay(await file.read()), action))
-    )
+    const isSaving = this.#parts.state.kind === 'folder';
+    if (!isSaving) this.#applyUnsaved(action);
+    if (isSaving || (action.kind === 'resume' && hasEffect(replay(await file.read()), action)))
       await file.append(action);
     await this.#readFile();
     if (action.kind === 'resume') this.#guarded?.lift(action.target);
@@ -158,9 +176,25 @@ export class StopSources {
    * after it was lifted.
    */
   async #readFile(): Promise<void> {
-    const { stopFolder } = this.#parts;
-    if (stopFolder !== undefined)
-      this.#applyFile(await new StopFile(stopFolder).read().catch(() => this.#inFile));
+    await this.#files?.read();
+  }
+
+  #onFileChange(actions: readonly StopAction[], loss: LostFile | undefined): void {
+    const [before, wasKnown] = [this.#loss, this.#areKnown];
+    this.#loss = loss;
+    this.#areKnown ||= loss === undefined;
+    if (loss?.message !== before?.message) this.#reportLoss(loss);
+    const merged = loss === undefined ? actions : mergeStops(this.#inFile, actions);
+    // A restored file is trusted like one that is read at the start.
+    if (!wasKnown && this.#guarded !== undefined) this.#guarded = new GuardedStops(merged);
+    if (!isDeepStrictEqual(merged, this.#inFile)) this.#applyFile(merged);
+  }
+
+  #reportLoss(loss: LostFile | undefined): void {
+    this.#active.setStops('lost', this.#areKnown ? [] : [UNKNOWN_STOPS]);
+    const effect = this.#areKnown ? 'new processes deny all calls' : 'all calls are denied';
+    const sentence = loss === undefined ? 'the saved stops are readable again' : `${effect}: ${loss.message}`;
+    this.#parts.onEvent({ kind: 'saving-changed', sentence, level: loss === undefined ? 'warn' : 'error' });
   }
 
   #applyFile(actions: readonly StopAction[]): void {

@@ -48,7 +48,7 @@ describe.each(DENIALS)('a denial for %s that names a limit', (reason) => {
     );
     notes.limited({ ...decision, wallMs: decision.ts, cause: facts, binding: facts.violation });
     folder.write('decisions.jsonl', line);
-    const { denials } = toDeniedCalls(await new SavedDenials(folder.path).since(0));
+    const { denials } = toDeniedCalls(await new SavedDenials(() => [folder.path]).since(0));
     // The terminal announces a pending approval when it is requested.
     expect(said.includes(cause)).toBe(reason !== 'APPROVAL_PENDING');
     expect(describeDecision({ decision, settle: undefined })).toContain(`\n${cause}\n`);
@@ -89,5 +89,5 @@ it.each([
   expect(explained).toContain(cause);
   expect(explained).not.toContain('denied');
   folder.write('decisions.jsonl', line);
-  expect(await new SavedDenials(folder.path).since(0)).toEqual([]);
+  expect(await new SavedDenials(() => [folder.path]).since(0)).toEqual([]);
 });

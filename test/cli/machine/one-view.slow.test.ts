@@ -121,7 +121,7 @@ it('usage names a process that does not respond, and shows the others', async ()
     registerThisProcess(
       env,
       Number(new URL(provider.openaiBaseUrl).port),
-      { name: 'gone', books: 'own', outerPids: [] },
+      { name: 'gone', storage: 'memory', outerPids: [] },
       true,
     ),
   );

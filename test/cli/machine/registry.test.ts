@@ -32,7 +32,7 @@ function createState() {
   return { env: { XDG_STATE_HOME: path }, pathOf };
 }
 
-const SERVE = { name: 'flyball serve', books: 'own', outerPids: [] } as const;
+const SERVE = { name: 'flyball serve', storage: 'memory', outerPids: [] } as const;
 
 it('ignores an entry whose pid now belongs to another process', () => {
   const { env, pathOf } = createState();

@@ -1,22 +1,14 @@
-// Tests which saved budgets are deleted when their run ends.
+// Tests which saved budgets are hidden because their run has ended.
 
 import { hostname } from 'node:os';
-import { expect, it, onTestFinished } from 'vitest';
-import {
-  belongsToEndedRun,
-  createUniquePodName,
-  forgetRunBudgets,
-} from '../../../cli/machine/run-budgets.ts';
+import { expect, it } from 'vitest';
+import { belongsToEndedRun, createUniquePodName } from '../../../cli/machine/run-budgets.ts';
 import type { UsageRecord } from '../../../core/key/durable-usage.ts';
-import { toRow, UPSERT } from '../../../sidecar/state/usage-database.ts';
-import { inTransaction, listUsage } from '../../../sidecar/state/usage-list.ts';
-import { createFolder } from '../../folder.ts';
 
 const DAY_MS = 86_400_000;
 const NOW_MS = Date.UTC(2027, 0, 1);
 /** Above the highest pid of any system. */
 const KILLED = `${hostname()}:pid-2000000000-0a0a0a0a`;
-const OWN = createUniquePodName();
 
 function recordOf(pod: string, changes: Partial<UsageRecord> = {}): UsageRecord {
   return {
@@ -32,37 +24,14 @@ function recordOf(pod: string, changes: Partial<UsageRecord> = {}): UsageRecord 
   };
 }
 
-const OLD = { wallMs: NOW_MS - 32 * DAY_MS };
-
 it.each([
-  ['this run', recordOf(OWN), { isListed: true, isKept: false }],
-  [
-    'a live run, however old',
-    recordOf(`${hostname()}:pid-${process.ppid}-0a0a0a0a`, OLD),
-    { isListed: true, isKept: true },
-  ],
-  ['a run that was killed today', recordOf(KILLED), { isListed: false, isKept: true }],
-  ['a run that was killed long ago', recordOf(KILLED, OLD), { isListed: false, isKept: false }],
-  ['a recent run on another host', recordOf('other:pid-7-0a0a0a0a'), { isListed: true, isKept: true }],
-  ['an old run on another host', recordOf('other:pid-7-0a0a0a0a', OLD), { isListed: true, isKept: false }],
-  ['another run with this pid', recordOf(createUniquePodName()), { isListed: true, isKept: true }],
-  [
-    'a run whose name can be reused',
-    recordOf(`${hostname()}:pid-2000000000`, OLD),
-    { isListed: false, isKept: true },
-  ],
-  ['a run named with --pod', recordOf('nightly', OLD), { isListed: true, isKept: true }],
-  [
-    'this run with a daily period',
-    recordOf(OWN, { periodEndMs: NOW_MS + DAY_MS }),
-    { isListed: true, isKept: true },
-  ],
-])('the budget of %s is listed, kept or deleted as expected', (_what, record, expected) => {
-  const folder = createFolder();
-  onTestFinished(() => folder.remove());
-  inTransaction(folder.path, ({ database }) => database.prepare(UPSERT).run(...toRow(record)));
-  forgetRunBudgets(folder.path, OWN, NOW_MS);
-  expect({ isListed: !belongsToEndedRun(record), isKept: listUsage(folder.path).length === 1 }).toEqual(
-    expected,
-  );
+  ['this run', recordOf(createUniquePodName()), true],
+  ['another live run', recordOf(`${hostname()}:pid-${process.ppid}-0a0a0a0a`), true],
+  ['a run that was killed', recordOf(KILLED), false],
+  ['a run on another host', recordOf('other:pid-7-0a0a0a0a'), true],
+  ['a killed run whose name can be reused', recordOf(`${hostname()}:pid-2000000000`), false],
+  ['a run named with --pod', recordOf('nightly'), true],
+  ['a killed run with a daily period', recordOf(KILLED, { periodEndMs: NOW_MS + DAY_MS }), true],
+])('the saved budget of %s is listed or hidden as expected', (_what, record, isListed) => {
+  expect(!belongsToEndedRun(record)).toBe(isListed);
 });

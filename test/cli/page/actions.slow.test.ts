@@ -2,6 +2,7 @@
 
 import { createServer } from 'node:http';
 import { expect, it, onTestFinished } from 'vitest';
+import { userStateFolder } from '../../../cli/command/state-folder.ts';
 import { registerThisProcess } from '../../../cli/machine/registry.ts';
 import { type CodeReply, PAGE_SESSION_HEADER } from '../../../core/page/page-api.ts';
 import { createProvider } from '../../../examples/provider/provider.ts';
@@ -81,7 +82,12 @@ it('sends a remembered code to no other process, and flyball resume lifts its st
     response.writeHead(method === 'GET' ? 200 : 401).end(JSON.stringify(url === '/v1/stops' ? [stop] : []));
   });
   onTestFinished(() => void mock.close());
-  const self = { name: 'flyball run of claude', books: 'shared', outerPids: [] } as const;
+  const self = {
+    name: 'flyball run of claude',
+    storage: 'folder',
+    folder: userStateFolder(machine.env),
+    outerPids: [],
+  } as const;
   const unregister = registerThisProcess(machine.env, await listen(mock, '127.0.0.1', 0), self, true);
   const { blocked } = await page.overview();
   expect(await page.send(`stops/${blocked[0]?.id}`, { method: 'DELETE', headers: session })).toMatchObject({

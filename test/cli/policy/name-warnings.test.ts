@@ -42,6 +42,7 @@ it('flyball check warns about misspelled names and expired overrides, and accept
       tags: '',
       project: '',
       client: '',
+      policies: '',
       hourMs,
       calls: 1,
     },

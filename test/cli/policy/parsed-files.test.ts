@@ -1,3 +1,4 @@
+import { resolve } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { ParsedFiles } from '../../../cli/policy/parsed-files.ts';
 import { parseInThisProcess } from '../../../cli/policy/policy-directory.ts';
@@ -28,8 +29,13 @@ describe('reloaded files', () => {
     await take(A, B, C);
     const edited = fileOf('b', ['b'], '6');
     const { load } = parseGroup([A, edited, C], 'stored');
-    expect(await take(A, edited, C)).toEqual({ load, parsed: ['b'] });
-    expect(await take(A, C)).toEqual({ load: parseGroup([A, C], 'stored').load, parsed: [] });
+    expect(await take(A, edited, C)).toMatchObject({ load, parsed: ['b'] });
+    expect(await take(A, C)).toMatchObject({ load: parseGroup([A, C], 'stored').load, parsed: [] });
+  });
+
+  it('record their absolute path in each policy', async () => {
+    const { load } = await follow()(A, B);
+    expect(load).toMatchObject({ policies: ['a', 'a', 'b'].map((name) => ({ file: resolve(name) })) });
   });
 
   it.each([

@@ -30,7 +30,7 @@ function startUser() {
     saved: savedPricesFile(state),
     prices: (...words: string[]) => flyball(['prices', ...words], { env: { XDG_STATE_HOME: folder.path } }),
     startSidecar: async (options: Partial<GovernedOptions> = {}) => {
-      const parts = { stopFolder: state, recordFolder: state };
+      const parts = { userFolder: state };
       const governed = await startGoverned({ policies: POLICIES, parts, ...options });
       onTestFinished(governed.close);
       return governed;

@@ -2,7 +2,7 @@
 
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { createProvider, type Provider } from '../../../examples/provider/provider.ts';
-import { listUsage } from '../../../sidecar/state/usage-list.ts';
+import { listUsage } from '../../../sidecar/state/usage/usage-list.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { flyball, nodeCommand, startOnTerminal } from '../flyball.ts';

@@ -82,7 +82,12 @@ export class CrashingProcess {
       this.#nowMs,
     );
     if (decision.kind !== 'allow') return false;
-    if (!this.#save() && this.#decider.durable?.isBudgetUnsaved(decision.chain.rows)) {
+    if (
+      !this.#save() &&
+      this.#decider.durable?.isUnsaved(
+        decision.chain.rows.filter((_, at) => decision.chain.rules[at]?.shape.calendar !== undefined),
+      )
+    ) {
       this.#decider.settle(decision.reservation, amounts({}), this.#nowMs);
       return false;
     }

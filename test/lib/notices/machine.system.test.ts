@@ -13,8 +13,6 @@ import { until } from '../../sidecar/until.ts';
 import { startSlack } from './mock-slack.ts';
 import { startAlertmanager } from './monitoring.ts';
 
-const inFolder = (folder: string) => ({ stopFolder: folder, recordFolder: folder });
-
 const ONE_CALL = policyOf(['{name: all, unit: Requests, per: [user], budget: {limit: 1, period: Total}}']);
 
 async function start(options: GovernedOptions) {
@@ -28,10 +26,10 @@ const delivered = ({ metrics }: { metrics(): Promise<string> }, count: number) =
 
 it('budget and stop notices reach Slack and Alertmanager without leaking request content, and lifting the stop resolves its alert', async () => {
   const [slack, alertmanager] = await Promise.all([startSlack(), startAlertmanager()]);
-  const stopFolder = createState();
+  const userFolder = createState();
   const governed = await start({
     policies: ONE_CALL,
-    parts: inFolder(stopFolder),
+    parts: { userFolder: userFolder },
     settings: {
       noticeSlack: new Secret([slack.url]),
       noticeAlertmanager: new Secret([alertmanager.url]),
@@ -59,10 +57,10 @@ it('budget and stop notices reach Slack and Alertmanager without leaking request
     atMs: Date.now(),
     untilMs: Number.POSITIVE_INFINITY,
   };
-  await new StopFile(stopFolder).append({ ...stop, kind: 'stop' });
+  await new StopFile(userFolder).append({ ...stop, kind: 'stop' });
   const alerts = await alertmanager.firing('FlyballBudgetUsedUp', 'FlyballStop');
   await slack.shown('Stopped by ben');
-  await new StopFile(stopFolder).append({ ...stop, kind: 'resume' });
+  await new StopFile(userFolder).append({ ...stop, kind: 'resume' });
   const [alert] = await alertmanager.firing('FlyballBudgetUsedUp');
   await slack.shown('The stop on agent coder has ended.');
 
@@ -109,7 +107,7 @@ it('a runaway agent triggers one notice when it is slowed and another when it is
   const slack = await startSlack();
   const governed = await start({
     policies: watching('Quarantine'),
-    parts: inFolder(createState()),
+    parts: { userFolder: createState() },
     settings: { noticeSlack: new Secret([slack.url]) },
   });
   await loop(governed, 18, { task: 'prompt-canary' });
@@ -127,8 +125,8 @@ it.each([
   const slack = await startSlack();
   const options = {
     policies: ONE_CALL,
-    parts: inFolder(createState()),
-    settings: { noticeSlack: new Secret([slack.url]), state: isKept ? createState() : undefined },
+    parts: { userFolder: createState() },
+    settings: { noticeSlack: new Secret([slack.url]), state: isKept ? createState() : 'none' },
   };
   for (const count of [1, notices - 1]) {
     const governed = await start(options);

@@ -41,6 +41,7 @@ describe('a usage report', () => {
       lastMs: 18_000_002,
       project: '',
       client: '',
+      policies: '',
     };
     const row = [...ROW, '', '', '', 4, 1, 2, 6, 18_000_001, 18_000_002, 8];
     expect(read([[...row, 'later']])).toEqual([sum]);

@@ -23,6 +23,7 @@ export function sumOf(given: Partial<HourSum> = {}): HourSum {
     tags: '',
     project: '',
     client: '',
+    policies: '',
     ...NO_AMOUNTS,
     calls: 1,
     spendMicros: 10,

@@ -154,7 +154,12 @@ it('cached keys are kept when a control plane setting other than the audience ch
   };
   onTestFinished(async () => void (await context.lifecycle.stop(5_000)));
   const control = { sent: new SentSettings(undefined, SILENT), prices: { onChange: () => undefined } };
-  const { userTokens } = await openSettings(defaultSettings(), { log: SILENT }, control, context);
+  const { userTokens } = await openSettings(
+    defaultSettings(),
+    { log: SILENT, state: { userFolder: undefined } },
+    control,
+    context,
+  );
   const token = await first.sign({ aud: 'agents' });
   const checkUnder = async (more: object) => {
     control.sent.applyOffered([

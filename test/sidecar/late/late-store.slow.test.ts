@@ -8,7 +8,8 @@ import {
   MAX_OPEN_JOBS,
   NOTE_LIFETIME_MS,
 } from '../../../core/late/late-job.ts';
-import { listOpenJobs, SqliteLateStore } from '../../../sidecar/late/sqlite-late-store.ts';
+import { JOBS_LAYOUT, listOpenJobs, SqliteLateStore } from '../../../sidecar/late/sqlite-late-store.ts';
+import { SqliteFile } from '../../../sidecar/state/sqlite-file.ts';
 import { BUCKET, keyOf, sampleJob } from '../../core/late/sample-job.ts';
 import { temporaryFolder } from '../../temporary-folder.ts';
 import { VirtualClock } from '../../time/virtual-clock.ts';
@@ -111,7 +112,7 @@ describe("the control plane's job store", () => {
 describe('late.db', () => {
   it('is created with the first job, and is readable only by its owner', async () => {
     const folder = temporaryFolder();
-    const store = new SqliteLateStore(folder, clock);
+    const store = new SqliteLateStore(new SqliteFile(folder, JOBS_LAYOUT), clock);
     await store.capacity();
     expect(statSync(join(folder, 'late.db'), { throwIfNoEntry: false })).toBeUndefined();
     await store.put(KEY, jobNow('d'));
@@ -126,7 +127,10 @@ describe('late.db', () => {
   ])('is not used if it is %s', async (_what, write, message) => {
     const folder = temporaryFolder();
     write(join(folder, 'late.db'));
-    const result = await new SqliteLateStore(folder, clock).put(KEY, jobNow('d'));
+    const result = await new SqliteLateStore(new SqliteFile(folder, JOBS_LAYOUT), clock).put(
+      KEY,
+      jobNow('d'),
+    );
     expect(result).toEqual({ kind: 'refused', reason: expect.stringContaining(message) });
   });
 });

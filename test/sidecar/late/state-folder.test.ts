@@ -23,7 +23,6 @@ const REQUESTS = '{name: calls, unit: Requests, rates: [{limit: 100, window: 1m}
 async function createMachine(place: 'shared' | 'own' | 'none' = 'shared') {
   const folder = temporaryFolder();
   const { parts, billed } = await startSharedProvider();
-  const budgets = { path: folder, forgotten: () => undefined };
   const leftOpen: string[] = [];
   const start = async (agent: string, limit = BUDGET): Promise<Governed> => {
     const sidecar = await startGoverned({
@@ -31,7 +30,7 @@ async function createMachine(place: 'shared' | 'own' | 'none' = 'shared') {
       workload: { agent },
       onEvent: (event) => event.kind === 'jobs-left-open' && leftOpen.push(...event.jobs.map(({ id }) => id)),
       settings: place === 'own' ? { state: folder } : {},
-      parts: place === 'shared' ? { ...parts, budgets } : parts,
+      parts: place === 'shared' ? { ...parts, userFolder: folder } : parts,
     });
     onTestFinished(() => sidecar.close());
     return sidecar;
@@ -59,9 +58,10 @@ it.each(['shared', 'own'] as const)('settles a job after a restart, in a %s stat
   expect(describeOpenJobs(listOpenJobs(folder), PLAIN)).toContain(
     `an estimate of $${toUsd(open?.spendMicros ?? 0)}`,
   );
-  for (const name of readdirSync(folder))
+  const files = readdirSync(folder, { recursive: true, withFileTypes: true }).filter((each) => each.isFile());
+  for (const { parentPath, name } of files)
     for (const secret of [API_KEY, PROMPT])
-      expect(readFileSync(join(folder, name)).includes(secret)).toBe(false);
+      expect(readFileSync(join(parentPath, name)).includes(secret)).toBe(false);
   await Promise.all([fetchJob(second, id), fetchJob(second, id)]);
   expect(open?.spendMicros).toBeGreaterThan(billed());
   await expectCharged(second, billed());

@@ -13,7 +13,8 @@ import { readCorrections } from '../../../operator/shards/correction-queue.ts';
 import { ConnectRequestSchema } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import { ControlLateStore } from '../../../sidecar/control/control-late-store.ts';
 import type { ReplicaStream } from '../../../sidecar/control/link/replica-stream.ts';
-import { SqliteLateStore } from '../../../sidecar/late/sqlite-late-store.ts';
+import { JOBS_LAYOUT, SqliteLateStore } from '../../../sidecar/late/sqlite-late-store.ts';
+import { SqliteFile } from '../../../sidecar/state/sqlite-file.ts';
 import { BUCKET } from '../../core/late/sample-job.ts';
 import { createMemoryStore, MemoryKeys } from '../../operator/store/memory-store.ts';
 import { SILENT } from '../../silent-log.ts';
@@ -28,7 +29,7 @@ export type StoreWorld = {
 };
 
 export function sqliteWorld(clock: Clock): StoreWorld {
-  const store = new SqliteLateStore(undefined, clock);
+  const store = new SqliteLateStore(new SqliteFile(undefined, JOBS_LAYOUT), clock);
   onTestFinished(() => store.disconnect());
   return {
     store,

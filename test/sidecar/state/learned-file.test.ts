@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Estimator } from '../../../core/estimate/estimator.ts';
 import { createProvider } from '../../../examples/provider/provider.ts';
-import { readLearned, writeLearned } from '../../../sidecar/state/learned-file.ts';
+import { readLearned, writeLearned } from '../../../sidecar/state/usage/learned-file.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { askChat, chatBody } from '../front-ends/http/chat.ts';
 import { policyOf } from '../governed.ts';

@@ -1,18 +1,17 @@
-// Rates and concurrency limits of always-on policies, shared by several governors through one file.
+// Saved rates and concurrency limits, shared by several governors through one file.
 
 import { DatabaseSync } from 'node:sqlite';
 import fc from 'fast-check';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import type { BucketShape } from '../../../core/bucket/bucket-shape.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
-import { MACHINE_SHARING } from '../../../sidecar/state/machine-sharing.ts';
-import { SharedBudgets } from '../../../sidecar/state/shared-budgets.ts';
-import { DEAD_AFTER_MS } from '../../../sidecar/state/shared-usage-store.ts';
-import { listUsage } from '../../../sidecar/state/usage-list.ts';
+import { listUsage } from '../../../sidecar/state/usage/usage-list.ts';
+import { DEAD_AFTER_MS } from '../../../sidecar/state/usage/usage-store.ts';
 import { amounts, costOf, createCall, createRule } from '../../core/sample-rules.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { VirtualClock } from '../../time/virtual-clock.ts';
+import { openStorage } from './folder-storage.ts';
 
 const BOUNDS = { maxBuckets: 100, maxKeysPerAgent: 10, maxChains: 100 };
 const WINDOW_MS = 7_000;
@@ -42,14 +41,8 @@ function createMachine() {
       nowMs: () => clock.nowMs() - originMs,
       wallMs: () => clock.wallMs() + skewMs,
     };
-    const spending = new SharedBudgets(
-      ownClock,
-      { failed: vi.fn(), recovered: vi.fn() },
-      outerPids,
-      MACHINE_SHARING,
-    );
-    if (isShared) spending.open(path);
-    const governor = new Governor(BOUNDS, ownClock, isShared ? { spending } : {});
+    const { storage } = openStorage(path, { clock: ownClock, outerPids });
+    const governor = new Governor(BOUNDS, ownClock, isShared ? { storage } : {});
     const apply = (rules: LimitRule[]) => governor.apply({ revision: 1, rules, tools: [] });
     apply(rules);
     const woken: string[] = [];
@@ -66,7 +59,7 @@ function createMachine() {
     const end = () => {
       running.delete(end);
       governor.close();
-      spending.close();
+      storage.close();
     };
     running.add(end);
     return { call, apply, woken, end, kill: () => governor.close() };
@@ -104,8 +97,8 @@ it.each([
   const { start, endAll, query } = createMachine();
   const property = fc.property(fc.array(STEP, { maxLength: 80, size: 'max' }), (steps) => {
     const single = start(rules, { isShared: false });
-    const runs = [start(rules), start(rules)];
     query('DELETE FROM rate_state');
+    const runs = [start(rules), start(rules)];
     const open: (() => unknown)[] = [];
     for (const { kind, afterMs, at, user, tokens, usedShare } of steps) {
       clock.advance(afterMs);
@@ -186,6 +179,19 @@ describe.each([
   });
 });
 
+it.each([
+  BUCKET,
+  LOG,
+])('a rate keeps its usage when its window is edited between runs, and back (%#)', (rule) => {
+  const { runOnce } = createMachine();
+  const hourly = ruleOf({ ...rule.shape, windowMs: 3_600_000 });
+  const daily = ruleOf({ ...rule.shape, windowMs: DAY_MS });
+  runOnce(hourly, 40);
+  clock.advance(1);
+  expect([runOnce(daily, 61), runOnce(daily, 30)]).toEqual([false, true]);
+  expect([runOnce(hourly, 31), runOnce(hourly, 30)]).toEqual([false, true]);
+});
+
 it('a refund excludes what would have overflowed while only another process used the bucket', () => {
   const { start, runOnce } = createMachine();
   const settle = start([BUCKET]).call(100);
@@ -195,18 +201,21 @@ it('a refund excludes what would have overflowed while only another process used
   expect([runOnce(BUCKET, 31), runOnce(BUCKET, 30)]).toEqual([false, true]);
 });
 
-it('the rates of other policies start full in each run, and are not saved', () => {
+it('a rate that is not saved starts full in each run', () => {
   const { runOnce, query } = createMachine();
   const rule = { ...BUCKET, isMachineWide: false };
   expect([runOnce(rule, 100), runOnce(rule, 100)]).toEqual([true, true]);
   expect(query('SELECT * FROM rate_state')).toEqual([]);
 });
 
-it.each(["'{'", "json_set(state, '$.refunds', json('[1]'))"])('replaces the invalid state %s', (state) => {
+it.each([
+  "'{'",
+  "json_set(state, '$.refunds', json('[1]'))",
+])('denies calls under the invalid state %s', (state) => {
   const { runOnce, query } = createMachine();
   runOnce(BUCKET, 100);
   query(`UPDATE rate_state SET state = ${state}`);
-  expect([runOnce(BUCKET, 100), runOnce(BUCKET, 1)]).toEqual([true, false]);
+  expect([runOnce(BUCKET, 1), runOnce(BUCKET, 1, 'bob')]).toEqual([false, true]);
 });
 
 it.each([

@@ -9,13 +9,14 @@ import { UsageTrend } from '../../../core/page/usage-trend.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { selectMostUsed } from '../../../core/view/limit-view.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
-import { SharedBudgets } from '../../../sidecar/state/shared-budgets.ts';
-import { listUsage } from '../../../sidecar/state/usage-list.ts';
+import type { FolderStorage } from '../../../sidecar/state/usage/folder-storage.ts';
+import { listUsage } from '../../../sidecar/state/usage/usage-list.ts';
 import { budgetAct } from '../../core/budgets/actions.ts';
 import { budgetOf, HOUR_MS, ruleOf } from '../../core/decide/crashing-process.ts';
 import { amounts, costOf, createCall, createRule } from '../../core/sample-rules.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { VirtualClock } from '../../time/virtual-clock.ts';
+import { openStorage } from './folder-storage.ts';
 
 const BOUNDS = { maxBuckets: 100, maxKeysPerAgent: 10, maxChains: 100 };
 const LIMIT = 200;
@@ -48,7 +49,7 @@ function savedUse(): number[] {
   return listUsage(folder.pathOf('state')).map(({ used }) => used);
 }
 
-/** Simulates `flyball usage --reset all` from an earlier version. */
+/** Loses every record. */
 function reset(): void {
   const database = new DatabaseSync(folder.pathOf('state/use.db'));
   database.exec('DELETE FROM bucket_use; DELETE FROM open_call');
@@ -68,18 +69,20 @@ function lockOnce(): void {
 /** One of several flyball processes run by the same user. */
 class Process {
   readonly governor: Governor;
-  readonly #spending: SharedBudgets;
+  readonly #storage: FolderStorage;
 
   constructor(rules: readonly LimitRule[]) {
     const failed = (error: unknown): void => {
       failures.push(error);
       onFailure();
     };
-    const observer = { failed, recovered: () => undefined };
-    this.#spending = new SharedBudgets(clock, observer);
-    this.#spending.open(folder.pathOf('state'));
-    this.governor = new Governor(BOUNDS, clock, { spending: this.#spending });
-    this.governor.apply({ revision: 1, rules, tools: [] });
+    this.#storage = openStorage(folder.pathOf('state'), { clock, onFailure: failed }).storage;
+    this.governor = new Governor(BOUNDS, clock, { storage: this.#storage });
+    this.governor.apply({
+      revision: 1,
+      rules: rules.map((rule) => ({ ...rule, isMachineWide: true })),
+      tools: [],
+    });
     open.push(this);
   }
 
@@ -90,7 +93,7 @@ class Process {
 
   end(): void {
     this.governor.close();
-    this.#spending.close();
+    this.#storage.close();
   }
 }
 

@@ -39,7 +39,7 @@ describe('usage', () => {
 /** Returns the start time of this process, in the format of the registry. */
 function readStartTime(): string {
   const home = temporaryFolder();
-  registerThisProcess({ XDG_STATE_HOME: home }, 1, { name: '', books: 'own', outerPids: [] }, true);
+  registerThisProcess({ XDG_STATE_HOME: home }, 1, { name: '', storage: 'memory', outerPids: [] }, true);
   return JSON.parse(readFileSync(join(home, `flyball/running/${process.pid}-1.json`), 'utf8')).started;
 }
 

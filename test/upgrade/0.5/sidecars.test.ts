@@ -6,7 +6,6 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { openPolicySource } from '../../../cli/local-sidecar/policy-source.ts';
 import { findFreePort } from '../../../examples/processes/free-port.ts';
 import { PoolClaim } from '../../../sidecar/identity/pool-claim.ts';
-import { MACHINE_SHARING } from '../../../sidecar/state/machine-sharing.ts';
 import { readStatus } from '../../send-call.ts';
 import { startControlled } from '../../sidecar/control/controlled.ts';
 import { type Governed, type GovernedOptions, policyOf } from '../../sidecar/governed.ts';
@@ -36,7 +35,7 @@ async function startRun(
     settings: { prices: samplePath('prices.json') },
     parts: {
       upstreams: new Map(['anthropic', 'openai', 'chatgpt'].map((name) => [name, new URL(provider.url)])),
-      budgets: { path, forgotten: ({ message }) => expect.fail(message) },
+      userFolder: path,
       ...parts,
     },
   });
@@ -96,7 +95,7 @@ it('a joined run restores the tool call that it withheld, and its result', async
 describe('under the always-on policies', () => {
   function startAlwaysOn(agent: string, state?: string) {
     const policies = openPolicySource([], { alwaysOnFolder: samplePath('config/policies') });
-    return startRun(agent, policies, { machine: MACHINE_SHARING }, state);
+    return startRun(agent, policies, {}, state);
   }
 
   it.each(['steady', 'counted'])('%s has 4 of its 10 daily calls left', async (agent) => {

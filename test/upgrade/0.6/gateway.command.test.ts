@@ -47,7 +47,7 @@ it('a gateway accepts the tokens, and keeps their budgets, a top-up, a revocatio
   for (let calls = 0; calls < 4; calls++) ann.push(await reasonOf(send('ann')));
   expect(ann).toEqual([200, 200, 200, 'BUDGET_EXHAUSTED']);
   expect(await reasonOf(send('bob', '/@scraper'))).toBe('BUDGET_EXHAUSTED');
-  expect((await flyball(['usage'], { env })).out).toMatch(/agent=scraper .*\(7 used, 2 extra\)/);
+  expect((await flyball(['usage'], { env })).out).toMatch(/scraper, bob +7 +5 +2 /);
 
   const tools = [{ type: 'function', function: { name: 'git_push' } }];
   const push = await (await send('bob', '/@coder', { ...CHAT, tools })).text();

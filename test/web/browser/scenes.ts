@@ -205,6 +205,7 @@ export function sumOf(
     tags: '',
     project: '',
     client: '',
+    policies: '',
   };
 }
 

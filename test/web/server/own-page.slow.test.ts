@@ -38,7 +38,7 @@ async function startOwn(policies: string, parts: GovernedOptions['parts'] = {}) 
   const governed = await start({
     policies,
     upstreams: { bank: '/tools' },
-    parts: { ...PERSON, stopFolder: folder, recordFolder: folder, ...parts },
+    parts: { ...PERSON, userFolder: folder, ...parts },
   });
   const port = await governed.sidecar.servePage({ port: 0, person: 'ann' });
   const page = pageAt(port, ZONE, { 'flyball-code': PERSON.confirmation.code });

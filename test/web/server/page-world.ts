@@ -45,6 +45,7 @@ export function sumOf(agent: string, spendMicros: number, atMs = NOW, given: Par
     tags: '',
     project: '',
     client: '',
+    policies: '',
   };
   return { ...names, ...NO_AMOUNTS, calls: 1, spendMicros, hourMs: atMs - (atMs % 3_600_000), ...given };
 }

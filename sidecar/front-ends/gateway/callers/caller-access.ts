@@ -66,9 +66,13 @@ const NO_CREDENTIAL = reject(
   'This gateway requires a token or a client certificate: use your token as the API key, or send it in the flyball-user-token header.',
 );
 const REVOKED = reject('revoked', "Your access has been revoked: contact the gateway's administrator.");
-const REVOCATIONS_UNKNOWN = reject(
+const KEYS_NOT_RECEIVED = reject(
   'revocations_unknown',
   'This gateway replica does not know which tokens are revoked. If that lasts, ask its administrator to restore its connection to the control plane.',
+);
+const KEYS_LOST = reject(
+  'revocations_unknown',
+  'This gateway cannot read which tokens are revoked. Ask its administrator to restore the state folder, or to run flyball accept-loss.',
 );
 
 /**
@@ -115,7 +119,7 @@ export async function openCallerAccess(
       if (caller.kind === 'rejected') return caller;
       if (isRevoked(caller)) return REVOKED;
       // This includes certificates, because the records also have the caps of their users.
-      if (!keys.areKnown) return REVOCATIONS_UNKNOWN;
+      if (!keys.areKnown) return settings.control === undefined ? KEYS_LOST : KEYS_NOT_RECEIVED;
       return seen.admit(caller)?.then(() => (isRevoked(caller) ? REVOKED : caller), toCapRejection) ?? caller;
     },
     recheck: (caller) => {

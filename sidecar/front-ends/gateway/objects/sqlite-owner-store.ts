@@ -1,7 +1,6 @@
 // Stores the owners of objects in `object-owners.db` in a state folder, for a gateway without a control plane.
 
 import { randomBytes } from 'node:crypto';
-import { join } from 'node:path';
 import {
   MAX_OBJECTS,
   type ObjectCounts,
@@ -12,13 +11,12 @@ import {
 } from '../../../../core/gateway/owner-bounds.ts';
 import type { Clock } from '../../../../lib/runtime/clock.ts';
 import { Problem } from '../../../../lib/runtime/problem.ts';
+import type { SqliteLayout } from '../../../state/sqlite-connection.ts';
 import { SqliteFile } from '../../../state/sqlite-file.ts';
 import type { OwnerStore } from './owner-store.ts';
 
-/** The file's name in a state folder. */
-export const OWNERS_FILE = 'object-owners.db';
-
-const LAYOUT = {
+export const OWNERS_LAYOUT: SqliteLayout = {
+  name: 'object-owners.db',
   format: OWNERS_FORMAT,
   schema: `
     CREATE TABLE IF NOT EXISTS owner (key TEXT PRIMARY KEY, user TEXT NOT NULL, obsolete_ms INTEGER) STRICT;
@@ -26,7 +24,6 @@ const LAYOUT = {
     CREATE INDEX IF NOT EXISTS owner_user ON owner (user);
     CREATE TABLE IF NOT EXISTS secret (id INTEGER PRIMARY KEY, hex TEXT NOT NULL) STRICT;
   `,
-  fix: 'check the disk, or restore the file from a backup',
 };
 
 export class SqliteOwnerStore implements OwnerStore {
@@ -36,7 +33,7 @@ export class SqliteOwnerStore implements OwnerStore {
 
   /** Without a `folder`, the records are kept in memory. */
   constructor(folder: string | undefined, clock: Pick<Clock, 'wallMs'>, bounds: ObjectCounts = MAX_OBJECTS) {
-    this.#file = new SqliteFile(folder && join(folder, OWNERS_FILE), LAYOUT);
+    this.#file = new SqliteFile(folder, OWNERS_LAYOUT);
     this.#clock = clock;
     this.#bounds = bounds;
   }
@@ -69,7 +66,7 @@ export class SqliteOwnerStore implements OwnerStore {
 
   async release(key: string): Promise<void> {
     checkKeys([key]);
-    this.#file.run('DELETE FROM owner WHERE key = ?', key);
+    this.#file.inTransaction(() => this.#file.run('DELETE FROM owner WHERE key = ?', key));
   }
 
   async secret(): Promise<Uint8Array> {

@@ -25,8 +25,8 @@ const PUSH = { command: 'git push' };
 const user = (content: unknown) => ({ role: 'user', content });
 const DONE = { role: 'assistant', content: 'Done.' };
 
-async function startAgent(recordFolder?: string) {
-  const governed = await startScripted(POLICY, { ...PERSON, recordFolder });
+async function startAgent(userFolder?: string) {
+  const governed = await startScripted(POLICY, { ...PERSON, userFolder });
   const person = personAt(governed.url);
   /** Resolves to whether the model's call passes, waits for a verdict, or is denied. */
   const call = async (name: string, input: object, session = 'one', messages: object[] = [user('Work.')]) => {

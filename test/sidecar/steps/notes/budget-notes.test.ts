@@ -385,11 +385,11 @@ describe('under a per-user budget', () => {
 it("processes that share a state folder reinsert each other's notes, including notes saved after startup", async () => {
   const folder = createFolder({});
   onTestFinished(() => folder.remove());
-  const budgets = { path: folder.path, forgotten: () => {} };
-  const first = await startWith(budgetOf('Requests', 20, 5), { parts: { budgets } });
+  const userFolder = folder.path;
+  const first = await startWith(budgetOf('Requests', 20, 5), { parts: { userFolder } });
   const upstreams = new Map([['anthropic', new URL(first.provider.anthropicBaseUrl)]]);
   const policies = policyOf(['{name: calls, unit: Requests, rates: [{limit: 99, window: 1m}]}']);
-  const second = await start({ policies, parts: { upstreams, budgets } });
+  const second = await start({ policies, parts: { upstreams, userFolder } });
   const agent = new Agent(first, 'anthropic', THINKING);
   for (const sidecar of [first, first, second, first]) {
     agent.sidecar = sidecar;

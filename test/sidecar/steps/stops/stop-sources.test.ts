@@ -11,11 +11,14 @@ import { SILENT } from '../../../silent-log.ts';
 import { VirtualClock } from '../../../time/virtual-clock.ts';
 import { WORKLOAD } from '../../defaults.ts';
 
+const stateless = (userFolder?: string) => ({ kind: 'memory', userFolder }) as const;
+
 it('sends one notice for each change to a stop, even for two changes within one second', () => {
   const reported: string[] = [];
   const sources = new StopSources({ setStops: () => undefined }, createClock(), {
     workload: { tenant: 'a', agent: 'coder', agents: undefined, user: undefined, pod: 'p' },
     log: SILENT,
+    state: stateless(),
     onEvent: (event) =>
       event.kind === 'stop-changed' && reported.push(event.isLifted ? 'lifted' : event.stop.reason),
   });
@@ -32,7 +35,7 @@ it('a quarantine ends when lifted, even if it was both saved and lifted between 
   onTestFinished(() => folder.remove());
   const clock = new VirtualClock(1_500);
   const held = new Map<string, readonly Stop[]>();
-  const parts = { workload: WORKLOAD, log: SILENT, onEvent: () => undefined, stopFolder: folder.path };
+  const parts = { workload: WORKLOAD, log: SILENT, onEvent: () => undefined, state: stateless(folder.path) };
   const sources = new StopSources({ setStops: (...set) => held.set(...set) }, clock, parts, {
     quarantine: () => undefined,
     toResume: () => '',
@@ -53,6 +56,7 @@ it('a process starts at most 64 quarantines in ten minutes', () => {
     workload: WORKLOAD,
     onEvent: () => undefined,
     log: SILENT,
+    state: stateless(),
   });
   let begun = 0;
   for (; sources.mayQuarantine && begun < 100; begun += 1) sources.quarantine(QUARANTINE);
@@ -66,7 +70,7 @@ it('the web UI of a stateless process writes to the stop file only to lift a sav
   const file = new StopFile(folder.path);
   const held = new Map<string, readonly Stop[]>();
   const clock = new VirtualClock(0);
-  const parts = { workload: WORKLOAD, log: SILENT, onEvent: () => undefined, stopFolder: folder.path };
+  const parts = { workload: WORKLOAD, log: SILENT, onEvent: () => undefined, state: stateless(folder.path) };
   const sources = new StopSources({ setStops: (...set) => held.set(...set) }, clock, parts);
   const stopped = () => [...held.values()].flat().map(({ target }) => target.agent);
   const [saved, unsaved] = [actionOf({ agent: 'saved' }), actionOf({ agent: 'unsaved' })];

@@ -32,7 +32,7 @@ const historyOf = (turns: number) =>
     content: `text ${at}`,
   }));
 
-async function start(headers: Record<string, string>, spec: object = CEILING, state?: string) {
+async function start(headers: Record<string, string>, spec: object = CEILING, state = 'none') {
   const provider = await startPlanProvider(headers);
   const warnings: string[] = [];
   const notes: string[] = [];

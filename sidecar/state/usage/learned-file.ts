@@ -3,9 +3,9 @@
 
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { attempt } from '../../core/common/attempt.ts';
-import { isMap } from '../../core/common/plain-value.ts';
-import type { LearnedResponses } from '../../core/estimate/estimator.ts';
+import { attempt } from '../../../core/common/attempt.ts';
+import { isMap } from '../../../core/common/plain-value.ts';
+import type { LearnedResponses } from '../../../core/estimate/estimator.ts';
 
 const FILE = 'learned.json';
 const FORMAT = 1;

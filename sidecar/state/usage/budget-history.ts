@@ -1,14 +1,14 @@
-// The history of a user's top-ups and resets on this machine, with one line per change. No process watches this file.
+// The history of the top-ups and resets in a state folder, with one line per change. No process watches this file.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type BudgetRecord, parseBudgetRecord } from '../../core/budgets/budget-action.ts';
-import { appendLinesSync, parseJsonLines } from '../../lib/state-file/json-lines.ts';
+import { type BudgetRecord, parseBudgetRecord } from '../../../core/budgets/budget-action.ts';
+import { appendLinesSync, parseJsonLines } from '../../../lib/state-file/json-lines.ts';
 
 const FILE = 'budgets.jsonl';
 
 /**
- * Appends to the history in `folder`, the user's state folder.
+ * Appends to the history in `folder`.
  * @throws Error from the file system if the write fails.
  */
 export function appendBudgetHistory(folder: string, records: readonly BudgetRecord[]): void {

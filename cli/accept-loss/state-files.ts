@@ -1,0 +1,162 @@
+// The files of a state folder on which decisions depend, and how to continue after the loss of each.
+
+import { existsSync, renameSync, rmSync } from 'node:fs';
+import { parseJob } from '../../core/late/parse-job.ts';
+import { HISTORY_FILE, openHistory } from '../../lib/history/sqlite-history.ts';
+import { ACCEPTED, LostFile, ManifestEntry } from '../../lib/state-file/manifest.ts';
+import { OWNERS_LAYOUT } from '../../sidecar/front-ends/gateway/objects/sqlite-owner-store.ts';
+import { JOBS_LAYOUT } from '../../sidecar/late/sqlite-late-store.ts';
+import { checkKeysHaveMoved } from '../../sidecar/start/gateway-stores.ts';
+import { JOINED } from '../../sidecar/state/open-state.ts';
+import { SQLITE_SUFFIXES, type SqliteLayout } from '../../sidecar/state/sqlite-connection.ts';
+import { type Row, SqliteFile } from '../../sidecar/state/sqlite-file.ts';
+import { KEYS_LAYOUT, parseKeyRow } from '../../sidecar/state/sqlite-key-store.ts';
+import { parseSnapshot } from '../../sidecar/state/usage/rate-table.ts';
+import { USAGE_LAYOUT } from '../../sidecar/state/usage/usage-layout.ts';
+import { parseRecord } from '../../sidecar/state/usage/usage-rows.ts';
+import { STOPS_FILE, StopFile } from '../../sidecar/steps/stops/stop-file.ts';
+import { TASKS_LAYOUT } from '../../sidecar/tasks/store/sqlite-task-store.ts';
+
+export type StateFile = {
+  readonly name: string;
+  /** What follows from accepting the loss. */
+  readonly effect: string;
+  /** Throws a LostFile if some of the records are unknown, or another Problem if that cannot be determined. */
+  check(folder: string): unknown;
+  /** Removes the invalid records. Throws as `check` does if the rest is not usable either. */
+  salvage?(folder: string): void;
+};
+
+/** A table whose rows can be invalid although SQLite accepts them. `key` names the columns that identify a row. */
+type CheckedTable = { readonly table: string; readonly key: readonly string[]; parse(row: Row): unknown };
+
+const BUCKET = ['rule_id', 'kind', 'key'];
+const JOBS: CheckedTable = { table: 'job', key: ['key'], parse: ({ json }) => parseJob(String(json)) };
+const JOBS_EFFECT = 'Open jobs remain charged at their estimated cost.';
+
+export const STATE_FILES: readonly StateFile[] = [
+  {
+    name: HISTORY_FILE,
+    effect: 'The usage history starts again. Budgets keep their usage.',
+    check: (folder) => {
+      const history = openHistory(new ManifestEntry(folder, HISTORY_FILE).path);
+      return history
+        .query({ fromMs: 0, toMs: Number.MAX_SAFE_INTEGER, by: [] })
+        .finally(() => history.close());
+    },
+  },
+  ofDatabase(
+    USAGE_LAYOUT,
+    'Lost budgets start from the usage history where it can tell. Other lost usage and top-ups start from zero.',
+    [
+      { table: 'bucket_use', key: BUCKET, parse: parseRecord },
+      { table: 'rate_state', key: BUCKET, parse: parseSnapshot },
+    ],
+  ),
+  {
+    name: STOPS_FILE,
+    effect: 'Lost stops no longer apply: check flyball stops, and stop those agents again.',
+    check: (folder) => new StopFile(folder).read(),
+  },
+  ofDatabase(
+    KEYS_LAYOUT,
+    'Tokens whose revocations are lost work again: revoke them again, or replace the signing key.',
+    [{ table: 'record', key: ['position'], parse: parseKeyRow }],
+    checkKeysHaveMoved,
+  ),
+  ofDatabase(
+    OWNERS_LAYOUT,
+    "Every caller can use the files and batches whose owners are lost: delete them at the provider. Callers' conversation ids may no longer work.",
+  ),
+  ofDatabase(JOBS_LAYOUT, JOBS_EFFECT, [JOBS]),
+  ofDatabase({ ...JOBS_LAYOUT, name: JOINED + JOBS_LAYOUT.name }, JOBS_EFFECT, [JOBS]),
+  ofDatabase(TASKS_LAYOUT, 'Lost tasks are unknown, so a request that is repeated runs its tool again.'),
+];
+
+/** `keptAt` is where the unusable file is now; undefined if there was none, or if the rest of it stays in use. */
+export type AcceptedLoss = { readonly loss: LostFile; readonly keptAt: string | undefined };
+
+/**
+ * Resolves to the file's loss, or to undefined if it is intact or has never existed.
+ * @throws Problem (as a rejection) if that cannot be determined.
+ */
+export async function findLoss(
+  folder: string,
+  file: Pick<StateFile, 'check'>,
+): Promise<LostFile | undefined> {
+  try {
+    await file.check(folder);
+    return undefined;
+  } catch (error) {
+    if (error instanceof LostFile) return error;
+    throw error;
+  }
+}
+
+/**
+ * Makes the file usable again with whatever is left of it. Nothing is deleted except invalid rows: a file that cannot be
+ * used is renamed with `suffix`. Resolves to undefined if nothing was lost.
+ *
+ * @throws Problem or an error from the file system (as a rejection) on failure.
+ */
+export async function acceptLoss(
+  folder: string,
+  file: StateFile,
+  suffix: string,
+): Promise<AcceptedLoss | undefined> {
+  const entry = new ManifestEntry(folder, file.name);
+  const loss = await findLoss(folder, file);
+  // A running process may know of a file whose entry was deleted together with it.
+  if (loss !== undefined || !existsSync(entry.path)) entry.write(ACCEPTED);
+  if (loss === undefined) return undefined;
+  const hasContent = entry.hasContent();
+  if (hasContent && (await findLoss(folder, { check: file.salvage ?? file.check })) === undefined)
+    return { loss, keptAt: undefined };
+  // A write-ahead log must not be applied to the next file.
+  for (const part of SQLITE_SUFFIXES.filter((each) => existsSync(entry.path + each)))
+    if (part === '-shm') rmSync(entry.path + part);
+    else renameSync(entry.path + part, entry.path + suffix + part);
+  return { loss, keptAt: hasContent ? entry.path + suffix : undefined };
+}
+
+function ofDatabase(
+  layout: SqliteLayout,
+  effect: string,
+  tables: readonly CheckedTable[] = [],
+  checkFolder?: (folder: string) => void,
+): StateFile {
+  const withInvalidRows = (file: SqliteFile, use: (table: CheckedTable, rows: Row[]) => void): void => {
+    try {
+      if (file.run('PRAGMA quick_check(1)').some((row) => row.quick_check !== 'ok')) throw file.invalidRow();
+      const existing = file.run('SELECT name FROM sqlite_schema').map(({ name }) => name);
+      for (const checked of tables.filter(({ table }) => existing.includes(table))) {
+        const invalid = file
+          .run(`SELECT * FROM ${checked.table}`)
+          .filter((row) => checked.parse(row) === undefined);
+        if (invalid.length > 0) use(checked, invalid);
+      }
+    } finally {
+      file.close();
+    }
+  };
+  return {
+    name: layout.name,
+    effect,
+    check: (folder) => {
+      checkFolder?.(folder);
+      const file = new SqliteFile(folder, layout, 'read');
+      withInvalidRows(file, () => {
+        throw file.invalidRow();
+      });
+    },
+    salvage: (folder) => {
+      const file = new SqliteFile(folder, layout);
+      withInvalidRows(file, ({ table, key }, rows) =>
+        file.inTransaction(() => {
+          const sql = `DELETE FROM ${table} WHERE (${key}) = (${key.map(() => '?')})`;
+          for (const row of rows) file.run(sql, ...key.map((column) => row[column] ?? null));
+        }),
+      );
+    },
+  };
+}

@@ -1,0 +1,131 @@
+// Starts a new or edited budget from the usage history of its period, so that an edit does not refill it.
+//
+// The table `budget_start` has the definition with which each budget was last loaded. When that changes, the history
+// is summed into `past_use`. A key's usage is then at least that sum, which makes repeating this harmless.
+
+import { sep } from 'node:path';
+import { type PastUsage, toPastQuery, toPastUsage } from '../../../core/budgets/past-usage.ts';
+import { splitByUser } from '../../../core/budgets/seed.ts';
+import { periodAt } from '../../../core/common/calendar.ts';
+import { parseJsonText } from '../../../core/common/json-text.ts';
+import { listOf } from '../../../core/common/plain-value.ts';
+import type { HistoryReader, HistoryRow } from '../../../core/history/usage-history.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import type { SqliteFile } from '../sqlite-file.ts';
+
+const ADD_PAST = `INSERT INTO past_use VALUES (?, 'key', ?, ?, ?) ON CONFLICT DO UPDATE SET used = used + excluded.used`;
+
+/** A budget, and the file that defines it. */
+export type FileBudget = {
+  readonly rule: LimitRule;
+  /** '' for the budget of a flag. */
+  readonly path: string;
+  /** Selects the history of the calls that the budget would have governed. */
+  governs(row: HistoryRow): boolean;
+};
+
+/** Whether `file` is one of these paths, or is inside one of them. */
+export function isWithin(file: string, paths: readonly unknown[]): boolean {
+  return paths.some((path) => file === path || file.startsWith(`${path}${sep}`));
+}
+
+/**
+ * Selects the calls of processes that loaded one of these files. Calls that had no policy files count if they are of
+ * `ownProject`, the folder in which this run started.
+ */
+export function toFileFilter(
+  files: readonly string[],
+  ownProject: string | undefined,
+): FileBudget['governs'] {
+  const loadsFile = new Map<string, boolean>();
+  return ({ policies = '', project }) => {
+    if (policies === '') return project === ownProject;
+    return loadsFile.getOrInsertComputed(policies, () =>
+      files.some((file) => isWithin(file, listOf(parseJsonText(policies)))),
+    );
+  };
+}
+
+/**
+ * Returns the budgets that are new or edited. `paths` are the policy files and folders that this process loads. A budget
+ * that is no longer in them counts as new when it returns.
+ *
+ * @throws Problem if the file cannot be used.
+ */
+export function findUnstarted(
+  usage: SqliteFile,
+  budgets: readonly FileBudget[],
+  paths: readonly string[],
+): FileBudget[] {
+  const known = new Map(usage.run('SELECT * FROM budget_start').map((row) => [String(row.rule_id), row]));
+  const ids = new Set(budgets.map(({ rule }) => rule.id));
+  const removed = [...known].filter(
+    ([id, { path, definition }]) => definition !== '' && !ids.has(id) && isWithin(String(path), paths),
+  );
+  // Usage without a definition was saved by an earlier version, which had the budget already.
+  const hasUsage = (id: string): boolean =>
+    usage.run('SELECT 1 FROM bucket_use WHERE rule_id = ? LIMIT 1', id).length > 0;
+  const inherited = new Set(budgets.filter(({ rule }) => !known.has(rule.id) && hasUsage(rule.id)));
+  if (removed.length + inherited.size > 0)
+    usage.inTransaction(() => {
+      for (const [id] of removed) usage.run(`UPDATE budget_start SET definition = '' WHERE rule_id = ?`, id);
+      for (const budget of inherited) recordStart(usage, budget);
+    });
+  return budgets.filter(
+    (budget) => !inherited.has(budget) && known.get(budget.rule.id)?.definition !== definitionOf(budget.rule),
+  );
+}
+
+/**
+ * Saves what these budgets would have counted in their current periods.
+ * @throws Problem (as a rejection) if the history or the file cannot be used.
+ */
+export async function startBudgets(
+  usage: SqliteFile,
+  budgets: readonly FileBudget[],
+  history: Pick<HistoryReader, 'query'>,
+  wallMs: number,
+): Promise<void> {
+  const results = new Map<string, Promise<HistoryRow[]>>();
+  const pasts = await Promise.all(
+    budgets.map(async ({ rule, governs }) => {
+      const query = toPastQuery(splitByUser(rule), wallMs);
+      if (query === undefined) return [];
+      const rows = await results.getOrInsertComputed(JSON.stringify(query), () =>
+        history.query({ ...query, by: [...query.by, 'policies', 'project'] }),
+      );
+      return toPastUsage(splitByUser(rule), rows.filter(governs));
+    }),
+  );
+  usage.inTransaction(() => {
+    for (const [at, budget] of budgets.entries()) {
+      recordStart(usage, budget);
+      savePast(usage, budget.rule, pasts[at] ?? [], wallMs);
+    }
+  });
+}
+
+function savePast(usage: SqliteFile, rule: LimitRule, past: readonly PastUsage[], wallMs: number): void {
+  const endMs = rule.shape.calendar === undefined ? 0 : periodAt(rule.shape.calendar, wallMs).endMs;
+  usage.run('DELETE FROM past_use WHERE rule_id = ?', rule.id);
+  for (const { values, used } of past)
+    for (const key of toKeys(rule, values)) usage.run(ADD_PAST, rule.id, JSON.stringify(key), used, endMs);
+}
+
+/**
+ * The keys that may have used these `values` of `splitByUser`, without their trust. The history does not record whether
+ * a user was verified, so there is one for each case.
+ */
+function toKeys(rule: LimitRule, values: readonly string[]): string[][] {
+  const [own, user] = [values.slice(0, rule.per.length), values[splitByUser(rule).per.indexOf('user')]];
+  return [['', ...own], ...(user === undefined ? [] : [[user, ...own]])];
+}
+
+function recordStart(usage: SqliteFile, { rule, path }: FileBudget): void {
+  usage.run('REPLACE INTO budget_start VALUES (?, ?, ?)', rule.id, path, definitionOf(rule));
+}
+
+/** What decides which calls a budget counts, apart from its id. */
+function definitionOf({ match, agentTools, unitIndex }: LimitRule): string {
+  return JSON.stringify([match, agentTools, unitIndex]);
+}

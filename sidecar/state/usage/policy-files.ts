@@ -1,0 +1,116 @@
+// Decides which policy files share their saved usage. In the default state folder, policies with equal names share it
+// only if they come from the same file. In a folder that the user has named, the name alone decides.
+//
+// The table `policy_file` assigns each file of a policy to a project, which becomes part of its rules' ids. The first
+// project of a policy is '', so its ids are the same as without projects.
+
+import { existsSync, realpathSync } from 'node:fs';
+import { sep } from 'node:path';
+import { attempt } from '../../../core/common/attempt.ts';
+import { hashString } from '../../../core/common/hash-string.ts';
+import { policyLabel } from '../../../core/denial/denial.ts';
+import { ruleIdPrefixOf } from '../../../core/policy/plan.ts';
+import type { Policy } from '../../../core/policy/policy.ts';
+import type { SqliteFile } from '../sqlite-file.ts';
+
+/** How many earlier paths of a project are remembered. A CI runner may use a new one for each job. */
+const MAX_PATHS = 20;
+
+/** `paths` has every place at which the policy's file has been. */
+export type Project = { readonly id: string; readonly paths: readonly string[] };
+
+type FilePolicy = Pick<Policy, 'namespace' | 'name'> & { readonly file: string };
+
+/**
+ * Returns the project of a policy. `isNamed` is true if the user has named the state folder.
+ * @throws Problem if the file cannot be used.
+ */
+export function assignProject(
+  usage: SqliteFile,
+  policy: FilePolicy,
+  isNamed: boolean,
+  wallMs: number,
+): Project {
+  const known = readProjects(usage, policy).find(({ paths }) => paths.includes(policy.file));
+  if (known !== undefined) return known;
+  if (isNamed) return findMoved(readProjects(usage, policy), policy.file) ?? { id: '', paths: [policy.file] };
+  return usage.inTransaction(() => {
+    const projects = readProjects(usage, policy);
+    const { id, paths } = findMoved(projects, policy.file) ?? createProject(usage, policy, projects);
+    const label = policyLabel(policy);
+    usage.run(
+      'INSERT OR IGNORE INTO policy_file VALUES (?, ?, ?, ?)',
+      label,
+      policy.file,
+      id,
+      Math.floor(wallMs),
+    );
+    for (const path of paths.slice(MAX_PATHS))
+      usage.run('DELETE FROM policy_file WHERE policy = ? AND path = ?', label, path);
+    return { id, paths: [policy.file, ...paths] };
+  });
+}
+
+/**
+ * Returns the latest path of each project, by the prefix of its rules' ids.
+ * @throws Problem if the file cannot be used.
+ */
+export function readPolicyFiles(usage: SqliteFile): Map<string, string> {
+  const isKnown = usage.run(`SELECT 1 FROM sqlite_schema WHERE name = 'policy_file'`).length > 0;
+  const rows = isKnown ? usage.run('SELECT * FROM policy_file ORDER BY added_ms') : [];
+  return new Map(
+    rows.map(({ policy, path, project }) => {
+      const [namespace = '', name = ''] = String(policy).split('/');
+      return [
+        ruleIdPrefixOf({ namespace: namespace || undefined, name, project: String(project) }),
+        String(path),
+      ];
+    }),
+  );
+}
+
+/** The projects and their paths, newest first. */
+function readProjects(usage: SqliteFile, policy: FilePolicy): Project[] {
+  const rows = usage.run(
+    'SELECT * FROM policy_file WHERE policy = ? ORDER BY added_ms DESC',
+    policyLabel(policy),
+  );
+  return Array.from(
+    Map.groupBy(rows, ({ project }) => String(project)),
+    ([id, own]) => ({ id, paths: own.map(({ path }) => String(path)) }),
+  );
+}
+
+/**
+ * Finds the project that has this file under another path. Failing that, the file may be that of a project whose files
+ * have all disappeared, because it was moved or restored elsewhere. Assuming so can only deny too much.
+ */
+function findMoved(projects: readonly Project[], file: string): Project | undefined {
+  const realPathOf = (path: string): string => attempt(() => realpathSync(path)) ?? path;
+  const linked = projects.find(({ paths }) => paths.some((path) => realPathOf(path) === realPathOf(file)));
+  const likenessOf = ({ paths: [path = ''] }: Project): number => commonEndOf(path, file);
+  return (
+    linked ??
+    projects.filter(({ paths }) => !paths.some(existsSync)).sort((a, b) => likenessOf(b) - likenessOf(a))[0]
+  );
+}
+
+/** The number of names with which both paths end. */
+function commonEndOf(a: string, b: string): number {
+  const [these, those] = [a.split(sep).reverse(), b.split(sep).reverse()];
+  return [...these, ''].findIndex((name, at) => name !== those[at]);
+}
+
+/** Usage that was saved under the policy's name alone may be any project's, so every project starts with it. */
+function createProject(usage: SqliteFile, policy: FilePolicy, others: readonly Project[]): Project {
+  const id = others.length === 0 ? '' : hashString(policy.file).toString(36);
+  const [unassigned, own] = [ruleIdPrefixOf(policy), ruleIdPrefixOf({ ...policy, project: id })];
+  const [from, to] = id === '' ? ['bucket_use', 'unassigned_use'] : ['unassigned_use', 'bucket_use'];
+  usage.run(
+    `INSERT OR IGNORE INTO ${to} SELECT ?2 || substr(rule_id, length(?1) + 1), kind, key, payer, used, wall_ms,
+      most_allowed, period_end_ms, extras, idle_end, set_back FROM ${from} WHERE rule_id > ?1 AND rule_id < ?1 || '~'`,
+    unassigned,
+    own,
+  );
+  return { id, paths: [] };
+}
