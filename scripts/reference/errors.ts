@@ -46,8 +46,8 @@ const EXPLANATIONS: Readonly<Partial<Record<Reason, string>>> = {
     "Flyball cannot determine the call's maximum usage. Examples are a web search under a strict limit, " +
     'and model-written code that calls a tool in a loop, if that tool has a limit or needs approval.',
   STATE_NOT_SAVED:
-    'Usage cannot be saved at the moment, so Flyball denies calls that count toward a budget or an ' +
-    '[always-on limit](../guides/always-on.md).',
+    'Flyball cannot save or read a record that the call depends on, such as the usage of a ' +
+    '[saved limit](../explanation/limits.md#saved-usage). The disk may be full, or a state file may be lost.',
   STOPPED: 'A [stop](../guides/stops-and-runaways.md) applies to the call.',
   ARGUMENT_NOT_SUMMED:
     'A limit adds up the values of a tool argument. In this call, the value is missing, negative or not a number.',
