@@ -11,6 +11,7 @@ import { JOINED } from '../../sidecar/state/open-state.ts';
 import { SQLITE_SUFFIXES, type SqliteLayout } from '../../sidecar/state/sqlite-connection.ts';
 import { type Row, SqliteFile } from '../../sidecar/state/sqlite-file.ts';
 import { KEYS_LAYOUT, parseKeyRow } from '../../sidecar/state/sqlite-key-store.ts';
+import { forgetStarts } from '../../sidecar/state/usage/budget-starts.ts';
 import { parseSnapshot } from '../../sidecar/state/usage/rate-table.ts';
 import { USAGE_LAYOUT } from '../../sidecar/state/usage/usage-layout.ts';
 import { parseRecord } from '../../sidecar/state/usage/usage-rows.ts';
@@ -29,6 +30,13 @@ export type StateFile = {
 
 /** A table whose rows can be invalid although SQLite accepts them. `key` names the columns that identify a row. */
 type CheckedTable = { readonly table: string; readonly key: readonly string[]; parse(row: Row): unknown };
+
+type DatabaseHooks = {
+  /** Throws a LostFile if the folder shows that the file is lost. */
+  checkFolder?(folder: string): void;
+  /** Runs in a transaction on a file that lacks some records, and stays in use. */
+  repair?(file: SqliteFile): void;
+};
 
 const BUCKET = ['rule_id', 'kind', 'key'];
 const JOBS: CheckedTable = { table: 'job', key: ['key'], parse: ({ json }) => parseJob(String(json)) };
@@ -52,6 +60,7 @@ export const STATE_FILES: readonly StateFile[] = [
       { table: 'bucket_use', key: BUCKET, parse: parseRecord },
       { table: 'rate_state', key: BUCKET, parse: parseSnapshot },
     ],
+    { repair: forgetStarts },
   ),
   {
     name: STOPS_FILE,
@@ -62,7 +71,7 @@ export const STATE_FILES: readonly StateFile[] = [
     KEYS_LAYOUT,
     'Tokens whose revocations are lost work again: revoke them again, or replace the signing key.',
     [{ table: 'record', key: ['position'], parse: parseKeyRow }],
-    checkKeysHaveMoved,
+    { checkFolder: checkKeysHaveMoved },
   ),
   ofDatabase(
     OWNERS_LAYOUT,
@@ -123,40 +132,47 @@ function ofDatabase(
   layout: SqliteLayout,
   effect: string,
   tables: readonly CheckedTable[] = [],
-  checkFolder?: (folder: string) => void,
+  { checkFolder, repair }: DatabaseHooks = {},
 ): StateFile {
-  const withInvalidRows = (file: SqliteFile, use: (table: CheckedTable, rows: Row[]) => void): void => {
-    try {
-      if (file.run('PRAGMA quick_check(1)').some((row) => row.quick_check !== 'ok')) throw file.invalidRow();
-      const existing = file.run('SELECT name FROM sqlite_schema').map(({ name }) => name);
-      for (const checked of tables.filter(({ table }) => existing.includes(table))) {
-        const invalid = file
-          .run(`SELECT * FROM ${checked.table}`)
-          .filter((row) => checked.parse(row) === undefined);
-        if (invalid.length > 0) use(checked, invalid);
-      }
-    } finally {
-      file.close();
-    }
-  };
   return {
     name: layout.name,
     effect,
     check: (folder) => {
       checkFolder?.(folder);
       const file = new SqliteFile(folder, layout, 'read');
-      withInvalidRows(file, () => {
-        throw file.invalidRow();
-      });
+      try {
+        if (findInvalidRows(file, tables).length > 0) throw file.invalidRow();
+      } finally {
+        file.close();
+      }
     },
     salvage: (folder) => {
       const file = new SqliteFile(folder, layout);
-      withInvalidRows(file, ({ table, key }, rows) =>
+      try {
         file.inTransaction(() => {
-          const sql = `DELETE FROM ${table} WHERE (${key}) = (${key.map(() => '?')})`;
-          for (const row of rows) file.run(sql, ...key.map((column) => row[column] ?? null));
-        }),
-      );
+          for (const [{ table, key }, rows] of findInvalidRows(file, tables)) {
+            const sql = `DELETE FROM ${table} WHERE (${key}) = (${key.map(() => '?')})`;
+            for (const row of rows) file.run(sql, ...key.map((column) => row[column] ?? null));
+          }
+          repair?.(file);
+        });
+      } finally {
+        file.close();
+      }
     },
   };
+}
+
+/** Returns the tables that have invalid rows, with those rows. Throws a LostFile if SQLite finds the file corrupt. */
+function findInvalidRows(file: SqliteFile, tables: readonly CheckedTable[]): [CheckedTable, Row[]][] {
+  if (file.run('PRAGMA quick_check(1)').some((row) => row.quick_check !== 'ok')) throw file.invalidRow();
+  const existing = file.run('SELECT name FROM sqlite_schema').map(({ name }) => name);
+  return tables
+    .filter(({ table }) => existing.includes(table))
+    .flatMap((checked) => {
+      const rows = file
+        .run(`SELECT * FROM ${checked.table}`)
+        .filter((row) => checked.parse(row) === undefined);
+      return rows.length === 0 ? [] : [[checked, rows]];
+    });
 }

@@ -3,7 +3,7 @@ services:
   flyball:
     # This image cannot be pulled. In a checkout, run: make image && docker load -i flyball.tar
     image: flyball.invalid/flyball:0.7.0
-    command: [serve, --shared-state, --policies, /etc/flyball/policies]
+    command: [serve, --policies, /etc/flyball/policies]
     environment:
       XDG_STATE_HOME: /var/lib
       # sha256:HASH enables approvals and top-ups: docs/guides/stops-and-runaways.md#the-confirmation-code.

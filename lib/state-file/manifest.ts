@@ -29,7 +29,7 @@ export class LostFile extends Problem {
   readonly symptom: string;
 
   constructor({ path, folder }: ManifestEntry, symptom: string, cause?: unknown) {
-    const fix = `restore it from a backup, or accept the loss with: flyball accept-loss --state ${quoted(folder)}`;
+    const fix = `restore the whole folder from a backup, or accept the loss with: flyball accept-loss --state ${quoted(folder)}`;
     super('UNAVAILABLE', `the state file ${path} ${symptom}; ${fix}`, cause);
     this.symptom = symptom;
   }

@@ -175,7 +175,7 @@ export const METRICS = {
     type: 'counter',
     unit: '',
     labels: {},
-    doc: 'Failed writes of usage to the state folder. While writes fail, calls that spend from a budget are denied',
+    doc: 'Failed writes of usage to the state folder. While writes fail, calls under a budget, a slow rate or an always-on limit are denied',
   },
   budgetActs: {
     name: 'flyball_budget_acts_total',

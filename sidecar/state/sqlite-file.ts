@@ -20,6 +20,7 @@ export class SqliteFile {
   readonly #access: Access;
   #connection: SqliteConnection | undefined;
   #connections = 0;
+  /** The id in the mark of the file that was opened last. */
   #id: string | undefined;
   #hasUnsyncedCommits = false;
   /** The sync in progress or, if there is none, the last one. */
@@ -38,11 +39,6 @@ export class SqliteFile {
   /** Whether any process has created the database. */
   get exists(): boolean {
     return this.#id !== undefined || this.#entry?.hasContent() === true;
-  }
-
-  /** Identifies the file that was opened last, and its copies. */
-  get id(): string | undefined {
-    return this.#id;
   }
 
   /** How often the file has been opened. What was read through an earlier connection may be outdated. */

@@ -214,7 +214,8 @@ function startHistorySaver(
       isFailing = false;
     } catch (error) {
       for (const sum of taken) sums.add(sum);
-      if (!isFailing) failed(`${toProblem(error).message} (usage is not saved; limits are still enforced)`);
+      if (!isFailing)
+        failed(`${toProblem(error).message} (the usage history is not saved; limits are still enforced)`);
       isFailing = true;
     }
   };

@@ -77,6 +77,14 @@ export function findUnstarted(
 }
 
 /**
+ * Makes every budget count as new, so that it catches up with the history. Call it in a transaction.
+ * @throws Problem if the file cannot be used.
+ */
+export function forgetStarts(usage: SqliteFile): void {
+  usage.run(`UPDATE budget_start SET definition = ''`);
+}
+
+/**
  * Saves what these budgets would have counted in their current periods.
  * @throws Problem (as a rejection) if the history or the file cannot be used.
  */

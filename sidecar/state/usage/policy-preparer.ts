@@ -37,8 +37,8 @@ export class PolicyPreparer {
   readonly #usage: SqliteFile;
   readonly #parts: PolicyPreparerParts;
   readonly #unknown = new Map<string, Problem>();
-  /** The id of the file in which the policies were prepared; undefined if none of them needed it. */
-  #preparedIn: string | undefined;
+  /** The connection through which the policies were prepared; undefined if none of them needed the file. */
+  #preparedIn: number | undefined;
   #problem: Problem | undefined;
 
   constructor(usage: SqliteFile, parts: PolicyPreparerParts) {
@@ -89,7 +89,7 @@ export class PolicyPreparer {
   }
 
   get #isReplaced(): boolean {
-    return this.#preparedIn !== undefined && this.#preparedIn !== this.#usage.id;
+    return this.#preparedIn !== undefined && this.#preparedIn !== this.#usage.connections;
   }
 
   async #prepare(
@@ -119,7 +119,7 @@ export class PolicyPreparer {
       for (const { id } of atRisk) this.#unknown.set(id, problem);
       this.#report(problem);
     }
-    this.#preparedIn = needed.length === 0 ? undefined : this.#usage.id;
+    this.#preparedIn = needed.length === 0 ? undefined : this.#usage.connections;
     return policies;
   }
 

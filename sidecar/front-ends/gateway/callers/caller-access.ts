@@ -6,6 +6,7 @@ import { toClaimMs } from '../../../../core/gateway/own-token.ts';
 import { toRevocations } from '../../../../core/stops/revocations.ts';
 import { NAME, name } from '../../../../lib/runtime/name-parsers.ts';
 import { toProblem } from '../../../../lib/runtime/problem.ts';
+import { LostFile } from '../../../../lib/state-file/manifest.ts';
 import type { ActiveRules } from '../../../call/active-rules.ts';
 import { identityInvalid, randomJitter } from '../../../call/denials.ts';
 import type { AUTH_FAILURES } from '../../../call/outcomes.ts';
@@ -144,6 +145,8 @@ export function toRejectionDenial({ reason, detail }: Rejection): Denial {
 }
 
 function toCapRejection(error: unknown): Rejection {
+  // Its message has paths of the server.
+  if (error instanceof LostFile) return KEYS_LOST;
   return reject('cap_not_recorded', `The gateway failed to record your cap: ${toProblem(error).message}.`);
 }
 
