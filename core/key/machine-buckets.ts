@@ -147,7 +147,7 @@ export class MachineBudget extends MachineBucket {
     chargeExternalUsage(buckets, row, { before: this.#saved, saved, held, margin }, nowMs);
     this.#saved = saved;
     if (isFirst && isBlank && earlier !== undefined) resumeUsage(buckets, row, earlier, nowMs);
-    if (past?.periodEndMs === buckets.periodEndMs(row)) this.#raiseTo(past.used, nowMs);
+    if (past?.periodEndMs === buckets.budgetOf(row).endMs) this.#raiseTo(past.used, nowMs);
     this.isResumed ||= isFirst && (saved ?? earlier ?? past) !== undefined;
     return true;
   }

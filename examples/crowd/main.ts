@@ -28,6 +28,7 @@ const sidecar = await startMember(
   [
     ...['serve', '--policies', join(import.meta.dirname, 'policies.yaml'), '--agents', NAMES.join()],
     ...['--upstream', `openai=${spared.openaiBaseUrl}`, '--port', '0', '--health-port', '0'],
+    ...['--state', 'none'],
   ],
   /listening on (\S+),/,
 );

@@ -117,7 +117,7 @@ export class SqliteConnection {
     const syncing = promisify(fdatasync)(this.#log);
     this.#syncing = syncing.catch(() => undefined);
     await syncing;
-    if (this.database.isOpen && this.isInPlace) this.#mark(writes);
+    this.#mark(writes);
   }
 
   close(): void {
@@ -126,9 +126,9 @@ export class SqliteConnection {
     this.database.close();
   }
 
-  /** A failure is ignored, because the manifest may lag behind. */
+  /** A failure is ignored, because the manifest may lag behind. Once the file is gone, the entry may be of another. */
   #mark(writes: number): void {
-    attempt(() => this.#entry?.write({ id: this.id, writes }));
+    if (this.database.isOpen && this.isInPlace) attempt(() => this.#entry?.write({ id: this.id, writes }));
   }
 
   /** Returns the file's own mark, if it has one. */

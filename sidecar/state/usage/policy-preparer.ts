@@ -4,6 +4,7 @@
 // If that fails, the policy is still activated, but the usage of its saved limits is unknown. Calls under them are
 // denied until a retry succeeds.
 
+import { attempt } from '../../../core/common/attempt.ts';
 import type { HistoryReader } from '../../../core/history/usage-history.ts';
 import { type LimitRule, toRules } from '../../../core/policy/plan.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
@@ -98,16 +99,23 @@ export class PolicyPreparer {
   ): Promise<readonly Policy[]> {
     const { paths, clock } = this.#parts;
     const needed = given.filter((policy) => this.#savedRulesOf(policy).length > 0);
+    if (needed.length === 0) {
+      // No call depends on the file now, so a failure does not matter.
+      if (paths.length > 0) attempt(() => this.#usage.exists && findUnstarted(this.#usage, [], paths));
+      this.#preparedIn = undefined;
+      this.#report(undefined);
+      return given;
+    }
     let policies = given;
     // The rules whose usage is unknown if the current stage fails.
     let atRisk = needed.flatMap((policy) => this.#savedRulesOf(policy));
     try {
-      if (needed.length > 0) this.#usage.open();
+      this.#usage.open();
       const assigned = new Map(needed.map((policy) => [policy, this.#assign(policy)]));
       policies = given.map((policy) => assigned.get(policy)?.policy ?? policy);
       atRisk = [...assigned.values()].flatMap(({ rules }) => rules);
       const budgets = [...assigned.values()].flatMap((each) => each.budgets);
-      const unstarted = needed.length === 0 ? [] : findUnstarted(this.#usage, budgets, paths);
+      const unstarted = findUnstarted(this.#usage, budgets, paths);
       const all = atRisk;
       atRisk = unstarted.map(({ rule }) => rule);
       this.#settle(new Set(all).difference(new Set(atRisk)));
@@ -119,7 +127,7 @@ export class PolicyPreparer {
       for (const { id } of atRisk) this.#unknown.set(id, problem);
       this.#report(problem);
     }
-    this.#preparedIn = needed.length === 0 ? undefined : this.#usage.connections;
+    this.#preparedIn = this.#usage.connections;
     return policies;
   }
 

@@ -5,22 +5,14 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { createProvider, type Provider } from '../../../examples/provider/provider.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
-import {
-  type Finished,
-  flyball,
-  nodeCommand,
-  type Running,
-  runWords,
-  startFlyball,
-  startServe,
-} from '../flyball.ts';
+import { type Finished, flyball, nodeCommand, type Running, runWords, startFlyball } from '../flyball.ts';
 
 const LIMIT = 20;
 const BUDGET = policyOf([
   `{name: day, per: [agent], unit: Requests, budget: {limit: ${LIMIT}, period: Total}, onLimit: {action: Deny}}`,
 ]);
 const RATE = policyOf([
-  '{name: hour, unit: Requests, rates: [{limit: 1, window: 1h}], onLimit: {action: Deny}}',
+  '{name: minute, unit: Requests, rates: [{limit: 1, window: 1m}], onLimit: {action: Deny}}',
 ]);
 
 let provider: Provider;
@@ -132,7 +124,7 @@ describe('a budget of flyball run', () => {
     expect((await first.finished).out).toContain(`again ${LIMIT}`);
   });
 
-  it('is shown by flyball usage while another process locks the --state folder', async () => {
+  it('is shown by flyball usage while a process uses the --state folder', async () => {
     folder = createFolder();
     const state = ['--state', folder.pathOf('own')];
     const command = spend(1, 'setInterval(() => {}, 1000);');
@@ -140,64 +132,54 @@ describe('a budget of flyball run', () => {
     await first.printed('allowed');
     expect(
       (await flyball(['usage', ...state], { env: { XDG_STATE_HOME: folder.pathOf('home') } })).out,
-    ).toMatch(/^test\/day .*agent=coder +5 % +19 /m);
+    ).toMatch(/^test\/day +coder +1 +20 /m);
     first.process.kill();
     await first.finished;
   });
 
-  it.each([
-    ['--state none', ['--state', 'none'], /^$/],
-    [
-      'an unwritable home folder',
-      [],
-      /warning: budgets are reset at each run: .*is not a folder.*--state DIR/,
-    ],
-  ])('is reset at each start with %s', async (_, flags, warning) => {
-    folder = createFolder({ file: '' });
-    const env = { XDG_STATE_HOME: folder.pathOf(flags.length === 0 ? 'file' : 'home') };
+  it('is reset at each start with --state none', async () => {
+    folder = createFolder();
     const run = (): Promise<Finished> =>
-      start(BUDGET, spend(15), [...flags, '--summary', 'none'], env).finished;
+      start(BUDGET, spend(15), ['--state', 'none', '--summary', 'none']).finished;
     const ends = [await run(), await run()];
-    expect(ends.map(allowed)).toEqual([15, 15]);
-    for (const { err } of ends) expect(err).toMatch(warning);
+    expect(ends.map((end) => [allowed(end), end.err])).toEqual(Array(2).fill([15, '']));
     expect(keptFiles()).toEqual([]);
   });
+});
 
-  it('is reset at each start, with a warning, if there is no home folder', async () => {
-    folder = createFolder();
-    const env = { XDG_STATE_HOME: '', HOME: '' };
-    const end = await start(BUDGET, spend(1), [], env).finished;
-    expect(allowed(end)).toBe(1);
-    expect(end.err).toContain(
-      'warning: budgets are reset at each run: no state folder, because neither HOME nor XDG_STATE_HOME is set',
-    );
+describe.each([
+  ['an unwritable home folder', () => ({ XDG_STATE_HOME: folder.pathOf('file') }), 'is not a folder'],
+  ['no home folder', () => ({ XDG_STATE_HOME: '', HOME: '' }), 'neither HOME nor XDG_STATE_HOME is set'],
+])('with %s', (_, envOf, cause) => {
+  it('a run with a saved budget does not start its command', async () => {
+    folder = createFolder({ file: '' });
+    const end = await start(BUDGET, spend(1), [], envOf()).finished;
+    expect([end.code, end.out]).toEqual([125, '']);
+    expect(end.err).toMatch(new RegExp(`${cause}.*--state none`));
+  });
+
+  it('a run with only --budget enforces it', async () => {
+    folder = createFolder({ file: '' });
+    const words = ['run', '--budget', '0.0001', '--port', '0', '--health-port', '0', '--', ...spend()];
+    const end = await flyball(words, { env: { OPENAI_BASE_URL: provider.openaiBaseUrl, ...envOf() } });
+    expect(allowed(end)).toBeGreaterThan(0);
+    expect(provider.meter.total().costMicros).toBeLessThanOrEqual(100);
   });
 });
 
-it.each([
-  ['warns that budgets are reset at each start', BUDGET, [], 1],
-  ['does not warn about budget resets with --state none', BUDGET, ['--state', 'none'], 0],
-  ['does not warn about budget resets without budgets', RATE, [], 0],
-])('flyball serve %s', async (_, policies, flags, times) => {
-  folder = createFolder({ 'policy.yaml': policies });
-  const serving = await startServe(['--policies', folder.pathOf('policy.yaml'), ...flags], {});
-  running.push(serving);
-  serving.process.kill('SIGTERM');
-  const { err } = await serving.finished;
-  expect(err.match(/warning: budgets are reset at each start: use --state DIR/g) ?? []).toHaveLength(times);
-});
-
-it('persists only the usage history for policies without budgets', async () => {
+it('saves only the usage history for policies whose limits refill within a minute', async () => {
   folder = createFolder();
   await start(RATE, spend(1)).finished;
-  expect(keptFiles()).toEqual(['usage.db']);
+  expect(new Set(keptFiles())).toEqual(new Set(['usage.db']));
 });
 
-it('does not start the command if a state file is unreadable', async () => {
+it('denies the calls under a budget while its file is corrupt, and says how to continue', async () => {
   folder = createFolder();
   await start(BUDGET, spend(1)).finished;
   folder.write('home/flyball/use.db', 'no database');
   const end = await start(BUDGET, spend(1)).finished;
-  expect([end.code, end.out]).toEqual([125, '']);
-  expect(end.err).toContain('is corrupt; restore it from a backup, or move the file aside');
+  expect(allowed(end)).toBe(0);
+  expect(end.err).toMatch(/use.db is corrupt; restore the whole folder .* flyball accept-loss/);
+  await flyball(['accept-loss'], { env: { XDG_STATE_HOME: folder.pathOf('home') } });
+  expect(allowed(await start(BUDGET, spend()).finished)).toBe(LIMIT - 1);
 });

@@ -1,7 +1,7 @@
 // Every crash point that leaves the state folder in a distinct state. The process kills itself there without cleanup,
 // like kill -9.
 
-import { DatabaseSync } from 'node:sqlite';
+import { DatabaseSync, StatementSync } from 'node:sqlite';
 
 /** The crash points during a write. The state folder does not change between them. */
 export const WRITE_POINTS = ['before a write', 'inside a write', 'after a write'] as const;
@@ -17,7 +17,7 @@ export type Crash = { readonly point: (typeof WRITE_POINTS)[number]; readonly at
 
 /** Makes this process crash at the given point. */
 export function armCrash({ point, at }: Crash): void {
-  const exec = DatabaseSync.prototype.exec;
+  const [exec, run] = [DatabaseSync.prototype.exec, StatementSync.prototype.run];
   let reached = 0;
   let isStopping = false;
   process.once('SIGTERM', () => {
@@ -27,10 +27,17 @@ export function armCrash({ point, at }: Crash): void {
     reached += 1;
     if (at === 'stop' ? isStopping : reached === at) process.kill(process.pid, 'SIGKILL');
   };
-  DatabaseSync.prototype.exec = function (statement: string): void {
-    if (point === 'before a write' && statement === 'BEGIN IMMEDIATE') die();
-    if (point === 'inside a write' && statement === 'COMMIT') die();
-    exec.call(this, statement);
-    if (point === 'after a write' && statement === 'COMMIT') die();
+  const watch = <Result>(sql: string, run: () => Result): Result => {
+    if (point === 'before a write' && sql.includes('BEGIN IMMEDIATE')) die();
+    if (point === 'inside a write' && sql.endsWith('COMMIT')) die();
+    const result = run();
+    if (point === 'after a write' && sql.endsWith('COMMIT')) die();
+    return result;
+  };
+  DatabaseSync.prototype.exec = function (sql: string): void {
+    watch(sql, () => exec.call(this, sql));
+  };
+  StatementSync.prototype.run = function (this: StatementSync, ...values: unknown[]) {
+    return watch(this.sourceSQL, () => Reflect.apply(run, this, values));
   };
 }

@@ -1,5 +1,4 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { saveStepOf } from '../../../core/key/durable-usage.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { type SidecarProcess, startSidecarProcess } from '../sidecar-process.ts';
 import { CALL_POINTS, type Crash, WRITE_POINTS } from './crash-points.ts';
@@ -29,12 +28,12 @@ const LIMIT_MS = 240_000;
 
 describe('a budget after the sidecar is killed', { timeout: LIMIT_MS }, () => {
   const writes = WRITE_POINTS.flatMap((point) =>
-    [1, 2, 9].map((at) => [`${point} (number ${at})`, { point, at }] as const),
+    [1, 2, 3, 4, 40].map((at) => [`${point} (number ${at})`, { point, at }] as const),
   );
 
   it.each(
     writes,
-  )('is never overspent, and loses at most one save step plus open reservations: killed %s', async (_, crash) => {
+  )('is never overspent, and loses at most its open reservations: killed %s', async (_, crash) => {
     const isStarted = await start(crash).then(
       async (sidecar) => {
         expect(await drain(sidecar)).toBe('gone');
@@ -43,18 +42,18 @@ describe('a budget after the sidecar is killed', { timeout: LIMIT_MS }, () => {
       },
       () => false,
     );
-    // Only the first write is made before the sidecar listens.
-    expect(isStarted).toBe(crash.at > 1);
+    // The first writes create the files and start the budget, before the sidecar listens.
+    expect(isStarted).toBe(crash.at > 4);
     const second = await start();
     expect(await drain(second)).toBe('refused');
     await second.close();
     expect(upstream.arrived).toBeLessThanOrEqual(LIMIT);
-    expect(upstream.arrived).toBeGreaterThanOrEqual(LIMIT - saveStepOf(LIMIT) - PARALLEL);
+    expect(upstream.arrived).toBeGreaterThanOrEqual(LIMIT - PARALLEL);
   });
 
   it.each(
     CALL_POINTS,
-  )('is never overspent, and loses at most one save step plus open reservations: killed %s', async (point) => {
+  )('is never overspent, and loses at most its open reservations: killed %s', async (point) => {
     const first = await start();
     const dieAt = (count: number): void => {
       if (count === 50) first.kill();
@@ -68,10 +67,10 @@ describe('a budget after the sidecar is killed', { timeout: LIMIT_MS }, () => {
     expect(await drain(second)).toBe('refused');
     await second.close();
     expect(upstream.arrived).toBeLessThanOrEqual(LIMIT);
-    expect(upstream.arrived).toBeGreaterThanOrEqual(LIMIT - saveStepOf(LIMIT) - PARALLEL);
+    expect(upstream.arrived).toBeGreaterThanOrEqual(LIMIT - PARALLEL);
   });
 
-  it('is never overspent after repeated kills, and loses at most one save step plus open reservations each time', async () => {
+  it('is never overspent after repeated kills, and loses at most its open reservations each time', async () => {
     const crashes = 6;
     for (let i = 1; i <= crashes; i++) {
       const sidecar = await start();
@@ -86,12 +85,12 @@ describe('a budget after the sidecar is killed', { timeout: LIMIT_MS }, () => {
     expect(await drain(last)).toBe('refused');
     await last.close();
     expect(upstream.arrived).toBeLessThanOrEqual(LIMIT);
-    expect(upstream.arrived).toBeGreaterThanOrEqual(LIMIT - crashes * (saveStepOf(LIMIT) + PARALLEL));
+    expect(upstream.arrived).toBeGreaterThanOrEqual(LIMIT - crashes * PARALLEL);
   });
 
   it.each(
     WRITE_POINTS,
-  )('is never overspent, and loses at most one save step: killed during shutdown, %s', async (point) => {
+  )('is never overspent, and loses nothing: killed during shutdown, %s', async (point) => {
     const first = await start({ point, at: 'stop' });
     for (let i = 0; i < 40; i++) await (await fetch(`${first.url}/upstream/tool/run`)).text();
     first.terminate();
@@ -99,7 +98,6 @@ describe('a budget after the sidecar is killed', { timeout: LIMIT_MS }, () => {
     const second = await start();
     expect(await drain(second)).toBe('refused');
     await second.close();
-    expect(upstream.arrived).toBeLessThanOrEqual(LIMIT);
-    expect(upstream.arrived).toBeGreaterThanOrEqual(LIMIT - saveStepOf(LIMIT));
+    expect(upstream.arrived).toBe(LIMIT);
   });
 });
