@@ -14,6 +14,7 @@ import { createProvider } from '../examples/provider/provider.ts';
 import { startControl } from './peers/control.ts';
 import { createCredentials } from './peers/gateway-credentials.ts';
 import { familyBytes, LOAD_CORE } from './pinned-process.ts';
+import { printCheck } from './report.ts';
 
 const CALLERS = Number(process.argv[2] ?? 1_000);
 const PER_SECOND = Math.ceil(CALLERS / 25);
@@ -56,12 +57,12 @@ const replicas = [await startReplica('a'), await startReplica('b')] as const;
 
 const startMs = performance.now();
 const crowd = await callTogether('crowd', replicas);
-check(
+printCheck(
   crowd.every((outcome) => outcome === '200'),
   `${tally(crowd)} in ${((performance.now() - startMs) / 1_000).toFixed(1)} s`,
 );
 const peaks = replicas.map(({ pid }) => Math.ceil(familyBytes(pid, 'VmHWM') / 2 ** 20));
-check(Math.max(...peaks) < MAX_MIB, `peak memory of the replicas: ${peaks.join(' and ')} MiB`);
+printCheck(Math.max(...peaks) < MAX_MIB, `peak memory of the replicas: ${peaks.join(' and ')} MiB`);
 
 const before = provider.meter.total().outputTokens;
 killAtCall = arrivalsMs.length + CALLERS / 4;
@@ -70,7 +71,7 @@ await Promise.race([killing.promise, spending]);
 await replicas[1].kill();
 const outcomes = [...(await spending), ...(await callTogether('spender', [replicas[0]]))];
 const spent = provider.meter.total().outputTokens - before;
-check(
+printCheck(
   spent > 0 && spent <= BUDGET,
   `with a killed replica, ${spent} of ${BUDGET} tokens were spent: ${tally(outcomes)}`,
 );
@@ -80,7 +81,7 @@ const busiest = Math.max(
 );
 // Ten seconds of the rate, and its burst.
 const allowed = 11 * PER_SECOND;
-check(
+printCheck(
   busiest <= allowed,
   `at most ${busiest} calls reached the provider in any 10 s; the rate allows ${allowed}`,
 );
@@ -135,9 +136,4 @@ function send(caller: number, to: readonly Member[], path: string): Promise<stri
 
 function tally(all: readonly string[]): string {
   return [...Map.groupBy(all, String)].map(([outcome, { length }]) => `${length} × ${outcome}`).join(', ');
-}
-
-function check(holds: boolean, figure: string): void {
-  process.stdout.write(`${holds ? 'ok    ' : 'FAILED'} ${figure}\n`);
-  if (!holds) process.exitCode = 1;
 }

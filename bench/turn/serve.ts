@@ -1,4 +1,4 @@
-// Starts `flyball serve`, which persists budget usage before it is spent, as the sidecar of a pod does.
+// Starts `flyball serve` with a state folder of its own.
 
 import { dirname, join } from 'node:path';
 import { findFreePort } from '../../examples/processes/free-port.ts';

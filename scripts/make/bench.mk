@@ -40,6 +40,10 @@ bench-pod-bytes: build etcd ## compare the bytes that a pod's life writes to etc
 bench-gateway-crowd: build etcd ## start many callers at once through two gateway replicas, and kill one; CALLERS=1000
 	$(NODE) bench/gateway-crowd.ts $(CALLERS)
 
+.PHONY: bench-saved-budgets
+bench-saved-budgets: build ## check the CPU time, syncs and start time with a saved budget for each of many users; USERS=50000; needs strace
+	$(NODE) bench/saved-budgets.ts $(USERS)
+
 .PHONY: bench-runaways
 bench-runaways: build-bench ## measure the calls and dollars that each kind of runaway wastes, and the overhead of detection
 	$(NODE) bench/main.ts runaways

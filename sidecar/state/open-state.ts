@@ -38,16 +38,20 @@ export type CallRecordPlace = { readonly folder: string | undefined; readonly pr
 export const JOINED = 'joined/';
 
 /** The settings that select a place. */
-export type StateSettings = { readonly state: string | undefined; readonly control?: unknown };
+export type StateSettings = {
+  readonly state: string | undefined;
+  readonly podState?: string | undefined;
+  readonly control?: unknown;
+};
 
 const FIX = 'pass --state DIR with a folder that this user can write to, or --state none to save nothing';
 
 /** Returns the place that these settings select, without accessing it. */
-export function toStatePlace({ state, control }: StateSettings, userFolder: string | undefined): StatePlace {
+export function toStatePlace({ state, podState, control }: StateSettings, userFolder: string | undefined): StatePlace {
   const named = state === undefined || state === NO_STATE ? undefined : resolve(state);
   if (control !== undefined) return { kind: 'control', folder: named };
   if (state === NO_STATE) return { kind: 'memory' };
-  const folder = named ?? userFolder;
+  const folder = named ?? podState ?? userFolder;
   if (folder !== undefined) return { kind: 'folder', folder, isNamed: named !== undefined };
   const cause = 'there is no state folder, because neither HOME nor XDG_STATE_HOME is set';
   return { kind: 'unusable', problem: new Problem('UNAVAILABLE', `${cause}; set one, ${FIX}`) };

@@ -67,8 +67,8 @@ export class UsageStore {
   readonly rates: RateTable;
   readonly #file: SqliteFile;
   readonly #clock: Pick<Clock, 'wallMs'>;
-  readonly #self = randomUUID();
   readonly #outerPids: string;
+  #id: string | undefined;
   /** Identifies the content that this process has last seen. */
   #version: string | undefined;
   /** When this process last assumed that others may have died, and when it last wrote its own heartbeat. */
@@ -172,6 +172,12 @@ export class UsageStore {
       this.#prune(wallMs);
       file.commit(false);
     });
+  }
+
+  /** Identifies this process's rows. It is generated lazily, so that a sidecar can start without loading node:crypto. */
+  get #self(): string {
+    this.#id ??= randomUUID();
+    return this.#id;
   }
 
   #prune(wallMs: number): void {

@@ -167,10 +167,10 @@ describe.each([
   });
 });
 
-it('saves only the usage history for policies whose limits refill within a minute', async () => {
+it('saves no usage of limits that refill within a minute', async () => {
   folder = createFolder();
   await start(RATE, spend(1)).finished;
-  expect(new Set(keptFiles())).toEqual(new Set(['usage.db']));
+  expect(new Set(keptFiles())).toEqual(new Set(['learned.json', 'usage.db']));
 });
 
 it('denies the calls under a budget while its file is corrupt, and says how to continue', async () => {

@@ -56,7 +56,7 @@ describe('help', () => {
 
   it.each([
     ['run', '--budget --plan-ceiling --calls-per-minute --deny-tools --policies --agent --open --join'],
-    ['serve', '--policies --shared-state --port --page-port --upstream --listen --control'],
+    ['serve', '--policies --state --port --page-port --upstream --listen --control'],
   ])('lists the common flags of %s', async (name, flags) => {
     const { out } = await flyball(['help', name]);
     expect(out.match(/(?<=^ {2})--\S+/gm)?.join(' ')).toBe(flags);

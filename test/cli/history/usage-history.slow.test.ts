@@ -20,7 +20,7 @@ let provider: Provider;
 beforeAll(async () => {
   provider = await createProvider();
   const limit =
-    '{name: calls, per: [user], unit: Requests, rates: [{limit: 3, window: 744h}], onLimit: {action: Deny}}';
+    '{name: calls, per: [agent, user], unit: Requests, rates: [{limit: 3, window: 744h}], onLimit: {action: Deny}}';
   folder.write('policy.yaml', policyOf([limit]));
 });
 afterAll(async () => {
@@ -186,11 +186,11 @@ it('a corrupt history blocks no calls, and `flyball run` and `flyball usage` bot
   folder.write('broken/flyball/usage.db', 'no database, and long enough. '.repeat(20));
   const { code, out, err } = await run('coder', ['lead'], folder.pathOf('broken'));
   expect([code, out]).toEqual([0, '200\n']);
-  expect(err).toMatch(/is corrupt: move the file aside.*usage is not saved/);
+  expect(err).toMatch(/is corrupt; .*flyball accept-loss.*history is not saved/);
   const read = await usage('--since 7d', { XDG_STATE_HOME: folder.pathOf('broken') });
   expect([read.code, read.err]).toEqual([
     125,
-    expect.stringContaining('usage.db is corrupt: move the file aside'),
+    expect.stringContaining('usage.db is corrupt; restore the whole folder'),
   ]);
 });
 

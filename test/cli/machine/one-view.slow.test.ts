@@ -62,7 +62,7 @@ beforeAll(async () => {
   env = { OPENAI_BASE_URL: provider.openaiBaseUrl, XDG_STATE_HOME: folder.path, BROWSER: 'true' };
   const [service, plain, claude, codex, apart] = await Promise.all([
     serve(`--shared-state ${code('saved')}`),
-    serve('--confirmation none'),
+    serve('--confirmation none --state none'),
     run('claude', `${policies()} --budget 5/day ${code('first')}`),
     run('codex', `${policies()} --budget 0.1/day`),
     run('apart', `${policies()} --state ${folder.pathOf('apart')}`),
@@ -109,8 +109,8 @@ it('usage includes the processes with their own state, and --state selects one f
     ONE_EACH,
   );
   const { out, err } = await type('usage');
-  expect(out).toMatch(/^test\/daily-budget +all +3 +50 /m);
-  expect([out.match(/(?<=% +)4\d/g)?.sort(), err]).toEqual([['48', '49'], '']);
+  expect(out.match(/(?<=^test\/daily-budget +all +)\d(?= +50 )/gm)).toEqual(['3', '1']);
+  expect([out.match(/(?<=% +)4\d/g), err]).toEqual([['48'], '']);
   const state = ` --state ${folder.pathOf('apart')}`;
   expect((await type(`usage${state}`)).out.match(/^test\/daily-budget/gm)).toHaveLength(1);
   expect(await callsByAgent(state)).toEqual({ apart: 1 });

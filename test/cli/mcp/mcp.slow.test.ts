@@ -158,11 +158,14 @@ describe('flyball mcp with its own policies, inside a run', () => {
     expect(out.match(/tools\/call|\[EXHAUSTED/g)?.sort()).toEqual(['[EXHAUSTED', 'tools/call', 'tools/call']);
   });
 
-  it('does not start a server whose budget name conflicts with another budget', async () => {
-    const end = await runWith(policyOf([budget('calls', 9)]), policyOf([budget('calls', 2)]), [
-      toolCall('a'),
-    ]);
-    expect(end).toMatchObject({ code: 125, out: '', err: expect.stringMatching(/test\/calls.*--state DIR/) });
+  it.each([
+    [3, 2],
+    [2, 3],
+  ])('counts budgets of the same name separately, with limits of %i and %i', async (ofRun, own) => {
+    const lines = [1, 2, 3].map((id) => toolCall('search', {}, id));
+    const [outer, inner] = [policyOf([budget('calls', ofRun)]), policyOf([budget('calls', own)])];
+    const { out } = await runWith(outer, inner, lines, `--policies "$1" -- ${ANSWERING}`);
+    expect(out.match(/tools\/call|\[EXHAUSTED/g)?.sort()).toEqual(['[EXHAUSTED', 'tools/call', 'tools/call']);
   });
 });
 

@@ -123,7 +123,7 @@ it("the joined server's usage, stops, policies and agent list are checked for th
   const join = await serve();
   expect(await choose({ join })).toMatchObject({ agent: 'review' });
   await readStatus(chat(`${join.origin}/@python`));
-  await expect.poll(() => choose({ join }), PATIENT).toMatchObject(kept('while flyball serve is stopped'));
+  await expect.poll(() => choose({ join }), PATIENT).toMatchObject(kept('with the --state of flyball serve'));
   await invoke(stop, ['--agent', 'python'], env);
   await expect.poll(() => choose({ join }), PATIENT).toMatchObject(kept('a stop'));
   expect(await choose({ join: await serve('--agents', 'python') })).toMatchObject(kept('--agents'));

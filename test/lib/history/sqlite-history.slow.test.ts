@@ -174,20 +174,20 @@ it('after one lock timeout, does not wait for the database lock again until a wr
 
 it.each([
   [
-    'is corrupt: move the file aside',
+    'is corrupt',
     (file: string) => writeFileSync(file, 'no database, and long enough. '.repeat(20)),
   ],
   ['belongs to another program', (file: string) => run(file, 'CREATE TABLE theirs (a)')],
   [
-    'has format 6, but this version of flyball reads format 5',
+    'has format 7, but this version of flyball reads format 6',
     (file: string) =>
-      run(file, 'CREATE TABLE t (a); PRAGMA application_id = 0x466c7968; PRAGMA user_version = 6'),
+      run(file, 'CREATE TABLE t (a); PRAGMA application_id = 0x466c7968; PRAGMA user_version = 7'),
   ],
 ])('leaves an unusable file untouched, and creates a new file after the user removes it: file %s', async (words, write) => {
   const file = newFile();
   write(file);
   const [history, bytes] = [open(file), readFileSync(file)];
-  await expect(history.add([sumOf()])).rejects.toThrow(`the usage history ${file} ${words}`);
+  await expect(history.add([sumOf()])).rejects.toThrow(`${file} ${words}`);
   expect(readFileSync(file)).toEqual(bytes);
   rmSync(file);
   await history.add([sumOf()]);
@@ -198,9 +198,9 @@ it('stops writing to an open file that a later version has migrated', async () =
   const file = newFile();
   const history = open(file);
   await history.add([sumOf()]);
-  run(file, 'PRAGMA user_version = 6');
+  run(file, 'PRAGMA user_version = 7');
   await expect(history.add([sumOf()])).rejects.toThrow(
-    'has format 6, but this version of flyball reads format 5: upgrade flyball',
+    'has format 7, but this version of flyball reads format 6: upgrade flyball',
   );
 });
 

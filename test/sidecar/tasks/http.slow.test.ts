@@ -407,7 +407,7 @@ describe('with --state', () => {
     const { tool, submit } = await startWorld({ settings: { state } });
     expect(await submit(KEY)).toMatchObject({
       status: 503,
-      body: expect.stringContaining('move the file aside'),
+      body: expect.stringContaining('flyball accept-loss'),
     });
     const answer = submit();
     const { body, response } = await tool.call();
