@@ -55,9 +55,9 @@ export type MachineReader = {
 /** What this process's open calls may refund under a budget, and their margins. `held` is undefined if none is open. */
 export type OpenUsage = { readonly held: number | undefined; readonly margin: number };
 
-/** A change to save. A rate's snapshot is obsolete after `ttlMs`. */
+/** A change to save. `isRefund` means that losing it would only deny too much. A snapshot is obsolete after `ttlMs`. */
 export type MachineRecord = { readonly name: BucketName; readonly row: BucketIndex } & (
-  | ({ readonly kind: 'budget'; readonly usage: SavedUsage } & OpenUsage)
+  | ({ readonly kind: 'budget'; readonly usage: SavedUsage; readonly isRefund: boolean } & OpenUsage)
   | { readonly kind: 'rate'; readonly snapshot: RateSnapshot; readonly ttlMs: number }
   | { readonly kind: 'slots'; readonly slots: number }
 );
@@ -159,13 +159,13 @@ export class MachineBudget extends MachineBucket {
       calls.refundableOf(row),
       buckets.margins.ownOf(row),
     ];
-    const isSaved =
-      usage.used === (saved === undefined ? 0 : usedSince(buckets, row, saved, nowMs)) &&
-      margin === this.#margin &&
-      (held === undefined) === (this.#held === undefined) &&
+    const added = usage.used - (saved === undefined ? 0 : usedSince(buckets, row, saved, nowMs));
+    const isSameTerms =
       !this.hasUnsavedExtras &&
       (saved === undefined || (saved.idleEnd?.atMs === usage.idleEnd?.atMs && !isMoved(buckets, row, saved)));
-    return isSaved ? undefined : { kind: 'budget', name, row, usage, held, margin };
+    const isSameOpen = margin === this.#margin && (held === undefined) === (this.#held === undefined);
+    if (added === 0 && isSameTerms && isSameOpen) return undefined;
+    return { kind: 'budget', name, row, usage, held, margin, isRefund: added <= 0 && isSameTerms };
   }
 
   written({ usage, held, margin }: MachineRecord & { readonly kind: 'budget' }): void {

@@ -180,6 +180,11 @@ export class Governor {
     this.#waiting.topUpGrants(reservation, usedSoFar, toReserve);
   }
 
+  /** Runs `topUps`, and saves all of its `topUp` calls in one write. It must not decide or settle a call. */
+  topUpTogether(topUps: () => void): void {
+    this.#persistence.locked(topUps);
+  }
+
   /**
    * Moves the deadline of an open reservation to `ttlMs` from now. Returns false if the reservation has already ended.
    */

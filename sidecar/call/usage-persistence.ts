@@ -63,6 +63,7 @@ export class UsagePersistence {
   /** The pages that remain to be restored, for each rule. */
   readonly #unrestored: Iterator<readonly SavedBucket[]>[] = [];
   #restoreTimer: Timer | undefined;
+  #isInStep = false;
 
   constructor({ decider, clock, deciderClock }: ClockedDecider, storage: UsageStorage | undefined) {
     this.#decider = decider;
@@ -91,20 +92,23 @@ export class UsagePersistence {
     this.#restoreSome();
   }
 
-  /** Runs `step` with the lock on the storage, and saves the result. */
+  /** Runs `step` with the lock on the storage, and saves the result. Nested steps are saved with the outermost one. */
   locked<T>(step: () => T): T {
     const [storage, { machine }] = [this.#storage, this.#decider];
-    const begun = storage?.isOn ? storage.begin() : undefined;
-    // Without the lock, nothing is saved. `unlessUnsaved` then denies every call that is charged to a saved limit.
-    if (storage === undefined || machine === undefined || begun === undefined) return step();
+    if (this.#isInStep || !storage?.isOn || machine === undefined) return step();
+    const begun = storage.begin();
     let records: readonly MachineRecord[] = [];
+    this.#isInStep = true;
     try {
+      // Without the lock, nothing is saved. `unlessUnsaved` then denies every call that is charged to a saved limit.
+      if (begun === undefined) return step();
       this.#decider.beginStep(storage.reader, begun.isChanged, this.#deciderClock.nowMs());
       const result = step();
       records = machine.due(this.#deciderClock.nowMs());
       return result;
     } finally {
-      if (storage.end(records)) machine.written(records);
+      this.#isInStep = false;
+      if (begun !== undefined && storage.end(records)) machine.written(records);
     }
   }
 

@@ -179,9 +179,13 @@ export class Tunnel implements TrackedRequest {
     onEnd();
   }
 
-  /** Renews the tunnel's reservation, and closes the tunnel if it has been idle for too long. */
+  /** Renews the tunnel's reservation. */
   topUp(): void {
     this.#allowed?.renew();
+  }
+
+  /** Closes the tunnel if it has been idle for too long. */
+  tick(): void {
     if (this.#sides === undefined) return;
     const bytes = this.#sides.far.bytesRead + this.#sides.far.bytesWritten;
     if (bytes !== this.#activity.bytes) this.#activity = { bytes, atMs: uptimeMs() };

@@ -318,6 +318,10 @@ export class Exchange implements OpenCall {
   /** Updates the reservations of running calls. See `Forwarding.topUp`. */
   topUp(): void {
     this.#forwarding?.topUp();
+  }
+
+  /** Call this every second, after `topUp`. */
+  tick(): void {
     this.#model?.tick();
   }
 

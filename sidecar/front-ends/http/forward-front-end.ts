@@ -11,7 +11,7 @@ import type { ProxyContext } from './proxy-context.ts';
 /** A request in progress, which the HTTP port tops up, interrupts and drains. */
 export type TrackedRequest = Pick<
   Exchange,
-  'place' | 'agent' | 'isHeld' | 'start' | 'topUp' | 'cancelIf' | 'interrupt' | 'stop'
+  'place' | 'agent' | 'isHeld' | 'start' | 'topUp' | 'tick' | 'cancelIf' | 'interrupt' | 'stop'
 > &
   Partial<Pick<Exchange, 'drain'>>;
 

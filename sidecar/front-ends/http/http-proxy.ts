@@ -120,7 +120,12 @@ export class HttpProxy {
       idleMs: KEEP_ALIVE_MS,
     });
     this.#toppingUp = this.#context.clock.every(TOP_UP_INTERVAL_MS, () => {
-      for (const exchange of this.#open.all()) exchange.topUp();
+      const open = [...this.#open.all()];
+      const topUpAll = (): void => {
+        for (const exchange of open) exchange.topUp();
+      };
+      if (open.length > 0) this.#context.governor.topUpTogether(topUpAll);
+      for (const exchange of open) exchange.tick();
       this.#context.bodyMemory.tick();
     });
   }

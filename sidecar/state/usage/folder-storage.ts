@@ -87,7 +87,7 @@ export class FolderStorage implements UsageStorage {
 
   end(records: readonly MachineRecord[]): boolean {
     if (!this.#succeeds(() => this.#store.end(records))) return false;
-    if (records.length > 0) void this.sync();
+    if (records.some(needsSync)) void this.sync();
     // A step that writes nothing also succeeds on a full disk, so it proves a recovery only if the file was reopened.
     if (this.isFailing && (records.length > 0 || this.#failedConnection !== this.#file.connections)) {
       this.#failedConnection = undefined;
@@ -137,4 +137,9 @@ export class FolderStorage implements UsageStorage {
     this.#parts.onFailure(toProblem(error), !this.isFailing);
     this.#failedConnection = this.#file.connections;
   }
+}
+
+/** Slots are free after a restart anyway, and a refund can wait for the next sync. */
+function needsSync(record: MachineRecord): boolean {
+  return record.kind === 'rate' || (record.kind === 'budget' && !record.isRefund);
 }

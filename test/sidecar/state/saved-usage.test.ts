@@ -2,6 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { Governor } from '../../../sidecar/call/governor.ts';
 import { SqliteFile } from '../../../sidecar/state/sqlite-file.ts';
 import { until } from '../until.ts';
 import { createMachine, limitOf } from './machine.ts';
@@ -9,7 +10,7 @@ import { createMachine, limitOf } from './machine.ts';
 const BUDGET = limitOf('budget: {limit: 3, period: Total}');
 const rateOf = (window: string) => limitOf(`rates: [{limit: 3, window: ${window}}]`);
 
-function spyOn<Name extends 'run' | 'sync'>(name: Name) {
+function spyOn<Name extends 'run' | 'sync' | 'commit'>(name: Name) {
   const spy = vi.spyOn(SqliteFile.prototype, name);
   onTestFinished(() => spy.mockRestore());
   return spy;
@@ -77,6 +78,31 @@ describe('a call under a budget', () => {
     const last = steps.slice(steps.findLastIndex(([sql]) => sql === 'PRAGMA data_version'));
     expect(new Set(JSON.stringify(last).match(/user-\d+/g))).toEqual(new Set(['user-7']));
   });
+});
+
+it('saves the progress of all open calls in one write', async () => {
+  const arrivals = Array.from({ length: 5 }, () => Promise.withResolvers<void>());
+  const answer = Promise.withResolvers<void>();
+  const waiting = [...arrivals];
+  const sleep = () => {
+    waiting.pop()?.resolve();
+    return answer.promise;
+  };
+  const run = await createMachine().start('shop', [limitOf('budget: {limit: 9, period: Total}')], {
+    provider: { behaviour: () => ({ thinkMs: 1 }), sleep },
+  });
+  const calls = arrivals.map(() => run.call());
+  await Promise.all(arrivals.map(({ promise }) => promise));
+  const [commit, topUp] = [spyOn('commit'), vi.spyOn(Governor.prototype, 'topUp')];
+  onTestFinished(() => topUp.mockRestore());
+  await until(
+    () => topUp.mock.calls.length,
+    (count) => count >= 5,
+  );
+  const [first = 0, , , , last = 0] = topUp.mock.invocationCallOrder;
+  expect(commit.mock.invocationCallOrder.filter((at) => at > first && at < last)).toEqual([]);
+  answer.resolve();
+  expect(await Promise.all(calls)).toEqual(Array(5).fill('allowed'));
 });
 
 describe('without a usable default folder', () => {
