@@ -125,6 +125,8 @@ export async function acceptLoss(
   for (const part of SQLITE_SUFFIXES.filter((each) => existsSync(entry.path + each)))
     if (part === '-shm') rmSync(entry.path + part);
     else renameSync(entry.path + part, entry.path + suffix + part);
+  // Whoever has opened the file in the meantime has replaced the mark.
+  entry.write(ACCEPTED);
   return { loss, keptAt: hasContent ? entry.path + suffix : undefined };
 }
 
