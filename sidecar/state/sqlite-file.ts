@@ -23,6 +23,8 @@ export class SqliteFile {
   /** The id in the mark of the file that was opened last. */
   #id: string | undefined;
   #hasUnsyncedCommits = false;
+  /** Set once SQLite has found a corrupt page, until the whole file passes a check. */
+  #isSuspect = false;
   /** The sync in progress or, if there is none, the last one. */
   #sync = Promise.resolve();
   /** The sync that starts when that one ends. It covers all commits made until then. */
@@ -132,7 +134,17 @@ export class SqliteFile {
     }
   }
 
+  /** A file that was truncated beside its log lacks only some pages, but none of it may count as known. */
   #connect(): SqliteConnection {
+    const connection = this.#findConnection();
+    if (!this.#isSuspect || connection.database.isTransaction) return connection;
+    if (this.#entry !== undefined && connection.prepare('PRAGMA quick_check(1)').get()?.quick_check !== 'ok')
+      throw new LostFile(this.#entry, 'is corrupt');
+    this.#isSuspect = false;
+    return connection;
+  }
+
+  #findConnection(): SqliteConnection {
     const current = this.#connection;
     if (current !== undefined && (current.database.isTransaction || current.isInPlace)) return current;
     if (this.#problem !== undefined) throw this.#problem;
@@ -163,6 +175,8 @@ export class SqliteFile {
   }
 
   #toProblem(error: unknown): Problem {
-    return this.#entry === undefined ? toProblem(error) : toSqliteProblem(error, this.#entry);
+    const problem = this.#entry === undefined ? toProblem(error) : toSqliteProblem(error, this.#entry);
+    this.#isSuspect ||= problem instanceof LostFile && problem !== error;
+    return problem;
   }
 }
