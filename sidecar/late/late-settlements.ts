@@ -12,6 +12,7 @@ import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { within } from '../../lib/runtime/wait.ts';
+import { LostFile } from '../../lib/state-file/manifest.ts';
 import { digestOf } from '../../lib/wire/digest.ts';
 import type { CallObserver } from '../call/call-observer.ts';
 import type { Upstream } from '../upstream/upstream.ts';
@@ -56,7 +57,10 @@ type PendingWrites = {
 };
 
 /** The denial detail when the maximum number of open jobs is reached. */
-export const TOO_MANY_JOBS = `Too many background responses and batches are open (the limit is ${MAX_OPEN_JOBS}): fetch their results through Flyball. \`flyball usage --since 1d\` lists them.`;
+const TOO_MANY_JOBS = `Too many background responses and batches are open (the limit is ${MAX_OPEN_JOBS}): fetch their results through Flyball. \`flyball usage --since 1d\` lists them.`;
+
+const JOBS_LOST =
+  'The open jobs are lost, so none can start until an administrator restores them or runs flyball accept-loss.';
 
 const RETRY_MS = 5_000;
 
@@ -80,14 +84,22 @@ export class LateSettlements {
   #retryTimer: Timer | undefined;
   #isRetrying = false;
   #isFailing = false;
+  /** Whether the last lookup has failed because the stored jobs are lost. Unlike an outage, that does not pass. */
+  #isLost = false;
 
   constructor(options: LateSettlementsOptions) {
     this.#options = options;
   }
 
+  /** The denial detail for a job if `hasRoom` has just resolved to false. */
+  get whyNoRoom(): string {
+    return this.#isLost ? JOBS_LOST : TOO_MANY_JOBS;
+  }
+
   /** Whether another job may start. Also closes some expired jobs at their estimate. */
   async hasRoom(): Promise<boolean> {
     const capacity = await this.#lookUp(this.#options.store.capacity());
+    if (this.#isLost) return false;
     const expired = capacity?.expired ?? [];
     for (const { key, job } of expired) if (!this.#byKey.has(key)) this.#expire(key, job);
     return this.#unsavedJobs < MAX_OPEN_JOBS && (capacity?.hasRoom !== false || expired.length > 0);
@@ -294,11 +306,16 @@ export class LateSettlements {
     return live;
   }
 
-  #lookUp<Result>(lookup: Promise<Result>): Promise<Result | undefined> {
-    return within(this.#options.clock, LOOKUP_MS, lookup).catch((error: unknown) => {
+  async #lookUp<Result>(lookup: Promise<Result>): Promise<Result | undefined> {
+    try {
+      const result = await within(this.#options.clock, LOOKUP_MS, lookup);
+      this.#isLost = false;
+      return result;
+    } catch (error) {
+      this.#isLost = error instanceof LostFile;
       this.#failed(toProblem(error).message);
       return undefined;
-    });
+    }
   }
 
   #failed(reason: string): void {

@@ -6,7 +6,6 @@
 import { STRICT } from '../../../core/call/cost.ts';
 import { METERED_UNITS, UNIT_INDEX } from '../../../core/call/unit.ts';
 import { inSlices, type Steps } from '../../../lib/runtime/slices.ts';
-import { TOO_MANY_JOBS } from '../../late/late-settlements.ts';
 import { anthropicBatches } from '../../protocol/anthropic/batches.ts';
 import type { BatchApi } from '../../protocol/batch/batch-api.ts';
 import { toDetails } from '../../protocol/batch/batch-bill.ts';
@@ -156,7 +155,7 @@ export class BatchRequest {
     const { governor } = this.#context;
     const { prices } = this.#batches;
     const { isRegional } = this.#request.upstream;
-    if (!hasRoom) this.#request.whyUnmetered = TOO_MANY_JOBS;
+    if (!hasRoom) this.#request.whyUnmetered = this.#context.late.whyNoRoom;
     const meters = new Map(input.models.map((each) => [each.model, meterBatch(each, prices, isRegional)]));
     this.#host.decide(
       {

@@ -4,7 +4,6 @@
 import type { Denial } from '../../../core/denial/denial.ts';
 import { mayMissCache } from '../../../core/runaways/cache-misses.ts';
 import type { SubmittedCalls } from '../../call/admission.ts';
-import { TOO_MANY_JOBS } from '../../late/late-settlements.ts';
 import type { RunFinder } from '../../protocol/json/known-runs.ts';
 import type { Endpoint, RequestFacts } from '../../protocol/protocol.ts';
 import { sessionOf } from '../../protocol/session.ts';
@@ -89,7 +88,8 @@ export class ModelCall {
   }
 
   async #prepareJob(parsed: Parsed): Promise<void> {
-    if (!(await this.#context.late.hasRoom())) this.#request.whyUnmetered = TOO_MANY_JOBS;
+    const { late } = this.#context;
+    if (!(await late.hasRoom())) this.#request.whyUnmetered = late.whyNoRoom;
     this.#prepare(parsed);
   }
 
