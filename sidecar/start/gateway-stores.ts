@@ -36,6 +36,12 @@ export function openGatewayStores(
     if (gateway !== undefined) followOwnKeys(gateway.keys, state, context);
     const owners = new SqliteOwnerStore(state.folder, context.clock);
     context.lifecycle.onStop('object owners', () => owners.close(), 0);
+    if (gateway !== undefined)
+      owners
+        .ownersOf(['any'])
+        .catch((error: unknown) =>
+          context.log.error(`calls that use stored objects are denied: ${toProblem(error).message}`),
+        );
     return owners;
   }
   const file = state.folder && join(state.folder, OWNERS_LAYOUT.name);

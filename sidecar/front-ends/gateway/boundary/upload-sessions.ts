@@ -5,7 +5,6 @@
 // token is checked again for each chunk. The provider's own id stays hidden, so no chunk can bypass the gateway.
 
 import { KEY_PLACEHOLDER } from '../../../../lib/agent-env/key-placeholder.ts';
-import { toProblem } from '../../../../lib/runtime/problem.ts';
 import { isOwnHost } from '../../../../lib/runtime/request-problem.ts';
 import { type Fields, fieldValue, withoutFields } from '../../../transport/http1/fields.ts';
 import type { RequestHead } from '../../../transport/http1/head.ts';
@@ -16,7 +15,7 @@ import { CallerResponse } from '../caller-response.ts';
 import type { Caller, CallerAccess } from '../callers/caller-access.ts';
 import { stripToken } from '../callers/caller-token.ts';
 import { AGENT_HEADERS, denyHop, TOKEN_HEADER } from '../hop.ts';
-import { NOT_OWNED, ownersUnavailable } from '../objects/object-denials.ts';
+import { NOT_OWNED, ownerStoreFailed } from '../objects/object-denials.ts';
 import type { OwnerStore } from '../objects/owner-store.ts';
 import { borrowsKey } from './lent-key.ts';
 import { type UploadSession, UploadTickets } from './upload-ticket.ts';
@@ -88,7 +87,7 @@ export class UploadSessions {
       }
     };
     this.#load()
-      .then(serveWith, (error: unknown) => denyHop(messages, ownersUnavailable(toProblem(error).message)))
+      .then(serveWith, (error: unknown) => denyHop(messages, ownerStoreFailed(error)))
       .catch(() => messages.response.destroy());
   }
 

@@ -2,6 +2,8 @@
 
 import { unavailable } from '../../../../core/decide/deny.ts';
 import type { Denial } from '../../../../core/denial/denial.ts';
+import { toProblem } from '../../../../lib/runtime/problem.ts';
+import { LostFile } from '../../../../lib/state-file/manifest.ts';
 import { denial, randomJitter } from '../../../call/denials.ts';
 
 export const NOT_OWNED = denial(
@@ -20,4 +22,13 @@ export const INPUT_NOT_CHECKED = denial(
 export function ownersUnavailable(cause: string): Denial {
   const detail = `The gateway cannot tell its users' stored objects apart: ${cause}.`;
   return unavailable('OWNERS_UNAVAILABLE', randomJitter(), detail);
+}
+
+/** The denial for an error of the owners' store. The message of a lost file is too long for it, and has local paths. */
+export function ownerStoreFailed(error: unknown): Denial {
+  return ownersUnavailable(
+    error instanceof LostFile
+      ? 'their owners are lost. An administrator must restore them or run flyball accept-loss'
+      : toProblem(error).message,
+  );
 }

@@ -11,7 +11,7 @@ import { CallerResponse } from '../caller-response.ts';
 import type { KeyRouteKind } from '../key-routes.ts';
 import { type CheckedRequest, withBody } from './checked-body.ts';
 import { isSealed } from './id-seal.ts';
-import { ownersUnavailable } from './object-denials.ts';
+import { ownerStoreFailed } from './object-denials.ts';
 import type { SealedIds } from './sealed-ids.ts';
 import type { Seals } from './seals.ts';
 
@@ -63,7 +63,7 @@ export async function withSealedSession(crossing: Crossing, seals: Seals): Promi
   if (ids instanceof Problem) {
     if (name !== undefined) throw ids;
     // Most calls to tools begin no session, and only the response shows which do.
-    const deny = () => crossing.deny(messages, ownersUnavailable(ids.message));
+    const deny = () => crossing.deny(messages, ownerStoreFailed(ids));
     return {
       ...crossing,
       messages: { ...messages, response: new SessionlessResponse(messages.response, deny) },

@@ -5,13 +5,12 @@
 // An object with neither an owner nor a sealed id is shared.
 
 import type { Denial } from '../../../../core/denial/denial.ts';
-import { toProblem } from '../../../../lib/runtime/problem.ts';
 import { inSlices } from '../../../../lib/runtime/slices.ts';
 import type { Crossing } from '../../http/boundary.ts';
 import type { SocketEventFilter } from '../../http/socket-front-end.ts';
 import type { KeyRoute } from '../key-routes.ts';
 import { type CheckedRequest, checkBody, NOT_READABLE } from './checked-body.ts';
-import { NOT_OWNED, ownersUnavailable } from './object-denials.ts';
+import { NOT_OWNED, ownerStoreFailed } from './object-denials.ts';
 import type { OwnedObjects } from './owned-objects.ts';
 import { findInJson, type References } from './references.ts';
 import { withSealedIds, withSealedSession } from './sealed-calls.ts';
@@ -81,5 +80,5 @@ function denyOnFailure({ messages, deny }: Crossing, passing: Promise<void>): vo
 }
 
 function toDenial(error: unknown): Denial {
-  return ownersUnavailable(toProblem(error).message);
+  return ownerStoreFailed(error);
 }
