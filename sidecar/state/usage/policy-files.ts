@@ -5,7 +5,7 @@
 // project of a policy is '', so its ids are the same as without projects.
 
 import { existsSync, realpathSync } from 'node:fs';
-import { sep } from 'node:path';
+import { dirname, sep } from 'node:path';
 import { attempt } from '../../../core/common/attempt.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
 import { policyLabel } from '../../../core/denial/denial.ts';
@@ -16,10 +16,13 @@ import type { SqliteFile } from '../sqlite-file.ts';
 /** How many earlier paths of a project are remembered. A CI runner may use a new one for each job. */
 const MAX_PATHS = 20;
 
+/** The always-on policies are the same under any home folder, which is this many levels above their folder. */
+const ALWAYS_ON_DEPTH = 3;
+
 /** `paths` has every place at which the policy's file has been. */
 export type Project = { readonly id: string; readonly paths: readonly string[] };
 
-type FilePolicy = Pick<Policy, 'namespace' | 'name'> & { readonly file: string };
+type FilePolicy = Pick<Policy, 'namespace' | 'name' | 'isAlwaysOn'> & { readonly file: string };
 
 /**
  * Returns the project of a policy. `isNamed` is true if the user has named the state folder.
@@ -33,10 +36,10 @@ export function assignProject(
 ): Project {
   const known = readProjects(usage, policy).find(({ paths }) => paths.includes(policy.file));
   if (known !== undefined) return known;
-  if (isNamed) return findMoved(readProjects(usage, policy), policy.file) ?? { id: '', paths: [policy.file] };
+  if (isNamed) return findMoved(readProjects(usage, policy), policy) ?? { id: '', paths: [policy.file] };
   return usage.inTransaction(() => {
     const projects = readProjects(usage, policy);
-    const { id, paths } = findMoved(projects, policy.file) ?? createProject(usage, policy, projects);
+    const { id, paths } = findMoved(projects, policy) ?? createProject(usage, policy, projects);
     const label = policyLabel(policy);
     usage.run(
       'INSERT OR IGNORE INTO policy_file VALUES (?, ?, ?, ?)',
@@ -85,9 +88,12 @@ function readProjects(usage: SqliteFile, policy: FilePolicy): Project[] {
  * Finds the project that has this file under another path. Failing that, the file may be that of a project whose files
  * have all disappeared, because it was moved or restored elsewhere. Assuming so can only deny too much.
  */
-function findMoved(projects: readonly Project[], file: string): Project | undefined {
+function findMoved(projects: readonly Project[], { file, isAlwaysOn }: FilePolicy): Project | undefined {
   const realPathOf = (path: string): string => attempt(() => realpathSync(path)) ?? path;
-  const linked = projects.find(({ paths }) => paths.some((path) => realPathOf(path) === realPathOf(file)));
+  const isSame = (path: string): boolean =>
+    realPathOf(path) === realPathOf(file) ||
+    (isAlwaysOn === true && commonEndOf(dirname(path), dirname(file)) >= ALWAYS_ON_DEPTH);
+  const linked = projects.find(({ paths }) => paths.some(isSame));
   const likenessOf = ({ paths: [path = ''] }: Project): number => commonEndOf(path, file);
   return (
     linked ??
