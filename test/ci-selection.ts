@@ -7,6 +7,7 @@
 export const KINDS = {
   /** The commands of `flyball` and `kubectl flyball`. */
   commands: {
+    'accept-loss': 'test/cli/state/durability.slow.test.ts',
     agents: 'e2e/end-to-end.test.ts',
     'always-on': 'test/cli/always-on/shells.system.test.ts',
     approvals: 'test/cli/approvals.system.test.ts',
@@ -122,6 +123,10 @@ const PROMISES = {
     'test/sidecar/control/shared-limit.slow.test.ts',
     'test/sidecar/control/failure-modes.slow.test.ts',
     'test/sidecar/state/shared-budgets.slow.test.ts',
+  ],
+  'saved state survives, or what depends on it is denied': [
+    'test/cli/state/durability.slow.test.ts',
+    'test/upgrade/0.7/gateway.slow.test.ts',
   ],
   'usage is counted exactly': [
     'test/cli/history/usage-history.slow.test.ts',
