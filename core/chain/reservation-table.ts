@@ -31,6 +31,12 @@ const MAX_ROWS = 2 ** 20;
 /** Extracts the row from the low bits of an id. The mask also works for ids wider than 32 bits. */
 const ROW_MASK = MAX_ROWS - 1;
 
+/**
+ * Ids start beyond V8's small integers. Otherwise the first such id, after some thousand calls, would make V8 compile the
+ * whole request path again, which blocks the event loop for most of a second.
+ */
+const FIRST_ID = 2 ** 31;
+
 const INITIAL_ROWS = 64;
 
 /** Indexing the reservations by bucket costs about as much as this many full scans. */
@@ -293,7 +299,7 @@ export class ReservationTable {
     this.#usedSoFar.push(undefined);
     this.#releasedMarks.push(undefined);
     this.#margins.push(undefined);
-    this.#ids[row] = row;
+    this.#ids[row] = FIRST_ID + row;
     return row;
   }
 
