@@ -7,6 +7,7 @@ import { type Admin, ROUTES } from '../../lib/admin/admin.ts';
 import { getView } from '../../lib/admin/view-client.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { FullDisk, isOutOfSpace } from '../../lib/state-file/full-disk.ts';
+import { realPathOf } from '../../sidecar/state/known-folders.ts';
 import { mergeStops } from '../../sidecar/steps/stops/stop-copies.ts';
 import { replay, StopFile } from '../../sidecar/steps/stops/stop-file.ts';
 import type { Terminal } from '../command/command.ts';
@@ -43,7 +44,9 @@ export function machineStops(terminal: Terminal, post = postConfirmed): StopAdmi
   };
   const history = (): Promise<StopAction[]> => readStopHistory(knownFolders(terminal.env)).catch(fail);
   const append = async (action: StopAction): Promise<void> => {
-    if ((await file.append(action).catch(fail)) === 'disk') return;
+    const place = await file.append(action).catch(fail);
+    await copyToOthers(action, terminal);
+    if (place === 'disk') return;
     terminal.err(
       `warning: the disk that contains ${file.path} is full, so this ${action.kind} is stored only in memory and will be lost on reboot. Free some disk space; the next stop or resume will then save it\n`,
     );
@@ -92,6 +95,22 @@ export async function readStopHistory([home = '', ...others]: readonly string[])
     ),
   );
   return [...mergeStops((await Promise.all(copies)).flat(), await new StopFile(home).read())];
+}
+
+/** A folder that no process uses now may be backed up or moved before one starts, so it gets its copy here. */
+async function copyToOthers(action: StopAction, terminal: Terminal): Promise<void> {
+  const machine = findMachine(terminal.env);
+  const idle = (machine.others ?? []).filter(
+    (other) => !machine.sidecars.some(({ folder = '' }) => realPathOf(folder) === realPathOf(other)),
+  );
+  for (const file of idle.map((folder) => new StopFile(folder)))
+    try {
+      if (action.kind === 'stop' || hasEffect(replay(await file.read()), action)) await file.append(action);
+    } catch {
+      terminal.err(
+        `warning: failed to copy this ${action.kind} to ${file.path}; a backup of that folder will lack it\n`,
+      );
+    }
 }
 
 /**

@@ -28,6 +28,7 @@ export class MachineStopFiles {
   readonly #parts: StopFileParts;
   /** Identifies the content that was last reported; undefined if it must be read again. */
   #version: string | undefined;
+  readonly #lastRead = new Map<StopFile, StopAction[]>();
   #reading = Promise.resolve();
   #isFailing = false;
 
@@ -69,15 +70,29 @@ export class MachineStopFiles {
   }
 
   async #readChanges(): Promise<void> {
-    const version = (await Promise.all([this.primary.version(), this.#copy?.version()])).join();
+    const versionOf = (file: StopFile | undefined) => file?.version().catch(() => 'inaccessible');
+    const version = (await Promise.all([this.primary, this.#copy].map(versionOf))).join();
     if (version === this.#version) return;
-    const [own, copy] = await Promise.all([this.primary.inspect(), this.#copy?.inspect()]);
+    const [own, copy] = await Promise.all([
+      this.#inspect(this.primary),
+      this.#copy && this.#inspect(this.#copy),
+    ]);
     const [merged, loss] = [mergeStops(copy?.actions ?? [], own.actions), own.loss ?? copy?.loss];
     this.#parts.onChange(merged, loss);
     if (this.#mayWrite) await this.#save(own, copy, merged);
     // Accepting a loss changes only the manifest, so the files are read until that has happened.
     this.#version = loss === undefined ? version : undefined;
     this.#isFailing = false;
+  }
+
+  /** A folder that this user cannot enter must not hide the stops in the other one, nor lift its own. */
+  async #inspect(file: StopFile): Promise<StopFileContent> {
+    const content = await file.inspect().catch((error: unknown) => {
+      this.#parts.log.warn('failed to access a stop file: new stops in it do not apply', { error });
+      return { actions: this.#lastRead.get(file) ?? [], loss: undefined, newMark: undefined };
+    });
+    this.#lastRead.set(file, content.actions);
+    return content;
   }
 
   async #save(
@@ -94,8 +109,7 @@ export class MachineStopFiles {
   }
 
   #warn(error: unknown): void {
-    if (!this.#isFailing)
-      this.#parts.log.warn('failed to read or copy stops: the current stops remain active', { error });
+    if (!this.#isFailing) this.#parts.log.warn('failed to copy stops into the state folder', { error });
     this.#isFailing = true;
   }
 }

@@ -4,11 +4,19 @@
 import { activeAt, isSameStop, type StopAction, toActionData } from '../../../core/stops/stop-action.ts';
 import { replay } from './stop-file.ts';
 
-/** Returns one history. What only the copies have comes first, so that the user's own actions can lift it. */
+/**
+ * Returns one history. What only the copies have comes first, so that the user's own actions can lift it, and it cannot
+ * lift theirs. The exception is a stop that is newer than the user's last resume of it.
+ */
 export function mergeStops(copies: readonly StopAction[], own: readonly StopAction[]): readonly StopAction[] {
   if (copies.length === 0) return own;
   const known = new Set(own.map(toLine));
-  return [...copies.filter((action) => !known.has(toLine(action))), ...own];
+  const onlyCopied = copies.filter((action) => !known.has(toLine(action)));
+  const newer = replay(copies).filter((stop) => {
+    const last = own.findLast((action) => isSameStop(action, stop));
+    return last?.kind === 'resume' && last.atMs < stop.atMs && onlyCopied.includes(stop);
+  });
+  return [...onlyCopied.filter((action) => !newer.includes(action)), ...own, ...newer];
 }
 
 /**

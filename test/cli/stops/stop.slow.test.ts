@@ -1,23 +1,23 @@
 // `flyball stop`, `resume` and `stops` on one machine, as processes.
 
 import { appendFileSync, mkdirSync, readFileSync, statSync } from 'node:fs';
-import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { createProvider } from '../../../examples/provider/provider.ts';
 import { adminClient } from '../../../lib/admin/client.ts';
-import { createFolder, type Folder } from '../../folder.ts';
+import type { Folder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { loop, poll, watching } from '../../sidecar/steps/runaways/loops.ts';
 import { serve } from '../../sidecar/tasks/world.ts';
 import { until } from '../../sidecar/until.ts';
+import { folderOf } from '../../temporary-folder.ts';
 import { flyball, nodeCommand, runWords, startServe } from '../flyball.ts';
 
 let folder: Folder;
 beforeEach(() => {
-  folder = createFolder({
+  folder = folderOf({
     'p.yaml': policyOf(['{name: calls, unit: Requests, rates: [{limit: 1M, window: 1s}]}']),
   });
 });
-afterEach(() => folder.remove());
 
 const type = (...words: string[]) => flyball(words, { env: { XDG_STATE_HOME: folder.path } });
 
