@@ -99,11 +99,16 @@ export class MachineUsage implements UsageTracker {
 
   /** True if other processes cannot see the latest charge under an enforced rule. `rules` has the rule of each row. */
   isUnsaved(rows: Int32Array, rules: readonly LimitRule[]): boolean {
-    if (this.#touched.size === 0) return false;
-    return rows.some((row, at) => {
-      const bucket = this.#tracked.get(row);
-      return bucket !== undefined && this.#touched.has(bucket) && rules[at]?.shadow !== true;
-    });
+    return this.#touched.size > 0 && this.#isAnyEnforced(rows, rules, (bucket) => this.#touched.has(bucket));
+  }
+
+  /** Like `isUnsaved`, if the current step has not loaded the usage under an enforced rule, or there is no step. */
+  isUnknown(rows: Int32Array, rules: readonly LimitRule[]): boolean {
+    return this.#isAnyEnforced(
+      rows,
+      rules,
+      ({ version }) => this.#step === undefined || version !== this.#version,
+    );
   }
 
   /** Begins a step. `isChanged` is true if another process may have written or exited since the last one. */
@@ -157,6 +162,17 @@ export class MachineUsage implements UsageTracker {
       bucket.written(record);
       this.#touched.delete(bucket);
     }
+  }
+
+  #isAnyEnforced(
+    rows: Int32Array,
+    rules: readonly LimitRule[],
+    holds: (bucket: MachineBucket) => boolean,
+  ): boolean {
+    return rows.some((row, at) => {
+      const bucket = this.#tracked.get(row);
+      return bucket !== undefined && rules[at]?.shadow !== true && holds(bucket);
+    });
   }
 
   #create(row: BucketIndex, name: BucketName, saved: SavedUsage | undefined): MachineBucket {

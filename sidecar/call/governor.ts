@@ -110,7 +110,7 @@ export class Governor {
   check(request: UnqueuedRequest): Preview {
     const { countedBy = this.countedCalls.peek(request.call) } = request;
     const dryRun = { callerHash: () => 0, ...request, countedBy };
-    return this.#persistence.locked(() => this.#decider.check(dryRun, this.#now()));
+    return this.#persistence.preview(() => this.#decider.check(dryRun, this.#now()), dryRun.callerHash);
   }
 
   /**

@@ -7,7 +7,7 @@
 
 import type { SavedUsage } from '../../core/bucket/saved-usage.ts';
 import type { Decider } from '../../core/decide/decider.ts';
-import type { FinalDecision } from '../../core/decide/decision.ts';
+import type { FinalDecision, Preview } from '../../core/decide/decision.ts';
 import { denyUnsaved } from '../../core/decide/deny.ts';
 import { UNSENT } from '../../core/decide/settlement.ts';
 import type { Denial } from '../../core/denial/denial.ts';
@@ -119,6 +119,19 @@ export class UsagePersistence {
     const denial = this.denyUnsaved(callerHash());
     this.locked(() => this.#decider.settle(decision.reservation, UNSENT, this.#deciderClock.nowMs()));
     return { kind: 'deny', denial };
+  }
+
+  /** Runs a dry run with the lock. Returns a denial if `unlessUnsaved` would deny the real call. */
+  preview(check: () => Preview, callerHash: () => number): Preview {
+    const { machine } = this.#decider;
+    const [preview, isUnknown] = this.locked(() => {
+      const result = check();
+      return [result, result.chain && machine?.isUnknown(result.chain.rows, result.chain.rules)] as const;
+    });
+    if (preview.kind === 'deny') return preview;
+    const { chain } = preview;
+    const isDenied = isUnknown || machine?.isUnsaved(chain.rows, chain.rules);
+    return isDenied ? { kind: 'deny', chain, denial: this.denyUnsaved(callerHash()) } : preview;
   }
 
   /** The denial of a call whose usage is not saved. */

@@ -182,8 +182,19 @@ class RateLimitRpc {
     }
     if (!isReport && hasTokens) this.#due.expect(wanted.call);
     if (kind !== 'check') this.#charge(request, use, preview.chain);
-    if (preview.kind === 'deny') this.#sendDenial({ denial: preview.denial, decisionId: '' });
-    else this.#reply(toAllowedResponse(this.#descriptors, governor.views.limitStatuses(preview.chain)));
+    if (preview.kind === 'deny') {
+      this.#sendDenial({ denial: preview.denial, decisionId: '' });
+      return;
+    }
+    const response = toAllowedResponse(this.#descriptors, governor.views.limitStatuses(preview.chain));
+    if (kind === 'check' || isReport || !governor.persistence.isShared) this.#reply(response);
+    else void this.#replyOnceSaved(response);
+  }
+
+  async #replyOnceSaved(response: RateLimitResponse): Promise<void> {
+    const { persistence } = this.#context.governor;
+    if (await persistence.sync()) this.#reply(response);
+    else this.#deny(persistence.denyUnsaved(0));
   }
 
   #charge(request: UnqueuedRequest, use: EnvoyCall['use'], chain: Chain | undefined): void {

@@ -1,6 +1,7 @@
 // Calls ShouldRateLimit directly, with requests that would each need a separate Envoy configuration.
 
-import { readFileSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { mapOf } from '../../../../../core/common/plain-value.ts';
 import {
@@ -8,8 +9,9 @@ import {
   RateLimitService,
 } from '../../../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
 import { ABORTS } from '../../../../storm.ts';
+import { temporaryFolder } from '../../../../temporary-folder.ts';
 import { idle, useVirtualTime } from '../../../../time/virtual-time.ts';
-import { policyOf } from '../../../governed.ts';
+import { policyOf, startGoverned } from '../../../governed.ts';
 import { startWorld, TOOL, type World } from '../world.ts';
 
 useVirtualTime();
@@ -43,6 +45,17 @@ const budget = (name: string, unit: string, limit: number, rest = '') =>
   `{name: ${name}, unit: ${unit}, budget: {limit: ${limit}, period: Total}${rest}}`;
 
 const MODEL = { model: 'gpt-5-mini' };
+
+it('denies checks and estimates under a budget whose saved usage is lost', async () => {
+  const [policies, state] = [policyOf([budget('all', 'TotalTokens', 100)]), temporaryFolder()];
+  await (await startGoverned({ policies, settings: { state } })).close();
+  rmSync(join(state, 'use.db'));
+  const world = await startWorld(policies, { settings: { state } });
+  const reasons = [];
+  for (const unit of ['input_tokens', 'total_tokens'])
+    for (const hits of [0, 5]) reasons.push(await ask(world, [[{ ...MODEL, unit }, hits]]));
+  expect(reasons).toEqual(Array(4).fill('STATE_NOT_SAVED'));
+});
 
 describe('ShouldRateLimit', () => {
   it("charges a request's hits once, atomically across limits, for any number of descriptors", async () => {
