@@ -4,20 +4,26 @@
 // The table `policy_file` assigns each file of a policy to a project, which becomes part of its rules' ids. The first
 // project of a policy is '', so its ids are the same as without projects.
 
-import { existsSync, realpathSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { dirname, sep } from 'node:path';
-import { attempt } from '../../../core/common/attempt.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
 import { policyLabel } from '../../../core/denial/denial.ts';
 import { ruleIdPrefixOf } from '../../../core/policy/plan.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
+import { realPathOf } from '../known-folders.ts';
 import type { SqliteFile } from '../sqlite-file.ts';
 
 /** How many earlier paths of a project are remembered. A CI runner may use a new one for each job. */
 const MAX_PATHS = 20;
 
-/** The always-on policies are the same under any home folder, which is this many levels above their folder. */
+/** Always-on policies are the same under any home folder, so this many names count: `.config/flyball/policies`. */
 const ALWAYS_ON_DEPTH = 3;
+
+// Parts of the statements that copy the rows whose rule id has the prefix ?1 to the prefix ?2.
+const COPIED_NAME = '?2 || substr(rule_id, length(?1) + 1), kind, key';
+const IS_COPIED = `rule_id > ?1 AND rule_id < ?1 || '~'`;
+const USAGE = 'payer, used, wall_ms, most_allowed, period_end_ms';
+const RATE = 'mark, wall_ms, ttl_ms, state';
 
 /** `paths` has every place at which the policy's file has been. */
 export type Project = { readonly id: string; readonly paths: readonly string[] };
@@ -36,10 +42,13 @@ export function assignProject(
 ): Project {
   const known = readProjects(usage, policy).find(({ paths }) => paths.includes(policy.file));
   if (known !== undefined) return known;
-  if (isNamed) return findMoved(readProjects(usage, policy), policy) ?? { id: '', paths: [policy.file] };
+  if (isNamed) return findMoved(readProjects(usage, policy), policy)[0] ?? { id: '', paths: [policy.file] };
   return usage.inTransaction(() => {
     const projects = readProjects(usage, policy);
-    const { id, paths } = findMoved(projects, policy) ?? createProject(usage, policy, projects);
+    const [project = createProject(usage, policy, projects), ...alike] = findMoved(projects, policy);
+    // Choosing the wrong one must not refill a limit.
+    for (const other of alike) raiseUsage(usage, policy, other, project);
+    const { id, paths } = project;
     const label = policyLabel(policy);
     usage.run(
       'INSERT OR IGNORE INTO policy_file VALUES (?, ?, ?, ?)',
@@ -86,19 +95,46 @@ function readProjects(usage: SqliteFile, policy: FilePolicy): Project[] {
 
 /**
  * Finds the project that has this file under another path. Failing that, the file may be that of a project whose files
- * have all disappeared, because it was moved or restored elsewhere. Assuming so can only deny too much.
+ * have all disappeared, because it was moved or restored elsewhere. Returns all that are equally likely, newest first.
  */
-function findMoved(projects: readonly Project[], { file, isAlwaysOn }: FilePolicy): Project | undefined {
-  const realPathOf = (path: string): string => attempt(() => realpathSync(path)) ?? path;
+function findMoved(projects: readonly Project[], { file, isAlwaysOn }: FilePolicy): Project[] {
   const isSame = (path: string): boolean =>
     realPathOf(path) === realPathOf(file) ||
     (isAlwaysOn === true && commonEndOf(dirname(path), dirname(file)) >= ALWAYS_ON_DEPTH);
   const linked = projects.find(({ paths }) => paths.some(isSame));
-  const likenessOf = ({ paths: [path = ''] }: Project): number => commonEndOf(path, file);
-  return (
-    linked ??
-    projects.filter(({ paths }) => !paths.some(existsSync)).sort((a, b) => likenessOf(b) - likenessOf(a))[0]
+  if (linked !== undefined) return [linked];
+  const vanished = projects.filter(({ paths }) => !paths.some(existsSync));
+  const byLikeness = Map.groupBy(vanished, ({ paths: [path = ''] }) => commonEndOf(path, file));
+  return byLikeness.get(Math.max(...byLikeness.keys())) ?? [];
+}
+
+/** Raises each bucket of the project `to` to the usage that it has in the project `from`, without the top-ups. */
+function raiseUsage(usage: SqliteFile, policy: FilePolicy, from: Project, to: Project): void {
+  const prefixes = [from, to].map(({ id }) => ruleIdPrefixOf({ ...policy, project: id }));
+  usage.run(
+    `INSERT INTO bucket_use SELECT ${COPIED_NAME}, ${USAGE}, NULL, idle_end, set_back FROM bucket_use WHERE ${IS_COPIED}
+      ON CONFLICT DO UPDATE SET (${USAGE}, extras, idle_end, set_back) = (${ofExcluded(USAGE)}, NULL, excluded.idle_end,
+        excluded.set_back)
+      WHERE (excluded.period_end_ms, excluded.used) > (period_end_ms, used)`,
+    ...prefixes,
   );
+  usage.run(
+    `INSERT INTO rate_state SELECT ${COPIED_NAME}, ${RATE} FROM rate_state WHERE ${IS_COPIED}
+      ON CONFLICT DO UPDATE SET (${RATE}) = (${ofExcluded(RATE)})
+      WHERE ${toFullAt('excluded')} > ${toFullAt('rate_state')}`,
+    ...prefixes,
+  );
+}
+
+/** The time at which the rate in a row of `table` is full again. It is rounded up if that takes several windows. */
+function toFullAt(table: string): string {
+  const field = (name: string): string => `(${table}.state ->> '$.${name}')`;
+  const used = `${field('capacity')} - ${field('level')} + ${field('forgiven')}`;
+  return `${table}.wall_ms + ${table}.ttl_ms * min(1, 1.0 * (${used}) / max(1, ${field('limit')}))`;
+}
+
+function ofExcluded(columns: string): string {
+  return columns.replaceAll(/\w+/g, 'excluded.$&');
 }
 
 /** The number of names with which both paths end. */
@@ -113,8 +149,7 @@ function createProject(usage: SqliteFile, policy: FilePolicy, others: readonly P
   const [unassigned, own] = [ruleIdPrefixOf(policy), ruleIdPrefixOf({ ...policy, project: id })];
   const [from, to] = id === '' ? ['bucket_use', 'unassigned_use'] : ['unassigned_use', 'bucket_use'];
   usage.run(
-    `INSERT OR IGNORE INTO ${to} SELECT ?2 || substr(rule_id, length(?1) + 1), kind, key, payer, used, wall_ms,
-      most_allowed, period_end_ms, extras, idle_end, set_back FROM ${from} WHERE rule_id > ?1 AND rule_id < ?1 || '~'`,
+    `INSERT OR IGNORE INTO ${to} SELECT ${COPIED_NAME}, ${USAGE}, extras, idle_end, set_back FROM ${from} WHERE ${IS_COPIED}`,
     unassigned,
     own,
   );

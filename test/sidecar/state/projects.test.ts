@@ -1,6 +1,6 @@
 // Which sidecars share the saved usage of policies with equal names.
 
-import { renameSync, symlinkSync } from 'node:fs';
+import { renameSync, rmSync, symlinkSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, it } from 'vitest';
 import { createMachine, limitOf } from './machine.ts';
@@ -40,6 +40,17 @@ describe.each([
     await spend(2, 'shop', limits);
     renameSync(folder.pathOf('shop'), folder.pathOf('store'));
     expect([await spend(ALL, 'store'), await spend(ALL, 'blog')]).toEqual([3, 4]);
+  });
+
+  it.each([
+    ['older', ['shop', 'blog']],
+    ['newer', ['blog', 'shop']],
+  ])('is not refilled if the %s project is moved, and the other is deleted', async (_, order) => {
+    const { spend, folder } = createMachine();
+    for (const project of order) await spend(project === 'shop' ? 3 : 1, project, limits);
+    rmSync(folder.pathOf('blog'), { recursive: true });
+    renameSync(folder.pathOf('shop'), folder.pathOf('store'));
+    expect(await spend(ALL, 'store')).toBe(2);
   });
 
   it('is kept if the default folder is later named with --state', async () => {
