@@ -3,18 +3,19 @@
 import { resolve } from 'node:path';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { string } from '../../lib/runtime/setting-parsers.ts';
+import type { LostFile } from '../../lib/state-file/manifest.ts';
 import { type Command, EXIT } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { checkSavedFolder, userStateFolder } from '../command/state-folder.ts';
 import { findMachine, foldersOf } from '../machine/machine.ts';
-import { acceptLoss, STATE_FILES, type StateFile } from './state-files.ts';
+import { acceptLoss, findLoss, STATE_FILES, type StateFile } from './state-files.ts';
 
 const TABLE = {
   state: {
     flag: '--state',
     env: 'FLYBALL_STATE',
     parser: string('DIR'),
-    doc: 'The state folder. Defaults to your own state folder and those of your running processes.',
+    doc: 'The state folder. Defaults to your own state folder.',
   },
 } as const;
 
@@ -33,12 +34,17 @@ export const acceptLossCommand: Command<typeof TABLE> = reportingProblems({
   run: async ({ settings: { state }, terminal }) => {
     const machine = findMachine(terminal.env, state);
     // The folder of a running process may have been deleted as a whole.
-    if (machine.sidecars.length === 0)
+    if (machine.sidecars.length === 0 || machine.folder === undefined)
       checkSavedFolder(state ?? userStateFolder(terminal.env) ?? '', state, 'omit that setting');
-    const folders = foldersOf(machine).map((folder) => resolve(folder));
+    const [folder = '', ...others] = foldersOf(machine).map((each) => resolve(each));
     let reports = '';
-    for (const folder of folders) for (const file of STATE_FILES) reports += await accept(folder, file);
-    terminal.out(reports || `No lost files found in ${folders.join(' or ')}.\n`);
+    for (const file of STATE_FILES) reports += await accept(folder, file);
+    terminal.out(reports || `No lost files found in ${folder}.\n`);
+    // A loss in another folder may be a gateway's revocations, so it is accepted only on request.
+    for (const other of others) {
+      const loss = await findFirstLoss(other);
+      if (loss !== undefined) terminal.out(`A running process has another folder, where ${loss.message}\n`);
+    }
     return EXIT.ok;
   },
 });
@@ -52,5 +58,10 @@ async function accept(folder: string, file: StateFile): Promise<string> {
   );
   if (accepted === undefined) return '';
   const kept = accepted.keptAt === undefined ? '' : `  The damaged file is now ${accepted.keptAt}.\n`;
-  return `Accepted that ${resolve(folder, file.name)} ${accepted.loss.symptom}.\n  ${file.effect}\n${kept}`;
+  return `Accepted the loss: ${resolve(folder, file.name)} ${accepted.loss.symptom}.\n  ${file.effect}\n${kept}`;
+}
+
+async function findFirstLoss(folder: string): Promise<LostFile | undefined> {
+  const losses = await Promise.all(STATE_FILES.map((file) => findLoss(folder, file).catch(() => undefined)));
+  return losses.find((loss) => loss !== undefined);
 }

@@ -45,7 +45,8 @@ const JOBS_EFFECT = 'Open jobs remain charged at their estimated cost.';
 export const STATE_FILES: readonly StateFile[] = [
   {
     name: HISTORY_FILE,
-    effect: 'The usage history starts again. Budgets keep their usage.',
+    effect:
+      'The usage history starts again. Existing budgets keep their usage, but a new or edited one starts from zero.',
     check: (folder) => {
       const history = openHistory(new ManifestEntry(folder, HISTORY_FILE).path);
       return history
@@ -55,7 +56,7 @@ export const STATE_FILES: readonly StateFile[] = [
   },
   ofDatabase(
     USAGE_LAYOUT,
-    'Lost budgets start from the usage history where it can tell. Other lost usage and top-ups start from zero.',
+    'Budgets in dollars, tokens or requests catch up with the usage history. Other lost usage and top-ups are forgotten.',
     [
       { table: 'bucket_use', key: BUCKET, parse: parseRecord },
       { table: 'rate_state', key: BUCKET, parse: parseSnapshot },
@@ -69,7 +70,7 @@ export const STATE_FILES: readonly StateFile[] = [
   },
   ofDatabase(
     KEYS_LAYOUT,
-    'Tokens whose revocations are lost work again: revoke them again, or replace the signing key.',
+    'Revoked tokens may work again, and changed caps return to the value in each token. Repeat those commands, or replace the signing key.',
     [{ table: 'record', key: ['position'], parse: parseKeyRow }],
     { checkFolder: checkKeysHaveMoved },
   ),

@@ -31,7 +31,6 @@ import { systemUser } from '../command/system-user.ts';
 import { controlFlag } from '../command/target.ts';
 import { fetchViews } from '../machine/live-view.ts';
 import { findMachine, foldersOf, type Machine, machineAt } from '../machine/machine.ts';
-import { belongsToRun } from '../machine/run-budgets.ts';
 import { endOfBudget, readSavedBudgets } from '../machine/saved-budgets.ts';
 import { LIMITS, limitRows } from '../machine/top-page.ts';
 import { toLocalEnd } from '../terminal/local-time.ts';
@@ -266,8 +265,7 @@ function amountColumn(
 
 function describeEnd(record: UsageRecord): string {
   const endMs = endOfBudget(record);
-  if (Number.isFinite(endMs)) return toLocalEnd(endMs);
-  return belongsToRun(record) ? 'end of run' : 'forever';
+  return Number.isFinite(endMs) ? toLocalEnd(endMs) : 'forever';
 }
 
 /** The first two values of a key are not shown, because they only record how the key was verified. */

@@ -6,7 +6,6 @@ import { hostname } from 'node:os';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { valuesOf } from '../../core/budgets/budget-search.ts';
 import { formatRunName, parseRunName, type RunName } from '../../core/call/pod-name.ts';
-import { attempt } from '../../core/common/attempt.ts';
 import type { BucketName, UsageRecord } from '../../core/key/durable-usage.ts';
 
 /** Generates a pod name that is unique even among runs with the same host name and pid. */
@@ -16,21 +15,7 @@ export function createUniquePodName(): string {
 
 /** Whether this budget ends with its run. */
 export function belongsToRun(record: UsageRecord): boolean {
-  return runOfBudget(record) !== undefined;
-}
-
-/** Whether this budget belongs to a run that has ended, meaning that its process no longer exists on this machine. */
-export function belongsToEndedRun(record: UsageRecord): boolean {
-  const run = runOfBudget(record);
-  return run?.host === hostname() && !isAlive(run);
-}
-
-function isAlive({ host, pid }: RunName): boolean {
-  return host === hostname() && attempt(() => process.kill(pid, 0)) === true;
-}
-
-function runOfBudget(record: UsageRecord): RunName | undefined {
-  return Number.isFinite(record.periodEndMs) ? undefined : runOf(record);
+  return !Number.isFinite(record.periodEndMs) && runOf(record) !== undefined;
 }
 
 /** The run that alone spends from this bucket, if there is one. */

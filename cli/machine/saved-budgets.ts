@@ -9,11 +9,11 @@ import { toSteps } from '../../core/page/shown-limits.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { toSeconds } from '../../core/view/limit-view.ts';
 import { isRunning, listUsage } from '../../sidecar/state/usage/usage-list.ts';
-import { belongsToEndedRun } from './run-budgets.ts';
+import { belongsToRun } from './run-budgets.ts';
 
 /** Reads a folder's budgets of the current periods. Throws a Problem on failure. */
 export function readSavedBudgets(folder: string): UsageRecord[] {
-  return listUsage(folder).filter((each) => isRunning(each, Date.now()) && !belongsToEndedRun(each));
+  return listUsage(folder).filter((each) => isRunning(each, Date.now()) && !belongsToRun(each));
 }
 
 /** The wall-clock time at which a budget resets; Infinity if it never does. */

@@ -13,7 +13,7 @@ import type { ControlPlane } from '../control/control-plane.ts';
 import type { OwnerStore } from '../front-ends/gateway/objects/owner-store.ts';
 import { OWNERS_LAYOUT, SqliteOwnerStore } from '../front-ends/gateway/objects/sqlite-owner-store.ts';
 import type { GatewayKeys } from '../state/gateway-keys.ts';
-import { distinctFolders, listKnownFolders } from '../state/known-folders.ts';
+import { distinctFolders, listKnownFolders, noteGatewayFolder } from '../state/known-folders.ts';
 import type { State } from '../state/open-state.ts';
 import { KEYS_LAYOUT, SqliteKeyStore } from '../state/sqlite-key-store.ts';
 import type { OpenedParts } from './sidecar-parts.ts';
@@ -63,7 +63,7 @@ export function checkKeysHaveMoved(folder: string): void {
   if (isAbsent && existsSync(join(folder, OWNERS_LAYOUT.name)))
     throw new LostFile(
       keys,
-      "is missing: version 0.7 kept it in the default state folder of the gateway's user",
+      "is missing: version 0.7 kept it in the default state folder of the gateway's user, so copy it from there if you can",
     );
 }
 
@@ -77,6 +77,8 @@ function followOwnKeys(keys: GatewayKeys, state: State, context: Context): void 
   const ofUser = distinctFolders([folder ?? '', userFolder ?? ''])[1]
     ? openKeyStore(userFolder, context)
     : undefined;
+  if (ofUser !== undefined && folder !== undefined && userFolder !== undefined)
+    expectKeys(folder, userFolder);
   keys.store = async (records) => store.record(records, context.clock.wallMs());
   const read = (): void => {
     if (!store.exists) {
@@ -96,6 +98,13 @@ function followOwnKeys(keys: GatewayKeys, state: State, context: Context): void 
   poll(read, onChange, context);
   if (ofUser !== undefined)
     followRestrictions(keys, ofUser, (record) => ('by' in record ? [record] : []), context);
+}
+
+/** If a gateway has used this folder before, its keys are lost even if the manifest is too, as on a missing volume. */
+function expectKeys(folder: string, userFolder: string): void {
+  const keys = new ManifestEntry(folder, KEYS_LAYOUT.name);
+  if (noteGatewayFolder(userFolder, folder) && keys.read() === undefined && !keys.hasContent())
+    attempt(() => keys.write({ id: 'unknown', writes: 0 }));
 }
 
 function canCreateKeys(folder: string | undefined): boolean {

@@ -20,6 +20,17 @@ export function addKnownFolder(userFolder: string, folder: string): void {
   });
 }
 
+/**
+ * Notes that a gateway keeps its keys in `folder`, and returns whether that was noted before. The note is an empty entry,
+ * which stays if the folder disappears. A failure is ignored, because a server need not have a user's folder.
+ */
+export function noteGatewayFolder(userFolder: string, folder: string): boolean {
+  const note = join(userFolder, LIST, `${hashString(folder).toString(36)}.gateway`);
+  if (existsSync(note)) return true;
+  attempt(() => writeFileSync(note, '', { mode: 0o600 }));
+  return false;
+}
+
 /** Returns the user's folder, and then each other folder that still exists. No folder is listed twice. */
 export function listKnownFolders(userFolder: string | undefined): string[] {
   if (userFolder === undefined) return [];

@@ -1,7 +1,7 @@
 // Explains the errors of SQLite files in a state folder.
 
 import { dirname } from 'node:path';
-import { Problem } from '../../lib/runtime/problem.ts';
+import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { FullDisk, hasNoRoom, isOutOfSpace } from '../../lib/state-file/full-disk.ts';
 import { LostFile, type ManifestEntry } from '../../lib/state-file/manifest.ts';
 
@@ -32,6 +32,15 @@ export function toSqliteProblem(error: unknown, entry: ManifestEntry): Problem {
     `${file} cannot be used: ${cause}; check its permissions and the disk`,
     error,
   );
+}
+
+/** Returns an error's message without the paths of state files, for callers who may be other users. */
+export function describeForCallers(error: unknown): string {
+  const message =
+    error instanceof LostFile
+      ? 'a state file is lost, and an administrator must restore it or run flyball accept-loss'
+      : toProblem(error).message;
+  return message.replace(/(?<=the state file ).*\/(?=[\w-]+\.db\b)/, '');
 }
 
 /** SQLite returns its disk-full code only when it writes rows, and not when it fails to create its files. */

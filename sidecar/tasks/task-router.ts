@@ -8,6 +8,7 @@ import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
 import { EditedResponse } from '../protocol/response/edited-response.ts';
 import { sendResponse } from '../protocol/response/send-response.ts';
+import { describeForCallers } from '../state/sqlite-problem.ts';
 import { fieldText, fieldValue } from '../transport/http1/fields.ts';
 import { pathPrefixOf } from '../transport/http1/head.ts';
 import type { IncomingBody } from '../transport/http1/incoming-body.ts';
@@ -148,8 +149,10 @@ export class TaskRouter {
   }
 
   #fail({ response }: Messages, error: unknown, protocol: Pick<ServedIntent, 'toProblemResponse'>): void {
-    if (!(error instanceof Problem)) this.#options.tasks.records.warn(error);
-    const problem = toProblem(error);
+    const whole = toProblem(error);
+    const shown = describeForCallers(whole);
+    const problem = shown === whole.message ? whole : new Problem(whole.code, shown);
+    if (problem !== error) this.#options.tasks.records.warn(error);
     const denial = toTaskDenial(problem);
     if (denial !== undefined) this.#options.recordCapacityDenial(denial.reason);
     if (response.hasBegun) response.destroy();

@@ -14,6 +14,7 @@ import { replay, StopFile } from '../../../sidecar/steps/stops/stop-file.ts';
 import { findLoss, STATE_FILES } from '../../accept-loss/state-files.ts';
 import { toShellWord } from '../../command/shell-word.ts';
 import { stateFolderOf, userStateFolder } from '../../command/state-folder.ts';
+import { findMachine, foldersOf } from '../../machine/machine.ts';
 import { readPriceBook } from '../../prices/price-book.ts';
 import { describeTarget, withoutDefaultNamespace } from '../../stops/stop-words.ts';
 import type { CheckFinding } from '../check.ts';
@@ -158,7 +159,10 @@ async function findUnusableState(laptop: Laptop): Promise<CheckFinding[]> {
         fix: `change its permissions, or ${OTHER_FOLDER}`,
       },
     ];
-  const problems = await Promise.all(STATE_FILES.map((file) => findLoss(where, file).catch(toProblem)));
+  const folders = foldersOf(findMachine(laptop.env, laptop.settings.state));
+  const problems = await Promise.all(
+    folders.flatMap((folder) => STATE_FILES.map((file) => findLoss(folder, file).catch(toProblem))),
+  );
   return problems.flatMap((problem) =>
     problem ? fromMessage('state folder', problem.message, OTHER_FOLDER) : [],
   );

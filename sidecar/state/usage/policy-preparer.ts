@@ -41,6 +41,7 @@ export class PolicyPreparer {
   /** The connection through which the policies were prepared; undefined if none of them needed the file. */
   #preparedIn: number | undefined;
   #problem: Problem | undefined;
+  #isOnlyStartFailing = false;
 
   constructor(usage: SqliteFile, parts: PolicyPreparerParts) {
     this.#usage = usage;
@@ -50,6 +51,11 @@ export class PolicyPreparer {
   /** Why the last preparation has failed, if it has. */
   get problem(): Problem | undefined {
     return this.#problem;
+  }
+
+  /** Whether `problem` affects only new and edited budgets. */
+  get isOnlyStartFailing(): boolean {
+    return this.#isOnlyStartFailing;
   }
 
   /** Returns the reason why the saved usage of this rule cannot be trusted yet, if there is one. */
@@ -109,6 +115,7 @@ export class PolicyPreparer {
     let policies = given;
     // The rules whose usage is unknown if the current stage fails.
     let atRisk = needed.flatMap((policy) => this.#savedRulesOf(policy));
+    this.#isOnlyStartFailing = false;
     try {
       this.#usage.open();
       const assigned = new Map(needed.map((policy) => [policy, this.#assign(policy)]));
@@ -119,6 +126,7 @@ export class PolicyPreparer {
       const all = atRisk;
       atRisk = unstarted.map(({ rule }) => rule);
       this.#settle(new Set(all).difference(new Set(atRisk)));
+      this.#isOnlyStartFailing = true;
       if (unstarted.length > 0) await startBudgets(this.#usage, unstarted, history, clock.wallMs());
       this.#settle(atRisk);
       this.#report(undefined);

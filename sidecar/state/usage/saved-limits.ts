@@ -46,6 +46,7 @@ export type SavedLimitsContext = ProcessContext &
   };
 
 const DENIED = 'calls under a budget, a slow rate or an always-on limit are denied';
+const NEW_DENIED = 'calls under a new or edited budget are denied';
 
 /** Never throws, and does not access the folder's usage until a rule needs it. */
 export function openSavedLimits(state: State, context: SavedLimitsContext): SavedLimits {
@@ -68,7 +69,8 @@ export function openSavedLimits(state: State, context: SavedLimitsContext): Save
   const report = (problem: Problem | undefined): void => {
     if (problem?.message === reported) return;
     reported = problem?.message;
-    const sentence = problem === undefined ? 'resumed saving usage' : `${DENIED}: ${problem.message}`;
+    const effect = problem === policies.problem && policies.isOnlyStartFailing ? NEW_DENIED : DENIED;
+    const sentence = problem === undefined ? 'resumed saving usage' : `${effect}: ${problem.message}`;
     onEvent({ kind: 'saving-changed', sentence, level: problem ? 'error' : 'warn', isUsageSaved: !problem });
   };
   const file = new SqliteFile(state.kind === 'folder' ? state.folder : state.problem, USAGE_LAYOUT);
@@ -77,7 +79,7 @@ export function openSavedLimits(state: State, context: SavedLimitsContext): Save
     storage.invalidate();
   };
   const isNamed = state.kind === 'folder' && state.isNamed;
-  const policies = new PolicyPreparer(file, { ...context, isNamed, isSaved, onChange });
+  const policies: PolicyPreparer = new PolicyPreparer(file, { ...context, isNamed, isSaved, onChange });
   const storage: FolderStorage = new FolderStorage(file, {
     ...context,
     findUnknown: (ruleId) => policies.findUnknown(ruleId),

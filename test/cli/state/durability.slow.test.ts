@@ -223,7 +223,7 @@ describe.each(
     if (!Object.values(outcomes).includes('denied')) return;
 
     await session.running.said(`flyball accept-loss --state ${state}`);
-    expect(await session.command('accept-loss')).toContain(`Accepted that ${join(state, lost)} `);
+    expect(await session.command('accept-loss')).toContain(`Accepted the loss: ${join(state, lost)} `);
     const isIntact = (name: string): boolean =>
       name === 'budget with room' || !KINDS[name]?.files.includes(lost);
     const findProblems = async () =>

@@ -16,6 +16,7 @@ import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { LostFile, ManifestEntry } from '../../../lib/state-file/manifest.ts';
 import { SqliteFile } from '../../../sidecar/state/sqlite-file.ts';
+import { describeForCallers } from '../../../sidecar/state/sqlite-problem.ts';
 import { temporaryFolder } from '../../temporary-folder.ts';
 
 const LAYOUT = {
@@ -169,6 +170,17 @@ it.each([
   file.close();
   rmSync(path);
   expect(open(folder).read).toThrow('is missing');
+});
+
+it.each([
+  ['lost', (path: string) => rmSync(path), 'flyball accept-loss'],
+  ['newer', (path: string) => edit(path, 'PRAGMA user_version = 2'), 'the state file notes.db was written'],
+])('tells callers that a file is %s without naming its folder', async (_, damage, words) => {
+  const { folder, path } = folderWith('a');
+  damage(path);
+  const message = await Promise.resolve().then(open(folder).read).catch(describeForCallers);
+  expect(message).toContain(words);
+  expect(message).not.toContain(folder);
 });
 
 it('rejects a newer format, and does not offer to accept its loss', () => {

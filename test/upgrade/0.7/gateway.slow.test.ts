@@ -1,12 +1,12 @@
 // The records of two gateways of version 0.7, one without and one with a control plane. The same callers used both.
 
-import { cpSync } from 'node:fs';
+import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { findFreePort } from '../../../examples/processes/free-port.ts';
 import { startServe } from '../../cli/flyball.ts';
 import { sendCall } from '../../send-call.ts';
-import { folderOf } from '../../temporary-folder.ts';
+import { folderOf, temporaryFolder } from '../../temporary-folder.ts';
 import { startControl } from './control.ts';
 import {
   copyState,
@@ -169,6 +169,12 @@ describe('without a control plane', () => {
     return splitState(copy);
   }
 
+  function copyAsHome({ flags }: Place): string {
+    const home = temporaryFolder();
+    cpSync(String(flags[1]), join(home, 'flyball'), { recursive: true });
+    return home;
+  }
+
   const push = async ({ send }: Gateway) => (await send('erin', '/upstream/tools/git_push', {})).outcome;
 
   it("every record holds if --state differs from the user's folder", async () => {
@@ -179,6 +185,29 @@ describe('without a control plane', () => {
     const place = splitWithStops();
     await (await startGateway('gateway', place, OWN_POLICIES)).server.stop();
     expect(await push(await expectAll(moveState(place)))).toBe('STOPPED');
+  });
+
+  it('a stop moves with a --state folder that no process was using, and so does its resume', async () => {
+    const place = splitWithStops();
+    await (await startGateway('gateway', place, OWN_POLICIES)).server.stop();
+    const user = { ...place, flags: [] };
+    const listMoved = () => readOutput('stops', { flags: [], env: { XDG_STATE_HOME: copyAsHome(place) } });
+    await readOutput('stop --agent late-one', user);
+    expect(await listMoved()).toContain('late-one');
+    await readOutput('resume --agent late-one', user);
+    expect(await listMoved()).not.toContain('late-one');
+  });
+
+  it('a --state folder that disappears accepts no caller until that loss is accepted', async () => {
+    const place = splitWithStops();
+    await (await startGateway('gateway', place, OWN_POLICIES)).server.stop();
+    rmSync(String(place.flags[1]), { recursive: true });
+    const second = await startGateway('gateway', place, OWN_POLICIES);
+    expect(await second.chatAs(['ann'])).toEqual(['POLICIES_MISSING']);
+    const bare = await readOutput('accept-loss', { ...place, flags: [] });
+    expect(bare).toMatch(/^No lost files .*\n.*gateway-keys.db is missing; .* accept-loss --state /);
+    expect(await readOutput('accept-loss', place)).toContain('gateway-keys.db is missing');
+    await expect.poll(() => second.chatAs(['ann'])).toEqual([200]);
   });
 
   it('a --state folder that has moved without its keys accepts no caller until that loss is accepted', async () => {

@@ -5,8 +5,6 @@ import type { Denial } from '../../../../core/denial/denial.ts';
 import { toClaimMs } from '../../../../core/gateway/own-token.ts';
 import { toRevocations } from '../../../../core/stops/revocations.ts';
 import { NAME, name } from '../../../../lib/runtime/name-parsers.ts';
-import { toProblem } from '../../../../lib/runtime/problem.ts';
-import { LostFile } from '../../../../lib/state-file/manifest.ts';
 import type { ActiveRules } from '../../../call/active-rules.ts';
 import { identityInvalid, randomJitter } from '../../../call/denials.ts';
 import type { AUTH_FAILURES } from '../../../call/outcomes.ts';
@@ -14,6 +12,7 @@ import type { Claims } from '../../../identity/claims.ts';
 import type { UserTokens } from '../../../identity/user-tokens.ts';
 import type { SidecarSettings } from '../../../settings/settings.ts';
 import type { GatewayKeys } from '../../../state/gateway-keys.ts';
+import { describeForCallers } from '../../../state/sqlite-problem.ts';
 import { fieldValue } from '../../../transport/http1/fields.ts';
 import type { RequestHead } from '../../../transport/http1/head.ts';
 import { TOKEN_HEADER } from '../hop.ts';
@@ -145,9 +144,7 @@ export function toRejectionDenial({ reason, detail }: Rejection): Denial {
 }
 
 function toCapRejection(error: unknown): Rejection {
-  // Its message has paths of the server.
-  if (error instanceof LostFile) return KEYS_LOST;
-  return reject('cap_not_recorded', `The gateway failed to record your cap: ${toProblem(error).message}.`);
+  return reject('cap_not_recorded', `The gateway failed to record your cap: ${describeForCallers(error)}.`);
 }
 
 function rejectionIn(result: Caller | Rejection): Rejection | undefined {

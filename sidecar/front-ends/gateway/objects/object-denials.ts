@@ -2,9 +2,8 @@
 
 import { unavailable } from '../../../../core/decide/deny.ts';
 import type { Denial } from '../../../../core/denial/denial.ts';
-import { toProblem } from '../../../../lib/runtime/problem.ts';
-import { LostFile } from '../../../../lib/state-file/manifest.ts';
 import { denial, randomJitter } from '../../../call/denials.ts';
+import { describeForCallers } from '../../../state/sqlite-problem.ts';
 
 export const NOT_OWNED = denial(
   'FORBIDDEN',
@@ -24,11 +23,7 @@ export function ownersUnavailable(cause: string): Denial {
   return unavailable('OWNERS_UNAVAILABLE', randomJitter(), detail);
 }
 
-/** The denial for an error of the owners' store. The message of a lost file is too long for it, and has local paths. */
+/** The denial for an error of the owners' store. */
 export function ownerStoreFailed(error: unknown): Denial {
-  return ownersUnavailable(
-    error instanceof LostFile
-      ? 'their owners are lost. An administrator must restore them or run flyball accept-loss'
-      : toProblem(error).message,
-  );
+  return ownersUnavailable(describeForCallers(error));
 }

@@ -342,6 +342,8 @@ describe('a batch whose cost is unknown', () => {
     await expect(create(world)).rejects.toThrow(reason);
     expect(world.provider.batchCount).toBe(0);
     world.governed.change(policyOf([otherAgent]));
+    // The new budget is active only after it has read the history.
+    await expect.poll(() => world.governed.metrics()).toMatch(/^flyball_policy_revision\S* 2$/m);
     await create(world);
     expect(world.provider.batchCount).toBe(1);
   });
