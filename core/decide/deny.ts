@@ -206,7 +206,7 @@ export function denyMissingPolicies(callerHash: number): Denial {
 export function denyUnsaved(callerHash: number, isLost: boolean): Denial {
   const detail = isLost
     ? 'Saved usage is lost, so calls under this limit are denied until an administrator restores it or runs flyball accept-loss.'
-    : 'Usage cannot be saved, so calls under this limit are denied: check for a full disk.';
+    : 'Usage cannot be saved, so calls under this limit are denied: check for a full disk or a suspended flyball process.';
   return unavailable('STATE_NOT_SAVED', callerHash, detail);
 }
 

@@ -50,6 +50,7 @@ export class SqliteConnection {
   /** A descriptor of the write-ahead log. SQLite locks only the other two files, so closing it drops no lock. */
   readonly #log: number | undefined;
   #writes = 0;
+  #waits = true;
   #syncing: Promise<unknown> | undefined;
 
   /**
@@ -96,6 +97,17 @@ export class SqliteConnection {
     return this.#statements.getOrInsertComputed(sql, () => this.database.prepare(sql));
   }
 
+  /** Takes the write lock. After one vain wait it does not wait again, so that a suspended process stalls no other. */
+  begin(): void {
+    try {
+      this.prepare('BEGIN IMMEDIATE').run();
+      this.#setWaits(true);
+    } catch (error) {
+      if (isLocked(error)) this.#setWaits(false);
+      throw error;
+    }
+  }
+
   /** Commits a transaction that has written something. Other processes see it at once, but it is not on disk yet. */
   commitWrite(): void {
     const row = this.prepare('UPDATE state_file SET writes = writes + 1 RETURNING writes').get();
@@ -124,6 +136,11 @@ export class SqliteConnection {
     const log = this.#log;
     if (log !== undefined) void Promise.resolve(this.#syncing).then(() => closeSync(log));
     this.database.close();
+  }
+
+  #setWaits(waits: boolean): void {
+    if (waits !== this.#waits) this.database.exec(`PRAGMA busy_timeout = ${waits ? LOCK_WAIT_MS : 0}`);
+    this.#waits = waits;
   }
 
   /** A failure is ignored, because the manifest may lag behind. Once the file is gone, the entry may be of another. */

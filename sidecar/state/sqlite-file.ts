@@ -78,7 +78,7 @@ export class SqliteFile {
 
   /** Takes the write lock until `commit` or `rollBack`. */
   begin(): void {
-    this.#guarded(() => this.#connect().prepare('BEGIN IMMEDIATE').run());
+    this.#guarded(() => this.#connect().begin());
   }
 
   /** Releases the lock. A commit survives the crash of this process at once, and a power failure after a sync. */

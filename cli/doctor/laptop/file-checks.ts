@@ -1,15 +1,17 @@
 // Checks of the files that a run reads and writes: policies, prices and the state folder.
 
 import { accessSync, constants, existsSync, statfsSync, statSync } from 'node:fs';
-import { dirname, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { policyLabel, policyName } from '../../../core/denial/denial.ts';
 import { selects } from '../../../core/policy/plan.ts';
 import { describeProblem } from '../../../core/policy/problem.ts';
 import type { PriceBook } from '../../../core/prices/list/price-book.ts';
 import { activeAt } from '../../../core/stops/stop-action.ts';
-import { toProblem } from '../../../lib/runtime/problem.ts';
+import { type Problem, toProblem } from '../../../lib/runtime/problem.ts';
 import { agentLabels } from '../../../sidecar/settings/agent-labels.ts';
 import { NO_STATE } from '../../../sidecar/state/open-state.ts';
+import { USAGE_LAYOUT } from '../../../sidecar/state/usage/usage-layout.ts';
+import { withUsageFile } from '../../../sidecar/state/usage/usage-list.ts';
 import { replay, StopFile } from '../../../sidecar/steps/stops/stop-file.ts';
 import { findLoss, STATE_FILES } from '../../accept-loss/state-files.ts';
 import { toShellWord } from '../../command/shell-word.ts';
@@ -159,13 +161,26 @@ async function findUnusableState(laptop: Laptop): Promise<CheckFinding[]> {
         fix: `change its permissions, or ${OTHER_FOLDER}`,
       },
     ];
-  const folders = foldersOf(findMachine(laptop.env, laptop.settings.state));
   const problems = await Promise.all(
-    folders.flatMap((folder) => STATE_FILES.map((file) => findLoss(folder, file).catch(toProblem))),
+    foldersOf(findMachine(laptop.env, laptop.settings.state)).flatMap((folder) => [
+      ...STATE_FILES.map((file) => findLoss(folder, file).catch(toProblem)),
+      findLock(folder),
+    ]),
   );
   return problems.flatMap((problem) =>
     problem ? fromMessage('state folder', problem.message, OTHER_FOLDER) : [],
   );
+}
+
+/** Only a file with a write-ahead log can be in use. Other problems are reported as losses. */
+function findLock(folder: string): Problem | undefined {
+  if (!existsSync(join(folder, `${USAGE_LAYOUT.name}-wal`))) return undefined;
+  try {
+    withUsageFile(folder, 'write', (file) => file.begin());
+    return undefined;
+  } catch (error) {
+    return toProblem(error).code === 'CONFLICT' ? toProblem(error) : undefined;
+  }
 }
 
 function findLowDisk(laptop: Laptop): CheckFinding[] {

@@ -84,6 +84,18 @@ it('keeps all of its files private, even in a shared folder', () => {
   expect(names.filter((name) => (statSync(join(folder, name)).mode & 0o077) !== 0)).toEqual([]);
 });
 
+it('waits only once for a lock that is not released, and again after it was', () => {
+  const { folder } = folderWith('a');
+  const [holder, { file, add }] = [open(folder).file, open(folder)];
+  const readWaitMs = () => file.run('PRAGMA busy_timeout')[0]?.timeout;
+  holder.begin();
+  expect(() => add('b')).toThrow('is locked by another flyball process');
+  expect(readWaitMs()).toBe(0);
+  holder.rollBack();
+  add('b');
+  expect(readWaitMs()).toBe(1_000);
+});
+
 describe('a sync', () => {
   it('covers all commits before it, and only then are they in the manifest', async () => {
     const folder = temporaryFolder();
