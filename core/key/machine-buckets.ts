@@ -172,12 +172,11 @@ export class MachineBudget extends MachineBucket {
     [this.#saved, this.#held, this.#margin] = [usage, held, margin];
   }
 
-  /** Usage from before the budget existed broke no limit, so it creates no debt. */
+  /** Usage from before the budget existed broke no limit, so it creates no debt, and does not use up a top-up. */
   #raiseTo(past: number, nowMs: number): void {
     const [{ buckets }, { row }] = [this.tables, this];
-    const missing = past - usageOf(buckets, row, nowMs).used;
+    const missing = Math.min(past, buckets.limitOf(row)) - usageOf(buckets, row, nowMs).used;
     if (missing > 0) buckets.chargeMore(row, missing);
-    buckets.budgetOf(row).allow(past, buckets.limitOf(row));
   }
 }
 
@@ -197,7 +196,7 @@ export class MachineRate extends MachineBucket {
     // A call in another process may have outlived a deleted snapshot. Its mark must not match any later charge.
     if (snapshot === undefined) buckets.recordReserved(row);
     else if (snapshot.mark !== this.#snapshot?.mark) this.#restore(snapshot, nowMs);
-    if (this.version === undefined) for (const usage of earlier) this.#raiseTo(usage, nowMs);
+    for (const usage of earlier) this.#raiseTo(usage, nowMs);
     return true;
   }
 

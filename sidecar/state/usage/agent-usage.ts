@@ -3,6 +3,7 @@
 import { partsOfRule } from '../../../core/budgets/budget-name.ts';
 import type { BucketName, UsageRecord } from '../../../core/key/durable-usage.ts';
 import type { Row, SqliteFile } from '../sqlite-file.ts';
+import { listPast, raisePast } from './budget-starts.ts';
 import { parseRateName, parseSnapshot, RateTable } from './rate-table.ts';
 import { listUsage, withUsageFile } from './usage-list.ts';
 import { findRecord, toRow, UPSERT } from './usage-rows.ts';
@@ -35,6 +36,8 @@ export function copyAgentUsage(
       const renamed = rename(record, from, to);
       file.run(UPSERT, ...toRow(merge(renamed, findRecord(file, renamed), combine)));
     }
+    for (const past of listPast(file))
+      if (past.key[agentAt(past)] === from) raisePast(file, rename(past, from, to));
     const rates = file
       .run('SELECT * FROM rate_state')
       .filter((row) => copyRate(file, row, { from, to }, combine));

@@ -10,10 +10,15 @@ import { periodAt } from '../../../core/common/calendar.ts';
 import { parseJsonText } from '../../../core/common/json-text.ts';
 import { listOf } from '../../../core/common/plain-value.ts';
 import type { HistoryReader, HistoryRow } from '../../../core/history/usage-history.ts';
+import type { BucketName } from '../../../core/key/key-name.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { SqliteFile } from '../sqlite-file.ts';
+import { parseRecord } from './usage-rows.ts';
 
 const ADD_PAST = `INSERT INTO past_use VALUES (?, 'key', ?, ?, ?) ON CONFLICT DO UPDATE SET used = used + excluded.used`;
+const RAISE_PAST = ADD_PAST.replace('used + excluded.used', 'max(used, excluded.used)');
+
+type PastRecord = BucketName & { readonly used: number; readonly periodEndMs: number };
 
 /** A budget, and the file that defines it. */
 export type FileBudget = {
@@ -23,6 +28,9 @@ export type FileBudget = {
   /** Selects the history of the calls that the budget would have governed. */
   governs(row: HistoryRow): boolean;
 };
+
+/** `formerIds` are the budgets that this one replaces under a new name. They also know what the history lacks. */
+export type NewBudget = FileBudget & { readonly formerIds: readonly string[] };
 
 /** Whether `file` is one of these paths, or is inside one of them. */
 export function isWithin(file: string, paths: readonly unknown[]): boolean {
@@ -56,7 +64,7 @@ export function findUnstarted(
   usage: SqliteFile,
   budgets: readonly FileBudget[],
   paths: readonly string[],
-): FileBudget[] {
+): NewBudget[] {
   const known = new Map(usage.run('SELECT * FROM budget_start').map((row) => [String(row.rule_id), row]));
   const ids = new Set(budgets.map(({ rule }) => rule.id));
   const removed = [...known].filter(
@@ -71,9 +79,16 @@ export function findUnstarted(
       for (const [id] of removed) usage.run(`UPDATE budget_start SET definition = '' WHERE rule_id = ?`, id);
       for (const budget of inherited) recordStart(usage, budget);
     });
-  return budgets.filter(
-    (budget) => !inherited.has(budget) && known.get(budget.rule.id)?.definition !== definitionOf(budget.rule),
-  );
+  const formerIdsOf = ({ rule }: FileBudget): string[] =>
+    removed
+      .filter(([id, { definition }]) => shapeOf(id) === shapeOf(rule.id) && definition === definitionOf(rule))
+      .map(([id]) => id);
+  return budgets
+    .filter(
+      (budget) =>
+        !inherited.has(budget) && known.get(budget.rule.id)?.definition !== definitionOf(budget.rule),
+    )
+    .map((budget) => ({ ...budget, formerIds: formerIdsOf(budget) }));
 }
 
 /**
@@ -90,7 +105,7 @@ export function forgetStarts(usage: SqliteFile): void {
  */
 export async function startBudgets(
   usage: SqliteFile,
-  budgets: readonly FileBudget[],
+  budgets: readonly NewBudget[],
   history: Pick<HistoryReader, 'query'>,
   wallMs: number,
 ): Promise<void> {
@@ -108,16 +123,48 @@ export async function startBudgets(
   usage.inTransaction(() => {
     for (const [at, budget] of budgets.entries()) {
       recordStart(usage, budget);
-      savePast(usage, budget.rule, pasts[at] ?? [], wallMs);
+      savePast(usage, budget, pasts[at] ?? [], wallMs);
     }
   });
 }
 
-function savePast(usage: SqliteFile, rule: LimitRule, past: readonly PastUsage[], wallMs: number): void {
+function savePast(
+  usage: SqliteFile,
+  { rule, formerIds }: NewBudget,
+  past: readonly PastUsage[],
+  wallMs: number,
+): void {
   const endMs = rule.shape.calendar === undefined ? 0 : periodAt(rule.shape.calendar, wallMs).endMs;
   usage.run('DELETE FROM past_use WHERE rule_id = ?', rule.id);
   for (const { values, used } of past)
     for (const key of toKeys(rule, values)) usage.run(ADD_PAST, rule.id, JSON.stringify(key), used, endMs);
+  for (const id of formerIds)
+    for (const row of usage.run(`SELECT * FROM bucket_use WHERE rule_id = ? AND kind = 'key'`, id)) {
+      const former = parseRecord(row);
+      if (former?.periodEndMs === endMs) raisePast(usage, { ...former, ruleId: rule.id });
+    }
+}
+
+/** Makes a key's usage in this period at least `used`. Call it in a transaction. */
+export function raisePast(usage: SqliteFile, { ruleId, key, used, periodEndMs }: PastRecord): void {
+  usage.run(RAISE_PAST, ruleId, JSON.stringify(key.slice(1)), used, periodEndMs);
+}
+
+/** Returns all past usage. Its keys have no trust, so any is filled in. */
+export function listPast(usage: SqliteFile): PastRecord[] {
+  return usage.run('SELECT * FROM past_use').map((row) => ({
+    ruleId: String(row.rule_id),
+    kind: 'key',
+    key: ['claimed', ...listOf(parseJsonText(String(row.key))).map(String)],
+    payer: '',
+    used: Number(row.used),
+    periodEndMs: Number(row.period_end_ms),
+  }));
+}
+
+/** The unit, the `per` and the period in a rule's id. */
+function shapeOf(ruleId: string): string {
+  return ruleId.split('/').slice(-3).join('/');
 }
 
 /**
@@ -134,6 +181,6 @@ function recordStart(usage: SqliteFile, { rule, path }: FileBudget): void {
 }
 
 /** What decides which calls a budget counts, apart from its id. */
-function definitionOf({ match, agentTools, unitIndex }: LimitRule): string {
-  return JSON.stringify([match, agentTools, unitIndex]);
+function definitionOf({ match, agentTools, unitIndex, shadow }: LimitRule): string {
+  return JSON.stringify([match, agentTools, unitIndex, shadow]);
 }

@@ -4,6 +4,8 @@ import { copyFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { acceptLoss, STATE_FILES } from '../../../cli/accept-loss/state-files.ts';
+import { copyAgentUsage } from '../../../sidecar/state/usage/agent-usage.ts';
+import { changeSavedUsage, listUsage } from '../../../sidecar/state/usage/usage-list.ts';
 import { createMachine, limitOf } from './machine.ts';
 
 const ALL = undefined;
@@ -23,6 +25,11 @@ it.each([
   ['it gets a key', DAILY, budgetOf('Day', 'per: [agent], ')],
   ['it begins to match those calls', budgetOf('Day', 'match: {models: [claude-*]}, '), DAILY],
   ['it is new', FAST_RATE, DAILY],
+  [
+    'it leaves Shadow mode with a higher limit',
+    limitOf('mode: Shadow, budget: {limit: 1, period: Day}'),
+    DAILY,
+  ],
 ])('a budget counts the three earlier calls after %s', async (_, before, after) => {
   const { spend } = createMachine();
   expect(await spend(3, 'shop', [before])).toBe(3);
@@ -34,6 +41,37 @@ it('counts the calls that were made while a budget was removed', async () => {
   await spend(1, 'shop', [DAILY]);
   await spend(2, 'shop', [FAST_RATE]);
   expect(await spend(ALL, 'shop', [DAILY])).toBe(2);
+});
+
+it('carries the usage of a renamed budget that the history lacks', async () => {
+  const { spend, userFolder } = createMachine();
+  await spend(3, 'shop', [DAILY]);
+  rmSync(join(userFolder, 'usage.db'));
+  await acceptLosses(userFolder);
+  expect(await spend(ALL, 'shop', [budgetOf('Day', '', 'other')])).toBe(2);
+});
+
+it('makes a top-up usable if the history exceeds the limit', async () => {
+  const { spend, userFolder } = createMachine();
+  await spend(9, 'shop', [FAST_RATE]);
+  expect(await spend(ALL, 'shop', [DAILY])).toBe(0);
+  const [record] = listUsage(userFolder);
+  expect(record).toMatchObject({ used: 5, mostAllowed: 5 });
+  const adding = { id: 'a', kind: 'add', units: 2, by: 'ann', atMs: Date.now(), reason: '' } as const;
+  changeSavedUsage(
+    userFolder,
+    listUsage(userFolder).map((bucket) => ({ ...adding, bucket })),
+    Date.now(),
+  );
+  expect(await spend(ALL, 'shop')).toBe(2);
+});
+
+it('follows an agent that is renamed before its first call under the budget', async () => {
+  const { spend, userFolder } = createMachine();
+  await spend(3, 'shop', [FAST_RATE], { workload: { agent: 'old' } });
+  await spend(0, 'shop', [budgetOf('Day', 'per: [agent], ')]);
+  copyAgentUsage(userFolder, { from: 'old', to: 'new' }, Math.max);
+  expect(await spend(ALL, 'shop', undefined, { workload: { agent: 'new' } })).toBe(2);
 });
 
 it('gives each user only their own history', async () => {

@@ -192,6 +192,19 @@ it.each([
   expect([runOnce(hourly, 31), runOnce(hourly, 30)]).toEqual([false, true]);
 });
 
+it('a running process follows what another has used under a window that is edited back', () => {
+  const { start } = createMachine();
+  const [hourly, daily] = [3_600_000, DAY_MS].map((windowMs) => [ruleOf({ ...BUCKET.shape, windowMs })]);
+  const [one, other] = [start(daily ?? []), start(daily ?? [])];
+  one.call(10)?.();
+  clock.advance(1);
+  for (const run of [one, other]) run.apply(hourly ?? []);
+  other.call(60)?.();
+  clock.advance(1);
+  for (const run of [one, other]) run.apply(daily ?? []);
+  expect([one.call(31), one.call(30)].map(Boolean)).toEqual([false, true]);
+});
+
 it('a refund excludes what would have overflowed while only another process used the bucket', () => {
   const { start, runOnce } = createMachine();
   const settle = start([BUCKET]).call(100);
