@@ -47,7 +47,10 @@ export type StateSettings = {
 const FIX = 'pass --state DIR with a folder that this user can write to, or --state none to save nothing';
 
 /** Returns the place that these settings select, without accessing it. */
-export function toStatePlace({ state, podState, control }: StateSettings, userFolder: string | undefined): StatePlace {
+export function toStatePlace(
+  { state, podState, control }: StateSettings,
+  userFolder: string | undefined,
+): StatePlace {
   const named = state === undefined || state === NO_STATE ? undefined : resolve(state);
   if (control !== undefined) return { kind: 'control', folder: named };
   if (state === NO_STATE) return { kind: 'memory' };

@@ -21,6 +21,8 @@ export type FolderStorageParts = {
   readonly outerPids?: readonly number[] | undefined;
   /** Returns the reason why the saved usage of this rule cannot be trusted yet, if there is one. */
   readonly findUnknown?: ((ruleId: string) => Problem | undefined) | undefined;
+  /** Called before the lock is taken. */
+  readonly beforeStep?: (() => void) | undefined;
   /** Called for each failure. `isFirst` is true for the first one since the last success. */
   onFailure(problem: Problem, isFirst: boolean): void;
   onRecovery(): void;
@@ -69,6 +71,7 @@ export class FolderStorage implements UsageStorage {
   }
 
   begin(): { readonly isChanged: boolean } | undefined {
+    this.#parts.beforeStep?.();
     return this.#try(() => ({ isChanged: this.#store.begin() }));
   }
 

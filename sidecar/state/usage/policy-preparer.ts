@@ -42,6 +42,7 @@ export class PolicyPreparer {
   #preparedIn: number | undefined;
   #problem: Problem | undefined;
   #isOnlyStartFailing = false;
+  #retryNow: (() => unknown) | undefined;
 
   constructor(usage: SqliteFile, parts: PolicyPreparerParts) {
     this.#usage = usage;
@@ -63,6 +64,11 @@ export class PolicyPreparer {
     return this.#isReplaced ? REPLACED : this.#unknown.get(ruleId);
   }
 
+  /** Call before a step. If the file has become usable again, that step's call is then no longer denied. */
+  retry(): void {
+    if (this.#isReplaced || (this.#problem !== undefined && !this.#isOnlyStartFailing)) this.#retryNow?.();
+  }
+
   /** Returns a source with the prepared policies of `source`. */
   wrap(source: PolicySource, history: Pick<HistoryReader, 'query'>): PolicySource {
     let last: { readonly given: Loaded; readonly prepared: Loaded } | undefined;
@@ -74,8 +80,10 @@ export class PolicyPreparer {
       return last.prepared;
     };
     const watch: PolicySource['watch'] = (changed) => {
+      let queued = 0;
       const enqueue = (task: () => Promise<void>): void => {
-        pending = pending.then(() => (stopRetries === undefined ? undefined : task()));
+        const run = (): Promise<void> | undefined => (stopRetries === undefined ? undefined : task());
+        pending = (queued++ === 0 ? Promise.resolve(run()) : pending.then(run)).finally(() => queued--);
       };
       const retry = async (): Promise<void> => {
         const before = last;
@@ -85,6 +93,7 @@ export class PolicyPreparer {
       };
       const timer = this.#parts.clock.every(RETRY_MS, () => enqueue(retry));
       stopRetries = () => timer.cancel();
+      this.#retryNow = () => queued === 0 && enqueue(retry);
       source.watch((load) => enqueue(async () => changed(await prepare(load))));
     };
     const close = (): void => {

@@ -83,6 +83,7 @@ export function openSavedLimits(state: State, context: SavedLimitsContext): Save
   const storage: FolderStorage = new FolderStorage(file, {
     ...context,
     findUnknown: (ruleId) => policies.findUnknown(ruleId),
+    beforeStep: () => policies.retry(),
     onFailure: (problem, isFirst) => {
       metrics.useWriteFailures.at({}).add(1);
       if (isFirst) report(problem);

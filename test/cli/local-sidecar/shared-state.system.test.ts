@@ -1,10 +1,11 @@
 // `flyball serve` running alongside `flyball run` and `flyball usage`, for one user.
 
-import { afterAll, afterEach, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { createProvider, type Provider } from '../../../examples/provider/provider.ts';
-import { createFolder, type Folder } from '../../folder.ts';
+import type { Folder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
+import { folderOf } from '../../temporary-folder.ts';
 import { flyball, nodeCommand, runWords, startServe } from '../flyball.ts';
 
 const REQUEST = {
@@ -21,13 +22,12 @@ beforeAll(async () => {
 });
 afterAll(() => provider.close());
 beforeEach(() => {
-  folder = createFolder({
+  folder = folderOf({
     'p.yaml': policyOf(['{name: all, unit: Requests, budget: {limit: 3, period: Total}}']),
     'request.json': JSON.stringify(REQUEST),
   });
   env = { OPENAI_BASE_URL: provider.openaiBaseUrl, XDG_STATE_HOME: folder.path };
 });
-afterEach(() => folder.remove());
 
 async function serve(...flags: string[]) {
   const serving = await startServe(
@@ -54,8 +54,8 @@ function runTwoCalls() {
 
 const usage = (...flags: string[]) => flyball(['usage', ...flags], { env });
 
-it('with --shared-state, serve and run share one budget, and usage shows both', async () => {
-  const serving = await serve('--shared-state');
+it('serve and run share one budget, and usage shows both', async () => {
+  const serving = await serve();
   expect([await serving.ask(), await serving.ask()]).toEqual([200, 200]);
   const run = await runTwoCalls();
   expect([run.out, await serving.ask()]).toEqual(['200 429\n', 429]);
@@ -67,15 +67,15 @@ it('with --shared-state, serve and run share one budget, and usage shows both', 
     /spent today +last 7 days .*\n.*\neditor .* \$0\.\d\d .*\ncoder .* \$0\.\d\d .*\ntotal /,
   );
   expect(shown.err + run.err + (await serving.stop()).err).not.toMatch(/--shared-state|not included/);
-  expect(await (await serve('--shared-state')).ask()).toBe(429);
+  expect(await (await serve()).ask()).toBe(429);
 });
 
-it('with --shared-state, an agent has one budget, whether it calls through serve or through a run', async () => {
+it('an agent has one budget, whether it calls through serve or through a run', async () => {
   folder.write(
     'p.yaml',
     policyOf(['{name: own, per: [agent], unit: Requests, budget: {limit: 4, period: Total}}']),
   );
-  const serving = await serve('--shared-state');
+  const serving = await serve();
   expect([await serving.ask('coder'), (await runTwoCalls()).out]).toEqual([200, '200 200\n']);
   expect([await serving.ask('coder'), await serving.ask('coder'), await serving.ask()]).toEqual([
     200, 429, 200,
@@ -83,19 +83,19 @@ it('with --shared-state, an agent has one budget, whether it calls through serve
   expect((await usage()).out.match(/^test\/own +coder +\d+/gm)).toEqual([expect.stringMatching(/ 4$/)]);
 });
 
-it('without --shared-state, serve and run each report that usage is tracked separately', async () => {
-  const serving = await serve();
-  const name = `flyball serve (pid ${serving.process.pid})`;
-  const run = await runTwoCalls();
-  expect(run.err).toContain(`${name} does not share its budgets with this run; start it with --shared-state`);
-  expect((await serving.stop()).err).toContain('separate from those of flyball run');
-  expect((await usage()).err).toBe('');
+it('a server with --state none counts separately', async () => {
+  const serving = await serve('--state', 'none');
+  expect([await serving.ask(), await serving.ask(), (await runTwoCalls()).out]).toEqual([
+    200,
+    200,
+    '200 200\n',
+  ]);
 });
 
-it('--shared-state cannot be combined with another state folder', async () => {
-  const words = ['serve', '--policies', folder.pathOf('p.yaml'), '--shared-state'];
-  expect(await flyball(words, { env: { FLYBALL_STATE: 'none' } })).toMatchObject({
+it('--shared-state cannot be combined with --listen', async () => {
+  const words = ['serve', '--policies', folder.pathOf('p.yaml'), '--shared-state', '--listen', '127.0.0.1:0'];
+  expect(await flyball(words, { env })).toMatchObject({
     code: 2,
-    err: expect.stringContaining('--shared-state cannot be combined with FLYBALL_STATE'),
+    err: expect.stringContaining('--shared-state cannot be combined with --listen'),
   });
 });

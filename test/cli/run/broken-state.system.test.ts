@@ -13,15 +13,18 @@ it('reports that a state folder cannot be created under /proc', async () => {
   const { pathOf } = folderOf({ 'p.yaml': POLICY });
   const end = await flyball(runWords(pathOf('p.yaml'), ['--state', '/proc/none/state'], ['true']));
   expect(end.code).toBe(125);
-  expect(end.err).toMatch(/^flyball run: the state file \/proc\/none\/state\/use.db cannot be used: .*\n$/);
+  expect(end.err).toMatch(/^flyball run: the state folder \/proc\/none\/state is not writable .*\n$/);
 });
 
-it("runs without saving state if the user's state folder is under /proc", async () => {
-  const { pathOf } = folderOf({ 'p.yaml': POLICY });
+it.each([
+  ['does not start with a budget', POLICY, 125],
+  ['runs without one', policyOf(['{name: slots, unit: Concurrency, max: 1}']), 0],
+])("%s if the user's state folder is under /proc", async (_, policy, code) => {
+  const { pathOf } = folderOf({ 'p.yaml': policy });
   const end = await flyball(runWords(pathOf('p.yaml'), [], ['true']), {
     env: { XDG_STATE_HOME: '/proc/none' },
   });
-  expect(end).toMatchObject({ code: 0, err: expect.stringContaining('/proc/none/flyball') });
+  expect(end).toMatchObject({ code, err: expect.stringContaining('/proc/none/flyball') });
 });
 
 it('reports a state file that is a named pipe', async () => {
@@ -46,7 +49,7 @@ it('reports the effects of a full disk once, and still exits when its command do
     env: { XDG_STATE_HOME: disk, OPENAI_BASE_URL: provider.openaiBaseUrl },
   });
   expect(code).toBe(0);
-  expect(err.match(/^flyball: failed to save usage, .* is full; free up some space$/gm)).toHaveLength(1);
+  expect(err.match(/^flyball: calls under a budget.* is full; free up some space$/gm)).toHaveLength(1);
   expect(
     err.match(/^flyball: failed to write the decision log .* the disk is full; free up space/gm),
   ).toHaveLength(1);

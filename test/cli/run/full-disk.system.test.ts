@@ -43,13 +43,13 @@ async function onSmallDisk(script: string): Promise<{ reasons: string[]; err: st
   return { reasons: out.trimEnd().split('\n'), err };
 }
 
-it('an exhausted budget stays exhausted, and other budgets are blocked until disk space is free', async () => {
+it('all budgets are blocked until disk space is free', async () => {
   const { reasons, err } = await onSmallDisk(`run spent call; fill; run spent call
     run fresh call 'rm "$FILLER"' call call`);
-  expect(reasons).toEqual(['null', 'BUDGET_EXHAUSTED', 'STATE_NOT_SAVED', 'null', 'BUDGET_EXHAUSTED']);
+  expect(reasons).toEqual(['null', 'STATE_NOT_SAVED', 'STATE_NOT_SAVED', 'null', 'BUDGET_EXHAUSTED']);
   expect(
     err.match(
-      /^flyball: failed to save usage, .* failed to write .*: the disk is full; free up some space$/gm,
+      /^flyball: calls under a budget.* are denied: failed to write .*: the disk is full; free up some space$/gm,
     ),
   ).toHaveLength(2);
 });
@@ -68,7 +68,7 @@ it('an exhausted disk quota is treated as a full disk', async () => {
     await onSmallDisk(`gcc -shared -fPIC -o '${library}' '${import.meta.dirname}/quota.c'
     run spent call; export LD_PRELOAD='${library}'; run spent call; run fresh call
     "$FLYBALL" stop --agent fresh >&2; run fresh call`);
-  expect(reasons).toEqual(['null', 'BUDGET_EXHAUSTED', 'STATE_NOT_SAVED', 'STOPPED']);
+  expect(reasons).toEqual(['null', 'STATE_NOT_SAVED', 'STATE_NOT_SAVED', 'STOPPED']);
   expect(err).toMatch(/failed to write .*: the disk is full/);
 });
 

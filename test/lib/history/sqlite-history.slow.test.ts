@@ -173,10 +173,7 @@ it('after one lock timeout, does not wait for the database lock again until a wr
 });
 
 it.each([
-  [
-    'is corrupt',
-    (file: string) => writeFileSync(file, 'no database, and long enough. '.repeat(20)),
-  ],
+  ['is corrupt', (file: string) => writeFileSync(file, 'no database, and long enough. '.repeat(20))],
   ['belongs to another program', (file: string) => run(file, 'CREATE TABLE theirs (a)')],
   [
     'has format 7, but this version of flyball reads format 6',

@@ -123,7 +123,11 @@ describe('late.db', () => {
 
   it.each<[string, (file: string) => void, string]>([
     ['damaged', (file) => writeFileSync(file, 'x'.repeat(4_096)), 'flyball accept-loss'],
-    ['from a newer version', (file) => new DatabaseSync(file).exec('PRAGMA user_version = 2'), '(format 2, expected 1)'],
+    [
+      'from a newer version',
+      (file) => new DatabaseSync(file).exec('PRAGMA user_version = 2'),
+      '(format 2, expected 1)',
+    ],
   ])('is not used if it is %s', async (_what, write, message) => {
     const folder = temporaryFolder();
     write(join(folder, 'late.db'));

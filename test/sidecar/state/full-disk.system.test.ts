@@ -10,7 +10,7 @@ import { type SidecarProcess, startSidecarProcess } from '../sidecar-process.ts'
 const BYTES = 256 * 1_024;
 const POLICIES = policyOf([
   `{name: month, match: {tools: [paid]}, unit: Requests, budget: {limit: 640, period: Month, timeZone: ${middayZone()}}}`,
-  '{name: hour, match: {tools: [free]}, unit: Requests, rates: [{limit: 640, window: 1h}]}',
+  '{name: minute, match: {tools: [free]}, unit: Requests, rates: [{limit: 640, window: 1m}]}',
 ]);
 
 const upstream = createServer((_, response) => response.end('ok'));
@@ -51,10 +51,10 @@ async function call(tool: string): Promise<{ readonly status: number; readonly t
 }
 
 describe('with a full disk, the sidecar', () => {
-  it('denies only calls that would exceed the persisted budget usage, until space is free', async () => {
+  it('denies only the calls under a saved limit, until space is free', async () => {
     expect((await call('paid')).status).toBe(200);
     await fillDisk();
-    // Usage that was persisted in advance can still be spent.
+    // The last block of the log may still have room.
     let admitted = 1;
     let answer = await call('paid');
     for (; answer.status === 200; admitted++) answer = await call('paid');
@@ -64,7 +64,7 @@ describe('with a full disk, the sidecar', () => {
       flyball: { class: 'UNAVAILABLE', reason: 'STATE_NOT_SAVED', executed: false },
     });
     expect(await sidecar.readiness()).toContain(
-      'Failed to save usage: calls under a budget or an always-on limit are denied.',
+      'Failed to load or save usage: calls under a budget, a slow rate or an always-on limit are denied.',
     );
     expect(await sidecar.metrics()).toMatch(/flyball_state_write_failures_total [1-9]/);
     for (let i = 0; i < 20; i++) expect((await call('free')).status).toBe(200);
