@@ -300,6 +300,7 @@ export const WITHOUT_PROBE: Readonly<Record<string, string>> = {
   'control-labels.json': CONTROL_CACHE,
   'control-parts.json': CONTROL_CACHE,
   'control-prices.txt': CONTROL_CACHE,
+  'control-secret': CONTROL_CACHE,
   'control-settings.json': CONTROL_CACHE,
   'control-stops.json': CONTROL_CACHE,
   'control-place': CONTROL_CACHE,
