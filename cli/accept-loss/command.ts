@@ -6,7 +6,7 @@ import { string } from '../../lib/runtime/setting-parsers.ts';
 import type { LostFile } from '../../lib/state-file/manifest.ts';
 import { type Command, EXIT } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
-import { checkSavedFolder, userStateFolder } from '../command/state-folder.ts';
+import { checkSavedFolder } from '../command/state-folder.ts';
 import { findMachine, foldersOf } from '../machine/machine.ts';
 import { acceptLoss, findLoss, STATE_FILES, type StateFile } from './state-files.ts';
 
@@ -35,7 +35,7 @@ export const acceptLossCommand: Command<typeof TABLE> = reportingProblems({
     const machine = findMachine(terminal.env, state);
     // The folder of a running process may have been deleted as a whole.
     if (machine.sidecars.length === 0 || machine.folder === undefined)
-      checkSavedFolder(state ?? userStateFolder(terminal.env) ?? '', state, 'omit that setting');
+      checkSavedFolder(machine.folder ?? '', state, 'omit that setting');
     const [folder = '', ...others] = foldersOf(machine).map((each) => resolve(each));
     let reports = '';
     for (const file of STATE_FILES) reports += await accept(folder, file);

@@ -37,7 +37,7 @@ const RETRY_MS = 30_000;
 export class ControlKeys {
   readonly #keys: GatewayKeys;
   readonly #context: Context;
-  /** Undefined if nothing is persisted. */
+  /** The file in the cache; undefined if nothing is saved. */
   readonly file: SavedFile | undefined;
   readonly #capShard: number;
   /** The caps that each replica has sent. A replica of version 0.6 sends none. */

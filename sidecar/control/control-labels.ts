@@ -44,7 +44,7 @@ const FORMAT = 1;
 /** Tracks the newest labels that any replica has sent. */
 export class ControlLabels {
   readonly #options: ControlLabelsOptions;
-  /** Undefined if nothing is persisted. */
+  /** The file in the cache; undefined if nothing is saved. */
   readonly file: SavedFile | undefined;
   #newest: PodLabels | undefined;
   #change: LabelChange | undefined;

@@ -59,8 +59,7 @@ export function openGatewayStores(
  */
 export function checkKeysHaveMoved(folder: string): void {
   const keys = new ManifestEntry(folder, KEYS_LAYOUT.name);
-  const isAbsent = keys.read() === undefined && !keys.hasContent();
-  if (isAbsent && existsSync(join(folder, OWNERS_LAYOUT.name)))
+  if (isUnlistedAndAbsent(keys) && existsSync(join(folder, OWNERS_LAYOUT.name)))
     throw new LostFile(
       keys,
       "is missing: version 0.7 kept it in the default state folder of the gateway's user, so copy it from there if you can",
@@ -103,8 +102,13 @@ function followOwnKeys(keys: GatewayKeys, state: State, context: Context): void 
 /** If a gateway has used this folder before, its keys are lost even if the manifest is too, as on a missing volume. */
 function expectKeys(folder: string, userFolder: string): void {
   const keys = new ManifestEntry(folder, KEYS_LAYOUT.name);
-  if (noteGatewayFolder(userFolder, folder) && keys.read() === undefined && !keys.hasContent())
+  if (noteGatewayFolder(userFolder, folder) && isUnlistedAndAbsent(keys))
     attempt(() => keys.write({ id: 'unknown', writes: 0 }));
+}
+
+/** Whether the folder has neither the file nor an entry for it, so that it looks like a first start. */
+function isUnlistedAndAbsent(file: ManifestEntry): boolean {
+  return file.read() === undefined && !file.hasContent();
 }
 
 function canCreateKeys(folder: string | undefined): boolean {

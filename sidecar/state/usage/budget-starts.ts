@@ -136,8 +136,10 @@ function savePast(
 ): void {
   const endMs = rule.shape.calendar === undefined ? 0 : periodAt(rule.shape.calendar, wallMs).endMs;
   usage.run('DELETE FROM past_use WHERE rule_id = ?', rule.id);
+  const userAt = splitByUser(rule).per.indexOf('user');
   for (const { values, used } of past)
-    for (const key of toKeys(rule, values)) usage.run(ADD_PAST, rule.id, JSON.stringify(key), used, endMs);
+    for (const key of toKeys(values.slice(0, rule.per.length), values[userAt]))
+      usage.run(ADD_PAST, rule.id, JSON.stringify(key), used, endMs);
   for (const id of formerIds)
     for (const row of usage.run(`SELECT * FROM bucket_use WHERE rule_id = ? AND kind = 'key'`, id)) {
       const former = parseRecord(row);
@@ -168,11 +170,10 @@ function shapeOf(ruleId: string): string {
 }
 
 /**
- * The keys that may have used these `values` of `splitByUser`, without their trust. The history does not record whether
- * a user was verified, so there is one for each case.
+ * The keys that may have these `per` values, without their trust. The history does not record whether a user was
+ * verified, so there is one for each case.
  */
-function toKeys(rule: LimitRule, values: readonly string[]): string[][] {
-  const [own, user] = [values.slice(0, rule.per.length), values[splitByUser(rule).per.indexOf('user')]];
+function toKeys(own: readonly string[], user: string | undefined): string[][] {
   return [['', ...own], ...(user === undefined ? [] : [[user, ...own]])];
 }
 

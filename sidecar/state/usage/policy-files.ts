@@ -40,10 +40,12 @@ export function assignProject(
   isNamed: boolean,
   wallMs: number,
 ): Project {
-  const known = readProjects(usage, policy).find(({ paths }) => paths.includes(policy.file));
+  const listed = readProjects(usage, policy);
+  const known = listed.find(({ paths }) => paths.includes(policy.file));
   if (known !== undefined) return known;
-  if (isNamed) return findMoved(readProjects(usage, policy), policy)[0] ?? { id: '', paths: [policy.file] };
+  if (isNamed) return findMoved(listed, policy)[0] ?? { id: '', paths: [policy.file] };
   return usage.inTransaction(() => {
+    // Another process may have added a project before this one got the lock.
     const projects = readProjects(usage, policy);
     const [project = createProject(usage, policy, projects), ...alike] = findMoved(projects, policy);
     // Choosing the wrong one must not refill a limit.
