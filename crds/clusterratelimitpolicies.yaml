@@ -667,8 +667,7 @@ spec:
                           - Shadow
                 restrictedTools:
                   description: 'Tools that are denied, wherever they run. Each entry is a case-insensitive "tool name" in
-                    docs/reference/policy.md, or an "action" in docs/reference/policy.md such as `action:Push`. To make
-                    the glob `*` also cover tools inside the agent, such as Bash, set `governAgentTools: All`. Default:
+                    docs/reference/policy.md, or an "action" in docs/reference/policy.md such as `action:Push`. Default:
                     [].'
                   type: array
                   minItems: 0
@@ -779,12 +778,11 @@ spec:
                       - DeleteData
                       - Publish
                 allowedTools:
-                  description: "The only tools that may be called over MCP, HTTP or gRPC. An empty list allows none. To also deny unlisted
-                    tools inside the agent, such as Bash, set `governAgentTools: All`. \"Names\" in
-                    docs/reference/policy.md are case-insensitive. In an HTTP call, the tool's name is the first path
-                    segment after `/upstream/NAME`. Listing `mcp` therefore allows every tool behind any path
-                    `/upstream/NAME/mcp`. This list cannot override `restrictedTools` or `restrictedCalls`. Default: all
-                    tools."
+                  description: "The only tools that may be called, wherever they run. An empty list allows none. To exempt tools inside
+                    the agent, such as Bash, set `governAgentTools: Named`. \"Names\" in docs/reference/policy.md are
+                    case-insensitive. In an HTTP call, the tool's name is the first path segment after `/upstream/NAME`.
+                    Listing `mcp` therefore allows every tool behind any path `/upstream/NAME/mcp`. This list cannot
+                    override `restrictedTools` or `restrictedCalls`. Default: all tools."
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -799,7 +797,7 @@ spec:
                     Named: only rules that name the tool or its action. All: general rules apply too, such as
                     `allowedTools`, the glob `*`, or a ToolCalls limit that names no tool. Tools that are called through
                     the sidecar, over MCP, HTTP or gRPC, are subject to every rule. See Which tools are covered
-                    (docs/explanation/tool-rules.md#which-tools-are-covered). Default: `Named`."
+                    (docs/explanation/tool-rules.md#which-tools-are-covered). Default: `All`."
                   type: string
                   enum:
                     - Named

@@ -5,7 +5,11 @@ import { listOf, mapOf } from '../../core/common/plain-value.ts';
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import { type LabelSet, type Selector, toSelectorText } from '../../core/policy/value/selector.ts';
 import { warnAboutPartitions } from '../../core/policy/warnings/partition-warnings.ts';
-import { TOOLS_PAGE, warnAboutTools } from '../../core/policy/warnings/tool-warnings.ts';
+import {
+  describeGeneralRules,
+  TOOLS_PAGE,
+  warnAboutTools,
+} from '../../core/policy/warnings/tool-warnings.ts';
 import { POD_KEYS, readPodKey } from '../../operator/inject/pod-keys.ts';
 import { conditionOf, type Resource } from '../../operator/kube/api/resource.ts';
 import { confirmedMsOf, findUnconfirmed } from '../../operator/kube/status/confirmation.ts';
@@ -102,16 +106,18 @@ const partitioned: Check = {
 
 const uncoveredTools: Check = {
   name: 'tools-not-covered',
-  title: "A tool rule does not cover the agent's built-in tools, or matches no tools.",
+  title: 'A tool rule may cover more or fewer tools than intended, or matches no tools.',
   severity: 'risk',
   find: (cluster) =>
     selectingPolicies(cluster).flatMap((selecting) => [
-      ...warnAboutTools(selecting.policy).map((problem) => ({
-        where: whereOf(selecting.resource),
-        problem,
-        note: `see ${TOOLS_PAGE}`,
-        fix: `kubectl edit ${wordsOf(selecting.resource)}`,
-      })),
+      ...[...warnAboutTools(selecting.policy), describeGeneralRules(selecting.policy) ?? []]
+        .flat()
+        .map((problem) => ({
+          where: whereOf(selecting.resource),
+          problem,
+          note: `see ${TOOLS_PAGE}`,
+          fix: `kubectl edit ${wordsOf(selecting.resource)}`,
+        })),
       ...findIdleRules(selecting, cluster),
     ]),
 };

@@ -4,6 +4,7 @@ import { limitName } from '../../core/denial/violation.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
 import { actionsIn, toActionEntry } from '../../core/policy/tool-list.ts';
+import { describeGeneralRules, TOOLS_PAGE } from '../../core/policy/warnings/tool-warnings.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { boolean, paths } from '../../lib/runtime/setting-parsers.ts';
 import { type Command, EXIT } from '../command/command.ts';
@@ -51,7 +52,7 @@ export const check: Command<typeof TABLE> = {
       return fail('missing argument PATH. For example: flyball check policies/', EXIT.usage);
     const results: ReturnType<typeof toJson>[] = [];
     for (const source of sources) {
-      const load = await withNameWarnings(await readPolicyFiles(source), terminal.env);
+      const load = await withMoreWarnings(await readPolicyFiles(source), terminal.env);
       const names = source === '-' ? [STANDARD_INPUT] : [source].flat();
       results.push(toJson(names, load));
       if (!settings.json) terminal.out(describe(names.join(', '), load, outStyle(terminal)), 'prose');
@@ -62,9 +63,14 @@ export const check: Command<typeof TABLE> = {
   },
 };
 
-async function withNameWarnings(load: PolicyLoad, env: NodeJS.ProcessEnv): Promise<PolicyLoad> {
+async function withMoreWarnings(load: PolicyLoad, env: NodeJS.ProcessEnv): Promise<PolicyLoad> {
   if (load.kind === 'broken') return load;
-  return { ...load, warnings: [...load.warnings, ...(await warnAboutPolicies(load.policies, env))] };
+  const aboutTools = load.policies.flatMap((policy) => {
+    const sentence = describeGeneralRules(policy);
+    return sentence === undefined ? [] : [`policy ${policy.name}: ${sentence}; see ${TOOLS_PAGE}`];
+  });
+  const aboutNames = await warnAboutPolicies(load.policies, env);
+  return { ...load, warnings: [...load.warnings, ...aboutTools, ...aboutNames] };
 }
 
 function toJson(paths: readonly string[], load: PolicyLoad) {

@@ -488,8 +488,7 @@ const spec = z.strictObject({
     globs(0),
     [],
     'Tools that are denied, wherever they run. Each entry is a case-insensitive [tool ' +
-      'name](#names-of-tools), or an [action](#actions) such as `action:Push`. To make the glob `*` also ' +
-      'cover tools inside the agent, such as Bash, set `governAgentTools: All`.',
+      'name](#names-of-tools), or an [action](#actions) such as `action:Push`.',
   ),
   restrictedCalls: optional(
     list(restrictedCall, 'rules', 1),
@@ -514,8 +513,8 @@ const spec = z.strictObject({
   ),
   allowedTools: optional(
     globs(0),
-    'The only tools that may be called over MCP, HTTP or gRPC. An empty list allows none. To also deny ' +
-      'unlisted tools inside the agent, such as Bash, set `governAgentTools: All`. ' +
+    'The only tools that may be called, wherever they run. An empty list allows none. To exempt ' +
+      'tools inside the agent, such as Bash, set `governAgentTools: Named`. ' +
       "[Names](#names-of-tools) are case-insensitive. In an HTTP call, the tool's name is the first path " +
       'segment after `/upstream/NAME`. Listing `mcp` therefore allows every tool behind any path ' +
       '`/upstream/NAME/mcp`. This list cannot override `restrictedTools` or `restrictedCalls`.',
@@ -528,7 +527,7 @@ const spec = z.strictObject({
       '`allowedTools`, the glob `*`, or a ToolCalls limit that names no tool. Tools that are called ' +
       'through the sidecar, over MCP, HTTP or gRPC, are subject to every rule. See [Which tools are ' +
       'covered](../explanation/tool-rules.md#which-tools-are-covered).',
-    '`Named`',
+    '`All`',
   ),
   hideRestrictedTools: defaulted(
     z.boolean({ error: 'true or false' }),

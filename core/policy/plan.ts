@@ -5,6 +5,7 @@ import type { CustomValues, KeyPart } from '../call/call.ts';
 import { METERED_UNITS, UNIT_INDEX, type Unit, WITH_CACHE_READS } from '../call/unit.ts';
 import { limitLabel, type PolicyName, policyLabel } from '../denial/denial.ts';
 import { adaptingAt } from './adapting-limits.ts';
+import { agentToolsOf } from './agent-tools.ts';
 import type {
   Adaptive,
   AgentTools,
@@ -291,7 +292,7 @@ export function toRules(policy: Policy, limit: Limit, revision: number, shared: 
       per: limit.per,
       knownDomains: policy.knownDomains,
       match: limit.match,
-      agentTools: policy.agentTools ?? 'Named',
+      agentTools: agentToolsOf(policy),
       uncountedToolCalls: policy.uncountedToolCalls,
       shape,
       quota,
@@ -395,7 +396,7 @@ function toToolRules(policy: Policy, revision: number): ToolRule[] {
       restrictedActions,
       requireApproval: policy.requireApproval,
       allowed: policy.allowedTools,
-      agentTools: policy.agentTools ?? 'Named',
+      agentTools: agentToolsOf(policy),
       hides: policy.hideRestrictedTools,
       uncountedToolCalls: policy.uncountedToolCalls,
       longRunning,

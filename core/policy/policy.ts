@@ -181,10 +181,7 @@ export type Policy = {
   readonly requireApproval?: readonly RequiredApproval[] | undefined;
   /** Globs of tools that are allowed; undefined = all. */
   readonly allowedTools: readonly string[] | undefined;
-  /**
-   * The `governAgentTools` setting. If undefined, it behaves like `Named`, and a warning explains what `All` would
-   * change.
-   */
+  /** The `governAgentTools` setting as written. `agentToolsOf` applies the default. */
   readonly agentTools: AgentTools | undefined;
   readonly hideRestrictedTools: boolean;
   /** Undefined means `Deny`. */

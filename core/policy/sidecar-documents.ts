@@ -7,7 +7,7 @@
 
 import { ACTIONS } from '../action/actions.ts';
 import { parseJsonText } from '../common/json-text.ts';
-import { listOf, mapOf } from '../common/plain-value.ts';
+import { isMap, listOf, mapOf } from '../common/plain-value.ts';
 import { findActionEntries } from './rules/action-rules.ts';
 import { customPartsOf } from './rules/key-rules.ts';
 import { actionsIn } from './tool-list.ts';
@@ -33,11 +33,23 @@ const ACTIONS_OF_0_6 = [...ACTIONS_OF_0_5, 'Push', 'SendMessage', 'ChangeAccess'
 const MAY_BE_NEW =
   /"action:|"restrictedActions"|"knownDomains"|hasUnknownAddress|isUnrequestedWrite|deletesOnlyScratchFiles|"scope"|"uncountedToolCalls"|"planCeilingPercent"|"assumeMaxCost"|"tellModelAtPercent"|"overrides"|(label|claim|tag):|keys/i;
 
+/** Matches every policy that has a rule for all tools, and a few others. */
+const MAY_COVER_ALL_TOOLS = /"allowedTools"|"ToolCalls"|"[Tt]ool"[,\]]|"[*?]+"/;
+
+/** Spells out the default of `governAgentTools`, because older sidecars have another one. */
+function withAgentTools(text: string): string {
+  if (!MAY_COVER_ALL_TOOLS.test(text)) return text;
+  const document = mapOf(parseJsonText(text));
+  if (!isMap(document.spec) || document.spec.governAgentTools !== undefined) return text;
+  return JSON.stringify({ ...document, spec: { ...document.spec, governAgentTools: 'All' } });
+}
+
 /**
- * Returns the documents to send to sidecars for one published document. A policy that uses no newer fields is sent
- * unchanged.
+ * Returns the documents to send to sidecars for one published document. A policy that means the same to every version
+ * is sent unchanged.
  */
-export function toSidecarDocuments(text: string): string[] {
+export function toSidecarDocuments(published: string): string[] {
+  const text = withAgentTools(published);
   if (!MAY_BE_NEW.test(text)) return [text];
   const document = mapOf(parseJsonText(text));
   const { knownDomains, ...spec } = mapOf(document.spec);

@@ -60,7 +60,7 @@ export function isRestricted(rules: Rules, call: Call, use: ToolUse): boolean {
       applies(spec, spec.restrictedCalls, use) ||
       spec.restrictedActions?.includes(ACTIONS[use.tool] ?? '') ||
       (spec.allowedTools?.includes(use.tool) === false &&
-        (!isModelCall(call) || spec.governAgentTools === 'All')),
+        (!isModelCall(call) || spec.governAgentTools !== 'Named')),
   );
 }
 

@@ -247,7 +247,7 @@ function specFields(dice: Dice, policy: string): Fields {
     restrictedCalls: [0.05, () => [{ tools: globsOf(dice), when: LARGE_AMOUNT }]],
     restrictedActions: [0.04, () => [dice.one('DeleteFiles', 'SendMail', 'MakePayments')]],
     allowedTools: [0.04, () => [dice.one(...TOOLS)]],
-    governAgentTools: [0.1, () => dice.one('Named', 'All', 'All')],
+    governAgentTools: [0.1, () => dice.one('Named', 'Named', 'All')],
     hideRestrictedTools: [0.1, () => true],
     stops: [0.03, () => [drawStop(dice)]],
     anomaly: [0.3, () => ({ action: dice.one('Throttle', 'Throttle', 'Quarantine', 'Alert') })],

@@ -4,7 +4,7 @@ import type { ToolAction } from '../../../core/action/actions.ts';
 import { agentToolKindOf } from '../../../core/action/agent-tool-kinds.ts';
 import { canPerform, type KnownTool } from '../../../core/action/call-actions.ts';
 import { mayWrite } from '../../../core/action/name-actions.ts';
-import { isSpecificGlob, matchesTool } from '../../../core/policy/agent-tools.ts';
+import { agentToolsOf, isSpecificGlob, matchesTool } from '../../../core/policy/agent-tools.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
 
 /**
@@ -25,7 +25,7 @@ export function isUncovered(
 
 function coversByName(policy: Policy, names: readonly string[]): boolean {
   const { restrictedTools, restrictedCalls, requireApproval = [], allowedTools, limits } = policy;
-  const governsAll = policy.agentTools === 'All';
+  const governsAll = agentToolsOf(policy) === 'All';
   const rules: readonly {
     readonly tools?: readonly string[] | undefined;
     readonly when?: string | undefined;

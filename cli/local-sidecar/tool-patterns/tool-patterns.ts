@@ -1,7 +1,7 @@
 // Lists the globs by which a policy names tools that an agent may offer to its model.
 
 import { policyLabel } from '../../../core/denial/denial.ts';
-import { countsAgentTools, isSpecificGlob } from '../../../core/policy/agent-tools.ts';
+import { agentToolsOf, countsAgentTools, isSpecificGlob } from '../../../core/policy/agent-tools.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
 import { actionsIn } from '../../../core/policy/tool-list.ts';
 
@@ -16,7 +16,7 @@ export type ToolPattern = {
 /** Omits actions, globs of only wildcards, and rules that apply only at tool servers. */
 export function toolPatternsOf(policy: Policy): ToolPattern[] {
   const { restrictedTools, allowedTools, restrictedCalls, requireApproval = [], limits } = policy;
-  const { agentTools = 'Named' } = policy;
+  const agentTools = agentToolsOf(policy);
   const inField = (field: string, globs: readonly string[] = []): ToolPattern[] =>
     globs
       .filter((glob) => isSpecificGlob(glob) && actionsIn([glob]).length === 0)

@@ -1,7 +1,13 @@
 // Warns about tool rules that cover fewer calls than they seem to.
 
 import { UNIT_TABLE } from '../../call/unit.ts';
-import { countsAgentTools, isSpecificGlob, matchesAgentTools, targetsTools } from '../agent-tools.ts';
+import {
+  agentToolsOf,
+  countsAgentTools,
+  isSpecificGlob,
+  matchesAgentTools,
+  targetsTools,
+} from '../agent-tools.ts';
 import type { Limit, Policy } from '../policy.ts';
 import { readsAttribute } from '../when/when.ts';
 import { warnAboutToolGlobs } from './glob-warnings.ts';
@@ -13,7 +19,6 @@ export const TOOLS_PAGE = 'docs/explanation/tool-rules.md#which-tools-are-covere
 export function warnAboutTools(policy: Policy): string[] {
   return [
     ...warnAboutToolGlobs(policy),
-    ...(policy.agentTools === undefined ? warnAboutAllTools(policy) : []),
     ...policy.limits.flatMap((limit, at) => {
       const cause = explainUncountedTools(limit, policy);
       return cause === undefined
@@ -27,7 +32,8 @@ export function warnAboutTools(policy: Policy): string[] {
 
 /** Lists the restrictions and limits that would have no effect if all tools ran inside the agent. */
 export function fieldsForToolServers(policy: Policy): string[] {
-  const { restrictedTools, restrictedCalls, allowedTools, limits, agentTools = 'Named' } = policy;
+  const { restrictedTools, restrictedCalls, allowedTools, limits } = policy;
+  const agentTools = agentToolsOf(policy);
   const namesNone = (globs: readonly string[]): boolean =>
     agentTools === 'Named' && globs.length > 0 && !globs.some(isSpecificGlob);
   return [
@@ -59,50 +65,49 @@ function isForToolsAlone({ unit, match: { kinds, ...match } }: Limit): boolean {
   return kinds?.every((kind) => kind === 'Tool') === true || targetsTools({ unit, per: [], match });
 }
 
-/** Warns about rules whose behavior would change with `governAgentTools: All`. */
-function warnAboutAllTools(policy: Policy): string[] {
+/**
+ * If the policy has rules that reach tools inside the agent only because `governAgentTools` defaults to `All`, returns a
+ * sentence that names them. It is not among the policy's warnings, which every start prints, because the default is
+ * usually what the author means.
+ */
+export function describeGeneralRules(policy: Policy): string | undefined {
+  if (policy.agentTools !== undefined) return undefined;
   const { restrictedTools, restrictedCalls, requireApproval = [], allowedTools, limits } = policy;
-  const leavesOut = (field: string, change: string): string[] => [
-    `spec.${field} does not apply to tools inside the agent, such as Bash and Read: set governAgentTools: All to ${change} ` +
-      '(or governAgentTools: Named to keep the current behavior)',
-  ];
-  const allowsAll = allowedTools === undefined || allowedTools.includes('*');
-  return [
-    ...(restrictedTools.every(isSpecificGlob) ? [] : leavesOut('restrictedTools', 'deny them')),
-    ...restrictedCalls.flatMap(({ tools }, at) =>
-      tools.every(isSpecificGlob) ? [] : leavesOut(`restrictedCalls[${at}]`, 'deny their calls too'),
-    ),
-    ...requireApproval.flatMap(({ tools }, at) =>
-      tools.every(isSpecificGlob)
-        ? []
-        : leavesOut(`requireApproval[${at}]`, 'require approval for their calls too'),
-    ),
-    ...(allowsAll ? [] : leavesOut('allowedTools', 'deny the unlisted ones')),
+  const isGeneral = (globs: readonly string[]): boolean => !globs.every(isSpecificGlob);
+  const fields = [
+    ...(isGeneral(restrictedTools) ? ['restrictedTools'] : []),
+    ...restrictedCalls.flatMap(({ tools }, at) => (isGeneral(tools) ? [`restrictedCalls[${at}]`] : [])),
+    ...requireApproval.flatMap(({ tools }, at) => (isGeneral(tools) ? [`requireApproval[${at}]`] : [])),
+    ...(allowedTools === undefined || allowedTools.includes('*') ? [] : ['allowedTools']),
     ...limits.flatMap((limit, at) =>
-      countsAgentTools(limit, 'All') && !limit.match.tools?.every(isSpecificGlob) && !limit.match.upstreams
-        ? leavesOut(`limits[${at}]`, 'count them')
-        : [],
+      countsAgentTools(limit, 'All') && isGeneral(limit.match.tools ?? ['*']) ? [`limits[${at}]`] : [],
     ),
-  ];
+  ].map((field) => `spec.${field}`);
+  if (fields.length === 0) return undefined;
+  return (
+    `${fields.join(', ')} also ${fields.length === 1 ? 'applies' : 'apply'} to tools inside the agent, such as Bash and Read, ` +
+    'unlike in Flyball 0.7: set governAgentTools: All to confirm this, or governAgentTools: Named to exempt them'
+  );
 }
 
 /**
  * If a limit seems to apply to tools inside the agent but does not, explains why. Returns undefined for any other
  * limit.
  */
-function explainUncountedTools(limit: Limit, { agentTools }: Policy): string | undefined {
+function explainUncountedTools(limit: Limit, policy: Policy): string | undefined {
+  const agentTools = agentToolsOf(policy);
   const { unit, match } = limit;
   if (match.upstreams !== undefined) return undefined;
   const { measure } = UNIT_TABLE[unit];
   if (measure === 'time' || measure === 'occupancy')
-    return matchesAgentTools(limit, agentTools ?? 'Named')
+    return matchesAgentTools(limit, agentTools)
       ? `unit ${unit} cannot measure them (to limit tool servers, list them in match.upstreams)`
       : undefined;
   const { when, kinds } = match;
   if (unit !== 'Requests' || when === undefined || kinds !== undefined || agentTools === 'Named')
     return undefined;
   return !targetsTools(limit) && (readsAttribute(when, 'tool') || readsAttribute(when, 'args'))
-    ? 'list them in match.tools in addition to match.when (or set governAgentTools: Named to keep the current behavior)'
+    ? 'list them in match.tools in addition to match.when (or set governAgentTools: Named if it is meant for tool servers)'
     : undefined;
 }
 
@@ -115,17 +120,17 @@ function warnAboutUpstreamLimits({ limits }: Policy): string[] {
     countsAgentTools(limit, 'Named') && limit.match.upstreams?.includes('*') === false
       ? [
           `spec.limits[${at}] counts tools inside the agent only if match.upstreams includes the upstream of their model: ` +
-            'remove match.upstreams to always count them (or set governAgentTools: Named to keep the current behavior)',
+            'remove match.upstreams to always count them (or set governAgentTools: Named if it is meant for tool servers)',
         ]
       : [],
   );
 }
 
 function warnAboutIdleFields(policy: Policy): string[] {
-  const { restrictedTools, restrictedActions, allowedTools, agentTools } = policy;
+  const { restrictedTools, restrictedActions, allowedTools } = policy;
   const deniesTools =
     restrictedTools.length + restrictedActions.length > 0 ||
-    (allowedTools !== undefined && agentTools === 'All');
+    (allowedTools !== undefined && agentToolsOf(policy) === 'All');
   return [
     ...(policy.hideRestrictedTools && !deniesTools
       ? ['spec.hideRestrictedTools has no effect: this policy does not deny any model-requested tool by name']

@@ -380,7 +380,7 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
   [
     'tools-not-covered',
     policies(policyOf('review', { selector: SELECTOR, allowedTools: ['search'] })),
-    /agents\/review: spec\.allowedTools does not apply to tools inside the agent.*governAgentTools: All to deny.*docs\/explanation\/tool-rules\.md/,
+    /agents\/review: spec\.allowedTools also applies to tools inside the agent.*governAgentTools: Named to exempt.*docs\/explanation\/tool-rules\.md/,
   ],
   [
     'tools-not-covered',

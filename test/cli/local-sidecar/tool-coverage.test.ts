@@ -69,7 +69,7 @@ it.each([
     ['roll_fleet', 'send_mail'],
   ],
   [', governAgentTools: All, requireApproval: [{tools: ["*"]}]', []],
-  [', governAgentTools: All, allowedTools: [send_mail]', ['send_mail']],
+  [', allowedTools: [send_mail]', ['send_mail']],
 ])('names the tools that may write and that no rule covers%s', (more, uncovered) => {
   const { tracker, offer } = track(`restrictedActions: [Push]${more}`);
   offer(['git_push', 'Bash', 'get_status', 'Grep', 'send_mail', 'roll_fleet'].map((name) => toOffer(name)));

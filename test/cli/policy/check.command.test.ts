@@ -72,12 +72,12 @@ describe('flyball check', () => {
     ]);
   });
 
-  it('warns about gaps in a valid policy and still exits with 0', async () => {
+  it('names a policy that relies on the default of governAgentTools, and still exits with 0', async () => {
     folder.write('tools.yaml', GOOD.replace('spec:', 'spec:\n  allowedTools: [search]'));
     const end = await flyball(['check', folder.pathOf('tools.yaml')]);
     expect(end.code).toBe(0);
     expect(end.out).toMatch(
-      /^warning: .*tools\.yaml: spec\.allowedTools .*governAgentTools: All to deny .*\n(?:.*\n)*.*: 1 policy with 1 limit, valid\n$/,
+      /^warning: policy \S+: spec\.allowedTools also applies .*governAgentTools: Named to exempt .*\n(?:.*\n)*.*: 1 policy with 1 limit, valid\n$/,
     );
   });
 

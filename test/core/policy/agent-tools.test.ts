@@ -1,6 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { ToolPolicies } from '../../../core/decide/tool-policies.ts';
-import { fieldsForToolServers, warnAboutTools } from '../../../core/policy/warnings/tool-warnings.ts';
+import {
+  describeGeneralRules,
+  fieldsForToolServers,
+  warnAboutTools,
+} from '../../../core/policy/warnings/tool-warnings.ts';
 import { allowsUnder, arriving, fromModel, planOf, policyWith } from '../action/tool-calls.ts';
 
 function none(limit: object): object {
@@ -33,6 +37,7 @@ describe("an agent's built-in tool", () => {
     expect(holds(spec)).toBe(true);
     expect(warnAboutTools(policyWith(spec))).toEqual([]);
     expect(fieldsForToolServers(policyWith(spec))).toEqual([]);
+    expect(describeGeneralRules(policyWith(spec))).toBeUndefined();
   });
 
   it.each([
@@ -43,12 +48,15 @@ describe("an agent's built-in tool", () => {
     none({ per: ['tool'] }),
     none({ match: { kinds: ['Tool'] } }),
     none({ match: { tools: ['*'] } }),
-  ])('is governed by an all-tools rule only with governAgentTools: All, and triggers a warning if that field is unset: %j', (spec) => {
-    expect([holds(spec), holds({ ...spec, governAgentTools: 'All' })]).toEqual([false, true]);
-    expect(warnAboutTools(policyWith(spec))).toEqual([
-      expect.stringContaining('set governAgentTools: All to'),
+  ])('is governed by an all-tools rule unless governAgentTools is Named, and the rule is listed if that field is unset: %j', (spec) => {
+    const specs = [undefined, 'All', 'Named'].map((governAgentTools) => ({ ...spec, governAgentTools }));
+    expect(specs.map(holds)).toEqual([true, true, false]);
+    expect(specs.map(policyWith).map(describeGeneralRules)).toEqual([
+      expect.stringMatching(/^spec\.\S+ also applies to tools inside the agent/),
+      undefined,
+      undefined,
     ]);
-    expect(warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }))).toEqual([]);
+    expect(specs.map(policyWith).flatMap(warnAboutTools)).toEqual([]);
   });
 
   it.each([none({}), none({ unit: 'Sessions' }), AT_ONCE])('is never governed by %j', (spec) => {
@@ -86,9 +94,9 @@ describe("an agent's built-in tool", () => {
     expect(warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }))).toEqual([]);
   });
 
-  it('is not matched by *, even if the rule lists another tool or another policy sets governAgentTools: All', () => {
+  it('is not matched by * under Named, even if the rule lists another tool or another policy sets governAgentTools: All', () => {
     const allows = allowsUnder(
-      { restrictedTools: ['*', 'a'] },
+      { restrictedTools: ['*', 'a'], governAgentTools: 'Named' },
       { restrictedTools: ['b'], governAgentTools: 'All' },
     );
     expect([fromModel('a'), fromModel('Bash')].map(allows)).toEqual([false, true]);

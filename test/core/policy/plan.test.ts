@@ -124,7 +124,7 @@ describe('a plan', () => {
         restricted: ['rm'],
         restrictedCalls: [],
         restrictedActions: [],
-        agentTools: 'Named',
+        agentTools: 'All',
         hides: false,
         longRunning: [],
         allowed: ['ls'],

@@ -23,6 +23,20 @@ it.each([
 });
 
 it.each([
+  withSpec({ allowedTools: ['Read'] }),
+  withSpec({ restrictedTools: ['*'] }),
+  withSpec({ requireApproval: [{ tools: ['?*'] }] }),
+  withLimit({ unit: 'ToolCalls' }),
+  withLimit({ per: ['tool'] }),
+  withLimit({ match: { kinds: ['Tool'] } }),
+])('a rule for all tools is sent with governAgentTools, whose default is Named in older sidecars: %#', (document) => {
+  const agentToolsIn = (sent: object) => read(send(sent)).policies[0]?.agentTools;
+  expect(agentToolsIn(document)).toBe('All');
+  const { spec } = document as { spec: object };
+  expect(agentToolsIn({ ...document, spec: { ...spec, governAgentTools: 'Named' } })).toBe('Named');
+});
+
+it.each([
   'Cluster',
   'AllClusters',
 ])('the budget scope %s is stripped before the policy is sent to sidecars', (scope) => {
@@ -103,8 +117,9 @@ it.each([
   { limits: [writtenLimit({ unit: 'ToolCalls', match: { tools: ['action:Publish'] } })] },
 ])('a sidecar that does not know the action in %j denies calls, and does not skip the rule', (spec) => {
   const sent = send(withSpec(spec));
+  const { agentTools } = read(sent).policies[0] ?? {};
   expect(read(sent).policies).toEqual(
-    read([JSON.stringify(withSpec({ ...spec, knownDomains: [] }))]).policies,
+    read([JSON.stringify(withSpec({ ...spec, knownDomains: [], governAgentTools: agentTools }))]).policies,
   );
   expect(read(sent).unread).toBeUndefined();
   expect(read(sent.map((text) => text.replaceAll(/publish/gi, 'Later')))).toMatchObject({

@@ -25,7 +25,7 @@ function watch(spec: string) {
 
 it('names each unmatched pattern of each field once, with a suggestion or the offered tools', () => {
   const { shown, offer, matches } = watch(`
-    restrictedTools: [BASH, "delete_*", rm, migrate, reboot], allowedTools: [only_at_servers],
+    restrictedTools: [BASH, "delete_*", rm, migrate, reboot], allowedTools: [only_at_servers], governAgentTools: Named,
     restrictedCalls: [{tools: [shell], when: 'call.args.force == true'}], requireApproval: [{tools: [Raed]}],
     limits: [
       {name: a, match: {tools: [write_file]}, unit: ToolCalls, rates: [{limit: 1, window: 1m}]},

@@ -63,7 +63,7 @@ export const SHADOW_NO_DELETES = {
 apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
 metadata: {name: servers}
-spec: {allowedTools: [read_file]}
+spec: {allowedTools: [read_file], governAgentTools: Named}
 `,
 };
 
