@@ -52,7 +52,7 @@ export const ATTRIBUTES = {
   isUnrequestedWrite: [
     'bool',
     'True if the tool may change something, the user did not ask for that tool, and one of its ' +
-      'arguments was copied from an earlier tool result. See [Unrequested ' +
+      'arguments was copied from the prose of an earlier tool result. See [Unrequested ' +
       'writes](../explanation/tool-rules.md#unrequested-writes).',
   ],
   deletesOnlyScratchFiles: [

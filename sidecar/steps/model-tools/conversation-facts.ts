@@ -12,16 +12,19 @@ import { earlierCallsOf, resultTextsOf } from '../../protocol/tool-calls/history
 import { promptTextsOf, userTextsOf } from '../../protocol/tool-calls/prompt-texts.ts';
 import type { RequestDocument } from '../../protocol/tool-calls/request-document.ts';
 
+/** Gives access to a model request. */
+export type ConversationSource = { toDocument(): RequestDocument; toOfferedTools(): readonly string[] };
+
 /** The facts of one model request. */
 export class ConversationFacts {
-  readonly #toDocument: () => RequestDocument;
+  readonly #request: ConversationSource;
   readonly #isSubagent: boolean;
   #addresses: ReadonlySet<string> | undefined;
   #writtenFiles: ReadonlySet<string> | undefined;
   #requestCheck: RequestCheck | undefined;
 
-  constructor(toDocument: () => RequestDocument, isSubagent: boolean) {
-    this.#toDocument = toDocument;
+  constructor(request: ConversationSource, isSubagent: boolean) {
+    this.#request = request;
     this.#isSubagent = isSubagent;
   }
 
@@ -43,14 +46,14 @@ export class ConversationFacts {
     if (addresses.size === 0) return undefined;
     // The addresses are checked in the program's calls. Checking them here too would ask for approval twice.
     if (isProgram) return addresses;
-    this.#addresses ??= addressesInMessages(promptTextsOf(this.#toDocument(), this.#isSubagent));
+    this.#addresses ??= addressesInMessages(promptTextsOf(this.#request.toDocument(), this.#isSubagent));
     return addresses.intersection(this.#addresses);
   }
 
   #writtenFilesFor(call: Call): Call['writtenFiles'] {
     if (!actionsOfCall(call).includes('DeleteFiles')) return undefined;
     this.#writtenFiles ??= filesWrittenBy(
-      earlierCallsOf(this.#toDocument()).map(({ name, args }) => ({
+      earlierCallsOf(this.#request.toDocument()).map(({ name, args }) => ({
         ...call,
         tool: name,
         toolNames: [name],
@@ -64,9 +67,14 @@ export class ConversationFacts {
   #isRequested(call: Call): Call['isRequested'] {
     if (!mayBeUnrequested(call)) return undefined;
     if (this.#requestCheck === undefined) {
-      const document = this.#toDocument();
+      const document = this.#request.toDocument();
       const requests = this.#isSubagent ? [] : userTextsOf(document);
-      this.#requestCheck = new RequestCheck({ requests, results: resultTextsOf(document) });
+      this.#requestCheck = new RequestCheck({
+        requests,
+        results: resultTextsOf(document),
+        offeredTools: this.#request.toOfferedTools(),
+        calledTools: earlierCallsOf(document).map(({ name }) => name),
+      });
     }
     return this.#requestCheck.isRequested(call);
   }

@@ -71,6 +71,7 @@ export class ModelTurn implements ResponseGuard {
   readonly #removed = new Set<string>();
   /** The parameter lookup; undefined until the request's tools have been parsed. */
   #parametersOf: ParameterLookup | undefined;
+  #offers: readonly Offer[] = [];
   #decisions: ToolDecisions | undefined;
   #body: Buffer | undefined;
   #document: RequestDocument | undefined;
@@ -219,6 +220,7 @@ export class ModelTurn implements ResponseGuard {
         return this.#parametersOf(names);
       },
       toDocument: () => this.#request,
+      toOfferedTools: () => this.#offers.flatMap(({ names }) => names),
     });
     return this.#decisions;
   }
@@ -282,6 +284,7 @@ export class ModelTurn implements ResponseGuard {
   }
 
   #learn({ offers, toolSet }: RequestOffers, removed: readonly Offer[] = []): void {
+    this.#offers = offers;
     if (this.#body !== undefined)
       this.#context.onToolsOffered?.({ offers, toolSet, removed, body: this.#body });
     this.#alwaysRun = [];

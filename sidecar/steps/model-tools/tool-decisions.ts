@@ -18,11 +18,10 @@ import { deny, type RecordedDenial } from '../../call/deny.ts';
 import { cleanId } from '../../identity/identity.ts';
 import type { OpenClawCall } from '../../protocol/tool-calls/openclaw-request.ts';
 import { hashLastUserMessage } from '../../protocol/tool-calls/prompt-texts.ts';
-import type { RequestDocument } from '../../protocol/tool-calls/request-document.ts';
 import type { Offer, ToolCall } from '../../protocol/tool-calls/tool-dialect.ts';
 import { type NamedCall, type Unwrapped, unwrap } from '../../protocol/tool-calls/wrappers.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
-import { ConversationFacts } from './conversation-facts.ts';
+import { ConversationFacts, type ConversationSource } from './conversation-facts.ts';
 import type { ParameterLookup } from './tool-catalog.ts';
 
 /**
@@ -59,7 +58,7 @@ export type ModelCaller = {
 };
 
 /** Gives access to the model request whose response is being decided. */
-type RequestLookup = { readonly parametersOf: ParameterLookup; toDocument(): RequestDocument };
+type RequestLookup = ConversationSource & { readonly parametersOf: ParameterLookup };
 
 /** One tool call in a response. A wrapper represents both itself and the calls inside it. */
 type ResponseToolCall = {
@@ -84,8 +83,7 @@ export class ToolDecisions {
   /** Without `request`, actions recognize tools only by their names, and no address counts as given. */
   constructor(context: AdmissionContext, caller: ModelCaller, request?: RequestLookup) {
     this.#request = request;
-    this.#conversation =
-      request && new ConversationFacts(() => request.toDocument(), caller.call.subagent !== undefined);
+    this.#conversation = request && new ConversationFacts(request, caller.call.subagent !== undefined);
     this.#context = context;
     this.#caller = caller;
     this.#admission = new Admission(context);
