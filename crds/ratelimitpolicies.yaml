@@ -396,7 +396,10 @@ spec:
                             burst:
                               description: "Size of the bucket: the largest amount that is allowed at once. It must be at least what the bucket
                                 refills in half a second. With `strict`, it must be at least a fifth of `limit`, and
-                                less than `limit`. Default: `limit`; if `strict` is set, a fifth of `limit`."
+                                less than `limit`. Without it, a rate on tool calls
+                                (docs/explanation/limits.md#rates-on-tool-calls) with a window of at least 1h allows no
+                                more than `limit` in any window. Default: `limit`; if `strict` is set, a fifth of
+                                `limit`."
                               x-kubernetes-int-or-string: true
                               pattern: ^[0-9]{1,12}([kMG]|\.[0-9]{1,6})?$
                               minLength: 1

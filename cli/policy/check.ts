@@ -3,6 +3,7 @@
 import { limitName } from '../../core/denial/violation.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
+import { capOf } from '../../core/policy/strict.ts';
 import { actionsIn, toActionEntry } from '../../core/policy/tool-list.ts';
 import { describeGeneralRules, TOOLS_PAGE } from '../../core/policy/warnings/tool-warnings.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
@@ -124,7 +125,7 @@ function describeRates(policies: readonly Policy[]): string {
       .filter(({ mode }) => mode === 'Enforce')
       .flatMap((limit) =>
         refillingRates(limit).map((rate) => ({
-          isHard: rate.strict,
+          isHard: capOf(limit.unit, rate) !== undefined,
           line: `${limitName(name, limit.name)} ${describeRate(limit.unit, rate)}\n`,
         })),
       ),

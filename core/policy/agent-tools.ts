@@ -6,14 +6,9 @@ import type { ToolAction } from '../action/actions.ts';
 import { actionsOfCall } from '../action/call-actions.ts';
 import type { Call } from '../call/call.ts';
 import { UNIT_TABLE } from '../call/unit.ts';
-import type { AgentTools, Limit, Policy } from './policy.ts';
+import type { AgentTools, Limit } from './policy.ts';
 import { actionsIn } from './tool-list.ts';
 import { matchesGlob } from './value/glob.ts';
-
-/** The policy's `governAgentTools`, or its default. */
-export function agentToolsOf({ agentTools = 'All' }: Pick<Policy, 'agentTools'>): AgentTools {
-  return agentTools;
-}
 
 /** Whether the glob has any character that is not a wildcard. */
 export function isSpecificGlob(glob: string): boolean {

@@ -10,6 +10,7 @@ import type { FilledLimit, FilledPolicy, FilledSelector } from './description.ts
 import type { Adaptive, Bound, Limit, Match, Mode, OnLimit, Policy, Rate, Sessions } from './policy.ts';
 import { customPartsOf } from './rules/key-rules.ts';
 import { isLogged, leastStrictBucket } from './strict.ts';
+import { impliedCapOf } from './tool-rates.ts';
 import { MAX_STEPS, parseAmount } from './value/amount.ts';
 import { parseDuration } from './value/duration.ts';
 import { EVERYTHING, type Requirement, type Selector } from './value/selector.ts';
@@ -148,7 +149,8 @@ function buildMatch({ agents, kinds, tools, models, upstreams, keys, when }: Fil
  * Builds a limit's bound. If given, `amount` replaces the configured amount, and is in the unit's smallest
  * denomination.
  */
-function buildBound({ max, budget, rates, unit }: FilledLimit, amount?: number): Bound {
+function buildBound(written: FilledLimit, amount?: number): Bound {
+  const { max, budget, rates, unit } = written;
   if (max !== undefined) return { kind: 'max', max: amount ?? max };
   if (budget !== undefined) {
     const { period } = budget;
@@ -159,16 +161,23 @@ function buildBound({ max, budget, rates, unit }: FilledLimit, amount?: number):
     return { kind: 'budget', limit, calendar: { period, timeZone }, ...idle };
   }
   if (rates === undefined) throw new Error('a limit without max, budget or rates passed validation');
-  return { kind: 'rates', rates: rates.map((rate) => buildRate(rate, unit, amount)) };
+  return { kind: 'rates', rates: rates.map((rate) => buildRate(rate, written, amount)) };
 }
 
-function buildRate(rate: FilledRate, unit: Unit, limit = steps(unit, rate.limit)): Rate {
+function buildRate(rate: FilledRate, { unit, match, overrides = [] }: FilledLimit, amount?: number): Rate {
   const { strict } = rate;
+  const limit = amount ?? steps(unit, rate.limit);
+  const windowMs = milliseconds(rate.window);
   const written =
     rate.burst === undefined ? undefined : scale(steps(unit, rate.burst), steps(unit, rate.limit), limit);
-  const isBounded = strict && !isLogged(unit, limit);
+  const amounts = [rate, ...overrides].map((each) => steps(unit, each.limit));
+  const impliedCap =
+    strict || written !== undefined
+      ? undefined
+      : impliedCapOf({ unit, match: buildMatch(match) }, windowMs, amounts);
+  const isBounded = strict ? !isLogged(unit, limit) : impliedCap === 'Bucket';
   const burst = isBounded ? Math.max(written ?? 0, leastStrictBucket(limit)) : (written ?? limit);
-  return { limit, windowMs: milliseconds(rate.window), burst, strict };
+  return { limit, windowMs, burst, strict, ...(impliedCap && { impliedCap }) };
 }
 
 /** Scales `burst` by `to / from`, rounded down but to at least one step. */

@@ -62,7 +62,8 @@ const rate = z.strictObject({
     amount,
     'Size of the bucket: the largest amount that is allowed at once. It must be at least what the ' +
       'bucket refills in half a second. With `strict`, it must be at least a fifth of `limit`, and less ' +
-      'than `limit`.',
+      'than `limit`. Without it, a [rate on tool calls](../explanation/limits.md#rates-on-tool-calls) with ' +
+      'a window of at least 1h allows no more than `limit` in any window.',
     '`limit`; if `strict` is set, a fifth of `limit`',
   ),
   strict: defaulted(

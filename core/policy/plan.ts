@@ -5,25 +5,25 @@ import type { CustomValues, KeyPart } from '../call/call.ts';
 import { METERED_UNITS, UNIT_INDEX, type Unit, WITH_CACHE_READS } from '../call/unit.ts';
 import { limitLabel, type PolicyName, policyLabel } from '../denial/denial.ts';
 import { adaptingAt } from './adapting-limits.ts';
-import { agentToolsOf } from './agent-tools.ts';
-import type {
-  Adaptive,
-  AgentTools,
-  Bound,
-  CheaperModel,
-  FailureMode,
-  Limit,
-  Match,
-  Mode,
-  OnLimit,
-  Override,
-  Policy,
-  Rate,
-  Sessions,
+import {
+  type Adaptive,
+  type AgentTools,
+  agentToolsOf,
+  type Bound,
+  type CheaperModel,
+  type FailureMode,
+  type Limit,
+  type Match,
+  type Mode,
+  type OnLimit,
+  type Override,
+  type Policy,
+  type Rate,
+  type Sessions,
 } from './policy.ts';
 import { type Priorities, type PriorityRule, prioritiesOf, priorityRulesOf } from './priority.ts';
 import type { Stop } from './stop-rule.ts';
-import { isLogged } from './strict.ts';
+import { capOf } from './strict.ts';
 import type { TenantScope } from './tenant-scope.ts';
 import { type LabelSet, matchesLabels, NAMESPACE_NAME_LABEL } from './value/selector.ts';
 
@@ -84,6 +84,8 @@ export type LimitRule = TenantScope & {
   readonly shared: boolean;
   /** Applies to shared rules only. A budget is always Closed. */
   readonly failureMode: FailureMode;
+  /** Set on a token bucket that matters only in an outage, and that views omit. See `withFallbackRule`. */
+  readonly isFallback?: true;
   /** Set if this rule is reduced while its target upstreams are unhealthy. Only one rule per limit has it. */
   readonly adaptive?: Adaptive;
   /** Set if the rule belongs to another agent. It then applies only to calls made on that agent's behalf. */
@@ -272,7 +274,7 @@ function holdsOf(onLimit: OnLimit): Pick<LimitRule, 'maxWaitMs' | 'maxEndWaitMs'
 
 type RuleBucket = Pick<LimitRule, 'shape' | 'quota' | 'strict'>;
 
-/** The rules of one limit: one for each rate. */
+/** The rules of one limit: one for each rate, and the fallback rules of a shared limit. */
 export function toRules(policy: Policy, limit: Limit, revision: number, shared: boolean): LimitRule[] {
   const rules = toBuckets(limit.unit, limit.bound).map(
     ({ shape, quota, strict }, at): LimitRule => ({
@@ -309,16 +311,46 @@ export function toRules(policy: Policy, limit: Limit, revision: number, shared: 
     }),
   );
   const { overrides, unit } = limit;
-  return overrides === undefined
-    ? rules
-    : rules.map((rule) => ({
-        ...rule,
-        overrides: overrides.map(({ key, untilMs, bound }) => ({
-          key,
-          untilMs,
-          rule: { ...rule, ...toBuckets(unit, bound)[0] },
-        })),
-      }));
+  const own = rules.map((rule) => ({
+    ...rule,
+    ...(overrides && {
+      overrides: overrides.map(({ key, untilMs, bound }) => ({
+        key,
+        untilMs,
+        rule: { ...rule, ...toBuckets(unit, bound)[0] },
+      })),
+    }),
+  }));
+  return shared ? own.flatMap(withFallbackRule) : own;
+}
+
+/** Whether `withFallbackRule` pairs this rule with a token bucket if it is shared. */
+export function isImpliedLog({ shape, strict }: LimitRule): boolean {
+  return shape.side === 'Log' && !strict;
+}
+
+/**
+ * Returns the rules that enforce a shared rule. A log cannot be divided among sidecars, so a token bucket of the same
+ * rate counts the same calls. The bucket allows whatever the log allows, and matters only in an outage, when sidecars
+ * fall back on their parts of it. It keeps the rule's id, because it is the only rule that older versions know.
+ */
+export function withFallbackRule(rule: LimitRule): LimitRule[] {
+  if (!isImpliedLog(rule)) return [rule];
+  const id = rule.id.replace(/\/\d+$/, '~log$&');
+  return [
+    withEachVariant(rule, ({ adaptive: _, ...each }) => ({ ...each, id, failureMode: 'Open' })),
+    withEachVariant(rule, ({ shape: { side: _, ...shape }, ...each }) => ({
+      ...each,
+      shape,
+      warnAt: [],
+      isFallback: true,
+    })),
+  ];
+}
+
+function withEachVariant(rule: LimitRule, change: (variant: LimitRule) => LimitRule): LimitRule {
+  const overrides = rule.overrides?.map((override) => ({ ...override, rule: change(override.rule) }));
+  return { ...change(rule), ...(overrides && { overrides }) };
 }
 
 /** When the limit, if enforced, assumes the maximum cost of running calls; undefined if it never does. */
@@ -369,10 +401,12 @@ function toBuckets(unit: Unit, bound: Bound): RuleBucket[] {
   }
 }
 
-function toShape(unit: Unit, { limit, windowMs, burst, strict }: Rate): BucketShape {
+function toShape(unit: Unit, rate: Rate): BucketShape {
+  const { limit, windowMs, burst } = rate;
   if (unit === 'Sessions') return { capacity: limit, limit, windowMs, side: 'Sessions' };
-  if (strict && isLogged(unit, limit)) return { capacity: limit, limit, windowMs, side: 'Log' };
-  return { capacity: burst, limit: strict ? limit - burst : limit, windowMs };
+  const cap = capOf(unit, rate);
+  if (cap === 'Log') return { capacity: limit, limit, windowMs, side: 'Log' };
+  return { capacity: burst, limit: cap === 'Bucket' ? limit - burst : limit, windowMs };
 }
 
 function toToolRules(policy: Policy, revision: number): ToolRule[] {

@@ -19,6 +19,8 @@ export type Rate = {
   readonly burst: number;
   /** If true, no window ever allows more than `limit`. See strict.ts. */
   readonly strict: boolean;
+  /** Set if no window allows more than `limit` although the rate is not strict. See tool-rates.ts. */
+  readonly impliedCap?: 'Log' | 'Bucket';
 };
 
 /**
@@ -225,3 +227,8 @@ export type ParsedPolicy =
       readonly outdated?: readonly OutdatedProblem[];
     }
   | { readonly kind: 'invalid'; readonly problems: readonly PolicyProblem[] };
+
+/** The policy's `governAgentTools`, or its default. */
+export function agentToolsOf({ agentTools = 'All' }: Policy): AgentTools {
+  return agentTools;
+}

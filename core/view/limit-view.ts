@@ -98,10 +98,15 @@ export class MostUsedKeys {
   }
 }
 
+/** Whether views list the rule. A fallback rule would repeat its limit. */
+export function isShown({ isFallback }: LimitRule): boolean {
+  return isFallback !== true;
+}
+
 /** The most used keys of all rules. */
 export function selectMostUsed(source: LimitsSource): KeySelection {
   const keys = new MostUsedKeys();
-  for (const rule of source.rules) {
+  for (const rule of source.rules.filter(isShown)) {
     let hasKeys = false;
     for (const entry of source.statusesByKey(rule)) {
       keys.add({ rule, entry });
@@ -127,7 +132,7 @@ export function toKeyView({ rule, entry }: LimitEntry): KeyView {
  */
 export function toFullestLimits(source: LimitsSource): MostUsed {
   const fullest = new Map<string, LimitView>();
-  for (const rule of source.rules) {
+  for (const rule of source.rules.filter(isShown)) {
     let most: LimitStatus | undefined;
     for (const { status } of source.statusesByKey(rule))
       if (status.usedPercent > (most?.usedPercent ?? -1)) most = status;

@@ -8,7 +8,7 @@ import { shardOf } from '../../core/lease/protocol/shard.ts';
 import type { ShareHolder } from '../../core/lease/sidecar/share-holder.ts';
 import { SidecarShares } from '../../core/lease/sidecar/sidecar-shares.ts';
 import type { RunawayReport } from '../../core/notices/runaway-notices.ts';
-import { policyOf } from '../../core/policy/plan.ts';
+import { isImpliedLog, policyOf } from '../../core/policy/plan.ts';
 import { NORMAL } from '../../core/policy/priority.ts';
 import type { Quarantine } from '../../core/runaways/quarantine.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
@@ -309,6 +309,7 @@ export class ControlPlane {
   get #ownerless(): readonly OwnerlessLimit[] {
     return this.#owners
       .ownerless(this.#governor?.views.rules ?? [])
+      .filter((rule) => !isImpliedLog(rule))
       .map((rule) => ({ rule, effect: effectWithoutOwner(rule, this.#sharesOf(shardOf(rule))) }));
   }
 

@@ -4,8 +4,8 @@ import type { ToolAction } from '../../../core/action/actions.ts';
 import { agentToolKindOf } from '../../../core/action/agent-tool-kinds.ts';
 import { canPerform, type KnownTool } from '../../../core/action/call-actions.ts';
 import { mayWrite } from '../../../core/action/name-actions.ts';
-import { agentToolsOf, isSpecificGlob, matchesTool } from '../../../core/policy/agent-tools.ts';
-import type { Policy } from '../../../core/policy/policy.ts';
+import { isSpecificGlob, matchesTool } from '../../../core/policy/agent-tools.ts';
+import { agentToolsOf, type Policy } from '../../../core/policy/policy.ts';
 
 /**
  * Whether the tool is not known to only read, cannot perform one of `actions`, and is named by no rule. A rule for all

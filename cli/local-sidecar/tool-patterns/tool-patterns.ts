@@ -1,8 +1,8 @@
 // Lists the globs by which a policy names tools that an agent may offer to its model.
 
 import { policyLabel } from '../../../core/denial/denial.ts';
-import { agentToolsOf, countsAgentTools, isSpecificGlob } from '../../../core/policy/agent-tools.ts';
-import type { Policy } from '../../../core/policy/policy.ts';
+import { countsAgentTools, isSpecificGlob } from '../../../core/policy/agent-tools.ts';
+import { agentToolsOf, type Policy } from '../../../core/policy/policy.ts';
 import { actionsIn } from '../../../core/policy/tool-list.ts';
 
 /** An entry of `unmatchedToolPatterns` in the JSON summary. */

@@ -1,7 +1,7 @@
 // Builds the rules that a shard's owner enforces. The sidecar determines which of them apply to a call. Invariant: the
 // rules cover every shared limit in the shard, regardless of selectors, and have the same ids as at the sidecars.
 
-import { isShareable, type PolicySet, toRules } from '../../policy/plan.ts';
+import { isShareable, type PolicySet, toRules, withFallbackRule } from '../../policy/plan.ts';
 import type { Policy } from '../../policy/policy.ts';
 import { type PriorityRule, priorityRulesOf } from '../../policy/priority.ts';
 import { shardOf } from '../protocol/shard.ts';
@@ -11,7 +11,10 @@ export function planShard(policies: readonly Policy[], shard: number, revision: 
   return {
     revision,
     rules: policiesOfShard(policies, shard).flatMap((policy) =>
-      policy.limits.filter(isShareable).flatMap((limit) => toRules(policy, limit, revision, false)),
+      policy.limits
+        .filter(isShareable)
+        .flatMap((limit) => toRules(policy, limit, revision, false))
+        .flatMap(withFallbackRule),
     ),
     tools: [],
     priorityRules: divide(policies).priorityRules,

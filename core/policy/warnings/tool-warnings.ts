@@ -1,14 +1,8 @@
 // Warns about tool rules that cover fewer calls than they seem to.
 
 import { UNIT_TABLE } from '../../call/unit.ts';
-import {
-  agentToolsOf,
-  countsAgentTools,
-  isSpecificGlob,
-  matchesAgentTools,
-  targetsTools,
-} from '../agent-tools.ts';
-import type { Limit, Policy } from '../policy.ts';
+import { countsAgentTools, isSpecificGlob, matchesAgentTools, targetsTools } from '../agent-tools.ts';
+import { agentToolsOf, type Limit, type Policy } from '../policy.ts';
 import { readsAttribute } from '../when/when.ts';
 import { warnAboutToolGlobs } from './glob-warnings.ts';
 

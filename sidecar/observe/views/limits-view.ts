@@ -10,7 +10,7 @@ import { coversUser, ruleFor } from '../../../core/key/overrides.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { matchesAgent } from '../../../core/policy/value/glob.ts';
 import type { KeyStatus, LimitStatus } from '../../../core/view/limit-status.ts';
-import { type LimitsSource, type LimitView, toView } from '../../../core/view/limit-view.ts';
+import { isShown, type LimitsSource, type LimitView, toView } from '../../../core/view/limit-view.ts';
 import { agentOf, cleanId, userOf, type Workload } from '../../identity/identity.ts';
 
 export type LimitsView = {
@@ -84,6 +84,7 @@ export function ownLimitStatuses(
 ): OwnLimitStatus[] {
   const requester = { call: toRequesterCall(workload, query), names };
   return source.rules
+    .filter(isShown)
     .filter(({ match }) => matchesAgent(match.agents, requester.call) && matchesKeys(match, requester.call))
     .filter((rule) => coversUser(rule, requester.call.user))
     .flatMap((rule) => memberRulesOf(rule, requester.call))

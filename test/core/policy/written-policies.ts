@@ -142,6 +142,21 @@ function boundOf(unit: Unit): fc.Arbitrary<Written<Bound>> {
     }));
 }
 
+/** docs/explanation/limits.md#rates-on-tool-calls */
+function withImpliedCaps(unit: Unit, { kinds, tools }: MatchFields, { raw, meant }: Written<Bound>): Bound {
+  const isOnTools = unit === 'ToolCalls' || tools !== undefined || kinds?.join() === 'Tool';
+  if (meant.kind !== 'rates' || !isCounted(unit) || !isOnTools) return meant;
+  const written = (raw as { rates: readonly { burst?: unknown }[] }).rates;
+  const rates = meant.rates.map((rate, at): Rate => {
+    const { limit, windowMs, strict } = rate;
+    if (strict || written[at]?.burst !== undefined || windowMs < 3_600_000 || limit === 0) return rate;
+    return limit <= 10_000
+      ? { ...rate, impliedCap: 'Log' }
+      : { ...rate, impliedCap: 'Bucket', burst: Math.ceil(limit / 5) };
+  });
+  return { kind: 'rates', rates };
+}
+
 function hasStrict(bound: Bound): boolean {
   return bound.kind === 'rates' && bound.rates.some(({ strict }) => strict);
 }
@@ -223,7 +238,7 @@ const limits: fc.Arbitrary<WrittenLimit> = units
       match: present(fields.match ?? {}),
       per: KEY_PARTS.filter((part) => fields.per?.includes(part) ?? false),
       unit,
-      bound: bound.meant,
+      bound: withImpliedCaps(unit, fields.match ?? {}, bound),
       countsCacheReads: fields.cacheReads === 'Count',
       reserve: fields.reserve ?? 'Learned',
       onLimit: fields.onLimit.meant,

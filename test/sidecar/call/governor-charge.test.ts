@@ -69,7 +69,7 @@ describe('tool calls charged retroactively', () => {
     const clock = new VirtualClock();
     const governor = new Governor(BOUNDS, clock);
     onTestFinished(() => governor.close());
-    const limits = [{ ...LIMIT, rates: [{ limit: 1, window: '1h' }] }];
+    const limits = [{ ...LIMIT, rates: [{ limit: 1, window: '1h', burst: 1 }] }];
     governor.apply(planOf({ limits, ...spec }));
     for (let n = 0; n < 3; n++) governor.charge(SEARCH);
     governor.apply(planOf({ limits }));
