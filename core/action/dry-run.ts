@@ -10,8 +10,8 @@ const ANY_DRY_RUN = /^--(?:no-)?(?:dry-?run|what-if)\b/;
 const TEXT_OPTION = /^(?:-[a-zA-Z]{0,8}[bcemot]|--(?:push-option|message|body|title|notes|subject|exclude))$/;
 
 /** Whether the program prints its help or does a dry run, instead of acting. */
-export function isDryRun({ program, args }: ProgramRun): boolean {
-  if (args.length === 1 && HELP.test(args[0] ?? '')) return true;
+export function isDryRun({ program, args, stdin }: ProgramRun): boolean {
+  if (args.length === 1 && stdin.length === 0 && HELP.test(args[0] ?? '')) return true;
   // These take a late option as an operand: on macOS, `rm a --help` deletes `a`.
   if (PLAIN_PROGRAMS.has(program) || program === 'redis-cli') return false;
   // A package manager does not pass its own options on to a script.

@@ -1,20 +1,16 @@
 // Parses a line of a POSIX shell into its commands. Nothing is expanded: `$X` stays `$X`.
 // A test compares it with the library unbash, which does not ship because some lines take it quadratic time.
 
+import { type FlowNode, isKeyword, junctionOf, type OpenNode, ShellFlow } from './shell-flow.ts';
+
 /** A simple command. */
-export type ShellCommand = {
-  /** The command's words, with quotes and redirections removed. */
-  readonly words: readonly string[];
-  /** The command's here-documents and here-strings. */
-  readonly inputs: readonly string[];
+export type ShellCommand = FlowNode & {
   /** The files that the command's output is redirected to. */
   readonly outputs: readonly string[];
   /** Those `outputs` that are replaced, not appended to. */
   readonly replaced?: readonly string[];
   /** The files that the command's input is redirected from. */
   readonly sources: readonly string[];
-  /** The command before the pipe that this one reads. It has no words if a subshell precedes the pipe. */
-  readonly pipedFrom?: ShellCommand | undefined;
   /** True inside a command substitution or a process substitution. */
   readonly isSubstituted?: boolean;
   /** True if `&&` follows, so that the next command runs only if this one succeeds. */
@@ -22,7 +18,8 @@ export type ShellCommand = {
 };
 
 /** A command that is still being read. */
-type Draft = ShellCommand & { isChained?: boolean } & Record<
+type Draft = ShellCommand &
+  OpenNode & { isChained?: boolean } & Record<
     'words' | 'inputs' | 'outputs' | 'replaced' | 'sources',
     string[]
   >;
@@ -37,6 +34,8 @@ const PATTERNS = /\s*(?![\s|]|esac\b)(?:[\w*?./=| -]|"[\w. -]{0,64}"|'[\w. -]{0,
 const REGULAR_EXPRESSION = /[ \t]+(?:[^\s'"`$;&<>\\]|\\[^\s]|\$(?!\()){1,200}/y;
 /** Matches an arithmetic expansion without command substitutions. */
 const ARITHMETIC = /\$\(\((?:[\w +*/%<>=-]|\$\w){0,200}\)\)/y;
+/** Matches the start of a command substitution in braces, which ksh and Bash 5.3 have. */
+const BRACED_COMMANDS = /\$\{[\s|]/y;
 const WORD_ENDS = ' \t\r\n;&|()<>';
 
 type HereDocument = {
@@ -56,11 +55,19 @@ export function readShellLine(line: string): ShellCommand[] | undefined {
   return new ShellReader(line, [], 0).read();
 }
 
+function endsCaseHead(words: readonly string[]): boolean {
+  if (words.at(-1) !== 'in' || words.at(-3) !== 'case') return false;
+  return words.length <= MAX_DEPTH && words.slice(0, -3).every(isKeyword);
+}
+
 class ShellReader {
   readonly #line: string;
   readonly #commands: ShellCommand[];
   /** Here-documents whose text begins after the next line break. */
   readonly #documents: HereDocument[] = [];
+  #flow = new ShellFlow(junctionOf([]));
+  /** The outputs of the substitutions in the command that is being read. */
+  #substituted: FlowNode[] = [];
   #at = 0;
   #depth: number;
   #substitutions = 0;
@@ -74,7 +81,7 @@ class ShellReader {
   }
 
   read(): ShellCommand[] | undefined {
-    this.#readCommands('');
+    this.#readCommands('', this.#flow.input);
     return this.#hasFailed ? undefined : this.#commands;
   }
 
@@ -104,24 +111,28 @@ class ShellReader {
     return text;
   }
 
-  #readCommands(closer: string): void {
+  /** Reads up to `closer`. `input` is what these commands read. */
+  #readCommands(closer: string, input: FlowNode): ShellFlow {
+    const [outerFlow, outerSubstituted] = [this.#flow, this.#substituted];
+    const flow = new ShellFlow(input);
+    this.#flow = flow;
     this.#depth += 1;
     this.#hasFailed ||= this.#depth > MAX_DEPTH;
-    let pipedFrom: ShellCommand | undefined;
     while (this.#next !== '' && this.#next !== closer) {
-      const command = this.#readCommand(closer, pipedFrom);
-      // A pipe continues after a line break.
-      if (command.words.length > 0) pipedFrom = undefined;
+      flow.add(this.#readCommand(closer));
       if (this.#skip('||')) continue;
-      if (this.#skip('|&') || this.#skip('|')) pipedFrom = command;
+      if (this.#skip('|&') || this.#skip('|')) flow.pipe();
       else if (this.#next !== closer) this.#readSeparator();
     }
     this.#hasFailed ||= this.#next !== closer;
     this.#at += 1;
     this.#depth -= 1;
+    this.#flow = outerFlow;
+    this.#substituted = outerSubstituted;
+    return flow;
   }
 
-  #readCommand(closer: string, pipedFrom: ShellCommand | undefined): ShellCommand {
+  #readCommand(closer: string): Draft {
     const isSubstituted = this.#substitutions > 0;
     const command: Draft = {
       words: [],
@@ -129,9 +140,11 @@ class ShellReader {
       outputs: [],
       replaced: [],
       sources: [],
-      pipedFrom,
+      feeders: [],
+      isPiped: false,
       isSubstituted,
     };
+    this.#substituted = command.feeders;
     for (;;) {
       if (
         this.#skipBlank() ||
@@ -153,18 +166,19 @@ class ShellReader {
     return this.#skip(' ') || this.#skip('\t') || this.#skip('\\\n');
   }
 
-  #readProcessSubstitution({ words }: Draft): boolean {
-    if (!this.#skip('<(') && !this.#skip('>(')) return false;
-    this.#readSubstituted(false);
-    words.push('$');
+  #readProcessSubstitution(command: Draft): boolean {
+    if (this.#skip('<(')) this.#readSubstituted(')');
+    else if (this.#skip('>(')) this.#readSubstituted(')', junctionOf([command], true));
+    else return false;
+    command.words.push('$');
     return true;
   }
 
   #addWord({ words }: Draft, word: string): void {
     words.push(word.endsWith('=') ? word + this.#readArray() : word);
     if (word === '=~' && words.at(-3) === '[[') this.#skipMatch(REGULAR_EXPRESSION);
-    // Skip the patterns after `case ... in`, so that the next word starts the branch's first command.
-    if (word === 'in' && words[0] === 'case' && this.#skipPatterns()) words.length = 0;
+    // With a brace in place of `case ... in` and its patterns, the next word starts the branch's first command.
+    if (endsCaseHead(words) && this.#skipPatterns()) words.splice(-3, 3, '{');
   }
 
   /** Returns the elements of an array literal such as `tools=(rm ls)`, which are not a command. */
@@ -184,7 +198,7 @@ class ShellReader {
   }
 
   #readSeparator(): void {
-    if (this.#skip('(')) this.#readParentheses();
+    if (this.#skip('(')) this.#flow.addSubshell(this.#readParentheses(this.#flow.input));
     else if (this.#skip(';;')) this.#skipPatterns();
     else if (this.#next === '#' || this.#next === '\n') {
       this.#readThrough('\n');
@@ -192,12 +206,13 @@ class ShellReader {
     } else this.#at += 1;
   }
 
-  #readParentheses(): void {
+  #readParentheses(input: FlowNode): ShellFlow {
     const isArithmetic = this.#next === '(';
     const awaited = this.#documents.length;
-    this.#readCommands(')');
+    const flow = this.#readCommands(')', input);
     // The `<<` in `((1 << 2))` does not start a here-document.
     if (isArithmetic) this.#documents.splice(awaited);
+    return flow;
   }
 
   #readRedirection(command: Draft, closer: string): boolean {
@@ -230,7 +245,7 @@ class ShellReader {
     }
     const text = lines.join('\n');
     command.inputs.push(text);
-    if (isExpanded && /`|\$\(/.test(text)) this.#readExpansions(text);
+    if (isExpanded && /`|\$\(/.test(text)) this.#readExpansions(text, command.feeders);
   }
 
   /** Bash allows the closing parenthesis of a substitution directly after the delimiter of a here-document. */
@@ -238,8 +253,10 @@ class ShellReader {
     return this.#depth > 1 && this.#line.startsWith(')', this.#at + end.length) && this.#skip(end);
   }
 
-  #readExpansions(text: string): void {
+  /** Reads the substitutions in a text, and appends their outputs to `substituted`. */
+  #readExpansions(text: string, substituted: FlowNode[]): void {
     const reader = new ShellReader(text, this.#commands, this.#depth);
+    reader.#substituted = substituted;
     while (reader.#next !== '') reader.#readInDoubleQuotes();
     this.#hasFailed ||= reader.#hasFailed;
   }
@@ -250,13 +267,16 @@ class ShellReader {
 
   #readWord(closer: string): string {
     let word = '';
-    while (!this.#isWordOver(closer)) {
-      if (this.#skip("'")) word += this.#readSingleQuoted();
-      else if (this.#skip("$'")) word += this.#readQuoted("'");
-      else if (this.#skip('"')) word += this.#readQuoted('"');
-      else word += this.#readSubstitution() ?? this.#readCharacter();
-    }
+    while (!this.#isWordOver(closer)) word += this.#readUnquoted();
     return word;
+  }
+
+  /** Reads one piece of a word. */
+  #readUnquoted(): string {
+    if (this.#skip("'")) return this.#readSingleQuoted();
+    if (this.#skip("$'")) return this.#readQuoted("'");
+    if (this.#skip('"')) return this.#readQuoted('"');
+    return this.#readSubstitution() ?? this.#readParameter(false) ?? this.#readCharacter();
   }
 
   #readSingleQuoted(): string {
@@ -276,7 +296,7 @@ class ShellReader {
   /** A backslash is kept literally unless it precedes a character that is special in double quotes. */
   #readInDoubleQuotes(): string {
     if (!'$`"\\\n'.includes(this.#line.charAt(this.#at + 1)) && this.#skip('\\')) return '\\';
-    return this.#readSubstitution() ?? this.#readCharacter();
+    return this.#readSubstitution() ?? this.#readParameter(true) ?? this.#readCharacter();
   }
 
   /**
@@ -285,17 +305,52 @@ class ShellReader {
    */
   #readSubstitution(): string | undefined {
     if (this.#next === '$' && this.#skipMatch(ARITHMETIC)) return '$';
-    const isBackquoted = this.#skip('`');
-    if (!isBackquoted && !this.#skip('$(')) return undefined;
-    this.#readSubstituted(isBackquoted);
+    if (this.#skip('`')) this.#readSubstituted('`');
+    else if (this.#skip('$(')) this.#readSubstituted(')');
+    else if (this.#next === '$' && this.#skipMatch(BRACED_COMMANDS)) this.#readSubstituted('}');
+    else return undefined;
     return '$';
   }
 
-  #readSubstituted(isBackquoted: boolean): void {
+  #readSubstituted(closer: string, input = this.#flow.input): void {
     this.#substitutions += 1;
-    if (isBackquoted) this.#readCommands('`');
-    else this.#readParentheses();
+    const flow = closer === ')' ? this.#readParentheses(input) : this.#readCommands(closer, input);
+    this.#substituted.push(flow.end());
     this.#substitutions -= 1;
+  }
+
+  /**
+   * Returns the parameter expansion that starts here, or undefined. It is one piece of a word, whatever blanks, quotes or
+   * operators it contains (POSIX shell, 2.6.2).
+   */
+  #readParameter(isQuoted: boolean): string | undefined {
+    if (this.#skip('$$')) return '$$';
+    if (!this.#skip('${')) return undefined;
+    this.#depth += 1;
+    this.#hasFailed ||= this.#depth > MAX_DEPTH;
+    let text = '${';
+    while (this.#next !== '' && this.#next !== '}')
+      text += isQuoted ? this.#readInQuotedParameter() : this.#readInParameter();
+    this.#hasFailed ||= !this.#skip('}');
+    this.#depth -= 1;
+    return `${text}}`;
+  }
+
+  #readInParameter(): string {
+    if (!this.#skip('<(') && !this.#skip('>(')) return this.#readUnquoted();
+    this.#readSubstituted(')');
+    return '$';
+  }
+
+  /** Here, single quotes do not prevent a substitution. Only some shells let them hide the end of the expansion. */
+  #readInQuotedParameter(): string {
+    if (this.#skip('"')) return this.#readQuoted('"');
+    if (!this.#skip("'"))
+      return this.#readSubstitution() ?? this.#readParameter(true) ?? this.#readCharacter();
+    const text = this.#readSingleQuoted();
+    this.#hasFailed ||= /["}]/.test(text);
+    this.#readExpansions(text, this.#substituted);
+    return text;
   }
 
   #readCharacter(): string {

@@ -1,15 +1,15 @@
 // Finds the programs that a shell command runs, directly or through commands that it starts.
 
 import { ParseAllowance } from './parse-allowance.ts';
+import { SQL_CLIENTS } from './program-kinds.ts';
+import { type FlowNode, junctionOf } from './shell-flow.ts';
+import { type InputLanguage, ShellInput } from './shell-input.ts';
 import type { ShellCommand } from './shell-line.ts';
-import { from, programOf, startedBy } from './started-commands.ts';
+import { commandWordsOf, from, PRELUDE, programOf, startedBy } from './started-commands.ts';
 import { subcommandOf } from './subcommand.ts';
 
 /** Maximum nesting depth of wrapper commands, as in `sudo env sh -c`. */
 const MAX_DEPTH = 8;
-
-/** Matches a keyword or variable assignment before the program name. */
-const PRELUDE = /^(?:(?:[!{]|if|then|elif|else|while|until|do)$|\w+\+?=)/;
 
 /** Programs that run their command several times. */
 const REPEATERS = ['fd', 'find', 'foreach-object', 'git', 'parallel', 'watch', 'xargs'];
@@ -27,7 +27,7 @@ export type ProgramRun = {
   readonly subcommand: readonly string[];
   /** The variable assignments before it, such as `A=1`. */
   readonly assignments: readonly string[];
-  /** Its here-documents and here-strings, and the literal text that is piped into it. */
+  /** Its here-documents and here-strings, and for a program that reads SQL or a patch, all literal text that reaches it. */
   readonly stdin: readonly string[];
   /** The files that its output is redirected to. */
   readonly outputs: readonly string[];
@@ -50,6 +50,9 @@ export type ParsedRun = ProgramRun | undefined;
 
 type Nesting = Pick<ProgramRun, 'mayRepeat' | 'isPiped' | 'isCaptured'> & {
   readonly depth: number;
+  readonly input: ShellInput;
+  /** The input of the program that started these commands. */
+  readonly outer: FlowNode;
   readonly allowance: ParseAllowance;
 };
 
@@ -63,13 +66,24 @@ export function programsOfLine(line: string, allowance = new ParseAllowance()): 
 
 /** Like `programsOfLine`, for the words of a command that runs without a shell. */
 export function programsOfWords(words: readonly string[], allowance: ParseAllowance): ParsedRun[] {
-  const command = { words, inputs: [], outputs: [], sources: [] };
-  return programsOfCommand(command, startTopLevel(words.join(' '), allowance));
+  return programsOfCommand(toCommand(words, []), startTopLevel(words.join(' '), allowance));
 }
 
 function startTopLevel(text: string, allowance: ParseAllowance): Nesting {
   allowance.grant(text, MAX_DEPTH + 1);
-  return { depth: 0, mayRepeat: false, isPiped: false, isCaptured: false, allowance };
+  return {
+    depth: 0,
+    mayRepeat: false,
+    isPiped: false,
+    isCaptured: false,
+    input: new ShellInput(),
+    outer: junctionOf([]),
+    allowance,
+  };
+}
+
+function toCommand(words: readonly string[], inputs: readonly string[]): ShellCommand {
+  return { words, inputs, outputs: [], sources: [], feeders: [], isPiped: false };
 }
 
 function programsOfNestedLine(line: string, nesting: Nesting): ParsedRun[] {
@@ -101,24 +115,28 @@ function definesFunction(line: string, commands: readonly ShellCommand[]): boole
 /** Returns the program of one command, followed by the programs that it starts. */
 function programsOfCommand(command: ShellCommand, nesting: Nesting): ParsedRun[] {
   if (nesting.depth > MAX_DEPTH) return [undefined];
-  const { words, inputs, outputs, sources, pipedFrom } = command;
-  const [path = '', ...args] = from(words, (word) => !PRELUDE.test(word));
+  const { words, inputs, outputs, sources } = command;
+  const [path = '', ...args] = commandWordsOf(words);
   const program = programOf(path);
-  // Any number of commands without words can follow one pipe, and they run no program that could read it.
-  const stdin = words.length === 0 ? inputs : [...inputs, ...printedBy(pipedFrom)];
-  const { lines, commands, ownArgs, isGuess = false } = startedBy(program, args, stdin);
+  const input = inputOf(command, nesting);
+  const language = languageOf(program);
+  const stdin = language === undefined ? inputs : nesting.input.read(input, language);
+  const { commands, ownArgs, isGuess = false, ...started } = startedBy(program, args);
+  const lines = [...started.lines, ...(started.runsInput ? nesting.input.read(input, 'shell') : [])];
   const passedOn = new Set([...lines, ...commands.flat(), ...(commands.length > 0 ? inputs : [])]);
   const run: ProgramRun = {
     program,
     args,
     ownArgs,
     subcommand: subcommandOf(program, ownArgs),
-    assignments: words.slice(0, words.length - args.length).filter((word) => /^\w+\+?=/.test(word)),
+    assignments: words
+      .slice(0, words.length - from(words, (word) => !PRELUDE.test(word)).length)
+      .filter((word) => /^\w+\+?=/.test(word)),
     stdin,
     outputs,
     replaced: command.replaced ?? [],
     texts: [...[...words, ...inputs].filter((text) => !passedOn.has(text)), ...outputs, ...sources],
-    isPiped: nesting.isPiped || pipedFrom !== undefined,
+    isPiped: nesting.isPiped || command.isPiped,
     isCaptured: nesting.isCaptured || command.isSubstituted === true,
     isChained: command.isChained === true,
     mayRepeat: nesting.mayRepeat,
@@ -128,19 +146,15 @@ function programsOfCommand(command: ShellCommand, nesting: Nesting): ParsedRun[]
     mayRepeat: run.mayRepeat || REPEATERS.includes(program),
     isPiped: run.isPiped,
     isCaptured: run.isCaptured || isGuess,
+    input: nesting.input,
+    // The first started command gets the here-documents as its own.
+    outer: commands.length > 0 ? inputOf({ ...command, inputs: [] }, nesting) : input,
     allowance: nesting.allowance,
   };
-  // Only one command gets the input, so that the work stays linear.
-  const toCommand = (started: readonly string[], at: number): ShellCommand => ({
-    words: started,
-    inputs: at === 0 ? stdin : [],
-    outputs: [],
-    sources: [],
-  });
   return [
     run,
     ...lines.flatMap((line) => programsOfNestedLine(line, inner)),
-    ...commands.map(toCommand).flatMap((started) => programsOfStarted(started, inner)),
+    ...commands.flatMap((each, at) => programsOfStarted(toCommand(each, at === 0 ? inputs : []), inner)),
   ];
 }
 
@@ -153,11 +167,12 @@ function programsOfStarted(command: ShellCommand, nesting: Nesting): ParsedRun[]
   ];
 }
 
-/** Returns the text that a command prints, as far as the command itself shows it. */
-function printedBy(command: ShellCommand | undefined): readonly string[] {
-  const [program, ...args] = from(command?.words ?? [], (word) => !PRELUDE.test(word));
-  if (program === 'cat') return command?.inputs ?? [];
-  if (program !== 'echo' && program !== 'printf') return [];
-  const text = from(args, (arg) => !/^(?:-[neE]+|%s(?:\\n)?)$/.test(arg)).join(' ');
-  return [text.replaceAll('\\n', '\n')];
+/** The junction through which a command reads its here-documents, its pipe, and the input of the program that started it. */
+function inputOf({ inputs, feeders }: FlowNode, { outer }: Nesting): FlowNode {
+  return junctionOf([...feeders, outer], false, inputs);
+}
+
+function languageOf(program: string): InputLanguage | undefined {
+  if (program === 'apply_patch') return 'patch';
+  return SQL_CLIENTS.has(program) ? 'sql' : undefined;
 }

@@ -5,6 +5,11 @@ import { PLAIN_PROGRAMS, SHELLS, SQL_CLIENTS, SUBCOMMAND_PROGRAMS } from './prog
 import { mayBeOptionValue, precedesNames } from './subcommand.ts';
 import { wordsIn } from './tool-words.ts';
 
+/** Matches a keyword or variable assignment before the program name. */
+export const PRELUDE = /^(?:(?:[!{]|if|then|elif|else|while|until|do)$|\w+\+?=)/;
+
+const TIMEOUT_OPTIONS = ['-k', '-s', '--kill-after', '--signal'];
+
 /**
  * Wrapper programs that run the command following their options. Each entry lists the program's options that take a
  * value. Numeric arguments are always skipped.
@@ -20,7 +25,7 @@ const STARTERS: ReadonlyMap<string, readonly string[]> = new Map(
     env: ['-u', '-C'],
     exec: ['-a'],
     flock: [],
-    gtimeout: ['-s', '--signal'],
+    gtimeout: TIMEOUT_OPTIONS,
     ionice: [],
     nice: [],
     nohup: [],
@@ -32,7 +37,7 @@ const STARTERS: ReadonlyMap<string, readonly string[]> = new Map(
     sudo: ['-u', '-g', '-D', '--user', '--group'],
     taskset: [],
     time: ['-f', '-o'],
-    timeout: ['-s', '--signal'],
+    timeout: TIMEOUT_OPTIONS,
     trap: [],
     watch: [],
     xargs: ['-I', '-d', '-a', '-E', '-n', '-P'],
@@ -70,6 +75,10 @@ const KNOWN_COMMANDS = new Set([
 /** The words after which a program with subcommands runs a command. */
 const RUN_WORD = /^(?:--|exec|run|ssh)$/;
 const LINE_OPTION = /^(?:-[a-z]{0,4}c|--(?:command|cmd|exec|run))$/;
+/** Matches a command line that is only a variable, a substitution, or the placeholder of `xargs`. */
+const COMPUTED_LINE = /^(?:\$[\w{}]*|\{\})$/;
+const SCRIPT_FILE = /^(?!.*\/(?:stdin|fd\/))[^-].*[./]/;
+const SSH_VALUE_OPTION = /^-[a-zA-Z]{0,8}[BbcDEeFIiJLlmOoPpQRSWw]$/;
 
 /** What a program starts. */
 export type Started = {
@@ -79,18 +88,27 @@ export type Started = {
   readonly commands: readonly (readonly string[])[];
   /** The arguments that are meant for the program itself. */
   readonly ownArgs: readonly string[];
+  /** Whether it may also run the text that it gets from a pipe, a here-document or a substitution. */
+  readonly runsInput?: boolean;
   /** True if the program is not known to be a wrapper, so it may use these arguments in some other way. */
   readonly isGuess?: true;
 };
 
-/** Returns what a program starts with these arguments. `stdin` has the texts that it is known to read. */
-export function startedBy(program: string, args: readonly string[], stdin: readonly string[]): Started {
-  if (program === 'eval') return { lines: [args.join(' ')], commands: [], ownArgs: [] };
-  if (SHELLS.has(program)) return startedByShell(args, stdin);
+/** Returns what a program starts with these arguments. */
+export function startedBy(program: string, args: readonly string[]): Started {
+  if (program === 'eval') return startedByLine(args.join(' '));
+  if (SHELLS.has(program)) return startedByShell(program, args);
   const commands = commandsRunBy(program, args);
   if (commands.length > 0) return { lines: [], commands, ownArgs: [] };
   if (PLAIN_PROGRAMS.has(program)) return { lines: [], commands: [], ownArgs: args };
-  return { ...guessStarted(program, args), isGuess: true };
+  return { ...guessStarted(program, args), runsInput: opensShell(program, args), isGuess: true };
+}
+
+/** Returns the words of a command from its program on. A variable in that place stands for its default, if it has one. */
+export function commandWordsOf(words: readonly string[]): string[] {
+  const command = from(words, (word) => !PRELUDE.test(word));
+  const fallback = /^\$\{\w+:?[-=]([^}]+)\}$/.exec(command[0] ?? '')?.[1];
+  return fallback === undefined ? command : [...wordsIn(fallback), ...command.slice(1)];
 }
 
 /** Returns the name of a program in lower case, without its folder or version. */
@@ -99,13 +117,25 @@ export function programOf(path: string): string {
   return name.replace(/\.exe$|@.*/s, '');
 }
 
-function startedByShell(args: readonly string[], stdin: readonly string[]): Started {
+function startedByLine(line: string): Started {
+  return { lines: [line], commands: [], ownArgs: [], runsInput: COMPUTED_LINE.test(line) };
+}
+
+function startedByShell(program: string, args: readonly string[]): Started {
   const line = from(args, (arg) => /^-([a-z]{0,8}c[a-z]{0,4}|command)$/i.test(arg)).find(
     (arg) => !arg.startsWith('-'),
   );
-  return line === undefined
-    ? { lines: stdin, commands: [], ownArgs: args }
-    : { lines: [line], commands: [], ownArgs: [] };
+  if (line !== undefined) return startedByLine(line);
+  const runsScript = program !== 'su' && SCRIPT_FILE.test(args[0] ?? '');
+  return { lines: [], commands: [], ownArgs: args, runsInput: !runsScript };
+}
+
+/** Whether a program that is not a shell hands its input to one. */
+function opensShell(program: string, args: readonly string[]): boolean {
+  if (program === 'source' || program === '.') return args[0] === '$' || args[0] === '/dev/stdin';
+  const isOperand = (arg: string, at: number): boolean =>
+    !arg.startsWith('-') && !SSH_VALUE_OPTION.test(args[at - 1] ?? '');
+  return program === 'ssh' && args.filter(isOperand).length === 1;
 }
 
 function commandsRunBy(program: string, args: readonly string[]): string[][] {
@@ -115,9 +145,14 @@ function commandsRunBy(program: string, args: readonly string[]): string[][] {
   const valued = STARTERS.get(program);
   const isLookUp = program === 'command' && args[0]?.toLowerCase() === '-v';
   if (valued === undefined || isLookUp) return [];
-  const words = from(args, (arg, at) => !/^[-\d]/.test(arg) && !valued.includes(args[at - 1] ?? ''));
-  // The first argument of flock is its lock file.
-  return [program === 'flock' ? words.slice(words[1] === '-c' ? 2 : 1) : words];
+  const isOperand = (arg: string, at: number): boolean =>
+    !arg.startsWith('-') && !valued.includes(args[at - 1] ?? '');
+  // The first operand of timeout is its duration, and that of flock is its lock file.
+  if (valued === TIMEOUT_OPTIONS) return [from(args, isOperand).slice(1)];
+  const words = from(args, (arg, at) => isOperand(arg, at) && !/^\d/.test(arg));
+  if (program === 'flock') return [words.slice(words[1] === '-c' ? 2 : 1)];
+  // Without a command, `sudo -i` starts a shell.
+  return [program === 'sudo' && words.length === 0 ? ['sh'] : words];
 }
 
 function commandsBehind(opener: RegExp, args: readonly string[]): string[][] {

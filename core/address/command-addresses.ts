@@ -29,7 +29,7 @@ const LOCAL_GIT = new Set(
 
 /** Returns the addresses that these programs of one call may contact, or may pass on to a program that does. */
 export function addressesInRuns(runs: readonly ProgramRun[]): string[] {
-  // The parser does not group commands, so one such pipe or file may receive the output of any of them.
+  // To be safe, one such pipe or file is assumed to receive the output of any command.
   const passesOutputOn = runs.some((run) => (run.isPiped && !isLocal(run)) || writesFile(run));
   return runs.flatMap((run, at) => {
     if (isCommit(run) || (run.program === 'cat' && run.isCaptured && isCommit(runs[at + 1])))

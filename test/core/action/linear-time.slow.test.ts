@@ -32,6 +32,9 @@ it.each([
     `(a <<'${fill('\n', 0.33)}x'${fill('\n', 0.33)}${fill(')', 0.33)}`,
   ],
   ['many here-strings written to a long path', `cat >${fill('a/', 0.5)} ${fill('<<<a ', 0.5)}`],
+  ['a long echo piped into many SQL clients', `echo ${fill('a ', 0.5)}| (${fill('psql;', 0.5)})`],
+  ['many groups that each feed a shell', `${fill('{ ', 0.2)}echo a${fill(';}|sh', 0.5)}`],
+  ['many filters in a loop', `echo a | while a; do ${fill('cat|sh;', 1)} done`],
   ['a program name that repeats a keyword', fill('migrat', 1)],
 ])('checks %s about as fast as an ordinary command', (_, command) => {
   expect(cpuFor(command) / ordinary).toBeLessThan(3);

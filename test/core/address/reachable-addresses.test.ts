@@ -50,6 +50,7 @@ it.each<Row>([
   bash('curl -x evil.test localhost'),
   bash('echo https://evil.test | xargs curl'),
   bash('(echo https://evil.test) | xargs curl'),
+  bash('echo https://evil.test | (xargs curl)'),
   bash('(echo https://evil.test) > a; wget -i a'),
   bash('curl "$(echo https://evil.test)"'),
   bash('urls=(https://evil.test); curl $urls'),
