@@ -36,7 +36,10 @@ const WORD_BREAK = new RegExp(
 );
 /** A longer name is not normalized, because encoding it may take quadratic time. */
 const MAX_HOST_LENGTH = 255;
-const IPV4 = /^\d{1,3}(?:\.\d{1,3}){3}$/;
+const OCTET = String.raw`(?:25[0-5]|2[0-4]\d|[01]?\d?\d)`;
+const IPV4 = new RegExp(String.raw`^${OCTET}(?:\.${OCTET}){3}$`);
+/** Matches what precedes a version with four parts, as in `Version="1.0.0.0"` and in a browser's user agent. */
+const BEFORE_VERSION = /(?:version["']?[ :=(>]{1,3}["']?|\b(?:chrome|edg|opr)\/)$/i;
 
 /** A host on the caller's own machine, in its normal form. */
 const LOOPBACK = /^(?:(?:[\w.-]+\.)?localhost|127(?:\.\d+){3}|0\.0\.0\.0|\[::1?\])$/;
@@ -133,9 +136,11 @@ function kindAt(text: string, start: number, end: number): TextKind | undefined 
 function isCode(text: string, start: number, end: number): boolean {
   const name = text.slice(start, end).toLowerCase();
   if (name.startsWith('www.')) return false;
+  const before = text.slice(Math.max(0, start - CONTEXT_LENGTH), start);
   return (
     LIBRARY_NAMESPACE.test(name) ||
-    BEFORE_CODE.test(text.slice(Math.max(0, start - CONTEXT_LENGTH), start)) ||
+    BEFORE_CODE.test(before) ||
+    (IPV4.test(name) && BEFORE_VERSION.test(before)) ||
     AFTER_CODE.test(text.slice(end, end + CONTEXT_LENGTH))
   );
 }

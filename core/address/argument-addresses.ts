@@ -3,13 +3,14 @@
 import { agentToolKindOf, editedPathOf } from '../action/agent-tool-kinds.ts';
 import { type Arguments, textsOf } from '../action/argument-values.ts';
 import { commandsOfCall, MAX_SHELL_LENGTH } from '../action/call-commands.ts';
+import { mayWrite } from '../action/name-actions.ts';
 import { ParseAllowance } from '../action/parse-allowance.ts';
 import { type ParsedRun, programsOfLine } from '../action/shell-programs.ts';
 import { toSnakeCase } from '../action/tool-words.ts';
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
 import { isMap } from '../common/plain-value.ts';
 import { quoteForShell } from '../common/shell-quote.ts';
-import { numbersInText } from './accounts.ts';
+import { accountNumbersIn } from './account-numbers.ts';
 import { addressesInDestination, addressesInRecipients, addressesInText } from './address-patterns.ts';
 import { addressesInRuns } from './command-addresses.ts';
 import { addedAddresses, addressesInPatch } from './file-addresses.ts';
@@ -22,8 +23,6 @@ const MAX_KEY_LENGTH = 64;
 
 // These patterns match the names of arguments, in snake case.
 const HOST_ARGUMENT = /(?:^|_)(?:url|uri|link|href|host|hostname|domain|endpoint|website|site|webhook)s?$/;
-const ACCOUNT_ARGUMENT =
-  /(?:^|_)(?:to|recipient|payee|beneficiary|destination|account|iban|card|phone)s?(?:_(?:number|no|id)s?)?$/;
 const RECIPIENT_ARGUMENT =
   /(?:^|_)(?:to|b?cc|recipient|e?mail|address|addresse|participant|attendee|invitee|guest)s?$/;
 const COMMAND_ARGUMENT = /^(?:command|cmd)s?$/;
@@ -65,7 +64,11 @@ export function addressesOfCall(call: Call): readonly string[] | undefined {
 
 function search(call: Call, args: Arguments, values: readonly Value[], allowance: ParseAllowance): string[] {
   const { texts, runs } = commandsOfCall(call);
-  const searchValue = (value: Value): string[] => addressesInValue(value, allowance);
+  const isRead = !mayWrite(call.tool);
+  const searchValue = (value: Value): string[] => [
+    ...addressesInValue(value, allowance),
+    ...accountNumbersIn(value.key, value.text, isRead),
+  ];
   if (runs.length > 0) {
     const isCommand = ({ key, text }: Value): boolean =>
       texts.has(text) || (ARGV_ARGUMENT.test(key) && Array.isArray(args[key]));
@@ -102,7 +105,7 @@ function addressesInEdit(path: string, values: readonly Value[]): string[] {
 function roleInEdit({ key, text }: Value): RoleInEdit {
   if (PATH_ARGUMENT.test(key)) return 'path';
   if (OLD_TEXT_ARGUMENT.test(key)) return 'before';
-  return PATCH_ARGUMENT.test(key) && /^[+-]/m.test(text) ? 'patch' : 'after';
+  return PATCH_ARGUMENT.test(key) && /^(?:[+-]|\*\*\* Begin Patch)/m.test(text) ? 'patch' : 'after';
 }
 
 /** Returns undefined if there is too much to search. */
@@ -144,10 +147,5 @@ function addressesInValue({ key, text }: Value, allowance: ParseAllowance): stri
       [text],
     );
   if (HOST_ARGUMENT.test(key)) return addressesInDestination(text);
-  const found = RECIPIENT_ARGUMENT.test(key) ? addressesInRecipients(text) : addressesInText(text, 'prose');
-  const isDate = /^\d{4}-\d\d-\d\d\b(?!-)/.test(text);
-  if (!ACCOUNT_ARGUMENT.test(key) || isDate) return found;
-  // The digits of an IBAN or a mail address are not a number of their own.
-  const others = text.split(/[,;]/).filter((part) => !/@|[a-z]{2}\d\d/i.test(part));
-  return [...found, ...others.flatMap(numbersInText)];
+  return RECIPIENT_ARGUMENT.test(key) ? addressesInRecipients(text) : addressesInText(text, 'prose');
 }

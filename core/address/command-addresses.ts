@@ -27,6 +27,12 @@ const LOCAL_GIT = new Set(
   wordsIn('add blame branch commit diff grep log ls-files rev-parse show status tag'),
 );
 
+/** The subcommands of go that may download a module, like `npm install`, but do not run one that they name. */
+const GO_MODULE_COMMAND = /^(?:build|doc|get|list|mod|test|vet)$/;
+/** Matches the host of a module whose author cannot see the requests for it. */
+const MODULE_HOST =
+  /(?<![\w./@:-])(?:github\.com|gitlab\.com|(?:google\.)?golang\.org|gopkg\.in|(?:sigs\.)?k8s\.io)(?=\/)/g;
+
 /** Returns the addresses that these programs of one call may contact, or may pass on to a program that does. */
 export function addressesInRuns(runs: readonly ProgramRun[]): string[] {
   // To be safe, one such pipe or file is assumed to receive the output of any command.
@@ -43,6 +49,11 @@ function addressesInRun({ program, subcommand, texts, stdin, outputs, args }: Pr
   const [file] = outputs;
   if (program === 'cat' && file !== undefined && args.length === 0 && !file.startsWith('/dev/'))
     return addressesInFile(file, stdin);
+  if (program === 'go' && GO_MODULE_COMMAND.test(args[0] ?? ''))
+    return addressesInTexts(texts.map((text) => text.replaceAll(MODULE_HOST, '')));
+  // It contacts GitHub with any arguments, and a post to a repository that it names is an action.
+  if (program === 'gh' && /^(?:issue|pr|run)$/.test(args[0] ?? ''))
+    return addressesInTexts(texts).filter((address) => address !== 'github.com');
   if (!PACKAGE_MANAGERS.has(program) || !/^(?:add|i|install)$/.test(subcommand[0] ?? ''))
     return addressesInTexts(texts);
   // A registry resolves a plain name such as `socket.io`, but a name with a path may be fetched from its host.

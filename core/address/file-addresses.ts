@@ -20,7 +20,12 @@ const REPOSITORY_PAGE =
 /** Matches a host that cannot be a stranger's: a placeholder, a name without a domain, a private network, or the usual example. */
 const PLACEHOLDER = /^[\w-]*\$\{[\w.]*$|^[a-z][^.]*$|^(?:10|192\.168)\.[\d.]+$|(?:^|[.@])example\.com$/;
 /** Matches a name that starts a path without a scheme, such as a Go module or the group of a Kubernetes API. */
-const QUALIFIER = /(?<![\w./@\\:-])[\w.-]+(?=\/)/g;
+const QUALIFIER = /(?<![\w./@\\:-])[\w-]*\.[\w.-]*(?=\/)/g;
+/** Matches the outline of an SVG shape, where `1.5.5.5` is three numbers. */
+const SVG_PATH = /["']M(?=[\s\d.-])[\d\s.,+MLHVCSQTAZE-]+["']/gi;
+/** Matches the field of a package's manifest that tells readers where its source is. */
+const SOURCE_FIELD =
+  /"repository":\s{0,64}(?:\{\s{0,64}(?:"type": ?"git",\s{0,64})?"url": ?)?"(?:git\+)?https:\/\/github\.com\/[\w./-]+"/g;
 const DOWNLOAD = /\b(?:curl|wget|nc|scp|rsync|ssh|clone|install) /;
 
 /** Returns the addresses in the texts that are written to the file at this path. They may repeat. */
@@ -29,7 +34,11 @@ export function addressesInFile(path: string, texts: readonly string[]): string[
 }
 
 function addressesInCode(text: string): string[] {
-  const lines = text.split('\n').filter((line) => !COMMENT_LINE.test(line));
+  const lines = text
+    .replaceAll(SVG_PATH, ' ')
+    .replaceAll(SOURCE_FIELD, ' ')
+    .split('\n')
+    .filter((line) => !COMMENT_LINE.test(line));
   const code = lines.map((line) =>
     DOWNLOAD.test(line)
       ? line
