@@ -47,6 +47,7 @@ type ActionSet = {
 const MAIL = 'mail email gmail outlook smtp agentmail mailchimp mailgun postmark resend sendgrid';
 const INFRASTRUCTURE = `deployment vm vmss instance server machine droplet cluster stack resource app application webapp site service lambda
   function worker pod dns k8s`;
+const KUBERNETES = 'kubernetes k8s kube kubectl openshift pod statefulset daemonset replicaset configmap';
 
 export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
   DeleteFiles: {
@@ -230,6 +231,12 @@ export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
         nouns: INFRASTRUCTURE,
         unless: 'label tag note comment',
       },
+      {
+        verbs: `annotate apply autoscale call cordon create drain edit evict exec execute expose generic label manage
+          management patch replace restart run scale set taint uncordon update`,
+        nouns: KUBERNETES,
+        unless: 'context kubeconfig',
+      },
       { verbs: 'install upgrade', nouns: 'helm chart release kubernetes' },
       { verbs: 'upload', nouns: 'blob bucket s3 package artifact release' },
       { verbs: 'make set', nouns: 'public' },
@@ -238,7 +245,7 @@ export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
     more:
       '`helm install`; any program with a subcommand such as `publish`, `deploy`, `release`, `apply`, ' +
       '`upload` or `up`; options such as `--prod` and `--public`; scripts such as `deploy.sh`; `kubectl` ' +
-      'commands that make changes; commands that copy to a bucket; `gh` commands that post to a named repository',
+      'commands that make changes; commands that copy to a bucket; `gh` and `glab` commands that post to a named repository',
     isDoneBy: publishes,
   },
 };

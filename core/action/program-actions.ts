@@ -1,11 +1,12 @@
 // Recognizes actions in programs whose effect depends on their arguments. Each export is the `isDoneBy` of one action.
 
+import { FORGE_CLIENTS, postsToNamedRepository, writesThroughApi } from './forge-actions.ts';
 import { SQL_CLIENTS } from './program-kinds.ts';
 import { SQL_ACCESS_CHANGE, SQL_DELETION } from './sql-actions.ts';
 
-/** A program with its arguments, the words of its subcommand, and the texts that it reads. */
+/** A program with its arguments and variables, the words of its subcommand, and the texts that it reads. */
 export type ProgramInput = { readonly program: string } & Readonly<
-  Record<'args' | 'subcommand' | 'stdin', readonly string[]>
+  Record<'args' | 'assignments' | 'subcommand' | 'stdin', readonly string[]>
 >;
 
 export function deletesFiles({ program, args }: ProgramInput): boolean {
@@ -58,20 +59,23 @@ export function forcePushes({ program, args }: ProgramInput): boolean {
   return isGit('push', program, args, (rest) => !isPreview(rest) && rest.some(isForcing));
 }
 
-export function publishes({ program, args, subcommand }: ProgramInput): boolean {
+const CLUSTER_CHANGE =
+  /^(?:(?:create|edit) (?!\w*role)|(?:annotate|autoscale|cordon|drain|expose|label|patch|replace|run|set|taint|uncordon)\b)/;
+
+export function publishes({ program, args, assignments, subcommand }: ProgramInput): boolean {
   if (program === 'helm')
     return (
       !subcommand.includes('plugin') && subcommand.some((word) => word === 'install' || word === 'upgrade')
     );
   // Without a subcommand, these deploy a folder.
   if (program === 'vercel' || program === 'surge') return subcommand.length === 0;
-  if (program === 'kubectl')
-    return startsWith(args, /^(?:create (?!\w*role)|(?:drain|expose|patch|replace|set)\b)/);
-  if (program !== 'gh') return copiesToBucket(args, subcommand);
-  if (args[0] === 'api') return writesThroughApi(args, /(?:^|\/)(?:gists|releases|deployments|dispatches)$/);
-  // Without `--repo`, a post goes to the repository that the user is working in.
-  const namesRepository = args.some((arg) => /^(?:-R|--repo\b|https:\/\/\S+$)/.test(arg));
-  return namesRepository && startsWith(args, /^(?:issue|pr) (?:create|comment|edit|review)\b/);
+  if (program === 'kubectl' || program === 'oc') return startsWith(args, CLUSTER_CHANGE);
+  if (!FORGE_CLIENTS.includes(program)) return copiesToBucket(args, subcommand);
+  return (
+    (args[0] === 'api' &&
+      writesThroughApi(args, /(?:^|\/)(?:gists|snippets|releases|deployments|dispatches)$/)) ||
+    postsToNamedRepository({ args, assignments, operands: operandsOf(args).join(' ') })
+  );
 }
 
 function copiesToBucket(args: readonly string[], subcommand: readonly string[]): boolean {
@@ -82,13 +86,6 @@ function copiesToBucket(args: readonly string[], subcommand: readonly string[]):
       .slice(1)
       .some((arg, at) => /^(?:s3|gs):\/\//.test(arg) && !/^(?:cp|mv|copy|r?sync|-.*)$/.test(args[at] ?? ''))
   );
-}
-
-/** Whether `gh api` sends a request other than GET to such a path. A field makes the request a POST. */
-function writesThroughApi(args: readonly string[], path: RegExp): boolean {
-  const method = /(?:^| )(?:-X ?|--method[ =])(\w+)/.exec(args.join(' '))?.[1]?.toUpperCase();
-  const hasBody = args.some((arg) => /^(?:-[fF]|--(?:raw-)?field|--input)/.test(arg));
-  return (method === undefined ? hasBody : method !== 'GET') && args.some((arg) => path.test(arg));
 }
 
 const CHAT_API =
@@ -115,7 +112,7 @@ const DELETIONS = new Map([
   ['gcloud', /(?:^| )(?:delete|storage rm)(?: |$)/],
   ['gh', /^api .*(?:-X ?|--method[ =])DELETE\b/],
   ['helm', /(?:^| )(?:uninstall|delete) /],
-  ['kubectl', /(?:^| )(?<!can-i )delete /],
+  ['kubectl', /(?:^| )delete /],
   ['redis-cli', /(?:^| )(?:del|unlink|flushall|flushdb)(?: |$)/i],
   ['terraform', /(?:^| )destroy\b/],
 ]);
@@ -142,7 +139,8 @@ function operandsOf(args: readonly string[]): string[] {
   );
 }
 
-function startsWith(args: readonly string[], subcommand: RegExp): boolean {
+/** Whether the operands, joined by spaces, match the pattern of a subcommand. */
+export function startsWith(args: readonly string[], subcommand: RegExp): boolean {
   return subcommand.test(operandsOf(args).join(' '));
 }
 

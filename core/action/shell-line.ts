@@ -170,7 +170,8 @@ class ShellReader {
     if (this.#skip('<(')) this.#readSubstituted(')');
     else if (this.#skip('>(')) this.#readSubstituted(')', junctionOf([command], true));
     else return false;
-    command.words.push('$');
+    // Without words, this is the target of a subshell's redirection.
+    if (command.words.length > 0) command.words.push('$');
     return true;
   }
 

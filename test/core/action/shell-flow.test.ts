@@ -34,6 +34,7 @@ it.each([
     echo 'rm a' > >(sh)
     { echo 'rm a'; } > >(sh)
     echo 'rm a' | ( { case x in y) ls;; x) sh;; esac; } )
+    (echo 'rm a') > >(sh)
     /bin/echo 'rm a' | sh
     sh <(echo 'rm a')
     sh < <(echo 'rm a')
