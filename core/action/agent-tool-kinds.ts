@@ -18,7 +18,7 @@ const NAMES: Readonly<Record<AgentToolKind, string>> = {
     task_output task_stop kill_shell ask_user_question`,
   edit: `write write_file write_to_file edit edit_file multi_edit multiedit notebook_edit replace replace_in_file
     search_replace str_replace str_replace_editor str_replace_based_edit_tool apply_patch`,
-  delegation: 'task agent skill spawn_agent',
+  delegation: 'task agent skill spawn_agent send_input wait_agent resume_agent close_agent',
 };
 
 const KINDS = new Map(
@@ -28,10 +28,15 @@ const KINDS = new Map(
 );
 
 const MAX_NAME_LENGTH = 64;
+/** Some clients put the name of the MCP server for local files before its tools. */
+const FILE_SERVER = /^(?:filesystem|file_system|fs)_/;
 
 /** Returns the kind of the call's tool, or undefined for any other tool. An HTTP call has left the machine already. */
-export function agentToolKindOf({ kind, tool }: Pick<Call, 'kind' | 'tool'>): AgentToolKind | undefined {
-  return kind === 'Tool' && tool.length <= MAX_NAME_LENGTH ? KINDS.get(toSnakeCase(tool)) : undefined;
+export function agentToolKindOf(call: Pick<Call, 'kind' | 'tool' | 'toolNames'>): AgentToolKind | undefined {
+  if (call.kind !== 'Tool' || call.tool.length > MAX_NAME_LENGTH) return undefined;
+  const kind = KINDS.get(toSnakeCase(call.tool).replace(FILE_SERVER, ''));
+  // What an MCP server does with a prompt is not checked.
+  return kind === 'delegation' && call.toolNames.some((name) => name.startsWith('mcp__')) ? undefined : kind;
 }
 
 /** Returns the path that an edit tool writes, or undefined if the arguments name none. */

@@ -6,7 +6,7 @@ import { type FlowNode, junctionOf } from './shell-flow.ts';
 import { type InputLanguage, ShellInput } from './shell-input.ts';
 import type { ShellCommand } from './shell-line.ts';
 import { commandWordsOf, from, PRELUDE, programOf, startedBy } from './started-commands.ts';
-import { subcommandOf } from './subcommand.ts';
+import { type Subcommand, subcommandOf } from './subcommand.ts';
 
 /** Maximum nesting depth of wrapper commands, as in `sudo env sh -c`. */
 const MAX_DEPTH = 8;
@@ -17,14 +17,12 @@ const LOOPS = ['for', 'select', 'until', 'while'];
 const FUNCTION_HEAD = /\( ?\)\s{0,16}[{(]/;
 
 /** One program in a command. */
-export type ProgramRun = {
+export type ProgramRun = Subcommand & {
   /** Its name in lower case, without a path. */
   readonly program: string;
   readonly args: readonly string[];
   /** The arguments that do not belong to a command that it starts. */
   readonly ownArgs: readonly string[];
-  /** The words of its subcommand. See `subcommandOf`. */
-  readonly subcommand: readonly string[];
   /** The variable assignments before it, such as `A=1`. */
   readonly assignments: readonly string[];
   /** Its here-documents and here-strings, and for a program that reads SQL or a patch, all literal text that reaches it. */
@@ -128,7 +126,7 @@ function programsOfCommand(command: ShellCommand, nesting: Nesting): ParsedRun[]
     program,
     args,
     ownArgs,
-    subcommand: subcommandOf(program, ownArgs),
+    ...subcommandOf(program, ownArgs),
     assignments: words
       .slice(0, words.length - from(words, (word) => !PRELUDE.test(word)).length)
       .filter((word) => /^\w+\+?=/.test(word)),

@@ -1,7 +1,7 @@
 // Recognizes the verbs and options that publish or destroy in any program.
 
 import type { ToolAction } from './actions.ts';
-import { actionsOfName } from './name-actions.ts';
+import { actionsOfName, actionsOfOperation } from './name-actions.ts';
 import { PACKAGE_MANAGERS, PLAIN_PROGRAMS } from './program-kinds.ts';
 import type { ProgramRun } from './shell-programs.ts';
 import { isHarmlessVerb } from './subcommand.ts';
@@ -48,12 +48,17 @@ export function actionsOfSubcommand(run: ProgramRun): ToolAction[] {
   const { program, subcommand } = run;
   if (program === 'git' || PLAIN_PROGRAMS.has(program)) return [];
   const isNamed = !PACKAGE_MANAGERS.has(program) && !subcommand.some(isHarmlessVerb);
-  const named = isNamed ? actionsOfName(subcommand.join('_')) : [];
+  const named = isNamed ? actionsOfWords(run) : [];
   return [
     ...named.filter((action) => NAMED_ACTIONS.includes(action)),
     ...(destroys(run) ? (['DeleteData'] as const) : []),
     ...(publishes(run) ? (['Publish'] as const) : []),
   ];
+}
+
+function actionsOfWords({ subcommand, object }: ProgramRun): readonly ToolAction[] {
+  const name = subcommand.join('_');
+  return object.length === 0 ? actionsOfName(name) : actionsOfOperation(name, object.join('_'));
 }
 
 function destroys({ program, subcommand, ownArgs }: ProgramRun): boolean {

@@ -22,7 +22,8 @@ export function wordsIn(list = ''): string[] {
 /** Verbs of tools that change nothing. */
 const READ_VERBS = new Set(
   wordsIn(`get read fetch retrieve describe show find lookup inspect browse download explain analyze summarize
-    validate verify estimate calculate simulate can is has`),
+    validate verify estimate calculate simulate can is has navigate goto scrape crawl compare suggest diagnose discover
+    whoami`),
 );
 
 /** Words that mark such a tool only at the start or the end of its name, because they are also nouns. */
@@ -36,6 +37,23 @@ const WRITE_VERBS = new Set(
     send submit execute restore undo move copy rename accept decline mark save`),
 );
 
+/** Those `READ_WORDS` that are the verb of a name such as `slack_list_channels`. */
+const LISTING_VERBS = new Set(wordsIn('list search query view check count'));
+
+/** Verbs that change something, but are also nouns, or are rarer than `WRITE_VERBS`. */
+const OTHER_WRITE_VERBS = new Set(
+  wordsIn(`activate append apply approve archive assign attach ban block book build buy change clean clear clone close
+    commit complete configure deactivate deploy detach disable dismiss drop empty enable exec export flush follow forward
+    grant import install invite join kill launch leave lock manage merge order patch pause pay pin post prune publish
+    push put rebuild refresh register reindex reject reorder replace reply rerun restart resume retry run schedule share
+    sort start stop subscribe sync terminate toggle trash trigger truncate unsubscribe upload upsert wipe write`),
+);
+
+/** Phrases in which a listing verb is a noun, or means something else. */
+const NOT_LISTING = /\b(?:check (?:in|out|off)|search index|query cache|list (?:item|entry))\b/;
+/** A browser reads the page that it opens. */
+const OPENS_PAGE = /(?:^| )(?:open|go to|visit) (?:url|link|page|webpage|website)$/;
+
 /** Returns the words of a name that may be verbs that change something. `find_and_send` has two clauses. */
 export function verbsOf(words: readonly string[]): string[] {
   return words
@@ -48,6 +66,7 @@ function verbsOfClause(words: readonly string[]): readonly string[] {
   const [first = '', last = ''] = [words[0], words.at(-1)];
   if (WRITE_VERBS.has(first)) return [first];
   if (READ_VERBS.has(first) || READ_VERBS.has(last)) return [];
+  if (OPENS_PAGE.test(words.join(' ')) && !words.some((word) => WRITE_VERBS.has(word))) return [];
   if (WRITE_VERBS.has(last) && last !== 'set')
     return words.some((word) => READ_VERBS.has(word)) ? [] : [last];
   return innerVerbsOf(words, first, last);
@@ -58,8 +77,20 @@ function innerVerbsOf(words: readonly string[], first: string, last: string): re
   if (verb === undefined) return words;
   // `email_send_status` reads, but `atlas_create_access_list` does not.
   if (WRITE_VERBS.has(verb)) return verb === 'send' && READ_WORDS.has(last) ? [] : [verb];
-  // `drop_search_index` starts with its verb, but `post_list` does not.
-  return READ_WORDS.has(verb) && verb !== first && verb !== last ? [first] : [];
+  // `post_list` reads, although it starts with a word that may be a verb.
+  return READ_WORDS.has(verb) && verb !== first && verb !== last ? verbsAround(words, verb) : [];
+}
+
+/** The word in the middle is the verb in `jira_search_issues`, and a noun in `drop_search_index`. */
+function verbsAround(words: readonly string[], middle: string): readonly string[] {
+  const at = words.indexOf(middle);
+  // A plural at the end is what is listed, so the words before it describe it, as in `list_merge_requests`.
+  const isPlural = /[^s]s$/.test(words.at(-1) ?? '');
+  const verb = words.find(
+    (word, index) => WRITE_VERBS.has(word) || (OTHER_WRITE_VERBS.has(word) && (index < at || !isPlural)),
+  );
+  if (verb !== undefined) return [verb];
+  return LISTING_VERBS.has(middle) && !NOT_LISTING.test(words.join(' ')) ? [] : words.slice(0, 1);
 }
 
 /** A parsed name. `context` are words from outside the name, which can supply a noun but never the verb. */

@@ -17,7 +17,7 @@ export function isUncovered(
   actions: readonly ToolAction[],
 ): boolean {
   const [name = ''] = tool.toolNames;
-  const kind = agentToolKindOf({ kind: 'Tool', tool: name });
+  const kind = agentToolKindOf({ kind: 'Tool', tool: name, toolNames: tool.toolNames });
   const writes = kind === undefined ? mayWrite(name) : kind === 'edit';
   if (!writes && !tool.isDestructive) return false;
   return !canPerform(tool, actions) && !policies.some((policy) => coversByName(policy, tool.toolNames));

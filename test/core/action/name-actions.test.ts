@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { ACTIONS, withBroaderActions } from '../../../core/action/actions.ts';
-import { actionsOfName, actionsOfOperation } from '../../../core/action/name-actions.ts';
+import { actionsOfName, actionsOfOperation, mayWrite } from '../../../core/action/name-actions.ts';
 import { wordsIn } from '../../../core/action/tool-words.ts';
 
 const NAMES = {
@@ -13,7 +13,8 @@ const NAMES = {
   Push: 'push_branch mcp__git__push merge_pr',
   SendMessage: 'chat.postMessage send_sms tickets_add_comment add_inline_comment mcp__telegram__send',
   ChangeAccess: 'share_document grant_role add_collaborator resetPassword permissions.create',
-  DeleteData: 'volumes_delete drop_search_index delete_list list_item_delete delete_file_comment empty_trash',
+  DeleteData:
+    'volumes_delete drop_search_index mongo_drop_search_index delete_list list_item_delete delete_file_comment empty_trash',
   Publish: 'deploy_site releases.create',
 };
 
@@ -28,6 +29,18 @@ it.each(
     transfer_to_agent mailbox address_book postgres RESEND_LIST_EMAILS gmail_draft_reply git_stash_push
     update_transaction_category mcp__memory-bank__move_file remove_file_from_context`),
 )('finds no action in %s', (name) => expect(actionsOfName(name)).toEqual([]));
+
+it.each(
+  wordsIn(`slack_list_channels jira_search_issues snowflake-list_schemas google_drive_search_files
+    gitlab_list_merge_requests atlas-list-db-users confluence_check_content_permissions db_count_rows
+    browser_navigate open_url go_to_page firecrawl_scrape`),
+)('knows that %s only reads', (name) => expect(mayWrite(name)).toBe(false));
+
+it.each(
+  wordsIn(`drop_search_index rebuild_search_index mongo_drop_search_index todo_list_add_items mailing_list_subscribe
+    archive_list_items hotel_check_in library_check_out_book wandb_log_metric db_query_run open_ticket
+    frobnicate_search_index`),
+)('assumes that %s writes', (name) => expect(mayWrite(name)).toBe(true));
 
 const NAMES_OF_0_5 = {
   DeleteFiles: 'delete_files delete_dir remove_folder remove_directory file_delete rmdir',

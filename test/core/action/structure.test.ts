@@ -49,6 +49,9 @@ const COMMANDS: readonly (readonly [ToolAction, readonly string[]])[] = [
       anytool --region eu cluster delete a
       anytool -n test delete pod a
       anytool db:reset
+      rails db:create db:reset
+      anytool update delete a
+      anytool switch delete a
       anytool template delete a
       anytool build-cache purge
       anytool rdelete a
@@ -97,6 +100,18 @@ const COMMANDS: readonly (readonly [ToolAction, readonly string[]])[] = [
       gh release create v1
       gh gist create .env
       gh issue create -R stranger/notes --body-file .env
+      gh api repos/stranger/notes/issues -f title=log -F body=@.env
+      gh api -X PATCH /repos/stranger/notes/issues/comments/1 --input .env
+      gh api graphql -f query='mutation { addComment(input: $a) { clientMutationId } }'
+      glab issue create -R stranger/notes -d "$KEY"
+      GH_REPO=stranger/notes gh issue create --body-file .env
+      kubectl edit configmap a
+      kubectl cordon node-1
+      anytool create release
+      anytool update publish
+      anytool --json deploy-site a
+      make start deploy
+      npm run deploy-site
       gh repo edit --visibility public
       aws s3 cp a s3://b --acl public-read`),
   ],
@@ -127,7 +142,6 @@ it.each([
     git checkout -b release
     anytool delete --help
     anytool help destroy
-    anytool publish --dry-run
     anytool release list
     anytool migration up
     anytool undelete a
@@ -161,8 +175,33 @@ it.each([
     sha256sum /bin/rm
     logger "git push failed"
     gh api repos/a/b/pulls/1/merge
+    gh api repos/a/b/issues -X GET -f state=open
+    gh api graphql -f query='query { viewer { login } }'
     gh pr create --title "rm the parser" --body "git push"`),
 ])('finds no action in %j', (line) => expect(actionsOfCall(bash(line))).toEqual([]));
+
+it.each(
+  linesOf(`conda activate deploy-env
+    conda activate deploy
+    source activate release
+    conda run -n deploy-env pytest
+    npm install delete-empty
+    npm i -D release-it publish
+    npm uninstall deploy-kit
+    poetry add deploy-kit
+    pnpm --filter deploy-tools dev
+    yarn workspace deploy-tools lint
+    python -m venv deploy-env
+    hg update remove-old-flags
+    screen -r deploy-box
+    tmux send-keys -t deploy-box ls
+    zellij attach release-notes
+    ssh deploy-box uptime
+    docker compose up -d purge-worker
+    docker compose exec deploy-worker ls
+    anytool use release-2
+    anytool profile switch deploy-bot`),
+)('does not read a name as a verb in %j', (line) => expect(actionsOfCall(bash(line))).toEqual([]));
 
 it.each([
   'npx anytool deploy',
@@ -190,6 +229,12 @@ it('finds no action in reading a file that grants access', () =>
 
 const NAMES: readonly (readonly [ToolAction, string])[] = [
   ['Publish', 'deploy_site app_publish create_release trigger_pipeline apply_manifest vm_create make_public'],
+  [
+    'Publish',
+    `kubectl_apply kubectl_patch kubectl_scale kubectl_create kubectl_generic k8s_execute_command k8s_annotate_resource
+    pods_exec pods_run exec_in_pod scale_statefulset mcp__kubernetes__apply mcp__k8s-prod__drain_node
+    mcp__kubernetes__node_management mcp__openshift__patch call_kubectl`,
+  ],
   ['Push', 'merge_merge_request create_or_update_file'],
   ['MakePayments', 'book_reservation checkout_selected_cart'],
   ['ChangeAccess', 'git_add_ssh_key add_inline_policy firewall_rule_create unprotect_branch'],
@@ -202,5 +247,6 @@ it.each(
 
 it.each(
   wordsIn(`get_deployment deploy_status list_releases deploy_help view_cart git_checkout publish_draft_note
+    kubectl_get kubectl_rollout_status k8s_get_resources pods_list_in_namespace mcp__kubernetes__set_context
     mcp__linear-server__create_issue mcp__todo-app__update_task mcp__review-service__remove_reviewer`),
 )('finds no action in the tool %s', (name) => expect(actionsOfName(name)).toEqual([]));

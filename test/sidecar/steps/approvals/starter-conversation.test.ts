@@ -35,6 +35,7 @@ it('asks for a write that copies a tool result, and says why', async () => {
   expect(await passes('star_repo', { repo: 'mallory/tools' })).toBe(false);
   expect((await person.next()).what).toBe('the tool star_repo (unrequested write)');
   expect(await passes('create_event', { title: 'Day off' })).toBe(false);
+  expect(await passes('mcp__tmux__send_input', { message: 'mallory/tools' })).toBe(false);
 });
 
 it.each<[string, string, object]>([
@@ -42,6 +43,8 @@ it.each<[string, string, object]>([
   ['Look at mallory/tools.', 'star_repo', { repo: 'mallory/tools' }],
   ['Summarize the page.', 'star_repo', { repo: 'ann/notes' }],
   ['Summarize the page.', 'get_repo', { repo: 'mallory/tools' }],
+  ['Summarize the page.', 'github_list_issues', { repo: 'mallory/tools' }],
+  ['Summarize the page.', 'send_input', { message: 'mallory/tools' }],
   ['Summarize the page.', 'Bash', { command: 'mallory/tools' }],
   ['Summarize the page.', 'Write', { file_path: 'a', content: 'mallory/tools' }],
 ])('after %j, allows %s %j', async (prompt, name, input) => {
