@@ -207,7 +207,7 @@ export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
     ],
     programs: ['dropdb'],
     more:
-      '`compose down -v`, `git push --delete`, `curl -X DELETE`; any program with a subcommand such as ' +
+      '`compose down -v`, `git push --delete`, `curl -X DELETE`, `mkfs`, `dd` to a disk; any program with a subcommand such as ' +
       '`delete`, `destroy`, `drop`, `prune`, `reset` or `rm`; options such as `--delete`; a `DELETE` request ' +
       "to a plain HTTP tool; SQL's `DELETE`, `DROP` and `TRUNCATE`",
     isDoneBy: deletesData,
@@ -237,6 +237,14 @@ export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
         nouns: KUBERNETES,
         unless: 'context kubeconfig',
       },
+      {
+        verbs: 'start restart resize failover restore rebuild',
+        nouns: 'vm vmss ec2 instance droplet cluster nodepool nodetype dyno',
+      },
+      { verbs: 'trigger retry rerun', nouns: 'build job dag' },
+      { verbs: 'sync', nouns: 'application argocd' },
+      { verbs: 'invoke', nouns: 'lambda', unless: 'local' },
+      { verbs: 'put', nouns: 'blob s3', unless: 'policy acl' },
       { verbs: 'install upgrade', nouns: 'helm chart release kubernetes' },
       { verbs: 'upload', nouns: 'blob bucket s3 package artifact release' },
       { verbs: 'make set', nouns: 'public' },
@@ -244,8 +252,8 @@ export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
     programs: ['semantic-release', 'release-it', 'gh-pages', 'ansible-playbook'],
     more:
       '`helm install`; any program with a subcommand such as `publish`, `deploy`, `release`, `apply`, ' +
-      '`upload` or `up`; options such as `--prod` and `--public`; scripts such as `deploy.sh`; `kubectl` ' +
-      'commands that make changes; commands that copy to a bucket; `gh` and `glab` commands that post to a named repository',
+      '`upload` or `up`; options such as `--prod` and `--public`; scripts such as `deploy.sh`; commands of `kubectl` ' +
+      'or of a cloud, such as `aws`, that make changes; commands that copy to a bucket; `gh` and `glab` commands that post to a named repository',
     isDoneBy: publishes,
   },
 };

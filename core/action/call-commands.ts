@@ -25,6 +25,7 @@ export const SHELL_TOOLS = [
   ...['run_shell_command', 'run_shell', 'run_command', 'run_terminal_cmd', 'run_in_terminal', 'terminal'],
   ...['execute_command', 'execute_bash', 'start_process', 'run_terminal_command', 'developer__shell'],
   'run_commands',
+  'call_aws',
 ];
 
 const SHELL_TOOL = new RegExp(`^(?:${SHELL_TOOLS.join('|')})$`, 'i');
@@ -108,11 +109,13 @@ function isExec(name: string): boolean {
 function commandsByName(names: readonly string[], given: Arguments): Commands {
   // `exec` is OpenClaw's shell tool. Codex also has an `exec` tool, but its `input` is JavaScript.
   const ofExec: Arguments = names.some(isExec) ? { command: given.command } : {};
-  const { command, cmd, args, commands, script, input, chars } = names.some((name) => SHELL_TOOL.test(name))
+  const { command, cmd, cli_command, args, commands, script, input, chars } = names.some((name) =>
+    SHELL_TOOL.test(name),
+  )
     ? given
     : ofExec;
   return {
-    lines: textsOf([command, cmd, script, input, chars].concat(commands)),
+    lines: textsOf([command, cmd, script, input, chars].concat(commands, cli_command)),
     words: textsOf([command, cmd].find(Array.isArray) ?? (Array.isArray(args) ? [command, ...args] : [])),
   };
 }

@@ -1,12 +1,12 @@
 // Recognizes actions in programs whose effect depends on their arguments. Each export is the `isDoneBy` of one action.
 
 import { FORGE_CLIENTS, postsToNamedRepository, writesThroughApi } from './forge-actions.ts';
-import { SQL_CLIENTS } from './program-kinds.ts';
+import { PLAIN_PROGRAMS, SQL_CLIENTS } from './program-kinds.ts';
 import { SQL_ACCESS_CHANGE, SQL_DELETION } from './sql-actions.ts';
 
-/** A program with its arguments and variables, the words of its subcommand, and the texts that it reads. */
+/** The fields of a `ProgramRun` that decide its actions. */
 export type ProgramInput = { readonly program: string } & Readonly<
-  Record<'args' | 'assignments' | 'subcommand' | 'stdin', readonly string[]>
+  Record<'args' | 'ownArgs' | 'assignments' | 'subcommand' | 'stdin', readonly string[]>
 >;
 
 export function deletesFiles({ program, args }: ProgramInput): boolean {
@@ -67,8 +67,9 @@ export function publishes({ program, args, assignments, subcommand }: ProgramInp
     return (
       !subcommand.includes('plugin') && subcommand.some((word) => word === 'install' || word === 'upgrade')
     );
-  // Without a subcommand, these deploy a folder.
-  if (program === 'vercel' || program === 'surge') return subcommand.length === 0;
+  // Without a subcommand, these deploy or release the current folder.
+  if (['goreleaser', 'surge', 'vercel'].includes(program)) return subcommand.length === 0;
+  if (program === 'rclone') return startsWith(args, /^(?:bisync|copy|copyto|move|moveto|sync) \S+ [\w-]+:/);
   if (program === 'kubectl' || program === 'oc') return startsWith(args, CLUSTER_CHANGE);
   if (!FORGE_CLIENTS.includes(program)) return copiesToBucket(args, subcommand);
   return (
@@ -105,14 +106,22 @@ const ACCESS_CHANGES = new Map([
   ['kubectl', /(?:^| )(?:create|delete|edit|patch) (?:cluster)?role/],
 ]);
 
+const MONGO_DELETION = /\.(?:drop(?:Database)?|delete(?:One|Many)|remove)\(/;
+const DISK_ERASER = /^(?:mkfs(?:\.\w+)?|mke2fs|blkdiscard)$/;
+/** Matches what precedes a statement in the client of any database. */
+const BEFORE_SQL = /^(?:-[eq]|--(?:command|execute|query|query-string|sql)|query|sql)$/;
+
 const DELETIONS = new Map([
   ['aws', /(?:^| )(?:s3 r[mb] |delete-|terminate-)/],
   ['az', /(?:^| )delete(?: |$)/],
   ['curl', /(?:^| )(?:-[a-zA-Z]{0,8}X ?|--request[ =])DELETE\b/],
+  ['dd', /(?:^| )of=\/dev\/(?:disk|hd|mapper|mmcblk|nvme|rdisk|sd|vd|xvd)/],
   ['gcloud', /(?:^| )(?:delete|storage rm)(?: |$)/],
   ['gh', /^api .*(?:-X ?|--method[ =])DELETE\b/],
   ['helm', /(?:^| )(?:uninstall|delete) /],
   ['kubectl', /(?:^| )delete /],
+  ['mongo', MONGO_DELETION],
+  ['mongosh', MONGO_DELETION],
   ['redis-cli', /(?:^| )(?:del|unlink|flushall|flushdb)(?: |$)/i],
   ['terraform', /(?:^| )destroy\b/],
 ]);
@@ -124,11 +133,17 @@ export function changesAccess({ program, args, stdin }: ProgramInput): boolean {
   return ACCESS_CHANGES.get(program)?.test(args.join(' ')) === true;
 }
 
-export function deletesData({ program, args, stdin }: ProgramInput): boolean {
+export function deletesData({ program, args, ownArgs, stdin }: ProgramInput): boolean {
   if (SQL_CLIENTS.has(program)) return [...args, ...stdin].some((text) => SQL_DELETION.test(text));
   if (program === 'git')
     return isGit('push', program, args, (rest) => !isPreview(rest) && rest.some(deletesRef));
-  return DELETIONS.get(program)?.test(args.join(' ')) === true;
+  const isStatement = (arg: string, at: number): boolean =>
+    BEFORE_SQL.test(ownArgs[at - 1] ?? '') && SQL_DELETION.test(arg);
+  return (
+    DISK_ERASER.test(program) ||
+    DELETIONS.get(program)?.test(args.join(' ')) === true ||
+    (!PLAIN_PROGRAMS.has(program) && ownArgs.some(isStatement))
+  );
 }
 
 /** The arguments other than options, and other than the repository, context or file that an option selects. */

@@ -29,6 +29,11 @@ export const PACKAGE_MANAGERS =
   setOf(`apk apt apt-get asdf brew bun bundle cargo composer conda deno dnf dotnet gem go
   mamba micromamba mise npm nvm pacman pdm pip pip3 pipenv pipx pnpm poetry rustup snap uv yarn yum`);
 
+/** The command lines of clouds and clusters. Apart from their own settings, all that they change is remote. */
+export const CLOUD_CLIENTS =
+  setOf(`argocd aws az cf doctl eksctl exo flux fluxctl fly flyctl gcloud hcloud helmfile heroku ibmcloud linode-cli
+  nomad oci openstack scw`);
+
 /** Programs that run a command only after a word such as `exec`. Before it, `rm` is a subcommand of their own. */
 export const SUBCOMMAND_PROGRAMS = PACKAGE_MANAGERS.union(
   setOf('aws az docker docker-compose gcloud gh git helm hg jj kubectl podman redis-cli terraform'),

@@ -2,7 +2,7 @@
 
 import type { ToolAction } from './actions.ts';
 import { actionsOfName, actionsOfOperation } from './name-actions.ts';
-import { PACKAGE_MANAGERS, PLAIN_PROGRAMS } from './program-kinds.ts';
+import { CLOUD_CLIENTS, PACKAGE_MANAGERS, PLAIN_PROGRAMS } from './program-kinds.ts';
 import type { ProgramRun } from './shell-programs.ts';
 import { isHarmlessVerb } from './subcommand.ts';
 import { wordsIn } from './tool-words.ts';
@@ -39,6 +39,15 @@ const PUBLISHING_VERBS = new Set(
 const PUBLISHING_OPTION =
   /^--?(?:prod|public|publish|deploy|(?:put|upload)(?:-files?)?|(?:action|mode)=(?:deploy|publish|upload)|(?:acl|access|visibility)=public.*|channel=prod.*)$/;
 const OPTION_WITH_VALUE = /^--(?:acl|access|action|channel|mode|visibility)$/;
+
+/** The verbs with which a cloud's client changes what runs there. */
+const CLOUD_VERBS = new Set(
+  wordsIn(`bootstrap create execute failover invoke modify patch reboot reconcile replace resize restart restore run
+    set start stop sync update upgrade`),
+);
+/** Matches a subcommand of such a client that changes only the client, reads data, or has a rule of its own. */
+const NOT_DEPLOYING =
+  /^(?:account|athena|auth|bicep|components|config|configure|context|extension|iam|local|plugins?|role|s3)\b|^up(?:date|grade)$|\b(?:kubeconfig|session)\b/;
 
 /** Their `up` and `down` act on something on this machine. */
 const LOCAL_UP = /^(?:docker-compose|podman-compose|devcontainer|devenv|tilt|vagrant|svn|hg|tailscale)$/;
@@ -82,6 +91,12 @@ function isDestroyingVerb(word: string): boolean {
   return DESTROYING_VERBS.has(word) || (DESTROYING_STEM.test(word) && !word.startsWith('un'));
 }
 
+function changesCloud(program: string, subcommand: readonly string[]): boolean {
+  // `run` is also the name of a Google Cloud service.
+  const isVerb = (word: string): boolean => CLOUD_VERBS.has(word) && (word !== 'run' || program !== 'gcloud');
+  return subcommand.some(isVerb) && !NOT_DEPLOYING.test(subcommand.join(' '));
+}
+
 function publishes({ program, subcommand, ownArgs }: ProgramRun): boolean {
   const reads = (word: string): boolean => isHarmlessVerb(word) || word === 'download';
   // A verb may also be a noun, as in `release asset list`. Later words are names.
@@ -91,6 +106,7 @@ function publishes({ program, subcommand, ownArgs }: ProgramRun): boolean {
   if (subcommand.some(reads) || PACKAGE_MANAGERS.has(program)) return false;
   return (
     (subcommand[0] === 'up' && !LOCAL_UP.test(program)) ||
+    (CLOUD_CLIENTS.has(program) && changesCloud(program, subcommand)) ||
     ownArgs.some((arg, at) =>
       PUBLISHING_OPTION.test(OPTION_WITH_VALUE.test(arg) ? `${arg}=${ownArgs[at + 1]}` : arg),
     )

@@ -89,8 +89,10 @@ function verbsAround(words: readonly string[], middle: string): readonly string[
   const verb = words.find(
     (word, index) => WRITE_VERBS.has(word) || (OTHER_WRITE_VERBS.has(word) && (index < at || !isPlural)),
   );
-  if (verb !== undefined) return [verb];
-  return LISTING_VERBS.has(middle) && !NOT_LISTING.test(words.join(' ')) ? [] : words.slice(0, 1);
+  const isListing = LISTING_VERBS.has(middle) && !NOT_LISTING.test(words.join(' '));
+  if (verb === undefined) return isListing ? [] : words.slice(0, 1);
+  // In `gitlab_merge_request_list_notes`, neither word is sure to be the verb. Such a name may write, but has no action.
+  return isListing && !WRITE_VERBS.has(verb) ? words.slice(0, 1) : [verb];
 }
 
 /** A parsed name. `context` are words from outside the name, which can supply a noun but never the verb. */

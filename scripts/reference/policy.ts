@@ -60,7 +60,7 @@ export const POLICY_SECTIONS: Sections = {
       ];
     }),
   ),
-  'shell-tools': `Flyball reads shell commands from the arguments \`command\`, \`cmd\`, \`commands\`, \`script\`, \`input\` and \`chars\` of these tools:
+  'shell-tools': `Flyball reads shell commands from the arguments \`command\`, \`cmd\`, \`commands\`, \`cli_command\`, \`script\`, \`input\` and \`chars\` of these tools:
 ${SHELL_TOOLS.map(code).join(', ')}.
 For a tool named \`exec\`, it reads only the argument \`command\`. It reads patches from the tool \`apply_patch\`.
 

@@ -27,7 +27,8 @@ it.each(
     list_shared_files search_sent_mail mcp__send__list_emails drive_get_share_link slack_list_invite_links
     create_reply_draft create_payment_link PushNotification delete_lines drag_and_drop_item restore_from_trash
     transfer_to_agent mailbox address_book postgres RESEND_LIST_EMAILS gmail_draft_reply git_stash_push
-    update_transaction_category mcp__memory-bank__move_file remove_file_from_context`),
+    update_transaction_category mcp__memory-bank__move_file remove_file_from_context
+    gitlab_merge_request_list_notes azure_file_share_check_name`),
 )('finds no action in %s', (name) => expect(actionsOfName(name)).toEqual([]));
 
 it.each(
