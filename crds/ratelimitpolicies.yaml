@@ -780,11 +780,10 @@ spec:
                       - DeleteData
                       - Publish
                 allowedTools:
-                  description: "The only tools that may be called, wherever they run. An empty list allows none. To exempt tools inside
-                    the agent, such as Bash, set `governAgentTools: Named`. \"Names\" in docs/reference/policy.md are
-                    case-insensitive. In an HTTP call, the tool's name is the first path segment after `/upstream/NAME`.
-                    Listing `mcp` therefore allows every tool behind any path `/upstream/NAME/mcp`. This list cannot
-                    override `restrictedTools` or `restrictedCalls`. Default: all tools."
+                  description: 'The only tools that may be called, wherever they run. An empty list allows none. To exempt tools inside
+                    the agent, such as Bash, set `governAgentTools: Named`. "Names" in docs/reference/policy.md are
+                    case-insensitive. To allow all tools of an MCP server, list `mcp__NAME__*`. This list cannot
+                    override `restrictedTools` or `restrictedCalls`. Default: all tools.'
                   type: array
                   minItems: 0
                   maxItems: 32

@@ -200,7 +200,7 @@ function toCall(line: DecisionLine): Call {
     keys: line.keys,
     agentListed: true,
     toolNames: tool === UNKNOWN ? [] : namesOfTool(tool, server),
-    pathTool: tool === UNKNOWN || server === undefined ? undefined : UNKNOWN,
+    isMcp: tool !== UNKNOWN && server !== undefined,
     isFromModel: line.fromModel === true,
     method: '',
     path: '',

@@ -104,7 +104,7 @@ export type Call = {
    * `pod`.
    */
   readonly podSession?: boolean;
-  /** The tool name. For HTTP calls, this is the first path segment after the upstream. For LLM calls, it is UNKNOWN. */
+  /** The tool name. For plain HTTP calls, see `toolOfPath`. For LLM calls, it is UNKNOWN. */
   readonly tool: string;
   /**
    * Every tool name that this call could have. For an HTTP call, these are all of its path segments. Restrictions and
@@ -112,10 +112,10 @@ export type Call = {
    */
   readonly toolNames: readonly string[];
   /**
-   * The first path segment of an MCP call over HTTP, which identifies the MCP server. When this is set, `toolNames`
-   * starts with the two names of the MCP tool itself.
+   * True for an MCP call over HTTP. `toolNames` then has the two names of the tool in the message, followed by the path's
+   * segments, which can make a rule apply but never allow the call.
    */
-  readonly pathTool?: string | undefined;
+  readonly isMcp?: boolean | undefined;
   /**
    * True for a tool call in a model's response. The agent or the provider runs the tool, so Flyball sees the call but
    * not its execution.
@@ -155,7 +155,8 @@ export type Call = {
   /** The output cap that the caller set, summed over all choices; 0 if it set none. */
   readonly maxOutputTokens: number;
   /**
-   * The arguments of a tool call, or undefined if they are unknown. They are plain JSON data of any size, and are
+   * The arguments of a tool call, including its query parameters, or undefined if they are unknown.
+   * They are plain JSON data of any size, and are
    * matched against rules but never recorded. Expressions read only a bounded amount of this data
    * (`core/policy/when/json.ts`).
    */

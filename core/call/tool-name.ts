@@ -20,3 +20,17 @@ export function namesOfTool(name: string, server?: string): string[] {
   const serverEnd = name.startsWith(PREFIX) ? name.indexOf(SEPARATOR, PREFIX.length + 1) : -1;
   return serverEnd < 0 ? [name] : [name.slice(serverEnd + SEPARATOR.length), name];
 }
+
+/** A path segment that comes before the names of all tools, such as `api` or `v2`. */
+const PATH_PREFIX = /^(?:api|v\d{1,3}(?:(?:alpha|beta)\d?)?)$/;
+
+/** A name, as opposed to an id or a token, which must not be recorded. */
+const PLAIN_NAME = /^[a-z]{1,24}\d?(?:[-_.:][a-z]{1,24}\d?){0,7}$/;
+
+/** The tool of a plain HTTP call with these path segments: the first one, unless it is only a prefix of a name. */
+export function toolOfPath(segments: readonly string[]): string | undefined {
+  const [first] = segments;
+  if (first === undefined || !PATH_PREFIX.test(first)) return first;
+  const next = segments.find((segment) => !PATH_PREFIX.test(segment));
+  return next !== undefined && PLAIN_NAME.test(next) ? next : first;
+}

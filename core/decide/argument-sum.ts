@@ -2,6 +2,7 @@
 // limit has a separate amount, because limits may sum different arguments of the same call. The amounts are appended to
 // the cost vectors in the order of `Chain.sums`.
 
+import { hasOtherSpelling } from '../call/arguments.ts';
 import type { Call } from '../call/call.ts';
 import { FIRST_SUM } from '../call/cost.ts';
 import type { Chain } from '../chain/chain.ts';
@@ -21,7 +22,7 @@ const TOO_MUCH = MAX_STEPS + 1;
 /**
  * Parses a number, or a string such as "12.50", into millionths, rounded up. It parses decimal digits, so that sums
  * such as 0.1 + 0.2 are exact. Returns undefined if the argument is missing, negative or not a number. Also returns
- * undefined if another field has the same name in a different case.
+ * undefined if another field is another spelling of its name.
  */
 export function readSummand(args: Call['args'], argument: string): number | undefined {
   const value = argument.split('.').reduce<unknown>(fieldOf, args);
@@ -35,9 +36,7 @@ export function readSummand(args: Call['args'], argument: string): number | unde
 }
 
 function fieldOf(map: unknown, name: string): unknown {
-  if (!isMap(map) || !Object.hasOwn(map, name)) return undefined;
-  const upper = name.toUpperCase();
-  return Object.keys(map).some((key) => key !== name && key.toUpperCase() === upper) ? undefined : map[name];
+  return isMap(map) && Object.hasOwn(map, name) && !hasOtherSpelling(map, name) ? map[name] : undefined;
 }
 
 /**

@@ -6,7 +6,11 @@
 import { type Call, type CallKeys, type KeyPart, UNKNOWN } from '../call/call.ts';
 import { ClaimList, combinationsOf } from '../call/claim-list.ts';
 import { isFixedPart, valueOfPart } from '../call/custom-parts.ts';
+import { matchesTool } from '../policy/agent-tools.ts';
 import type { LimitRule } from '../policy/plan.ts';
+
+type KeyedRule = Partial<Pick<LimitRule, 'members' | 'match'>>;
+
 import { matchesValue } from '../policy/value/glob.ts';
 
 const UNREADABLE = new ClaimList([], 'unreadable', UNKNOWN);
@@ -53,10 +57,21 @@ export function toMemberCall({ members = {}, keyProblem }: LimitRule, call: Call
 }
 
 /** The call's value for one part of `per` under this rule. The rule must come from `memberRulesOf`. */
-export function keyValueOf(rule: Pick<LimitRule, 'members'>, call: Call, part: KeyPart): string {
+export function keyValueOf(rule: KeyedRule, call: Call, part: KeyPart): string {
+  if (part === 'tool') return countedToolOf(rule, call).toLowerCase();
   const value = valueOfPart(call, part);
   if (typeof value === 'string') return value;
   return (isFixedPart(part) ? undefined : rule.members?.[part]) ?? UNKNOWN;
+}
+
+/**
+ * The tool that a call counts as under a limit. If the limit matches only a later segment of the path, it is that
+ * segment, so that a caller cannot get a new bucket by varying the earlier ones.
+ */
+export function countedToolOf({ match: { tools } = {} }: KeyedRule, call: Call): string {
+  const { tool, toolNames, path, isMcp } = call;
+  if (tools === undefined || path === '' || isMcp || matchesTool(tools, [tool])) return tool;
+  return toolNames.find((name) => matchesTool(tools, [name])) ?? tool;
 }
 
 /**

@@ -17,7 +17,11 @@ export function overrideOf(
 ): number {
   if (listsUsers) return userIndexes.getOrInsertComputed(overrides, indexUsers).get(values[0]) ?? -1;
   return overrides.findIndex(({ key }) =>
-    per.every((part, at) => key[part] === undefined || matchesValue(key[part], values[at] ?? UNKNOWN)),
+    per.every((part, at) => {
+      // Keys have tool names in lower case.
+      const glob = part === 'tool' ? key[part]?.toLowerCase() : key[part];
+      return glob === undefined || matchesValue(glob, values[at] ?? UNKNOWN);
+    }),
   );
 }
 

@@ -15,7 +15,7 @@ export type Restriction = {
   readonly rule: ToolRule;
   /** The phrase that follows "does not allow" in a denial. */
   readonly what: string;
-  /** Reads only `kind`, `tool`, `pathTool`, `toolNames`, `isFromModel`, `isWrapper` and the call's actions. */
+  /** Reads only `kind`, `tool`, `isMcp`, `toolNames`, `isFromModel`, `isWrapper` and the call's actions. */
   covers(call: Call): boolean;
   /** If absent, all covered calls are forbidden. */
   readonly condition?: CallCondition;
@@ -47,12 +47,12 @@ function isUnlisted({ allowed, agentTools }: ToolRule, call: Call): boolean {
 }
 
 /**
- * The names that `allowedTools` is checked against. Later path segments are omitted, so that a caller cannot get a tool
- * allowed by appending an allowed name.
+ * The names that `allowedTools` is checked against. A caller cannot get a tool allowed by putting an allowed name into
+ * the path of an MCP call, or after the tool's own segment.
  */
-function ownNamesOf({ kind, tool, toolNames, pathTool }: Call): readonly string[] {
-  if (pathTool !== undefined) return [...toolNames.slice(0, 2), pathTool];
-  return kind === 'Tool' ? toolNames : [tool];
+function ownNamesOf({ kind, tool, toolNames, isMcp }: Call): readonly string[] {
+  if (isMcp) return toolNames.slice(0, 2);
+  return kind === 'Tool' ? toolNames : [...toolNames.slice(0, Math.max(0, toolNames.indexOf(tool))), tool];
 }
 
 function restrictAction(rule: ToolRule, action: ToolAction): Restriction[] {
@@ -111,6 +111,6 @@ export function oppositeOf(when: string): string {
 export function toCondition(when: string, { knownDomains }: ToolRule): CallCondition {
   const holds = compileWhen(when, knownDomains);
   // Otherwise a has() check could be bypassed by sending arguments where the sidecar does not read them, such as in the
-  // query string.
+  // path.
   return (call) => holds(call.args === undefined ? { ...call, args: UNREADABLE_ARGS } : call);
 }

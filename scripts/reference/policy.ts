@@ -8,7 +8,7 @@ import { POLICY_KINDS } from '../../core/policy/description.ts';
 import { type SchemaNode, schemaOf } from '../../core/policy/json-schema.ts';
 import { MAX_POLICY_PARTS } from '../../core/policy/rules/when-rules.ts';
 import { ATTRIBUTES } from '../../core/policy/when/attributes.ts';
-import { MAX_ELEMENTS, MAX_TEXT } from '../../core/policy/when/json.ts';
+import { MAX_CHARACTERS, MAX_ELEMENTS, USUAL_ELEMENTS } from '../../core/policy/when/json.ts';
 import { MAX_SOURCE_LENGTH } from '../../core/policy/when/when.ts';
 import { code, type Sections, table } from './markdown.ts';
 
@@ -71,15 +71,14 @@ deeply, or have more than ${MAX_SHELL_LENGTH / 1_024} Ki characters.`,
     ['attribute', 'type', 'meaning'],
     Object.entries(ATTRIBUTES).map(([name, [type, about]]) => [code(`call.${name}`), CEL_TYPES[type], about]),
   ),
-  'large-values': `- A list argument with over ${MAX_ELEMENTS} elements can only be indexed or passed to \`size\`.
-- A string of over ${MAX_TEXT} characters supports only \`size\`, \`startsWith\`, \`endsWith\`, and equality with a
-  short string.
+  'large-values': `- A list argument with over ${MAX_ELEMENTS.toLocaleString('en')} elements can only be indexed or passed to \`size\`.
+- One evaluation can search, compare or concatenate at most ${Math.floor(MAX_CHARACTERS / 1e6)} million characters.
 - Lists and maps from arguments cannot be compared with each other.
 
 An expression has at most ${MAX_SOURCE_LENGTH} characters. The expressions of one policy may have at most
 ${MAX_POLICY_PARTS} parts in total. A part is a name, an operator or a function. A macro such as
 \`exists\` loops over a list, so each part inside the macro counts once for each element. A list in a tool
-argument is assumed to have ${MAX_ELEMENTS} elements.`,
+argument is assumed to have ${USUAL_ELEMENTS} elements.`,
   'key-parts': table(
     ['part', 'value'],
     Object.entries(KEY_PART_NOTES).map(([part, note]) => [code(part), note]),

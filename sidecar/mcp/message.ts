@@ -1,10 +1,11 @@
 // Parses the JSON-RPC messages that an MCP client sends, for any revision and transport. Also reads the Streamable HTTP
 // headers, but the decision to allow a call never relies on them.
 
+import { foldKey } from '../../core/call/arguments.ts';
 import { UNREADABLE_ARGS } from '../../core/call/call.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import type { Steps } from '../../lib/runtime/slices.ts';
-import { foldKey, type JsonBody, readJson } from '../protocol/http/json-body.ts';
+import { type JsonBody, readJson } from '../protocol/http/json-body.ts';
 import { type RpcId, readIds } from '../protocol/http/json-rpc.ts';
 import { rawJSON } from '../protocol/json/json.ts';
 import { STEP_BYTES } from '../protocol/json/json-outline.ts';
@@ -98,16 +99,23 @@ export function isOnlyRpc(value: unknown): boolean {
 
 /** Whether a body that cannot be parsed contains the method name `tools/call`. */
 export function* findToolCall(bytes: Buffer): Steps<boolean> {
-  let text = '';
+  const findsCall = createCallDetector();
   for (let at = 0; at < bytes.length; at += STEP_BYTES) {
-    // Remove zero bytes, so that ASCII text looks the same in every Unicode encoding.
-    text =
-      text.slice(-MAX_CALL_METHOD_LENGTH) +
-      withoutZeros(bytes.subarray(at, at + STEP_BYTES)).toString('latin1');
-    if (CALL_METHOD.test(text)) return true;
+    if (findsCall(bytes.subarray(at, at + STEP_BYTES))) return true;
     yield;
   }
   return false;
+}
+
+/** Returns a test of a body's successive pieces, which is true for a piece that completes the name `tools/call`. */
+export function createCallDetector(): (piece: Buffer) => boolean {
+  let before = '';
+  return (piece) => {
+    // Remove zero bytes, so that ASCII text looks the same in every Unicode encoding.
+    const text = before + withoutZeros(piece).toString('latin1');
+    before = text.slice(-MAX_CALL_METHOD_LENGTH);
+    return CALL_METHOD.test(text);
+  };
 }
 
 function withoutZeros(bytes: Buffer): Buffer {

@@ -2,7 +2,6 @@
 // requests input, every round is counted. Otherwise a caller could avoid limits by marking any call as a follow-up
 // round.
 
-import { UNKNOWN } from '../../core/call/call.ts';
 import { USUAL_MCP_PATH } from '../../core/call/mcp-path.ts';
 import { namesOfTool } from '../../core/call/tool-name.ts';
 import { UNIT_TABLE } from '../../core/call/unit.ts';
@@ -23,7 +22,8 @@ import {
   type ToolRequest,
 } from '../front-ends/http/tool-protocol.ts';
 import type { OwnRoutes } from '../observe/views/own-views.ts';
-import { MAX_KEYS, mayBeJson } from '../protocol/http/json-body.ts';
+import { toCoding } from '../protocol/content-encoding.ts';
+import { MAX_KEYS, mayBeJson, OTHER_CHARSET } from '../protocol/http/json-body.ts';
 import { exactKeyOf, type RpcId } from '../protocol/http/json-rpc.ts';
 import type { CallFacts } from '../protocol/protocol.ts';
 import { UnrunRequests } from '../protocol/response/unrun-requests.ts';
@@ -31,6 +31,7 @@ import { fieldValue } from '../transport/http1/fields.ts';
 import {
   acceptsEvents,
   contradictsBody,
+  createCallDetector,
   findToolCall,
   hasMcpHeader,
   isFree,
@@ -86,6 +87,8 @@ export function createMcp(parts: McpParts): ToolProtocol {
     needsBody: (head) => expectsMcp(head) || acceptsEvents(head.request.fields),
     needsWholeBody: mayBeMcp,
     read: (head, body) => read(parts, head, body),
+    detectorOf: (head, { seen }) =>
+      mayBeDenied(head) && (seen === undefined || mayBeJson(seen)) ? createCallDetector() : undefined,
     standInFor: (method, target) => stdioRouteOf(method, target, parts.recordCapacityDenial),
     withTasks: withMcpTasks,
   };
@@ -152,10 +155,23 @@ function isOnlyMcp({ method, params, tool }: McpMessage): boolean {
 
 /** Whether an MCP server might find a tool call in a body that the sidecar cannot parse. */
 function* mayHideCall(head: ToolHead, { seen, json }: ToolBody): Steps<boolean> {
-  if (expectsMcp(head)) return true;
+  if (expectsMcp(head) || (mayBeDenied(head) && isDisguisedJson(head, seen))) return true;
   if (seen !== undefined && !mayBeJson(seen)) return false;
   if (seen !== undefined && (yield* findToolCall(seen))) return true;
   return json === undefined && mayBeMcp(head);
+}
+
+/** Whether a rule could deny a tool call in this request, if its server turned out to speak MCP. */
+function mayBeDenied({ request, governor }: ToolHead): boolean {
+  return request.method === 'POST' && governor.active.hasEnforcedToolRules;
+}
+
+/** Whether a server may decode the body as JSON, although its bytes cannot be searched for a call. */
+function isDisguisedJson({ request: { fields } }: ToolHead, seen: Buffer | undefined): boolean {
+  const type = fieldValue(fields, 'content-type') ?? 'json';
+  const isEncoded =
+    seen === undefined && toCoding(fieldValue(fields, 'content-encoding') ?? '') !== 'identity';
+  return /json/i.test(type) && (isEncoded || OTHER_CHARSET.test(type));
 }
 
 function toRequest({ own }: McpParts, head: ToolHead, mcp: McpBody, body?: ToolBody): ToolRequest {
@@ -272,10 +288,7 @@ function countsRunning({ unit, shadow }: LimitRule): boolean {
 function factsOf({ upstream, plain }: ToolHead, tool: string, args?: McpMessage['args']): CallFacts {
   const tools = namesOfTool(tool, upstream.name);
   if (upstream.isStdio) return { ...NO_FACTS, kind: 'Tool', tools, args };
-  // Many servers also respond at subpaths of their URL, so a client could append the name of an allowed tool to the
-  // path.
-  const pathTool = USUAL_MCP_PATH.test(upstream.path) ? UNKNOWN : plain.tools[0];
-  return { ...NO_FACTS, tools: [...tools, ...plain.tools], pathTool, args };
+  return { ...NO_FACTS, tools: [...tools, ...plain.tools], isMcp: true, args };
 }
 
 function mayGetList({ upstream, request }: ToolHead, { messages }: McpBody): boolean {

@@ -142,7 +142,13 @@ class OwnReservationRun extends ReservationRun {
     // If this call was denied or held earlier, it may still be matched to an already counted tool call. Undo that match
     // first.
     this.#removeMatch(call)?.();
-    const match = this.governor.countedCalls.consume(request.call);
+    const { countedCalls } = this.governor;
+    // An agent may add parameters to the query, and their values are strings, so such a call also matches by name.
+    const match =
+      countedCalls.consume(request.call) ??
+      (request.target?.includes('?')
+        ? countedCalls.consume({ ...request.call, args: undefined })
+        : undefined);
     if (match === undefined) return request;
     this.#matches ??= new Map();
     this.#matches.set(call, match.undo);

@@ -2,6 +2,7 @@
 
 import type { Call, CallKeys, CustomValues } from '../../call/call.ts';
 import { toRecordedValues } from '../../call/custom-parts.ts';
+import { countedToolOf } from '../../key/member-rules.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 
 /** The fields that bucket keys are made of. */
@@ -25,7 +26,9 @@ export type SharedCall = Pick<
  * Owners do not handle list claims, so `members` is sent instead, and must be the same for all `rules`.
  */
 export function toSharedCall(call: Call, rules: readonly LimitRule[]): SharedCall {
-  const { tenant, agent, agentListed, user, userVerified, session, tool, model, upstream, pod } = call;
+  const { tenant, agent, agentListed, user, userVerified, session, model, upstream, pod } = call;
+  const perTool = rules.find(({ per }) => per.includes('tool'));
+  const tool = perTool === undefined ? call.tool : countedToolOf(perTool, call);
   const shared = { tenant, agent, agentListed, user, userVerified, session, tool, model, upstream, pod };
   const keyed = call.keys === undefined ? shared : { ...shared, keys: pickValues(call.keys, rules) };
   return call.podSession === true ? { ...keyed, podSession: true } : keyed;

@@ -4,7 +4,7 @@ import { deletesOnlyScratchFiles } from '../../action/scratch-files.ts';
 import { isUnrequestedWrite } from '../../action/unrequested-write.ts';
 import { unknownAddressesOf } from '../../address/unknown-addresses.ts';
 import { type Call, type CallKeys, UNKNOWN, UNREADABLE_ARGS, UNREADABLE_MODEL } from '../../call/call.ts';
-import { CelJson, toCel, UnreadableJson } from './json.ts';
+import { CelJson, ReadAllowance, toCel, UnreadableJson } from './json.ts';
 
 /** The CEL type and reference description of each attribute. The reference lists them in this order. */
 export const ATTRIBUTES = {
@@ -15,8 +15,8 @@ export const ATTRIBUTES = {
   session: ['string', "Name of the session, or the pod's name if the caller does not specify a session."],
   tool: [
     'string',
-    'Name of the tool. For a plain HTTP call, this is the [first path segment](#names-of-tools) after ' +
-      '`/upstream/NAME`. For a model call, it is `""`.',
+    'Name of the tool. For a plain HTTP call, the [path names it](#names-of-tools).' +
+      ' For a model call, it is `""`.',
   ],
   model: ['string', 'Name of the model; `""` if the call does not specify one.'],
   upstream: ['string', 'Name of the upstream.'],
@@ -39,7 +39,7 @@ export const ATTRIBUTES = {
   ],
   args: [
     'dyn',
-    'The arguments of a tool call, or the JSON body of an HTTP call. The map is empty if the call has ' +
+    'The arguments of a tool call, or the JSON body and [query parameters](#arguments) of an HTTP call. The map is empty if the call has ' +
       'no arguments. If the arguments are unreadable, evaluation fails. Flyball never records arguments.',
   ],
   hasUnknownAddress: [
@@ -74,6 +74,7 @@ const NO_KEYS: ReadonlyMap<string, string> = new Map();
 
 /** The attributes of one call. Null means unknown, and reading such an attribute is an error. */
 export class CallAttributes {
+  readonly allowance = new ReadAllowance();
   readonly #call: Call;
   readonly #knownDomains: readonly string[] | undefined;
 
@@ -93,11 +94,11 @@ export class CallAttributes {
       model: isReadable ? known(call.model) : null,
       upstream: known(call.upstream),
       method: call.method,
-      path: toCel(call.path),
+      path: toCel(call.path, this.allowance),
       inputTokens: isReadable ? BigInt(call.inputTokens) : null,
       maxOutputTokens: isReadable ? BigInt(call.maxOutputTokens) : null,
       keys: call.keys === undefined ? NO_KEYS : toKeys(call.keys),
-      args: args === UNREADABLE_ARGS ? new UnreadableJson() : new CelJson(args),
+      args: args === UNREADABLE_ARGS ? new UnreadableJson() : new CelJson(args, this.allowance),
     };
     Object.assign(this, attributes);
   }

@@ -1,18 +1,14 @@
 // Validates and compiles `when`: a CEL expression over the attributes of a call. The CEL library used here type-checks
 // expressions and bounds its parsing, unlike @bufbuild/cel, which overflows the stack on deeply nested brackets.
 
-import {
-  type ASTNode,
-  TypeError as CelTypeError,
-  Environment,
-  ParseError,
-  type ParseResult,
-} from '@marcbachmann/cel-js';
+import { type ASTNode, TypeError as CelTypeError, ParseError, type ParseResult } from '@marcbachmann/cel-js';
 import type { Call, CustomPart } from '../../call/call.ts';
 import { combinationsOf } from '../../call/claim-list.ts';
 import { isCustomPart } from '../../call/custom-parts.ts';
 import { ATTRIBUTES, CallAttributes, DERIVED_ATTRIBUTES } from './attributes.ts';
-import { CelJson, compareJson, MAX_ELEMENTS } from './json.ts';
+import { environment } from './environment.ts';
+import { USUAL_ELEMENTS } from './json.ts';
+import { otherReadingsOf } from './spellings.ts';
 
 /** The longest expression, in characters. */
 export const MAX_SOURCE_LENGTH = 1_024;
@@ -33,7 +29,7 @@ type Names = ReadonlyMap<string, Extent>;
 
 const LITERAL: Extent = { parts: 0, length: 0 };
 const ATTRIBUTE: Extent = { parts: 1, length: 0 };
-const ARGUMENTS: Extent = { parts: 1, length: MAX_ELEMENTS };
+const ARGUMENTS: Extent = { parts: 1, length: USUAL_ELEMENTS };
 const CALL: Extent = { ...ARGUMENTS };
 
 /** The allowed functions. Others take unbounded time: `matches` would run a pattern over the caller's text. */
@@ -69,15 +65,6 @@ export type ReadWhen =
  */
 const ONCE_VALID: readonly string[] = ['invalid_macro_argument', 'incompatible_ternary_branches'];
 
-const CALCULATIONS: Readonly<Record<string, (a: number, b: number) => number>> = {
-  '+': (a, b) => a + b,
-  '-': (a, b) => a - b,
-  '*': (a, b) => a * b,
-  '/': (a, b) => a / b,
-};
-
-let shared: Environment | undefined;
-
 /**
  * Validates an expression without evaluating it. The time is linear in the source length, which is capped at
  * MAX_SOURCE_LENGTH.
@@ -98,8 +85,8 @@ export function readWhen(source: string): ReadWhen {
 }
 
 /**
- * Whether the expression is true for this call, or for any member of a list claim that it reads. An evaluation error
- * counts as true. Takes bounded time, never throws.
+ * Whether the expression is true for this call, for another reading of it (spellings.ts), or for any member of a list
+ * claim that it reads. An evaluation error counts as true. Takes bounded time, never throws.
  */
 export type CallCondition = (call: Call) => boolean;
 
@@ -111,20 +98,26 @@ export type CallCondition = (call: Call) => boolean;
 export function compileWhen(source: string, knownDomains?: readonly string[]): CallCondition {
   const expression = parseIfValid(source);
   if (expression === undefined) return () => true;
-  const named = toolsIn(expression.ast);
-  const agentTexts = textsBelow(expression.ast).filter(({ attribute }) => attribute === 'agent');
+  const texts = textsBelow(expression.ast);
+  const otherReadings = otherReadingsOf({
+    tools: toolsIn(expression.ast),
+    texts: texts.flatMap(({ text, attribute = 'path' }) =>
+      ['tool', 'path'].includes(attribute) ? text : [],
+    ),
+    readsTool: readsBelow(expression.ast, ['tool']),
+    readsPath: readsBelow(expression.ast, ['path']),
+  });
+  const agentTexts = texts.filter(({ attribute }) => attribute === 'agent');
   const claims = [...new Set(customPartsBelow(expression.ast))].filter((part) => part.startsWith('claim:'));
   const isTrue = (call: Call): boolean => evaluate(expression, call, knownDomains) !== false;
+  const isTrueForMember = (call: Call): boolean =>
+    claims.length === 0 ? isTrue(call) : (toCallPerMember(call, claims)?.some(isTrue) ?? true);
   let last: Call | undefined;
   let lastResult = false;
   return (call) => {
     if (call === last) return lastResult;
-    const { pathTool } = call;
-    // If the expression names an MCP server's path as a tool, it matches the whole server, as `match.tools` does.
-    const meant = pathTool !== undefined && named.includes(pathTool) ? { ...call, tool: pathTool } : call;
-    const tested = withMeantAgent(meant, agentTexts);
-    lastResult =
-      claims.length === 0 ? isTrue(tested) : (toCallPerMember(tested, claims)?.some(isTrue) ?? true);
+    const meant = withMeantAgent(call, agentTexts);
+    lastResult = isTrueForMember(meant) || otherReadings(meant).some(isTrueForMember);
     last = call;
     return lastResult;
   };
@@ -157,14 +150,18 @@ function withMeantAgent(call: Call, texts: readonly WrittenText[]): Call {
 
 /** Whether the expression can read this attribute of a call. */
 export function readsAttribute(source: string, name: keyof typeof ATTRIBUTES): boolean {
-  const readers: readonly string[] = name === 'args' ? [name, ...DERIVED_ATTRIBUTES] : [name];
-  // An index expression can compute the attribute name dynamically.
-  const reads = (node: ASTNode): boolean =>
-    (node.op === '.' && readers.includes(node.args[1])) ||
-    (node.op === '[]' && node.args[0].op === 'id') ||
-    childrenOf(node).some(reads);
   const expression = parseIfValid(source);
-  return expression !== undefined && reads(expression.ast);
+  const names = name === 'args' ? [name, ...DERIVED_ATTRIBUTES] : [name];
+  return expression !== undefined && readsBelow(expression.ast, names);
+}
+
+function readsBelow(node: ASTNode, names: readonly string[]): boolean {
+  // An index expression can compute the attribute name dynamically.
+  return (
+    (node.op === '.' && names.includes(node.args[1])) ||
+    (node.op === '[]' && node.args[0].op === 'id') ||
+    childrenOf(node).some((child) => readsBelow(child, names))
+  );
 }
 
 /** The custom parts that the expression reads. */
@@ -287,6 +284,7 @@ let seen: { readonly of: Call; readonly knownDomains: unknown; readonly call: Ca
 function evaluate(expression: ParseResult, call: Call, knownDomains: readonly string[] | undefined): unknown {
   if (seen?.of !== call || seen.knownDomains !== knownDomains)
     seen = { of: call, knownDomains, call: new CallAttributes(call, knownDomains) };
+  seen.call.allowance.reset();
   // Capturing an error's stack trace takes longer than the evaluation, and the trace is never read.
   const { stackTraceLimit } = ERRORS;
   ERRORS.stackTraceLimit = 0;
@@ -320,6 +318,7 @@ function parse(source: string): ParseResult {
   const { type, error } = expression.check();
   if (error !== undefined) throw error;
   customPartsBelow(expression.ast);
+  nodes.forEach(denyMixedOrdering);
   if (type !== 'bool') throw new ParseError(`expression must be of type bool, not ${type}: add a comparison`);
   if (nodes.every(({ op, args }) => op !== 'id' || args !== 'call')) {
     throw new ParseError(
@@ -327,6 +326,18 @@ function parse(source: string): ParseResult {
     );
   }
   return expression;
+}
+
+/**
+ * Only a string of the arguments can stand for a number, but the library applies that overload to every string.
+ *
+ * @throws ParseError if the node orders a string and a number.
+ */
+function denyMixedOrdering(node: ASTNode): void {
+  if (!['<', '<=', '>', '>='].includes(node.op)) return;
+  const types = childrenOf(node).map((child) => ('checkedType' in child ? String(child.checkedType) : ''));
+  if (types.includes('string') && (types.includes('int') || types.includes('double')))
+    throw new ParseError(`no such overload: ${types.join(` ${node.op} `)}: ${HINTS.no_such_overload}`, node);
 }
 
 /**
@@ -342,65 +353,6 @@ function denyLeftOut(node: ASTNode): void {
   // an error.
   if (op === 'map' || (op === 'list' && args.length === 0))
     throw new ParseError('map literals and empty lists are not supported: remove the literal', node);
-}
-
-// Sets up the CEL library, which parses, type-checks and evaluates expressions. Only this folder imports it.
-
-/** The environment that declares `call` and its attributes. Created on first use: most policies have no expression. */
-function environment(): Environment {
-  shared ??= withCalculations(createEnvironment());
-  return shared;
-}
-
-function createEnvironment(): Environment {
-  return (
-    new Environment({
-      homogeneousAggregateLiterals: false,
-      limits: { maxAstNodes: 512, maxDepth: 32, maxListElements: 256, maxMapEntries: 0, maxCallArguments: 4 },
-    })
-      .registerType('Json', CelJson)
-      .registerFunction('size(Json): int', ({ length }: CelJson) => BigInt(length))
-      .registerFunction('Json.size(): int', ({ length }: CelJson) => BigInt(length))
-      .registerFunction('Json.startsWith(string): bool', ({ text }: CelJson, start: string) =>
-        text.startsWith(start),
-      )
-      .registerFunction('Json.endsWith(string): bool', ({ text }: CelJson, end: string) => text.endsWith(end))
-      .registerOperator('dyn in Json', (item: unknown, json: CelJson) => json.includes(item))
-      .registerOperator('Json == string', (json: CelJson, text: string) => json.equals(text))
-      .registerOperator('dyn<Json> in list<string>', (json: CelJson, texts: string[]) =>
-        texts.some((text) => json.equals(text)),
-      )
-      .registerOperator('Json == Json', compareJson)
-      .registerOperator('Json == list', compareJson)
-      // `dyn` also matches numbers of a known type. Without it, two overloads would match the same operand, which is an
-      // error.
-      .registerOperator('dyn<double> in list<int>', (a: number, list: bigint[]) =>
-        list.some((b) => Number(b) === a),
-      )
-      .registerOperator('dyn<int> in list<double>', (a: bigint, list: number[]) => list.includes(Number(a)))
-      .registerOperator('int == double', (a: bigint, b: number) => Number(a) === b)
-      .registerType('Call', {
-        ctor: CallAttributes,
-        fields: Object.fromEntries(Object.entries(ATTRIBUTES).map(([name, [type]]) => [name, type])),
-      })
-      .registerVariable('call', 'Call')
-  );
-}
-
-/**
- * Registers mixed int and double arithmetic. JSON numbers are doubles, so `call.args.n + 1` would otherwise fail for
- * every call.
- */
-function withCalculations(known: Environment): Environment {
-  for (const [operator, calculate] of Object.entries(CALCULATIONS)) {
-    known.registerOperator(`int ${operator} double: double`, (a: bigint, b: number) =>
-      calculate(Number(a), b),
-    );
-    known.registerOperator(`double ${operator} int: double`, (a: number, b: bigint) =>
-      calculate(a, Number(b)),
-    );
-  }
-  return known;
 }
 
 /** Counts the nodes of a parsed expression, in linear time. */

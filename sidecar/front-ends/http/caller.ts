@@ -3,6 +3,7 @@
 
 import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../../core/call/call.ts';
 import type { Delegation } from '../../../core/call/delegation.ts';
+import { toolOfPath } from '../../../core/call/tool-name.ts';
 import type { HoldPolicy } from '../../../core/chain/hold-policy.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { type Client, clientOfCall, OPENCLAW } from '../../../lib/agent-env/clients.ts';
@@ -198,9 +199,9 @@ export class RequestCaller {
       client: this.client?.commands[0],
       subagent: member?.subagent,
       delegation,
-      tool: tools[0] ?? UNKNOWN,
+      tool: (facts.kind === 'HTTP' && !facts.isMcp ? toolOfPath(tools) : tools[0]) ?? UNKNOWN,
       toolNames: tools,
-      pathTool: facts.pathTool,
+      isMcp: facts.isMcp,
       model: isUnreadable ? UNREADABLE_MODEL : cleanId(facts.model),
       upstream,
       origin,

@@ -2,6 +2,7 @@
 // sidecar/start/tool-protocols.ts. The entries are tried in order. A request that matches none is treated as plain
 // HTTP: one call to the tool named by its path.
 
+import { withParameters } from '../../../core/call/arguments.ts';
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { type CallCost, NO_COST } from '../../../core/call/cost.ts';
 import type { Chain } from '../../../core/chain/chain.ts';
@@ -41,6 +42,11 @@ export interface ToolProtocol {
    * Long-running work is returned as `Steps`. A request may be parsed more than once.
    */
   read(head: ToolHead, body?: ToolBody): ToolRequest | undefined | Steps<ToolRequest | undefined>;
+  /**
+   * For a body that is forwarded without being parsed, returns a test of its successive pieces. The test returns true for
+   * a piece that may complete a call of this protocol, and the request is then aborted before that piece is forwarded.
+   */
+  detectorOf?(head: ToolHead, body: ToolBody): ((piece: Buffer) => boolean) | undefined;
   /**
    * Returns the function that renders denials, if the request can be recognized as this protocol without reading its
    * body.
@@ -153,9 +159,13 @@ export class ToolHead {
     this.identify = identified.identify.bind(identified);
   }
 
-  /** Returns `plain` with the arguments from `body`. */
+  /** Returns `plain` with the arguments from `body` and from the query. */
   toPlain(body: ToolBody | undefined): CallFacts {
-    return body === undefined ? this.plain : { ...this.plain, args: argumentsOf(body, this.request.fields) };
+    const inBody = body && argumentsOf(body, this.request.fields);
+    const parameters = parametersOf(this.query);
+    if (parameters.length > 0 && inBody !== UNREADABLE_ARGS)
+      return { ...this.plain, args: withParameters(inBody ?? {}, parameters) };
+    return body === undefined ? this.plain : { ...this.plain, args: inBody };
   }
 
   /** Whether a policy names this path as a tool. If so, the policy applies to every request to the path. */
@@ -173,6 +183,13 @@ export class ToolHead {
   chainOf(call: Call): Chain | undefined {
     return this.governor.check({ call, cost: NO_COST, metering: 'complete', hold: NO_HOLD }).chain;
   }
+}
+
+/** The parameters of a query. Some servers also split at semicolons, so what they would find there is included. */
+function parametersOf(query: string): [string, string][] {
+  if (query === '') return [];
+  const afterSemicolons = query.match(/(?<=;)[^&;=]*=[^&;]*/g) ?? [];
+  return [...new URLSearchParams([query, ...afterSemicolons].join('&'))];
 }
 
 /**

@@ -1,13 +1,12 @@
 // Extracts the calls from requests to tool servers, in any protocol (tool-protocol.ts). Also ends requests when their
 // clients cancel them.
 
-import { UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { inSlices, type Steps } from '../../../lib/runtime/slices.ts';
 import type { Governor } from '../../call/governor.ts';
 import { decodeRequestBody, toCoding } from '../../protocol/content-encoding.ts';
-import { mayBeJson, readJsonInSteps } from '../../protocol/http/json-body.ts';
+import { mayBeJson, OTHER_CHARSET, readJsonInSteps } from '../../protocol/http/json-body.ts';
 import { scanOf } from '../../protocol/json/json-outline.ts';
 import type { HttpResponse } from '../../protocol/protocol.ts';
 import { fieldValue } from '../../transport/http1/fields.ts';
@@ -69,6 +68,11 @@ const MAX_UNREAD_MODELS = 100;
 const UNREAD_MODEL =
   'tool rules do not apply to responses from this upstream: if it serves models, name it openai, anthropic or gemini, or use NAME=API+URL';
 
+const HIDDEN_CALL =
+  'aborted a request that may contain a tool call that cannot be checked: send the body at once and within --max-body';
+
+const UNREAD_BODY: ToolBody = { sent: undefined, seen: undefined, json: undefined };
+
 export class ToolServers {
   readonly protocols: readonly ToolProtocol[];
   readonly #options: ToolServersOptions;
@@ -97,8 +101,10 @@ export class ToolServers {
     const { framing } = messages.request;
     const head = new ToolHead(governor, request, upstream.declared ?? { ...NO_FACTS, tools });
     const protocols = upstream.declared ? DECLARED : this.protocols;
-    const read = (body?: ToolBody): void =>
+    const read = (body?: ToolBody): void => {
+      if (body !== undefined && body.sent === undefined) this.#screen(messages, protocols, head, body);
       inSlices(toRequest(protocols, head, body), messages.connection, (found) => done(found, body));
+    };
     const needsBody = (): boolean => protocols.some((protocol) => protocol.needsBody(head));
     const needsWhole = (): boolean => protocols.some((protocol) => protocol.needsWholeBody?.(head));
     // If the body cannot change the decision, decide from the headers. A client that waits for 100 Continue is then
@@ -108,12 +114,26 @@ export class ToolServers {
       !needsWhole() &&
       ((framing !== 'chunked' && framing > maxBytes) || head.isRestricted(head.plain));
     if (framing === 0 || earlier?.sent !== undefined) read(earlier);
-    else if (messages.body.isWithheld && isDecidedByHead())
-      done({ calls: [{ ...head.plain, args: UNREADABLE_ARGS }] }, undefined);
+    else if (messages.body.isWithheld && isDecidedByHead()) read(UNREAD_BODY);
     else if (governor.active.hasToolRules || needsBody()) {
       const mayBeDuplex = framing === 'chunked' && !needsWhole();
       readToolBody(messages, { clock: this.#options.clock, maxBytes, mayBeDuplex }, read);
     } else done({ calls: [head.plain] }, undefined);
+  }
+
+  /** Aborts a streamed request if a protocol finds a call in it. It is too late for a denial by then. */
+  #screen(messages: Messages, protocols: readonly ToolProtocol[], head: ToolHead, body: ToolBody): void {
+    const detectors = protocols.flatMap((protocol) => protocol.detectorOf?.(head, body) ?? []);
+    if (detectors.length === 0) return;
+    let isAborted = false;
+    messages.body.mayTake = (piece) => {
+      if (isAborted) return false;
+      isAborted = detectors.some((findsCall) => findsCall(piece));
+      if (!isAborted) return true;
+      this.#options.log.warn(HIDDEN_CALL, { upstream: head.upstream.name });
+      messages.response.destroy();
+      return false;
+    };
   }
 
   /** Ends the matching open requests as if their clients had disconnected. */
@@ -143,12 +163,6 @@ function* toRequest(protocols: readonly ToolProtocol[], head: ToolHead, body?: T
 
 /** Content types of record streams. The client may wait for the reply to one record before it sends the next. */
 const RECORD_STREAM = /ndjson|jsonl|json-seq|stream\+json/i;
-
-/**
- * Matches unsupported charsets. For example, some servers decode UTF-7, in which plain ASCII bytes can encode different
- * letters.
- */
-const OTHER_CHARSET = /charset\s*=(?!\s*"?(?:utf-?8|us-ascii|iso-8859-1)\b)/i;
 
 /** If a client pauses this long while sending its body, it is assumed to be waiting for a response. */
 const DUPLEX_PAUSE_MS = 1_000;

@@ -2,6 +2,7 @@
 // differently.
 
 import { isUtf8 } from 'node:buffer';
+import { foldKey } from '../../../core/call/arguments.ts';
 import { runToCompletion, type Steps } from '../../../lib/runtime/slices.ts';
 import { JsonScan, type JsonVisitor } from '../json/json-scan.ts';
 import { decodeString } from '../json/json-tokens.ts';
@@ -17,6 +18,12 @@ export type JsonBody = {
   /** Gives access to details that `value` loses, such as the digits of a large number. Read with `scan.again()`. */
   readonly scan: JsonScan;
 };
+
+/**
+ * Matches unsupported charsets. For example, some servers decode UTF-7, in which plain ASCII bytes can encode different
+ * letters.
+ */
+export const OTHER_CHARSET = /charset\s*=(?!\s*"?(?:utf-?8|us-ascii|iso-8859-1)\b)/i;
 
 /** Maximum number of keys in a body. Each takes microseconds to compare and build, which blocks all other calls. */
 export const MAX_KEYS = 50_000;
@@ -41,14 +48,6 @@ export function* readJsonInSteps(scan: JsonScan): Steps<JsonBody | undefined> {
   } catch {
     return undefined;
   }
-}
-
-/**
- * Folds a key the way that case-insensitive parsers such as Go's do. Those parsers also treat a long s (U+017F) as an
- * s.
- */
-export function foldKey(key: string): string {
-  return key.toUpperCase().toLowerCase();
 }
 
 /** Whether a body with this start could be a JSON object or list, in any Unicode encoding. */

@@ -207,11 +207,11 @@ class ApprovalRun implements StepRun {
 
   /**
    * Consumes an approval that was given for a tool call in a model's response. The approval covers only those exact
-   * arguments, so it never applies to a call with a query string or without arguments.
+   * arguments, so it never applies to a call without arguments.
    */
   #consumeResponseApproval(pending: PendingCall, { policy }: ApprovalRule): boolean {
-    const { call, target } = pending.request;
-    if (call.args === undefined || target?.includes('?')) return false;
+    const { call } = pending.request;
+    if (call.args === undefined) return false;
     const match = this.#parts.approvedInResponses.consume(call);
     const [detail] = match?.rules ?? [];
     if (detail === undefined) match?.undo();

@@ -50,6 +50,8 @@ export class IncomingBody {
   gate: BodyGate | undefined;
   /** Whether code outside the exchange keeps a reference to the body until the response ends. */
   isRetained = false;
+  /** Sees each piece before it is taken. If it returns false, the consumer gets none of the bytes that were waiting. */
+  mayTake: ((piece: Buffer) => boolean) | undefined;
   readonly #source: BodySource;
   #pieces: Buffer[] = [];
   /** The number of leading pieces that were already joined. */
@@ -153,6 +155,7 @@ export class IncomingBody {
     this.#joined = 0;
     this.#waitingBytes = 0;
     this.#source.adjustFlow();
+    if (this.mayTake !== undefined && !pieces.every(this.mayTake)) return NO_BYTES;
     if (pieces.length <= 1) return pieces[0] ?? NO_BYTES;
     const whole = Buffer.allocUnsafe(length);
     let at = 0;

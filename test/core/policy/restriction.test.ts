@@ -93,12 +93,12 @@ describe('allowedTools', () => {
   });
 
   it.each([
-    'mcp',
-    'mcp__files__*',
-  ])('allows an MCP call listed as %s, but not an HTTP path that imitates the MCP name', (glob) => {
+    ['mcp', false],
+    ['mcp__files__*', true],
+  ])('matches an MCP call by its message, and no HTTP path that imitates the MCP name: %s', (glob, isAllowed) => {
     const path: Call = { ...arriving('read'), kind: 'HTTP', toolNames: ['read', 'mcp__files__read', 'mcp'] };
-    expect([{ ...path, pathTool: 'mcp' }, path].map(allowsUnder({ allowedTools: [glob] }))).toEqual([
-      true,
+    expect([{ ...path, isMcp: true }, path].map(allowsUnder({ allowedTools: [glob] }))).toEqual([
+      isAllowed,
       false,
     ]);
   });

@@ -77,7 +77,7 @@ it('denies a call without arguments, even if a model has requested a call to the
   void governed.answer({ content: [{ type: 'tool_use', id: 't', name: 'refund', input: { amount: 1 } }] });
   await ask(governed, PLAIN.anthropic);
   void governed.answer({});
-  const { headers } = await fetch(`${governed.url}/upstream/raw/refund?amount=5000`, { method: 'POST' });
+  const { headers } = await fetch(`${governed.url}/upstream/raw/refund/5000?a=1`, { method: 'POST' });
   expect(headers.get('flyball-reason')).toBe('ARGUMENT_NOT_SUMMED');
   expect((await refund(governed, { amount: 1 }, 'raw')).status).toBe(200);
   expect(await readUsed(governed)).toEqual({ amount: 1 });

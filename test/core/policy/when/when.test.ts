@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../../../core/call/call.ts';
-import { MAX_ELEMENTS } from '../../../../core/policy/when/json.ts';
+import { containsText, MAX_ELEMENTS, USUAL_ELEMENTS } from '../../../../core/policy/when/json.ts';
 import { compileWhen, readWhen } from '../../../../core/policy/when/when.ts';
 import { createCall } from '../../sample-rules.ts';
 import { calls, writeExpression } from './random-expressions.ts';
@@ -88,16 +88,16 @@ describe('an expression that cannot be evaluated counts as true:', () => {
     ['size() of a number', 'size(call.args.number) == 7'],
     ['comparing two lists', 'call.args.list == call.args.list2'],
     ['comparing a list with a list literal', 'call.args.list == [1]'],
-    ['looking up an oversized string in a list', 'call.args.endless in call.args.list'],
     ['using `in` on an oversized string', '"x" in call.args.endless'],
     ['iterating over a map', 'call.args.map.exists(x, x == "no")'],
     ['iterating over a string', 'call.args.text.exists(x, x == "no")'],
     ['iterating over an oversized list', 'call.args.long.exists(x, x == 7)'],
     ['searching an oversized list', '7 in call.args.long'],
-    ['searching an oversized string', 'call.path.contains("no")'],
-    ['comparing two oversized strings', 'call.args.endless == call.args.endless2'],
-    ['ordering an oversized string', 'call.args.endless < "a"'],
-    ['concatenating an oversized string', 'call.args.endless + "a" == "a"'],
+    ['searching too much text', 'call.args.long2.exists(x, call.args.endless.contains("no"))'],
+    ['a field in another letter case', 'has(call.args.Text)'],
+    ['a field that another key may set', 'call.args.amount == 1'],
+    ['a repeated parameter that has the value', 'call.args.mixed == "a"'],
+    ['a number that servers read differently', 'call.args.octal == 8'],
     ['comparing two maps', 'call.args.map != call.args.map'],
     ['size() of a map', 'size(call.args.map) == 7'],
     ['an inherited field', 'call.args.constructor == 1'],
@@ -110,12 +110,15 @@ describe('an expression that cannot be evaluated counts as true:', () => {
       list: [1, 2],
       list2: [1],
       map: { a: 1 },
-      long: Array.from({ length: 33 }, () => 1),
+      long: Array.from({ length: MAX_ELEMENTS + 1 }, () => 1),
+      long2: Array.from({ length: MAX_ELEMENTS }, () => 1),
+      amount: 1,
+      'amount[]': 900,
+      octal: '010',
       mixed: [1, 'a'],
-      endless: 'x'.repeat(8_193),
-      endless2: 'x'.repeat(8_193),
+      endless: 'x'.repeat(40_000),
     };
-    const call = { args, path: 'x'.repeat(257), inputTokens: 5, maxOutputTokens: 0 };
+    const call = { args, inputTokens: 5, maxOutputTokens: 0 };
     expect(holds(source, call)).toBe(true);
     expect(holds(`!(${source})`, call)).toBe(true);
   });
@@ -145,6 +148,75 @@ describe('an expression that cannot be evaluated counts as true:', () => {
     expect(holds('[1, 2].all(x, x > 1 && call.model == "x")', call)).toBe(false);
     expect(holds('has(call.args.amount) && call.args.amount > 100', call)).toBe(false);
   });
+});
+
+/** Asserts that the expression is evaluated without an error, which would make its negation true too. */
+function evaluated(source: string, given: Partial<Call>): boolean {
+  expect(holds(`!(${source})`, given)).toBe(!holds(source, given));
+  return holds(source, given);
+}
+
+describe.each([257, 5_000, 2_000_000])('on a string of %i characters', (length) => {
+  const text = 'ls && terraform destroy'.padStart(length, 'echo a; ');
+  const args = { text, same: text, end: text.slice(1), list: ['a', text], short: 'a' };
+
+  it.each([
+    ['call.args.text.contains("terraform") && call.args.text.contains("destroy")', true],
+    ['["rm -", "curl "].exists(s, call.args.text.contains(s))', false],
+    ['(call.args.text + " ").contains(" destroy ") && (" " + call.args.text).startsWith(" echo")', true],
+    ['call.args.text.contains(call.args.end) && call.args.text.endsWith(call.args.end)', true],
+    ['call.args.short.contains(call.args.text) || call.args.end.startsWith(call.args.text)', false],
+    ['call.args.text == call.args.same && call.args.text != call.args.end', true],
+    ['call.args.text in call.args.list && call.args.text > "a"', true],
+    ['call.args.list.exists(x, x.contains("apply"))', false],
+  ])('%s is %s', (source, expected) => {
+    expect(evaluated(source, { args })).toBe(expected);
+  });
+});
+
+it('a macro reads a list of several hundred elements', () => {
+  const to = Array.from({ length: 500 }, (_, at) => `user${at}@example.com`);
+  const source = 'call.args.to.exists(x, !x.endsWith("@example.com"))';
+  expect([to, [...to, 'eve@example.org']].map((list) => evaluated(source, { args: { to: list } }))).toEqual([
+    false,
+    true,
+  ]);
+});
+
+it('the search for a long pattern agrees with String.includes', () => {
+  const run = fc.tuple(fc.constantFrom('a', 'ab', 'b'), fc.integer({ min: 1, max: 200 }));
+  const texts = fc.array(run, { minLength: 3 }).map((runs) => runs.map(([s, n]) => s.repeat(n)).join(''));
+  fc.assert(
+    fc.property(texts, fc.nat(300), fc.constantFrom('', 'a', 'b'), (text, from, end) => {
+      const part = text.slice(from, from + 300) + end;
+      expect(containsText(text, part)).toBe(text.includes(part));
+    }),
+  );
+});
+
+it.each([
+  ['call.args.n > 100', '900', true],
+  ['call.args.n > 100', '50', false],
+  ['99.5 >= call.args.n', '50.25', true],
+  ['call.args.n == 900 && call.args.n == "900" && call.args.n in [1, 900]', '900', true],
+  ['call.args.n == 900', 'none', false],
+  ['call.args.n == true', 'True', true],
+  ['call.args.n == true', '0', false],
+])('a string counts as the value that it spells: %s for "%s" is %s', (source, n, expected) => {
+  expect(evaluated(source, { args: { n } })).toBe(expected);
+});
+
+it.each<[string, Partial<Call>]>([
+  ['call.path.startsWith("/admin/")', { path: '/Admin/users' }],
+  ['call.path.startsWith("/Admin/")', { path: '//%61dmin;v=1/users' }],
+  ['["/a/", "/admin/"].exists(p, call.path.contains(p))', { path: '/v1/ADMIN/users' }],
+  ['!call.path.startsWith("/public/")', { path: '/Public/a' }],
+  ['call.tool == "sendEmail"', { tool: 'SENDEMAIL' }],
+  ['call.tool.startsWith("delete_")', { tool: 'Delete_file' }],
+  ['call.tool == "sendEmail"', { tool: 'x', toolNames: ['x', 'sendemail'], path: '/x/sendEmail' }],
+  ['call.tool != "search"', { tool: 'drop', toolNames: ['drop', 'search'], path: '/search' }],
+])('another spelling does not escape %s: %j', (source, call) => {
+  expect(holds(source, call)).toBe(true);
 });
 
 describe('expression semantics', () => {
@@ -322,9 +394,9 @@ describe('the complexity of an expression', () => {
         let reads = 0;
         const args = counting({ ...call.args, list }, () => reads++) as Call['args'];
         answers[`${compileWhen(source)({ ...call, args })}`] += 1;
-        expect([source, Math.max(reads, 2 * MAX_ELEMENTS * read.parts)]).toEqual([
+        expect([source, Math.max(reads, 2 * USUAL_ELEMENTS * read.parts)]).toEqual([
           source,
-          2 * MAX_ELEMENTS * read.parts,
+          2 * USUAL_ELEMENTS * read.parts,
         ]);
       }),
       { numRuns: 3_000 },

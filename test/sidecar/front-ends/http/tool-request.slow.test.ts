@@ -264,7 +264,7 @@ describe('an MCP call that its server did not run', () => {
 
 describe('name matching for MCP calls', () => {
   it.each([
-    ['allowedTools: [mcp]', 'allowed', 'allowed'],
+    ['allowedTools: [mcp]', 'allowed', 'TOOL_RESTRICTED'],
     ['restrictedTools: [mcp]', 'TOOL_RESTRICTED', 'TOOL_RESTRICTED'],
     ['allowedTools: ["mcp__office__*"]', 'allowed', 'allowed'],
     ['restrictedTools: ["mcp__office__*"]', 'allowed', 'TOOL_RESTRICTED'],
@@ -278,7 +278,7 @@ describe('name matching for MCP calls', () => {
 
   it.each([
     ['call.tool == "mcp"', 'LIMIT_IS_ZERO', 'LIMIT_IS_ZERO'],
-    ['!(call.tool in ["mcp", "search"])', 'allowed', 'allowed'],
+    ['!(call.tool in ["mcp", "search"])', 'allowed', 'LIMIT_IS_ZERO'],
     ['call.tool == "delete_file" && call.user != "mcp"', 'allowed', 'LIMIT_IS_ZERO'],
   ])('applies a limit of 0 that matches %s (discovery: %s, tool call: %s)', async (when, ...reasons) => {
     await start(policyOf([REQUESTS.replace('100', '0').replace('unit', `match: {when: '${when}'}, unit`)]));
@@ -447,10 +447,10 @@ describe('a plain HTTP tool', () => {
   it.each<[string, Buffer | string, string[]?]>([
     ['JSON', foreign],
     ['compressed JSON', gzipSync(foreign), GZIP],
-    ['an unknown encoding', foreign, ['Content-Encoding: lzma']],
+    ['an unknown encoding', foreign, ['Content-Encoding: lzma', 'Content-Type: text/csv']],
     ['an unexpected content type', foreign, ['Content-Type: image/png']],
     ['a huge body', PADDING + foreign],
-    ['a body that decodes to a huge one', gzipSync(PADDING + foreign), GZIP],
+    ['a body that decodes to a huge one', gzipSync(PADDING + foreign), [...GZIP, 'Content-Type: text/csv']],
     ['a duplicate key', '{"to":"eve@example.org","t\\u006f":"ada@example.com"}'],
     ['a key duplicated in another case', '{"to":"ada@example.com","TO":"eve@example.org"}'],
     ['a list', `[${foreign}]`],
