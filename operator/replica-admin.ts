@@ -62,6 +62,7 @@ export function createReplicaAdmin(replica: Stores, history: HistoryReader, opti
       return active.map((stop) => ({ stop, reach: reachOf(stop) }));
     },
     approvals: () => keeper.list(),
+    approvalCall: (id) => keeper.wholeCall(id),
     approvalHistory: () => keeper.history(),
     answer: (answer, isOnlyFirst) => keeper.recordVerdict(answer, isOnlyFirst),
     findBudgets: async (search) => {

@@ -8,6 +8,7 @@ import {
   withoutGeneratedUser,
 } from '../../core/approvals/approval.ts';
 import { describeScope, rememberScopesOf } from '../../core/approvals/remembered.ts';
+import { isCut } from '../../core/approvals/shown-call.ts';
 import { UNKNOWN } from '../../core/call/call.ts';
 import { shortenIds } from '../../core/call/short-ids.ts';
 import { policyName } from '../../core/denial/denial.ts';
@@ -16,7 +17,7 @@ import { toPrintable } from '../../lib/runtime/printable.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { fillLines, wrapLine } from '../command/wrap.ts';
 import { toLocalEnd, toLocalTime } from '../terminal/local-time.ts';
-import { toArgumentLines } from './argument-lines.ts';
+import { toArgumentLines, toWholeCallLines } from './argument-lines.ts';
 
 const MAX_LINE = 1_200;
 
@@ -94,12 +95,26 @@ export function describeVerdict(approval: Approval): string {
 }
 
 /** `columns` is the width of the terminal. Outside a cluster, the namespace `default` and generated ids are omitted. */
-type ApprovalLayout = { readonly isInCluster?: boolean; readonly columns?: number; readonly prefix?: string };
+type ApprovalLayout = {
+  readonly isInCluster?: boolean;
+  readonly columns?: number;
+  readonly prefix?: string;
+  /** Shown in place of the shortened arguments. */
+  readonly wholeCall?: string | undefined;
+  /** How the person can see the whole call. The default names the command. */
+  readonly toSeeCall?: string;
+};
 
 /** Formats all details of a request as multi-line text, which begins with `prefix`. */
 export function describeApproval(
   approval: Approval,
-  { isInCluster = false, columns = Number.POSITIVE_INFINITY, prefix = '' }: ApprovalLayout = {},
+  {
+    isInCluster = false,
+    columns = Number.POSITIVE_INFINITY,
+    prefix = '',
+    wholeCall,
+    toSeeCall = `run the approvals command with the ID ${approval.id}`,
+  }: ApprovalLayout = {},
 ): string {
   const { id, state, namespace, agent, shown, by, askedMs, answeredMs, untilMs } = approval;
   const { user } = isInCluster ? approval : withoutGeneratedUser(approval);
@@ -113,7 +128,10 @@ export function describeApproval(
       `for agent ${agent}${place}${user === UNKNOWN ? '' : `, user ${shortenIds(user)}`}${describeOrigin(approval)}`,
     ),
     // Wrapping at spaces would hide how many the arguments have.
-    ...toArgumentLines(toLine(shown)).map((line) => `  ${line}`),
+    ...(wholeCall === undefined ? toArgumentLines(toLine(shown)) : toWholeCallLines(wholeCall)).map(
+      (line) => `  ${line}`,
+    ),
+    ...(wholeCall === undefined && isCut(shown) ? wrap(`to see the whole call, ${toSeeCall}`) : []),
     ...[...describeScopes(approval), ...describeWaiter(approval)].flatMap((line) => wrap(line)),
     ...wrap(`requested ${toLocalTime(askedMs)}${verdict}${end}`),
   ].join('\n');

@@ -10,12 +10,17 @@ const MAX_BREAKS = 12;
 const BREAKS = /\\.|,(?="[\w-]+":)/g;
 
 /** Starts a line with each argument, and after each newline in a string. `shown` is a result of `showCall`. */
-export function toArgumentLines(shown: string): string[] {
+export function toArgumentLines(shown: string, maxBreaks = MAX_BREAKS): string[] {
   if (shown.length <= ONE_LINE) return shown === '' ? [] : [shown];
   let breaks = 0;
   const addBreak = (found: string): string => {
-    if ((found !== ',' && found !== '\\n') || ++breaks > MAX_BREAKS) return found;
+    if ((found !== ',' && found !== '\\n') || ++breaks > maxBreaks) return found;
     return found === ',' ? ',\n ' : '\\n\n   ';
   };
   return shown.replace(BREAKS, addBreak).split('\n');
+}
+
+/** Like `toArgumentLines`, for a call that the person has asked to see whole. */
+export function toWholeCallLines(wholeCall: string): string[] {
+  return toArgumentLines(wholeCall, Number.POSITIVE_INFINITY);
 }

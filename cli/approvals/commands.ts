@@ -1,9 +1,10 @@
 // The `approvals`, `approve` and `deny` commands.
 
 import { type ApproverVerdict, REMEMBER_SCOPES } from '../../core/approvals/approval.ts';
+import { isCut } from '../../core/approvals/shown-call.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { boolean, oneOf, string } from '../../lib/runtime/setting-parsers.ts';
-import { EXIT, type Invocation } from '../command/command.ts';
+import { EXIT, type Invocation, type Terminal } from '../command/command.ts';
 import { NARROWING_FLAGS, namespaceOf } from '../command/namespace-flags.ts';
 import { outStyle } from '../command/output-style.ts';
 import { adminCommand, controlFlag, type Target } from '../command/target.ts';
@@ -39,7 +40,7 @@ const APPROVE_FLAGS = {
 
 const LISTS =
   'Lists pending approval requests with their tool arguments, remembered approvals, and other verdicts that can\n' +
-  'still be changed. See docs/guides/approvals.md.';
+  'still be changed. With an ID, shows only that request, with its whole call. See docs/guides/approvals.md.';
 
 const APPROVES =
   'Allows a tool call once, with the arguments that were shown, or tops up a budget for its current period.\n' +
@@ -55,36 +56,46 @@ export const approvals = adminCommand({
   name: 'approvals',
   summary: 'list tool calls and budget requests awaiting approval',
   group: 'intervene',
+  exitCodes: { 1: 'the request with this ID was not found' },
   flyball: {
-    usage: ['approvals [--history] [--json] [--control URL]'],
+    usage: ['approvals [ID] [--history] [--json] [--control URL]'],
     description: LISTS,
     examples: [['flyball approvals', "from all of this user's run and serve processes"]],
     table: { ...LIST_FLAGS, ...CONTROL },
   },
   kubectl: {
-    usage: ['approvals [-n NAMESPACE | -A] [--history] [--json]'],
+    usage: ['approvals [ID] [-n NAMESPACE | -A] [--history] [--json]'],
     description: LISTS,
     examples: [['kubectl flyball approvals', 'in all namespaces that you can access']],
     table: { ...NARROWING_FLAGS, ...LIST_FLAGS },
   },
-  positionals: { max: 0, hint: () => 'To decide a request, use approve ID or deny ID' },
-  run: async ({ settings, terminal }, at) => {
+  positionals: { max: 1, hint: () => 'To decide a request, use approve ID or deny ID' },
+  run: async ({ settings, words: [id], terminal }, at) => {
     const { history, json } = settings;
     return at.withAdmin(
       () => machineApprovals(terminal),
       async (admin) => {
-        const all = history ? await admin.approvalHistory() : await admin.approvals();
-        if (all.length === 0)
-          terminal.err(`no ${history ? 'verdicts' : 'approval requests'} found ${placeOf(at)}\n`);
-        const layout = { isInCluster: at.kind !== 'machine', columns: outStyle(terminal).columns };
+        const listed = history ? await admin.approvalHistory() : await admin.approvals();
+        const all = listed.filter((each) => id === undefined || each.id === id);
+        if (all.length === 0) return reportNone(id, history, terminal, at);
+        const hasMore = id !== undefined && all.some(({ shown }) => isCut(shown));
+        const wholeCall = hasMore ? await admin.approvalCall(id) : undefined;
+        const layout = { isInCluster: at.kind !== 'machine', columns: outStyle(terminal).columns, wholeCall };
         for (const each of all)
-          terminal.out(`${json ? JSON.stringify(each) : describeApproval(each, layout)}\n`);
+          terminal.out(`${json ? JSON.stringify({ ...each, wholeCall }) : describeApproval(each, layout)}\n`);
         return EXIT.ok;
       },
       namespaceOf(settings),
     );
   },
 });
+
+/** Says that nothing was found, and returns the exit code. */
+function reportNone(id: string | undefined, isHistory: boolean, terminal: Terminal, at: Target): number {
+  const all = isHistory ? 'no verdicts' : 'no approval requests';
+  terminal.err(`${id === undefined ? all : `request ${id} not`} found ${placeOf(at)}\n`);
+  return id === undefined ? EXIT.ok : EXIT.problems;
+}
 
 const ONE_ID = {
   required: 'ID',

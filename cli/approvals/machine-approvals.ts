@@ -4,6 +4,7 @@ import type { Approval, ApproverVerdict } from '../../core/approvals/approval.ts
 import { applyVerdict, type VerdictOutcome, withoutEnded } from '../../core/approvals/approval-list.ts';
 import { parseApprovals } from '../../core/approvals/parse-approval.ts';
 import { type Admin, ROUTES } from '../../lib/admin/admin.ts';
+import { getRawView } from '../../lib/admin/view-client.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { LocalApprovalStore, readVerdicts } from '../../sidecar/steps/approvals/local-approval-store.ts';
 import { TrustFiles } from '../../sidecar/steps/approvals/trust-files.ts';
@@ -22,13 +23,20 @@ import {
 import { createTextLog } from '../terminal/text-log.ts';
 import { describeApproval } from './approval-lines.ts';
 
-type ApprovalAdmin = Pick<Admin, 'approvals' | 'approvalHistory' | 'answer'>;
+type ApprovalAdmin = Pick<Admin, 'approvals' | 'approvalCall' | 'approvalHistory' | 'answer'>;
 
 const LIST_PATH = ROUTES.approvals.toPath(undefined);
 
 /** Lists the approval requests, each with the process that has it. Those of a suspended process have no arguments. */
 export async function listApprovals(machine: Machine) {
   return toListed(await askAll(machine, LIST_PATH));
+}
+
+/** Returns the whole call of an open request, from the process that has it. */
+export async function fetchWholeCall(machine: Machine, id: string): Promise<string | undefined> {
+  const { toPath, parseBody } = ROUTES.approvalCall;
+  const replies = await askAll(machine, toPath(id), getRawView);
+  return replies.map(({ body }) => parseBody(body, id)).find((call) => call !== undefined);
 }
 
 function toListed(replies: readonly SidecarReply[]) {
@@ -93,6 +101,7 @@ export function machineApprovals(terminal: Terminal, post = postConfirmed): Appr
       const all = [...readTrusted(terminal), ...replies.flatMap(approvalsIn)];
       return [...new Map(all.map((each) => [each.id, each])).values()];
     },
+    approvalCall: (id) => fetchWholeCall(findMachine(terminal.env), id),
     approvalHistory: () => readAllVerdicts(knownFolders(terminal.env)),
     answer: async (verdict) => {
       const trusted = readTrusted(terminal).find(({ id }) => id === verdict.id);

@@ -11,7 +11,7 @@ import { HISTORY_FILE, type OpenHistory, openHistory } from '../../lib/history/s
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { replay } from '../../sidecar/steps/stops/stop-file.ts';
 import type { PageSource } from '../../web/server/page-source.ts';
-import { listApprovals, readAllVerdicts } from '../approvals/machine-approvals.ts';
+import { fetchWholeCall, listApprovals, readAllVerdicts } from '../approvals/machine-approvals.ts';
 import { readHistories } from '../budgets/machine-budgets.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import {
@@ -68,6 +68,7 @@ export function openSavedSource(
     history,
     state: () => readState().catch(fail),
     acts: () => readActions().catch(fail),
+    approvalCall: (id) => fetchWholeCall(find(), id),
     stop: refuse,
     answer: refuse,
     findBudgets: refuse,

@@ -9,7 +9,8 @@ import { coversCall, matchingActions } from '../policy/agent-tools.ts';
 import { policyOf, type ToolRule } from '../policy/plan.ts';
 import { toCondition } from '../policy/restriction.ts';
 import { toActionEntry } from '../policy/tool-list.ts';
-import { readsAttribute } from '../policy/when/when.ts';
+import { readsAttribute, textsIn } from '../policy/when/when.ts';
+import { partsWithActions, partsWithTexts } from './matched-parts.ts';
 
 /** One entry of `requireApproval`. */
 export type ApprovalRule = Pick<ToolRule, 'uncountedToolCalls'> & {
@@ -20,6 +21,8 @@ export type ApprovalRule = Pick<ToolRule, 'uncountedToolCalls'> & {
   appliesTo(call: Call): boolean;
   /** Explains why the rule applies to the call, apart from the tool's name. */
   reasonsFor(call: Call): ApprovalReasons;
+  /** The commands or other parts of the arguments that made the rule apply. They are as confidential as the arguments. */
+  matchedPartsOf(call: Call): string[];
 };
 
 /** `labels` name the reasons, such as `action:Push`. `addresses` come from the arguments, and are as confidential. */
@@ -52,9 +55,19 @@ export function approvalRulesOf(tools: readonly ToolRule[]): ApprovalRule[] {
           uncountedToolCalls: rule.uncountedToolCalls,
           appliesTo,
           reasonsFor,
+          matchedPartsOf: (call: Call) => [
+            ...partsWithActions(call, matchingActions(globs, call)),
+            ...partsWithTexts(call, searchedTextsOf(when)),
+          ],
         };
       }),
     );
+}
+
+/** The strings that a condition may search for in the arguments. */
+function searchedTextsOf(when: string | undefined): string[] {
+  const texts = (when !== undefined && textsIn(when)) || [];
+  return texts.flatMap(({ text, attribute }) => (attribute === undefined ? text : []));
 }
 
 function actionLabelsOf(globs: readonly string[], call: Call): string[] {

@@ -13,6 +13,9 @@ export const REQUEST_MS = 24 * 3_600_000;
 /** Maximum length of the arguments shown to the approver. */
 export const MAX_SHOWN = 1_000;
 
+/** Maximum length of a call that the approver asks to see whole. It fits into one message to a control plane. */
+export const MAX_WHOLE_CALL = 150_000;
+
 /** Maximum number of addresses that one approval can trust, and the maximum length of each. */
 export const MAX_ADDRESSES = 10;
 export const MAX_ADDRESS_LENGTH = 100;

@@ -2,7 +2,9 @@
 // truncation is marked.
 
 import { isMap } from '../common/plain-value.ts';
-import { MAX_SHOWN } from './approval.ts';
+import { MAX_SHOWN, MAX_WHOLE_CALL } from './approval.ts';
+
+type Arguments = Readonly<Record<string, unknown>>;
 
 /** Characters that a terminal would hide or interpret. */
 const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}\p{DI}]/gu;
@@ -16,29 +18,64 @@ const LONG_FIELD = 200;
 /** Maximum combined length of method, path and query. */
 const MAX_LINE = 400;
 
+/** Maximum combined length of the parts that matched a rule, and what each adds to its own length. */
+const MAX_MATCHED = 400;
+const MATCHED = '[MATCHED: ] ';
+
 /** Space reserved for the truncation marker. */
 const MARK_LENGTH = 32;
 
 /**
  * Formats a call for display, in at most MAX_SHOWN characters. Equal data gives the same result. `line` is the request
  * line of a plain HTTP call, or ''. Long arguments are truncated before short ones. Arguments referenced by `when` come
- * first, so that other arguments cannot displace them. Returns undefined if the arguments are nested too deeply to
+ * first, so that other arguments cannot displace them. If anything is truncated, the parts from `toMatched` precede
+ * everything else. Returns undefined if the arguments are nested too deeply to
  * serialize.
  */
 export function showCall(
   line: string,
-  args: Readonly<Record<string, unknown>>,
+  args: Arguments,
   when = '',
+  toMatched: () => readonly string[] = () => [],
 ): string | undefined {
+  const start = line === '' ? '' : `${cut(toVisible(line), MAX_LINE)} `;
+  const shown = showWithin(MAX_SHOWN, start, args, when);
+  if (shown === undefined || !isCut(shown)) return shown;
+  const matched = [...new Set(toMatched())].map(toVisible);
+  if (matched.length === 0) return shown;
+  const room = MAX_MATCHED - MATCHED.length * matched.length;
+  const most = longestWithin(
+    matched.map(({ length }) => length),
+    room,
+  );
+  const mark = cut(matched.map((part) => `[MATCHED: ${cut(part, most)}] `).join(''), MAX_MATCHED);
+  return showWithin(MAX_SHOWN, mark + start, args, when);
+}
+
+/** Like `showCall`, but in at most MAX_WHOLE_CALL characters. */
+export function showWholeCall(line: string, args: Arguments): string | undefined {
+  return showWithin(
+    MAX_WHOLE_CALL,
+    line === '' ? '' : `${cut(toVisible(line), MAX_WHOLE_CALL / 2)} `,
+    args,
+    '',
+  );
+}
+
+/** Whether a result of `showCall` may omit a part of the call. */
+export function isCut(shown: string): boolean {
+  return shown.includes('[CUT: ');
+}
+
+function showWithin(most: number, start: string, args: Arguments, when: string): string | undefined {
   const named = new Set(when.split(/[^\w-]+/));
   const rankOf = ({ name, whole }: Field): number =>
     named.has(name) ? 0 : whole.length > LONG_FIELD ? 2 : 1;
-  const start = line === '' ? '' : `${cut(toVisible(line), MAX_LINE)} `;
   try {
     const fields = Object.keys(args)
       .map((name) => toField(name, args[name]))
       .sort((a, b) => rankOf(a) - rankOf(b) || compare(a.name, b.name));
-    return `${start}{${joinWithin(fields, MAX_SHOWN - start.length - 2)}}`;
+    return `${start}{${joinWithin(fields, most - start.length - 2)}}`;
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
     return undefined;

@@ -350,3 +350,6 @@ export type ExtraRequest = { readonly limit: string; readonly amount: number };
 
 /** The response to every action. `undo` is the token for `POST undo {undo}`; null if the action cannot be undone. */
 export type ActionReply = { readonly message: string; readonly undo: string | null };
+
+/** `GET calls/ID`: like `Blocked.toolArguments`, but without the cuts. */
+export type CallReply = { readonly toolArguments: string };

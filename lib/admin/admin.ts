@@ -7,6 +7,7 @@
 import { type Approval, type ApproverVerdict, REMEMBER_SCOPES } from '../../core/approvals/approval.ts';
 import type { VerdictOutcome } from '../../core/approvals/approval-list.ts';
 import { parseApprovals } from '../../core/approvals/parse-approval.ts';
+import { toVisible } from '../../core/approvals/shown-call.ts';
 import {
   type BudgetAction,
   type BudgetResult,
@@ -90,6 +91,11 @@ export interface Admin {
   resume(action: StopAction): Promise<StopResult>;
   /** The approval requests that can still be approved or denied. */
   approvals(): Promise<readonly Approval[]>;
+  /**
+   * The tool call of an open request, in the format of `Approval.shown` but up to MAX_WHOLE_CALL characters long. Undefined
+   * if no open request has this id. Never log it.
+   */
+  approvalCall(id: string): Promise<string | undefined>;
   /** All requests that have a verdict. */
   approvalHistory(): Promise<readonly Approval[]>;
   /**
@@ -200,6 +206,19 @@ export const ROUTES: { readonly [Action in AdminAction]: Route<InputOf<Action>, 
   stop: postStop('/v1/stop'),
   resume: postStop('/v1/resume'),
   approvals: { ...getWithoutInput('/v1/approvals', 'approvals'), parseBody: parseApprovals },
+  approvalCall: {
+    method: 'GET',
+    paths: ['/v1/approvals/call'],
+    topic: 'calls of approval requests',
+    isRaw: true,
+    toPath: (id) => `/v1/approvals/call?${new URLSearchParams({ id })}`,
+    parseRequest: (query) => ({ input: query.get('id') ?? '' }),
+    toBody: (call) => ({ call }),
+    parseBody: (body) => {
+      const { call } = mapOf(body);
+      return typeof call === 'string' ? toVisible(call) : undefined;
+    },
+  },
   approvalHistory: { ...getWithoutInput('/v1/approvals/history', 'approvals'), parseBody: parseApprovals },
   answer: {
     method: 'POST',

@@ -13,6 +13,7 @@ import {
   withoutEnded,
 } from '../../core/approvals/approval-list.ts';
 import { describeBudget, toExtraAmount } from '../../core/approvals/budget-question.ts';
+import { toVisible } from '../../core/approvals/shown-call.ts';
 import { type BudgetAction, type BudgetResult, isDone } from '../../core/budgets/budget-action.ts';
 import { namespaceOfRule } from '../../core/policy/plan.ts';
 import type { Clock } from '../runtime/clock.ts';
@@ -27,8 +28,8 @@ import type { AdminListener } from './admin-event.ts';
  * const verdict = await approvals.consult(question, claim);
  */
 export interface ApprovalService {
-  /** See `consult`. */
-  consult(question: Question, claim: string): Promise<ApprovalVerdict>;
+  /** See `consult`. If `question.shown` omits a part of the call, `toWholeCall` formats all of it. */
+  consult(question: Question, claim: string, toWholeCall?: () => string): Promise<ApprovalVerdict>;
   /** See `releaseApproval`. */
   release(namespace: string, claim: string): Promise<void>;
 }
@@ -46,6 +47,9 @@ export interface ApprovalStore {
   all(): Promise<ReadonlyMap<string, ApprovalList>>;
   /** All verdicts, oldest first. */
   history(): Promise<readonly Approval[]>;
+  /** Stores the whole call of an open request, unless it has one. It is deleted once the request is no longer open. */
+  saveCall(id: string, toWholeCall: () => string): Promise<void>;
+  readCall(id: string): Promise<string | undefined>;
 }
 
 export type KeeperParts = AdminListener & {
@@ -87,7 +91,14 @@ export class ApprovalKeeper implements ApprovalService {
     this.#parts = parts;
   }
 
-  async consult(received: Question, claim: string): Promise<ApprovalVerdict> {
+  async consult(question: Question, claim: string, toWholeCall?: () => string): Promise<ApprovalVerdict> {
+    const verdict = await this.#lookUp(question, claim);
+    if (verdict.kind === 'open' && toWholeCall !== undefined)
+      await this.#parts.store.saveCall(verdict.id, toWholeCall);
+    return verdict;
+  }
+
+  async #lookUp(received: Question, claim: string): Promise<ApprovalVerdict> {
     const { store } = this.#parts;
     const { budget } = received;
     // Derive the description from the budget's name, because the sidecar's description is unverified.
@@ -155,6 +166,13 @@ export class ApprovalKeeper implements ApprovalService {
       .filter(({ state, remember }) => state !== 'used' || remember !== undefined)
       .map((each) => (each.state === 'open' ? { ...each, isWaiting: this.#parts.isWaiting?.(each) } : each))
       .sort((a, b) => a.askedMs - b.askedMs);
+  }
+
+  /** See `Admin.approvalCall`. */
+  async wholeCall(id: string): Promise<string | undefined> {
+    const request = (await this.list()).find((each) => each.id === id && each.state === 'open');
+    // The sidecar has already escaped the arguments, but a replica cannot rely on that.
+    return request && toVisible((await this.#parts.store.readCall(id)) || request.shown);
   }
 
   history(): Promise<readonly Approval[]> {

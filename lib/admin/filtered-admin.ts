@@ -26,6 +26,8 @@ export function filteredAdmin<Whole extends ReplicaAdmin>(admin: Whole, context:
     stopReach: async (namespace) =>
       (await admin.stopReach(namespace, context.reads)).filter(({ stop }) => isStopShown(stop)),
     approvals,
+    approvalCall: async (id) =>
+      (await approvals()).some((each) => each.id === id) ? admin.approvalCall(id) : undefined,
     approvalHistory: async () => (await admin.approvalHistory()).filter(isRequestShown),
     answer: async (verdict, isOnlyFirst) =>
       (await approvals()).some(({ id }) => id === verdict.id)

@@ -1,7 +1,12 @@
 // Serves a sidecar's approval requests. The namespace and the pod always come from the stream, never from the request.
 
 import { create } from '@bufbuild/protobuf';
-import type { ApprovalVerdict, ExhaustedBudget, Question } from '../../core/approvals/approval.ts';
+import {
+  type ApprovalVerdict,
+  type ExhaustedBudget,
+  MAX_WHOLE_CALL,
+  type Question,
+} from '../../core/approvals/approval.ts';
 import { parseQuestion } from '../../core/approvals/parse-approval.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { valuesOf } from '../../core/budgets/budget-search.ts';
@@ -39,7 +44,7 @@ export async function handleApprovalRequest(
 async function perform(
   service: ApprovalService,
   namespace: string,
-  { question: json, claim }: ApprovalRequest,
+  { question: json, claim, wholeCall }: ApprovalRequest,
   origin: Origin,
 ): Promise<ApprovalVerdict | undefined> {
   if (!CLAIM.test(claim)) throw new Problem('INVALID', 'claim must be 16 to 64 letters, digits or dashes');
@@ -51,7 +56,8 @@ async function perform(
   if (question.budget !== undefined) checkBudget(question.budget, namespace);
   // A gateway's pod is not the caller's.
   const { pod, workload }: Origin = question.isOfMember ? {} : origin;
-  return service.consult({ ...question, namespace, pod, workload }, claim);
+  const toWholeCall = wholeCall === '' ? undefined : () => wholeCall.slice(0, MAX_WHOLE_CALL);
+  return service.consult({ ...question, namespace, pod, workload }, claim, toWholeCall);
 }
 
 /**

@@ -1,6 +1,7 @@
 // Stores a control plane's approval requests in etcd, under /flyball/v1/approvals/:
 //
 //   books/NAMESPACE                    the requests of one namespace; an empty name is for cluster-wide budgets
+//   calls/3f9a1c2e07/                  the whole call of an open request whose arguments are shortened
 //   answers/001798222092000-3f9a1c2e07 one verdict, by time and request id. Written once, with its books/ entry.
 
 import type { Approval } from '../../core/approvals/approval.ts';
@@ -14,6 +15,7 @@ import { parseJsonMap } from '../store/json-map.ts';
 import { isAsRead, KEY_PREFIX, type Store, type StoreChange, type StoreEntry } from '../store/store.ts';
 
 export const BOOKS = `${KEY_PREFIX}v1/approvals/books/`;
+export const CALLS_PREFIX = `${KEY_PREFIX}v1/approvals/calls/`;
 export const VERDICTS_PREFIX = `${KEY_PREFIX}v1/approvals/answers/`;
 
 /** Terminates each name, so that no key is a prefix of another. */
@@ -77,11 +79,27 @@ export class EtcdApprovalStore implements ApprovalStore {
     return parseApprovals(entries.map(({ value }) => parseJsonMap(value)));
   }
 
+  async saveCall(id: string, toWholeCall: () => string): Promise<void> {
+    const key = callKeyOf(id);
+    await this.#store.write([{ kind: 'absent', key }], [{ kind: 'put', key, value: toWholeCall() }]);
+  }
+
+  async readCall(id: string): Promise<string | undefined> {
+    return (await this.#store.read(callKeyOf(id))).entries[0]?.value;
+  }
+
   /** Deletes finished requests, including their call arguments. */
   async sweep(wallMs: number): Promise<void> {
     for (const [name, { list }] of this.#recent)
       if (withoutEnded(list, wallMs) !== list)
         await this.update(name, (stored) => ({ list: withoutEnded(stored, wallMs), result: undefined }));
+    // A call is saved after its request, so the requests are read last.
+    const { entries } = await this.#store.read(CALLS_PREFIX);
+    if (entries.length === 0) return;
+    const open = [...(await this.all()).values()].flat().filter(({ state }) => state === 'open');
+    const needed = new Set(open.map(({ id }) => callKeyOf(id)));
+    for (const { key } of entries)
+      if (!needed.has(key)) await this.#store.write([], [{ kind: 'delete', key }]);
   }
 
   async #write<Result>(key: string, step: (list: ApprovalList) => ApprovalStep<Result>): Promise<Result> {
@@ -108,7 +126,15 @@ function toChanges(answered: Approval): StoreChange[] {
   const { answeredMs, id, state } = answered;
   const key = `${VERDICTS_PREFIX}${String(answeredMs).padStart(15, '0')}-${id}-${state}`;
   const extra = toExtraAmount(answered);
-  return [{ kind: 'put', key, value: JSON.stringify(answered) }, ...(extra ? [toPendingWrite(extra)] : [])];
+  return [
+    { kind: 'put', key, value: JSON.stringify(answered) },
+    { kind: 'delete', key: callKeyOf(id) },
+    ...(extra ? [toPendingWrite(extra)] : []),
+  ];
+}
+
+function callKeyOf(id: string): string {
+  return CALLS_PREFIX + id + END;
 }
 
 /** Returns the write that leaves only the remembered approvals in a book, except for the `withdrawn` ids. */

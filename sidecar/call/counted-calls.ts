@@ -25,12 +25,16 @@ type CountedCall = {
   readonly key: string;
   /** The tool's name, in lower case. */
   readonly name: string;
+  /** All names that the model's call has. */
+  readonly names: readonly string[];
   readonly digest: string;
   /** The rules that counted the call. `caller` identifies who was charged. */
   readonly rules: readonly CountingRule[];
   readonly caller: Pick<Call, 'user' | 'userVerified' | 'session' | 'keys'>;
   readonly untilMs: number;
 };
+
+type NameTest = (names: readonly string[]) => boolean;
 
 /** Reverts `remember` or `consume` for a call that was never made. Call it at most once. */
 export type UndoMatch = () => void;
@@ -57,6 +61,7 @@ export class CountedCalls {
     const counted = {
       key: keyOf(call, name),
       name,
+      names: call.toolNames,
       digest: digestArguments(call.args),
       rules,
       caller: { user: call.user, userVerified: call.userVerified, session: call.session, keys: call.keys },
@@ -68,10 +73,14 @@ export class CountedCalls {
 
   /**
    * Consumes the match for an incoming call, and returns the ids of the rules that already counted it. No other call
-   * can use the match unless it is undone.
+   * can use the match unless it is undone. `accepts` sees the names of each matching call of the model, until it returns
+   * true.
    */
-  consume(call: Call): { readonly rules: readonly string[]; readonly undo: UndoMatch } | undefined {
-    const counted = this.#find(call);
+  consume(
+    call: Call,
+    accepts?: NameTest,
+  ): { readonly rules: readonly string[]; readonly undo: UndoMatch } | undefined {
+    const counted = this.#find(call, accepts);
     if (counted === undefined) return undefined;
     this.#remove(counted);
     return { rules: rulesThatCounted(counted, call), undo: () => this.#add(counted) };
@@ -90,7 +99,7 @@ export class CountedCalls {
   }
 
   /** Finds the remembered call that matches `call`. A call without arguments is matched by name only. */
-  #find(call: Call): CountedCall | undefined {
+  #find(call: Call, accepts: NameTest = () => true): CountedCall | undefined {
     if (this.#all.size === 0 || call.isFromModel === true || call.args === UNREADABLE_ARGS) return undefined;
     const names = call.toolNames.map((name) => name.toLowerCase());
     const keys = new Set(names.map((name) => keyOf(call, name)).filter((key) => this.#byKey.has(key)));
@@ -103,7 +112,8 @@ export class CountedCalls {
         ? names.includes(counted.name)
         : digest === counted.digest && names.some((name) => endsWithWords(counted.name, name)));
     for (const key of keys)
-      for (const counted of this.#byKey.get(key) ?? []) if (isSame(counted)) return counted;
+      for (const counted of this.#byKey.get(key) ?? [])
+        if (isSame(counted) && accepts(counted.names)) return counted;
     return undefined;
   }
 

@@ -25,6 +25,8 @@ export class ControlApprovals implements ApprovalService {
    * approval.
    */
   readonly #claimsWithoutVerdict = new BoundedMap<string>(2 * MAX_OPEN);
+  /** For each lookup key, the id of the open request whose whole call a replica has. Lookups repeat several times a second. */
+  readonly #sentCalls = new BoundedMap<string>(2 * MAX_OPEN);
   #number = 0;
   /** Selects the stream to use. It advances to the next stream after a failure. */
   #choice = Math.floor(Math.random() * 1_000);
@@ -39,12 +41,16 @@ export class ControlApprovals implements ApprovalService {
    * Fetches the verdict for an approval request. Do not call it concurrently for the same request, because a new claim
    * releases the previous one on the assumption that no call is waiting for it.
    */
-  async consult(question: Question, claim: string): Promise<ApprovalVerdict> {
+  async consult(question: Question, claim: string, toWholeCall?: () => string): Promise<ApprovalVerdict> {
     const key = lookupKeyOf(question);
     const earlier = this.#claimsWithoutVerdict.get(key) ?? claim;
     if (earlier !== claim) await this.release(question.namespace, earlier);
     this.#claimsWithoutVerdict.set(key, claim);
-    const { verdict, id, by } = await this.#request(JSON.stringify(question), claim);
+    const sentFor = this.#sentCalls.get(key);
+    const wholeCall = sentFor === undefined ? toWholeCall?.() : undefined;
+    const { verdict, id, by } = await this.#request(JSON.stringify(question), claim, wholeCall);
+    if (wholeCall !== undefined && verdict === 'open') this.#sentCalls.set(key, id);
+    else if (verdict !== 'open' || id !== sentFor) this.#sentCalls.delete(key);
     const kind = KINDS.find((known) => known === verdict);
     if (kind === undefined)
       throw new Problem('UNAVAILABLE', 'the control replica returned an unknown verdict');
@@ -61,7 +67,7 @@ export class ControlApprovals implements ApprovalService {
     this.#sent.get(reply.number)?.(reply);
   }
 
-  async #request(question: string, claim: string): Promise<ApprovalReply> {
+  async #request(question: string, claim: string, wholeCall = ''): Promise<ApprovalReply> {
     const streams = this.#streams();
     const choice = this.#choice;
     const stream = streams[choice % streams.length];
@@ -72,7 +78,7 @@ export class ControlApprovals implements ApprovalService {
       if (stream === undefined || stream.isFull) return resolve(undefined);
       timer = this.#clock.after(TIMEOUT_MS, () => resolve(undefined)).unref();
       this.#sent.set(number, resolve);
-      stream.send({ message: { case: 'approvalRequest', value: { number, question, claim } } });
+      stream.send({ message: { case: 'approvalRequest', value: { number, question, claim, wholeCall } } });
     });
     timer?.cancel();
     this.#sent.delete(number);

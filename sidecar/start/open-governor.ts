@@ -37,6 +37,7 @@ import { createSteps } from '../steps/steps.ts';
 import { StopSources } from '../steps/stops/stop-sources.ts';
 import { PlanWatch } from '../steps/subscriptions/plan-watch.ts';
 import { SavedPlans } from '../steps/subscriptions/saved-plans.ts';
+import { toolServerNames } from '../upstream/upstream-table.ts';
 import { DECIDER_BOUNDS } from './bounds.ts';
 import type { OpenedParts, SidecarParts } from './sidecar-parts.ts';
 
@@ -108,6 +109,7 @@ export async function openGovernor(
     clock,
     runaways,
     parked: parts.lacksApprover ? undefined : parked,
+    toolServers: toolServerNames(settings, parts.providers, parts.upstreams),
     plans,
     notes: { store: notes, log: parts.log },
   });

@@ -15,6 +15,7 @@ const IN_STATE_FOLDER: readonly AdminAction[] = ['stop', 'stopHistory', 'budgetH
 /** Actions that use data stored in the control plane, if the sidecar has one. */
 const AT_CONTROL_PLANE: readonly AdminAction[] = [
   'approvals',
+  'approvalCall',
   'approvalHistory',
   'answer',
   'usage',
@@ -45,6 +46,7 @@ export function createSidecarAdmin(
       return { outcome: 'done' };
     },
     approvals: () => keeper.list(),
+    approvalCall: (id) => keeper.wholeCall(id),
     approvalHistory: () => keeper.history(),
     answer: (verdict, isOnlyFirst) => keeper.recordVerdict(verdict, isOnlyFirst),
     findBudgets: async (search) => budgets.find(search),

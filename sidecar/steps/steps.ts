@@ -23,13 +23,23 @@ export type StepParts = {
   readonly runaways: RunawayWatch;
   /** Omitted if nobody can give a verdict. */
   readonly parked?: ParkedCalls | undefined;
+  /** The names of the configured upstreams that are not model providers. */
+  readonly toolServers?: readonly string[];
   /** Omitted in a simulation, whose calls have no history. */
   readonly notes?: NoteParts;
   /** Omitted in a simulation, whose calls have no responses. */
   readonly plans?: PlanWatch;
 };
 
-export function createSteps({ governor, clock, runaways, parked, notes, plans }: StepParts): AdmissionStep[] {
+export function createSteps({
+  governor,
+  clock,
+  runaways,
+  parked,
+  toolServers,
+  notes,
+  plans,
+}: StepParts): AdmissionStep[] {
   return [
     sessionsAndStops(governor.active, clock),
     // A tunnel supplies its own step, which is loaded only with the forward proxy.
@@ -41,7 +51,7 @@ export function createSteps({ governor, clock, runaways, parked, notes, plans }:
     cheaperModels(governor),
     ...(plans === undefined ? [] : [planCeilings({ plans, active: governor.active, clock })]),
     ...(notes === undefined ? [] : [modelNotes(governor, notes)]),
-    approvals(governor, clock, parked),
+    approvals(governor, clock, parked, toolServers),
     // A batch supplies its own step (batches.ts), which has access to the batch input.
     { begin: (admission) => admission.content.batch?.begin(admission) },
     ownLimits(governor),

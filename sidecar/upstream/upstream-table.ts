@@ -39,6 +39,18 @@ export type UpstreamTable = {
   close(): Promise<void>;
 };
 
+/** The names of the upstreams that `openUpstreams` opens for services other than model providers. */
+export function toolServerNames(
+  settings: SidecarSettings,
+  known: readonly Provider[],
+  builtIn: ReadonlyMap<string, URL>,
+): string[] {
+  const providers = providersBeside(known, settings.upstreams);
+  return [...new Map<string, UpstreamUrl>([...builtIn, ...(settings.upstreams ?? [])])].flatMap(
+    ([name, url]) => (serviceOf({ known, providers }, name, url) === OTHER_SERVICE ? name : []),
+  );
+}
+
 /**
  * Opens every upstream. If a name is defined more than once, the settings take precedence, then `builtIn`, then the
  * providers' default URLs.

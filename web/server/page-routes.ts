@@ -28,17 +28,23 @@ import type { PageSource } from './page-source.ts';
 import { cachedFor, keyOfContext, PageViews } from './page-views.ts';
 import { resume, stop, undoStop } from './stop-actions.ts';
 import { parseUndoToken } from './undo-token.ts';
-import { submitVerdict, undoVerdicts } from './verdict-actions.ts';
+import { readWholeCall, submitVerdict, undoVerdicts } from './verdict-actions.ts';
 
 const MAX_CACHED_BYTES = 4 * 1_024 * 1_024;
 
 /** A request to a route. `id` is the part of the path after the route's name. */
-type RouteRequest = { readonly views: PageViews; readonly id: string; readonly query: URLSearchParams };
+type RouteRequest = {
+  readonly source: PageSource;
+  readonly views: PageViews;
+  readonly id: string;
+  readonly query: URLSearchParams;
+};
 
 const VIEWS = new Map<string, (context: ViewerContext, routeRequest: RouteRequest) => Promise<object>>([
   ['overview', (context, { views }) => views.overview(context)],
   ['rows', (context, { views, query }) => views.rows(context, parseRowsQuery(query, context))],
   ['agents/', (context, { views, id }) => views.agent(context, parseAgent(id))],
+  ['calls/', (context, { source, id }) => readWholeCall(source, context, id)],
   ['limits', (context, { views, query }) => views.limits(context, parseOffset(query))],
   ['activity', (context, { views, query }) => views.activity(context, parseOffset(query))],
 ]);
@@ -78,7 +84,7 @@ export class PageRoutes {
   async reply(request: IncomingMessage, path: string, query: URLSearchParams): Promise<PageReply> {
     const { access, clock } = this.#parts;
     const [, route = '', id = ''] = /^([^/]*\/?)(.*)$/.exec(path) ?? [];
-    const routeRequest = { views: this.#views, id: parseSegment(id), query };
+    const routeRequest = { source: this.#parts.source, views: this.#views, id: parseSegment(id), query };
     if (request.method !== 'GET') checkOrigin(request);
     if (route === 'session') return request.method === 'GET' ? this.#session(request) : this.#signIn(request);
     if (route === 'code' && request.method === 'POST') return this.#enterCode(request);

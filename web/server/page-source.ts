@@ -15,7 +15,7 @@ export type PageActions = Pick<Admin, 'stop' | 'answer' | 'findBudgets' | 'chang
  * @example
  * const [state, actions] = await Promise.all([source.state(), source.acts()]);
  */
-export interface PageSource extends PageActions {
+export interface PageSource extends PageActions, Pick<Admin, 'approvalCall'> {
   readonly history: HistoryReader;
   state(): Promise<PageState>;
   acts(): Promise<ActionHistory>;

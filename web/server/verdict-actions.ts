@@ -9,13 +9,14 @@ import { toVisible } from '../../core/approvals/shown-call.ts';
 import { describeAmount } from '../../core/page/amount-words.ts';
 import { requestsOf } from '../../core/page/blocked.ts';
 import { namespaceOfRequest } from '../../core/page/causes.ts';
-import type { ActionReply, VerdictRequest } from '../../core/page/page-api.ts';
-import { reaches } from '../../core/page/viewer-context.ts';
+import type { ActionReply, CallReply, VerdictRequest } from '../../core/page/page-api.ts';
+import { reaches, type ViewerContext } from '../../core/page/viewer-context.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { checkRight } from '../../lib/admin/rights.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { type ActionContext, toConflict } from './action-context.ts';
 import { revertTopUps } from './budget-actions.ts';
+import type { PageSource } from './page-source.ts';
 import { toUndoToken } from './undo-token.ts';
 
 /** Approves or denies requests. An `amount` for several requests is divided equally among them. */
@@ -40,6 +41,23 @@ export async function submitVerdict(
   if (first?.outcome === 'invalid')
     throw new Problem('INVALID', `"${remember ? 'remember' : 'amount'}" ${first.problem}.`);
   return toReply(acting, outcomes, allow);
+}
+
+/** Returns the whole tool call of an open request to a viewer who may read its namespace. */
+export async function readWholeCall(
+  source: PageSource,
+  { reads }: ViewerContext,
+  id: string,
+): Promise<CallReply> {
+  const { approvals } = await source.state();
+  const mayRead = approvals.some((each) => each.id === id && reaches(reads, each.namespace));
+  const toolArguments = mayRead ? await source.approvalCall(id) : undefined;
+  if (toolArguments === undefined) throw toNotFound();
+  return { toolArguments };
+}
+
+function toNotFound(): Problem {
+  return new Problem('NOT_FOUND', 'Approval request not found: it may have ended.');
 }
 
 function toReply(acting: ActionContext, outcomes: readonly VerdictOutcome[], allow: boolean): ActionReply {
@@ -103,7 +121,7 @@ function toFailure(acting: ActionContext, outcome: VerdictOutcome | undefined): 
 }
 
 function toAlreadyDecided(acting: ActionContext, first: Approval | undefined): Problem {
-  if (first === undefined) return new Problem('NOT_FOUND', 'Approval request not found: it may have ended.');
+  if (first === undefined) return toNotFound();
   return toConflict(
     acting,
     first.by,

@@ -6,12 +6,15 @@ import type { VerdictOutcome } from '../../../core/approvals/approval-list.ts';
 import { rememberScopesOf } from '../../../core/approvals/remembered.ts';
 import type { OwnApprovals } from '../../../sidecar/steps/approvals/open-approvals.ts';
 import { describeApproval } from '../../approvals/approval-lines.ts';
+import { toWholeCallLines } from '../../approvals/argument-lines.ts';
 import { systemUser } from '../../command/system-user.ts';
 import { fillLines } from '../../command/wrap.ts';
 import { askConfirmed, createPromptCode } from './confirmed-input.ts';
 import type { Prompt } from './suspension.ts';
 
 const VERDICT = /^(?:(?<yes>y|yes)(?: (?<amount>\S+))?|(?<scope>s|session|a|always)|n|no)$/i;
+
+const VIEW = /^(?:v|view)$/i;
 
 /** A held call gets this long to receive its verdict, in steps. */
 const DELIVERY_STEP_MS = 50;
@@ -40,7 +43,7 @@ export async function askForVerdicts(
       // The steps say whether a call is waiting.
       ...describeApproval(
         { ...request, isWaiting: undefined },
-        { columns, prefix: 'flyball: approval request ' },
+        { columns, prefix: 'flyball: approval request ', toSeeCall: `type ${toTyped('v', code)}` },
       ).split('\n'),
       // What the person must type stays on one line.
       ...describeSteps(usage, isHeld(approvals, request), open.length - 1).flatMap((step) =>
@@ -49,7 +52,12 @@ export async function askForVerdicts(
     ];
     for (const line of lines) prompt.say(line);
     const mismatch = `nothing was decided: type ${usage}`;
-    const apply = (text: string) => decide(approvals, request, text, mismatch);
+    const apply = async (text: string): Promise<string | undefined> => {
+      if (!VIEW.test(text)) return decide(approvals, request, text, mismatch);
+      const wholeCall = (await approvals.wholeCall(request.id)) ?? '';
+      for (const line of toWholeCallLines(wholeCall)) prompt.say(`  ${line}`);
+      return `Type ${usage}.`;
+    };
     if (await askConfirmed(prompt, { code, mismatch, apply })) hasDecided = true;
   }
   return hasDecided;
@@ -68,8 +76,12 @@ function describeSteps(usage: string, hasCall: boolean, others: number): string[
   ];
 }
 
+function toTyped(words: string, code: string | undefined): string {
+  return code ? `"${words} ${code}"` : `"${words}"`;
+}
+
 function describeInput(request: Approval, code: string | undefined): string {
-  const quote = (words: string): string => (code ? `"${words} ${code}"` : `"${words}"`);
+  const quote = (words: string): string => toTyped(words, code);
   const other = request.budget
     ? `${quote('y AMOUNT')} to add another amount, `
     : rememberScopesOf(request)

@@ -46,6 +46,7 @@ export function userAdmin(whole: ReplicaAdmin, user: Viewer, clock: Pick<Clock, 
       return whole.stop(authorizeStop(acts, { ...action, ...signed() }, await whole.stops()));
     },
     approvals: admin.approvals,
+    approvalCall: admin.approvalCall,
     approvalHistory: admin.approvalHistory,
     answer: (given) => recordVerdict(admin, acts, { ...given, by }),
     findBudgets: (search) => findBudgets(whole, reads, search),

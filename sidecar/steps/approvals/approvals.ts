@@ -19,6 +19,7 @@ import {
 } from '../../../core/approvals/approval-denials.ts';
 import type { ApprovalRule } from '../../../core/approvals/approval-rules.ts';
 import { toBudgetQuestion } from '../../../core/approvals/budget-question.ts';
+import { isCut } from '../../../core/approvals/shown-call.ts';
 import type { Call } from '../../../core/call/call.ts';
 import { denyRepeatedApproval, isUncounted } from '../../../core/decide/uncounted-calls.ts';
 import type { Denial, PolicyName } from '../../../core/denial/denial.ts';
@@ -35,12 +36,12 @@ import {
   type StepRun,
 } from '../../call/admission-step.ts';
 import { limitShadowOf } from '../../call/allowed-call.ts';
-import { CountedCalls } from '../../call/counted-calls.ts';
 import { longestApprovalWaitMs } from '../../call/deadline.ts';
 import { randomJitter } from '../../call/denials.ts';
 import type { Governor } from '../../call/governor.ts';
-import { toCallQuestion } from './call-question.ts';
+import { showWholeCallOf, toCallQuestion } from './call-question.ts';
 import type { ParkedCalls } from './parked-calls.ts';
+import { ResponseApprovals } from './response-approvals.ts';
 
 /** How often an exhausted budget is retried. A new period, a policy change or a top-up may free capacity. */
 const RETRY_MS = 1_000;
@@ -53,7 +54,7 @@ type ApprovalParts = {
    * Tool calls that a person approved when they appeared in a model's response. The agent may still make these calls
    * without a second approval.
    */
-  readonly approvedInResponses: CountedCalls;
+  readonly approvedInResponses: ResponseApprovals;
 };
 
 /** The approval request that an admission is waiting for. */
@@ -69,8 +70,13 @@ type PendingApproval = {
 };
 
 /** Without `parked`, nobody can give a verdict, so a call that needs one is denied at once. */
-export function approvals(governor: Governor, clock: Clock, parked: ParkedCalls | undefined): AdmissionStep {
-  const parts = { governor, clock, parked, approvedInResponses: new CountedCalls(clock) };
+export function approvals(
+  governor: Governor,
+  clock: Clock,
+  parked: ParkedCalls | undefined,
+  toolServers: readonly string[] = [],
+): AdmissionStep {
+  const parts = { governor, clock, parked, approvedInResponses: new ResponseApprovals(clock, toolServers) };
   return {
     begin: (admission) => {
       const { policies } = governor.active;
@@ -178,8 +184,8 @@ class ApprovalRun implements StepRun {
         denyUnasked(rule.policy);
     const giveBack = this.#approved.get(pending);
     if (giveBack === undefined) return;
-    const id = pending.waited.heldFor?.detail ?? '';
-    const forget = this.#parts.approvedInResponses.remember(call, [{ id, per: ['user'] }]);
+    if (this.#subjects.has(pending)) this.#parts.approvedInResponses.confirm(call);
+    const forget = this.#parts.approvedInResponses.remember(call, pending.waited.heldFor?.detail ?? '');
     onCallEnd(pending, (end) => {
       if (end !== 'abandoned') return;
       forget?.();
@@ -205,21 +211,13 @@ class ApprovalRun implements StepRun {
     return undefined;
   }
 
-  /**
-   * Consumes an approval that was given for a tool call in a model's response. The approval covers only those exact
-   * arguments, so it never applies to a call without arguments.
-   */
+  /** Consumes an approval that was given for a tool call in a model's response. */
   #consumeResponseApproval(pending: PendingCall, { policy }: ApprovalRule): boolean {
-    const { call } = pending.request;
-    if (call.args === undefined) return false;
-    const match = this.#parts.approvedInResponses.consume(call);
-    const [detail] = match?.rules ?? [];
-    if (detail === undefined) match?.undo();
-    else {
-      this.#approved.set(pending, match?.undo);
-      pending.waited = { ...pending.waited, heldFor: { policy, detail } };
-    }
-    return detail !== undefined;
+    const match = this.#parts.approvedInResponses.consume(pending.request.call);
+    if (match === undefined) return false;
+    this.#approved.set(pending, match.undo);
+    pending.waited = { ...pending.waited, heldFor: { policy, detail: match.detail } };
+    return true;
   }
 
   /**
@@ -256,7 +254,8 @@ class ApprovalRun implements StepRun {
     if (same === undefined || question.budget !== undefined) this.cancel();
     const pendingApproval: PendingApproval = same ?? { call, subject, reply: undefined, leave: undefined };
     this.#pendingApproval = pendingApproval;
-    pendingApproval.leave ??= parked.park(question, (verdict, giveBack) => {
+    const toWholeCall = isCut(question.shown) ? () => showWholeCallOf(call.request) : undefined;
+    pendingApproval.leave ??= parked.park({ question, toWholeCall }, (verdict, giveBack) => {
       // A verdict on a budget does not affect the tool's approval.
       if (question.budget === undefined && verdict?.kind !== 'yes') this.#approved.delete(call);
       if (this.#receive(pendingApproval, policy, verdict, giveBack)) this.#admission.wake();

@@ -2,7 +2,7 @@
 
 import type { Question } from '../../../core/approvals/approval.ts';
 import type { ApprovalRule } from '../../../core/approvals/approval-rules.ts';
-import { showCall } from '../../../core/approvals/shown-call.ts';
+import { showCall, showWholeCall } from '../../../core/approvals/shown-call.ts';
 import { toTrustable } from '../../../core/approvals/trusted-addresses.ts';
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { abbreviateList } from '../../../core/common/abbreviate-list.ts';
@@ -23,7 +23,7 @@ export function toCallQuestion(
   rules: readonly ApprovalRule[],
 ): Question | undefined {
   const { args = call.isFromModel === true ? UNREADABLE_ARGS : {} } = call;
-  const line = target === undefined ? '' : `${call.method} ${target}`;
+  const line = requestLineOf({ call, target });
   const applying = rules.filter((rule) => !rule.isShadow && rule.appliesTo(call));
   const reasons = applying.map((rule) => rule.reasonsFor(call));
   const addresses = [...new Set(reasons.flatMap((each) => each.addresses))];
@@ -33,7 +33,9 @@ export function toCallQuestion(
   ];
   // Long arguments are cut, which could hide an address. It belongs in `shown`, because `what` outlives the verdict.
   const mark = addresses.length > 0 ? `[UNKNOWN: ${abbreviateList(addresses, MAX_SHOWN_ADDRESSES)}]` : '';
-  const shown = args === UNREADABLE_ARGS ? undefined : showCall(`${mark} ${line}`.trim(), args, when);
+  const toMatched = (): string[] => applying.flatMap((rule) => rule.matchedPartsOf(call));
+  const shown =
+    args === UNREADABLE_ARGS ? undefined : showCall(`${mark} ${line}`.trim(), args, when, toMatched);
   if (shown === undefined) return undefined;
   const place =
     call.isFromModel === true || call.upstream === UNKNOWN ? '' : ` at ${toPlainName(call.upstream)}`;
@@ -58,6 +60,15 @@ export function toCallQuestion(
     ...describeTrust(call, addresses, applying),
     turn: toTurn?.(),
   };
+}
+
+/** Formats the call of a question without shortening it. */
+export function showWholeCallOf(request: Pick<CallRequest, 'call' | 'target'>): string {
+  return showWholeCall(requestLineOf(request), request.call.args ?? {}) ?? '';
+}
+
+function requestLineOf({ call, target }: Pick<CallRequest, 'call' | 'target'>): string {
+  return target === undefined ? '' : `${call.method} ${target}`;
 }
 
 function describeTrust(

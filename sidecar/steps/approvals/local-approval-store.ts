@@ -28,6 +28,8 @@ export class LocalApprovalStore implements ApprovalStore {
   readonly #folder: string | undefined;
   readonly #log: Pick<Log, 'warn'>;
   readonly #files: TrustFiles | undefined;
+  /** The whole calls of open requests, by id. */
+  readonly #calls = new Map<string, string>();
   /** The ids of the approvals that have a file. */
   readonly #saved = new Set<string>();
 
@@ -48,6 +50,8 @@ export class LocalApprovalStore implements ApprovalStore {
     const { list, result, answered } = step(before);
     for (const { id } of before)
       if (this.#saved.has(id) && !list.some((each) => each.id === id)) this.#delete(id);
+    for (const { id } of before)
+      if (!list.some((each) => each.id === id && each.state === 'open')) this.#calls.delete(id);
     this.#store.set(name, list);
     if (answered?.remember === 'always' && answered.state === 'approved') this.#save(answered);
     if (answered !== undefined && this.#folder !== undefined)
@@ -71,6 +75,14 @@ export class LocalApprovalStore implements ApprovalStore {
 
   history(): Promise<readonly Approval[]> {
     return readVerdicts(this.#folder);
+  }
+
+  async saveCall(id: string, toWholeCall: () => string): Promise<void> {
+    this.#calls.getOrInsertComputed(id, toWholeCall);
+  }
+
+  async readCall(id: string): Promise<string | undefined> {
+    return this.#calls.get(id);
   }
 
   /** Removes the approvals whose files another process has deleted. */

@@ -32,6 +32,8 @@ export type OwnApprovals = {
   listOpen(): Promise<readonly Approval[]>;
   /** Lists the requests that a call is waiting for, including those in a control plane. */
   held(): readonly AskedQuestion[];
+  /** See `Admin.approvalCall`. */
+  wholeCall(id: string): Promise<string | undefined>;
   /** Records a verdict. Needs no confirmation code. An approval does not replace a denial that was made meanwhile. */
   decide(verdict: ApproverVerdict): Promise<VerdictOutcome>;
 };
@@ -65,7 +67,7 @@ export function openApprovals(
   const toAsked = (question: Question): Question =>
     parts.gateway ? { ...question, isOfMember: true } : question;
   const service: ApprovalService = {
-    consult: (question, claim) => store.consult(toAsked(question), claim),
+    consult: (question, claim, toWholeCall) => store.consult(toAsked(question), claim, toWholeCall),
     release: (namespace, claim) => store.release(namespace, claim),
   };
   const parked: ParkedCalls = new ParkedCalls(service, clock, (question, id) => {
@@ -77,6 +79,7 @@ export function openApprovals(
   const approvals: OwnApprovals = {
     listOpen: async () => (await own.list()).filter(({ state }) => state === 'open'),
     held: () => parked.held(),
+    wholeCall: (id) => own.wholeCall(id),
     decide: (verdict) => own.recordVerdict(verdict, verdict.isYes),
   };
   return { parked, keeper: own, approvals, openRequests: () => local.open(clock.wallMs()) };

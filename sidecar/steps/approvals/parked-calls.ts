@@ -21,7 +21,11 @@ const POLL_MS = 250;
  */
 type ParkedCall = (verdict: ApprovalVerdict | undefined, giveBack?: () => void) => void;
 
+/** What a call asks. See `ApprovalService.consult`. */
+type Asking = { readonly question: Question; readonly toWholeCall?: (() => string) | undefined };
+
 type Group = {
+  readonly toWholeCall: Asking['toWholeCall'];
   /** The approval request of the newest call. The newest is used because the budget period may have changed. */
   question: Question;
   /** The waiting calls, in order of arrival. */
@@ -76,11 +80,17 @@ export class ParkedCalls {
    * Parks a call and returns a function that removes it. Returns undefined if too many other approval requests are
    * open. The call gets no verdict before this returns.
    */
-  park(question: Question, call: ParkedCall): (() => void) | undefined {
+  park({ question, toWholeCall }: Asking, call: ParkedCall): (() => void) | undefined {
     const key = lookupKeyOf(question);
     const known = this.#groups.get(key);
     if (known === undefined && this.#groups.size >= MAX_OPEN) return undefined;
-    const group = known ?? { question, calls: new Set(), claim: randomUUID(), isConsulting: false };
+    const group = known ?? {
+      question,
+      toWholeCall,
+      calls: new Set(),
+      claim: randomUUID(),
+      isConsulting: false,
+    };
     this.#groups.set(key, group);
     group.question = question;
     group.calls.add(call);
@@ -118,7 +128,7 @@ export class ParkedCalls {
     // The calls will request approval again for the new period.
     const isOver = this.#clock.wallMs() >= (question.budget?.endMs ?? Number.POSITIVE_INFINITY);
     const verdict = await this.#givingBack
-      .then(() => (isOver ? undefined : this.#service.consult(question, claim)))
+      .then(() => (isOver ? undefined : this.#service.consult(question, claim, group.toWholeCall)))
       .catch(() => undefined);
     group.isConsulting = false;
     if (verdict !== undefined) this.#track(group, verdict);

@@ -62,6 +62,7 @@ it("shows a file's path before its content, whose lines cannot fill the screen",
     .split('\n')
     .slice(2, -1);
   expect(lines[0]).toBe('  {"file_path":"/shop/main.py",');
+  expect(lines.pop()).toMatch(/^ {2}to see the whole call, run the approvals command with the ID /);
   expect(lines).toHaveLength(13);
   expect(lines.map((line) => line.trimStart()).join('')).toBe(shown);
 });

@@ -15,7 +15,7 @@ it('shows arguments next to each Allow button, with truncation marked and markup
   const shown = showCall('POST /pay', args) ?? '';
   const { page, visit } = await open(paymentScene(shown), { access: ACCESS.code, viewport: PHONE });
   const expectShownIn = async (selector: string): Promise<void> => {
-    await shows(page.locator(selector), 'also covers the values marked [CUT] or [ROUNDED]');
+    await shows(page.locator(selector), 'Show the whole call');
     expect(await page.locator(`${selector} .arguments`).innerText()).toBe(shown);
     expect(await flawsOf(page)).toEqual([]);
   };
@@ -25,6 +25,8 @@ it('shows arguments next to each Allow button, with truncation marked and markup
   await expectShownIn('.panel');
   await page.locator('.panel').getByRole('button', { name: 'Allow the tool call' }).click();
   await expectShownIn('.ask');
+  await page.locator('.ask').getByRole('button', { name: 'Show the whole call' }).click();
+  await shows(page.locator('.ask .arguments'), '...the end');
   expect(await page.locator('img').count()).toBe(0);
 });
 

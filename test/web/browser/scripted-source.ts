@@ -46,6 +46,11 @@ export class ScriptedSource implements PageSource {
     };
   }
 
+  /** Replaces each cut with a text that tests can look for. */
+  async approvalCall(id: string): Promise<string | undefined> {
+    return this.#book.find((each) => each.id === id)?.shown.replace(/\[CUT: \d+ characters]/g, '...the end');
+  }
+
   activeStops(): StopAction[] {
     return activeAt(this.stops.reduce<StopAction[]>(applyAction, []), this.#clock.wallMs());
   }

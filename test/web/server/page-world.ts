@@ -98,6 +98,7 @@ export async function startPage(
       return world.state;
     },
     acts: async () => acts,
+    approvalCall: async (id) => `the whole call of ${id}`,
     stop: async (act) => {
       acts.stops.push(act);
       world.state = { ...world.state, stops: applyAction(world.state.stops as StopAction[], act) };

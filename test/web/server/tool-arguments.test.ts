@@ -29,3 +29,10 @@ it('shows the tool and the user, and escapes invisible characters that the sidec
     toolArguments: '{"to":"\\u{202e}EMCA\\u{a}"}',
   });
 });
+
+it('shows the whole call only to those who may read its namespace', async () => {
+  const [own, other] = [paymentIn('a'), paymentIn('b')];
+  const page = (await startPage({ approvals: [own, other] })).as('ann');
+  for (const { id } of [own, other]) await page.send(`calls/${id}`);
+  expect(page.texts.join().match(/the whole call of [^"]+/g)).toEqual([`the whole call of ${own.id}`]);
+});

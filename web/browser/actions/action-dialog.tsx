@@ -51,7 +51,7 @@ function CodeDialog({ act: { title, verb, change, request } }: { readonly act: S
       {request && (
         <div>
           <p>{request.sentence}</p>
-          <ToolArguments text={request.toolArguments} />
+          <ToolArguments row={request} />
         </div>
       )}
     </FormDialog>

@@ -16,7 +16,7 @@ export type SimpleAction = {
    * The approval request being decided. The confirmation dialog shows it again, because the dialog covers the request's
    * row.
    */
-  readonly request?: Pick<Blocked, 'sentence' | 'toolArguments'>;
+  readonly request?: Pick<Blocked, 'id' | 'sentence' | 'toolArguments'>;
 };
 
 export type OpenDialog =

@@ -74,7 +74,7 @@ function BlockedLine({ blocked }: { readonly blocked: Blocked }) {
       </div>
       <div class="says">
         <p>{blocked.sentence}</p>
-        <ToolArguments text={blocked.toolArguments} />
+        <ToolArguments row={blocked} />
         <RememberButtons blocked={blocked} />
       </div>
       <When blocked={blocked} />

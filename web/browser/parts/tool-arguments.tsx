@@ -2,13 +2,27 @@
 // plain text.
 
 import { Fragment } from 'preact';
+import { useState } from 'preact/hooks';
+import { isCut } from '../../../core/approvals/shown-call.ts';
+import type { Blocked, CallReply } from '../../../core/page/page-api.ts';
+import { type FetchResult, read, toUrl } from '../data/request.ts';
 
 /** Splits before and after each quotation mark. */
 const AT_QUOTES = /(")/;
 
-/** Shows the tool arguments in full, without truncation. See `Blocked.toolArguments` for the format of `text`. */
-export function ToolArguments({ text }: { readonly text: string | null | undefined }) {
-  if (text === null || text === undefined) return null;
+/** Shows the arguments of a row, if it is a tool call, and on demand the parts that were cut from them. */
+export function ToolArguments({
+  row,
+}: {
+  readonly row: Pick<Blocked, 'id' | 'toolArguments'> | null | undefined;
+}) {
+  const [whole, setWhole] = useState<{ readonly id: string; readonly result: FetchResult<CallReply> }>();
+  if (row === null || row === undefined || row.toolArguments === null) return null;
+  const { id } = row;
+  const result = whole?.id === id ? whole.result : undefined;
+  const text = result?.kind === 'value' ? result.value.toolArguments : row.toolArguments;
+  const showWhole = async () =>
+    setWhole({ id, result: await read(toUrl(`calls/${encodeURIComponent(id)}`)) });
   if (text === '') return <p class="caveat">The arguments of this call are not available.</p>;
   return (
     <>
@@ -21,8 +35,17 @@ export function ToolArguments({ text }: { readonly text: string | null | undefin
           </Fragment>
         ))}
       </code>
-      {/\[(CUT|ROUNDED): /.test(text) && (
-        <p class="caveat">An approval also covers the values marked [CUT] or [ROUNDED].</p>
+      {result?.kind !== 'value' && isCut(text) ? (
+        <p class="caveat">
+          <button type="button" class="button" onClick={showWhole}>
+            Show the whole call
+          </button>{' '}
+          {result?.detail}
+        </p>
+      ) : (
+        /\[(CUT|ROUNDED): /.test(text) && (
+          <p class="caveat">An approval also covers the values marked [CUT] or [ROUNDED].</p>
+        )
       )}
     </>
   );

@@ -110,7 +110,7 @@ function AgentStatus({ agent }: { readonly agent: AgentReply }) {
           .join(' · ')}
       </p>
       <p class="why">{agent.sentence}</p>
-      <ToolArguments text={blocked?.toolArguments} />
+      <ToolArguments row={blocked} />
       {blocked && <RememberButtons key={blocked.id} blocked={blocked} />}
       {blocked?.mayAct && blocked.count > 1 && (
         <p class="why quiet">This applies to {counted(blocked.count, 'agent')}, and so does your action.</p>

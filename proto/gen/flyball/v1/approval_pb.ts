@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file flyball/v1/approval.proto.
  */
 export const file_flyball_v1_approval: GenFile = /*@__PURE__*/
-  fileDesc("ChlmbHliYWxsL3YxL2FwcHJvdmFsLnByb3RvEgpmbHliYWxsLnYxIkIKD0FwcHJvdmFsUmVxdWVzdBIOCgZudW1iZXIYASABKA0SEAoIcXVlc3Rpb24YAiABKAkSDQoFY2xhaW0YAyABKAkiWQoNQXBwcm92YWxSZXBseRIOCgZudW1iZXIYASABKA0SDwoHdmVyZGljdBgCIAEoCRIKCgJpZBgDIAEoCRIKCgJieRgEIAEoCRIPCgdwcm9ibGVtGAUgASgJYgZwcm90bzM");
+  fileDesc("ChlmbHliYWxsL3YxL2FwcHJvdmFsLnByb3RvEgpmbHliYWxsLnYxIlYKD0FwcHJvdmFsUmVxdWVzdBIOCgZudW1iZXIYASABKA0SEAoIcXVlc3Rpb24YAiABKAkSDQoFY2xhaW0YAyABKAkSEgoKd2hvbGVfY2FsbBgEIAEoCSJZCg1BcHByb3ZhbFJlcGx5Eg4KBm51bWJlchgBIAEoDRIPCgd2ZXJkaWN0GAIgASgJEgoKAmlkGAMgASgJEgoKAmJ5GAQgASgJEg8KB3Byb2JsZW0YBSABKAliBnByb3RvMw");
 
 /**
  * From a sidecar to any replica, repeated while a call waits. If 128 requests have no reply yet, later ones are
@@ -43,6 +43,13 @@ export type ApprovalRequest = Message<"flyball.v1.ApprovalRequest"> & {
    * @generated from field: string claim = 3;
    */
   claim: string;
+
+  /**
+   * The tool call without the cuts that `question` has. Sent once for each open request.
+   *
+   * @generated from field: string whole_call = 4;
+   */
+  wholeCall: string;
 };
 
 /**

@@ -36,3 +36,11 @@ it('does not offer or accept "always" for a shared host', async () => {
   expect(screen).not.toContain('always');
   expect(verdicts).toMatchObject([{ state: 'open' }]);
 });
+
+it('"v" shows the whole of a shortened call, and decides nothing', async () => {
+  const args = { to: 'ann@acme.org', memo: `${'x'.repeat(5_000)} the end` };
+  expect((await typeVerdict(args, [])).screen).toMatch(/CUT: .*\n *to see the whole call, type "v"/);
+  const { screen, verdicts } = await typeVerdict(args, ['v']);
+  expect(screen).toContain(args.memo);
+  expect(verdicts).toMatchObject([{ state: 'open' }]);
+});

@@ -78,6 +78,7 @@ export async function start(options: Partial<GovernedOptions>): Promise<Governed
 export async function startScripted(
   source: string | SidecarSettings['control'] = noDeletes(),
   parts: GovernedOptions['parts'] = {},
+  toolServers: readonly (readonly [name: string, url: URL])[] = [],
 ) {
   const upstream = await createScriptedUpstream();
   onTestFinished(() => upstream.close());
@@ -85,7 +86,7 @@ export async function startScripted(
   const governed = await start({
     policies,
     parts,
-    settings: { control, upstreams: everyUpstream(upstream) },
+    settings: { control, upstreams: new Map([...everyUpstream(upstream), ...toolServers]) },
   });
   const answer = async (given: object | string, status = 200) => {
     const call = await upstream.next();

@@ -1,0 +1,59 @@
+// Finds the parts of a long tool call that made a rule ask, so that a shortened request still shows them.
+
+import type { ToolAction } from '../action/actions.ts';
+import { actionsOfCall, unconditionalActionsOf } from '../action/call-actions.ts';
+import { commandsOfCall } from '../action/call-commands.ts';
+import { actionsOfRuns } from '../action/shell-actions.ts';
+import type { Call } from '../call/call.ts';
+
+/** Each statement is checked as a call of its own, so their number is bounded. */
+const MAX_STATEMENTS = 2_000;
+
+/** How much text is shown before and after a string that a condition searches for. */
+const BEFORE = 30;
+const AFTER = 70;
+
+/** A shorter string, such as a space, is found everywhere and explains nothing. */
+const SHORTEST_TEXT = 3;
+
+/** Returns the commands of a call that perform one of `actions`, or if it has no commands, such statements. */
+export function partsWithActions(call: Call, actions: readonly ToolAction[]): string[] {
+  const wanted = actions.filter((action) => !unconditionalActionsOf(call).includes(action));
+  if (wanted.length === 0) return [];
+  const isWanted = (found: readonly ToolAction[]): boolean => found.some((action) => wanted.includes(action));
+  const { runs } = commandsOfCall(call);
+  if (runs.length > 0)
+    return runs.flatMap((run) =>
+      run !== undefined && isWanted(actionsOfRuns([run]))
+        ? [[run.program, ...run.args].map(toWord), run.outputs.map((file) => `>${toWord(file)}`), run.stdin]
+            .flat()
+            .join(' ')
+        : [],
+    );
+  return textArgumentsOf(call).flatMap(([name, text]) =>
+    text
+      .split(/[;\n]/, MAX_STATEMENTS)
+      .filter((statement) => isWanted(actionsOfCall({ ...call, args: { [name]: statement } })))
+      .map((statement) => statement.trim()),
+  );
+}
+
+/** Returns the surroundings of the last occurrence of each of `texts` in each string argument. */
+export function partsWithTexts(call: Call, texts: readonly string[]): string[] {
+  return textArgumentsOf(call).flatMap(([, value]) =>
+    texts.flatMap((text) => {
+      const at = text.length < SHORTEST_TEXT ? -1 : value.lastIndexOf(text);
+      return at < 0 ? [] : value.slice(Math.max(0, at - BEFORE), at + text.length + AFTER);
+    }),
+  );
+}
+
+function textArgumentsOf({ args = {} }: Call): (readonly [name: string, text: string])[] {
+  return Object.entries(args).flatMap(([name, value]) =>
+    typeof value === 'string' ? [[name, value] as const] : [],
+  );
+}
+
+function toWord(word: string): string {
+  return /^\S+$/.test(word) ? word : JSON.stringify(word);
+}
