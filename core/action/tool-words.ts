@@ -51,8 +51,8 @@ const OTHER_WRITE_VERBS = new Set(
 
 /** Phrases in which a listing verb is a noun, or means something else. */
 const NOT_LISTING = /\b(?:check (?:in|out|off)|search index|query cache|list (?:item|entry))\b/;
-/** A browser reads the page that it opens. */
-const OPENS_PAGE = /(?:^| )(?:open|go to|visit) (?:url|link|page|webpage|website)$/;
+/** Phrases that read, although their verb may write elsewhere, as in `open_ticket` and `resolve_incident`. */
+const READ_PHRASE = /(?:^| )(?:(?:open|go to|visit) (?:url|link|page|webpage|website)|resolve \w+ id)$/;
 
 /** Returns the words of a name that may be verbs that change something. `find_and_send` has two clauses. */
 export function verbsOf(words: readonly string[]): string[] {
@@ -66,7 +66,7 @@ function verbsOfClause(words: readonly string[]): readonly string[] {
   const [first = '', last = ''] = [words[0], words.at(-1)];
   if (WRITE_VERBS.has(first)) return [first];
   if (READ_VERBS.has(first) || READ_VERBS.has(last)) return [];
-  if (OPENS_PAGE.test(words.join(' ')) && !words.some((word) => WRITE_VERBS.has(word))) return [];
+  if (READ_PHRASE.test(words.join(' ')) && !words.some((word) => WRITE_VERBS.has(word))) return [];
   if (WRITE_VERBS.has(last) && last !== 'set')
     return words.some((word) => READ_VERBS.has(word)) ? [] : [last];
   return innerVerbsOf(words, first, last);

@@ -34,12 +34,13 @@ it.each(
 it.each(
   wordsIn(`slack_list_channels jira_search_issues snowflake-list_schemas google_drive_search_files
     gitlab_list_merge_requests atlas-list-db-users confluence_check_content_permissions db_count_rows
-    browser_navigate open_url go_to_page firecrawl_scrape`),
+    browser_navigate open_url go_to_page firecrawl_scrape resolve-library-id`),
 )('knows that %s only reads', (name) => expect(mayWrite(name)).toBe(false));
 
 it.each(
   wordsIn(`drop_search_index rebuild_search_index mongo_drop_search_index todo_list_add_items mailing_list_subscribe
     archive_list_items hotel_check_in library_check_out_book wandb_log_metric db_query_run open_ticket
+    resolve_incident delete_visit_link app_delete_visit_link
     frobnicate_search_index`),
 )('assumes that %s writes', (name) => expect(mayWrite(name)).toBe(true));
 
