@@ -151,7 +151,7 @@ export const ACTION_SETS: Readonly<Record<ToolAction, ActionSet>> = {
     ],
     programs: [],
     more:
-      '`gh` comments and reviews; `curl` to the message APIs of Slack, Discord and Telegram; the tool ' +
+      '`gh` and `glab` comments and reviews; `curl` to the message APIs of Slack, Discord and Telegram; the tool ' +
       '`message`, if its `action` argument sends a message',
     isDoneBy: sendsMessage,
   },

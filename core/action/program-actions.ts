@@ -94,7 +94,9 @@ const CHAT_API =
 
 export function sendsMessage({ program, args }: ProgramInput): boolean {
   if (program === 'curl') return args.some((arg) => CHAT_API.test(arg));
-  return program === 'gh' && startsWith(args, /^(?:issue|pr) (?:comment|review)\b/);
+  if (!FORGE_CLIENTS.includes(program)) return false;
+  if (args[0] === 'api') return writesThroughApi(args, /\/(?:comments|notes|replies|reviews)$/);
+  return startsWith(args, /^(?:issue|pr|mr) (?:comment|note|review)\b/);
 }
 
 /** These tables map a program to a pattern of its arguments, which are joined by spaces. */

@@ -17,8 +17,9 @@ const REFERENCE =
 /** Matches a link to a page of a repository, which serves no raw file and accepts no data. */
 const REPOSITORY_PAGE =
   /(?<![\w+])https:\/\/github\.com\/[\w-]+(?:\/[\w-]+(?:\/(?:tree|blob|issues|pull|discussions|wiki)\b[\w./#-]*)?)?\/?(?=[\s"'),]|$)/g;
-/** Matches a host that cannot be a stranger's: a placeholder, a name without a domain, a private network, or the usual example. */
-const PLACEHOLDER = /^[\w-]*\$\{[\w.]*$|^[a-z][^.]*$|^(?:10|192\.168)\.[\d.]+$|(?:^|[.@])example\.com$/;
+/** Matches a host that cannot be a stranger's: a placeholder, a name without a domain, a private network, or the usual examples. */
+const PLACEHOLDER =
+  /^[\w-]*\$\{[\w.]*$|^[a-z][^.]*$|^(?:10|192\.168)\.[\d.]+$|(?:^|[.@])example\.com$|@test\.com$/;
 /** Matches a name that starts a path without a scheme, such as a Go module or the group of a Kubernetes API. */
 const QUALIFIER = /(?<![\w./@\\:-])[\w-]*\.[\w.-]*(?=\/)/g;
 /** Matches the outline of an SVG shape, where `1.5.5.5` is three numbers. */

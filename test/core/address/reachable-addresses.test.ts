@@ -40,6 +40,7 @@ it.each<Row>([
   write('a.py', 'get(f"http://api/a")  # See https://example.org/docs'),
   write('a/testdata/route.yaml', 'host: example.org'),
   write('a.yaml', 'url: https://github.com/acme/shop\ncontact: https://github.com/acme/shop/issues/new'),
+  write('a_test.go', 'author := "ann@test.com"'),
   write('README.md', 'See https://example.org.'),
   write('a.svg', '<path d="M1 3.412.57.9 5z"/><path d="m4 1.5.5.5.2 1.2.3.4z"/>'),
   write('a.cs', '[assembly: AssemblyVersion("1.0.0.0")] const agent = "Chrome/120.0.0.0";'),
