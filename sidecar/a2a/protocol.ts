@@ -2,6 +2,7 @@
 // continue to apply. Read requests are not charged.
 
 import { type CallCost, STRENGTHS } from '../../core/call/cost.ts';
+import { toolOfPath } from '../../core/call/tool-name.ts';
 import { UNIT_INDEX } from '../../core/call/unit.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import type {
@@ -64,6 +65,28 @@ export function createA2a(parts: A2aParts): ToolProtocol {
 }
 
 /**
+ * The protocol for a run that has joined another sidecar. It only names a message for the run's own rules, because only
+ * one sidecar can issue delegations and follow remote tasks.
+ */
+export const JOINED_A2A: ToolProtocol = {
+  needsBody: () => false,
+  read: (head, body) => {
+    const request = parse(head, body?.json);
+    if (request?.operation !== 'send') return undefined;
+    return {
+      calls: [factsOf(head, request, body)],
+      message: { toDenialResponse: (...denied) => toA2aDenialResponse(request, ...denied) },
+    };
+  },
+};
+
+/** Like a later segment of the path, a skill can make a rule apply, but cannot allow the call. */
+function factsOf(head: ToolHead, { skills = [] }: A2aRequest, body: ToolBody | undefined): CallFacts {
+  const facts = head.toPlain(body);
+  return { ...facts, tool: toolOfPath(facts.tools), tools: [...facts.tools, ...skills] };
+}
+
+/**
  * Whether the request might be an A2A message. Any POST qualifies if the upstream has a known A2A endpoint, or if its
  * name or URL contains "a2a".
  */
@@ -81,7 +104,7 @@ function mayBeMessage({ request, upstream, target, query }: ToolHead): boolean {
 function read(context: RelayContext & CardParts, head: ToolHead, body?: ToolBody): ToolRequest | undefined {
   const request = parse(head, body?.json);
   if (request === undefined) return undefined;
-  const facts = head.toPlain(body);
+  const facts = factsOf(head, request, body);
   const id = request.id ?? undefined;
   const unrun = new UnrunRequests([id], A2A_UNRUN_CODES);
   // Refund a rejected message only at a known A2A endpoint. Elsewhere, the request may be a plain call disguised as

@@ -1,7 +1,7 @@
 // Parses A2A requests and renders their denials. Supports versions 1.0 and 0.3, with the JSON-RPC and HTTP+JSON
 // bindings.
 
-import { isMap } from '../../core/common/plain-value.ts';
+import { isMap, mapOf } from '../../core/common/plain-value.ts';
 import { toBackpressure } from '../../core/denial/backpressure.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { DENY_CLASS_RULES, httpStatusOf } from '../../core/denial/deny-class.ts';
@@ -39,6 +39,8 @@ export type A2aRequest = {
   readonly id: RpcId | null;
   readonly contextId?: string | undefined;
   readonly tenant?: string | undefined;
+  /** The skills that a message asks for, in lower case. */
+  readonly skills?: readonly string[];
 };
 
 /** The request line and the `A2A-Version` header. `query` is either empty or starts with `?`. */
@@ -136,7 +138,17 @@ export function withParams(request: A2aRequest, params: unknown): A2aRequest {
     ...request,
     contextId: typeof contextId === 'string' && contextId !== '' ? contextId : undefined,
     tenant: toId(params.tenant),
+    skills: [params, message].flatMap(skillsIn),
   };
+}
+
+/** A2A has no field that selects a skill, so agents read it from the metadata. */
+const SKILL_KEY = /^skill(?:_?id)?$/i;
+
+function skillsIn(holder: unknown): string[] {
+  return Object.entries(mapOf(mapOf(holder).metadata)).flatMap(([key, value]) =>
+    SKILL_KEY.test(key) ? (toId(value)?.toLowerCase() ?? []) : [],
+  );
 }
 
 /** Returns the value if it is a valid id that can also be used in a URL, otherwise undefined. */

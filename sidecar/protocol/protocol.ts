@@ -58,6 +58,8 @@ export type CallFacts = {
   readonly otherModels?: readonly OtherModel[] | undefined;
   /** Every name by which a policy may refer to the tool, the usual one first. Empty if this is not a tool call. */
   readonly tools: readonly string[];
+  /** The tool's own name, if `tools` does not determine it. */
+  readonly tool?: string | undefined;
   readonly isMcp?: Call['isMcp'];
   /**
    * Called when the call ends. Returns true if the response showed that the request did not actually call this tool. In

@@ -1,6 +1,6 @@
 // The table of the protocols that tool servers speak. See front-ends/http/tool-protocol.ts.
 
-import { type A2aParts, createA2a } from '../a2a/protocol.ts';
+import { type A2aParts, createA2a, JOINED_A2A } from '../a2a/protocol.ts';
 import { createMcp, type McpParts } from '../mcp/protocol.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
 import { openTasks } from '../tasks/open-tasks.ts';
@@ -12,6 +12,5 @@ type ToolParts = Parameters<typeof openTasks>[2] &
 export function openTools(settings: SidecarSettings, sharedTasks: A2aParts['sharedTasks'], given: ToolParts) {
   const opened = openTasks(settings, sharedTasks, given);
   const parts = { ...given, tasks: opened.tasks, sharedTasks, maxBodyBytes: settings.maxBody };
-  // A2A is left to a joined sidecar, because only one sidecar can issue delegations and follow remote tasks.
-  return { ...opened, toolProtocols: [createMcp(parts), ...(given.isJoined ? [] : [createA2a(parts)])] };
+  return { ...opened, toolProtocols: [createMcp(parts), given.isJoined ? JOINED_A2A : createA2a(parts)] };
 }

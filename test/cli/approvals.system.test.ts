@@ -16,7 +16,7 @@ it('flyball run prints how to approve a request, and requires its confirmation c
   const env = { XDG_STATE_HOME: folder.path };
   const bank = await startRecorder((response) => response.end());
   const script = `
-    const pay = () => fetch(process.env.FLYBALL_URL + '/upstream/bank/make_payment', { method: 'POST', body: '{"amount":500,"to":"secret"}' });
+    const pay = () => fetch(process.env.FLYBALL_URL + '/upstream/bank/make_payment', { method: 'POST', body: JSON.stringify({ amount: 500, to: 'secret', memo: 'x'.repeat(5000) + ' the end' }) });
     while ((await pay()).status === 429);`;
   const running = startOnTerminal(
     runWords(folder.pathOf('p.yaml'), ['--upstream', `bank=${bank.url}`], nodeCommand(script)),
@@ -26,12 +26,14 @@ it('flyball run prints how to approve a request, and requires its confirmation c
   const screen = await running.printed('flyball deny');
   expect(screen).not.toContain('code');
   const [, id = ''] = /the tool make_payment at bank.*flyball approve (\w+)/s.exec(screen) ?? [];
-  const [listed, unconfirmed] = await Promise.all([
+  const [listed, whole, unconfirmed] = await Promise.all([
     flyball(['approvals'], { env }),
+    flyball(['approvals', id], { env }),
     flyball(['approve', id], { env, input: '' }),
   ]);
   const code = /code, it is (\S+)/.exec(await running.printed('code, it is'))?.[1];
-  expect(listed.out).toContain('{"amount":500,"to":"secret"}');
+  expect(listed.out).toMatch(/"to":"secret",.*CUT/s);
+  expect(whole.out).toContain(`"memo":"${'x'.repeat(5_000)} the end"}`);
   expect([unconfirmed.code, bank.calls.length]).toEqual([125, 0]);
   expect((await flyball(['approve', id], { env, input: `${code}\n` })).out).toContain(
     `approved request ${id}`,

@@ -199,7 +199,7 @@ export class RequestCaller {
       client: this.client?.commands[0],
       subagent: member?.subagent,
       delegation,
-      tool: (facts.kind === 'HTTP' && !facts.isMcp ? toolOfPath(tools) : tools[0]) ?? UNKNOWN,
+      tool: facts.tool ?? (facts.kind === 'HTTP' && !facts.isMcp ? toolOfPath(tools) : tools[0]) ?? UNKNOWN,
       toolNames: tools,
       isMcp: facts.isMcp,
       model: isUnreadable ? UNREADABLE_MODEL : cleanId(facts.model),

@@ -4,6 +4,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { createProvider } from '../../../examples/provider/provider.ts';
 import { type Conversation, call as toolCall } from '../../../examples/provider/script/script.ts';
 import { policyOf } from '../../sidecar/governed.ts';
+import { startRecorder } from '../../sidecar/tasks/world.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { startInternet } from '../capture/internet.ts';
 import { flyball, nodeCommand, startFlyball, startServe } from '../flyball.ts';
@@ -107,4 +108,26 @@ it('if both sidecars deny a tool call in one response, the model learns of each 
   });
   expect(out).toBe('allowed 200\n');
   expect(entries.flatMap((entry) => (entry.kind === 'call' ? entry.name : []))).toEqual(names);
+});
+
+it('the flags of a joined run deny a skill of an A2A agent, and so do the policies of the server', async () => {
+  const remote = await startRecorder((response) => response.end('{}'));
+  const { out: policy } = await flyball(['run', '--deny-tools', 'by_server', '--print-policy']);
+  const args = ['--policies', folderOf({ 'p.yaml': policy }).path, '--upstream', `peer=${remote.url}`];
+  const env = { XDG_STATE_HOME: folderOf({}).path };
+  const serve = await startServe(args, env);
+  onTestFinished(() => serve.stop());
+  const agent = nodeCommand(`for (const skillId of ['allowed', 'By_Run', 'by_server']) {
+    const params = { message: { parts: [], metadata: { skillId } } };
+    const body = JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'message/send', params });
+    const response = await fetch(process.env.FLYBALL_URL + '/upstream/peer/', { method: 'POST', body });
+    console.log(response.status, (await response.json()).error?.data.flyball.reason);
+  }`);
+  const { out } = await flyball(['run', '--join', serve.url, '--deny-tools', 'by_run', '--', ...agent], {
+    env,
+  });
+  expect([out, remote.calls.length]).toEqual([
+    '200 undefined\n403 TOOL_RESTRICTED\n403 TOOL_RESTRICTED\n',
+    1,
+  ]);
 });
