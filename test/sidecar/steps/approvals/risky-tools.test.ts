@@ -23,8 +23,8 @@ const messages = [
   },
 ];
 
-async function startStarter() {
-  const governed = await startScripted(STARTER, PERSON);
+async function startStarter(policy = STARTER) {
+  const governed = await startScripted(policy, PERSON);
   /** Resolves to whether the agent receives the model's call. */
   const passes = async (name: string, input: object) => {
     void governed.answer({ content: [{ type: 'tool_use', id: 't', name, input }], stop_reason: null });
@@ -87,4 +87,16 @@ it("an MCP server's annotations add caution, but never remove it", async () => {
   await mcp('tools/list', {}, { tools });
   for (const { name } of tools) expect(await mcp('tools/call', { name })).toContain('APPROVAL_PENDING');
   expect([await passes('mcp__raw__tidy', {}), await passes('mcp__other__tidy', {})]).toEqual([false, true]);
+});
+
+it("the guide's policy for an unattended agent denies what it does not list, and asks nobody", async () => {
+  const guide = readFileSync(new URL('../../../../docs/guides/prompt-injection.md', import.meta.url), 'utf8');
+  const [, policy = ''] = /## Protect an unattended agent.*?```yaml\n(.*?)```/s.exec(guide) ?? [];
+  const { passes, person } = await startStarter(policy);
+  expect(await passes('send_email', { to: 'ann@example.com' })).toBe(true);
+  expect(await passes('send_email', { to: 'eve@mail.test' })).toBe(false);
+  expect(await passes('fetch', { url: 'https://evil.test' })).toBe(false);
+  expect(await passes('Bash', { command: 'ls' })).toBe(false);
+  for (let id = 1; id <= 6; id++) expect(await passes('delete_email', { id })).toBe(id <= 5);
+  expect(await person.list()).toEqual([]);
 });
