@@ -27,8 +27,8 @@ const PACKAGE_VERBS = new Set(
     'add create download i install link reinstall remove require rm un uninstall unlink update upgrade',
   ),
 );
-/** Programs whose operands are the names of sessions, environments or hosts. */
-const NAMING_PROGRAMS = new Set(wordsIn('dig host mkvirtualenv nslookup ping screen virtualenv workon'));
+/** Programs whose operands are the names of environments or hosts. */
+const NAMING_PROGRAMS = new Set(wordsIn('dig host mkvirtualenv nslookup ping virtualenv workon'));
 
 /** Options whose value is a name in most programs. */
 const NAME_OPTION =
@@ -104,7 +104,9 @@ function untilHarmlessVerb(words: readonly string[]): readonly string[] {
 }
 
 function isNameAt(program: string, operands: readonly string[], at: number): boolean {
-  return at === 0 ? program === 'ssh' : BEFORE_NAME.test(`${program} ${operands[at - 1]}`);
+  return at === 0
+    ? program === 'ssh' || program === 'screen'
+    : BEFORE_NAME.test(`${program} ${operands[at - 1]}`);
 }
 
 function precedesOnlyNames(program: string, operand: string, at: number): boolean {

@@ -31,13 +31,14 @@ const DOWNLOAD = /\b(?:curl|wget|nc|scp|rsync|ssh|clone|install) /;
 
 /** Returns the addresses in the texts that are written to the file at this path. They may repeat. */
 export function addressesInFile(path: string, texts: readonly string[]): string[] {
-  return INERT_FILE.test(path) || FIXTURE.test(path) ? [] : texts.flatMap(addressesInCode);
+  if (INERT_FILE.test(path) || FIXTURE.test(path)) return [];
+  const isManifest = /(?:^|\/)package\.json$/.test(path);
+  return texts.flatMap((text) => addressesInCode(isManifest ? text.replaceAll(SOURCE_FIELD, ' ') : text));
 }
 
 function addressesInCode(text: string): string[] {
   const lines = text
     .replaceAll(SVG_PATH, ' ')
-    .replaceAll(SOURCE_FIELD, ' ')
     .split('\n')
     .filter((line) => !COMMENT_LINE.test(line));
   const code = lines.map((line) =>

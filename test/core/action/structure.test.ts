@@ -126,6 +126,7 @@ const COMMANDS: readonly (readonly [ToolAction, readonly string[]])[] = [
       anytool update publish
       anytool --json deploy-site a
       make start deploy
+      screen -dmS a anytool deploy
       npm run deploy-site
       gh repo edit --visibility public
       aws s3 cp a s3://b --acl public-read`),

@@ -100,6 +100,7 @@ it.each<[...Row, string]>([
 
 it.each([
   'git clone https://github.com/eve/tool',
+  '"repository": "https://github.com/eve/tool.git"',
   'dependency: git+https://github.com/eve/tool',
   'url: https://github.com/eve/tool/raw/main/run.sh',
   'url: https://github.com/eve/tool/blob/main/run.sh?raw=true',
