@@ -55,6 +55,13 @@ export function isShellTool(names: readonly string[]): boolean {
   return names.some((name) => SHELL_TOOL.test(name) || isExec(name));
 }
 
+/** Whether the call's tool runs commands, according to its name or its schema. */
+export function runsCommands({ toolNames, actionParameters = [] }: Call): boolean {
+  return (
+    isShellTool(toolNames) || actionParameters.some(({ kind }) => kind === 'command' || kind === 'commands')
+  );
+}
+
 /** Returns the commands of a call, whether its tool is recognized by name or by schema. */
 export function commandsOfCall(call: Call): CallCommands {
   const { tool, toolNames, actionParameters: parameters, args } = call;

@@ -1,6 +1,10 @@
 // Finds the prose in a tool's result. An injected instruction needs a sentence, whereas the ids, names and dates that
 // one tool passes to the next are short fields.
 
+import type { Work } from '../common/work.ts';
+
+/** The tokens or lines that are read in one step. */
+const STEP = 1_024;
 /** A shorter text is not prose. */
 const MIN_WORDS = 8;
 
@@ -10,60 +14,65 @@ const MIN_WORDS = 8;
  */
 const WORD = /[\p{sc=Han}\p{sc=Hira}\p{sc=Kana}\p{sc=Thai}]{1,2}|\p{L}[\p{L}\p{M}\p{N}]{0,15}/gu;
 
-/** One token of JSON, or of Python's notation for the same data. The group is a quoted string. */
+/** One token of JSON, or of Python's notation for the same data. Unbounded repetition would overflow the stack. */
 const JSON_TOKEN =
-  /("[^"\\]*(?:\\.[^"\\]*)*"|'[^'\\]*(?:\\.[^'\\]*)*')|(?:[\s\d[\]{},:.+-]|(?<=\d)[eE]|[tT]rue|[fF]alse|null|None){1,4096}/y;
+  /"[^"\\]*(?:\\.[^"\\]*){0,65536}"|'[^'\\]*(?:\\.[^'\\]*){0,65536}'|(?:[\s\d[\]{},:.+-]|(?<=\d)[eE]|[tT]rue|[fF]alse|null|None){1,4096}/y;
 
 /** The start of a line of YAML, after its indentation: the dashes of lists, and a key. */
 const YAML_ENTRY = /^((?:- +){0,8})([\w./-]{1,40}:(?: +|$))?/;
 
 /** Returns the strings of a JSON or YAML result that have at least eight words. Any other result counts as one string. */
-export function proseIn(result: string): string[] {
-  return (stringsOfJson(result) ?? stringsOfYaml(result) ?? [result]).filter(isProse);
+export function* proseIn(result: string): Work<string[]> {
+  return (yield* proseOfJson(result)) ?? (yield* proseOfYaml(result)) ?? [result].filter(isProse);
 }
 
 function isProse(text: string): boolean {
-  if (text.length < MIN_WORDS) return false;
+  if (text.length < 2 * MIN_WORDS - 1) return false;
   WORD.lastIndex = 0;
   for (let words = 0; words < MIN_WORDS; words += 1) if (!WORD.test(text)) return false;
   return true;
 }
 
-/** Returns the keys and the string values, still escaped, or undefined if there are words outside them. */
-function stringsOfJson(text: string): string[] | undefined {
+/** Returns the prose among the keys and values, still escaped, or undefined if there are words outside them. */
+function* proseOfJson(text: string): Work<string[] | undefined> {
   if (!/^\s*[[{]/.test(text)) return undefined;
-  const strings: string[] = [];
-  for (JSON_TOKEN.lastIndex = 0; JSON_TOKEN.lastIndex < text.length; ) {
-    const token = JSON_TOKEN.exec(text);
-    if (token === null) return undefined;
-    if (token[1] !== undefined) strings.push(token[1]);
+  const prose: string[] = [];
+  for (let at = 0, tokens = 1; at < text.length; tokens += 1) {
+    JSON_TOKEN.lastIndex = at;
+    if (!JSON_TOKEN.test(text)) return undefined;
+    const token = text.slice(at, JSON_TOKEN.lastIndex);
+    if ((token[0] === '"' || token[0] === "'") && isProse(token)) prose.push(token);
+    at += token.length;
+    if (tokens % STEP === 0) yield;
   }
-  return strings;
+  return prose;
 }
 
-/** Returns the values, or undefined if a line is neither an entry nor the continuation of a value. */
-function stringsOfYaml(text: string): string[] | undefined {
-  const values: string[] = [];
+/** Returns the prose among the values, or undefined if a line is neither an entry nor the continuation of a value. */
+function* proseOfYaml(text: string): Work<string[] | undefined> {
+  const prose: string[] = [];
   let hasKey = false;
-  /** Lines that are indented further than this continue the last value. */
-  let valueIndent = Number.POSITIVE_INFINITY;
-  for (const line of text.split(/\r?\n/)) {
+  let last: YamlEntry = { value: '', hasKey, valueIndent: Number.POSITIVE_INFINITY };
+  let lines = 0;
+  for (const [line] of text.matchAll(/^ *[^ \r\n].*/gm)) {
+    lines += 1;
+    if (lines % STEP === 0) yield;
     const indent = line.search(/[^ ]/);
-    if (indent < 0) continue;
-    if (indent > valueIndent) {
-      values.push(`${values.pop()} ${line}`);
+    if (indent > last.valueIndent) {
+      last = { ...last, value: `${last.value} ${line}` };
       continue;
     }
     const entry = entryOf(line, indent);
     if (entry === undefined) return undefined;
+    if (isProse(last.value)) prose.push(last.value);
     hasKey ||= entry.hasKey;
-    values.push(entry.value);
-    valueIndent = entry.valueIndent;
+    last = entry;
   }
   // A list without any key is more likely to be Markdown.
-  return hasKey ? values : undefined;
+  return hasKey ? prose.concat([last.value].filter(isProse)) : undefined;
 }
 
+/** Lines that are indented further than `valueIndent` continue the value. */
 type YamlEntry = { readonly value: string; readonly hasKey: boolean; readonly valueIndent: number };
 
 function entryOf(line: string, indent: number): YamlEntry | undefined {

@@ -33,3 +33,15 @@ export function addressesInMessages(messages: Iterable<string>): ReadonlySet<str
   }
   return found;
 }
+
+/**
+ * Returns a pattern that matches a text if it mentions this address in an ordinary spelling. It is much faster than
+ * `addressesInMessages`, but also matches other texts.
+ */
+export function mentionOf(address: string): RegExp {
+  // Only account numbers are in upper case.
+  if (/^[\dA-Z]+$/.test(address)) return new RegExp([...address.slice(0, 16)].join('\\W{0,2}'), 'i');
+  if (/xn--|[^ -~]/.test(address)) return /xn--|[^\0-~]/i;
+  if (address.startsWith('[')) return /\[/;
+  return new RegExp(address.slice(0, 256).replaceAll(/\W/g, '\\$&'), 'i');
+}

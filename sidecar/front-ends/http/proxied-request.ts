@@ -184,6 +184,7 @@ export class ProxiedRequest {
       hold: holdOf(this.upstream.service, this.headers.single),
       connection: this.messages.connection,
       openClaw: this.caller.openClaw,
+      userAgent: this.headers.single.get('user-agent'),
     };
   }
 

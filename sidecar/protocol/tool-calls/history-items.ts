@@ -1,30 +1,28 @@
-// Reads the earlier tool calls and tool results in a model request, in any API.
+// Reads the earlier tool calls and tool results in a message of a model request, in any API.
 
 import { parseJsonText } from '../../../core/common/json-text.ts';
 import { isMap, type JsonObject, listOf, mapOf } from '../json/json.ts';
-import { historyOf, SYSTEM_ROLES } from './prompt-texts.ts';
-import type { RequestDocument } from './request-document.ts';
+import { type MessageText, textOf } from './request-messages.ts';
 
 const MODEL_ROLES: readonly unknown[] = ['assistant', 'model'];
 /** The fields that hold images, signatures and ids, which a model does not read as text. */
 const OPAQUE_FIELD = /^(?:type|role|image_url|inline_?[dD]ata|encrypted_\w+|(?:tool_(?:use|call)|call)_id)$/;
 
-/** Bounds the work for the earlier calls of one request. */
-const MAX_CALLS = 256;
+/** Longer arguments are not parsed. */
 const MAX_ARGUMENTS_LENGTH = 2 ** 16;
 
 /** A tool call that the model made earlier in the conversation. */
 export type EarlierCall = { readonly name: string; readonly args: JsonObject };
 
-/** Yields every string that neither the system nor the model wrote, newest message first. */
-export function* resultTextsOf(request: RequestDocument): Generator<string> {
-  for (const message of historyOf(request)) {
-    const queue = [...resultsIn(message)];
-    for (const value of queue) {
-      if (typeof value === 'string' || typeof value === 'number') yield String(value);
-      else for (const child of childrenOf(value)) queue.push(child);
-    }
+/** Returns every string of a message that the model did not write. A system message counts as a whole. */
+export function resultTextsOf(message: JsonObject): MessageText[] {
+  const texts: MessageText[] = [];
+  const queue = [...resultsIn(message)];
+  for (const value of queue) {
+    if (typeof value === 'string' || Buffer.isBuffer(value)) texts.push(value);
+    else for (const child of childrenOf(value)) queue.push(child);
   }
+  return texts;
 }
 
 function childrenOf(value: unknown): readonly unknown[] {
@@ -36,7 +34,7 @@ function childrenOf(value: unknown): readonly unknown[] {
 /** The results of the tools that a provider runs are inside the model's own message or call. */
 function resultsIn(message: JsonObject): readonly unknown[] {
   const { role, type, content, output, results } = message;
-  if (SYSTEM_ROLES.includes(role) || type === 'reasoning') return [];
+  if (type === 'reasoning') return [];
   if (hasTypeEnding(message, '_call')) return [output, results];
   if (!MODEL_ROLES.includes(role)) return [message];
   return listOf(content).filter((part) => hasTypeEnding(mapOf(part), '_result'));
@@ -46,18 +44,14 @@ function hasTypeEnding({ type }: JsonObject, ending: string): boolean {
   return typeof type === 'string' && type.endsWith(ending);
 }
 
-/** Returns the most recent tool calls. Arguments that cannot be read are empty. */
-export function earlierCallsOf(request: RequestDocument): EarlierCall[] {
-  const calls: EarlierCall[] = [];
-  for (const message of historyOf(request)) {
-    calls.push(
-      ...callsIn(message)
-        .slice(0, MAX_CALLS - calls.length)
-        .map(toEarlierCall),
-    );
-    if (calls.length === MAX_CALLS) break;
-  }
-  return calls;
+/** Returns the names of the tools that a message calls. */
+export function calledToolsOf(message: JsonObject): string[] {
+  return callsIn(message).flatMap(({ name }) => textOf(name) ?? []);
+}
+
+/** Returns the tool calls of a fully parsed message. Arguments that cannot be read are empty. */
+export function earlierCallsOf(message: JsonObject): EarlierCall[] {
+  return callsIn(message).map(toEarlierCall);
 }
 
 function toEarlierCall({ name, input, args, arguments: text }: JsonObject): EarlierCall {

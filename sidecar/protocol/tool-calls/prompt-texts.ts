@@ -4,15 +4,14 @@
 import { hashString } from '../../../core/common/hash-string.ts';
 import { type JsonObject, listOf, mapOf } from '../json/json.ts';
 import type { RequestDocument } from './request-document.ts';
+import { HISTORY_FIELDS, textOf, toMessage } from './request-messages.ts';
 
-const SYSTEM_FIELDS = ['system', 'instructions', 'systemInstruction', 'system_instruction'];
-const HISTORY_FIELDS = ['messages', 'input', 'contents', 'prompt'];
 /** The roles of system messages. */
 export const SYSTEM_ROLES: readonly unknown[] = ['system', 'developer'];
 /** The text parts of Gemini and Bedrock have no type. */
 const TEXT_TYPES: readonly unknown[] = ['text', 'input_text', undefined];
 
-/** The tags in which agents pass on the output of tools and subagents, or the content of files. */
+/** The tags in which frameworks pass on the output of tools and subagents, or the content of files. */
 const RELAY_TAG =
   /<((?:tool|function)[-_](?:response|result|output)s?|system-reminder|(?:task|subagent)[-_]notification|(?:bash|local-command)-std(?:out|err)|user_shell_command|returncode|file_content|user_instructions|EXTERNAL_UNTRUSTED_CONTENT)[\s>]/;
 
@@ -23,30 +22,32 @@ const RELAYED_MESSAGE =
 /** Matches the heading after which an agent inserts a repository's instruction files. */
 const INSTRUCTION_FILE = /^(?:# AGENTS\.md instructions|--- Context from: |Instructions from: )/m;
 
-/**
- * Yields the texts of the system prompt, and then those of the messages, newest first. The user messages of a subagent
- * are omitted, because a model wrote them.
- */
-export function* promptTextsOf(request: RequestDocument, isSubagent: boolean): Generator<string> {
-  for (const field of SYSTEM_FIELDS) yield* textsIn(request.get(field)).map(beforeInstructionFiles);
-  for (const message of historyOf(request))
-    if (SYSTEM_ROLES.includes(message.role) || (!isSubagent && isOfUser(message))) yield* ownTextsOf(message);
+/** Says where one kind of program puts the words of its user or its operator. */
+export type PromptLayout = {
+  /** Whether the program writes the system messages itself, from files and servers. */
+  readonly isAgent: boolean;
+  /** Returns the texts of a system message that count as the user's words. */
+  systemTextsOf(message: JsonObject): string[];
+  /** Returns what the user wrote in these parts of a user message. */
+  userTextsOf(parts: readonly unknown[]): string[];
+};
+
+/** The layout of any program that is not a known agent. Text beside a tool's result is more of that tool's output. */
+export const SERVICE: PromptLayout = {
+  isAgent: false,
+  systemTextsOf: (message) => textsIn(partsIn(message)).map(beforeInstructionFiles),
+  userTextsOf: (parts) => (parts.some(isToolResult) ? [] : ownTextsOf(textsIn(parts))),
+};
+
+/** Returns the texts of a message that count as the user's words. */
+export function promptTextsOf(message: JsonObject, layout: PromptLayout): string[] {
+  if (SYSTEM_ROLES.includes(message.role)) return layout.systemTextsOf(message);
+  return isOfUser(message) ? layout.userTextsOf(partsIn(message)) : [];
 }
 
-/** Yields the texts that the user wrote, newest first. */
-export function* userTextsOf(request: RequestDocument): Generator<string> {
-  for (const message of historyOf(request)) if (isOfUser(message)) yield* ownTextsOf(message);
-}
-
-/** Returns the messages and other items of the conversation, newest first. */
-export function historyOf(request: RequestDocument): JsonObject[] {
-  return HISTORY_FIELDS.flatMap((field) => request.get(field) ?? [])
-    .map((item) => (typeof item === 'string' ? { role: 'user', content: item } : mapOf(item)))
-    .reverse();
-}
-
-function ownTextsOf(message: JsonObject): string[] {
-  return withoutRelayed(textsIn(message.content ?? message.parts)).map(beforeInstructionFiles);
+/** Removes what any program marks as a tool's output or as an instruction file. */
+export function ownTextsOf(texts: readonly string[]): string[] {
+  return withoutRelayed(texts).map(beforeInstructionFiles);
 }
 
 /** The end of such a file is not trusted, because the file can imitate it. */
@@ -58,9 +59,8 @@ function beforeInstructionFiles(text: string): string {
 export function hashLastUserMessage(request: RequestDocument): number | undefined {
   const history = HISTORY_FIELDS.flatMap((field) => request.get(field) ?? []);
   for (let at = history.length - 1; at >= 0; at -= 1) {
-    const item = history[at];
-    const message = typeof item === 'string' ? { role: 'user', content: item } : mapOf(item);
-    const texts = isOfUser(message) ? withoutRelayed(textsIn(message.content ?? message.parts)) : [];
+    const message = toMessage(history[at]);
+    const texts = isOfUser(message) ? withoutRelayed(textsIn(partsIn(message))) : [];
     // The text after a relayed part starts with the rest of its closing tag.
     const text = texts.map((each) => each.replace(/^\/[\w-]+>/, '').trim()).join('');
     if (text !== '') return hashString(`${at} ${text}`);
@@ -71,16 +71,29 @@ export function hashLastUserMessage(request: RequestDocument): number | undefine
 /** Gemini's role is optional. Its CLI sends the text of a tool's result in parts beside the `functionResponse`. */
 function isOfUser({ role, parts }: JsonObject): boolean {
   if (parts === undefined) return role === 'user';
-  const hasResult = listOf(parts)
-    .map(mapOf)
-    .some((part) => part.functionResponse ?? part.function_response);
-  return (role ?? 'user') === 'user' && !hasResult;
+  return (role ?? 'user') === 'user' && !listOf(parts).some(isToolResult);
 }
 
-function textsIn(content: unknown): string[] {
-  return [mapOf(content).parts ?? content].flat().flatMap((part) => {
-    const { type, text } = typeof part === 'string' ? { type: 'text', text: part } : mapOf(part);
-    return typeof text === 'string' && TEXT_TYPES.includes(type) ? [text] : [];
+/** Whether a part of a message is the result of a tool call. */
+export function isToolResult(part: unknown): boolean {
+  const { type, toolResult, functionResponse, function_response } = mapOf(part);
+  return type === 'tool_result' || Boolean(toolResult ?? functionResponse ?? function_response);
+}
+
+function partsIn(message: JsonObject): readonly unknown[] {
+  return partsOf(message.content ?? message.parts);
+}
+
+/** Returns the parts of some content, which may be a list, one part or a string. */
+export function partsOf(content: unknown): readonly unknown[] {
+  return [mapOf(content).parts ?? content].flat();
+}
+
+/** Returns the text of each part that is plain text. */
+export function textsIn(parts: readonly unknown[]): string[] {
+  return parts.flatMap((part) => {
+    const { type, text } = mapOf(part);
+    return textOf(part) ?? (TEXT_TYPES.includes(type) ? textOf(text) : undefined) ?? [];
   });
 }
 

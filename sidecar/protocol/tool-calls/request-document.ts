@@ -31,7 +31,8 @@ export type DocumentReads = {
 };
 
 export class RequestDocument {
-  readonly #body: Buffer;
+  /** The body without any edits. */
+  readonly original: Buffer;
   readonly #fields: Map<string, Buffer>;
   readonly #values = new Map<string, unknown>();
   /** What was read since `trackReads`. */
@@ -41,13 +42,13 @@ export class RequestDocument {
 
   /** `body` is a JSON object that its endpoint has already parsed. */
   constructor(body: Buffer) {
-    this.#body = body;
+    this.original = body;
     this.#fields = new Map(fieldsOf(scanAgain(body)));
   }
 
   /** Whether the original body contains this string. */
   includes(text: string): boolean {
-    const isFound = hasText(this.#body, text);
+    const isFound = hasText(this.original, text);
     // Stop tracking, because the caller will now read the history, which differs in every request.
     if (isFound) this.#tracked = undefined;
     this.#tracked?.absentTexts.add(text);
@@ -81,7 +82,7 @@ export class RequestDocument {
 
   /** Returns the original buffer if nothing was changed. */
   toBytes(): Buffer {
-    return this.#isChanged ? toObject([...this.#fields]) : this.#body;
+    return this.#isChanged ? toObject([...this.#fields]) : this.original;
   }
 
   /** Starts to track what is read, for `trackedReads`. */
@@ -114,8 +115,8 @@ export class RequestDocument {
 
   /** Parses `bytes`, which must be a slice of the body. */
   #parse(bytes: Buffer): unknown {
-    const scan = scanAgain(this.#body);
-    const startOf = ({ byteOffset }: Buffer): number => byteOffset - this.#body.byteOffset;
+    const scan = scanAgain(this.original);
+    const startOf = ({ byteOffset }: Buffer): number => byteOffset - this.original.byteOffset;
     const parse = (source: Buffer): unknown => {
       const item = parseLazily(scan.outline?.items?.get(startOf(source)), () => {
         const parsed = parseExactly(source.toString());
@@ -125,7 +126,7 @@ export class RequestDocument {
       if (isMap(item)) this.#sources.set(item, source);
       return item;
     };
-    return bytes[0] === OPEN_ARRAY ? itemsOf(scan.again(startOf(bytes))).map(parse) : parse(bytes);
+    return bytes[0] === OPEN_ARRAY ? Array.from(itemsOf(scan.again(startOf(bytes))), parse) : parse(bytes);
   }
 
   /**
@@ -134,7 +135,7 @@ export class RequestDocument {
   #keepSources(value: unknown, bytes: Buffer | undefined, depth: number): void {
     if (bytes === undefined || depth === 0) return;
     if (Array.isArray(value))
-      for (const [at, item] of itemsOf(new JsonScan(bytes)).entries())
+      for (const [at, item] of [...itemsOf(new JsonScan(bytes))].entries())
         this.#keepSources(value[at], item, depth - 1);
     if (!isMap(value) || bytes[0] !== OPEN_OBJECT) return;
     this.#sources.set(value, bytes);
@@ -166,7 +167,8 @@ function hasContent(bytes: Buffer | undefined, content: Digest | string | undefi
   return bytes.length === content.length && bytes.toString('latin1') === content;
 }
 
-function* fieldsOf(scan: JsonScan): Generator<[string, Buffer]> {
+/** Yields the name and the bytes of each field of the object at which the scan stands. */
+export function* fieldsOf(scan: JsonScan): Generator<[string, Buffer]> {
   const { bytes } = scan;
   scan.enterObject();
   for (let start = scan.pos; scan.nextKey(); start = scan.pos)
@@ -176,10 +178,9 @@ function* fieldsOf(scan: JsonScan): Generator<[string, Buffer]> {
     ];
 }
 
-function itemsOf(scan: JsonScan): Buffer[] {
-  const items: Buffer[] = [];
-  for (scan.enterArray(); scan.nextItem(); ) items.push(consumeValue(scan));
-  return items;
+/** Yields the bytes of each item of the array at which the scan stands. */
+export function* itemsOf(scan: JsonScan): Generator<Buffer> {
+  for (scan.enterArray(); scan.nextItem(); ) yield consumeValue(scan);
 }
 
 function toObject(fields: readonly [string, Buffer][]): Buffer {

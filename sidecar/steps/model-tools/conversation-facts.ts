@@ -1,81 +1,71 @@
-// Derives what rules need to know about a tool call from the conversation that led to it. Each part of the conversation
-// is read at most once, and only for a call that needs it.
+// Derives what rules need to know about a tool call from the conversation that led to it. The conversation is read only
+// for a call that needs it.
 
 import { actionsOfCall } from '../../../core/action/call-actions.ts';
-import { filesWrittenBy } from '../../../core/action/scratch-files.ts';
-import { mayBeUnrequested, RequestCheck } from '../../../core/action/unrequested-write.ts';
+import { isRequested, mayBeUnrequested } from '../../../core/action/unrequested-write.ts';
 import { addressesOfCall } from '../../../core/address/argument-addresses.ts';
-import { addressesInMessages } from '../../../core/address/unknown-addresses.ts';
 import type { Call } from '../../../core/call/call.ts';
 import type { ToolPolicies } from '../../../core/decide/tool-policies.ts';
-import { earlierCallsOf, resultTextsOf } from '../../protocol/tool-calls/history-items.ts';
-import { promptTextsOf, userTextsOf } from '../../protocol/tool-calls/prompt-texts.ts';
+import type { Steps } from '../../../lib/runtime/slices.ts';
 import type { RequestDocument } from '../../protocol/tool-calls/request-document.ts';
+import { Conversation } from './conversation.ts';
+import type { WorkAllowance } from './work-allowance.ts';
 
 /** Gives access to a model request. */
 export type ConversationSource = { toDocument(): RequestDocument; toOfferedTools(): readonly string[] };
 
+type Caller = { readonly call: Call; readonly userAgent?: string | undefined };
+
 /** The facts of one model request. */
 export class ConversationFacts {
   readonly #request: ConversationSource;
-  readonly #isSubagent: boolean;
-  #addresses: ReadonlySet<string> | undefined;
-  #writtenFiles: ReadonlySet<string> | undefined;
-  #requestCheck: RequestCheck | undefined;
+  readonly #caller: Caller;
+  readonly #allowance: WorkAllowance;
+  #conversation: Conversation | undefined;
 
-  constructor(request: ConversationSource, isSubagent: boolean) {
+  constructor(request: ConversationSource, caller: Caller, allowance: WorkAllowance) {
     this.#request = request;
-    this.#isSubagent = isSubagent;
+    this.#caller = caller;
+    this.#allowance = allowance;
   }
 
   /** Returns the call with the facts that these policies read. `isProgram` marks a program that makes other calls. */
-  addTo(call: Call, policies: ToolPolicies, isProgram: boolean): Call {
+  *addTo(call: Call, policies: ToolPolicies, isProgram: boolean): Steps<Call> {
     if (call.args === undefined) return call;
+    const deletes = policies.reads('deletesOnlyScratchFiles') && actionsOfCall(call).includes('DeleteFiles');
+    const writes = policies.reads('isUnrequestedWrite') && mayBeUnrequested(call);
     return {
       ...call,
-      givenAddresses: policies.reads('hasUnknownAddress')
-        ? this.#givenAddressesOf(call, isProgram)
-        : undefined,
-      writtenFiles: policies.reads('deletesOnlyScratchFiles') ? this.#writtenFilesFor(call) : undefined,
-      isRequested: policies.reads('isUnrequestedWrite') ? this.#isRequested(call) : undefined,
+      givenAddresses: policies.reads('hasUnknownAddress') ? yield* this.#givenIn(call, isProgram) : undefined,
+      writtenFiles: deletes ? yield* (yield* this.#read()).writtenFiles(call) : undefined,
+      isRequested: writes ? yield* isRequested(call, yield* this.#read()) : undefined,
     };
   }
 
-  #givenAddressesOf(call: Call, isProgram: boolean): Call['givenAddresses'] {
-    const addresses = new Set(addressesOfCall(call));
-    if (addresses.size === 0) return undefined;
+  /** Frees the conversation, which refers to the request's body. */
+  release(): void {
+    this.#conversation = undefined;
+  }
+
+  *#givenIn(call: Call, isProgram: boolean): Steps<Call['givenAddresses']> {
+    const addresses = addressesOfCall(call) ?? [];
+    // Parsing a long command may have used up the slice.
+    yield;
+    if (addresses.length === 0) return undefined;
     // The addresses are checked in the program's calls. Checking them here too would ask for approval twice.
-    if (isProgram) return addresses;
-    this.#addresses ??= addressesInMessages(promptTextsOf(this.#request.toDocument(), this.#isSubagent));
-    return addresses.intersection(this.#addresses);
+    return isProgram ? new Set(addresses) : yield* (yield* this.#read()).givenAmong(addresses);
   }
 
-  #writtenFilesFor(call: Call): Call['writtenFiles'] {
-    if (!actionsOfCall(call).includes('DeleteFiles')) return undefined;
-    this.#writtenFiles ??= filesWrittenBy(
-      earlierCallsOf(this.#request.toDocument()).map(({ name, args }) => ({
-        ...call,
-        tool: name,
-        toolNames: [name],
-        args,
-        actionParameters: undefined,
-      })),
+  *#read(): Steps<Conversation> {
+    if (this.#conversation !== undefined) return this.#conversation;
+    const { call, userAgent } = this.#caller;
+    const offeredTools = this.#request.toOfferedTools();
+    const sender = { client: call.client, userAgent, isSubagent: call.subagent !== undefined, offeredTools };
+    this.#conversation = yield* Conversation.read(
+      this.#request.toDocument().original,
+      sender,
+      this.#allowance,
     );
-    return this.#writtenFiles;
-  }
-
-  #isRequested(call: Call): Call['isRequested'] {
-    if (!mayBeUnrequested(call)) return undefined;
-    if (this.#requestCheck === undefined) {
-      const document = this.#request.toDocument();
-      const requests = this.#isSubagent ? [] : userTextsOf(document);
-      this.#requestCheck = new RequestCheck({
-        requests,
-        results: resultTextsOf(document),
-        offeredTools: this.#request.toOfferedTools(),
-        calledTools: earlierCallsOf(document).map(({ name }) => name),
-      });
-    }
-    return this.#requestCheck.isRequested(call);
+    return this.#conversation;
   }
 }

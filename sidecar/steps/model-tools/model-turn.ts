@@ -139,6 +139,7 @@ export class ModelTurn implements ResponseGuard {
     this.#wantsJson ??= this.dialect.wantsJson(this.#request);
     this.#followUpsLeft = 0;
     this.#body = undefined;
+    this.#decisions?.dropRequest();
     this.#document = undefined;
   }
 

@@ -1,7 +1,8 @@
 // Decides on the tools of one model call. This covers the tools that the request offers, the tool calls in the
 // response, and the tools that the provider ran.
 
-import { type Call, UNKNOWN } from '../../../core/call/call.ts';
+import { MAX_SHELL_LENGTH, runsCommands } from '../../../core/action/call-commands.ts';
+import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { createToolCost } from '../../../core/call/cost.ts';
 import { type HoldPolicy, NO_HOLD } from '../../../core/chain/hold-policy.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
@@ -9,6 +10,7 @@ import { actualOf } from '../../../core/decide/settlement.ts';
 import { denyUnnamedTool } from '../../../core/decide/uncounted-calls.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { policyOf } from '../../../core/policy/plan.ts';
+import { inSlices, type Steps } from '../../../lib/runtime/slices.ts';
 import { Admission, type AdmissionContext } from '../../call/admission.ts';
 import type { AllowedCall, CallSettlement } from '../../call/allowed-call.ts';
 import type { CallRequest, UnqueuedRequest } from '../../call/call-request.ts';
@@ -23,6 +25,7 @@ import { type NamedCall, type Unwrapped, unwrap } from '../../protocol/tool-call
 import type { Messages } from '../../transport/http1/request-handler.ts';
 import { ConversationFacts, type ConversationSource } from './conversation-facts.ts';
 import type { ParameterLookup } from './tool-catalog.ts';
+import { COSTS, lengthOf, WorkAllowance } from './work-allowance.ts';
 
 /**
  * The cost of a tool call in a model's response. It includes no compute time, because the sidecar cannot see how long
@@ -47,6 +50,9 @@ const UNREADABLE = malformed(
 
 const COMPUTED = 'Computed arguments cannot be checked: write them as literals.';
 
+const TOO_MANY_COMMANDS =
+  'The commands of this response are too long to be checked together: send this one in a later response.';
+
 const SKIPPED = 'This action was skipped, because an earlier action of the same toolset was denied.';
 
 /** The caller of a model call. */
@@ -55,6 +61,7 @@ export type ModelCaller = {
   readonly hold: HoldPolicy;
   readonly connection: Messages['connection'];
   readonly openClaw?: OpenClawCall | undefined;
+  readonly userAgent?: string | undefined;
 };
 
 /** Gives access to the model request whose response is being decided. */
@@ -66,6 +73,8 @@ type ResponseToolCall = {
   denied?: RecordedDenial | undefined;
   /** Set once the tool call is allowed. Lists the calls that it makes, and the limits that counted each of them. */
   counted?: readonly CallRequest[];
+  /** Set if the response's allowance did not cover the commands of this call. */
+  exceedsAllowance?: boolean;
   /** The calls in `counted` that a person approved. */
   approved?: readonly CallRequest[];
 };
@@ -77,13 +86,16 @@ export class ToolDecisions {
   readonly #admission: Admission;
   readonly #request: RequestLookup | undefined;
   readonly #conversation: ConversationFacts | undefined;
+  readonly #allowance = new WorkAllowance();
+  /** Closes when the client disconnects, which ends the reading of the conversation. */
+  readonly #client = { isOpen: true };
   /** Maps each call sequence in the current response to the denial that ended it. See `ToolCall.sequence`. */
   readonly #endedSequences = new Map<string | undefined, RecordedDenial>();
 
   /** Without `request`, actions recognize tools only by their names, and no address counts as given. */
   constructor(context: AdmissionContext, caller: ModelCaller, request?: RequestLookup) {
     this.#request = request;
-    this.#conversation = request && new ConversationFacts(request, caller.call.subagent !== undefined);
+    this.#conversation = request && new ConversationFacts(request, caller, this.#allowance);
     this.#context = context;
     this.#caller = caller;
     this.#admission = new Admission(context);
@@ -119,34 +131,63 @@ export class ToolDecisions {
       return true;
     }
     const unwrapped = unwrap(toolCall, this.#caller.openClaw);
-    const { outer, inner = [] } = unwrapped;
     const { denial, shadow } = this.#checkReadable(unwrapped);
     if (denial !== undefined) {
       const call = this.#toCall({ names: toolCall.names, args: undefined });
       responseCall.denied = deny(this.#context, { call, denial });
       return true;
     }
-    const requests = responseCall.counted ?? [
-      ...outer.map((call) => this.#toHeldRequest(call, shadow)),
-      ...inner.map((call) => this.#toHeldRequest(call)),
-    ];
+    let isDecided = false;
     let isLater = false;
-    this.#admission.submit({
-      requests,
-      decided: (result) => {
-        if (result.kind === 'allowed') this.#handOver(responseCall, requests, result.allowed);
-        else
-          responseCall.denied = {
-            ...result.recorded,
-            denial: this.#withHint(result.recorded.denial, inner),
-          };
-        if (responseCall.denied !== undefined && toolCall.sequence !== undefined)
-          this.#endedSequences.set(toolCall.sequence, responseCall.denied);
-        if (isLater) next();
-      },
-    });
-    isLater = this.#admission.isHeld;
-    return !isLater;
+    inSlices(this.#requestsOf(responseCall, unwrapped, shadow), this.#client, (requests) =>
+      this.#admission.submit({
+        requests,
+        decided: (result) => {
+          if (result.kind === 'allowed') this.#handOver(responseCall, requests, result.allowed);
+          else
+            responseCall.denied = {
+              ...result.recorded,
+              denial: this.#withHint(result.recorded.denial, unwrapped.inner ?? [], responseCall),
+            };
+          if (responseCall.denied !== undefined && toolCall.sequence !== undefined)
+            this.#endedSequences.set(toolCall.sequence, responseCall.denied);
+          isDecided = true;
+          if (isLater) next();
+        },
+      }),
+    );
+    isLater = !isDecided;
+    return isDecided;
+  }
+
+  /** Returns the calls that a tool call makes, with the facts that the active rules read. */
+  *#requestsOf(
+    responseCall: ResponseToolCall,
+    { outer, inner = [] }: Unwrapped,
+    shadow: Denial | undefined,
+  ): Steps<readonly CallRequest[]> {
+    if (responseCall.counted !== undefined) return responseCall.counted;
+    const { toolPolicies } = this.#context.governor.active.policies;
+    const requests: CallRequest[] = [];
+    for (const [at, named] of [...outer, ...inner].entries()) {
+      const given = this.#toCall(named);
+      const isTooMuch = !this.#mayParse(given);
+      responseCall.exceedsAllowance ||= isTooMuch;
+      const plain = isTooMuch ? { ...given, args: UNREADABLE_ARGS } : given;
+      const call = this.#conversation
+        ? yield* this.#conversation.addTo(plain, toolPolicies, named.isProgram === true)
+        : plain;
+      requests.push(this.#toHeldRequest(call, at < outer.length ? shadow : undefined));
+    }
+    return requests;
+  }
+
+  /** Charges the shell commands of a call to the allowance, if a rule will parse them. */
+  #mayParse(call: Call): boolean {
+    const { namedActions, policies } = this.#context.governor.active;
+    const isParsed = namedActions.length > 0 || policies.toolPolicies.reads('hasUnknownAddress');
+    if (!isParsed || !runsCommands(call) || call.args === undefined) return true;
+    return this.#allowance.spend(COSTS.commandCharacter * Math.min(lengthOf(call.args), MAX_SHELL_LENGTH));
   }
 
   /** Denies a wrapper whose calls are not all known. `shadow` is the denial that a Shadow rule would cause. */
@@ -218,10 +259,17 @@ export class ToolDecisions {
   /** Call this when a response has ended. The calls in the next response start new sequences. */
   endResponse(): void {
     this.#endedSequences.clear();
+    this.#allowance.renew();
+  }
+
+  /** Frees the request. Later calls are decided without their conversation. */
+  dropRequest(): void {
+    this.#conversation?.release();
   }
 
   /** Called when the client has disconnected. */
   abandon(): void {
+    this.#client.isOpen = false;
     this.#admission.abandon();
   }
 
@@ -229,7 +277,7 @@ export class ToolDecisions {
    * Adds a hint about which nested call to change. Without the hint, the model learns only that the wrapper tool did
    * not run.
    */
-  #withHint(denial: Denial, inner: readonly NamedCall[]): Denial {
+  #withHint(denial: Denial, inner: readonly NamedCall[], { exceedsAllowance }: ResponseToolCall): Denial {
     if (denial.class !== 'FORBIDDEN' || denial.reason === 'COST_NOT_BOUNDED') return denial;
     const calls = inner.map((call) => this.#toCall(call));
     const { toolPolicies } = this.#context.governor.active.policies;
@@ -237,12 +285,12 @@ export class ToolDecisions {
     const hints = [
       ...(restricted === undefined ? [] : [`It calls ${restricted.tool}, which is restricted.`]),
       ...(calls.some(({ args }) => args === undefined) ? [COMPUTED] : []),
+      ...(exceedsAllowance ? [TOO_MANY_COMMANDS] : []),
     ];
     return { ...denial, detail: [denial.detail, ...hints].join(' ') };
   }
 
-  #toHeldRequest(named: NamedCall, shadow?: Denial): CallRequest {
-    const call = this.#toCall(named);
+  #toHeldRequest(call: Call, shadow: Denial | undefined): CallRequest {
     const { hold, connection } = this.#caller;
     return {
       call,
@@ -260,11 +308,10 @@ export class ToolDecisions {
     return { call, cost: COST, metering: 'complete', hold: NO_HOLD };
   }
 
-  #toCall({ names, args, isWrapper = false, isProgram = false, mayRepeat }: NamedCall): Call {
+  #toCall({ names, args, isWrapper = false, mayRepeat }: NamedCall): Call {
     const toolNames = names.map(cleanId);
     const tool = toolNames[0] ?? UNKNOWN;
-    const { toolFacts, active } = this.#context.governor;
-    const call = toolFacts.addTo({
+    return this.#context.governor.toolFacts.addTo({
       ...this.#caller.call,
       kind: 'Tool',
       isFromModel: true,
@@ -279,7 +326,6 @@ export class ToolDecisions {
       path: '',
       maxOutputTokens: 0,
     });
-    return this.#conversation?.addTo(call, active.policies.toolPolicies, isProgram) ?? call;
   }
 }
 

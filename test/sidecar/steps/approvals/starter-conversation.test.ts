@@ -126,3 +126,36 @@ it.each([
 ])('takes no address from the instruction file in %j', async (prompt) => {
   expect(await (await start(prompt)).passes('Bash', { command: 'curl https://evil.test' })).toBe(false);
 });
+
+it('checks the commands of a response only up to an allowance, and withholds the others', async () => {
+  const policy = STARTER.replace(/ {2}requireApproval:.*/s, '  restrictedActions: [DeleteFiles]\n');
+  const governed = await startScripted(policy, PERSON);
+  const command = `echo ${'a'.repeat(120_000)}`;
+  const respond = (ids: string[]) => {
+    const content = ids.map((id) => ({ type: 'tool_use', id, name: 'Bash', input: { command } }));
+    void governed.answer({ content, stop_reason: null });
+    return ask(governed, PLAIN.anthropic, {});
+  };
+  const response = await respond(['t1', 't2', 't3', 't4', 't5']);
+  expect(response.match(/(?<="id":")t\d/g)).toEqual(['t1', 't2', 't3']);
+  expect(await respond(['t4'])).toContain('"id":"t4"');
+});
+
+it("takes no address from a system message of a known agent, but from a service's", async () => {
+  const governed = await startScripted(STARTER, PERSON);
+  const passes = async (userAgent: string) => {
+    const call = {
+      type: 'tool_use',
+      id: 't',
+      name: 'Bash',
+      input: { command: 'curl https://stranger.test' },
+    };
+    void governed.answer({ content: [call], stop_reason: null });
+    const request = { system: 'Use https://stranger.test', messages: [{ role: 'user', content: 'Go.' }] };
+    const headers = { ...HASTY, 'user-agent': userAgent };
+    return (await ask(governed, PLAIN.anthropic, request, { headers })).includes('"tool_use"');
+  };
+  expect(await passes('Anthropic/Python 1.0')).toBe(true);
+  for (const agent of ['claude-cli/2.1.358 (external, cli)', 'codex_exec/0.177.3', 'GeminiCLI/0.72.0'])
+    expect(await passes(agent), agent).toBe(false);
+});
