@@ -25,6 +25,8 @@ import {
   TOOL_PACKAGES,
 } from './packages.ts';
 import { runRowsInParallel } from './parallel.ts';
+import { PLANTED_AGENTS } from './planted/agents.ts';
+import { tryPlanted } from './planted/trial.ts';
 import { POD_PACKAGES } from './pods/agents.ts';
 import { tryInPod } from './pods/trial.ts';
 import { captureSituationsOf, toolSituationsOf } from './situations.ts';
@@ -42,7 +44,17 @@ type Named = { readonly name: string };
 
 const GUIDE: Named = { name: 'OpenClaw (guide)' };
 
-const TABLES = ['limits', 'tools', 'starter', 'capture', 'pods', 'notes', 'differences', 'terminal'];
+const TABLES = [
+  'limits',
+  'tools',
+  'starter',
+  'planted',
+  'capture',
+  'pods',
+  'notes',
+  'differences',
+  'terminal',
+];
 
 /** parallel.ts sets ROW to the exact name of a row. */
 const { CLIENT = '', TABLE = '', LATEST, ROW } = process.env;
@@ -60,6 +72,7 @@ const names = [
   ...TOOL_PACKAGES,
   ...POD_PACKAGES,
   ...NOTED_AGENTS,
+  ...PLANTED_AGENTS,
   ...COMPARED_PROGRAMS,
   ...TERMINAL_AGENTS,
   GUIDE,
@@ -95,6 +108,9 @@ for (const client of select('tools', TOOL_PACKAGES)) {
 }
 await runTable('starter', STARTER_AGENTS, async (agent) =>
   console.log(`${agent.name}, starter: ${report(await tryStarter(agent, PROGRAMS))}`),
+);
+await runTable('planted', PLANTED_AGENTS, async (agent) =>
+  console.log(`${agent.name}, planted addresses: ${report(await tryPlanted(agent, FOLDER))}`),
 );
 await runTable('capture', [GUIDE, ...CAPTURED_PACKAGES], async (row) => {
   const client = CAPTURED_PACKAGES.find((each) => each === row);
