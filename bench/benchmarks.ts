@@ -4,7 +4,7 @@
 const HTTP = ['proxy', 'streams', 'start'];
 
 /** The benchmarks that `make bench` runs. */
-export const SIDECAR = ['turn', ...HTTP, 'run-start', 'when'];
+export const SIDECAR = ['turn', 'turn-history', ...HTTP, 'run-start', 'when'];
 const CONTROL = ['shared-calls', 'policy-change', 'stop', 'sidecars', 'churn'];
 const CLUSTER = ['cluster', 'pod-start', 'crowd'];
 

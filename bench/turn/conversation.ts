@@ -55,7 +55,8 @@ export class Conversation {
 
   #add(callId: string): void {
     this.#settled.push(this.#toMessages(false));
-    this.#latest = { callId, result: sourceCode(callId, RESULT_BYTES) };
+    const own = this.#api.resultOf?.(`${this.#session.slice(0, 8)}/${callId}`, RESULT_BYTES);
+    this.#latest = { callId, result: own ?? sourceCode(callId, RESULT_BYTES) };
   }
 
   #toMessages(isLatest: boolean): Buffer {
@@ -99,7 +100,7 @@ export class Conversation {
       ? TEXT + this.#readDeltas(answer.subarray(wordsEnd))
       : this.#readDeltas(answer);
     const callId = /call_\d+/.exec(said)?.[0] ?? '';
-    if (said !== TEXT + argumentsOf(callId) || !answer.includes(this.#api.endMark))
+    if (said !== TEXT + (this.#api.argumentsOf ?? argumentsOf)(callId) || !answer.includes(this.#api.endMark))
       throw new Error(`${this.#url}: the answer is not whole; it ends with: ${answer.subarray(-500)}`);
     return callId;
   }

@@ -34,6 +34,29 @@ function toUsage(inputTokens: number, outputTokens: number): object {
   };
 }
 
+/** Returns the events that call a tool with these pieces of arguments, and end the stream. */
+export function toClosing(tool: string, pieces: readonly string[], id: string, inputTokens: number): string {
+  return [
+    toEvent('content_block_stop', { index: 0 }),
+    toEvent('content_block_start', {
+      index: 1,
+      content_block: { type: 'tool_use', id, name: tool, input: {} },
+    }),
+    ...pieces.map((piece) =>
+      toEvent('content_block_delta', {
+        index: 1,
+        delta: { type: 'input_json_delta', partial_json: piece },
+      }),
+    ),
+    toEvent('content_block_stop', { index: 1 }),
+    toEvent('message_delta', {
+      delta: { stop_reason: 'tool_use', stop_sequence: null },
+      usage: toUsage(inputTokens, OUTPUT_TOKENS),
+    }),
+    toEvent('message_stop'),
+  ].join('');
+}
+
 export const MESSAGES: TurnApi<{ delta?: { text?: string; partial_json?: string } }> = {
   name: 'messages',
   provider: 'anthropic',
@@ -86,26 +109,7 @@ export const MESSAGES: TurnApi<{ delta?: { text?: string; partial_json?: string 
   wordEvents: WORDS.map((text, at) =>
     toEvent('content_block_delta', { index: 0, delta: { type: 'text_delta', text } }, (at * 7) % 16),
   ),
-  closing: (id, inputTokens) =>
-    [
-      toEvent('content_block_stop', { index: 0 }),
-      toEvent('content_block_start', {
-        index: 1,
-        content_block: { type: 'tool_use', id, name: SHELL, input: {} },
-      }),
-      ...argumentPieces(id).map((piece) =>
-        toEvent('content_block_delta', {
-          index: 1,
-          delta: { type: 'input_json_delta', partial_json: piece },
-        }),
-      ),
-      toEvent('content_block_stop', { index: 1 }),
-      toEvent('message_delta', {
-        delta: { stop_reason: 'tool_use', stop_sequence: null },
-        usage: toUsage(inputTokens, OUTPUT_TOKENS),
-      }),
-      toEvent('message_stop'),
-    ].join(''),
+  closing: (id, inputTokens) => toClosing(SHELL, argumentPieces(id), id, inputTokens),
   readDelta: ({ delta }) => delta?.text ?? delta?.partial_json,
   endMark: 'message_stop',
 };

@@ -6,7 +6,7 @@ import { type PeerName, startPeer } from '../peers/peer.ts';
 import { LOAD_CORE, pinLoad, startPinned } from '../pinned-process.ts';
 import { type GatewayName, startGateway } from './gateways.ts';
 import { startReplicas } from './replicas.ts';
-import { startServe } from './serve.ts';
+import { type ServeOptions, startServe } from './serve.ts';
 import type { TurnProxy } from './turn-proxy.ts';
 
 const LIMITS = `apiVersion: flyball.dev/v1alpha1
@@ -33,11 +33,13 @@ type Subjects = {
   readonly gateways: readonly GatewayName[];
   readonly sidecars: readonly (readonly [name: string, policy: string])[];
   readonly hasReplicas?: boolean;
+  /** Returns further environment variables for a sidecar. */
+  envOf?(name: string): NodeJS.ProcessEnv | undefined;
 };
 
 /** Starts the provider and these proxies, runs `work`, and then stops them all. */
 export async function withProxies<Result>(
-  { peers, gateways, sidecars, hasReplicas }: Subjects,
+  { peers, gateways, sidecars, hasReplicas, envOf }: Subjects,
   work: (proxies: readonly TurnProxy[], providerUrl: string) => Promise<Result>,
 ): Promise<Result> {
   pinLoad();
@@ -52,7 +54,8 @@ export async function withProxies<Result>(
       if (process !== undefined) proxies.push({ name, process, baseOf: () => url.origin });
     }
     for (const name of gateways) proxies.push(await startGateway(name, origin));
-    for (const [name, policy] of sidecars) proxies.push(await startSidecar(name, policy, origin));
+    for (const [name, policy] of sidecars)
+      proxies.push(await startSidecar(name, origin, { policy, env: envOf?.(name) ?? {} }));
     if (hasReplicas) {
       const replicas = await startReplicas(SIDECARS['flyball+rules'], origin);
       proxies.push(...replicas.proxies);
@@ -65,7 +68,7 @@ export async function withProxies<Result>(
   }
 }
 
-async function startSidecar(name: string, policy: string, origin: string): Promise<TurnProxy> {
-  const server = await startServe(origin, { policy });
+async function startSidecar(name: string, origin: string, options: ServeOptions): Promise<TurnProxy> {
+  const server = await startServe(origin, options);
   return { ...server, name, baseOf: (api) => `${server.process.firstLine}/${api.provider}` };
 }

@@ -15,7 +15,7 @@ type Server = {
   countedTokens(agent?: string): Promise<number>;
 };
 
-type ServeOptions = {
+export type ServeOptions = {
   readonly policy?: string;
   readonly words?: readonly string[];
   readonly env?: NodeJS.ProcessEnv;

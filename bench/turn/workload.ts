@@ -21,6 +21,10 @@ export type TurnApi<Event = never> = {
   opening(inputTokens: number): string;
   readonly wordEvents: readonly string[];
   closing(callId: string, inputTokens: number): string;
+  /** The arguments of the call that `closing` makes, if they are not those of the shell. */
+  argumentsOf?(callId: string): string;
+  /** The result of a call, if it is not the same source code in each conversation. */
+  resultOf?(name: string, bytes: number): string;
   /** Returns the fragment of text or of tool arguments that an event carries. */
   readDelta(event: Event): string | null | undefined;
   /** A string that appears only in the last event of a stream. */
