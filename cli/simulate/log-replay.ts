@@ -200,7 +200,7 @@ function toCall(line: DecisionLine): Call {
     keys: line.keys,
     agentListed: true,
     toolNames: tool === UNKNOWN ? [] : namesOfTool(tool, server),
-    isMcp: tool !== UNKNOWN && server !== undefined,
+    isNamedInBody: tool !== UNKNOWN && server !== undefined,
     isFromModel: line.fromModel === true,
     method: '',
     path: '',

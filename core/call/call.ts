@@ -115,7 +115,7 @@ export type Call = {
    * True for an MCP call over HTTP. `toolNames` then has the two names of the tool in the message, followed by the path's
    * segments, which can make a rule apply but never allow the call.
    */
-  readonly isMcp?: boolean | undefined;
+  readonly isNamedInBody?: boolean | undefined;
   /**
    * True for a tool call in a model's response. The agent or the provider runs the tool, so Flyball sees the call but
    * not its execution.

@@ -222,7 +222,7 @@ function partsOf({ rules, tools }: PolicySet): readonly ChainPart[] {
   if (rules.some(({ match }) => match.models !== undefined || match.kinds !== undefined)) parts.add('model');
   if (rules.some(({ match }) => match.upstreams !== undefined)) parts.add('upstream');
   if ([...rules, ...tools].some(({ appliesToTenant }) => appliesToTenant !== undefined)) parts.add('tenant');
-  if (tools.some(({ allowed }) => allowed !== undefined)) parts.add('kind').add('tool').add('isMcp');
+  if (tools.some(({ allowed }) => allowed !== undefined)) parts.add('kind').add('tool').add('isNamedInBody');
   if (namedActionsOf({ rules, tools }).length > 0) parts.add('actions');
   if (tools.length > 0 || rules.some(({ match }) => match.tools !== undefined)) parts.add('toolNames');
   return [...parts];

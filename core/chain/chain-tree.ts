@@ -13,7 +13,7 @@ export type ChainPart =
   | 'agentAlias'
   | 'kind'
   | 'isTool'
-  | 'isMcp'
+  | 'isNamedInBody'
   | 'verifiedUser'
   | 'toolNames';
 
@@ -99,8 +99,8 @@ function attributeOf(call: Call, part: Exclude<ChainPart, 'toolNames'>): string 
       return actionsOfCall(call).join();
     case 'isTool':
       return String(isTool(call));
-    case 'isMcp':
-      return String(call.isMcp === true);
+    case 'isNamedInBody':
+      return String(call.isNamedInBody === true);
     case 'agentAlias':
       return call.agentAlias ?? '';
     case 'verifiedUser':

@@ -69,8 +69,8 @@ export function keyValueOf(rule: KeyedRule, call: Call, part: KeyPart): string {
  * segment, so that a caller cannot get a new bucket by varying the earlier ones.
  */
 export function countedToolOf({ match: { tools } = {} }: KeyedRule, call: Call): string {
-  const { tool, toolNames, path, isMcp } = call;
-  if (tools === undefined || path === '' || isMcp || matchesTool(tools, [tool])) return tool;
+  const { tool, toolNames, path, isNamedInBody } = call;
+  if (tools === undefined || path === '' || isNamedInBody || matchesTool(tools, [tool])) return tool;
   return toolNames.find((name) => matchesTool(tools, [name])) ?? tool;
 }
 

@@ -15,7 +15,7 @@ export type Restriction = {
   readonly rule: ToolRule;
   /** The phrase that follows "does not allow" in a denial. */
   readonly what: string;
-  /** Reads only `kind`, `tool`, `isMcp`, `toolNames`, `isFromModel`, `isWrapper` and the call's actions. */
+  /** Reads only `kind`, `tool`, `isNamedInBody`, `toolNames`, `isFromModel`, `isWrapper` and the call's actions. */
   covers(call: Call): boolean;
   /** If absent, all covered calls are forbidden. */
   readonly condition?: CallCondition;
@@ -50,8 +50,8 @@ function isUnlisted({ allowed, agentTools }: ToolRule, call: Call): boolean {
  * The names that `allowedTools` is checked against. A caller cannot get a tool allowed by putting an allowed name into
  * the path of an MCP call, or after the tool's own segment.
  */
-function ownNamesOf({ kind, tool, toolNames, isMcp }: Call): readonly string[] {
-  if (isMcp) return toolNames.slice(0, 2);
+function ownNamesOf({ kind, tool, toolNames, isNamedInBody }: Call): readonly string[] {
+  if (isNamedInBody) return toolNames.slice(0, 2);
   return kind === 'Tool' ? toolNames : [...toolNames.slice(0, Math.max(0, toolNames.indexOf(tool))), tool];
 }
 

@@ -288,7 +288,7 @@ function countsRunning({ unit, shadow }: LimitRule): boolean {
 function factsOf({ upstream, plain }: ToolHead, tool: string, args?: McpMessage['args']): CallFacts {
   const tools = namesOfTool(tool, upstream.name);
   if (upstream.isStdio) return { ...NO_FACTS, kind: 'Tool', tools, args };
-  return { ...NO_FACTS, tools: [...tools, ...plain.tools], isMcp: true, args };
+  return { ...NO_FACTS, tools: [...tools, ...plain.tools], isNamedInBody: true, args };
 }
 
 function mayGetList({ upstream, request }: ToolHead, { messages }: McpBody): boolean {

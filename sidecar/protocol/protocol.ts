@@ -60,7 +60,7 @@ export type CallFacts = {
   readonly tools: readonly string[];
   /** The tool's own name, if `tools` does not determine it. */
   readonly tool?: string | undefined;
-  readonly isMcp?: Call['isMcp'];
+  readonly isNamedInBody?: Call['isNamedInBody'];
   /**
    * Called when the call ends. Returns true if the response showed that the request did not actually call this tool. In
    * that case nothing is charged.

@@ -199,9 +199,12 @@ export class RequestCaller {
       client: this.client?.commands[0],
       subagent: member?.subagent,
       delegation,
-      tool: facts.tool ?? (facts.kind === 'HTTP' && !facts.isMcp ? toolOfPath(tools) : tools[0]) ?? UNKNOWN,
+      tool:
+        facts.tool ??
+        (facts.kind === 'HTTP' && !facts.isNamedInBody ? toolOfPath(tools) : tools[0]) ??
+        UNKNOWN,
       toolNames: tools,
-      isMcp: facts.isMcp,
+      isNamedInBody: facts.isNamedInBody,
       model: isUnreadable ? UNREADABLE_MODEL : cleanId(facts.model),
       upstream,
       origin,

@@ -332,8 +332,8 @@ function ownServerFlagOf(
 }
 
 /** Whether the tool name and arguments fully describe the call, so that its path is irrelevant. */
-function isWholeWithoutPath({ kind, isMcp }: CallFacts): boolean {
-  return kind === 'Tool' || isMcp === true;
+function isWholeWithoutPath({ kind, isNamedInBody }: CallFacts): boolean {
+  return kind === 'Tool' || isNamedInBody === true;
 }
 
 /** Fingerprints the call to recognize retries. A body is represented by its first 1,024 bytes and its length. */

@@ -126,14 +126,14 @@ export class ToolServers {
     const detectors = protocols.flatMap((protocol) => protocol.detectorOf?.(head, body) ?? []);
     if (detectors.length === 0) return;
     let isAborted = false;
-    messages.body.mayTake = (piece) => {
+    messages.body.screen((piece) => {
       if (isAborted) return false;
       isAborted = detectors.some((findsCall) => findsCall(piece));
       if (!isAborted) return true;
       this.#options.log.warn(HIDDEN_CALL, { upstream: head.upstream.name });
       messages.response.destroy();
       return false;
-    };
+    });
   }
 
   /** Ends the matching open requests as if their clients had disconnected. */

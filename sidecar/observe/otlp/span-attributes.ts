@@ -132,7 +132,8 @@ function addModel(attributes: Attributes, call: Call, providers: readonly Provid
 
 /** Adds the attributes of any other call, and returns the name of the span. */
 function addTool(attributes: Attributes, call: Call, transport: Transport): string {
-  const isMcpTool = call.isMcp || (call.kind === 'Tool' && !call.isFromModel && transport.upstream?.isStdio);
+  const isMcpTool =
+    call.isNamedInBody || (call.kind === 'Tool' && !call.isFromModel && transport.upstream?.isStdio);
   const mcpMethod = isMcpTool ? 'tools/call' : transport.mcpMethod;
   set(attributes, 'mcp.method.name', mcpMethod);
   const isTool =

@@ -50,8 +50,7 @@ export class IncomingBody {
   gate: BodyGate | undefined;
   /** Whether code outside the exchange keeps a reference to the body until the response ends. */
   isRetained = false;
-  /** Sees each piece before it is taken. If it returns false, the consumer gets none of the bytes that were waiting. */
-  mayTake: ((piece: Buffer) => boolean) | undefined;
+  #mayTake: ((piece: Buffer) => boolean) | undefined;
   readonly #source: BodySource;
   #pieces: Buffer[] = [];
   /** The number of leading pieces that were already joined. */
@@ -135,6 +134,11 @@ export class IncomingBody {
     this.#watcher = undefined;
   }
 
+  /** Passes each piece to `mayTake` before it is taken. If that returns false, the consumer gets none of the waiting bytes. */
+  screen(mayTake: (piece: Buffer) => boolean): void {
+    this.#mayTake = mayTake;
+  }
+
   /** Returns the first buffered piece without taking it; empty if there is none. */
   peek(): Buffer {
     return this.#pieces[0] ?? NO_BYTES;
@@ -155,7 +159,7 @@ export class IncomingBody {
     this.#joined = 0;
     this.#waitingBytes = 0;
     this.#source.adjustFlow();
-    if (this.mayTake !== undefined && !pieces.every(this.mayTake)) return NO_BYTES;
+    if (this.#mayTake !== undefined && !pieces.every(this.#mayTake)) return NO_BYTES;
     if (pieces.length <= 1) return pieces[0] ?? NO_BYTES;
     const whole = Buffer.allocUnsafe(length);
     let at = 0;

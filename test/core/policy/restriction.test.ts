@@ -97,7 +97,7 @@ describe('allowedTools', () => {
     ['mcp__files__*', true],
   ])('matches an MCP call by its message, and no HTTP path that imitates the MCP name: %s', (glob, isAllowed) => {
     const path: Call = { ...arriving('read'), kind: 'HTTP', toolNames: ['read', 'mcp__files__read', 'mcp'] };
-    expect([{ ...path, isMcp: true }, path].map(allowsUnder({ allowedTools: [glob] }))).toEqual([
+    expect([{ ...path, isNamedInBody: true }, path].map(allowsUnder({ allowedTools: [glob] }))).toEqual([
       isAllowed,
       false,
     ]);
