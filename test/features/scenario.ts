@@ -404,7 +404,11 @@ function drawMeter(dice: Dice): Spec {
       ...dice.some({ reserve: [name === 'total' ? 0.3 : 0, () => 'Strict'] }),
     };
   });
-  return { limits: [...['Requests', 'OutputTokens', 'ToolCalls'].map(toLimit), ...keyed] };
+  return {
+    // The judge compares the meter with the calls that tool servers received.
+    governAgentTools: 'Named',
+    limits: [...['Requests', 'OutputTokens', 'ToolCalls'].map(toLimit), ...keyed],
+  };
 }
 
 /** For each key part, the values that calls use, and globs. The pod's own team label, `sales`, must be ignored. */
