@@ -34,12 +34,15 @@ export type Parameter = { readonly name: string; readonly words: string; readonl
 /** Follows the references and alternatives of one schema. */
 export class SchemaReader {
   readonly #definitions: Schema;
+  readonly #names: ReadonlySet<string> | undefined;
   readonly #forms = new Map<Schema, Form>();
   #visits = 0;
   #allowedVisits = VISITS_PER_PART;
   #isComplete = true;
 
-  constructor(root: Schema) {
+  /** If `names` is given, properties of other names are skipped at no cost. */
+  constructor(root: Schema, names?: ReadonlySet<string>) {
+    this.#names = names;
     this.#definitions = mapOf(root.$defs ?? root.definitions);
   }
 
@@ -87,7 +90,7 @@ export class SchemaReader {
         .filter(({ length }) => length <= MAX_NAME_LENGTH),
       isFreeText: isFreeText(schema),
       links: [target, items, ...[anyOf, oneOf, allOf].filter(Array.isArray).flat()].filter(isMap),
-      properties: Object.entries(mapOf(schema.properties)),
+      properties: Object.entries(mapOf(schema.properties)).filter(([name]) => this.#names?.has(name) ?? true),
     };
     this.#forms.set(schema, form);
     this.#allowedVisits += VISITS_PER_PART * (1 + form.links.length + form.properties.length);

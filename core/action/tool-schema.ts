@@ -57,6 +57,8 @@ export type DeclaredTool = {
   readonly name: string;
   readonly description?: unknown;
   readonly schema?: unknown;
+  /** If set, only parameters of these names are read. */
+  readonly used?: ReadonlySet<string>;
 };
 
 export type FoundParameters = {
@@ -67,13 +69,13 @@ export type FoundParameters = {
 
 /** Returns the `known` parameters, followed by the tool's other parameters that can perform an action. */
 export function findActionParameters(
-  { name: toolName, description, schema }: DeclaredTool,
+  { name: toolName, description, schema, used }: DeclaredTool,
   known: readonly ActionParameter[] = [],
 ): FoundParameters {
   const purpose = purposeOf(toolName, description);
   if (purpose === 'analyzes') return { parameters: known, isComplete: true };
   const tool = toSnakeCase(toolName.slice(-MAX_NAME_LENGTH));
-  const reader = new SchemaReader(mapOf(schema));
+  const reader = new SchemaReader(mapOf(schema), used);
   const found = [...known];
   // Traverse breadth first, so that a large nested schema cannot exhaust the visit limit before the top level is read.
   const queue: { parents: string[]; forms: readonly Form[] }[] = [

@@ -12,10 +12,14 @@ import { denyUncounted } from './uncounted-calls.ts';
 export function findPermanentDenial(request: DecideRequest, chain: Chain, mode: Mode): Denial | undefined {
   const denial = findByRules(request, chain, mode);
   const { nearMiss } = request;
-  // Changing the policy would not help, because the upstream does not know the path either.
   return denial !== undefined && nearMiss !== undefined && mode !== 'Shadow'
-    ? { class: 'INVALID', reason: 'UNKNOWN_ROUTE', waitMs: 0, violations: [], detail: nearMiss }
+    ? denyNearMiss(nearMiss)
     : denial;
+}
+
+/** Replaces a rule's denial of a mistyped path. A change of the policy would not help, because no upstream has the path. */
+export function denyNearMiss(detail: string): Denial {
+  return { class: 'INVALID', reason: 'UNKNOWN_ROUTE', waitMs: 0, violations: [], detail };
 }
 
 function findByRules(request: DecideRequest, chain: Chain, mode: Mode): Denial | undefined {

@@ -3,10 +3,10 @@
 import type { ToolAction } from '../action/actions.ts';
 import { actionsOfName } from '../action/name-actions.ts';
 import type { Call } from '../call/call.ts';
-import type { Denial, PolicyName } from '../denial/denial.ts';
+import type { Denial } from '../denial/denial.ts';
 import { largestOf } from '../key/overrides.ts';
 import { countsAgentTools, isSpecificGlob, matchesTool, targetsTools } from '../policy/agent-tools.ts';
-import { type LimitRule, type PolicySet, policyOf, type ToolRule } from '../policy/plan.ts';
+import type { LimitRule, PolicySet, ToolRule } from '../policy/plan.ts';
 import type { LongRunning } from '../policy/policy.ts';
 import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
 import { actionsIn, namedActionsOf } from '../policy/tool-list.ts';
@@ -36,10 +36,6 @@ type ToolGlobs = {
 export class ToolPolicies {
   /** Whether any rule, enforced or Shadow, can apply to a tool call in a model's response. */
   readonly readsToolCallsInResponses: boolean;
-  /**
-   * The first policy with a rule that can apply to tool calls in model responses. Enforced policies take precedence.
-   */
-  readonly toolCallPolicy: PolicyName | undefined;
   /** Like `readsToolCallsInResponses`, for enforced rules only. */
   readonly enforcesToolCallsInResponses: boolean;
   /** Whether any rule, enforced or Shadow, treats some tools differently from other tools or from non-tool calls. */
@@ -64,11 +60,8 @@ export class ToolPolicies {
       ...tools.filter(restrictsAgentTools),
       ...rules.filter((rule) => countsAgentTools(rule, rule.agentTools)),
     ];
-    const firstEnforced = onToolCalls.find(({ shadow }) => !shadow);
-    const first = firstEnforced ?? onToolCalls[0];
-    this.readsToolCallsInResponses = first !== undefined;
-    this.enforcesToolCallsInResponses = firstEnforced !== undefined;
-    this.toolCallPolicy = first && policyOf(first);
+    this.readsToolCallsInResponses = onToolCalls.length > 0;
+    this.enforcesToolCallsInResponses = onToolCalls.some(({ shadow }) => !shadow);
     const strict = onToolCalls.filter(({ uncountedToolCalls }) => uncountedToolCalls !== 'Allow');
     this.ruleAgainstUnnamed = strict.find(({ shadow }) => !shadow) ?? strict[0];
     const enforced = tools.filter(({ shadow }) => !shadow);
@@ -154,7 +147,8 @@ function globsOf(rules: readonly LimitRule[], tools: readonly ToolRule[]): ToolG
   };
 }
 
-function restrictsAgentTools(rule: ToolRule): boolean {
+/** Whether the rule can deny or hold a tool call in a model's response. */
+export function restrictsAgentTools(rule: ToolRule): boolean {
   const globs = [
     ...rule.restricted,
     ...[...rule.restrictedCalls, ...(rule.requireApproval ?? [])].flatMap(({ tools }) => tools),

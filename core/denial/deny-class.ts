@@ -249,6 +249,12 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
     byNumbers: false,
     meaning: 'A limit counts tokens or dollars, which Flyball cannot meter on this route.',
   },
+  CALL_NOT_READABLE: {
+    classes: ['FORBIDDEN'],
+    byNumbers: false,
+    meaning:
+      'A rule needs a part of the call that Flyball cannot read, such as the tool calls in its response.',
+  },
   MODEL_WITHOUT_PRICE: {
     classes: ['FORBIDDEN'],
     byNumbers: false,

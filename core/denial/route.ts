@@ -5,6 +5,7 @@ import type { Reason } from './denial.ts';
 
 const ROUTE_REASONS: ReadonlySet<Reason> = new Set<Reason>([
   'ROUTE_NOT_METERED',
+  'CALL_NOT_READABLE',
   'ROUTE_NOT_ALLOWED',
   'UNKNOWN_ROUTE',
   'UPGRADE_NOT_FORWARDED',

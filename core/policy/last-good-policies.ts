@@ -8,18 +8,24 @@ import type { Policy, PolicyProblem } from './policy.ts';
 import type { PolicyLoad, SourceProblem } from './policy-source.ts';
 import { describeOutdated } from './problem.ts';
 import { fromSidecarDocument } from './sidecar-documents.ts';
+import { readStandIn } from './stand-in.ts';
 
 type ValidPolicy = { readonly policy: Policy; readonly text: string; readonly warnings: readonly string[] };
 
 type ReadResult = { readonly identity: string | undefined } & (
   | ValidPolicy
-  | { readonly problems: readonly PolicyProblem[] }
+  | { readonly problems: readonly PolicyProblem[]; readonly standIn: Policy | undefined }
 );
 
 function readDocument(text: string): ReadResult {
   const document = fromSidecarDocument(parseJsonText(text));
   const [identity, parsed] = [identityOf(document), parsePolicy(document, 'stored')];
-  if (parsed.kind === 'invalid') return { identity, problems: parsed.problems };
+  if (parsed.kind === 'invalid')
+    return {
+      identity,
+      problems: parsed.problems,
+      standIn: readStandIn(document, 'upgrade-the-sidecar')?.policy,
+    };
   const { policy, outdated = [] } = parsed;
   const warnings = outdated.map((each) => `${policyLabel(policy)}: ${describeOutdated(each)}`);
   return { identity, policy, text, warnings };
@@ -30,6 +36,12 @@ export class LastGoodPolicies {
   /** Keyed by identity; undefined before the first load. */
   #good: ReadonlyMap<string | undefined, ValidPolicy> | undefined;
   readonly #documents = new DocumentCache(readDocument);
+  readonly #deniesUnread: boolean;
+
+  /** With `deniesUnread`, a policy that was never valid denies the agents that it selects. Otherwise it is left out. */
+  constructor({ deniesUnread = false } = {}) {
+    this.#deniesUnread = deniesUnread;
+  }
 
   /**
    * Returns the policies to enforce. If a policy cannot be parsed, `unread` gives the reason and its last valid version
@@ -40,7 +52,7 @@ export class LastGoodPolicies {
   *read(revision: number, documents: readonly string[]): Generator<undefined, PolicyLoad> {
     const good = new Map<string | undefined, ValidPolicy>();
     const unread: SourceProblem[] = [];
-    const missed: (string | undefined)[] = [];
+    const missed = new Map<string | undefined, Policy | undefined>();
     for (const [at, read] of (yield* this.#documents.mapAll(documents)).entries()) {
       const { identity } = read;
       if (good.has(identity)) continue;
@@ -48,7 +60,7 @@ export class LastGoodPolicies {
         good.set(identity, read);
         continue;
       }
-      missed.push(identity);
+      missed.getOrInsert(identity, read.standIn);
       const where = `revision ${revision}, document ${at + 1}${identity === undefined ? '' : ` (${identity})`}`;
       unread.push(...read.problems.map((problem) => ({ ...problem, where })));
     }
@@ -57,19 +69,21 @@ export class LastGoodPolicies {
 
   #conclude(
     good: Map<string | undefined, ValidPolicy>,
-    missed: readonly (string | undefined)[],
+    missed: ReadonlyMap<string | undefined, Policy | undefined>,
     unread: readonly SourceProblem[],
   ): PolicyLoad {
-    for (const identity of missed) {
+    const standIns: Policy[] = [];
+    for (const [identity, standIn] of missed) {
       const last = good.get(identity) ?? this.#good?.get(identity);
       if (last !== undefined) good.set(identity, last);
+      else if (standIn !== undefined && this.#deniesUnread) standIns.push(standIn);
     }
-    if (good.size === 0 && unread.length > 0) return { kind: 'broken', problems: unread };
+    if (good.size + standIns.length === 0 && unread.length > 0) return { kind: 'broken', problems: unread };
     this.#good = good;
     const all = [...good.values()];
     return {
       kind: 'loaded',
-      policies: all.map(({ policy }) => policy),
+      policies: [...all.map(({ policy }) => policy), ...standIns],
       documents: all.map(({ text }) => text),
       warnings: all.flatMap(({ warnings }) => warnings),
       ...(unread.length > 0 && { unread }),

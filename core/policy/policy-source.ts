@@ -24,13 +24,15 @@ export type PolicyLoad =
   | {
       readonly kind: 'loaded';
       readonly policies: readonly Policy[];
-      /** The resources as JSON, in the order of `policies`. */
+      /** The resources as JSON, in the order of `policies`. Stand-ins for `unread` policies come last, and have none. */
       readonly documents: readonly string[];
       /**
        * Policies that exist but are invalid, as KIND/NAMESPACE/NAME or KIND/NAME. Their last valid version stays
        * active.
        */
       readonly kept?: readonly string[];
+      /** The documents to publish for those of `kept` that have no such version. See stand-in.ts. */
+      readonly standIns?: readonly string[];
       readonly warnings: readonly string[];
       readonly outdated?: readonly OutdatedText[];
       /** Why some policies of a published revision cannot be read. The others are loaded. */

@@ -1,6 +1,6 @@
 // Converts policies to the documents that a replica sends to sidecars of any version.
 //
-// A sidecar ignores a policy that it cannot parse, and every version uses the first valid document of a policy. Fields
+// A sidecar up to 0.7 ignores a policy that it cannot parse, and every version uses the first valid document of a policy. Fields
 // that only owners need are therefore removed. A policy that older sidecars still cannot parse is followed by a
 // fallback document that selects the same agents and denies their calls. If the unsupported field only refines a rule, the
 // fallback is a copy without that field, so that older sidecars still enforce the rule.
@@ -10,21 +10,11 @@ import { parseJsonText } from '../common/json-text.ts';
 import { isMap, listOf, mapOf } from '../common/plain-value.ts';
 import { findActionEntries } from './rules/action-rules.ts';
 import { customPartsOf } from './rules/key-rules.ts';
+import { enforcesLimit, toStandIn } from './stand-in.ts';
 import { actionsIn } from './tool-list.ts';
 import { DERIVED_ATTRIBUTES } from './when/attributes.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
-
-/**
- * A limit that denies all calls. It is keyed by session so that it needs no owner. This also makes it apply to calls
- * made on behalf of a selected agent.
- */
-const DENY_ALL = {
-  name: 'upgrade-the-sidecar',
-  per: ['session'],
-  unit: 'Requests',
-  rates: [{ limit: 0, window: '1s' }],
-};
 
 const ACTIONS_OF_0_5: readonly unknown[] = ['DeleteFiles', 'SendMail', 'MakePayments', 'ForcePush'];
 const ACTIONS_OF_0_6 = [...ACTIONS_OF_0_5, 'Push', 'SendMessage', 'ChangeAccess', 'DeleteData'];
@@ -61,7 +51,10 @@ export function toSidecarDocuments(published: string): string[] {
   // Older sidecars would take an action for the name of a tool. A field that they reject makes them report the policy.
   const marked = { ...document, spec: { ...spec, knownDomains: knownDomains ?? [] } };
   if (isNew && (spec.mode !== 'Shadow' || enforcesLimit(spec)))
-    return [...withFallbacks(withRequiredActions(marked, actions)).slice(0, 1), toStandIn(document)];
+    return [
+      ...withFallbacks(withRequiredActions(marked, actions)).slice(0, 1),
+      toStandIn(document, 'upgrade-the-sidecar'),
+    ];
   const own = withFallbacks(marked).slice(0, 1);
   // The policy may have been stored under 0.5, and an upgrade of the control plane must not deny all of its calls.
   const restricted = new Set([
@@ -89,12 +82,6 @@ export function fromSidecarDocument(document: unknown): unknown {
   return Array.isArray(requiredActions) && requiredActions.every(isKnown) ? policy : document;
 }
 
-function enforcesLimit(spec: Fields): boolean {
-  return listOf(spec.limits)
-    .map(mapOf)
-    .some(({ mode = spec.mode }) => mode !== 'Shadow');
-}
-
 /** Returns the document without the fields that only owners need, followed by the fallbacks for its optional fields. */
 function withFallbacks(document: Fields, text = JSON.stringify(document)): string[] {
   const spec = mapOf(document.spec);
@@ -110,27 +97,17 @@ function withFallbacks(document: Fields, text = JSON.stringify(document)): strin
   if (uncountedToolCalls !== undefined) return [...own, ...withFallbacks({ ...document, spec: older })];
   const { planCeilingPercent, ...rest } = spec;
   if (planCeilingPercent !== undefined) {
-    if (spec.mode !== 'Shadow') return [...own, toStandIn(document)];
+    if (spec.mode !== 'Shadow') return [...own, toStandIn(document, 'upgrade-the-sidecar')];
     // A policy in Shadow mode can have enforced limits.
     return [...own, ...withFallbacks({ ...document, spec: rest })];
   }
   if (has('assumeMaxCost')) own.push(without('scope', 'assumeMaxCost'));
   if (has('tellModelAtPercent')) own.push(without('scope', 'assumeMaxCost', 'tellModelAtPercent'));
   const isNew = limits.some(({ overrides }) => overrides !== undefined) || customPartsOf(spec).length > 0;
-  return isNew && enforcesLimit(spec) ? [...own, toStandIn(document)] : own;
+  return isNew && enforcesLimit(spec) ? [...own, toStandIn(document, 'upgrade-the-sidecar')] : own;
 }
 
 function withoutInBudget(limit: Fields, fields: readonly string[]): Fields {
   const kept = Object.entries(mapOf(limit.budget)).filter(([name]) => !fields.includes(name));
   return limit.budget === undefined ? limit : { ...limit, budget: Object.fromEntries(kept) };
-}
-
-function toStandIn({ apiVersion, kind, metadata, spec }: Fields): string {
-  const { selector, namespaceSelector } = mapOf(spec);
-  return JSON.stringify({
-    apiVersion,
-    kind,
-    metadata,
-    spec: { selector, namespaceSelector, limits: [DENY_ALL] },
-  });
 }

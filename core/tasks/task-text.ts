@@ -18,7 +18,7 @@ const REASON_TEXTS: ReadonlyMap<string | undefined, string> = new Map([
   ['AWAITS_AUTH', 'The agent is waiting for credentials.'],
   ['REMOTE_REJECTED', 'The agent rejected the task.'],
   ['REMOTE_LOST', 'The agent can no longer find the task.'],
-  ['INTERRUPTED', 'A stop interrupted the call: report the stop.'],
+  ['INTERRUPTED', 'A stop interrupted the call, or its token was revoked: report that.'],
   [
     'RESULT_TOO_LARGE',
     'The tool ran, but its result is too large to store: request less data, or call it without a task.',

@@ -32,10 +32,14 @@ export type SourceState = 'unknown' | 'broken' | PublishPlan;
 
 type SourcePolicies = { readonly documents: readonly PolicyDocument[]; readonly digest: string };
 /**
- * The valid documents of a source. For `kept`, see `PolicyLoad`. The value `others` means that any missing policy may
+ * The valid documents of a source. For `kept` and `standIns`, see `PolicyLoad`. The value `others` means that any missing policy may
  * be in an invalid file.
  */
-type Loaded = { readonly documents: readonly string[]; readonly kept: readonly string[] | 'others' };
+type Loaded = {
+  readonly documents: readonly string[];
+  readonly kept: readonly string[] | 'others';
+  readonly standIns?: readonly string[] | undefined;
+};
 
 /**
  * Changes made while this replica was down are published only after this delay, which gives other replicas time to
@@ -166,8 +170,13 @@ export class Publisher {
   #readSource(): SourcePolicies | undefined {
     if (this.#loaded === undefined) return undefined;
     try {
+      const { kept, standIns = [] } = this.#loaded;
       const valid = this.#reader.read(this.#loaded.documents);
-      const documents = sortDocuments([...valid, ...this.#savedDocuments(this.#loaded.kept, valid)]);
+      const saved = this.#savedDocuments(kept, valid);
+      const neverValid = standIns
+        .map(toPublishedDocument)
+        .filter(({ policy }) => !saved.some((each) => each.policy === policy));
+      const documents = sortDocuments([...valid, ...saved, ...neverValid]);
       return { documents, digest: digestOf(documents.map(({ text }) => text)) };
     } catch (error) {
       this.#options.log.error('failed to publish policies', { error });
@@ -250,7 +259,8 @@ export class Publisher {
 }
 
 function toLoaded(load: PolicyLoad): Loaded | undefined {
-  if (load.kind === 'loaded') return { documents: load.documents, kept: load.kept ?? [] };
+  if (load.kind === 'loaded')
+    return { documents: load.documents, kept: load.kept ?? [], standIns: load.standIns };
   const { documents = [] } = load;
   return documents.length === 0 ? undefined : { documents, kept: 'others' };
 }

@@ -44,6 +44,7 @@ type RelayedRequest = {
    * only if the request is a message.
    */
   readonly callers: readonly [Call, Call] | undefined;
+  readonly isRevoked?: (() => boolean) | undefined;
 };
 
 /**
@@ -59,7 +60,12 @@ export function toRelay(
   const { upstream } = head;
   if (a2a.operation === 'task') return new AgentRelay(context, { a2a, upstream, callers: undefined });
   if (a2a.operation !== 'send' || call === undefined) return undefined;
-  return new AgentRelay(context, { a2a, upstream, callers: [head.identify(NO_FACTS), call] });
+  return new AgentRelay(context, {
+    a2a,
+    upstream,
+    callers: [head.identify(NO_FACTS), call],
+    isRevoked: head.request.authenticated?.isRevoked,
+  });
 }
 
 class AgentRelay implements CallRelay {
@@ -99,7 +105,7 @@ class AgentRelay implements CallRelay {
 
   keep(call: ForwardedCall, end: ForwardedEnd): boolean {
     const { remoteTasks, governor } = this.#context;
-    const { a2a, upstream } = this.#request;
+    const { a2a, upstream, isRevoked } = this.#request;
     const [task, delegation, sent] = [this.#task, this.#delegation, this.#sent];
     if (delegation === undefined || sent === undefined) return false;
     if (task === undefined || !isActive(task.state)) {
@@ -115,7 +121,7 @@ class AgentRelay implements CallRelay {
       user: allowed.call.user,
       remoteId: task.id,
       agent: new RemoteAgent(upstream.dispatcher, a2a, sent, this.#context.clock),
-      isStopped: () => governor.active.stopOf(allowed.call) !== undefined,
+      isStopped: () => governor.active.stopOf(allowed.call) !== undefined || isRevoked?.() === true,
       renew: () => call.renew(),
       settle: (isOver) => {
         delegation.close(isOver);

@@ -7,6 +7,7 @@ import { RUN_PREFIX } from '../../lib/agent-env/base-urls.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { isLoopback } from '../../lib/runtime/loopback.ts';
 import { clientUrlOf } from '../front-ends/http/client-url.ts';
+import { UNROUTED_AGENT_PATH } from '../front-ends/http/http-denials.ts';
 import type { ToolHead } from '../front-ends/http/tool-protocol.ts';
 import { OTHER_SERVICE } from '../protocol/providers.ts';
 import type { MessageEdit } from '../protocol/response/edited-response.ts';
@@ -77,7 +78,12 @@ function routeAll(interfaces: unknown, bindingField: string, route: CardRoute): 
 }
 
 const UNROUTED =
-  'none of the URLs in an agent card is under an upstream, so clients call the agent directly and bypass all limits: pass the URL in the card to --upstream';
+  'none of the URLs in an agent card is under an upstream, so calls to that agent fail: pass the URL in the card to --upstream';
+
+/** Replaces a card whose only bindings are ones that Flyball cannot govern, such as gRPC. */
+const NO_INTERFACE = Buffer.from(
+  JSON.stringify({ error: 'Flyball can govern none of the interfaces in this agent card.' }),
+);
 
 export type CardParts = {
   readonly upstreams: ReadonlyMap<string, Upstream>;
@@ -105,7 +111,10 @@ export function toCardEdit({ upstreams, log }: CardParts, head: ToolHead): Messa
       WARNED.add(upstream);
       log.warn(UNROUTED, { upstream: upstream.name });
     }
-    return card.kind === 'routed' ? card.bytes : bytes;
+    if (card.kind !== 'unrouted') return card.kind === 'routed' ? card.bytes : bytes;
+    // With its own URLs, the card would lead the client past the sidecar.
+    const closed = routeCard(bytes, () => `${base}${caller}${UNROUTED_AGENT_PATH}`);
+    return closed.kind === 'routed' ? closed.bytes : NO_INTERFACE;
   };
 }
 

@@ -3,6 +3,7 @@
 import type { ToolAction } from '../../core/action/actions.ts';
 import { type ApprovalRule, approvalRulesOf } from '../../core/approvals/approval-rules.ts';
 import type { Call, CustomPart } from '../../core/call/call.ts';
+import { type FactDenial, findFactDenial, type MissingFacts } from '../../core/decide/missing-facts.ts';
 import { isAboutTools, ToolPolicies } from '../../core/decide/tool-policies.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import type { PayerPolicies } from '../../core/policy/delegated-rules.ts';
@@ -126,7 +127,8 @@ export class ActiveRules {
   }
 
   /**
-   * A fingerprint of the tool rules and model rules. These rules determine how front ends parse and rewrite requests.
+   * A fingerprint of the tool rules, the model rules and the keys of stops. These determine how front ends parse and
+   * rewrite requests.
    */
   get readingFingerprint(): string {
     return this.#readingFingerprint;
@@ -184,13 +186,21 @@ export class ActiveRules {
 
   /** Returns the stop that currently applies to this call, if any. `runaways` are the runaway ids of the call. */
   stopOf(call: Call, runaways?: readonly string[]): Stop | undefined {
-    return this.#stops.length === 0 ? undefined : findStop(this.#stops, call, this.#clock.wallMs(), runaways);
+    if (this.#stops.length === 0) return undefined;
+    // A call that began before the stop lacks the labels that only the stop uses.
+    const keys = this.#readKeys && { ...this.#readKeys({}), ...call.keys };
+    return findStop(this.#stops, keys ? { ...call, keys } : call, this.#clock.wallMs(), runaways);
   }
 
   /** Returns the denial for an unsent call if a stop currently applies to it. */
   stopDenialOf(call: Call, runaways?: readonly string[]): Denial | undefined {
     const stop = this.stopOf(call, runaways);
     return stop && denyStopped(stop, 'STOPPED');
+  }
+
+  /** Returns the denial of a call that lacks these facts, if a rule or a stop needs one of them. */
+  factDenialOf(call: Call, missing: MissingFacts | undefined): FactDenial | undefined {
+    return missing && findFactDenial({ ...this.#policies, stops: this.stops }, call, missing);
   }
 
   /** Calls `listener` after each change of policies or stops. */
@@ -237,6 +247,7 @@ export class ActiveRules {
       tools,
       rules.filter((rule) => isAboutTools(rule) || rule.cheaperModels !== undefined),
       this.stops.filter(({ target }) => target.tool !== undefined),
+      ofStops,
     ];
     const key = JSON.stringify(read, (name, value) => (name === 'revision' ? undefined : value));
     // Keep the same string instance if unchanged, so that calls can compare it in constant time.

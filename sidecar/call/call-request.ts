@@ -1,14 +1,17 @@
 // A call as a front end submits it for a decision.
 
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
+import type { MissingFacts } from '../../core/decide/missing-facts.ts';
 import type { ModelGroup, ModelRequest } from '../../core/decide/model-groups.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import type { RepeatableCall } from './denied-callers.ts';
 
-/** The source of a request that Flyball forwards. Clients that make their calls themselves have none. */
+/** What is known about a request that Flyball forwards. Clients that make their calls themselves have none of it. */
 type Sent = {
   /** `credential` is a digest of the request's API key or token, which is computed on first use. */
   readonly sender?: { readonly credential: string } | undefined;
+  /** What Flyball could not read. The call is denied if a rule needs any of it. */
+  readonly missing?: MissingFacts | undefined;
 };
 
 /** A request that never enters the retry queue, so it needs no caller hash. */

@@ -15,7 +15,7 @@ export type PolicyListener = (load: PolicyLoad, revision: number) => Steps;
 /** Tracks the newest policies that any replica has sent. */
 export class ControlPolicies {
   readonly #changed: PolicyListener;
-  readonly #lastGood = new LastGoodPolicies();
+  readonly #lastGood = new LastGoodPolicies({ deniesUnread: true });
   readonly #queue = new StepQueue();
   #newestRevision = 0;
   #applied: AppliedPolicies = { revision: 0, problem: '' };

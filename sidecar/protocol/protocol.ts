@@ -13,6 +13,7 @@ import type { Call, CallKind } from '../../core/call/call.ts';
 import type { OtherModel } from '../../core/call/other-models.ts';
 import type { CostVector } from '../../core/call/unit.ts';
 import type { Usage } from '../../core/call/usage.ts';
+import type { MissingFacts } from '../../core/decide/missing-facts.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import type { InputFeatures } from '../../core/estimate/features.ts';
 import type { Quote } from '../../core/prices/quote.ts';
@@ -32,7 +33,7 @@ import type { TurnDialect } from './turns/turn-dialect.ts';
  * - free: counts as a request, but costs no tokens or dollars (model lists, count_tokens, reads).
  * - report: free, but the response may report the usage of the background call `id`, in the format of `endpoint`.
  * - unparsed: any other route. With `paid`, it may cost tokens or dollars that cannot be read, so a token or USD limit
- *   denies it. For `tools`, see `CallFacts`.
+ *   denies it. For `tools`, see `CallFacts`. `isSession` marks a WebSocket, which knows itself what else it cannot read.
  * - invalid: an ambiguous path. `problem` is one sentence for the caller.
  */
 export type Route =
@@ -40,7 +41,12 @@ export type Route =
   | { readonly kind: 'late'; readonly billing: string; load(headers: RouteHeaders): Promise<Endpoint> }
   | { readonly kind: 'free' }
   | { readonly kind: 'report'; readonly endpoint: Endpoint; readonly id: string }
-  | { readonly kind: 'unparsed'; readonly paid: boolean; readonly tools?: readonly string[] }
+  | {
+      readonly kind: 'unparsed';
+      readonly paid: boolean;
+      readonly tools?: readonly string[];
+      readonly isSession?: true;
+    }
   | { readonly kind: 'invalid'; readonly problem: string };
 
 /** Request header values by lower-case name. They include at least the headers in `Service.modelHeaders`. */
@@ -102,8 +108,8 @@ export type CallFacts = {
   readonly quote?: Quote | undefined;
   /** The model that the request chose for `Usage.imageTool`. */
   readonly imageModel?: string | undefined;
-  /** Whether the call offers tools, but its endpoint cannot parse the resulting tool calls. */
-  readonly hasUnreadTools?: boolean;
+  /** What the request keeps from the rules, such as the tools of a prompt that the provider stores. */
+  readonly missing?: MissingFacts | undefined;
   /** The composition of the input, for the token estimate; undefined if the input was not scanned. */
   readonly features: InputFeatures | undefined;
 };
@@ -269,8 +275,10 @@ export interface Endpoint {
   /** Used instead of the two methods above if the body can be either JSON or a form, depending on the content type. */
   parseContent?(body: Buffer, contentType: string): Steps<ParsedRequest>;
   createUsageReader(requested: ResponseOptions, head: ResponseHeadInfo): UsageReader;
-  /** Reads and rewrites tool calls. Absent if the endpoint's responses have none. */
+  /** Reads and rewrites tool calls. Absent if the endpoint's responses have none, or if it `hidesToolCalls`. */
   readonly tools?: ToolDialect;
+  /** Set if responses can have tool calls that Flyball cannot read. The parser then sets `CallFacts.missing`. */
+  readonly hidesToolCalls?: true;
   /** Reads the conversation history. Absent if the endpoint's requests have none. */
   readonly turns?: TurnDialect;
 }

@@ -8,6 +8,7 @@ import type { ParkedCalls } from './approvals/parked-calls.ts';
 import { cheaperModels } from './cheaper-models.ts';
 import { callsFitTogether } from './joint-calls.ts';
 import { ownLimits, payerLimits } from './limits.ts';
+import { missingFacts } from './missing-facts.ts';
 import { modelNotes, type NoteParts } from './notes/note-step.ts';
 import { cacheMisses } from './runaways/cache-step.ts';
 import { conversations, earlyRetries } from './runaways/runaway-steps.ts';
@@ -42,6 +43,7 @@ export function createSteps({
 }: StepParts): AdmissionStep[] {
   return [
     sessionsAndStops(governor.active, clock),
+    missingFacts(governor.active),
     // A tunnel supplies its own step, which is loaded only with the forward proxy.
     { begin: (admission) => admission.content.host?.begin(admission) },
     conversations(runaways, clock),
@@ -52,7 +54,7 @@ export function createSteps({
     ...(plans === undefined ? [] : [planCeilings({ plans, active: governor.active, clock })]),
     ...(notes === undefined ? [] : [modelNotes(governor, notes)]),
     approvals(governor, clock, parked, toolServers),
-    // A batch supplies its own step (batches.ts), which has access to the batch input.
+    // A batch supplies its own step (batches.ts).
     { begin: (admission) => admission.content.batch?.begin(admission) },
     ownLimits(governor),
     payerLimits(governor),

@@ -90,9 +90,11 @@ export class RunningTask {
     return this.#save();
   }
 
-  /** Fails the task if a stop has left its call without a response. */
+  /** Fails the task if a stop has left its call without a response, or if its credential is revoked. */
   interrupt(denialOf: DenialOf): void {
-    if (this.#call.isInterrupted(denialOf)) void this.abort({ state: 'failed', reason: 'INTERRUPTED' });
+    const isRevoked = this.#outcome === undefined && this.#context.request.head.authenticated?.isRevoked?.();
+    if (isRevoked || this.#call.isInterrupted(denialOf))
+      void this.abort({ state: 'failed', reason: 'INTERRUPTED' });
   }
 
   /** Prevents further attempts during shutdown. See `TaskCall.drain`. */

@@ -206,7 +206,7 @@ export class Tasks {
       );
   }
 
-  /** Ends the running tasks that a stop matches. Call it after the proxy has answered or aborted their open calls. */
+  /** Ends the running tasks that a stop matches, or whose credential is revoked. Call it after the proxy has answered or aborted their open calls. */
   interrupt(denialOf: DenialOf): void {
     for (const running of this.#running.values()) running.interrupt(denialOf);
   }

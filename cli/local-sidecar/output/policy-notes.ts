@@ -95,7 +95,8 @@ const MAX_LINES_AGAIN = 100;
 const MAX_WARNING = 1_024;
 
 function describeUnread(problems: readonly SourceProblem[]): string {
-  const what = 'failed to parse some policies; their last valid versions, if any, remain active';
+  const what =
+    'failed to parse some policies; their last valid versions remain active, and one without such a version denies the agents that it selects';
   return `flyball: ${what}:\n${describeProblems({ kind: 'broken', problems })}`;
 }
 

@@ -77,7 +77,7 @@ export class CoverageTracker {
     if (this.#recorded.has(toolSet)) return;
     this.#recorded.add(toolSet);
     for (const [at, toolNames] of toolSet.names.entries())
-      this.add({ toolNames, actionParameters: toolSet.parameters.get(toolSet.keys[at] ?? '') });
+      this.add({ toolNames, actionParameters: toolSet.parameters.get(toolSet.keys[at] ?? '')?.parameters });
   }
 
   /** Records one tool. Its schema from a request is merged with the annotations from its server. */

@@ -98,7 +98,7 @@ function identify({ kind, metadata }: Resource): string {
 /** Parses a policy under a placeholder name, because the API server resolves `generateName` only after the webhook. */
 function parse(policy: Resource): ParsedPolicy {
   const metadata = { name: 'generated', ...mapOf(policy.metadata) };
-  return parseResource(policy.kind as PolicyKind, { ...policy, metadata }, 'new');
+  return parseResource(policy.kind as PolicyKind, { ...policy, metadata });
 }
 
 /** The first lines that fit, and a count of the rest. */

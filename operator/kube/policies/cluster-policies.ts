@@ -99,11 +99,13 @@ export class ClusterPolicies implements PolicySource {
     const valid = this.resources.flatMap(({ parsed, text }) =>
       parsed.kind === 'valid' ? [{ ...parsed, text }] : [],
     );
+    const invalid = this.resources.filter(({ parsed }) => parsed.kind === 'invalid');
     return {
       kind: 'loaded',
       policies: valid.map(({ policy }) => policy),
       documents: valid.map(({ text }) => text),
-      kept: this.resources.flatMap(({ parsed, id }) => (parsed.kind === 'invalid' ? [id] : [])),
+      kept: invalid.map(({ id }) => id),
+      standIns: invalid.flatMap(({ standIn }) => standIn ?? []),
       warnings: [],
     };
   }

@@ -4,6 +4,7 @@ import { mapOf } from '../../../core/common/plain-value.ts';
 import { API_VERSION, type PolicyKind } from '../../../core/policy/description.ts';
 import { parsePolicy } from '../../../core/policy/parse.ts';
 import type { ParsedPolicy } from '../../../core/policy/policy.ts';
+import { readStandIn } from '../../../core/policy/stand-in.ts';
 import type { Resource } from '../api/resource.ts';
 import { CHANGED_BY, readChangedBy } from './changed-by.ts';
 
@@ -21,6 +22,8 @@ export type PolicyResource = {
   /** The document to publish. It has only what users wrote, so a status update does not change it. */
   readonly text: string;
   readonly parsed: ParsedPolicy;
+  /** For an invalid policy: the document to publish if it never had a valid version. */
+  readonly standIn?: string | undefined;
   readonly status: Resource;
 };
 
@@ -41,6 +44,8 @@ export function readPolicyResource(
 ): PolicyResource {
   const { name, namespace, uid, generation, resourceVersion } = mapOf(metadata);
   const id = idOf(kind, { namespace, name });
+  const document = toDocument(kind, { metadata, spec });
+  const parsed = parsePolicy(document, 'stored');
   return {
     kind,
     id,
@@ -50,18 +55,16 @@ export function readPolicyResource(
     uid: String(uid),
     generation: Number(generation),
     resourceVersion: String(resourceVersion),
-    text: JSON.stringify(toDocument(kind, { metadata, spec })),
-    parsed: parseResource(kind, { metadata, spec }, 'stored'),
+    text: JSON.stringify(document),
+    parsed,
+    standIn: parsed.kind === 'invalid' ? readStandIn(document, 'fix-this-invalid-policy')?.text : undefined,
     status: mapOf(status),
   };
 }
 
-/**
- * Validates one resource before it is published. If a `new` policy is invalid, the webhook rejects it. If a `stored`
- * policy is invalid, it is not published, and its status reports why.
- */
-export function parseResource(kind: PolicyKind, resource: Resource, age: 'new' | 'stored'): ParsedPolicy {
-  return parsePolicy(toDocument(kind, resource), age);
+/** Validates a resource that is being written. If it is invalid, the webhook rejects it. */
+export function parseResource(kind: PolicyKind, resource: Resource): ParsedPolicy {
+  return parsePolicy(toDocument(kind, resource), 'new');
 }
 
 function authorOf(kind: PolicyKind, metadata: Resource, secrets: readonly string[]): string | undefined {

@@ -124,10 +124,11 @@ export class Gateway {
     this.#caDigest = toCaDigest(pems.ca);
   }
 
-  /** Aborts the open calls and WebSockets of revoked callers. */
+  /** Aborts the open calls, WebSockets and tasks of revoked callers. */
   endRevoked(): void {
     for (const { caller, response } of this.#open)
       if (this.#parts.access.isRevoked(caller)) response.destroy();
+    this.#parts.requestPath.endRevokedTasks();
   }
 
   /** What a drain waits for. */
@@ -281,12 +282,12 @@ export class Gateway {
     }
   }
 
-  /** Adds what an upload or a WebSocket needs. Each call on a socket checks the caller's credential again. */
+  /** Adds what a task, an upload or a WebSocket needs. Each call on a socket checks the caller's credential again. */
   #withGatewayParts(request: RequestHead, { caller, senderId, hasTickets }: OpenRequest): RequestHead {
-    const { authenticated, upgrade } = request;
-    if (authenticated === undefined) return request;
-    if (upgrade === undefined)
-      return hasTickets ? { ...request, authenticated: { ...authenticated, hasTickets } } : request;
+    if (request.authenticated === undefined) return request;
+    const authenticated = { ...request.authenticated, isRevoked: () => this.#parts.access.isRevoked(caller) };
+    if (request.upgrade === undefined)
+      return { ...request, authenticated: hasTickets ? { ...authenticated, hasTickets } : authenticated };
     const toDetail = (rejection: Rejection | undefined) => rejection && this.#counted(rejection).detail;
     const recheck = () => {
       const rejection = this.#parts.access.recheck(caller);

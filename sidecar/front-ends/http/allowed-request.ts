@@ -57,6 +57,7 @@ export function createForwarding(
     modelCall: endpoint === undefined || job !== undefined ? undefined : { read, result },
   };
   const forwarded = {
+    kind: kindOf(proxied, read),
     messages,
     upstream,
     target,
@@ -77,6 +78,15 @@ export function createForwarding(
     toDenialResponse,
   };
   return new Forwarding(context, forwarded, sending);
+}
+
+function kindOf(
+  { toolMessage }: ProxiedRequest,
+  { facts, endpoint, isUnreadable }: ReadRequest,
+): ForwardedRequest['kind'] {
+  if (endpoint !== undefined || isUnreadable || facts.calls.some(({ kind }) => kind === 'LLM'))
+    return 'model';
+  return toolMessage !== undefined || facts.calls.some(({ tools }) => tools.length > 0) ? 'tool' : 'other';
 }
 
 /**

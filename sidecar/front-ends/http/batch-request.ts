@@ -5,6 +5,7 @@
 
 import { STRICT } from '../../../core/call/cost.ts';
 import { METERED_UNITS, UNIT_INDEX } from '../../../core/call/unit.ts';
+import { type MissingFacts, TOOL_FACTS } from '../../../core/decide/missing-facts.ts';
 import { inSlices, type Steps } from '../../../lib/runtime/slices.ts';
 import { anthropicBatches } from '../../protocol/anthropic/batches.ts';
 import type { BatchApi } from '../../protocol/batch/batch-api.ts';
@@ -33,6 +34,11 @@ import { readWholeBody } from './parsed-body.ts';
 import type { ProxiedRequest } from './proxied-request.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { type BatchHooks, NOT_READ } from './read-request.ts';
+
+const OFFERS_TOOLS: MissingFacts = {
+  facts: TOOL_FACTS,
+  why: 'The batch offers tools, and its results cannot be checked: remove the tools, or send those requests one by one.',
+};
 
 const APIS: Readonly<Record<BatchApiName, BatchApi>> = { anthropic: anthropicBatches, openai: openaiBatches };
 
@@ -146,8 +152,12 @@ export class BatchRequest {
   #decideUnread(input: UnreadableInput, body?: ConsumedBody): void {
     this.#request.whyUnmetered = input.why;
     this.#host.decide(
-      { facts: { ...NOT_READ, body: body?.sent }, isUnreadable: true },
-      { ...body?.extras, batch: batchStep(this.#context.governor, input) },
+      {
+        facts: { ...NOT_READ, body: body?.sent },
+        isUnreadable: true,
+        missing: { facts: TOOL_FACTS, why: input.why },
+      },
+      body?.extras,
     );
   }
 
@@ -166,8 +176,9 @@ export class BatchRequest {
           body: sent,
         },
         batch: { meters, ...toCreationHooks(this.#batches, input) },
+        missing: input.offersTools ? OFFERS_TOOLS : undefined,
       },
-      { ...extras, batch: batchStep(governor, input) },
+      { ...extras, batch: batchStep(governor) },
     );
   }
 

@@ -22,6 +22,8 @@ export type EndedCall = {
   readonly wasSent: boolean;
   /** The HTTP status from the upstream; 0 if there was no response. */
   readonly status: number;
+  /** Whether the client was redirected to another origin, where its next request is not counted. */
+  readonly leavesSidecar?: boolean;
   /** The call's token meter; undefined for calls that are counted only as requests. */
   readonly metered: MeteredModelCall | undefined;
   /** How long the tool ran; undefined if this is not a tool call, or its server did not run it. */
@@ -61,7 +63,7 @@ const REDIRECT_STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]
 
 /**
  * Returns what a call is charged.
- * - Never sent, or redirected: nothing.
+ * - Never sent, or redirected to the sidecar: nothing.
  * - A tool call: the call and its run time.
  * - A call without a token meter: the request.
  * - A complete usage report from the provider: the reported usage.
@@ -148,8 +150,9 @@ function hasFailed({ outcome, status, reader, failure, isBackground, cutOff }: E
  * Whether the call was never sent, or was redirected. A 301 to 303 from a tool does not count, because the tool has
  * already run and its client only fetches the result from the new location.
  */
-function isUnsentOrRedirected({ wasSent, status, ranMs }: EndedCall): boolean {
+function isUnsentOrRedirected({ wasSent, status, ranMs, leavesSidecar }: EndedCall): boolean {
   if (!wasSent) return true;
+  if (leavesSidecar) return false;
   return ranMs === undefined ? isRedirect(status) : status === 307 || status === 308;
 }
 

@@ -149,6 +149,14 @@ export class RequestCaller {
     });
   }
 
+  /** The values of the custom key parts that the current policies and stops use. */
+  get keys(): Call['keys'] {
+    return this.#context.governor.active.readKeys?.({
+      claims: this.#verified?.claims,
+      headers: this.headers.single,
+    });
+  }
+
   /** The agent, user and session, as far as they are known before the body is read. */
   namesAt({ sessionNames }: CalledTarget['service']): readonly (string | undefined)[] {
     const headers = this.headers.single;
@@ -209,7 +217,7 @@ export class RequestCaller {
       upstream,
       origin,
       pod: workload.pod,
-      keys: governor.active.readKeys?.({ claims: this.#verified?.claims, headers }),
+      keys: this.keys,
       method,
       path,
       isSubscription: host?.provider.isSubscription || isOnSubscription(service, headers) || undefined,

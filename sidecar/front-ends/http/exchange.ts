@@ -11,6 +11,7 @@
 // The methods after these handle events from outside: timers, interruptions, cancellations and shutdown.
 
 import type { Call } from '../../../core/call/call.ts';
+import type { MissingFacts } from '../../../core/decide/missing-facts.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { Admission } from '../../call/admission.ts';
 import { malformed } from '../../call/denials.ts';
@@ -20,7 +21,7 @@ import { type BatchRoute, batchRouteOf } from '../../protocol/batch/batch-route.
 import type { Endpoint, HttpResponse, RequestFacts } from '../../protocol/protocol.ts';
 import { InterruptibleResponse } from '../../protocol/response/interruptible-response.ts';
 import { sendResponse } from '../../protocol/response/send-response.ts';
-import { unreadBatchStep } from '../../steps/batches.ts';
+import { missingOnRoute } from '../../protocol/unmetered-routes.ts';
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
 import type { UpstreamTarget } from '../../upstream/target.ts';
@@ -30,7 +31,7 @@ import { BodyClaim } from './body-claim.ts';
 import { holdOf } from './caller.ts';
 import type { Forwarding } from './forwarding.ts';
 import { forOtherBody } from './header-pass.ts';
-import { BATCHES_NOT_LOADED } from './http-denials.ts';
+import { BATCHES_NOT_LOADED, RULES_CHANGED } from './http-denials.ts';
 import { ModelCall, type ReadExtras } from './model-call.ts';
 import { ProxiedRequest } from './proxied-request.ts';
 import type { ProxyContext } from './proxy-context.ts';
@@ -38,6 +39,7 @@ import { type AllowedRequest, type MeteredCalls, NOT_READ, type ReadRequest } fr
 import type { RedirectTarget } from './redirects.ts';
 import type { ToolBody } from './tool-protocol.ts';
 import { type Cancellation, NO_EVENTS } from './tool-servers.ts';
+import { missingAtToolServer } from './unread-bodies.ts';
 
 /** How many cancellations are kept for a request that is still being read. The oldest are dropped. */
 const MAX_EARLY_CANCELLATIONS = 64;
@@ -54,6 +56,8 @@ export class Exchange implements OpenCall {
   readonly #body: BodyClaim;
   #model: ModelCall | undefined;
   #forwarding: Forwarding | undefined;
+  /** What Flyball could not read of the forwarded call. */
+  #missing: MissingFacts | undefined;
   /**
    * Cancellations that arrived while a tool request's body was being read. Undefined unless such a body is being read.
    */
@@ -86,9 +90,12 @@ export class Exchange implements OpenCall {
     return this.#admission.isHeld || this.#model?.isHeld === true;
   }
 
-  /** The calls that were forwarded. Remains valid after the exchange has ended. */
+  /** The calls that were forwarded, with the keys that the current stops use. Remains valid after the exchange has ended. */
   get sent(): readonly Call[] {
-    return this.#forwarding?.calls.map(({ allowed }) => allowed.call) ?? [];
+    return (
+      this.#forwarding?.calls.map(({ allowed }) => ({ ...allowed.call, keys: this.#request.caller.keys })) ??
+      []
+    );
   }
 
   get #isOpen(): boolean {
@@ -133,7 +140,7 @@ export class Exchange implements OpenCall {
         // If the parser fails to load, the call's cost is unknown.
         void route.load(this.#request.headers.single).then(
           (endpoint) => this.#isOpen && this.#toModelCall(endpoint).read(),
-          () => this.#decide({ facts: NOT_READ, isUnreadable: true }),
+          () => this.#decideUnread(),
         );
         return;
       case 'report':
@@ -143,8 +150,9 @@ export class Exchange implements OpenCall {
         this.#decide({ facts: NOT_READ });
         return;
       case 'unparsed':
-        if (route.tools === undefined) this.#decideUnread(route.paid);
-        else this.#readToolCall(route.tools, route.paid);
+        if (route.tools !== undefined) this.#readToolCall(route.tools, route.paid);
+        else if (route.paid && !route.isSession) this.#decideUnread();
+        else this.#decide({ facts: NOT_READ, isUnreadable: route.paid });
     }
   }
 
@@ -152,10 +160,8 @@ export class Exchange implements OpenCall {
 
   /** Reads a request to a tool server, and finds the tool calls in it. */
   #readToolCall(pathNames: readonly string[], isUnreadable: boolean, earlier?: ToolBody): void {
-    const { governor, toolServers } = this.#context;
+    const { toolServers } = this.#context;
     const { upstream } = this.#request;
-    if (isUnreadable && governor.active.readsToolCallsInResponses)
-      toolServers.warnOfUnreadModel(upstream.name);
     const early: Cancellation[] = [];
     this.#earlyCancellations = early;
     this.#request.readTool(
@@ -171,11 +177,12 @@ export class Exchange implements OpenCall {
         }
         const names = message?.cancels;
         if (names?.length) toolServers.cancel({ agent: this.agent, upstream, names });
+        const missing = missingAtToolServer(this.#request, body);
         if (denial !== undefined) this.#deny(denial);
         else if (ownResponse !== undefined) sendResponse(this.#request.messages.response, ownResponse);
         else
           this.#decide(
-            { facts: { ...NOT_READ, calls, body: body?.sent }, isUnreadable },
+            { facts: { ...NOT_READ, calls, body: body?.sent }, isUnreadable, missing },
             {
               copiedBytes: body?.sent && body.seen?.length,
               readAgain: () => this.#readToolCall(pathNames, isUnreadable, body),
@@ -185,9 +192,8 @@ export class Exchange implements OpenCall {
     );
   }
 
-  #decideUnread(isPaid: boolean): void {
-    const batch = isPaid ? unreadBatchStep(this.#context.governor, this.#request.target.path) : undefined;
-    this.#decide({ facts: NOT_READ, isUnreadable: isPaid }, { batch });
+  #decideUnread(): void {
+    this.#decide({ facts: NOT_READ, isUnreadable: true, missing: missingOnRoute(this.#request.target.path) });
   }
 
   #readBatch(route: BatchRoute): void {
@@ -256,6 +262,7 @@ export class Exchange implements OpenCall {
     const requestsUsage = asking !== undefined && needsUsage(this.#context, request.upstream, result.allowed);
     if (requestsUsage) request.headers = forOtherBody(request.headers);
     this.#body.setHeld(false);
+    this.#missing = calls[0]?.request.missing;
     this.#model?.guardResponse();
     this.#forwarding = createForwarding(this.#context, request, {
       read: requestsUsage ? { ...read, facts: asking } : read,
@@ -339,18 +346,31 @@ export class Exchange implements OpenCall {
   }
 
   /**
-   * Interrupts an in-flight call if `denialOf` now denies it. A call that the client runs itself cannot be interrupted.
+   * Interrupts an in-flight call if `denialOf` now denies it, or if it can no longer be checked against a new rule. A
+   * call that the client runs itself cannot be interrupted.
    */
   interrupt(denialOf: DenialOf): void {
     const forwarding = this.#forwarding;
     const { isStdio, declared } = this.#request.upstream;
     if (forwarding === undefined || !this.#response.isOpen || isStdio || declared !== undefined) return;
-    const denial = this.sent.map(denialOf).find(Boolean);
+    const denial =
+      [...this.sent, ...(this.#model?.providerCalls ?? [])].map(denialOf).find(Boolean) ??
+      this.#denyUnchecked();
     if (denial === undefined || forwarding.abortDrain()) return;
     const ownResponse = forwarding.reject(denial, this.#response.hasBegun);
     this.#response.interrupt({ response: ownResponse, event: this.#request.toErrorEvent(ownResponse) }, () =>
       this.#end('shutdown'),
     );
+  }
+
+  /** The error is one that clients retry, because the same call can be checked if it is sent again. */
+  #denyUnchecked(): Denial | undefined {
+    const { active } = this.#context.governor;
+    const [call] = this.sent;
+    const found = [this.#missing, this.#model?.unchecked].map(
+      (missing) => call && active.factDenialOf(call, missing),
+    );
+    return found.some((each) => each?.isShadow === false) ? RULES_CHANGED : undefined;
   }
 
   /** Called at shutdown. Ends the exchange if it is a listen-only stream, and lets other calls finish. */

@@ -27,7 +27,12 @@ import { ownFields, readResponseHeaders } from './header-pass.ts';
 import { appendLimitHeaders } from './limit-headers.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import type { AllowedRequest, BatchHooks } from './read-request.ts';
-import { REDIRECTS_PATH, type SentModelCall } from './redirects.ts';
+import {
+  REDIRECTS_PATH,
+  type RedirectAnswer,
+  type RedirectedRequest,
+  type SentModelCall,
+} from './redirects.ts';
 import type { ToolTransfer } from './tool-transfer.ts';
 import { withClientUploadUrls } from './upload-urls.ts';
 
@@ -61,6 +66,7 @@ export type SendState = {
 
 /** State that is needed for the lifetime of a forwarding. */
 export type ForwardedRequest = Pick<AllowedRequest, 'begin' | 'toDenialResponse'> & {
+  readonly kind: RedirectedRequest['kind'];
   readonly messages: Messages;
   readonly upstream: Upstream;
   readonly target: UpstreamTarget;
@@ -113,6 +119,7 @@ export class Forwarding implements ResponseHandler {
   /** Why the response was not forwarded. */
   #rejection: UpstreamFailure | undefined;
   #isOpenStream = false;
+  #leavesSidecar = false;
   /** Called when the calls are settled. */
   #onSettled: (() => void) | undefined;
   /**
@@ -318,7 +325,15 @@ export class Forwarding implements ResponseHandler {
     this.#reader = createReader({ status, contentType, contentEncoding, fields }, this.#requestsUsage);
     this.#served = this.#reader && readServedHeaders(fields);
     if (this.#drain !== undefined) return;
-    const out = this.#withClientUrls(forwarded, status, modelCall);
+    const redirect = this.#answerRedirect(status, forwarded, modelCall);
+    if (redirect?.kind === 'denied') {
+      this.#transfer?.abort();
+      this.#reader?.end();
+      this.#fail(redirect.denial);
+      return;
+    }
+    this.#leavesSidecar = redirect?.kind === 'leaving';
+    const out = this.#withClientUrls(forwarded, redirect?.location);
     if (contentLength !== undefined && !this.#requestsUsage) out.push('content-length', contentLength);
     this.#appendFlyballHeaders(out, status, fields);
     // The upstream responded before the request ended, so the rest of the request cannot be delivered.
@@ -363,17 +378,25 @@ export class Forwarding implements ResponseHandler {
     headers.splice(0, headers.length, ...withoutFields(headers, names), ...joined);
   }
 
+  /** Returns undefined unless the response is a redirect with a location. */
+  #answerRedirect(
+    status: number,
+    fields: Fields,
+    modelCall: SentModelCall | undefined,
+  ): RedirectAnswer | undefined {
+    const location = isRedirect(status) ? fieldValue(fields, 'location') : undefined;
+    if (location === undefined) return undefined;
+    const { kind, messages, upstream, target } = this.#forwarded;
+    const redirected = { kind, method: messages.request.method, status, location };
+    return this.#context.redirects.answer(redirected, upstream, target, modelCall);
+  }
+
   /** Rewrites the URLs that the client calls next, so that those calls reach the sidecar too. */
-  #withClientUrls(headers: string[], status: number, modelCall: SentModelCall | undefined): string[] {
+  #withClientUrls(headers: string[], location: string | undefined): string[] {
     const { messages, upstream, target } = this.#forwarded;
-    if (!isRedirect(status)) return withClientUploadUrls(headers, messages.request, upstream, target);
-    const at = headers.findIndex((name, index) => index % 2 === 0 && name === 'location') + 1;
-    if (at === 0) return headers;
-    const location = this.#context.redirects.rewrite(headers[at] ?? '', upstream, target, modelCall);
-    return headers.with(
-      at,
-      location.startsWith(REDIRECTS_PATH) ? pathPrefixOf(messages.request) + location : location,
-    );
+    if (location === undefined) return withClientUploadUrls(headers, messages.request, upstream, target);
+    const prefix = location.startsWith(REDIRECTS_PATH) ? pathPrefixOf(messages.request) : '';
+    return [...withoutFields(headers, ['location']), 'location', prefix + location];
   }
 
   /** Forwards an informational (1xx) response, except 100, 101 and any beyond `MAX_INFORMATIONAL`. */
@@ -450,13 +473,13 @@ export class Forwarding implements ResponseHandler {
       this.#response.destroy();
       return;
     }
-    this.#fail(error);
+    const { relay, upstream } = this.#forwarded;
+    this.#fail(relay?.denial ?? upstreamFailed(error, this.#wasSent, upstream));
   }
 
-  /** Responds with an error if the upstream failed before its response started. */
-  #fail(error: unknown): void {
-    const { decisionId, toDenialResponse, relay, upstream } = this.#forwarded;
-    const denial: Denial = relay?.denial ?? upstreamFailed(error, this.#wasSent, upstream);
+  /** Responds with an error in place of the upstream's response. */
+  #fail(denial: Denial): void {
+    const { decisionId, toDenialResponse } = this.#forwarded;
     const denialResponse = toDenialResponse({ denial, decisionId });
     const { reason, host, detail } = denial;
     const failedAt = host === undefined ? undefined : { host, detail };
@@ -494,6 +517,7 @@ export class Forwarding implements ResponseHandler {
       wasDrained: this.#drain?.isComplete === true,
       wasSent: this.#wasSent,
       status: this.#status,
+      leavesSidecar: this.#leavesSidecar,
       reader: this.#reader,
       served: this.#served,
       isBackground,

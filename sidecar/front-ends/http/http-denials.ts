@@ -1,7 +1,6 @@
 import { denyAtCapacity } from '../../../core/denial/capacity.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { denial, randomJitter } from '../../call/denials.ts';
-import { MAX_RATIO, maxDecodedBytes } from '../../protocol/content-encoding.ts';
 
 /** Denies an upgrade or CONNECT, whose traffic cannot be metered. `protocol` is the requested protocol. */
 export function upgradeNotForwarded(protocol: string | undefined): Denial {
@@ -31,28 +30,24 @@ export const BATCHES_NOT_LOADED = denial(
   'The sidecar failed to load its batch module: restart it.',
 );
 
-/** The denial for a model call in a format other than JSON, if a rule needs its content. */
-export const BODY_NOT_READABLE = denial(
-  'INVALID',
-  'MALFORMED_REQUEST',
-  'A rule needs the request body, but Flyball cannot read its format: send it as JSON, with no content-encoding or one of gzip, deflate, br or zstd.',
+/** Ends a running call that cannot be checked against a rule that is newer than the call. */
+export const RULES_CHANGED = denial(
+  'UPSTREAM_FAILED',
+  'UPSTREAM_BROKEN',
+  'A new rule or stop applies, and a call that is already running cannot be checked against it: send the call again.',
+);
+
+/** The path that an agent card gets in place of a URL that is under no upstream. */
+export const UNROUTED_AGENT_PATH = '/v1/unrouted-agent';
+
+/** The denial at that path. */
+export const UNROUTED_AGENT = unknownRoute(
+  "The URL in this agent's card is under no upstream, so Flyball cannot govern calls to it: pass that URL to --upstream.",
 );
 
 /** Denies a request for an unknown path. */
 export function unknownRoute(detail: string): Denial {
   return denial('INVALID', 'UNKNOWN_ROUTE', detail);
-}
-
-/**
- * Denies a body that is too large to read. This applies only if a limit needs its content. `sentBytes` is its
- * compressed size.
- */
-export function bodyTooLarge(maxBytes: number, sentBytes = maxBytes): Denial {
-  const detail =
-    maxDecodedBytes(sentBytes, maxBytes) < maxBytes
-      ? `The compressed request body expands more than ${MAX_RATIO} times, so its tokens cannot be counted for a limit: send it uncompressed.`
-      : `The request body is larger than ${maxBytes} bytes, so its tokens cannot be counted for a limit: send less, or raise --max-body (FLYBALL_MAX_BODY).`;
-  return denial('TOO_LARGE', 'BODY_TOO_LARGE', detail);
 }
 
 /** Denies a body that is too large to buffer, although the sidecar needs all of it for an AWS signature. */

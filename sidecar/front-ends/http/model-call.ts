@@ -1,25 +1,27 @@
 // The HTTP side of one model call: reads its body, applies tool rules to the request, and submits the tool calls in its
 // response for a decision.
 
+import type { Call } from '../../../core/call/call.ts';
+import type { Fact, MissingFacts } from '../../../core/decide/missing-facts.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { mayMissCache } from '../../../core/runaways/cache-misses.ts';
 import type { SubmittedCalls } from '../../call/admission.ts';
 import type { RunFinder } from '../../protocol/json/known-runs.ts';
-import type { Endpoint, RequestFacts } from '../../protocol/protocol.ts';
-import { sessionOf } from '../../protocol/session.ts';
+import { hasText } from '../../protocol/json/text-search.ts';
+import type { CallFacts, Endpoint, RequestFacts } from '../../protocol/protocol.ts';
 import type { PlacedNote } from '../../protocol/turns/note-writer.ts';
 import { ModelTurn, type TurnHost } from '../../steps/model-tools/model-turn.ts';
 import type { BodyCopies } from './body-claim.ts';
 import { NO_FACTS } from './caller.ts';
 import { EditableCall } from './editable-call.ts';
 import { forOtherBody } from './header-pass.ts';
-import { BODY_NOT_READABLE, bodyTooLarge, tooMuchBuffered } from './http-denials.ts';
-import { needsBody } from './needs-body.ts';
+import { tooMuchBuffered } from './http-denials.ts';
 import { type ParsedBody, parseChanged, readParsedBody } from './parsed-body.ts';
 import type { ProxiedRequest } from './proxied-request.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { NOT_READ, type ReadRequest } from './read-request.ts';
 import type { RedirectedCall } from './redirects.ts';
+import { missingIfForeign, missingIfTooLarge } from './unread-bodies.ts';
 
 type Parsed = Extract<ParsedBody, { kind: 'parsed' }>;
 
@@ -45,6 +47,8 @@ export class ModelCall {
   #facts = NO_FACTS;
   /** Whether the request fetches a response stored at the provider. */
   #isFetched = false;
+  /** False if the request is known to offer no tool, so that a new tool rule need not end it. */
+  #mayHaveTools = true;
   /** The `ModelTurn` that applied tool rules to the request. Cleared when the request is sent. */
   #prepared: ModelTurn | undefined;
   /** The `ModelTurn` that filters the tool calls in the response, if any. */
@@ -70,6 +74,20 @@ export class ModelCall {
     return turn && (() => turn.dropBody());
   }
 
+  /** The tools that the provider may run for this call, as calls without arguments. */
+  get providerCalls(): readonly Call[] {
+    return this.#turn?.providerCalls ?? [];
+  }
+
+  /** What a running call keeps from a tool rule that was added after the call was sent. */
+  get unchecked(): MissingFacts | undefined {
+    if (this.#endpoint.tools === undefined) return undefined;
+    const facts: Fact[] = this.#facts.isUnbounded && !this.#turn?.hasCheckedOffers ? ['providerTools'] : [];
+    if (this.#mayHaveTools && this.#turn === undefined && this.#request.messages.response.hasBegun)
+      facts.push('toolCalls');
+    return { facts, why: '' };
+  }
+
   /** Reads and parses the body. */
   read(): void {
     const { maxBodyBytes: maxBytes, governor, measuresCacheLoss = false } = this.#context;
@@ -78,10 +96,11 @@ export class ModelCall {
       needsTurn || (measuresCacheLoss && mayMissCache(body.length, calls[0]?.features));
     const reading = { endpoint: this.#endpoint, maxBytes, readsTurn, toFinder: () => this.#toFinder() };
     readParsedBody(this.#request.messages, reading, (parsed) => {
-      if (parsed.kind === 'denied' && parsed.foreign !== undefined) this.#decideForeign(parsed.foreign);
+      if (parsed.kind === 'denied' && parsed.foreign !== undefined)
+        this.#decideUnread(parsed.foreign, missingIfForeign(this.#endpoint));
       else if (parsed.kind === 'denied') this.#host.deny(parsed.denial);
       else if (parsed.kind === 'too-large')
-        this.#decideUnread(parsed.body, bodyTooLarge(maxBytes, parsed.body?.length));
+        this.#decideUnread(parsed.body, missingIfTooLarge(this.#endpoint, maxBytes, parsed.body?.length));
       else if (parsed.facts.background) void this.#prepareJob(parsed);
       else this.#prepare(parsed);
     });
@@ -143,6 +162,7 @@ export class ModelCall {
     }
     this.#request.restore();
     this.#facts = facts.calls[0] ?? NO_FACTS;
+    this.#mayHaveTools = mayHaveTools(this.#facts, decoded);
     this.#prepared = this.#toTurn();
     const body = notes.length === 0 ? decoded : (turn?.notes.write(notes) ?? decoded);
     const prepared = this.#prepared?.prepare(body, this.#facts, facts.background) ?? body;
@@ -207,27 +227,9 @@ export class ModelCall {
     );
   }
 
-  /** Decides a call in a format that only the provider reads. */
-  #decideForeign(body: Buffer): void {
-    const call = this.#request.identify(NO_FACTS, true);
-    const { upstream, caller } = this.#request;
-    const session = sessionOf(upstream.service.sessionNames, caller.headers.single, undefined);
-    const isNeeded = needsBody(this.#context.governor.active, call, session !== undefined);
-    if (isNeeded) this.#host.deny(BODY_NOT_READABLE);
-    else this.#decideUnread(body, BODY_NOT_READABLE, { readAgain: () => this.#decideForeign(body) });
-  }
-
-  /** Decides a call whose body was not read. It gets `denial` if a limit needs its cost, or might forbid its model. */
-  #decideUnread(body: Buffer | undefined, denial: Denial, extras?: ReadExtras): void {
-    const read = { facts: { ...NOT_READ, body }, isUnreadable: true };
-    const { request } = this.#request.meter(NO_FACTS, read);
-    const { governor } = this.#context;
-    const preview = governor.check(request);
-    const isForbidden = preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN';
-    // Deny the call for its body, and not for the rule that forbids it. That rule might not match if the body, and
-    // therefore the model, could be read.
-    if (isForbidden && governor.active.stopOf(request.call) === undefined) this.#host.deny(denial);
-    else this.#host.decide(read, extras);
+  /** Decides a call whose body was not read. */
+  #decideUnread(body: Buffer | undefined, missing: MissingFacts): void {
+    this.#host.decide({ facts: { ...NOT_READ, body }, isUnreadable: true, missing });
   }
 
   /**
@@ -251,4 +253,9 @@ export class ModelCall {
       fail: this.#host.fail,
     });
   }
+}
+
+/** Besides its list of tools, a request can define tools in its messages, or refer to some that the provider stores. */
+function mayHaveTools({ features }: CallFacts, body: Buffer): boolean {
+  return features?.tools !== 0 || features.references !== undefined || hasText(body, '"tool');
 }

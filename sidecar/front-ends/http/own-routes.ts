@@ -19,7 +19,7 @@ import { sendResponse, toJsonResponse } from '../../protocol/response/send-respo
 import { type Fields, fieldText, fieldValue } from '../../transport/http1/fields.ts';
 import type { Messages, ResponseWriter } from '../../transport/http1/request-handler.ts';
 import type { OwnTarget } from '../../upstream/target.ts';
-import { unknownRoute } from './http-denials.ts';
+import { UNROUTED_AGENT, UNROUTED_AGENT_PATH, unknownRoute } from './http-denials.ts';
 import { describeOwnNearMiss } from './near-miss.ts';
 
 export const DECISIONS_PATH = '/v1/decisions/';
@@ -60,9 +60,17 @@ export function serveOwnRoute(
     return;
   }
   const view = isRead ? viewOf(own, target, request.fields) : undefined;
-  if (view === undefined)
-    deny(unknownRoute(describeOwnNearMiss(request, target) ?? describeUnknown(target.path, providers)));
+  if (view === undefined) deny(denyUnknownPath(request, target, providers));
   else sendJson(response, 200, view);
+}
+
+function denyUnknownPath(
+  request: Messages['request'],
+  target: OwnTarget,
+  providers: OwnContext['providers'],
+): Denial {
+  if (target.path.startsWith(UNROUTED_AGENT_PATH)) return UNROUTED_AGENT;
+  return unknownRoute(describeOwnNearMiss(request, target) ?? describeUnknown(target.path, providers));
 }
 
 function describeUnknown(path: string, providers: readonly ProviderAddress[]): string {

@@ -1,16 +1,11 @@
 // The state of one request to an upstream: where it goes, what its calls cost, and the format of its denials.
 
-import { type Call, UNREADABLE_MODEL } from '../../../core/call/call.ts';
-import {
-  type CallCost,
-  createReportCost,
-  createRequestCost,
-  LEARNED,
-  withComputeTime,
-} from '../../../core/call/cost.ts';
+import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../../core/call/call.ts';
+import { createReportCost, createRequestCost, LEARNED, withComputeTime } from '../../../core/call/cost.ts';
 import type { OtherModel } from '../../../core/call/other-models.ts';
 import { UNIT_INDEX } from '../../../core/call/unit.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
+import type { Fact, MissingFacts } from '../../../core/decide/missing-facts.ts';
 import type { ModelRequest } from '../../../core/decide/model-groups.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { denialFormOf } from '../../../lib/agent-env/clients.ts';
@@ -26,6 +21,7 @@ import { modelsBeside } from '../../protocol/read-request/other-models.ts';
 import { EditedResponse } from '../../protocol/response/edited-response.ts';
 import type { ResponseMemory } from '../../protocol/response/response-memory.ts';
 import { routeOf } from '../../protocol/route.ts';
+import { sessionOf } from '../../protocol/session.ts';
 import { credentialOf } from '../../protocol/subscriptions/credential.ts';
 import { toTier } from '../../protocol/tier.ts';
 import { unmeteredRouteAt } from '../../protocol/unmetered-routes.ts';
@@ -45,7 +41,6 @@ import type { MeteredRequest, ReadRequest } from './read-request.ts';
 import type { ToolBody, ToolMessage } from './tool-protocol.ts';
 import { toolCostOf } from './tool-report.ts';
 import type { ToolRead } from './tool-servers.ts';
-import { checkUnreadTools, NO_EFFECT, type UnreadToolsEffect } from './unread-tools.ts';
 import { requestUncompressed, toExactTarget } from './upstream-request.ts';
 
 const REQUEST_COST = createRequestCost();
@@ -201,15 +196,14 @@ export class ProxiedRequest {
       toolCostOf(tool, facts) ?? metered?.cost ?? (read.isAboutOpenJob ? REPORT_COST : REQUEST_COST);
     const cost = withComputeTime(untimed, timed?.cost);
     const call = this.identify(facts, isUnreadable, cost[LEARNED + UNIT_INDEX.InputTokens]);
-    const unreadTools = this.#checkUnreadTools(facts, call, cost);
-    const unread = this.#unreadCost(isUnreadable) ?? unreadTools.unmetered;
+    const unread = this.#unreadCost(isUnreadable);
     return {
       request: {
         call: withGuessMarked(call, metered),
         cost: this.toolMessage?.toCost?.(cost) ?? cost,
         metering: unread === undefined ? (metered?.metering ?? 'complete') : 'unreadable',
         why: unread === undefined ? metered?.why : unread.why,
-        shadow: unreadTools.shadow,
+        missing: this.#stillMissing(facts.missing ?? read.missing, call),
         nearMiss: isUnreadable ? this.#describeNearMiss() : undefined,
         ownServerFlag: ownServerFlagOf(this, metered),
         otherModels: metered && this.#meterOthers({ call, facts, metered, timed }, request),
@@ -277,8 +271,13 @@ export class ProxiedRequest {
     return isTimed ? this.#context.tools.open(this.target.upstream, model) : undefined;
   }
 
-  #checkUnreadTools({ hasUnreadTools }: CallFacts, call: Call, cost: CallCost): UnreadToolsEffect {
-    return hasUnreadTools ? checkUnreadTools(this.#context, this.upstream.name, call, cost) : NO_EFFECT;
+  /** Headers take precedence over the body, so a user or a session that they name is not missing. */
+  #stillMissing(missing: MissingFacts | undefined, call: Call): MissingFacts | undefined {
+    if (missing === undefined) return undefined;
+    const session = sessionOf(this.upstream.service.sessionNames, this.headers.single, undefined);
+    const isNamed = (fact: Fact): boolean =>
+      (fact === 'user' && call.user !== UNKNOWN) || (fact === 'session' && session !== undefined);
+    return { ...missing, facts: missing.facts.filter((fact) => !isNamed(fact)) };
   }
 
   /** Returns why the call cannot be metered, or undefined if it can. */

@@ -1,5 +1,6 @@
 // The stages of a request, as types: read, metered, allowed.
 
+import type { MissingFacts } from '../../../core/decide/missing-facts.ts';
 import type { CallsResult } from '../../call/admission.ts';
 import type { CallRequest } from '../../call/call-request.ts';
 import type { RecordedDenial } from '../../call/deny.ts';
@@ -33,6 +34,8 @@ export type ReadRequest = {
   readonly facts: KnownFacts;
   /** True if the request may have a cost that cannot be read. */
   readonly isUnreadable?: boolean;
+  /** What the route or the body does not supply. A parsed call states this itself, in `CallFacts.missing`. */
+  readonly missing?: MissingFacts | undefined;
   /** The endpoint that parses the response, if it is parsed. */
   readonly endpoint?: Endpoint;
   /** The background job that this request polls. */

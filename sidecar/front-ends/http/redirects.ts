@@ -1,10 +1,13 @@
 // Keeps redirected calls subject to limits. A client that followed an upstream's redirect directly would bypass the
 // limits, and would drop its API key. The sidecar therefore rewrites the location to point to itself, and forwards the
-// client's next request to the new location.
+// client's next request to the new location. It cannot do so for another origin, to which the client would not send its
+// key. There, a redirected call fails, and only a sign-in or a download may proceed.
 
 import { createHmac, randomBytes } from 'node:crypto';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
+import { denial } from '../../call/denials.ts';
 import type { Endpoint } from '../../protocol/protocol.ts';
 import type { UpstreamTarget } from '../../upstream/target.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
@@ -34,6 +37,33 @@ export type RedirectTarget = UpstreamTarget & {
 /** A model call without its body. */
 export type RedirectedCall = ReadRequest & { readonly endpoint: Endpoint };
 
+/** A request that an upstream has redirected. `kind` is `other` if it is neither a model call nor a tool call. */
+export type RedirectedRequest = {
+  readonly kind: 'model' | 'tool' | 'other';
+  readonly method: string;
+  readonly status: number;
+  readonly location: string;
+};
+
+/**
+ * What the client gets for a redirect.
+ * - governed: a location at which its next request reaches the sidecar.
+ * - leaving: the upstream's location, at which the sidecar does not see the next request.
+ * - denied: an error.
+ */
+export type RedirectAnswer =
+  | { readonly kind: 'governed' | 'leaving'; readonly location: string }
+  | { readonly kind: 'denied'; readonly denial: Denial };
+
+const OTHER_ORIGIN = denial(
+  'UPSTREAM_FAILED',
+  'UPSTREAM_BROKEN',
+  "The upstream redirected the call to another origin, where Flyball cannot govern it: configure the upstream with the origin in the sidecar's log.",
+);
+
+/** The paths at which OAuth clients register, sign in and get tokens. */
+const SIGN_IN = /\/(?:oauth2?\/[\w/.-]+|authorize|login|token|register)\/?$/i;
+
 export class Redirects {
   readonly #log: Pick<Log, 'warn'>;
   readonly #targets = new BoundedMap<RedirectTarget>(MAX_REDIRECTS);
@@ -45,34 +75,35 @@ export class Redirects {
     this.#log = log;
   }
 
-  /** Returns the redirect target for a path that `rewrite` generated, or undefined for any other path. */
+  /** Returns the redirect target for a path that `answer` generated, or undefined for any other path. */
   find(path: string): RedirectTarget | undefined {
     return path.startsWith(REDIRECTS_PATH) ? this.#targets.get(path) : undefined;
   }
 
-  /**
-   * Returns the `location` to send to the client. If it has the upstream's origin, it is rewritten to point to the
-   * sidecar, and is governed like `target`. A location on another host is left unchanged and is not governed. That case
-   * is logged once per upstream.
-   */
-  rewrite(
-    location: string,
+  /** Answers a redirect. Within the upstream's origin, the client's next request is governed like `target`. */
+  answer(
+    redirected: RedirectedRequest,
     { name, origin, paths }: RedirectingUpstream,
     { followed: _, ...target }: RedirectTarget,
     sent?: SentModelCall,
-  ): string {
-    // A forward proxy client already follows redirects through the proxy.
-    if (target.isAbsolute) return location;
-    const from = origin + paths[target.below] + target.pathAndQuery;
-    const url = URL.canParse(location, from) ? new URL(location, from) : undefined;
+  ): RedirectAnswer {
+    const { kind, location } = redirected;
+    const url = URL.parse(location, origin + paths[target.below] + target.pathAndQuery);
+    // A client of the forward proxy follows through the proxy. At another host, that reads no model call.
+    if (target.isAbsolute && (url?.origin === origin || kind !== 'model'))
+      return { kind: 'governed', location };
     if (url?.origin !== origin) {
+      if (!isCallRepeated(redirected, target.path)) return { kind: 'leaving', location };
       if (!this.#warned.has(name))
-        this.#log.warn('an upstream redirects clients to another host, which bypasses all limits', {
-          upstream: name,
-          origin: url?.origin ?? '',
-        });
+        this.#log.warn(
+          'an upstream redirects calls to another origin, so they fail: configure that origin instead',
+          {
+            upstream: name,
+            origin: url?.origin ?? '',
+          },
+        );
       this.#warned.add(name);
-      return location;
+      return { kind: 'denied', denial: OTHER_ORIGIN };
     }
     const rewritten: UpstreamTarget = { ...target, below: 'origin', pathAndQuery: url.pathname + url.search };
     this.#secret ??= randomBytes(32);
@@ -81,8 +112,16 @@ export class Redirects {
     const path =
       REDIRECTS_PATH + createHmac('sha256', this.#secret).update(JSON.stringify(rewritten)).digest('hex');
     this.#targets.setNewest(path, { ...rewritten, followed: sent && toFollowed(sent) });
-    return path;
+    return { kind: 'governed', location: path };
   }
+}
+
+/** Whether the client would make its call at the new location, instead of downloading a result or signing in there. */
+function isCallRepeated({ kind, method, status }: RedirectedRequest, path: string): boolean {
+  if (kind !== 'tool') return kind === 'model';
+  // Clients change a POST into a GET after 301 and 302, and any method after 303.
+  const keepsMethod = status === 307 || status === 308 || (status !== 303 && method !== 'POST');
+  return keepsMethod && method !== 'GET' && method !== 'HEAD' && !SIGN_IN.test(path);
 }
 
 /** Returns the call as it was sent upstream, including any output cap that was applied. */

@@ -87,7 +87,7 @@ export type RouterOptions = TaskRouterOptions & {
 export type ResolveTarget = (method: string, url: string) => RequestTarget;
 
 /** The entry to the request path for a gateway in the same process. */
-export type RequestPath = Pick<RequestRouter, 'resolve' | 'serveAuthenticated'>;
+export type RequestPath = Pick<RequestRouter, 'resolve' | 'serveAuthenticated' | 'endRevokedTasks'>;
 
 /** The operations that the HTTP port provides to the router. */
 type RoutedPort = {
@@ -139,6 +139,11 @@ export class RequestRouter implements RequestHandler {
   serveAuthenticated(messages: Messages, boundary: Boundary): void {
     this.#boundary = boundary;
     this.#receive(undefined, messages);
+  }
+
+  /** Ends the tasks that were started with a credential that is now revoked. */
+  endRevokedTasks(): void {
+    this.#options.tasks.interrupt(() => undefined);
   }
 
   readonly resolve: ResolveTarget = (method, url) => this.#targetOf(method, url);

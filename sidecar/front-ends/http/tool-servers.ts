@@ -60,13 +60,10 @@ const DECLARED: readonly ToolProtocol[] = [
 ];
 
 /**
- * Maximum number of upstreams for which UNREAD_MODEL is logged. Forward proxy clients choose the hosts, so this must be
+ * Maximum number of upstreams for which `warnOfUnreadModel` logs. Forward proxy clients choose the hosts, so this must be
  * bounded.
  */
 const MAX_UNREAD_MODELS = 100;
-
-const UNREAD_MODEL =
-  'tool rules do not apply to responses from this upstream: if it serves models, name it openai, anthropic or gemini, or use NAME=API+URL';
 
 const HIDDEN_CALL =
   'aborted a request that may contain a tool call that cannot be checked: send the body at once and within --max-body';
@@ -145,7 +142,7 @@ export class ToolServers {
   }
 
   /** Warns once for each upstream that its model calls cannot be inspected. */
-  warnOfUnreadModel(name: string, warning = UNREAD_MODEL): void {
+  warnOfUnreadModel(name: string, warning: string): void {
     if (this.#unreadModels.has(name) || this.#unreadModels.size >= MAX_UNREAD_MODELS) return;
     this.#unreadModels.add(name);
     this.#options.log.warn(warning, { upstream: name });

@@ -2,8 +2,7 @@
 // This class replaces both connections: it acts as the agent's request, and as the upstream's dispatcher.
 
 import { httpStatusOf } from '../../../core/denial/deny-class.ts';
-import type { Endpoint, HttpResponse, Protocol } from '../../protocol/protocol.ts';
-import { PAID } from '../../protocol/route.ts';
+import type { Endpoint, HttpResponse, Protocol, Route } from '../../protocol/protocol.ts';
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
 import {
   type Dispatcher,
@@ -19,6 +18,8 @@ import { TransferError } from '../../transport/http1/transfer-error.ts';
 import type { SocketRequest, StartExchange } from '../http/socket-front-end.ts';
 import { messagesOf } from './event-frames.ts';
 import type { SocketPeer } from './socket-peer.ts';
+
+const UNMETERED: Route = { kind: 'unparsed', paid: true, isSession: true };
 
 const EVENT_STREAM: Fields = ['content-type', 'text/event-stream'];
 
@@ -86,7 +87,7 @@ export class SocketCall implements Dispatcher, Transfer {
     const body = IncomingBody.of(sent);
     const protocol: Protocol = {
       ...upstream.service.protocol,
-      route: () => (endpoint === undefined ? PAID : { kind: 'metered', endpoint }),
+      route: () => (endpoint === undefined ? UNMETERED : { kind: 'metered', endpoint }),
       toErrorEvent: (text) => INTERRUPTION + text,
     };
     this.#isTimed = endpoint !== undefined;

@@ -3,10 +3,10 @@
 
 import * as z from 'zod/mini';
 import type { Steps } from '../../../lib/runtime/slices.ts';
-import { mapOf } from '../json/json.ts';
 import { scanOf } from '../json/json-outline.ts';
 import type { CallFacts, Endpoint, RequestFacts } from '../protocol.ts';
 import { modelsBeside } from '../read-request/other-models.ts';
+import { offersIn } from '../tool-calls/offered-tools.ts';
 import { RequestDocument } from '../tool-calls/request-document.ts';
 
 /** Maximum number of models in a batch. Each model becomes a call with its own reservation. */
@@ -102,7 +102,7 @@ export class InputTally {
       const isFirst = input.requests++ === 0;
       input.user = isFirst || input.user === call.user ? call.user : undefined;
       input.session = isFirst || input.session === call.session ? call.session : undefined;
-      input.offersTools ||= offersTools(endpoint, body);
+      input.offersTools ||= offersTools(endpoint, call, body);
       // Each fallback model or tool model may be billed in addition to the requested model.
       const others = modelsBeside(call)?.map(({ model }) => model) ?? [];
       for (const model of new Set([call.model, ...others])) this.#addCall({ ...call, model }, parsed.facts);
@@ -152,14 +152,10 @@ function added<Item>(list: Item[], item: Item): Item {
   return item;
 }
 
-/** Whether the model can call a tool. The tools may also come from a prompt stored at the provider. */
-function offersTools({ tools }: Endpoint, body: Buffer): boolean {
+/** Whether the model can call a tool. The tools may also come from something that the provider stores. */
+function offersTools({ tools }: Endpoint, { missing }: CallFacts, body: Buffer): boolean {
+  if (missing !== undefined) return true;
   if (tools === undefined) return false;
   const request = new RequestDocument(body);
-  let isOffered = false;
-  tools.filterOffers(request, () => {
-    isOffered = true;
-    return true;
-  });
-  return isOffered || mapOf(request.get('prompt')).id !== undefined;
+  return offersIn(tools, request).length > 0;
 }

@@ -2,6 +2,7 @@
 // invoke requests to non-Anthropic models. Model families use different fields, but their meanings never conflict.
 
 import type { Sold } from '../../../core/call/usage.ts';
+import { type MissingFacts, TOOL_FACTS } from '../../../core/decide/missing-facts.ts';
 import type { Steps } from '../../../lib/runtime/slices.ts';
 import { readObjectInSteps } from '../json/json-fields.ts';
 import { JsonKeyTable } from '../json/json-keys.ts';
@@ -13,6 +14,11 @@ import { readCount, readText } from '../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../read-request/request-reader.ts';
 import { readNovaInput, toCohereImages, toQuote } from './embedded-media.ts';
 import { TIER_KEYS, type TierFields, tierOf } from './tier.ts';
+
+const UNREAD_CALLS: MissingFacts = {
+  facts: TOOL_FACTS,
+  why: "Flyball cannot read this model's tool calls in InvokeModel: use the Converse API, or omit `tools`.",
+};
 
 const OPEN_OBJECT = 0x7b;
 
@@ -133,7 +139,7 @@ class BedrockRequest extends GenerationRequest implements RequestReader<Field> {
       tier: tierOf(this.#tier),
       user: undefined,
       session: undefined,
-      hasUnreadTools: hidesCalls && features.tools > 0,
+      missing: hidesCalls && features.tools > 0 ? UNREAD_CALLS : undefined,
       features,
     });
     const facts = this.factsOf(call);

@@ -6,6 +6,7 @@ import { catalogProtocol } from '../catalog/protocol.ts';
 import { changeFacts } from '../changed-endpoint.ts';
 import { responses } from '../openai/responses/endpoint.ts';
 import type { CallFacts, Protocol, Route } from '../protocol.ts';
+import { missingIfStored } from '../tool-calls/stored-tools.ts';
 
 const AGENT = /^(?:\/v1)?\/agent(?=\/|$)/;
 
@@ -33,7 +34,12 @@ export const perplexity: Protocol = {
 function withPreset(call: CallFacts): CallFacts {
   const { model, otherModels } = call;
   if (model === '' && otherModels === undefined)
-    return { ...call, isUnbounded: true, otherModels: [{ model: UNREADABLE_MODEL, role: 'fallback' }] };
+    return {
+      ...call,
+      isUnbounded: true,
+      otherModels: [{ model: UNREADABLE_MODEL, role: 'fallback' }],
+      missing: missingIfStored('profile'),
+    };
   return otherModels?.some((other) => other.model === UNREADABLE_MODEL)
     ? { ...call, isUnbounded: true }
     : call;

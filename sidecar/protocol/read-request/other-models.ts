@@ -5,12 +5,14 @@
 
 import { UNREADABLE_MODEL } from '../../../core/call/call.ts';
 import type { ModelRole, OtherModel } from '../../../core/call/other-models.ts';
+import type { MissingFacts } from '../../../core/decide/missing-facts.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 import type { Steps } from '../../../lib/runtime/slices.ts';
 import { consumeType, readFieldsInSteps, readObjectInSteps } from '../json/json-fields.ts';
 import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import type { CallFacts } from '../protocol.ts';
+import { missingIfStored } from '../tool-calls/stored-tools.ts';
 import { type Classifier, OPENAI_TOOLS } from '../tool-calls/tool-types.ts';
 import { consumeNull, MAX_NAME_LENGTH, readIsGiven, readText } from './request-fields.ts';
 
@@ -92,11 +94,20 @@ export class OtherModelReader {
   imageModel: string | undefined;
   /** Whether a tool runs a model, or a message defines a provider tool. The output cap then does not bound the cost. */
   isUnbounded = false;
+  #hasPreset = false;
   #models: OtherModel[] | undefined;
 
   /** The collected models, for `CallFacts.otherModels`. */
   get models(): readonly OtherModel[] | undefined {
     return this.#models;
+  }
+
+  /** What the request lacks because it names a preset, in a field or as one of its models. */
+  missingWith(requested: string): MissingFacts | undefined {
+    const isPreset = (model: string): boolean => model.includes('@preset/');
+    return this.#hasPreset || isPreset(requested) || this.#models?.some(({ model }) => isPreset(model))
+      ? missingIfStored('preset')
+      : undefined;
   }
 
   /** Consumes the value of a top-level field. */
@@ -106,7 +117,10 @@ export class OtherModelReader {
       yield* readItems(scan, () => this.#readFallback(scan));
     // Only the provider knows which models these are. They come from a preset, or from the default list for `fallbacks:
     // "default"`.
-    else if (readIsGiven(scan)) this.add(UNREADABLE_MODEL, 'fallback');
+    else if (readIsGiven(scan)) {
+      this.#hasPreset ||= field === 'preset';
+      this.add(UNREADABLE_MODEL, 'fallback');
+    }
   }
 
   /** Consumes a value, and adds the models at `path` in it. Returns the last of them, if there is any. */

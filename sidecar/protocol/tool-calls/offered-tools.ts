@@ -1,7 +1,8 @@
 // Removes tools from the lists that a request offers.
 
-import { isMap, type JsonObject, listOf, mapOf } from '../json/json.ts';
+import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../json/json.ts';
 import { isSame, type RequestDocument } from './request-document.ts';
+import type { Offer, OfferFilter, ToolDialect } from './tool-dialect.ts';
 
 /** The replacement for content that only referred to removed tools. */
 export const NO_TOOL = 'No such tool is available.';
@@ -94,4 +95,25 @@ function narrowAll(tools: readonly unknown[], narrow: Narrow): unknown[] {
       kept[markable] = { ...before, cache_control };
   }
   return kept;
+}
+
+/**
+ * Passes the filter a web search that the request turns on outside its list of tools. OpenAI, OpenRouter, xAI and Alibaba
+ * each have their own option, which gateways pass on. The search counts as forced, because the request asks for it.
+ */
+export function showSearchOption(request: RequestDocument, keeps: OfferFilter): void {
+  const { mode = 'auto' } = mapOf(request.get('search_parameters') ?? { mode: 'off' });
+  const isAlwaysRun =
+    isMap(request.get('web_search_options')) ||
+    /:online(?::|$)/.test(textOf(request.get('model'))) ||
+    mapsOf(request.get('plugins')).some(({ id, enabled }) => id === 'web' && enabled !== false);
+  if (isAlwaysRun || mode !== 'off' || request.get('enable_search') === true)
+    keeps({ names: ['web_search'], isRunByProvider: true, isAlwaysRun }, true);
+}
+
+/** Lists the tools that a request offers, and removes none. */
+export function offersIn(dialect: Pick<ToolDialect, 'filterOffers'>, request: RequestDocument): Offer[] {
+  const offers: Offer[] = [];
+  dialect.filterOffers(request, (offer) => offers.push(offer) > 0);
+  return offers;
 }

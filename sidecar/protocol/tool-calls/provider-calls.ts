@@ -2,6 +2,7 @@
 
 import { namesOfTool } from '../../../core/call/tool-name.ts';
 import { textOf } from '../json/json.ts';
+import type { Offer } from './tool-dialect.ts';
 
 /** Maximum number of calls counted per tool in one response. Providers stop far earlier. */
 const MAX_CALLS = 1_000;
@@ -15,6 +16,11 @@ const COMMON_NAMES: readonly (readonly [RegExp, string])[] = [
   [/code_execution|code_interpreter|^sandbox$/, 'code_execution'],
 ];
 
+/** Whether a provider's tool of this name or type only loads the agent's deferred tools. */
+export function isToolSearch(name: string): boolean {
+  return name.startsWith('tool_search');
+}
+
 /** The names of a tool that a provider runs, the common name first. */
 export function namesOfProviderTool(name: string): string[] {
   const common = COMMON_NAMES.find(([pattern]) => pattern.test(name))?.[1] ?? name;
@@ -22,11 +28,15 @@ export function namesOfProviderTool(name: string): string[] {
 }
 
 /**
- * Returns the tool names that stand for an entire provider-called MCP server. The pattern `mcp__SERVER__*` matches
- * them.
+ * Returns the offer of an entire provider-called MCP server. The pattern `mcp__SERVER__*` matches its names. `isListed`
+ * is true if the request limits the server to tools that it names.
  */
-export function namesOfRemoteServer(server: string): string[] {
-  return ['remote_mcp', `mcp__${server}__`];
+export function offerOfRemoteServer(server: string, isListed = false): Offer {
+  return {
+    names: ['remote_mcp', `mcp__${server}__`],
+    isRunByProvider: true,
+    unlistedServer: isListed ? undefined : server,
+  };
 }
 
 /** Returns the names of one tool on a provider-called MCP server. */

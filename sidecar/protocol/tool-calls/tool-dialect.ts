@@ -140,6 +140,8 @@ export type Offer = {
   readonly isRunByProvider: boolean;
   /** Whether the tool runs for every response, but responses do not report it. */
   readonly isAlwaysRun?: boolean;
+  /** The name of an MCP server that the provider calls, if the request does not limit it to a list of tools. */
+  readonly unlistedServer?: string | undefined;
   /** Whether the tool cannot be removed from the request. */
   readonly isFixed?: boolean;
   /** The JSON Schema of its arguments, by which actions recognize shell and file tools. */

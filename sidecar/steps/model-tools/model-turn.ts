@@ -1,6 +1,7 @@
 // Applies tool rules to one model request. It restores withheld calls in the history, and decides the tool calls in the
 // response. If all of them are withheld, it asks the model again.
 
+import type { Call } from '../../../core/call/call.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import type { AdmissionContext } from '../../call/admission.ts';
 import { denial, malformed } from '../../call/denials.ts';
@@ -10,6 +11,8 @@ import type { CallFacts } from '../../protocol/protocol.ts';
 import type { ResponseMemory } from '../../protocol/response/response-memory.ts';
 import { toRemovalNote } from '../../protocol/tool-calls/instructions.ts';
 import { createNotice, NOTICE_MARKER, toErrorText, toPlainName } from '../../protocol/tool-calls/notice.ts';
+import { offersIn } from '../../protocol/tool-calls/offered-tools.ts';
+import { isToolSearch, type ProviderCalls } from '../../protocol/tool-calls/provider-calls.ts';
 import { RequestDocument } from '../../protocol/tool-calls/request-document.ts';
 import type { ModelResponse, Offer, ToolCall, ToolDialect } from '../../protocol/tool-calls/tool-dialect.ts';
 import { NO_BYTES } from '../../transport/http1/body-piece.ts';
@@ -20,9 +23,9 @@ import { GuardedResponse, type ResponseGuard } from './guarded-response.ts';
 import type { OfferCache, RequestOffers } from './offer-cache.ts';
 import type { OnToolsOffered } from './offered-tools.ts';
 import type { Withholding } from './response-filter.ts';
-import type { ParameterLookup, ToolCatalog } from './tool-catalog.ts';
+import type { SchemaLookup, ToolCatalog } from './tool-catalog.ts';
 import { type ModelCaller, ToolDecisions } from './tool-decisions.ts';
-import { NO_TOOLS, readToolSet } from './tool-set.ts';
+import { NO_TOOLS, readToolSet, readUsedParameters } from './tool-set.ts';
 import { type DeniedToolCall, WithheldMemory } from './withheld-memory.ts';
 
 /** Maximum follow-up requests per agent request. This limits the cost of a model that keeps making denied calls. */
@@ -65,12 +68,12 @@ export class ModelTurn implements ResponseGuard {
   readonly #context: TurnContext;
   readonly #host: TurnHost;
   readonly #memory: WithheldMemory;
-  /** The names of each tool that the provider runs for every response. */
-  #alwaysRun: (readonly string[])[] = [];
+  /** The tools that the provider may run; undefined until the request's tools have been checked. */
+  #providerTools: readonly Offer[] | undefined;
   /** The tools that were removed from the request. */
   readonly #removed = new Set<string>();
   /** The parameter lookup; undefined until the request's tools have been parsed. */
-  #parametersOf: ParameterLookup | undefined;
+  #schemaOf: SchemaLookup | undefined;
   #offers: readonly Offer[] = [];
   #decisions: ToolDecisions | undefined;
   #body: Buffer | undefined;
@@ -105,6 +108,16 @@ export class ModelTurn implements ResponseGuard {
   get fields(): Fields {
     const removed = [...this.#removed].slice(0, MAX_NAMED);
     return removed.length === 0 ? NO_FIELDS : ['flyball-tools-removed', removed.join(', ')];
+  }
+
+  /** Whether the tools that the request offers were checked against tool rules. */
+  get hasCheckedOffers(): boolean {
+    return this.#providerTools !== undefined;
+  }
+
+  /** The tools that the provider may run for this request, as calls without arguments. */
+  get providerCalls(): readonly Call[] {
+    return (this.#providerTools ?? []).flatMap((offer) => this.#decider.possibleCallsOf(offer));
   }
 
   /** Whether a tool call is waiting for its limits. */
@@ -172,9 +185,7 @@ export class ModelTurn implements ResponseGuard {
   }
 
   onResponseEnd(...[latest, isWhole]: Parameters<ResponseGuard['onResponseEnd']>): boolean {
-    const ran = this.#host.isFetched ? [] : [...latest.providerCalls.list(), ...this.#alwaysRun];
-    if (ran.length > 0) this.#decider.charge(ran);
-    for (const type of latest.providerCalls.unknownTypes) this.#reportUnknown(type);
+    this.#countProviderCalls(latest.providerCalls);
     this.#decisions?.endResponse();
     const denied = this.#denied.splice(0);
     const isNoneLeft = denied.length > 0 && denied.length === this.#calls;
@@ -201,6 +212,13 @@ export class ModelTurn implements ResponseGuard {
     }
   }
 
+  #countProviderCalls(reported: ProviderCalls): void {
+    const alwaysRun = this.#providerTools?.filter(({ isAlwaysRun }) => isAlwaysRun) ?? [];
+    const ran = this.#host.isFetched ? [] : [...reported.list(), ...alwaysRun.map(({ names }) => names)];
+    if (ran.length > 0) this.#decider.charge(ran);
+    for (const type of reported.unknownTypes) this.#reportUnknown(type);
+  }
+
   fail(cause: string): void {
     this.#decisions?.abandon();
     const detail = `The response cannot be checked for tool calls: ${cause}.`;
@@ -215,10 +233,14 @@ export class ModelTurn implements ResponseGuard {
 
   get #decider(): ToolDecisions {
     this.#decisions ??= new ToolDecisions(this.#context, this.#host.toCaller(), {
-      parametersOf: (names) => {
+      parametersOf: (names, args) => {
         // If the response is fetched later, the fetch request contains no tool definitions.
-        this.#parametersOf ??= this.#context.toolCatalog.learn(this.#host.agent, NO_TOOLS);
-        return this.#parametersOf(names);
+        this.#schemaOf ??= this.#context.toolCatalog.learn(this.#host.agent, NO_TOOLS);
+        const found = this.#schemaOf(names);
+        if (found?.isComplete !== false) return found?.parameters.length ? found.parameters : undefined;
+        return args === undefined
+          ? 'unread'
+          : readUsedParameters(offersIn(this.dialect, this.#request), names, args);
       },
       toDocument: () => this.#request,
       toOfferedTools: () => this.#offers.flatMap(({ names }) => names),
@@ -278,7 +300,10 @@ export class ModelTurn implements ResponseGuard {
   /** Without a note, a model answers from memory, and the agent may present that as the result of the tool. */
   #tellModel(removed: readonly Offer[]): void {
     const names = new Set(
-      removed.flatMap(({ names, isRunByProvider }) => (isRunByProvider ? names.slice(0, 1) : [])),
+      // Without its search, the model gets the deferred tools at once, and so misses nothing.
+      removed.flatMap(({ names: [name = ''], isRunByProvider }) =>
+        isRunByProvider && !isToolSearch(name) ? [name] : [],
+      ),
     );
     if (names.size > 0)
       this.dialect.addInstruction(this.#request, toRemovalNote([...names].slice(0, MAX_NAMED)));
@@ -288,13 +313,9 @@ export class ModelTurn implements ResponseGuard {
     this.#offers = offers;
     if (this.#body !== undefined)
       this.#context.onToolsOffered?.({ offers, toolSet, removed, body: this.#body });
-    this.#alwaysRun = [];
-    for (const { names, isAlwaysRun, unknownType } of offers) {
-      if (isAlwaysRun) this.#alwaysRun.push(names);
-      if (unknownType) this.#reportUnknown(unknownType);
-    }
-    if (toolSet !== undefined)
-      this.#parametersOf = this.#context.toolCatalog.learn(this.#host.agent, toolSet);
+    this.#providerTools = offers.filter((offer) => offer.isRunByProvider && !removed.includes(offer));
+    for (const { unknownType } of offers) if (unknownType) this.#reportUnknown(unknownType);
+    if (toolSet !== undefined) this.#schemaOf = this.#context.toolCatalog.learn(this.#host.agent, toolSet);
   }
 
   /**

@@ -1,7 +1,7 @@
 // Records what a sidecar has learned about the tools that agents offer to models. It logs a one-time warning for
 // anything that tool rules cannot inspect.
 
-import type { ActionParameter } from '../../../core/call/action-parameter.ts';
+import type { FoundParameters } from '../../../core/action/tool-schema.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import { type Denial, policyLabel } from '../../../core/denial/denial.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
@@ -10,8 +10,8 @@ import { isNew, keyOf, MAX_REMEMBERED_TOOLS } from './tool-keys.ts';
 import type { ToolSet } from './tool-set.ts';
 import { UnrecognizedTools } from './unrecognized-tools.ts';
 
-/** Looks up a tool by its names. Returns the parameters that can perform an action, or undefined if there are none. */
-export type ParameterLookup = (names: readonly string[]) => readonly ActionParameter[] | undefined;
+/** Looks up the parameters that can perform an action, by a tool's names. Returns undefined if its schema is unknown. */
+export type SchemaLookup = (names: readonly string[]) => FoundParameters | undefined;
 
 export class ToolCatalog {
   readonly #log: Pick<Log, 'warn'>;
@@ -19,10 +19,8 @@ export class ToolCatalog {
    * Keyed by agent and tool. Entries outlive their request, because a provider-stored conversation may call tools that
    * only an earlier request offered.
    */
-  readonly #parameters = new BoundedMap<readonly ActionParameter[]>(MAX_REMEMBERED_TOOLS);
+  readonly #parameters = new BoundedMap<FoundParameters>(MAX_REMEMBERED_TOOLS);
   readonly #unrecognized: UnrecognizedTools;
-  /** The tools whose schema was reported as too large. */
-  readonly #partial = new Set<string>();
   readonly #unknownTypes = new Set<string>();
   readonly #removed = new Set<string>();
 
@@ -46,16 +44,15 @@ export class ToolCatalog {
     const by = policy ?? violations[0]?.policy;
     if (isNew(this.#removed, keyOf(agent, names)))
       this.#log.warn(
-        'removed a tool that the provider runs, because it is restricted, needs approval or has reached a limit: see docs/explanation/tool-rules.md#tools-that-the-provider-runs',
+        'removed a tool that the provider runs, because it is restricted, needs approval or has reached a limit, or is an MCP server that may have such a tool: see docs/explanation/tool-rules.md#tools-that-the-provider-runs',
         { agent, name: toPlainName(names[0] ?? ''), ...(by && { policy: policyLabel(by) }), reason },
       );
   }
 
   /** Records the tools of one request. The returned lookup also covers the tools of the agent's earlier requests. */
-  learn(agent: string, toolSet: ToolSet): ParameterLookup {
-    for (const names of toolSet.partial) this.#reportPartial(agent, names);
-    for (const [key, parameters] of toolSet.parameters) {
-      if (parameters.length > 0) this.#parameters.setNewest(key, parameters);
+  learn(agent: string, toolSet: ToolSet): SchemaLookup {
+    for (const [key, found] of toolSet.parameters) {
+      if (found.parameters.length > 0 || !found.isComplete) this.#parameters.setNewest(key, found);
       else this.#parameters.delete(key);
     }
     const onCall = this.#unrecognized.check(agent, toolSet);
@@ -63,19 +60,10 @@ export class ToolCatalog {
       onCall?.();
       // The last name is the one that the model wrote. OpenClaw auto-corrects that name, and runs the tool under one of
       // the earlier names in the list.
-      const parameters = names
+      return names
         .map((name) => keyOf(agent, [name]))
         .map((key) => toolSet.parameters.get(key) ?? this.#parameters.get(key))
         .findLast(Boolean);
-      return parameters?.length ? parameters : undefined;
     };
-  }
-
-  #reportPartial(agent: string, names: readonly string[]): void {
-    if (isNew(this.#partial, keyOf(agent, names)))
-      this.#log.warn(
-        'a tool schema is too large, so rules on actions may not check all its parameters. If the tool runs commands or deletes files, add it to restrictedTools or restrictedCalls',
-        { agent, name: toPlainName(names.at(-1) ?? '') },
-      );
   }
 }

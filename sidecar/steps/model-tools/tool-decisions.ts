@@ -2,10 +2,12 @@
 // response, and the tools that the provider ran.
 
 import { MAX_SHELL_LENGTH, runsCommands } from '../../../core/action/call-commands.ts';
+import type { ActionParameter } from '../../../core/call/action-parameter.ts';
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { createToolCost } from '../../../core/call/cost.ts';
 import { type HoldPolicy, NO_HOLD } from '../../../core/chain/hold-policy.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
+import { namedToolsOf } from '../../../core/decide/named-tools.ts';
 import { actualOf } from '../../../core/decide/settlement.ts';
 import { denyUnnamedTool } from '../../../core/decide/uncounted-calls.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
@@ -20,11 +22,11 @@ import { deny, type RecordedDenial } from '../../call/deny.ts';
 import { cleanId } from '../../identity/identity.ts';
 import type { OpenClawCall } from '../../protocol/tool-calls/openclaw-request.ts';
 import { hashLastUserMessage } from '../../protocol/tool-calls/prompt-texts.ts';
+import { namesOfRemoteTool } from '../../protocol/tool-calls/provider-calls.ts';
 import type { Offer, ToolCall } from '../../protocol/tool-calls/tool-dialect.ts';
 import { type NamedCall, type Unwrapped, unwrap } from '../../protocol/tool-calls/wrappers.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
 import { ConversationFacts, type ConversationSource } from './conversation-facts.ts';
-import type { ParameterLookup } from './tool-catalog.ts';
 import { COSTS, lengthOf, WorkAllowance } from './work-allowance.ts';
 
 /**
@@ -48,6 +50,11 @@ const UNREADABLE = malformed(
   'Flyball cannot determine which tool this calls. Send valid JSON and, in code, call each tool by its literal name.',
 );
 
+/** If a tool's schema cannot be read, any of its arguments may be a command. */
+const ANY_COMMAND: readonly ActionParameter[] = [
+  { parents: [], name: '', kind: 'command', language: undefined },
+];
+
 const COMPUTED = 'Computed arguments cannot be checked: write them as literals.';
 
 const TOO_MANY_COMMANDS =
@@ -65,7 +72,13 @@ export type ModelCaller = {
 };
 
 /** Gives access to the model request whose response is being decided. */
-type RequestLookup = ConversationSource & { readonly parametersOf: ParameterLookup };
+type RequestLookup = ConversationSource & {
+  /** The parameters with which a call can perform an action; 'unread' if its tool's schema is too large to tell. */
+  parametersOf(
+    names: readonly string[],
+    args: ToolCall['args'],
+  ): readonly ActionParameter[] | 'unread' | undefined;
+};
 
 /** One tool call in a response. A wrapper represents both itself and the calls inside it. */
 type ResponseToolCall = {
@@ -232,7 +245,8 @@ export class ToolDecisions {
    * Returns the denial that removes this tool from the request, or undefined if the tool may stay. Provider-run tools
    * are checked now, because their calls cannot be withheld later.
    */
-  denialOf({ names, isRunByProvider, isFixed }: Offer): Denial | undefined {
+  denialOf(offer: Offer): Denial | undefined {
+    const { names, isRunByProvider, isFixed } = offer;
     if (isFixed) return undefined;
     const { toolPolicies } = this.#context.governor.active.policies;
     if (!isRunByProvider) {
@@ -241,8 +255,20 @@ export class ToolDecisions {
       const restriction = tool && toolPolicies.restrictionOf(this.#toCall(tool));
       return restriction?.hides ? restriction.denial : undefined;
     }
-    const preview = this.#context.admissions.preview(this.#toRequest(names));
-    return preview.kind === 'deny' ? preview.denial : undefined;
+    for (const call of this.possibleCallsOf(offer)) {
+      const preview = this.#context.admissions.preview(toUnqueued(call));
+      if (preview.kind === 'deny') return preview.denial;
+    }
+    return undefined;
+  }
+
+  /** The calls that a provider's tool stands for. A server whose tools are not listed may have any that a rule names. */
+  possibleCallsOf({ names, unlistedServer }: Offer): Call[] {
+    const { active } = this.#context.governor;
+    const tools = unlistedServer === undefined ? [] : namedToolsOf(active.policies, active.stops);
+    return [names, ...tools.map((tool) => namesOfRemoteTool(tool, unlistedServer))].map((each) =>
+      this.#toCall({ names: each, args: undefined }),
+    );
   }
 
   /** Charges the calls that the provider has run. Each entry of `calls` lists the names of the tool that was called. */
@@ -253,7 +279,7 @@ export class ToolDecisions {
       byTool.set(key, [names, 1 + (byTool.get(key)?.[1] ?? 0)]);
     }
     for (const [names, count] of byTool.values())
-      this.#context.governor.charge(this.#toRequest(names), count);
+      this.#context.governor.charge(toUnqueued(this.#toCall({ names, args: undefined })), count);
   }
 
   /** Call this when a response has ended. The calls in the next response start new sequences. */
@@ -303,14 +329,10 @@ export class ToolDecisions {
     };
   }
 
-  #toRequest(names: readonly string[]): UnqueuedRequest {
-    const call = this.#toCall({ names, args: undefined });
-    return { call, cost: COST, metering: 'complete', hold: NO_HOLD };
-  }
-
   #toCall({ names, args, isWrapper = false, mayRepeat }: NamedCall): Call {
     const toolNames = names.map(cleanId);
     const tool = toolNames[0] ?? UNKNOWN;
+    const parameters = this.#request?.parametersOf(names, args);
     return this.#context.governor.toolFacts.addTo({
       ...this.#caller.call,
       kind: 'Tool',
@@ -320,13 +342,17 @@ export class ToolDecisions {
       mayRepeat,
       tool,
       toolNames,
-      args,
-      actionParameters: this.#request?.parametersOf(names),
+      args: parameters === 'unread' ? undefined : args,
+      actionParameters: parameters === 'unread' ? ANY_COMMAND : parameters,
       method: '',
       path: '',
       maxOutputTokens: 0,
     });
   }
+}
+
+function toUnqueued(call: Call): UnqueuedRequest {
+  return { call, cost: COST, metering: 'complete', hold: NO_HOLD };
 }
 
 function digestOf({ agent, user, session, tool }: Call): number {

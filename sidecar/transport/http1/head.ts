@@ -35,6 +35,8 @@ export type Authenticated = {
   readonly tokenPlaces: readonly string[];
   /** The address at which the sender reached the gateway; undefined if the request came through a relay. */
   readonly address: CallerAddress | undefined;
+  /** Whether the credential has been revoked since. A task, which outlasts its request, then ends. */
+  readonly isRevoked?: () => boolean;
   /** Set for a WebSocket, whose calls may outlast the credential. Returns why it is no longer valid, if so. Never rejects. */
   readonly recheck?: () => string | undefined | Promise<string | undefined>;
   /** Set for a WebSocket. Returns whether a replica that it passes through is draining, or other callers need its place. */

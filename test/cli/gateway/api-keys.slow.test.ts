@@ -9,6 +9,7 @@ import { text } from 'node:stream/consumers';
 import Anthropic from '@anthropic-ai/sdk';
 import { GoogleGenAI } from '@google/genai';
 import { Client, StreamableHTTPClientTransport } from '@modelcontextprotocol/client';
+import { decodeJwt } from 'jose';
 import OpenAI from 'openai';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { signToken } from '../../../cli/gateway/sign-token.ts';
@@ -92,6 +93,7 @@ async function start() {
     'ca.crt': readFileSync(authority.certFile),
     token: 'of-the-pod\n',
     key: PROVIDER_KEY,
+    revoked: '',
   });
   const env = {
     XDG_STATE_HOME: folder.pathOf('state'),
@@ -110,6 +112,7 @@ async function start() {
       ...'--listen 127.0.0.1:0 --plain-http --namespace team-a --page-port off --confirmation none'.split(
         ' ',
       ),
+      ...['--revoked', folder.pathOf('revoked')],
       ...['--token-keys', folder.pathOf('own.pem'), '--service-accounts', folder.path],
       ...['--user-keys', folder.pathOf('oidc.json'), '--user-audience', 'agents'],
       ...[
@@ -321,6 +324,21 @@ describe("a token's agent", () => {
     expect(await statusesOf(await tokenOf('other'))).toEqual([401, 404, 404]);
     expect(await statusesOf(apiKey)).toEqual([200, 200, 200]);
     expect(seen.at(-1)).toMatchObject({ headers: bearer(PROVIDER_KEY) });
+  });
+
+  it("ends its running tasks when it is revoked, but not those of the user's other tokens", async () => {
+    const [revoked, kept] = [await tokenOf('coder'), await tokenOf('coder')];
+    const startTask = async (token: string) =>
+      (await send('/upstream/tools/report', { ...bearer(token), prefer: 'respond-async, wait=0' }, {}))
+        .headers.location ?? '';
+    const [ended, running] = [await startTask(revoked), await startTask(kept)];
+    const stateOf = async (task: string) => JSON.parse((await send(task, bearer(kept))).text).state;
+    gateway.folder.write('revoked', `${decodeJwt(revoked).jti}\n`);
+    await until(
+      () => stateOf(ended),
+      (state) => state === 'failed',
+    );
+    expect(await stateOf(running)).toBe('running');
   });
 
   it('does not count against the names that callers may invent', async () => {

@@ -197,10 +197,12 @@ describe('an agent card', () => {
     expect(await read(base, { 'flyball-card': 'original' })).toBe(card(server.url));
   });
 
-  it('has a URL on another host rewritten only if that host is a configured upstream', async () => {
+  it('leads to another host only if that host is a configured upstream, and otherwise to a denial', async () => {
     const card = toCard([`${DEAD_UPSTREAM.origin}/a2a/rpc`, 'JSONRPC']);
     const researcher = (await serve(() => card)).url;
-    expect(await read((await govern(policyOf([MANY]), { researcher })).url)).toBe(card);
+    const closed = JSON.parse(await read((await govern(policyOf([MANY]), { researcher })).url));
+    const denied = await fetch(closed.supportedInterfaces[0].url, { method: 'POST', body: '{}' });
+    expect(await denied.text()).toContain('pass that URL to --upstream');
     const { url } = await govern(policyOf([MANY]), { researcher, work: `${DEAD_UPSTREAM.origin}/a2a` });
     expect(await read(url)).toContain(`"${url}/upstream/work/rpc"`);
   });

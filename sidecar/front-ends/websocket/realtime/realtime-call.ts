@@ -1,6 +1,7 @@
 // What is known about a realtime call before it runs: its model, and the preceding response.
 
 import type { MediaTokens, Usage } from '../../../../core/call/usage.ts';
+import { type MissingFacts, TOOL_FACTS } from '../../../../core/decide/missing-facts.ts';
 import type { CallRequest } from '../../../call/call-request.ts';
 import { changeFacts } from '../../../protocol/changed-endpoint.ts';
 import { isMap, type JsonObject, mapOf, numberOf } from '../../../protocol/json/json.ts';
@@ -31,6 +32,12 @@ const NO_MODEL =
   'Flyball cannot meter this kind of session: open /realtime?model=NAME, or use only Requests limits for this agent.';
 const NO_AUDIO_PRICE = 'The model has no price for audio: use a realtime model, or add the price (--prices).';
 
+/** What a session lacks if Flyball forwards its messages unread. */
+export const UNREAD_SESSION: MissingFacts = {
+  facts: TOOL_FACTS,
+  why: 'Flyball cannot read this kind of session: open /realtime?model=NAME.',
+};
+
 let count = 0;
 
 export class RealtimeCall {
@@ -42,12 +49,12 @@ export class RealtimeCall {
   readonly body: Buffer;
   /** The endpoint that meters the call; undefined if its cost cannot be determined. */
   readonly endpoint: Endpoint | undefined;
-  readonly #unreadReason: string;
+  readonly #hasModel: boolean;
 
   constructor(socket: KnownSocket, known: KnownCall) {
     const { model, previous } = known;
     count += 1;
-    this.#unreadReason = model === undefined ? NO_MODEL : NO_AUDIO_PRICE;
+    this.#hasModel = model !== undefined;
     this.body = Buffer.from(JSON.stringify({ count, model, previous_response_id: previous, input: '' }));
     this.endpoint = isReadable(socket, known)
       ? { parseRequest: REQUESTS.parseRequest, createUsageReader: () => this.reader }
@@ -59,8 +66,10 @@ export class RealtimeCall {
     const parsed = this.endpoint?.parseRequest(this.body);
     const facts = parsed?.kind === 'parsed' ? parsed.facts : NOT_READ;
     const isUnreadable = facts === NOT_READ;
-    const { request } = caller.meter(facts.calls[0] ?? NO_FACTS, { facts, isUnreadable });
-    return isUnreadable ? { ...request, why: request.why ?? this.#unreadReason } : request;
+    const missing = this.#hasModel ? undefined : UNREAD_SESSION;
+    const { request } = caller.meter(facts.calls[0] ?? NO_FACTS, { facts, isUnreadable, missing });
+    if (!isUnreadable) return request;
+    return { ...request, why: request.why ?? (this.#hasModel ? NO_AUDIO_PRICE : NO_MODEL) };
   }
 }
 

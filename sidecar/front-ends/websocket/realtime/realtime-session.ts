@@ -5,6 +5,7 @@
 // end of speech. Such a response is decided when the provider announces it. Its events wait for that decision, and a
 // denial ends the session.
 
+import type { MissingFacts } from '../../../../core/decide/missing-facts.ts';
 import { malformed } from '../../../call/denials.ts';
 import { type JsonObject, mapOf, parseJson, textOf } from '../../../protocol/json/json.ts';
 import { END_TYPES } from '../../../protocol/openai/responses/endpoint.ts';
@@ -18,7 +19,12 @@ import type { SocketCall } from '../socket-call.ts';
 import { CLOSE } from '../socket-peer.ts';
 import { RealtimeCall } from './realtime-call.ts';
 import { MAY_HAVE_CALL, ToolGate } from './tool-gate.ts';
-import { closeDenied, closeIfForbidden, toolDenialOf, toRealtimeError } from './voice-denials.ts';
+import { closeDenied, closeIfForbidden, closeIfNeeded, toRealtimeError } from './voice-denials.ts';
+
+const REMOTE_TOOLS: MissingFacts = {
+  facts: ['providerTools'],
+  why: "The session's MCP calls cannot be withheld: use function tools only.",
+};
 
 /** Reading from the agent pauses when this many responses have been requested but not yet announced by the provider. */
 const MAX_UNANNOUNCED = 64;
@@ -70,9 +76,8 @@ export class RealtimeSession implements Session {
     const type = typeOf(data);
     // The provider runs MCP tools itself, so they cannot be withheld. Check at the first MCP event, because the
     // provider lists the tools before it calls any.
-    const toolDenial = type.includes('mcp_') ? toolDenialOf(socket.context) : undefined;
-    if (toolDenial !== undefined) closeDenied(socket, socket.record(toolDenial));
-    else if (type === 'response.created') this.#announce(message);
+    if (type.includes('mcp_') && closeIfNeeded(socket, REMOTE_TOOLS)) return;
+    if (type === 'response.created') this.#announce(message);
     // Skip events of a finished response, because its calls have already been decided and its usage counted.
     else if (!MAY_HAVE_CALL.test(type) || !this.#hasEnded(responseIdOf(EventFields.of(data)))) {
       if (socket.agent.isOpen) this.#tools.pass(type, message);

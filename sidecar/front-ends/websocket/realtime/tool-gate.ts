@@ -73,7 +73,7 @@ export class ToolGate {
       : [mapOf(event.item), ...mapsOf(response.output)];
     for (const item of items.filter(isUnknownCall))
       this.#socket.context.toolCatalog.reportUnknown(textOf(item.type), this.#socket.request.upstream.name);
-    for (const item of items.filter((each) => each.type === 'function_call')) {
+    for (const item of items.filter((each) => each.type === 'function_call' || isUnknownCall(each))) {
       this.#calls.set(item.id, item);
       this.#unfinished.add(event.response_id ?? response.id);
     }
@@ -95,7 +95,7 @@ export class ToolGate {
         for (const [at, item] of items.entries()) {
           const denial = denials[at]?.denial;
           if (denial !== undefined)
-            results.set(item.id, toResult(item, toErrorText(textOf(item.name), denial)));
+            results.set(item.id, toResult(item, toErrorText(textOf(item.name ?? item.type), denial)));
         }
         // Release the events in a microtask, because the governor may be waking other calls.
         queueMicrotask(() => this.#socket.agent.isOpen && this.#release(results));

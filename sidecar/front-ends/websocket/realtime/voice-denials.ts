@@ -1,7 +1,8 @@
 // Decides when a voice session may not open or continue, and reports the denial to the agent.
 
+import type { MissingFacts } from '../../../../core/decide/missing-facts.ts';
 import type { Denial } from '../../../../core/denial/denial.ts';
-import { denial, identityInvalid } from '../../../call/denials.ts';
+import { identityInvalid } from '../../../call/denials.ts';
 import { mapOf, parseJson, textOf } from '../../../protocol/json/json.ts';
 import type { HttpResponse } from '../../../protocol/protocol.ts';
 import type { Handshake, ProxiedSocket } from '../proxied-socket.ts';
@@ -11,18 +12,13 @@ import type { RealtimeCall } from './realtime-call.ts';
 /** A close frame holds 123 bytes of text (RFC 6455, 5.5). */
 const MAX_REASON_LENGTH = 123;
 
-const TOOLS_UNGOVERNED = denial(
-  'INVALID',
-  'UPGRADE_NOT_FORWARDED',
-  'A tool rule is enforced, but the tool calls of this session cannot be withheld: use realtime with only function tools, or run this agent without such a rule.',
-);
-
-/**
- * Returns a denial if an enforced rule applies to tool calls. Use it for tool calls that the sidecar cannot withhold,
- * because they would bypass that rule.
- */
-export function toolDenialOf({ governor }: Handshake['context']): Denial | undefined {
-  return governor.active.deniesUnreadableToolCalls ? TOOLS_UNGOVERNED : undefined;
+/** Ends the session if an enforced rule needs one of these facts. Returns true if it did. */
+export function closeIfNeeded(socket: ProxiedSocket, missing: MissingFacts): boolean {
+  const call = socket.caller.identify();
+  const found = socket.context.governor.active.factDenialOf(call, missing);
+  if (found?.isShadow !== false) return false;
+  closeDenied(socket, socket.record(found.denial, call));
+  return true;
 }
 
 /** Returns the denial that this call would get now, if any. Charges nothing. */

@@ -7,22 +7,19 @@ import type { SocketRequest } from '../../http/socket-front-end.ts';
 import type { Handshake, ProxiedSocket, Session } from '../proxied-socket.ts';
 import type { Message } from '../server-frames.ts';
 import type { SocketCall } from '../socket-call.ts';
-import { RealtimeCall } from './realtime-call.ts';
+import { RealtimeCall, UNREAD_SESSION } from './realtime-call.ts';
 import { RealtimeSession } from './realtime-session.ts';
 import {
   closeDenied,
   closeIfForbidden,
+  closeIfNeeded,
   closeIfUnauthenticated,
   previewDenialOf,
-  toolDenialOf,
 } from './voice-denials.ts';
 
 /** Returns a denial if the session's first call would be denied. */
 export function voiceDenialOf(handshake: Handshake): Denial | undefined {
-  const { context, request } = handshake;
-  const model = modelOf(request);
-  const denial = previewDenialOf(handshake, new RealtimeCall(handshake, { model }));
-  return denial ?? (model === undefined ? toolDenialOf(context) : undefined);
+  return previewDenialOf(handshake, new RealtimeCall(handshake, { model: modelOf(handshake.request) }));
 }
 
 export function openVoiceSession(socket: ProxiedSocket): Session {
@@ -72,10 +69,7 @@ class UnreadSession implements Session {
   }
 
   fromUpstream(message: Message): void {
-    const socket = this.#socket;
-    const toolDenial = toolDenialOf(socket.context);
-    if (toolDenial === undefined) socket.toAgent(message);
-    else closeDenied(socket, socket.record(toolDenial));
+    if (!closeIfNeeded(this.#socket, UNREAD_SESSION)) this.#socket.toAgent(message);
   }
 
   tick(): void {

@@ -134,6 +134,7 @@ class MessagesRequest extends GenerationRequest implements RequestReader<Field> 
       user: this.userId.user,
       session: this.userId.session,
       previousResponseId: this.previousResponseId,
+      missing: this.input.otherModels.missingWith(this.model),
       features: this.input.features(),
     });
     const facts = this.factsOf(call);

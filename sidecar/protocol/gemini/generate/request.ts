@@ -12,6 +12,7 @@ import { GenerationRequest } from '../../read-request/generation-request.ts';
 import { modelPath } from '../../read-request/other-models.ts';
 import { readCount, readId, readText } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
+import { missingIfStored } from '../../tool-calls/stored-tools.ts';
 
 const FIELDS = new JsonKeyTable([
   'contents',
@@ -119,6 +120,7 @@ class GenerateRequest extends GenerationRequest implements RequestReader<Field> 
       tier: this.tier,
       user: undefined,
       session: undefined,
+      missing: this.hasCachedContent ? missingIfStored('cached content') : undefined,
       features: this.input.features(),
     });
     const facts = this.factsOf(call);

@@ -2,6 +2,7 @@
 // in their responses are not read.
 
 import { UNREADABLE_MODEL } from '../../../../core/call/call.ts';
+import { type MissingFacts, TOOL_FACTS } from '../../../../core/decide/missing-facts.ts';
 import type { Steps } from '../../../../lib/runtime/slices.ts';
 import { readObjectInSteps } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
@@ -42,6 +43,10 @@ const CONFIG_FIELDS = new JsonKeyTable(['max_output_tokens']);
 
 const CONTINUES_AT_PROVIDER =
   'An interaction with `agent`, `environment` or `background` keeps running at the provider, unmetered: remove that field, or use only Requests limits for this agent.';
+const UNREAD_CALLS: MissingFacts = {
+  facts: TOOL_FACTS,
+  why: 'Flyball cannot read the tools of an interaction: use generateContent, or omit `tools`, `agent`, `environment` and `cached_content`.',
+};
 const NO_CAP =
   'The limit is strict, but Flyball cannot cap an interaction: set `generation_config.max_output_tokens`.';
 
@@ -52,7 +57,7 @@ export const decisions = endpointOf(0);
 function endpointOf(cap: number | undefined): Endpoint {
   const parseInSteps = (scan: JsonScan): Steps<ParsedRequest> =>
     parseBody(scan, FIELDS, new InteractionRequest(scan, cap));
-  return { ...jsonParsers(parseInSteps), createUsageReader };
+  return { ...jsonParsers(parseInSteps), createUsageReader, hidesToolCalls: true };
 }
 
 class InteractionRequest implements RequestReader<Field> {
@@ -64,6 +69,8 @@ class InteractionRequest implements RequestReader<Field> {
   private cap: number | undefined;
   private previousResponseId: string | undefined = undefined;
   private runsTools = false;
+  /** Whether an agent, an environment or a cache at the provider may supply tools. */
+  private hasStoredTools = false;
   private runsOn = false;
 
   constructor(scan: JsonScan, cap: number | undefined) {
@@ -102,12 +109,17 @@ class InteractionRequest implements RequestReader<Field> {
         this.previousResponseId = readId(scan);
         if (this.previousResponseId !== undefined) input.noteReference();
         break;
-      case 'cached_content':
       case 'continuation_token':
         if (readIsGiven(scan)) input.noteReference();
         break;
+      case 'background':
+        if (readFlag(scan)) this.runsOn = true;
+        break;
       default:
-        if (field === 'background' ? readFlag(scan) : readIsGiven(scan)) this.runsOn = true;
+        if (!readIsGiven(scan)) break;
+        this.hasStoredTools = true;
+        if (field === 'cached_content') input.noteReference();
+        else this.runsOn = true;
     }
     return undefined;
   }
@@ -124,7 +136,7 @@ class InteractionRequest implements RequestReader<Field> {
       features,
       isUnbounded: this.runsTools,
       whyUnbounded: this.cap === undefined ? NO_CAP : undefined,
-      hasUnreadTools: features.tools > 0,
+      missing: features.tools > 0 || this.hasStoredTools ? UNREAD_CALLS : undefined,
       quote: this.runsOn ? { why: CONTINUES_AT_PROVIDER } : undefined,
     });
     return {

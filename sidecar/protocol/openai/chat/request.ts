@@ -10,8 +10,16 @@ import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
 import { GenerationRequest } from '../../read-request/generation-request.ts';
 import { OTHER_MODEL_FIELDS } from '../../read-request/other-models.ts';
-import { consumeNull, readCount, readFlag, readModel, readText } from '../../read-request/request-fields.ts';
+import {
+  consumeNull,
+  readCount,
+  readFlag,
+  readIsGiven,
+  readModel,
+  readText,
+} from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
+import { missingIfStored } from '../../tool-calls/stored-tools.ts';
 import { CALLER_FIELDS, CallerFields } from '../caller-fields.ts';
 
 const CONTENT_FIELDS = [
@@ -39,6 +47,8 @@ const FIELDS = new JsonKeyTable([
   'echo',
   'best_of',
   'service_tier',
+  // Mistral runs an agent that it stores, with that agent's tools.
+  'agent_id',
   ...CALLER_FIELDS,
   ...CONTENT_FIELDS,
 ]);
@@ -79,6 +89,7 @@ class ChatRequest extends GenerationRequest implements RequestReader<Field> {
   private isCompletion = false;
   private echoes = false;
   private searches = false;
+  private hasAgent = false;
 
   constructor(scan: JsonScan) {
     super(scan);
@@ -114,6 +125,9 @@ class ChatRequest extends GenerationRequest implements RequestReader<Field> {
         break;
       case 'service_tier':
         this.tier = readText(scan);
+        break;
+      case 'agent_id':
+        this.hasAgent = readIsGiven(scan);
         break;
       case 'user':
       case 'safety_identifier':
@@ -170,6 +184,9 @@ class ChatRequest extends GenerationRequest implements RequestReader<Field> {
       tier: this.tier,
       user: this.caller.user,
       session: this.caller.session,
+      missing: this.hasAgent
+        ? missingIfStored('stored agent')
+        : this.input.otherModels.missingWith(this.model),
       features: this.input.features(),
     });
     const facts = this.factsOf(call);

@@ -12,6 +12,7 @@ import { GenerationRequest } from '../../read-request/generation-request.ts';
 import { OTHER_MODEL_FIELDS } from '../../read-request/other-models.ts';
 import { readCount, readFlag, readId, readModel, readText } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
+import { missingIfStored } from '../../tool-calls/stored-tools.ts';
 import { CALLER_FIELDS, CallerFields } from '../caller-fields.ts';
 import { isAgentTool, runnerOfTool } from './tool-types.ts';
 
@@ -144,6 +145,9 @@ class ResponsesRequest extends GenerationRequest implements RequestReader<Field>
       session: this.caller.session ?? this.conversation,
       conversation: this.conversation,
       previousResponseId: this.previousResponseId,
+      missing: this.hasStoredPrompt
+        ? missingIfStored('stored prompt')
+        : this.input.otherModels.missingWith(this.model),
       features: this.input.features(),
     });
     return this.factsOf(call);

@@ -88,6 +88,14 @@ describe('policy resources in a cluster', () => {
     await become(next, 'b=3');
   });
 
+  it('deny the agents that they select while they have never been valid', async () => {
+    api.put(policyAt('a'), INVALID);
+    const replica = await start();
+    await become(replica, 'a=0');
+    api.put(policyAt('a'), allow(1));
+    await become(replica, 'a=1');
+  });
+
   it('are active only under the new name after a rename', async () => {
     api.put(policyAt('old'), allow(1));
     const replica = await start();

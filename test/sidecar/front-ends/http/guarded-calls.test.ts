@@ -2,9 +2,8 @@
 
 import { request } from 'node:http';
 import { expect, it } from 'vitest';
-import { SILENT } from '../../../silent-log.ts';
 import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
-import { noDeletes, PLAIN, post, STREAMED, start, startScripted } from '../../steps/model-tools/forms.ts';
+import { noDeletes, PLAIN, post, STREAMED, startScripted } from '../../steps/model-tools/forms.ts';
 
 useVirtualTime();
 
@@ -32,13 +31,4 @@ it('sends only one Accept-Encoding header when both tool rules and usage meterin
   const { headers } = await governed.upstream.next();
   asked.destroy();
   expect(headers.filter(([name]) => name === 'accept-encoding')).toEqual([['accept-encoding', 'identity']]);
-});
-
-it('warns once that tool rules do not apply to a model server with a custom name', async () => {
-  const warned: unknown[] = [];
-  const log = { ...SILENT, warn: (...line: unknown[]) => void warned.push(line) };
-  const governed = await start({ log, upstreams: { local: '' } });
-  const form = { ...PLAIN.chat, path: '/upstream/local/v1/chat/completions' };
-  for (const _ of [1, 2]) await (await post(governed, form)).text();
-  expect(warned).toEqual([[expect.stringContaining('name it openai'), { upstream: 'local' }]]);
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Redirects } from '../../../../sidecar/front-ends/http/redirects.ts';
+import { type RedirectedRequest, Redirects } from '../../../../sidecar/front-ends/http/redirects.ts';
 import type { UpstreamTarget } from '../../../../sidecar/upstream/target.ts';
 
 const UPSTREAM = {
@@ -19,7 +19,18 @@ const TARGET: UpstreamTarget = {
 
 function createRedirects() {
   const warnings: unknown[] = [];
-  return { warnings, redirects: new Redirects({ warn: (_message, fields) => warnings.push(fields) }) };
+  const redirects = new Redirects({ warn: (_message, fields) => warnings.push(fields) });
+  const answer = (location: string, more: Partial<RedirectedRequest> = {}, target = TARGET) =>
+    redirects.answer(
+      { kind: 'model', method: 'POST', status: 307, location, ...more },
+      { ...UPSTREAM, name: target.upstream },
+      target,
+    );
+  const rewrite = (location: string, target = TARGET) => {
+    const answered = answer(location, {}, target);
+    return answered.kind === 'governed' ? answered.location : '';
+  };
+  return { warnings, redirects, answer, rewrite };
 }
 
 describe('a redirect', () => {
@@ -28,8 +39,8 @@ describe('a redirect', () => {
     ['more?c=d#e', '/ai/v1/more?c=d'],
     ['https://gateway.test/login', '/login'],
   ])("is treated as part of the same call if it stays within the upstream's origin: %s", (location, pathAndQuery) => {
-    const { redirects, warnings } = createRedirects();
-    const path = redirects.rewrite(location, UPSTREAM, TARGET);
+    const { redirects, rewrite, warnings } = createRedirects();
+    const path = rewrite(location);
     expect(redirects.find(path)).toEqual({ ...TARGET, below: 'origin', pathAndQuery });
     expect(redirects.find(`${path}x`)).toBeUndefined();
     expect(warnings).toEqual([]);
@@ -39,29 +50,55 @@ describe('a redirect', () => {
     'https://storage.test/x?signature=1',
     'http://gateway.test/ai/v1/files',
     'http://[',
-  ])('is forwarded unchanged if it points elsewhere: %s', (location) => {
-    expect(createRedirects().redirects.rewrite(location, UPSTREAM, TARGET)).toBe(location);
+  ])('fails a model call if it points elsewhere: %s', (location) => {
+    for (const status of [301, 302, 303, 307, 308])
+      for (const isAbsolute of [false, true])
+        expect(createRedirects().answer(location, { status }, { ...TARGET, isAbsolute }).kind).toBe('denied');
+  });
+
+  it.each([
+    ['tool', 'POST', 307, '/send', 'denied'],
+    ['tool', 'DELETE', 302, '/rows/1', 'denied'],
+    ['tool', 'POST', 303, '/export', 'leaving'],
+    ['tool', 'POST', 302, '/mcp', 'leaving'],
+    ['tool', 'GET', 307, '/report', 'leaving'],
+    ['tool', 'POST', 307, '/oauth/token', 'leaving'],
+    ['other', 'GET', 302, '/v1/files/a/content', 'leaving'],
+    ['other', 'POST', 307, '/v1/files', 'leaving'],
+  ] as const)('to another origin of a %s request: %s, %i at %s is %s', (...[
+    kind,
+    method,
+    status,
+    path,
+    expected,
+  ]) => {
+    const answered = createRedirects().answer(
+      'https://other.test/',
+      { kind, method, status },
+      { ...TARGET, path },
+    );
+    expect(answered.kind).toBe(expected);
   });
 
   it('is logged once per upstream, without its path, if it points to another host', () => {
-    const { redirects, warnings } = createRedirects();
-    for (const name of ['openai', 'openai', 'mail'])
-      redirects.rewrite('https://storage.test/secret', { ...UPSTREAM, name }, TARGET);
+    const { answer, warnings } = createRedirects();
+    for (const upstream of ['openai', 'openai', 'mail'])
+      answer('https://storage.test/secret', {}, { ...TARGET, upstream });
     expect(warnings).toEqual(
       ['openai', 'mail'].map((upstream) => ({ upstream, origin: 'https://storage.test' })),
     );
   });
 
   it('is still matched to its call when many concurrent calls are redirected to the same location', () => {
-    const { redirects } = createRedirects();
-    const first = redirects.rewrite('/x', UPSTREAM, TARGET);
-    for (let call = 0; call < 2_000; call++) redirects.rewrite('/x', UPSTREAM, { ...TARGET, agent: 'other' });
+    const { redirects, rewrite } = createRedirects();
+    const first = rewrite('/x');
+    for (let call = 0; call < 2_000; call++) rewrite('/x', { ...TARGET, agent: 'other' });
     expect(redirects.find(first)).toMatchObject({ agent: 'bot', pathAndQuery: '/x' });
   });
 
   it('is forgotten after a thousand newer redirects to other locations', () => {
-    const { redirects } = createRedirects();
-    const paths = Array.from({ length: 1_001 }, (_, at) => redirects.rewrite(`/${at}`, UPSTREAM, TARGET));
+    const { redirects, rewrite } = createRedirects();
+    const paths = Array.from({ length: 1_001 }, (_, at) => rewrite(`/${at}`));
     expect(paths.map((path) => redirects.find(path) !== undefined).indexOf(true)).toBe(1);
   });
 });

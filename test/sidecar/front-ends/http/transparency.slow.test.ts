@@ -314,7 +314,7 @@ describe('a redirect', () => {
     });
   });
 
-  it('is forwarded unchanged and not charged if it points to another host', async () => {
+  it('fails a model call without charging it if it points to another host', async () => {
     const location = 'http://elsewhere.invalid/v1/chat/completions';
     const { governed } = await startWith([REQUESTS, TOKENS], (_call, response) =>
       response.writeHead(302, { location }).end(),
@@ -324,8 +324,22 @@ describe('a redirect', () => {
       body: JSON.stringify(STREAMED),
       redirect: 'manual',
     });
-    expect([answer.status, answer.headers.get('location')]).toEqual([302, location]);
+    expect([answer.status, answer.headers.get('location')]).toEqual([502, null]);
+    expect(await answer.text()).toContain('another origin');
     expect(await readUsed(governed)).toEqual({ requests: 0, tokens: 0 });
+  });
+
+  it.each([
+    '/openai/v1/files/a/content',
+    '/upstream/mail/attachment',
+  ])('lets a download leave for another host, and counts it: %s', async (path) => {
+    const location = 'http://elsewhere.invalid/a?signature=1';
+    const { governed } = await startWith([REQUESTS], (_call, response) =>
+      response.writeHead(307, { location }).end(),
+    );
+    const answer = await fetch(governed.url + path, { redirect: 'manual' });
+    expect([answer.status, answer.headers.get('location')]).toEqual([307, location]);
+    expect(await readUsed(governed)).toEqual({ requests: 1 });
   });
 
   it('leaves the original call charged if a tool ran before redirecting', async () => {

@@ -177,7 +177,7 @@ describe('a realtime session', () => {
     const world = await startWorld({ policies: RESTRICTED });
     world.sockets.serve = (socket) => socket.send('{"type":"mcp_list_tools.in_progress"}');
     const agent = await connect(world, REALTIME);
-    expect((await agent.last()).error.flyball.reason).toBe('UPGRADE_NOT_FORWARDED');
+    expect((await agent.last()).error.flyball.reason).toBe('CALL_NOT_READABLE');
     expect((await agent.closed)[0]).toBe(1008);
   });
 
@@ -194,8 +194,8 @@ describe('a Gemini Live session', () => {
     const agent = await connect(world, Live);
     world.change(RESTRICTED);
     agent.send({ setup: {} });
-    expect(await agent.closed).toEqual([1008, expect.stringContaining('A tool rule')]);
-    expect((await refusalOf(world, Live)).status).toBe(426);
+    expect(await agent.closed).toEqual([1008, expect.stringContaining('A rule needs the tool calls')]);
+    expect((await refusalOf(world, Live)).status).toBe(403);
   });
 
   it('is allowed if only a Shadow rule applies to its tool calls', async () => {

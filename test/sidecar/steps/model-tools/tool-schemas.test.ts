@@ -87,15 +87,28 @@ it.each<[Form, object, (args: object) => object]>([
   expect(text).toContain('does not allow deleting files');
 });
 
-it.each([
+describe.each([
   ['commands', 17, schema],
   ['parameters', 3_000, {}],
-])('a schema with too many %s is reported once', async (_, length, each) => {
-  const { exchange, warnings } = await startWith(NO_DELETES);
-  const properties = Object.fromEntries(Array.from({ length }, (_, at) => [`p${at}`, each]));
-  const request = { tools: [{ name: 'Bash' }, { name, input_schema: { properties } }] };
-  for (const sent of [request, request]) await exchange(PLAIN.anthropic, sent, {});
-  expect(warnings).toMatchObject([{ message: expect.stringContaining('too large'), name }]);
+])('a schema with too many %s to read whole', (_, length, each) => {
+  const filler = Array.from({ length }, (_, at) => [`p${at}`, each]);
+  const properties = Object.fromEntries([...filler, ['last', schema]]);
+
+  it('is read as far as a call uses it', async () => {
+    const { exchange } = await startWith(NO_DELETES);
+    const request = { tools: [{ name, input_schema: { properties } }] };
+    const run = async (commandLine: string) =>
+      (await exchange(PLAIN.anthropic, request, toBlocks({ last: { commandLine } }))).text;
+    expect(await run('rm a')).toContain('does not allow deleting files');
+    expect(await run('ls')).toContain('commandLine');
+  });
+
+  it('withholds a call in a later request that lacks the schema', async () => {
+    const { exchange } = await startWith(NO_DELETES);
+    await exchange(PLAIN.responses, { tools: [{ ...FUNCTION, parameters: { properties } }] }, {});
+    const { text } = await exchange(PLAIN.responses, {}, toItems({ last: { commandLine: 'rm a' } }));
+    expect(text).toContain('was not run');
+  });
 });
 
 it('a schema applies to later requests until the tool is offered with a different schema', async () => {

@@ -60,6 +60,7 @@ describe('unknown tool and call types', () => {
       { choices: [{ message: { tool_calls: [{ type: 'teleport', teleport: '§' }] } }] },
       'teleport',
     ],
+    [PLAIN.gemini, { candidates: [{ content: { parts: [{ deviceCall: { to: '§' } }] } }] }, 'deviceCall'],
   ])('a call of unknown type is withheld and reported once: $name', async (form, response, name) => {
     const { exchange, warnings } = await startWith(NO_TELEPORT);
     for (const _ of [1, 2]) expect((await exchange(form, {}, response)).text).not.toContain('§');
@@ -69,7 +70,6 @@ describe('unknown tool and call types', () => {
   it.each<[Form, object, string]>([
     [PLAIN.responses, toResponse(toItem('fly_call', 'a')), 'fly_call'],
     [PLAIN.responses, toResponse({ type: 'x_search_call', id: 'a' }), 'x_search_call'],
-    [PLAIN.gemini, { candidates: [{ content: { parts: [{ deviceCall: {} }] } }] }, 'deviceCall'],
   ])('a call of unknown type is forwarded and reported if no rule denies it: $name', async (form, response, name) => {
     const { exchange, warnings } = await startWith(NO_TELEPORT);
     expect(JSON.parse((await exchange(form, {}, response)).text)).toEqual(response);

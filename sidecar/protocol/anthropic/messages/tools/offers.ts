@@ -2,14 +2,24 @@
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
-import { NO_TOOL, narrowTools, removeReferences } from '../../../tool-calls/offered-tools.ts';
-import { namesOfProviderTool, namesOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
+import {
+  NO_TOOL,
+  narrowTools,
+  removeReferences,
+  showSearchOption,
+} from '../../../tool-calls/offered-tools.ts';
+import {
+  isToolSearch,
+  namesOfProviderTool,
+  offerOfRemoteServer,
+} from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { Offer, OfferFilter } from '../../../tool-calls/tool-dialect.ts';
 import { runnerOfTool } from '../tool-types.ts';
 import { familyOf, narrowActions } from './toolsets.ts';
 
 export function filterOffers(request: RequestDocument, keeps: OfferFilter): boolean {
+  showSearchOption(request, keeps);
   const offered = mapsOf(request.get('tools'));
   const isNoChoiceLeft = narrowOffers(request, keeps);
   const left = new Set(mapsOf(request.get('tools')).map(idOf));
@@ -19,7 +29,10 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
     // Do not edit the history merely to hide a tool of the agent, whose calls can be withheld.
     if (!keeps({ ...offer, isFixed: !offer.isRunByProvider }, false)) removed.add(idOf(tool));
   }
-  if (removed.size > 0) removeDanglingReferences(request, removed);
+  if (removed.size === 0) return isNoChoiceLeft;
+  removeDanglingReferences(request, removed);
+  const hasLostSearch = offered.some((tool) => isToolSearch(textOf(tool.type)) && removed.has(idOf(tool)));
+  loadDeferred(request, hasLostSearch);
   return isNoChoiceLeft;
 }
 
@@ -41,8 +54,7 @@ function toolsInMessages(request: RequestDocument): JsonObject[] {
 /** A tool of an unknown type is treated as a provider tool, so that it is removed if a rule denies it. */
 function offerOf(tool: JsonObject): Offer {
   const type = textOf(tool.type ?? 'custom');
-  if (type === 'mcp_toolset')
-    return { names: namesOfRemoteServer(textOf(tool.mcp_server_name)), isRunByProvider: true };
+  if (type === 'mcp_toolset') return offerOfRemoteServer(textOf(tool.mcp_server_name));
   const name = textOf(tool.name ?? familyOf(type) ?? type);
   const runner = runnerOfTool(type);
   if (runner === 'agent')
@@ -70,19 +82,36 @@ function removeDanglingReferences(request: RequestDocument, removed: ReadonlySet
   if (request.includes('_reference"') || request.includes('"tool_definition"'))
     for (const field of ['tools', 'messages'])
       removeReferences(request, field, isGone, { type: 'text', text: NO_TOOL });
-  // Clear `defer_loading` if every tool is deferred. The API rejects such a list, and no search tool is left to load
-  // the tools.
+}
+
+/** Makes deferred tools ordinary if nothing is left to load them. The API also rejects a list of only deferred tools. */
+function loadDeferred(request: RequestDocument, hasLostSearch: boolean): void {
   const tools = mapsOf(request.get('tools'));
-  if (tools.length > 0 && tools.every(({ defer_loading }) => defer_loading))
-    request.set(
-      'tools',
-      tools.map((tool) => ({ ...tool, defer_loading: undefined })),
-    );
+  if (tools.length > 0 && (hasLostSearch || tools.every(({ defer_loading }) => defer_loading)))
+    request.set('tools', tools.map(toLoaded));
+}
+
+/** A toolset defers its tools in `default_config`, or one by one in `configs`. */
+function toLoaded(tool: JsonObject): JsonObject {
+  const loaded = (given: unknown): unknown =>
+    isMap(given) && given.defer_loading ? { ...given, defer_loading: undefined } : given;
+  if (tool.default_config === undefined && tool.configs === undefined) return mapOf(loaded(tool));
+  const configs = Object.entries(mapOf(tool.configs)).map(([name, config]) => [name, loaded(config)]);
+  return {
+    ...mapOf(loaded(tool)),
+    default_config: loaded(tool.default_config),
+    configs: tool.configs && Object.fromEntries(configs),
+  };
 }
 
 function narrowOffers(request: RequestDocument, keeps: OfferFilter): boolean {
-  const keepsServer = (server: unknown): boolean =>
-    keeps({ names: namesOfRemoteServer(textOf(server)), isRunByProvider: true }, false);
+  const toolsets = mapsOf(request.get('tools')).filter(({ type }) => type === 'mcp_toolset');
+  const keepsServer = (server: unknown): boolean => {
+    const own = toolsets.filter(({ mcp_server_name }) => mcp_server_name === server);
+    const isListed =
+      own.length > 0 && own.every((toolset) => mapOf(toolset.default_config).enabled === false);
+    return keeps(offerOfRemoteServer(textOf(server), isListed), false);
+  };
   const servers = mapsOf(request.get('mcp_servers'));
   const kept = servers.filter(({ name }) => keepsServer(name));
   if (kept.length < servers.length) request.set('mcp_servers', kept.length > 0 ? kept : undefined);
@@ -99,7 +128,7 @@ function narrowOffers(request: RequestDocument, keeps: OfferFilter): boolean {
   return narrowTools(request, narrow, ['tool_choice']) && choice.type === 'any';
 }
 
-/** Disables the tools of an MCP toolset that `keeps` rejects. Only tools that the request names can be checked. */
+/** Disables the tools of an MCP toolset that `keeps` rejects. */
 function narrowToolset(toolset: JsonObject, keeps: OfferFilter): JsonObject {
   const configs = mapOf(toolset.configs);
   const server = textOf(toolset.mcp_server_name);

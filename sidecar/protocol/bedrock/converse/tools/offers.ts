@@ -23,8 +23,9 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
   const offered = mapsOf(config.tools);
   const removed = new Set<unknown>();
   const kept = offered.filter((tool) => {
-    for (const type of Object.keys(tool).filter((member) => runnerOfTool(member) === undefined))
-      keeps({ names: [type], isRunByProvider: true, isFixed: true, unknownType: type }, false);
+    const unknown = Object.keys(tool).filter((member) => runnerOfTool(member) === undefined);
+    if (!unknown.every((type) => keeps({ names: [type], isRunByProvider: true, unknownType: type }, false)))
+      return false;
     if (!isTool(tool)) return true;
     const isRunByProvider = isMap(tool.systemTool);
     const name = textOf(mapOf(tool.systemTool ?? tool.toolSpec).name);
@@ -34,7 +35,7 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
     if (!keeps(offer, mapOf(choice.tool).name === name)) removed.add(name);
     return !removed.has(name);
   });
-  if (removed.size === 0) return false;
+  if (kept.length === offered.length) return false;
   const isGone = ({ toolAddition, toolRemoval }: JsonObject): boolean =>
     removed.has(mapOf(mapOf(toolAddition ?? toolRemoval).tool).name);
   if (request.includes('"toolAddition"') || request.includes('"toolRemoval"'))

@@ -1,9 +1,10 @@
 // Finds the tool calls in a Converse response: `toolUse` blocks, which are complete at their contentBlockStop.
 
-import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
+import { isMap, type JsonObject, listOf, mapOf, mapsOf, numberOf, textOf } from '../../../json/json.ts';
 import { BlockReader } from '../../../tool-calls/block-reader.ts';
+import type { UnfinishedCall } from '../../../tool-calls/call-reader.ts';
 import { namesOfProviderTool } from '../../../tool-calls/provider-calls.ts';
-import type { ModelResponse, ToolCall } from '../../../tool-calls/tool-dialect.ts';
+import { type ModelResponse, type ToolCall, toStray } from '../../../tool-calls/tool-dialect.ts';
 import { runnerOfBlock } from './tool-types.ts';
 
 export class ConverseReader extends BlockReader {
@@ -34,19 +35,29 @@ export class ConverseReader extends BlockReader {
 
   protected toPart(block: JsonObject): [JsonObject, ('agent' | 'provider')?] {
     const { toolUse } = block;
-    for (const member of Object.keys(block))
-      if (/(?:Use|Call)$/.test(member) && runnerOfBlock(member) === undefined)
-        this.providerCalls?.recordUnknown(member);
+    const unknown = unknownCallIn(block);
+    if (unknown !== undefined) {
+      this.providerCalls?.recordUnknown(unknown);
+      this.#lacksPart = true;
+      return [{ ...block }, 'agent'];
+    }
     if (!isMap(toolUse)) return [{ ...block }];
     const runner = toolUse.type === 'server_tool_use' ? 'provider' : 'agent';
     if (runner === 'provider') this.providerCalls?.record(namesOfProviderTool(textOf(toolUse.name)));
     return [{ ...block, toolUse: { ...toolUse }, id: toolUse.toolUseId }, runner];
   }
 
+  /** A call of an unknown type has no name that a rule could match, so it counts as stray. */
+  protected override toCall(unfinished: UnfinishedCall): ToolCall {
+    const call = super.toCall(unfinished);
+    return unknownCallIn(call.part) === undefined ? call : { ...call, names: [], args: undefined };
+  }
+
   #add(index: unknown, delta: JsonObject, event: JsonObject): ToolCall[] {
     const { text, toolUse, reasoningContent, citation } = delta;
     if (toolUse !== undefined) return this.addInput(index, textOf(mapOf(toolUse).input), event);
     if (this.claim(index, event)) return [];
+    if (unknownCallIn(delta) !== undefined) return [toStray(event, numberOf(index))];
     // Text and reasoning blocks have no start event.
     const known = this.at(index);
     const part = known && !known.toolUse ? known : {};
@@ -57,6 +68,12 @@ export class ConverseReader extends BlockReader {
     else this.#lacksPart = true;
     return part === known ? [] : this.start(index, part, event);
   }
+}
+
+function unknownCallIn(block: JsonObject): string | undefined {
+  return Object.keys(block).find(
+    (member) => /(?:Use|Call)$/.test(member) && runnerOfBlock(member) === undefined,
+  );
 }
 
 /** Returns the content blocks of a non-streaming response, or none for a stream event. */

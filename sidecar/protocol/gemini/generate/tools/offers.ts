@@ -4,7 +4,7 @@
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { isMap, type JsonObject, mapOf, textOf } from '../../../json/json.ts';
 import { narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
-import { namesOfProviderTool, namesOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
+import { namesOfProviderTool, offerOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { Offer, OfferFilter } from '../../../tool-calls/tool-dialect.ts';
 import { fieldOf, nameIn, toSnakeCase } from './spelling.ts';
@@ -38,9 +38,7 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
   const narrowFunction = (tool: JsonObject): JsonObject | undefined =>
     keeps(offerOfFunction(tool), false) ? tool : undefined;
   const narrowServer = (server: JsonObject): JsonObject | undefined =>
-    keeps({ names: namesOfRemoteServer(textOf(server.name)), isRunByProvider: true }, false)
-      ? server
-      : undefined;
+    keeps(offerOfRemoteServer(textOf(server.name)), false) ? server : undefined;
   const narrowField = (set: JsonObject, field: string): unknown => {
     const name = toSnakeCase(field);
     if (name === 'function_declarations') return narrowGroup(set, field, narrowFunction)?.[field];
@@ -74,7 +72,7 @@ function offerOfFunction(tool: JsonObject): Offer {
 }
 
 function offerOfField(name: string): Offer {
-  if (name === 'mcp_servers') return { names: ['remote_mcp'], isRunByProvider: true };
+  if (name === 'mcp_servers') return { names: ['remote_mcp'], isRunByProvider: true, unlistedServer: '' };
   // The agent runs this tool, but its calls look like any other function call. Check it up front, like a provider tool.
   if (name === 'computer_use') return { names: [name, 'computer'], isRunByProvider: true };
   return {

@@ -40,11 +40,15 @@ export class ContentReader extends CallReader {
 
   #readPart(index: number, part: JsonObject): ToolCall[] {
     if (isMap(part.functionCall)) return this.#readFragment(index, part, part.functionCall);
+    const unknown = Object.keys(part).find(
+      (field) => field.endsWith('Call') && runnerOfPart(field) === undefined,
+    );
+    if (unknown !== undefined) {
+      this.providerCalls?.recordUnknown(unknown);
+      return [toStray(part, index)];
+    }
     if (part.text !== '' || part.thoughtSignature) this.parts.push(part);
     if (isMap(part.executableCode)) this.providerCalls?.record(['code_execution']);
-    for (const field of Object.keys(part))
-      if (field.endsWith('Call') && runnerOfPart(field) === undefined)
-        this.providerCalls?.recordUnknown(field);
     return [];
   }
 

@@ -2,7 +2,12 @@
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
-import { FREEFORM_SCHEMA, narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
+import {
+  FREEFORM_SCHEMA,
+  narrowGroup,
+  narrowTools,
+  showSearchOption,
+} from '../../../tool-calls/offered-tools.ts';
 import { namesOfProviderTool } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { Offer, OfferFilter } from '../../../tool-calls/tool-dialect.ts';
@@ -26,9 +31,7 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
 
 /** Passes the filter any tools that the request offers outside the `tools` field. */
 function showOtherOffers(request: RequestDocument, keeps: OfferFilter): void {
-  // Models that accept this field always run a web search.
-  if (isMap(request.get('web_search_options')))
-    keeps({ names: ['web_search'], isRunByProvider: true, isAlwaysRun: true }, true);
+  showSearchOption(request, keeps);
   // `functions` is the legacy form of `tools`.
   for (const legacy of mapsOf(request.get('functions')))
     keeps({ ...offerOf({ function: legacy }), isFixed: true }, false);

@@ -2,6 +2,7 @@
 
 import { mapOf, textOf } from '../../../json/json.ts';
 import { appendText } from '../../../tool-calls/instructions.ts';
+import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
 import { history } from './history.ts';
 import { filterOffers } from './offers.ts';
@@ -22,7 +23,16 @@ export const tools: ToolDialect = {
   createReader: (providerCalls) => new ResponseReader(providerCalls),
   createRewriter: (responseId) => new ResponseRewriter(responseId),
   wantsJson: (request) => textOf(mapOf(mapOf(request.get('text')).format).type).startsWith('json'),
-  addInstruction: (request, text) =>
-    request.set('instructions', appendText(request.get('instructions'), text)),
+  addInstruction,
   filterOffers,
 };
+
+/** xAI rejects `instructions` in a request that continues an earlier response, so there the text joins the input. */
+function addInstruction(request: RequestDocument, text: string): void {
+  const [input, instructions] = [request.get('input'), request.get('instructions')];
+  const isChainedAtXai =
+    request.get('previous_response_id') && /(?:^|[/.])grok/i.test(textOf(request.get('model')));
+  if (!isChainedAtXai || instructions) request.set('instructions', appendText(instructions, text));
+  else if (Array.isArray(input)) request.set('input', [...input, { role: 'user', content: text }]);
+  else request.set('input', appendText(input, text));
+}

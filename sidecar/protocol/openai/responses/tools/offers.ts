@@ -1,11 +1,18 @@
 // Filters the tools that a Responses request offers.
 
-import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
-import { FREEFORM_SCHEMA, type Narrow, narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
+import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
+import {
+  FREEFORM_SCHEMA,
+  type Narrow,
+  narrowGroup,
+  narrowTools,
+  offersIn,
+  showSearchOption,
+} from '../../../tool-calls/offered-tools.ts';
 import {
   namesOfProviderTool,
-  namesOfRemoteServer,
   namesOfRemoteTool,
+  offerOfRemoteServer,
 } from '../../../tool-calls/provider-calls.ts';
 import { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { Offer, OfferFilter } from '../../../tool-calls/tool-dialect.ts';
@@ -17,13 +24,15 @@ import { ToolUpdates } from './tool-updates.ts';
 const ITEMS_WITH_TOOLS = ['"additional_tools"', '"tool_search_output"', '"configuration_update"'];
 
 export function filterOffers(request: RequestDocument, keeps: OfferFilter): boolean {
+  showSearchOption(request, keeps);
   const choice = request.get('tool_choice');
   const narrow = (tool: JsonObject): JsonObject | undefined => {
     if (tool.type === 'namespace')
       return narrowGroup(tool, 'tools', (inner) =>
         keeps(offerOf({ ...inner, namespace: tool.name }), false) ? inner : undefined,
       );
-    if (!keeps(offerOf(tool), isHosted(tool) && mapOf(choice).type === tool.type)) return undefined;
+    if (!keeps(offerOf(withServerList(tool, request)), isHosted(tool) && mapOf(choice).type === tool.type))
+      return undefined;
     return tool.type === 'mcp' ? narrowServer(tool, keeps) : tool;
   };
   if (isMap(choice) && choice.type === 'allowed_tools') {
@@ -42,12 +51,7 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
 
 /** Whether a request or an event offers a tool that the provider runs. */
 export function offersProviderTool(body: Buffer): boolean {
-  let isOffered = false;
-  filterOffers(new RequestDocument(body), ({ isRunByProvider }) => {
-    isOffered ||= isRunByProvider;
-    return true;
-  });
-  return isOffered;
+  return offersIn({ filterOffers }, new RequestDocument(body)).some(({ isRunByProvider }) => isRunByProvider);
 }
 
 /** Filters the tools that input items add. */
@@ -90,7 +94,7 @@ function fitSearch(request: RequestDocument): boolean {
  */
 function offerOfChoice(choice: JsonObject, request: RequestDocument): Offer {
   const { execution } = mapsOf(request.get('tools')).find(({ type }) => type === choice.type) ?? {};
-  return { ...offerOf({ execution, ...choice }), unknownType: undefined };
+  return { ...offerOf(withServerList({ execution, ...choice }, request)), unknownType: undefined };
 }
 
 function offerOf(tool: JsonObject): Offer {
@@ -109,11 +113,20 @@ function offerOf(tool: JsonObject): Offer {
   }
   if (type !== 'mcp') return { names: namesOfProviderTool(type), isRunByProvider: true, unknownType };
   const server = textOf(tool.server_label);
-  const names = tool.name ? namesOfRemoteTool(tool.name, server) : namesOfRemoteServer(server);
-  return { names, isRunByProvider: true };
+  if (tool.name) return { names: namesOfRemoteTool(tool.name, server), isRunByProvider: true };
+  // An empty list is no limit.
+  const listed = isMap(tool.allowed_tools) ? tool.allowed_tools.tool_names : tool.allowed_tools;
+  return offerOfRemoteServer(server, listOf(listed).length > 0);
 }
 
-/** Restricts an MCP server to the tools that `keeps` accepts. Only tools that the request names can be checked. */
+/** Gives a reference to an MCP server the `allowed_tools` of its definition in `tools`. */
+function withServerList(tool: JsonObject, request: RequestDocument): JsonObject {
+  if (tool.type !== 'mcp' || (tool.server_url ?? tool.connector_id) !== undefined) return tool;
+  const defined = mapsOf(request.get('tools')).find(({ server_label }) => server_label === tool.server_label);
+  return { allowed_tools: defined?.allowed_tools, ...tool };
+}
+
+/** Restricts an MCP server to the tools that `keeps` accepts. */
 function narrowServer(server: JsonObject, keeps: OfferFilter): JsonObject | undefined {
   const narrow = (tool: JsonObject): JsonObject | undefined =>
     keeps(offerOf({ ...server, name: tool.name }), false) ? tool : undefined;

@@ -3,7 +3,7 @@
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { type JsonObject, mapOf, textOf } from '../../../json/json.ts';
 import { narrowTools } from '../../../tool-calls/offered-tools.ts';
-import { namesOfProviderTool, namesOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
+import { namesOfProviderTool, offerOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { Offer, OfferFilter } from '../../../tool-calls/tool-dialect.ts';
 import { kindOf, runnerOfTool } from './tool-types.ts';
@@ -26,11 +26,13 @@ function toOffer({ type, id, name, args, inputSchema, description }: JsonObject)
   const [kind, runner] = [kindOf(id), runnerOfTool(id)];
   if (runner === 'agent' || runner === 'either')
     return { names: ownNames, isRunByProvider: false, schema: kind === 'bash' ? BASH_SCHEMA : undefined };
-  const names =
-    kind === 'mcp' ? namesOfRemoteServer(textOf(mapOf(args).serverLabel)) : namesOfProviderTool(kind);
+  const offer =
+    kind === 'mcp'
+      ? offerOfRemoteServer(textOf(mapOf(args).serverLabel))
+      : { names: namesOfProviderTool(kind), isRunByProvider: true };
   return {
-    names: [...new Set([...names, ...ownNames])],
-    isRunByProvider: true,
+    ...offer,
+    names: [...new Set([...offer.names, ...ownNames])],
     unknownType: runner === undefined ? textOf(id ?? type) : undefined,
   };
 }

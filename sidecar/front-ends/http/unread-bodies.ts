@@ -1,0 +1,71 @@
+// The facts that a model call lacks if Flyball did not read its body as a model call.
+
+import { type Fact, type MissingFacts, TOOL_FACTS } from '../../../core/decide/missing-facts.ts';
+import { MAX_RATIO, maxDecodedBytes } from '../../protocol/content-encoding.ts';
+import { mayBeJson } from '../../protocol/http/json-body.ts';
+import { isMap } from '../../protocol/json/json.ts';
+import type { Endpoint } from '../../protocol/protocol.ts';
+import type { ProxiedRequest } from './proxied-request.ts';
+import type { ToolBody } from './tool-protocol.ts';
+
+/** The facts of a body that is too large to read. `sentBytes` is its compressed size. */
+export function missingIfTooLarge(endpoint: Endpoint, maxBytes: number, sentBytes = maxBytes): MissingFacts {
+  const why =
+    maxDecodedBytes(sentBytes, maxBytes) < maxBytes
+      ? `The compressed request body expands more than ${MAX_RATIO} times, so it is not read: send it uncompressed.`
+      : `The request body is larger than ${maxBytes} bytes, so it is not read: send less, or raise --max-body (FLYBALL_MAX_BODY).`;
+  return { facts: factsInBody(endpoint), why, fault: { class: 'TOO_LARGE', reason: 'BODY_TOO_LARGE' } };
+}
+
+/** The facts of a body in a format that only the provider reads. */
+export function missingIfForeign(endpoint: Endpoint): MissingFacts {
+  return {
+    facts: factsInBody(endpoint),
+    why: 'Flyball cannot read the format of the body: send it as JSON, with no content-encoding or one of gzip, deflate, br or zstd.',
+    fault: { class: 'INVALID', reason: 'MALFORMED_REQUEST' },
+  };
+}
+
+function factsInBody({ tools, turns, hidesToolCalls }: Endpoint): Fact[] {
+  return [
+    ...(tools !== undefined || hidesToolCalls ? TOOL_FACTS : []),
+    ...(turns === undefined ? [] : (['conversation'] as const)),
+    'user',
+    'session',
+    'model',
+    'cost',
+  ];
+}
+
+const AT_TOOL_SERVER: MissingFacts = {
+  facts: TOOL_FACTS,
+  why: 'This looks like a model call, but the upstream is not known to serve models: name its API, as in --upstream NAME=openai+URL.',
+};
+
+/** The fields in which model APIs take their input, and those in which they offer tools. */
+const INPUT_FIELDS = ['messages', 'input', 'contents', 'prompt'];
+const TOOL_FIELDS = ['tools', 'functions', 'toolConfig', 'mcp_servers', 'web_search_options'];
+
+/** The paths of the model APIs that have tools, whatever prefix a proxy gives them. */
+const TOOL_API_PATH =
+  /(?:\/(?:chat\/completions|v1\/messages|responses|interactions|converse(?:-stream)?|api\/chat)|generateContent|rawPredict)\/*$/i;
+
+/**
+ * The facts that a request to a tool server lacks, because it really offers tools to a model. A provider that is
+ * configured under another name would otherwise bypass the tool rules. `body` is undefined if it was not read.
+ */
+export function missingAtToolServer(
+  { messages, target, upstream, toolMessage }: ProxiedRequest,
+  body: ToolBody | undefined,
+): MissingFacts | undefined {
+  const isPlain = toolMessage === undefined && upstream.declared === undefined;
+  if (!isPlain || messages.request.method !== 'POST') return undefined;
+  const value = body?.json?.value;
+  if (isMap(value)) {
+    const has = (field: string): boolean => Object.keys(value[field] ?? {}).length > 0;
+    const isOffered = TOOL_FIELDS.some(has) || isMap(value.web_search_options);
+    return isOffered && INPUT_FIELDS.some(has) ? AT_TOOL_SERVER : undefined;
+  }
+  const mayOffer = value === undefined && (body?.seen === undefined || mayBeJson(body.seen));
+  return mayOffer && TOOL_API_PATH.test(target.path) ? AT_TOOL_SERVER : undefined;
+}
