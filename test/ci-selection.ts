@@ -141,6 +141,7 @@ const PROMISES = {
     'test/operator/stops/stop-register.slow.test.ts',
     'test/sidecar/front-ends/http/evasion.slow.test.ts',
     'test/sidecar/front-ends/http/tool-request.slow.test.ts',
+    'test/sidecar/steps/missing-facts/every-route.slow.test.ts',
     'test/sidecar/steps/model-tools/model-turn.slow.test.ts',
     'test/sidecar/steps/model-tools/provider-tools.slow.test.ts',
   ],

@@ -268,15 +268,6 @@ describe('a withheld tool call', () => {
     ]);
   });
 
-  it('stays withheld if the request is too large to be read', async () => {
-    const governed = await start({ settings: { maxBody: 8_192 }, provider: { script: deleteThenSay() } });
-    const answer = await ask(governed, PLAIN.chat, {
-      messages: [{ role: 'user', content: 'x'.repeat(9_000) }],
-    });
-    expect(answer).toContain(NOTICE);
-    expect(answer).not.toContain('§');
-  });
-
   it('is the outcome for a held call and all later calls when the sidecar shuts down', async () => {
     const governed = await start({
       policies: mails('{limit: 1, window: 19s}'),

@@ -65,6 +65,7 @@ describe('a provider-side tool', () => {
     };
     const [, second] = await Promise.all([ask(governed, PLAIN.anthropic, bank), governed.answer({})]);
     expect(second.text).not.toMatch(/"mcp_|"tools"/);
+    governed.change(NO_SEARCH.replace(/restrictedTools: .*/, 'restrictedTools: [mcp__bank__*]'));
     const servers = { tools: [{ mcpServers: [{ name: 'bank' }, { name: 'files' }] }] };
     const [, third] = await Promise.all([ask(governed, PLAIN.gemini, servers), governed.answer({})]);
     expect(third.tools).toEqual([{ mcpServers: [{ name: 'files' }] }]);
