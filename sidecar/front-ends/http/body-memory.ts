@@ -142,7 +142,9 @@ export class BodyMemory {
    */
   countResponse(claimant: Claimant, bytes: number, claim = this.count(claimant, 'busy', 0)): Claim {
     this.#responses.add(claim);
-    this.#collectBefore(this.#capped(bytes) - claim.bytes);
+    // A response grows in small steps, each of which leaves garbage.
+    const roundDown = (size: number): number => size - (size % HUGE_CLAIM_BYTES);
+    this.#collectBefore(roundDown(this.#capped(bytes)) - roundDown(claim.bytes));
     this.#bytes -= claim.bytes;
     claim.bytes = Math.max(claim.bytes, this.#capped(bytes));
     this.#addClaim(claim);

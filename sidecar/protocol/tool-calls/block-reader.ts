@@ -1,7 +1,8 @@
 // Reads the indexed content blocks that Anthropic and Bedrock stream as start, delta and stop events.
 
+import { namesOfTool } from '../../../core/call/tool-name.ts';
 import { type JsonObject, mapOf, numberOf, parseExactly, toArguments } from '../json/json.ts';
-import { assign, CallReader, toToolCall, type UnfinishedCall } from './call-reader.ts';
+import { assign, CallReader, type CallStart, toToolCall, type UnfinishedCall } from './call-reader.ts';
 import { type ToolCall, toStray } from './tool-dialect.ts';
 
 type Part = Record<string, unknown>;
@@ -73,6 +74,11 @@ export abstract class BlockReader extends CallReader {
     if (call === undefined) return [];
     if (event !== undefined) call.pieces.push(event);
     return [this.close(call)];
+  }
+
+  protected override startOf({ part, input }: UnfinishedCall): CallStart | undefined {
+    const { name } = this.useOf(part);
+    return typeof name === 'string' ? { names: namesOfTool(name), length: input.length } : undefined;
   }
 
   protected toCall(call: UnfinishedCall): ToolCall {

@@ -23,7 +23,11 @@ export type UnfinishedCall = {
   input: string;
   /** Whether clients might assemble different arguments than the sidecar does. */
   isAmbiguous: boolean;
+  /** See `ToolCall.passedLength`. */
+  passedLength?: number;
 };
+
+export type CallStart = { readonly names: readonly string[]; readonly length: number };
 
 export abstract class CallReader implements ToolCallReader {
   protected readonly providerCalls: ProviderCalls | undefined;
@@ -52,6 +56,24 @@ export abstract class CallReader implements ToolCallReader {
     return this.unfinished().map((call) => this.close(call));
   }
 
+  pass(mayPass: (names: readonly string[]) => boolean): boolean {
+    const calls = this.unfinished().map((call, place) => ({ call, start: this.startOf?.(call, place) }));
+    // Some servers split a name, so it is known only once the arguments have begun.
+    if (calls.length === 0 || !calls.every(({ start }) => start?.length && mayPass(start.names)))
+      return false;
+    for (const { call, start } of calls) {
+      call.passedLength = start?.length ?? 0;
+      call.pieces.length = 0;
+    }
+    return true;
+  }
+
+  /**
+   * Returns the names of an unfinished call and the length of its arguments so far, or undefined if the call must be
+   * buffered whatever its name. `place` counts the unfinished calls before it. Absent if every call must be buffered.
+   */
+  protected startOf?(call: UnfinishedCall, place: number): CallStart | undefined;
+
   /** Builds the call from the fragments received so far. */
   protected abstract toCall(call: UnfinishedCall): ToolCall;
 
@@ -71,7 +93,8 @@ export abstract class CallReader implements ToolCallReader {
 
   protected close(call: UnfinishedCall): ToolCall {
     this.#unfinished.delete(call);
-    return this.toCall(call);
+    const { passedLength } = call;
+    return passedLength === undefined ? this.toCall(call) : { ...this.toCall(call), passedLength };
   }
 }
 

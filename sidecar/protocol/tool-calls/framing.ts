@@ -9,6 +9,8 @@ import type { ToolDialect } from './tool-dialect.ts';
 export interface EventFraming {
   /** The keep-alive text that may be sent between frames. */
   readonly keepAlive: string;
+  /** Set for server-sent events. */
+  readonly isEventStream?: true;
   /**
    * Consumes the next piece of the body. Returns the end offset of the last complete frame, or 0 if no frame ends in
    * this piece.
@@ -84,6 +86,7 @@ const DATA_FIELD = /^(?:\xef\xbb\xbf)?data:/;
 /** The framing of server-sent events, as specified by WHATWG HTML. */
 class EventStream implements EventFraming {
   readonly keepAlive: string;
+  readonly isEventStream = true;
   readonly #namesEvents: boolean;
   #tail = BETWEEN_EVENTS;
 

@@ -49,6 +49,8 @@ export type ToolCall = {
    * asked again.
    */
   readonly lacksErrorResult?: boolean;
+  /** How much of the arguments' text the agent already has, if the call's start was passed on before its decision. */
+  readonly passedLength?: number | undefined;
 };
 
 /**
@@ -88,6 +90,11 @@ export interface ToolCallReader {
   /** The calls that the response has left unfinished. */
   end(): ToolCall[];
   readonly isInCall: boolean;
+  /**
+   * If `mayPass` accepts the names of every unfinished call, marks their fragments so far as sent to the agent, forgets
+   * those, and returns true.
+   */
+  pass(mayPass: (names: readonly string[]) => boolean): boolean;
   /** The assembled response. It is complete only if the reader has read every event. */
   readonly response: ModelResponse;
 }
@@ -187,6 +194,11 @@ export interface ToolDialect extends ToolHistory {
   readonly listsCallsAgain?: true;
   /** The keep-alive text for an event stream. */
   readonly keepAlive: string;
+  /**
+   * Set if clients do not count `keepAlive` as activity. Splits a buffered event into one without content, which is sent
+   * instead, and the rest. `rest` is undefined if the event need not change.
+   */
+  toEmptyEvent?(buffered: JsonObject): { readonly empty: JsonObject; readonly rest: JsonObject | undefined };
   /** Whether the API's events have an `event: TYPE` line. */
   readonly namesEvents: boolean;
   /** Whether the API streams JSON lines instead of server-sent events. */

@@ -95,6 +95,11 @@ export function unwrap({ names: written, args }: NamedCall, openClaw?: OpenClawC
   };
 }
 
+/** Whether a tool may make calls of other tools, with some arguments. */
+export function mayWrap(names: readonly string[]): boolean {
+  return names.some((name) => WRAPPERS.has(name));
+}
+
 function isOnlyProgram(
   args: ToolCall['args'],
   { inner = [], hasUnnamed }: Omit<Unwrapped, 'outer'>,

@@ -57,7 +57,6 @@ export class GuardedResponse implements ResponseWriter {
   /** The bytes received but not yet sent. Kept only while the response may still be passed through unparsed. */
   #unsent: string | undefined;
   #trailers = NO_FIELDS;
-  #keepAlive = '\n';
   #quietSeconds = 0;
   #onDrain: (() => void) | undefined;
 
@@ -145,7 +144,8 @@ export class GuardedResponse implements ResponseWriter {
   /** Sends a keep-alive if one is due. Call this every second. */
   tick(): void {
     const isKeeping = this.#state !== 'done' && this.#state !== 'passing' && !this.#filter.isTransparent;
-    if (isKeeping && ++this.#quietSeconds >= KEEP_ALIVE_SECONDS) this.#send(toBytes(this.#keepAlive));
+    if (isKeeping && ++this.#quietSeconds >= KEEP_ALIVE_SECONDS)
+      this.#send(toBytes(this.#filter.takeKeepAlive()));
   }
 
   #beginResponse(fields: Fields): void {
@@ -185,7 +185,6 @@ export class GuardedResponse implements ResponseWriter {
     if (this.#unsent !== undefined) this.#unsent += piece;
     const wasTransparent = filter.isTransparent;
     filter.push(piece, this.#state === 'read');
-    this.#keepAlive = filter.keepAlive ?? this.#keepAlive;
     const text = filter.takeOutput();
     if (text === '') return NO_BYTES;
     this.#unsent = this.#unsent?.slice(text.length);

@@ -20,6 +20,12 @@ import { TextSpool } from './text-spool.ts';
  */
 const MAX_UNREAD_BYTES = 256 * 1_024;
 
+/**
+ * The memory that a parsed event takes besides its text. A call arrives a few characters at a time, so its events take
+ * several times the size of their frames.
+ */
+export const EVENT_BYTES = 512;
+
 /** Consecutive frames, and the complete calls in them. */
 export type FrameBatch = {
   text: string;
@@ -51,6 +57,8 @@ export class IncomingResponse {
   #finishedBytes = 0;
   #bytes = 0;
   #calls = 0;
+  /** The size of the frames that were passed on for the calls that are still open. */
+  #passedBytes = 0;
 
   /**
    * `maxBytes` limits three sizes: a single event, all events of one call, and a response that can be continued in a
@@ -68,7 +76,7 @@ export class IncomingResponse {
 
   /** Whether any received text is still buffered and has not been returned in a frame batch. */
   get isKeeping(): boolean {
-    return this.#tail !== '' || this.#open !== undefined;
+    return this.openBytes > 0;
   }
 
   /** The size of the text that has not yet been returned in a frame batch. */
@@ -76,9 +84,16 @@ export class IncomingResponse {
     return this.#tail.length + (this.#open?.text.length ?? 0);
   }
 
-  /** The size of the data retained for `assemble`, plus the size of the finished calls. */
+  /** The frame batch whose calls are not yet complete. */
+  get open(): FrameBatch | undefined {
+    return this.#open;
+  }
+
+  /** The size of the data retained for `assemble`, of the finished calls, and of the open calls' parsed events. */
   get bufferedBytes(): number {
-    return this.#unread.length + this.#assembledBytes + this.#finishedBytes;
+    // The arguments of a passed call stay in the reader, which joins them into one more copy.
+    const eventBytes = EVENT_BYTES * (this.#open?.events.length ?? 0) + 2 * this.#passedBytes;
+    return this.#unread.length + this.#assembledBytes + this.#finishedBytes + eventBytes;
   }
 
   /** Returns the frame batches that this chunk completes. Concatenating all batches gives the body. */
@@ -88,9 +103,18 @@ export class IncomingResponse {
     const whole = end === 0 ? '' : this.#tail + piece.slice(0, end);
     this.#tail = end === 0 ? this.#tail + piece : piece.slice(end);
     const passages = this.#consume(whole);
-    if (this.openBytes > this.#maxBytes)
+    if (this.openBytes + this.#passedBytes > this.#maxBytes)
       throw new UnreadableResponse(`it is larger than --max-body (${this.#maxBytes} bytes)`);
     return passages;
+  }
+
+  /** Removes and returns the frames of the open calls, if `mayPass` accepts each of them. Otherwise returns ''. */
+  passOpen(mayPass: (names: readonly string[]) => boolean): string {
+    const open = this.#open;
+    if (!open?.text || open.calls.length > 0 || !this.#finder?.pass(mayPass)) return '';
+    this.#open = toFrameBatch('');
+    this.#passedBytes += open.text.length;
+    return open.text;
   }
 
   /** Returns the remaining frame batches. */
@@ -110,6 +134,8 @@ export class IncomingResponse {
     const unread = this.#unread.drain();
     for (const frame of framing?.split(unread) ?? [])
       this.#assembler.read(parseEvent(framing?.dataOf(frame) ?? '') ?? {});
+    // The assembler rewrites nothing, so it needs no fragments.
+    this.#assembler.pass(() => true);
     const { response } = this.#assembler;
     return this.#bytes > this.#maxBytes ? { ...response, canContinue: false } : response;
   }
@@ -186,7 +212,9 @@ export class IncomingResponse {
     passage.calls.push(...calls);
     if (event !== undefined) passage.events.push([frame, event]);
     this.#open = this.#finder.isInCall ? passage : undefined;
-    if (this.#open === undefined) passages.push(passage);
+    if (this.#open !== undefined) return;
+    passages.push(passage);
+    this.#passedBytes = 0;
   }
 }
 

@@ -76,6 +76,8 @@ export class ModelTurn implements ResponseGuard {
   #schemaOf: SchemaLookup | undefined;
   #offers: readonly Offer[] = [];
   #decisions: ToolDecisions | undefined;
+  /** The answers of `mayPass` under these rules, because it is asked for every piece of a call. */
+  #passing: { readonly rules: string; readonly byNames: Map<string, boolean> } | undefined;
   #body: Buffer | undefined;
   #document: RequestDocument | undefined;
   #facts: CallFacts | undefined;
@@ -165,6 +167,12 @@ export class ModelTurn implements ResponseGuard {
       if (!(error instanceof RangeError)) throw error;
       return malformed('The history has too many parts to be checked for tool calls: shorten it.');
     }
+  }
+
+  mayPass(names: readonly string[]): boolean {
+    const { readingFingerprint: rules } = this.#context.governor.active;
+    if (this.#passing?.rules !== rules) this.#passing = { rules, byNames: new Map() };
+    return this.#passing.byNames.getOrInsertComputed(names.join('\n'), () => this.#decider.mayPass(names));
   }
 
   decide(calls: readonly ToolCall[], decided: (withholdings: (Withholding | undefined)[]) => void): void {

@@ -1,19 +1,20 @@
 // Filters a provider's responses into the single response that the agent receives. A tool call and all output after it
-// are buffered until the call is decided.
+// are buffered until the call is decided, unless no rule can match the tool.
 
 import type { JsonObject } from '../../protocol/json/json.ts';
 import { COPIES } from '../../protocol/response/response-memory.ts';
 import { type EventFraming, parseEvent } from '../../protocol/tool-calls/framing.ts';
 import type { ToolNotice } from '../../protocol/tool-calls/notice.ts';
 import type { ProviderCalls } from '../../protocol/tool-calls/provider-calls.ts';
-import type {
-  ModelResponse,
-  ModelResponseRewriter,
-  Notices,
-  ToolCall,
-  ToolDialect,
+import {
+  type ModelResponse,
+  type ModelResponseRewriter,
+  type Notices,
+  type ToolCall,
+  type ToolDialect,
+  UnreadableResponse,
 } from '../../protocol/tool-calls/tool-dialect.ts';
-import { type FrameBatch, IncomingResponse, parseMarked } from './incoming-response.ts';
+import { EVENT_BYTES, type FrameBatch, IncomingResponse, parseMarked } from './incoming-response.ts';
 
 /** The outcome for a withheld call. `notice` is undefined if the call must be removed without replacement text. */
 export type Withholding = { readonly notice: ToolNotice | undefined };
@@ -21,6 +22,8 @@ export type Withholding = { readonly notice: ToolNotice | undefined };
 export interface ToolJudge {
   /** True if no tool rule is enforced, as in Shadow mode. */
   readonly isWatching: boolean;
+  /** Whether every call of the tool with these names is allowed, so that the agent may see it before it is complete. */
+  mayPass(names: readonly string[]): boolean;
   /**
    * Decides the calls. Calls `decided` once, synchronously or later, with a `Withholding` for each call that is not
    * allowed.
@@ -39,11 +42,16 @@ export class ResponseFilter {
   readonly #onDecided: () => void;
   readonly #passages: FrameBatch[] = [];
   #incoming: IncomingResponse;
+  /** The framing of the latest response that has begun. */
+  #framing: EventFraming | undefined;
   #rewritten: RewrittenResponse | undefined;
   /** The decisions for the calls in the first frame batch. */
   #verdicts: (Withholding | undefined)[] = [];
   #isHeld = false;
   #waitingBytes = 0;
+  #waitingEvents = 0;
+  /** The keep-alive of a rewritten response, if its dialect needs an event for that. */
+  #emptyFrame: string | undefined;
   #hasOutput = false;
   #allowedCalls = 0;
 
@@ -68,7 +76,9 @@ export class ResponseFilter {
 
   /** The memory used by the response, including the copies needed to forward it. */
   get bufferedBytes(): number {
-    return Math.max(COPIES * (this.#waitingBytes + this.#incoming.openBytes), this.#incoming.bufferedBytes);
+    const waiting =
+      COPIES * (this.#waitingBytes + this.#incoming.openBytes) + EVENT_BYTES * this.#waitingEvents;
+    return waiting + this.#incoming.bufferedBytes;
   }
 
   get hasWithheld(): boolean {
@@ -78,11 +88,6 @@ export class ResponseFilter {
   /** Whether no call has been withheld and nothing is buffered. */
   get isTransparent(): boolean {
     return this.#passages.length === 0 && !this.#incoming.isKeeping && this.#rewritten === undefined;
-  }
-
-  /** The keep-alive text for this stream (see `EventFraming.keepAlive`). Undefined until a response has started. */
-  get keepAlive(): string | undefined {
-    return this.#incoming.framing?.keepAlive;
   }
 
   /** The tools that the provider ran in the latest response. */
@@ -101,9 +106,11 @@ export class ResponseFilter {
    */
   push(piece: string, isLast: boolean): void {
     const passages = this.#incoming.push(piece);
+    this.#framing = this.#incoming.framing ?? this.#framing;
     for (const passage of isLast ? [...passages, ...this.#incoming.end()] : passages) {
       this.#passages.push(passage);
       this.#waitingBytes += passage.text.length;
+      this.#waitingEvents += passage.events.length;
     }
   }
 
@@ -116,10 +123,34 @@ export class ResponseFilter {
     for (let next = this.#passages[0]; next !== undefined && this.#decide(next); next = this.#passages[0]) {
       this.#passages.shift();
       this.#waitingBytes -= next.text.length;
+      this.#waitingEvents -= next.events.length;
       output += next.calls.length === 0 && this.#rewritten === undefined ? next.text : this.#toOutput(next);
       this.#hasOutput = true;
     }
-    return output;
+    // A rewriter renumbers what follows a withheld call, and needs each call whole for that.
+    if (this.#passages.length > 0 || this.#rewritten !== undefined) return output;
+    const passed = this.#incoming.passOpen((names) => this.#judge.mayPass(names));
+    this.#hasOutput ||= passed !== '';
+    return output + passed;
+  }
+
+  /** Returns the text that keeps the stream alive now. */
+  takeKeepAlive(): string {
+    const framing = this.#framing;
+    const [first] = this.#passages;
+    const batch = first ?? this.#incoming.open;
+    const [frame = '', event] = batch?.events[0] ?? [];
+    // In Shadow mode the frames must stay as they came, and a rewritten response has had its role.
+    const maySplit = framing?.isEventStream && !this.#judge.isWatching && this.#rewritten === undefined;
+    const split = maySplit && event !== undefined && this.#dialect.toEmptyEvent?.(event);
+    if (!split || batch === undefined) return this.#emptyFrame ?? framing?.keepAlive ?? '\n';
+    if (split.rest !== undefined) {
+      const rest = framing.write(split.rest, undefined, false);
+      batch.text = rest + batch.text.slice(frame.length);
+      batch.events[0] = [rest, split.rest];
+      if (batch === first) this.#waitingBytes += rest.length - frame.length;
+    }
+    return framing.write(split.empty, undefined, false);
   }
 
   /** Starts the next response, after the calls of the previous one were withheld. */
@@ -156,15 +187,27 @@ export class ResponseFilter {
     return !this.#isHeld;
   }
 
+  /** Builds the keep-alive for the rest of a rewritten response, from the batch that is rewritten first. */
+  #toEmptyFrame({ events }: FrameBatch, framing: EventFraming): string | undefined {
+    const event = events.at(-1)?.[1];
+    const split = event && framing.isEventStream && this.#dialect.toEmptyEvent?.(event);
+    const empty = split?.rest === undefined ? split?.empty : this.#dialect.toEmptyEvent?.(split.rest).empty;
+    return empty && framing.write(empty, undefined, false);
+  }
+
   #toOutput(passage: FrameBatch): string {
     const notices = new Map<ToolCall, ToolNotice | undefined>();
     for (const [at, call] of passage.calls.entries()) {
       const withholding = this.#verdicts[at];
-      if (withholding !== undefined) notices.set(call, withholding.notice);
+      if (withholding === undefined) continue;
+      if (call.passedLength === undefined) notices.set(call, withholding.notice);
+      else if (call.names.length > 0)
+        throw new UnreadableResponse('a tool call was denied after its start had been sent');
     }
     this.#verdicts = [];
     const { framing } = this.#incoming;
     if (notices.size > 0 && this.#rewritten === undefined && framing !== undefined) {
+      this.#emptyFrame = this.#toEmptyFrame(passage, framing);
       const { id, thinkingLengths } = this.assemble();
       const rewriter = this.#dialect.createRewriter(id, this.#allowedCalls, thinkingLengths);
       this.#rewritten = new RewrittenResponse(rewriter, framing, this.#dialect.marker, !this.#hasOutput);

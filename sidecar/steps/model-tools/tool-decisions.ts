@@ -7,7 +7,7 @@ import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts'
 import { createToolCost } from '../../../core/call/cost.ts';
 import { type HoldPolicy, NO_HOLD } from '../../../core/chain/hold-policy.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
-import { namedToolsOf } from '../../../core/decide/named-tools.ts';
+import { mayMatchRule, namedToolsOf } from '../../../core/decide/named-tools.ts';
 import { actualOf } from '../../../core/decide/settlement.ts';
 import { denyUnnamedTool } from '../../../core/decide/uncounted-calls.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
@@ -24,7 +24,7 @@ import type { OpenClawCall } from '../../protocol/tool-calls/openclaw-request.ts
 import { hashLastUserMessage } from '../../protocol/tool-calls/prompt-texts.ts';
 import { namesOfRemoteTool } from '../../protocol/tool-calls/provider-calls.ts';
 import type { Offer, ToolCall } from '../../protocol/tool-calls/tool-dialect.ts';
-import { type NamedCall, type Unwrapped, unwrap } from '../../protocol/tool-calls/wrappers.ts';
+import { mayWrap, type NamedCall, type Unwrapped, unwrap } from '../../protocol/tool-calls/wrappers.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
 import { ConversationFacts, type ConversationSource } from './conversation-facts.ts';
 import { COSTS, lengthOf, WorkAllowance } from './work-allowance.ts';
@@ -260,6 +260,22 @@ export class ToolDecisions {
       if (preview.kind === 'deny') return preview.denial;
     }
     return undefined;
+  }
+
+  /** Whether the current rules allow every call of the agent's tool with these names, and count none. */
+  mayPass(names: readonly string[]): boolean {
+    const { governor, admissions } = this.#context;
+    const { active } = governor;
+    if (!active.enforcesToolCallsInResponses) return true;
+    const [tool] = unwrap({ names, args: undefined }, this.#caller.openClaw).outer;
+    // The limits of a delegating agent are not among the active rules.
+    if (tool === undefined || mayWrap(tool.names) || active.hasToolStep || this.#caller.call.delegation)
+      return false;
+    const call = this.#toCall(tool);
+    return (
+      !mayMatchRule(active.policies, active.stops, call) &&
+      admissions.preview(toUnqueued(call)).kind === 'allow'
+    );
   }
 
   /** The calls that a provider's tool stands for. A server whose tools are not listed may have any that a rule names. */

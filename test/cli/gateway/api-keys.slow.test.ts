@@ -332,7 +332,7 @@ describe("a token's agent", () => {
       (await send('/upstream/tools/report', { ...bearer(token), prefer: 'respond-async, wait=0' }, {}))
         .headers.location ?? '';
     const [ended, running] = [await startTask(revoked), await startTask(kept)];
-    const stateOf = async (task: string) => JSON.parse((await send(task, bearer(kept))).text).status;
+    const stateOf = async (task: string) => JSON.parse((await send(task, bearer(kept))).text).task.status;
     gateway.folder.write('revoked', `${decodeJwt(revoked).jti}\n`);
     await until(
       () => stateOf(ended),

@@ -38,13 +38,16 @@ function filter(
   { api }: Form,
   body: string,
   cuts: readonly number[],
-  rule: 'restricts' | 'allows' | 'watches',
+  rule: 'restricts' | 'passes' | 'allows' | 'watches',
 ) {
   const { response, writes, failures } = openGuarded(
     DIALECTS[api],
     ({ names }, decided) =>
-      decided(rule === 'restricts' && names[0] !== 'read' ? { notice: NOTICE } : undefined),
+      decided(
+        (rule === 'restricts' || rule === 'passes') && names[0] !== 'read' ? { notice: NOTICE } : undefined,
+      ),
     rule === 'watches',
+    ([name]) => rule === 'watches' || (rule === 'passes' && name === 'read'),
   );
   const bytes = Buffer.from(body);
   let from = 0;
@@ -114,6 +117,15 @@ describe('a response', () => {
         const { output } = filter(form, body, sizes, 'restricts');
         expect(output).toBe(filter(form, body, [], 'restricts').output);
         expect([output.includes('§'), output.includes('¶')]).toEqual([false, true]);
+      }),
+    );
+  });
+
+  it('has its restricted call removed if the call before it is passed on undecided', () => {
+    fc.assert(
+      fc.property(forms, cuts, (form, sizes) => {
+        const { output, failures } = filter(form, bodies.get(form) ?? '', sizes, 'passes');
+        expect([output.includes('§'), output.includes('¶'), failures]).toEqual([false, true, []]);
       }),
     );
   });

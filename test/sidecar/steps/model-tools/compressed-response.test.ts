@@ -20,6 +20,7 @@ it('waits for enough free memory for the maximum size before decoding a large re
       decide: unused,
       fail: unused,
       isWatching: false,
+      mayPass: () => false,
       maxBytes: MAX_BYTES,
       fields: [],
       onResponseEnd: () => false,

@@ -26,7 +26,12 @@ export function recordWrites() {
 
 type DecideOne = (call: ToolCall, decided: (withholding?: Withholding) => void) => void;
 
-export function openGuarded(dialect: ToolDialect, decideOne: DecideOne, isWatching = false) {
+export function openGuarded(
+  dialect: ToolDialect,
+  decideOne: DecideOne,
+  isWatching = false,
+  mayPass: ToolJudge['mayPass'] = () => false,
+) {
   const decide: ToolJudge['decide'] = ([first, ...rest], decided) => {
     if (first === undefined) decided([]);
     else decideOne(first, (withholding) => decide(rest, (others) => decided([withholding, ...others])));
@@ -41,6 +46,7 @@ export function openGuarded(dialect: ToolDialect, decideOne: DecideOne, isWatchi
       decide,
       fail,
       isWatching,
+      mayPass,
       maxBytes: 100_000,
       fields: [],
       onResponseEnd: () => false,

@@ -13,19 +13,26 @@ import { openGuarded } from './recorded-response.ts';
 const NOTICE = { id: '', text: 'NOTICE' };
 
 function filter(dialect: ToolDialect, events: readonly object[], isWatching = false) {
-  const judged: unknown[] = [];
-  const { response, writes, failures } = openGuarded(
-    dialect,
-    ({ names, args }, decided) => {
-      judged.push(args);
-      decided(names[0] === 'delete' && !isWatching ? { notice: NOTICE } : undefined);
-    },
-    isWatching,
-  );
   const frames = events.map((event) => `data: ${JSON.stringify(event)}\n\n`);
-  for (const frame of frames) response.write(Buffer.from(frame));
-  response.end(Buffer.alloc(0));
-  return { given: frames.join(''), output: writes.join(''), judged, failures };
+  const run = (isPassing: boolean) => {
+    const judged: unknown[] = [];
+    const { response, writes, failures } = openGuarded(
+      dialect,
+      ({ names, args }, decided) => {
+        judged.push(args);
+        decided(names[0] === 'delete' && !isWatching ? { notice: NOTICE } : undefined);
+      },
+      isWatching,
+      ([name]) => isPassing && name !== 'delete',
+    );
+    for (const frame of frames) response.write(Buffer.from(frame));
+    response.end(Buffer.alloc(0));
+    return { given: frames.join(''), output: writes.join(''), judged, failures };
+  };
+  const buffered = run(false);
+  // Passing on the allowed calls early must reveal no more of a denied one.
+  if (!buffered.output.includes('§')) expect(run(true).output).not.toContain('§');
+  return buffered;
 }
 
 type Index = number | undefined;

@@ -2,7 +2,7 @@
 
 import { type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { BlockReader } from '../../../tool-calls/block-reader.ts';
-import type { UnfinishedCall } from '../../../tool-calls/call-reader.ts';
+import type { CallStart, UnfinishedCall } from '../../../tool-calls/call-reader.ts';
 import { namesOfProviderTool, namesOfRemoteTool } from '../../../tool-calls/provider-calls.ts';
 import type { ModelResponse, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 import { runnerOfBlock } from '../tool-types.ts';
@@ -46,6 +46,11 @@ export class MessageReader extends BlockReader {
     // The agent may run a call of an unknown type, so it is decided like the agent's own tool calls.
     this.providerCalls?.recordUnknown(textOf(block.type));
     return [{ ...block }, 'agent'];
+  }
+
+  /** The action of a toolset depends on its arguments, and on the actions before it. */
+  protected override startOf(call: UnfinishedCall): CallStart | undefined {
+    return call.part.type === 'tool_use' && !call.part.toolset_name ? super.startOf(call) : undefined;
   }
 
   protected override toCall(unfinished: UnfinishedCall): ToolCall {

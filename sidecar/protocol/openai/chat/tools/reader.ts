@@ -1,6 +1,7 @@
 // Finds the tool calls in a chat completion. Their deltas may interleave, so a choice's calls are complete only at its
 // finish_reason.
 
+import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import {
   isMap,
   type JsonObject,
@@ -11,7 +12,12 @@ import {
   textOf,
   toArguments,
 } from '../../../json/json.ts';
-import { CallReader, toToolCall, type UnfinishedCall } from '../../../tool-calls/call-reader.ts';
+import {
+  CallReader,
+  type CallStart,
+  toToolCall,
+  type UnfinishedCall,
+} from '../../../tool-calls/call-reader.ts';
 import { MAX_CALLS, type ModelResponse, type ToolCall, toStray } from '../../../tool-calls/tool-dialect.ts';
 import { CALL_FIELDS, merge, thinkingLengthsOf } from './deltas.ts';
 import { hasSilentTokens } from './logprobs.ts';
@@ -74,6 +80,14 @@ export class ChatReader extends CallReader {
     if (isStray(part)) return toStray(part, numberOf(index));
     const { name, input, arguments: args } = mapOf(part.function ?? part.custom);
     return toToolCall(call, name, isMap(part.function) ? args : { input });
+  }
+
+  /** The rewriter numbers a response's calls from 0, so a call may pass only under the index that it would get there. */
+  protected override startOf({ part, index, key }: UnfinishedCall, place: number): CallStart | undefined {
+    const { name, arguments: args } = mapOf(part.function);
+    const isUsual = index === 0 && key === place && this.parts[place] === part && !this.#awaitsCall;
+    if (!isUsual || typeof name !== 'string' || typeof args !== 'string') return undefined;
+    return name === '' ? undefined : { names: namesOfTool(name), length: args.length };
   }
 
   #finish(choice: number): ToolCall[] {

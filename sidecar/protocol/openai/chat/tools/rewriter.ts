@@ -1,7 +1,7 @@
 // Rewrites a chat completion, adding notices to its content. The allowed calls are sent after the notices, each in a
 // single chunk.
 
-import { isMap, type JsonObject, mapOf, mapsOf, numberOf } from '../../../json/json.ts';
+import { isMap, type JsonObject, mapOf, mapsOf, numberOf, textOf } from '../../../json/json.ts';
 import { CallRewriter } from '../../../tool-calls/call-rewriter.ts';
 import type { Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 import { addMessage, merge } from './deltas.ts';
@@ -121,12 +121,16 @@ function withoutTokens(choice: JsonObject, message: unknown, notices: Notices): 
 }
 
 /**
- * Returns the part to forward for an allowed call. If the server gives two calls the same id and index, malformed
+ * Returns what the agent still lacks of an allowed call. If the server gives two calls the same id and index, malformed
  * arguments may contain fragments of a withheld call. Such arguments are therefore replaced. The replacement is also
  * invalid JSON, so that the agent does not run the tool with no arguments.
  */
 function toOwn(call: ToolCall, notices: Notices): JsonObject {
-  const { part, args } = call;
+  const { part, args, passedLength } = call;
   const isMixed = args === undefined && isMap(part.function) && [...notices.keys()].some(mayContinue);
+  if (passedLength !== undefined)
+    return {
+      function: { arguments: isMixed ? '' : textOf(mapOf(part.function).arguments).slice(passedLength) },
+    };
   return isMixed ? { ...part, function: { ...mapOf(part.function), arguments: '{' } } : part;
 }

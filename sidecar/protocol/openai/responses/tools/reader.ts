@@ -1,11 +1,11 @@
 // Finds the tool calls in a response: items that are complete at their output_item.done.
 
 import { isMap, type JsonObject, mapOf, mapsOf, numberOf, textOf } from '../../../json/json.ts';
-import { assign, CallReader, type UnfinishedCall } from '../../../tool-calls/call-reader.ts';
+import { assign, CallReader, type CallStart, type UnfinishedCall } from '../../../tool-calls/call-reader.ts';
 import { namesOfProviderTool, namesOfRemoteTool } from '../../../tool-calls/provider-calls.ts';
 import { type ToolCall, toStray } from '../../../tool-calls/tool-dialect.ts';
 import { isCall, isHosted, isUnknownCall } from '../tool-types.ts';
-import { toCall } from './call-items.ts';
+import { namesOf, toCall } from './call-items.ts';
 import { repeatedItems } from './same-items.ts';
 
 const ARGUMENTS_EVENT = /^response\.(function_call_arguments|custom_tool_call_input)\./;
@@ -50,6 +50,10 @@ export class ResponseReader extends CallReader {
 
   protected toCall({ part, index, pieces }: UnfinishedCall): ToolCall {
     return { ...toCall(part, numberOf(index)), pieces };
+  }
+
+  protected override startOf({ part, input }: UnfinishedCall): CallStart | undefined {
+    return isCall(part) && part.name ? { names: namesOf(part), length: input.length } : undefined;
   }
 
   #readPiece(event: JsonObject): ToolCall[] {

@@ -1,8 +1,14 @@
 // Finds the tool calls in a response. The SDK runs a tool only for a `tool-call` part, which has the whole input. In a
 // stream, `tool-input-*` parts may announce it.
 
+import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { type JsonObject, mapOf, mapsOf, textOf, toArguments } from '../../../json/json.ts';
-import { CallReader, toToolCall, type UnfinishedCall } from '../../../tool-calls/call-reader.ts';
+import {
+  CallReader,
+  type CallStart,
+  toToolCall,
+  type UnfinishedCall,
+} from '../../../tool-calls/call-reader.ts';
 import { namesOfProviderTool } from '../../../tool-calls/provider-calls.ts';
 import type { ToolCall } from '../../../tool-calls/tool-dialect.ts';
 import { runnerOfPart } from './tool-types.ts';
@@ -28,6 +34,11 @@ export class PartReader extends CallReader {
 
   protected toCall(call: UnfinishedCall): ToolCall {
     return toToolCall(call, call.part.toolName, call.input);
+  }
+
+  /** The `tool-call` part repeats the whole input, so only the announcements are passed on. */
+  protected override startOf({ part }: UnfinishedCall): CallStart {
+    return { names: namesOfTool(textOf(part.toolName)), length: 1 };
   }
 
   #readPart(part: JsonObject): ToolCall[] {
