@@ -48,7 +48,7 @@ export const CALL_SETTINGS = {
     parser: bytes(1_024, 2 ** 30),
     default: '32MiB',
     doc:
-      'Maximum body size of a model call to which a token or dollar limit applies. Other calls may be of ' +
+      'Maximum body size of a model call that a rule must read, such as a tool rule or a budget. Other calls may be of ' +
       'any size. Without a memory limit, a sidecar buffers a total of up to 512 MiB or 8 times ' +
       '--max-body, whichever is more.',
   },

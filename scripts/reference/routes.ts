@@ -16,8 +16,8 @@ const SOCKETS: Readonly<Record<Exclude<SocketKind, 'unread'>, string>> = {
 
 export const ROUTE_SECTIONS: Sections = {
   reasons: table(
-    ['kind of route', 'message of the denial'],
-    UNMETERED_ROUTES.map(({ name, why }) => [name, why]),
+    ['kind of route', 'message of the denial', 'a tool rule denies it too'],
+    UNMETERED_ROUTES.map(({ name, why, missing }) => [name, why, missing === undefined ? 'no' : 'yes']),
   ),
   disconnects: table(
     ['provider', 'generation of a streamed response', 'generation of other responses', 'sources'],
