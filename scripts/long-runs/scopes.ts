@@ -58,7 +58,7 @@ export const SCOPES: readonly Scope[] = [
   { paths: ['core/denial'], suites: [CORE, SIDECAR, 'clients TABLE=limits'] },
   {
     paths: ['core/action', 'core/address', 'sidecar/steps/model-tools', 'examples/policies'],
-    suites: [CORE, SIDECAR, 'fuzz', 'clients TABLE=tools', 'clients TABLE=starter'],
+    suites: [CORE, SIDECAR, 'fuzz', 'clients TABLE=tools', 'clients TABLE=starter', 'clients TABLE=planted'],
   },
   { paths: ['core/budget-notes', 'sidecar/steps/notes'], suites: [SIDECAR, 'clients TABLE=notes'] },
   { paths: ['sidecar/protocol/json'], suites: [SIDECAR, 'fuzz', 'repeats'] },

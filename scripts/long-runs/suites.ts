@@ -32,6 +32,7 @@ export const SUITES: readonly string[] = [
   'clients TABLE=limits',
   'clients TABLE=tools',
   'clients TABLE=starter',
+  'clients TABLE=planted',
   'clients TABLE=capture',
   'clients TABLE=pods',
   'clients TABLE=notes',

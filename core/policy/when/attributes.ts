@@ -45,7 +45,7 @@ export const ATTRIBUTES = {
   hasUnknownAddress: [
     'bool',
     'Whether the call can reach an unknown mail address, account number or host. An address is known if ' +
-      'a user or system message mentions it, or if `knownDomains` covers it. If the arguments are ' +
+      "the user or a service's system prompt mentions it, or if `knownDomains` covers it. If the arguments are " +
       'unreadable, evaluation fails. See [Unknown ' +
       'addresses](../explanation/tool-rules.md#unknown-addresses).',
   ],
