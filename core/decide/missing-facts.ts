@@ -1,7 +1,7 @@
 // Decides what happens to a call of which Flyball could not read everything. A route or a parser states the facts that
 // it cannot supply. Each kind of rule states here the facts that it needs.
 
-import type { Call } from '../call/call.ts';
+import { type Call, UNREADABLE_MODEL } from '../call/call.ts';
 import { matches } from '../chain/chain-cache.ts';
 import type { Denial, PolicyName } from '../denial/denial.ts';
 import { countsAgentTools } from '../policy/agent-tools.ts';
@@ -21,6 +21,7 @@ const FACT_WORDS = {
   user: 'the user',
   session: 'the session',
   model: 'the model',
+  modelNames: 'the real name of each model',
   cost: 'the cost of the call',
 } as const;
 
@@ -92,7 +93,17 @@ function needOfLimit(rule: LimitRule, call: Call): Need {
   const { tools, kinds, ...ofCaller } = rule.match;
   const countsTools = countsAgentTools(rule, rule.agentTools) && matches({ ...rule, match: ofCaller }, call);
   const facts = [...(countsTools ? TOOL_FACTS : []), ...(matches(rule, call) ? keyFactsOf(rule) : [])];
-  return { facts, policy: policyOf(rule), shadow: rule.shadow };
+  return { facts: [...facts, ...nameFactsOf(rule, call)], policy: policyOf(rule), shadow: rule.shadow };
+}
+
+/** A limit that tells the models of this upstream apart needs their names to stay what they are. */
+function nameFactsOf(rule: LimitRule, call: Call): Fact[] {
+  const { models, when } = rule.match;
+  const readsModel =
+    models !== undefined ||
+    rule.per.includes('model') ||
+    (when !== undefined && readsAttribute(when, 'model'));
+  return readsModel && matches(rule, { ...call, model: UNREADABLE_MODEL }) ? ['modelNames'] : [];
 }
 
 /** The facts by which a limit chooses its bucket. */

@@ -39,7 +39,7 @@ import type { TurnDialect } from './turns/turn-dialect.ts';
 export type Route =
   | { readonly kind: 'metered'; readonly endpoint: Endpoint }
   | { readonly kind: 'late'; readonly billing: string; load(headers: RouteHeaders): Promise<Endpoint> }
-  | { readonly kind: 'free' }
+  | { readonly kind: 'free'; readonly missing?: MissingFacts }
   | { readonly kind: 'report'; readonly endpoint: Endpoint; readonly id: string }
   | {
       readonly kind: 'unparsed';

@@ -362,7 +362,7 @@ export const BUILT_IN_PROVIDERS: readonly Provider[] = [
     },
     keyVariable: 'OLLAMA_API_KEY',
     serverImage: /(?:^|\/)ollama(?:[:@]|$)/,
-    freePosts: routePatterns('/api/(?:show|pull|push|copy|create|me)', '/api/blobs/sha256[:-]ID'),
+    freePosts: routePatterns('/api/(?:show|pull|push|me)', '/api/blobs/sha256[:-]ID'),
     sellerAt: ({ hostname }) => ({
       name: 'ollama',
       billing: hostname === 'ollama.com' ? 'list' : 'time',

@@ -147,7 +147,7 @@ export class Exchange implements OpenCall {
         this.#toModelCall(route.endpoint).poll(route.id);
         return;
       case 'free':
-        this.#decide({ facts: NOT_READ });
+        this.#decide({ facts: NOT_READ, missing: route.missing });
         return;
       case 'unparsed':
         if (route.tools !== undefined) this.#readToolCall(route.tools, route.paid);

@@ -16,12 +16,23 @@ const completions = changeFacts(openaiChat, (facts) => ({
   calls: facts.calls.map((call) => ({ ...call, maxOutputTokens: call.maxOutputTokens || undefined })),
 }));
 
-const METERED: ReadonlyMap<string, Route> = new Map([
+/** Gives a model a second name. */
+const COPY: Route = {
+  kind: 'free',
+  missing: {
+    facts: ['modelNames'],
+    why: 'A copy of a model would escape the limits on its name: run ollama cp or ollama create outside Flyball.',
+  },
+};
+
+const POSTS: ReadonlyMap<string, Route> = new Map<string, Route>([
   ['/completions', { kind: 'metered', endpoint: completions }],
   ['/api/chat', { kind: 'metered', endpoint: chat }],
   ['/api/generate', { kind: 'metered', endpoint: generate }],
   ['/api/embed', { kind: 'metered', endpoint: embed }],
   ['/api/embeddings', { kind: 'metered', endpoint: embed }],
+  ['/api/copy', COPY],
+  ['/api/create', COPY],
 ]);
 
 const compatibleRoute = createRoute({});
@@ -37,5 +48,5 @@ export const ollama: Protocol = {
 };
 
 function route(method: string, path: string): Route | undefined {
-  return (method === 'POST' ? METERED.get(path) : undefined) ?? compatibleRoute(method, path);
+  return (method === 'POST' ? POSTS.get(path) : undefined) ?? compatibleRoute(method, path);
 }

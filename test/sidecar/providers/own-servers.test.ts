@@ -197,3 +197,21 @@ it('the denial for an unpriced local model suggests the flag for declaring a sel
     `--upstream openai=ollama+${server.origin}/v1 (or llamacpp+, vllm+)`,
   );
 });
+
+describe('a copy of an Ollama model', () => {
+  const zero = (match: string): string =>
+    `{name: ban, match: ${match}, unit: Requests, rates: [{limit: 0, window: 1h}]}`;
+
+  it.each([
+    [zero('{models: ["big*"]}'), 403],
+    [zero(`{kinds: [LLM], when: 'call.model != "smol"'}`), 403],
+    ['{name: each, per: [model], unit: TotalTokens, rates: [{limit: 1M, window: 1h}]}', 403],
+    [zero('{models: ["gpt-5*"], upstreams: [openai]}'), 200],
+    [zero('{models: ["big*"], agents: [other]}'), 200],
+    [USD, 200],
+  ])('is denied if a limit could be escaped by its name: %s', async (limit, status) => {
+    const server = await startOwnServer(() => 200, 'ollama=ollama+URL', limit);
+    for (const path of ['/upstream/ollama/api/copy', '/upstream/ollama/api/create'])
+      expect((await server.ask({ source: 'big', destination: 'smol' }, path)).status).toBe(status);
+  });
+});
