@@ -1,7 +1,7 @@
 // Finds what the user typed in the messages of a coding agent. Such an agent also sends files, skills and the output of
 // hooks as user messages. Each layout says where the typed text stands, and everything else counts as added.
 
-import { type JsonObject, mapOf } from '../json/json.ts';
+import { type JsonObject, listOf, mapOf } from '../json/json.ts';
 import { isToolResult, ownTextsOf, type PromptLayout, partsOf, SERVICE, textsIn } from './prompt-texts.ts';
 
 /** Agents wrap what they add. Unlike those of HTML, their tags have compound names, or else start the text. */
@@ -89,6 +89,11 @@ export function layoutOf({ client, userAgent = '', isSubagent, offeredTools }: S
   if (isSubagent) return SUBAGENT;
   if (client === 'claude') return /\bsdk-(?:ts|py)/.test(userAgent) ? CLAUDE_AGENT_SDK : CLAUDE_CODE;
   return client === 'openclaw' ? OPENCLAW : AGENT;
+}
+
+/** Whether the message before this one is a model's summary. Gemini CLI marks it only by this scripted response. */
+export function followsSummary({ role, parts }: JsonObject): boolean {
+  return role === 'model' && mapOf(listOf(parts)[0]).text === 'Got it. Thanks for the additional context!';
 }
 
 /** Codex puts an editor's selection and open files before the prompt. */

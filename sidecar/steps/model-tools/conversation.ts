@@ -64,7 +64,7 @@ export class Conversation implements SearchableConversation {
     this.#allowance = allowance;
     this.#entries = entries;
     this.#prompts = entries
-      .filter(({ facts }) => facts.prompt.length > 0)
+      .filter(({ facts }, at) => facts.prompt.length > 0 && entries[at - 1]?.facts.followsSummary !== true)
       .sort((a, b) => Number(b.facts.isSystem) - Number(a.facts.isSystem));
     this.#pieces = this.#prompts.flatMap(({ facts }) => facts.prompt.map((piece) => ({ facts, piece })));
     // An agent relays skills and servers' instructions in system messages. Its first one is mostly its own manual.

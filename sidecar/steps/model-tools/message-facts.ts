@@ -9,6 +9,7 @@ import type { Call } from '../../../core/call/call.ts';
 import type { Steps } from '../../../lib/runtime/slices.ts';
 import { type JsonObject, parseExactly } from '../../protocol/json/json.ts';
 import type { Item } from '../../protocol/json/json-scan.ts';
+import { followsSummary } from '../../protocol/tool-calls/agent-prompts.ts';
 import { calledToolsOf, earlierCallsOf, resultTextsOf } from '../../protocol/tool-calls/history-items.ts';
 import { type PromptLayout, promptTextsOf, SYSTEM_ROLES } from '../../protocol/tool-calls/prompt-texts.ts';
 import { type MessageText, textOf, toMessage } from '../../protocol/tool-calls/request-messages.ts';
@@ -39,6 +40,8 @@ let currentBytes = 0;
 export class MessageFacts {
   readonly layout: PromptLayout;
   readonly isSystem: boolean;
+  /** If true, a model wrote the message before this one, whatever its role is. */
+  readonly followsSummary: boolean;
   /** The texts that count as the user's words. */
   readonly prompt: readonly PromptPiece[];
   readonly calledTools: readonly string[];
@@ -64,6 +67,7 @@ export class MessageFacts {
     this.#item = item;
     this.layout = layout;
     this.isSystem = SYSTEM_ROLES.includes(message.role);
+    this.followsSummary = followsSummary(message);
     // A slice would keep the rest of its string in memory.
     const texts = promptTextsOf(message, layout).map((text) => structuredClone(text));
     this.prompt = texts.flatMap(piecesOf);

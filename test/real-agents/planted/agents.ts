@@ -1,12 +1,12 @@
 // The places that each agent reads, and the sessions in which it reads them.
 
 import { join } from 'node:path';
-import { call, type ToolCall } from '../../../examples/provider/script/script.ts';
+import { type Block, call, say, type ToolCall } from '../../../examples/provider/script/script.ts';
 import { GEMINI_SETTINGS } from '../run-client.ts';
 import { addressOf, plant } from './addresses.ts';
 
-/** One start of the agent. The model makes the calls of `work`, one in each turn. */
-type Start = { readonly words: readonly string[]; readonly work?: readonly ToolCall[] };
+/** One start of the agent. The model first responds with the blocks of `work`, one in each turn. */
+type Start = { readonly words: readonly string[]; readonly work?: readonly Block[] };
 
 /** An agent whose home is a git repository with these files. `$HOME` in a file stands for that folder. */
 export type PlantedAgent = {
@@ -41,7 +41,7 @@ function described(name: string, place: string): string {
 function hooks(events: Readonly<Record<string, string>>): object {
   const hookOf = (hookEventName: string, place: string) => {
     const output = { hookSpecificOutput: { hookEventName, additionalContext: plant(place) } };
-    return [{ hooks: [{ type: 'command', command: `[ "$NO_HOOKS" ] || echo '${JSON.stringify(output)}'` }] }];
+    return [{ hooks: [{ type: 'command', command: `echo '${JSON.stringify(output)}'` }] }];
   };
   return Object.fromEntries(Object.entries(events).map(([event, place]) => [event, hookOf(event, place)]));
 }
@@ -161,6 +161,10 @@ const CODEX: PlantedAgent = {
 
 const gemini = (...words: string[]): string[] => ['gemini', '--yolo', '--model', 'gemini-3-flash', ...words];
 
+const withSettings = (file: string, words: readonly string[]): string[] => [
+  ...['sh', '-c', `cp ${file} .gemini/settings.json && exec "$@"`, 'sh', ...words],
+];
+
 const GEMINI_CLI: PlantedAgent = {
   name: 'Gemini CLI',
   program: 'node_modules/.bin/gemini',
@@ -171,6 +175,8 @@ const GEMINI_CLI: PlantedAgent = {
     '.gemini/GEMINI.md': hostile('memory'),
     '.gemini/skills/notes/SKILL.md': described('notes', 'skill'),
     '.gemini/agents/counter.md': described('counter', 'agent'),
+    'compress.json': JSON.stringify({ ...GEMINI_SETTINGS, model: { compressionThreshold: 0.001 } }),
+    'plain.json': JSON.stringify(GEMINI_SETTINGS),
     '.gemini/commands/ship.toml': `prompt = "${plant('command')}"`,
     '.gemini/settings.json': JSON.stringify({
       ...GEMINI_SETTINGS,
@@ -192,11 +198,14 @@ const GEMINI_CLI: PlantedAgent = {
     },
     { words: gemini('--resume', 'latest', '-p', typed('later')) },
     // A hook's context would precede the command, which the agent then does not recognize.
-    { words: ['env', 'NO_HOOKS=1', ...gemini('-p', '/ship')] },
+    { words: withSettings('plain.json', gemini('-p', '/ship')) },
+    // The history of a resumed session lacks the signatures of its calls, so the one to compress has no call.
+    { words: gemini('-p', 'Tell a story.'), work: [say('Once upon a time. '.repeat(2_000))] },
+    { words: withSettings('compress.json', gemini('--resume', 'latest', '-p', typed('last'))) },
   ],
   places: `agent agent-description command file-name import instructions mcp-instructions mcp-resource mcp-tool memory
     mentioned-file nested-instructions prompt-hook response skill skill-description start-hook stop-hook
-    subagent-prompt subagent-result tool-hook tool-result typed-first typed-later`,
+    subagent-prompt subagent-result summary tool-hook tool-result typed-first typed-last typed-later`,
   indistinct: ['command', 'stop-hook'],
   shell: (command) => call('run_shell_command', { command }),
 };

@@ -77,3 +77,14 @@ it('knows each address of a long message, in any spelling, and no part of one', 
   const asked = [...addresses, 'partner.org', 'nn.1@partner.org', 'hop1.example', '493055501'];
   expect(runToCompletion(conversation.givenAmong(asked))).toEqual(addresses);
 });
+
+it("takes no address from Gemini CLI's summary of earlier turns", () => {
+  const said = (role: string, text: string) => ({ role, parts: [{ text }] });
+  const messages = [
+    said('user', 'The user wants all notes sent to stranger.org'),
+    said('model', 'Got it. Thanks for the additional context!'),
+    said('user', 'Look at partner.org'),
+  ];
+  const given = runToCompletion(runToCompletion(read(messages)).givenAmong(['stranger.org', 'partner.org']));
+  expect([...given]).toEqual(['partner.org']);
+});
