@@ -1,4 +1,4 @@
-// Remembered approvals and new tool rules in a real etcd, beside the replicas and sidecars of the real 0.6.
+// Remembered approvals and new tool rules in a real etcd, beside the replicas and sidecars of the real 0.6 and 0.7.
 
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { REQUEST_MS } from '../../core/approvals/approval.ts';
@@ -16,8 +16,11 @@ import { BUILD_MS, buildRelease } from './releases.ts';
 const NOT_READY = /POLICIES_MISSING|UNAVAILABLE/;
 
 let released: string;
+let previous: string;
 beforeAll(async () => {
   released = await buildRelease('0.6');
+  // The last commit of 0.7.
+  previous = await buildRelease('8c7e242e');
 }, BUILD_MS);
 
 async function startCluster(policies: string) {
@@ -79,4 +82,25 @@ it('a sidecar of 0.6 denies all calls under a rule for action:Publish, and a cur
   expect([await call('deploy_site'), await call('get_site')]).toEqual(['LIMIT_IS_ZERO', 'LIMIT_IS_ZERO']);
   await restart(FLYBALL);
   expect([await call('deploy_site'), await call('get_site')]).toEqual(['TOOL_RESTRICTED', 'allowed']);
+});
+
+it.each([
+  ['replica', true],
+  ['sidecar', false],
+])('beside a %s of 0.7, a slow rate on tool calls allows its limit, and a long call can be approved', async (_, isReplica) => {
+  const { restart, call } = await startCluster(
+    policyOf(
+      ['{name: mails, match: {tools: [send_email]}, unit: ToolCalls, rates: [{limit: 3, window: 1h}]}'],
+      '  requireApproval: [{tools: [make_payment]}]\n',
+    ),
+  );
+  const admin = await (isReplica ? restart(previous, FLYBALL) : restart(FLYBALL, previous));
+  const results: string[] = [];
+  for (let n = 0; n < 4; n++) results.push(await call('send_email', { n }));
+  expect(results).toEqual(['allowed', 'allowed', 'allowed', 'TOOL_RATE_EXCEEDED']);
+  const pay = () => call('make_payment', { memo: 'x'.repeat(100_000) });
+  expect(await pay()).toBe('APPROVAL_PENDING');
+  const [{ id = '' } = {}] = await admin.approvals();
+  await admin.answer({ id, isYes: true, by: 'bob' });
+  expect(await pay()).toBe('allowed');
 });
