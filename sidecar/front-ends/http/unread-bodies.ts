@@ -3,6 +3,7 @@
 import { type Fact, type MissingFacts, TOOL_FACTS } from '../../../core/decide/missing-facts.ts';
 import { MAX_RATIO, maxDecodedBytes } from '../../protocol/content-encoding.ts';
 import { mayBeJson } from '../../protocol/http/json-body.ts';
+import { offersToolsToModel, TOOL_API_PATH } from '../../protocol/http/model-request.ts';
 import { isMap } from '../../protocol/json/json.ts';
 import type { Endpoint } from '../../protocol/protocol.ts';
 import type { ProxiedRequest } from './proxied-request.ts';
@@ -42,14 +43,6 @@ const AT_TOOL_SERVER: MissingFacts = {
   why: 'This looks like a model call, but the upstream is not known to serve models: name its API, as in --upstream NAME=openai+URL.',
 };
 
-/** The fields in which model APIs take their input, and those in which they offer tools. */
-const INPUT_FIELDS = ['messages', 'input', 'contents', 'prompt'];
-const TOOL_FIELDS = ['tools', 'functions', 'toolConfig', 'mcp_servers', 'web_search_options'];
-
-/** The paths of the model APIs that have tools, whatever prefix a proxy gives them. */
-const TOOL_API_PATH =
-  /(?:\/(?:chat\/completions|v1\/messages|responses|interactions|converse(?:-stream)?|api\/chat)|generateContent|rawPredict)\/*$/i;
-
 /**
  * The facts that a request to a tool server lacks, because it really offers tools to a model. A provider that is
  * configured under another name would otherwise bypass the tool rules. `body` is undefined if it was not read.
@@ -61,11 +54,7 @@ export function missingAtToolServer(
   const isPlain = toolMessage === undefined && upstream.declared === undefined;
   if (!isPlain || messages.request.method !== 'POST') return undefined;
   const value = body?.json?.value;
-  if (isMap(value)) {
-    const has = (field: string): boolean => Object.keys(value[field] ?? {}).length > 0;
-    const isOffered = TOOL_FIELDS.some(has) || isMap(value.web_search_options);
-    return isOffered && INPUT_FIELDS.some(has) ? AT_TOOL_SERVER : undefined;
-  }
+  if (isMap(value)) return offersToolsToModel(value) ? AT_TOOL_SERVER : undefined;
   const mayOffer = value === undefined && (body?.seen === undefined || mayBeJson(body.seen));
   return mayOffer && TOOL_API_PATH.test(target.path) ? AT_TOOL_SERVER : undefined;
 }
