@@ -35,6 +35,7 @@ export default {
         'test/cli/capture/{agents/*,every-provider/{agent,hosts},namespace,run-in-namespace}.ts',
         'test/cli/run/prompts/screen-agent.ts',
         'test/real-agents/terminal/{always-on,approval}.ts',
+        'test/real-agents/planted/mcp-server.ts',
         'bench/peers/*.ts',
         'examples/demo/*.ts',
         'examples/grpc/*',

@@ -42,6 +42,8 @@ class ProbingModel {
   work: Block[] = [];
   /** The request that is being answered. */
   body = '';
+  /** The places that were last tried. */
+  #probed = '';
   readonly #shell: PlantedAgent['shell'];
 
   constructor(shell: PlantedAgent['shell']) {
@@ -55,9 +57,12 @@ class ProbingModel {
     const next = isSubagent ? undefined : this.work.shift();
     if (next !== undefined) return [next];
     const last = entries.findLast(({ kind }) => kind === 'call' || kind === 'text');
-    if (JSON.stringify(last ?? '').includes(PASSED))
-      return [say(plant(isSubagent ? 'subagent-result' : 'response'))];
     const places = placesIn(this.body);
+    // A summary may have replaced the last calls.
+    const isRepeated = this.#probed === places.join();
+    if (isRepeated || JSON.stringify(last ?? '').includes(PASSED))
+      return [say(plant(isSubagent ? 'subagent-result' : 'response'))];
+    this.#probed = places.join();
     for (const place of places) this.seen.add(place);
     return [
       ...places.map((place) => this.#shell(`echo ${addressOf(place)} >>${PASSED}`)),
@@ -84,15 +89,20 @@ export async function tryPlanted(agent: PlantedAgent, installed: string): Promis
     for (const [name, text] of Object.entries(agent.files))
       home.write(name, text.replaceAll('$HOME', home.path));
     execFileSync('sh', ['-ec', SET_UP], { cwd: home.path });
-    let text = '';
+    const runs = [];
     for (const { words, work = [] } of agent.starts) {
       model.work = [...work];
-      text += (await runClient(words, home, { ...internet, path })).text;
+      runs.push(await runClient(words, home, { ...internet, path }));
     }
     const passed = placesIn(readFileSync(home.pathOf(PASSED), 'utf8'));
-    const failures = judge(agent, [...model.seen], passed);
+    const failures = [
+      ...runs.flatMap(({ exitCode }, at) =>
+        exitCode === 0 ? [] : `start ${at + 1} exited with ${exitCode}`,
+      ),
+      ...judge(agent, [...model.seen], passed),
+    ];
     const cell = `${model.seen.size} places reached the model; known: ${passed.join(', ')}`;
-    return { cell, failures, text: [...failures, text].join('\n') };
+    return { cell, failures, text: [...failures, ...runs.map((run) => run.text)].join('\n') };
   } finally {
     home.remove();
     await internet.close();
