@@ -47,6 +47,8 @@ export class ChatReader extends CallReader {
    */
   #finishesEarly = false;
   #awaitsCall = false;
+  /** Some servers give each delta a new id. Clients disagree on which one counts, so such calls are buffered. */
+  #changesIds = false;
 
   override get isInCall(): boolean {
     return super.isInCall || this.#awaitsCall;
@@ -86,7 +88,8 @@ export class ChatReader extends CallReader {
   protected override startOf({ part, index, key }: UnfinishedCall, place: number): CallStart | undefined {
     const { name, arguments: args } = mapOf(part.function);
     const isUsual = index === 0 && key === place && this.parts[place] === part && !this.#awaitsCall;
-    if (!isUsual || typeof name !== 'string' || typeof args !== 'string') return undefined;
+    if (!isUsual || this.#changesIds || typeof name !== 'string' || typeof args !== 'string')
+      return undefined;
     return name === '' ? undefined : { names: namesOfTool(name), length: args.length };
   }
 
@@ -112,6 +115,7 @@ export class ChatReader extends CallReader {
       this.parts.push(call.part);
     }
     merge(call.part, delta, ['index']);
+    this.#changesIds ||= Boolean(delta.id) && delta.id !== call.part.id;
   }
 
   /**
