@@ -1,10 +1,15 @@
-// A sliding window log, for `strict` limits. Invariants:
-// - Each charge counts for exactly one window. So no window, wherever it begins, has more charges than the limit.
+// A sliding window log, for `strict` limits and slow rates on tool calls. Invariants:
+// - Each charge counts for one window. So no window, wherever it begins, has more charges than the limit.
 // - The charges between two calls of `advance` are one entry, and a bucket of `limit` units has at most `limit` entries.
+// - Beyond MOST_EXACT entries, the charges in one of a window's SLOTS are one entry, which expires with the last of them.
 
 import type { BucketRow } from './side-bucket.ts';
 import { WindowBucket } from './window-bucket.ts';
 import type { Release } from './window-room.ts';
+
+/** The largest log in which every charge keeps its own time. */
+const MOST_EXACT = 10_000;
+const SLOTS = 1_000;
 
 type Entry = { readonly atMs: number; readonly mark: number; units: number };
 
@@ -25,7 +30,7 @@ export class WindowLog extends WindowBucket {
   advance({ level, capacity, atMs, mark }: BucketRow, nowMs: number): number {
     const used = capacity - level;
     const units = used - this.#used;
-    if (units > 0) this.#entries.push({ atMs, mark, units });
+    if (units > 0) this.#add({ atMs, mark, units });
     let expired = 0;
     let left = used;
     for (const entry of this.#entries) {
@@ -61,6 +66,13 @@ export class WindowLog extends WindowBucket {
   restore(charges: readonly LoggedCharge[], atMs: number): void {
     this.#entries = charges.map(([ageMs, mark, units]) => ({ atMs: atMs - ageMs, mark, units }));
     this.#used = this.#entries.reduce((sum, { units }) => sum + units, 0);
+  }
+
+  #add(entry: Entry): void {
+    const last = this.#entries.length > MOST_EXACT ? this.#entries.at(-1) : undefined;
+    const slotOf = ({ atMs }: Entry): number => Math.floor(atMs / (this.lastsMs / SLOTS));
+    if (last === undefined || slotOf(last) !== slotOf(entry)) this.#entries.push(entry);
+    else this.#entries.splice(-1, 1, { ...last, atMs: entry.atMs, units: last.units + entry.units });
   }
 
   protected *releases(): Iterable<Release> {

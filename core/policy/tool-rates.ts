@@ -25,6 +25,10 @@ export function impliedCapOf(
   const { measure, targetsTools } = UNIT_TABLE[unit];
   const isOnTools = targetsTools || tools !== undefined || kinds?.every((kind) => kind === 'Tool');
   const positive = amounts.filter((amount) => amount > 0);
-  if (measure !== 'count' || !isOnTools || windowMs < HOUR_MS || positive.length === 0) return undefined;
+  if (!isOnTools || windowMs < HOUR_MS || positive.length === 0) return undefined;
+  // A split bucket would deny any single amount above a fifth of the limit.
+  if (measure === 'argument') return 'Log';
+  // The duration and the tokens of a call are known only afterwards, so no algorithm could keep them within a window.
+  if (measure !== 'count') return undefined;
   return Math.min(...positive) <= MOST_LOGGED_TOOL_CALLS ? 'Log' : 'Bucket';
 }

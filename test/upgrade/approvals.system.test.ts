@@ -10,7 +10,7 @@ import { ADDRESS_POLICY, HASTY } from '../sidecar/steps/approvals/world.ts';
 import { startRecorder } from '../sidecar/tasks/world.ts';
 import { until } from '../sidecar/until.ts';
 import { MixedCluster } from './mixed-cluster.ts';
-import { BUILD_MS, buildRelease } from './releases.ts';
+import { BUILD_MS, buildRelease, LAST_OF_0_7 } from './releases.ts';
 
 /** The results of a call before its sidecar has its policies and a connection. */
 const NOT_READY = /POLICIES_MISSING|UNAVAILABLE/;
@@ -19,8 +19,7 @@ let released: string;
 let previous: string;
 beforeAll(async () => {
   released = await buildRelease('0.6');
-  // The last commit of 0.7.
-  previous = await buildRelease('8c7e242e');
+  previous = await buildRelease(LAST_OF_0_7);
 }, BUILD_MS);
 
 async function startCluster(policies: string) {
@@ -90,7 +89,10 @@ it.each([
 ])('beside a %s of 0.7, a slow rate on tool calls allows its limit, and a long call can be approved', async (_, isReplica) => {
   const { restart, call } = await startCluster(
     policyOf(
-      ['{name: mails, match: {tools: [send_email]}, unit: ToolCalls, rates: [{limit: 3, window: 1h}]}'],
+      [
+        '{name: mails, match: {tools: [send_email]}, unit: ToolCalls, rates: [{limit: 3, window: 1h}]}',
+        '{name: sum, match: {tools: [refund]}, unit: ArgumentSum, argument: amount, rates: [{limit: 500, window: 24h}]}',
+      ],
       '  requireApproval: [{tools: [make_payment]}]\n',
     ),
   );
@@ -98,6 +100,8 @@ it.each([
   const results: string[] = [];
   for (let n = 0; n < 4; n++) results.push(await call('send_email', { n }));
   expect(results).toEqual(['allowed', 'allowed', 'allowed', 'TOOL_RATE_EXCEEDED']);
+  const refund = (amount: number) => call('refund', { amount });
+  expect([await refund(450), await refund(60)]).toEqual(['allowed', 'SUM_RATE_EXCEEDED']);
   const pay = () => call('make_payment', { memo: 'x'.repeat(100_000) });
   expect(await pay()).toBe('APPROVAL_PENDING');
   const [{ id = '' } = {}] = await admin.approvals();

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { allocateBucket, isForgettable, reshapeBucket } from '../../../core/bucket/bucket-lifecycle.ts';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import { waitMsFor } from '../../../core/bucket/bucket-waits.ts';
+import { WindowLog } from '../../../core/bucket/window-log.ts';
 import { chargeMarked } from './marked-charge.ts';
 
 const WINDOW_MS = 50;
@@ -180,4 +181,19 @@ describe('a bucket switched to or from strict mode', () => {
     expect(table.levelOf(slot)).toBe(0);
     expect(isForgettable(table, slot, 1 + WINDOW_MS)).toBe(true);
   });
+});
+
+it('a log of many small charges stays short, and never releases one early', () => {
+  const [log, windowMs, charges] = [new WindowLog(100_000), 100_000, 50_000];
+  const [capacity, row] = [10 ** 9, { limit: 10 ** 9, open: 0 }];
+  let level = capacity;
+  for (let atMs = 0; atMs < charges; atMs++)
+    level = log.advance({ ...row, capacity, level: level - 1, atMs, mark: atMs }, atMs + 1);
+  expect(log.snapshot(charges).length).toBeLessThanOrEqual(11_000);
+  const usedAt = (nowMs: number): number => {
+    level = log.advance({ ...row, capacity, level, atMs: nowMs, mark: charges }, nowMs);
+    return capacity - level;
+  };
+  expect(usedAt(windowMs + 30_049)).toBeGreaterThanOrEqual(charges - 30_050);
+  expect(usedAt(windowMs + charges)).toBe(0);
 });

@@ -17,6 +17,7 @@ it.each([
   [{ rates: [{ limit: 50_000, window: '1h' }] }, 50_000],
   [{ unit: 'Requests', match: { tools: ['send_email'] } }, 5],
   [{ unit: 'Requests', match: { kinds: ['Tool'] } }, 5],
+  [{ unit: 'ArgumentSum', argument: 'amount', match: { tools: ['refund'] } }, 5_000_000],
 ])('a slow rate on tool calls allows its limit in any window: %j', (limit, most) => {
   expect(mostPerWindow(limit)).toBe(most);
 });
