@@ -1,5 +1,9 @@
 // Breaks the arguments of a tool call into lines. It only inserts line breaks, so the person sees every character.
 
+import { isCut } from '../../core/approvals/shown-call.ts';
+
+const STILL_CUT = 'this is not the whole call: an approval also covers the parts marked [CUT]';
+
 /** Shorter arguments stay on one line. */
 const ONE_LINE = 76;
 
@@ -22,5 +26,7 @@ export function toArgumentLines(shown: string, maxBreaks = MAX_BREAKS): string[]
 
 /** Like `toArgumentLines`, for a call that the person has asked to see whole. */
 export function toWholeCallLines(wholeCall: string): string[] {
-  return toArgumentLines(wholeCall, Number.POSITIVE_INFINITY);
+  const lines = toArgumentLines(wholeCall, Number.POSITIVE_INFINITY);
+  // A terminal shows only the end of a long call.
+  return isCut(wholeCall) ? [...lines, STILL_CUT] : lines;
 }

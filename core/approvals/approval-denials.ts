@@ -78,7 +78,7 @@ export function denyRejected(policy: PolicyName, id: string, budgetDenial: Denia
 export function denyUnseen(policy: PolicyName): Denial {
   return forbid(
     policy,
-    'This call requires approval, but its arguments cannot be shown: they must be a JSON object that is known before the tool runs.',
+    'This call requires approval, but its arguments cannot be shown: they must be a JSON object that is known before the tool runs. If they are very long, split the call into shorter ones.',
   );
 }
 

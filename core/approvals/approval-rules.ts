@@ -1,16 +1,17 @@
 // Which tool calls need a person's approval.
 
+import { unconditionalActionsOf } from '../action/call-actions.ts';
 import { hasUnparsedCommand } from '../action/call-commands.ts';
 import { isUnrequestedWrite } from '../action/unrequested-write.ts';
 import { unknownAddressesOf } from '../address/unknown-addresses.ts';
 import type { Call } from '../call/call.ts';
 import type { PolicyName } from '../denial/denial.ts';
-import { coversCall, matchingActions } from '../policy/agent-tools.ts';
+import { coversCall, coversTool, matchingActions } from '../policy/agent-tools.ts';
 import { policyOf, type ToolRule } from '../policy/plan.ts';
 import { toCondition } from '../policy/restriction.ts';
-import { toActionEntry } from '../policy/tool-list.ts';
+import { actionsIn, toActionEntry } from '../policy/tool-list.ts';
 import { readsAttribute, textsIn } from '../policy/when/when.ts';
-import { partsWithActions, partsWithTexts } from './matched-parts.ts';
+import { partsWithActions, partsWithTexts, pathsReadBy } from './matched-parts.ts';
 
 /** One entry of `requireApproval`. */
 export type ApprovalRule = Pick<ToolRule, 'uncountedToolCalls'> & {
@@ -23,6 +24,8 @@ export type ApprovalRule = Pick<ToolRule, 'uncountedToolCalls'> & {
   reasonsFor(call: Call): ApprovalReasons;
   /** The commands or other parts of the arguments that made the rule apply. They are as confidential as the arguments. */
   matchedPartsOf(call: Call): string[];
+  /** The arguments whose content may have made the rule apply, in the format of `pathsReadBy`. */
+  decidingPathsOf(call: Call): string[][];
 };
 
 /** `labels` name the reasons, such as `action:Push`. `addresses` come from the arguments, and are as confidential. */
@@ -59,6 +62,12 @@ export function approvalRulesOf(tools: readonly ToolRule[]): ApprovalRule[] {
             ...partsWithActions(call, matchingActions(globs, call)),
             ...partsWithTexts(call, searchedTextsOf(when)),
           ],
+          decidingPathsOf: (call: Call) => {
+            const isNamed =
+              coversTool(globs, rule.agentTools, call) ||
+              actionsIn(globs).some((action) => unconditionalActionsOf(call).includes(action));
+            return isNamed ? pathsReadBy(when ?? '') : [[]];
+          },
         };
       }),
     );

@@ -16,6 +16,16 @@ const AFTER = 70;
 /** A shorter string, such as a space, is found everywhere and explains nothing. */
 const SHORTEST_TEXT = 3;
 
+/** A use of `args` in a condition, with its fields. It is in `has` or `size` if the first group matches. */
+const ARGUMENT = /(\b(?:has|size)\(\s*call\.)?\bargs((?:\.\w+\b(?!\s*\())*)(\s*\))?/g;
+
+/** The paths of the arguments whose content a condition reads. The empty path stands for all arguments. */
+export function pathsReadBy(when: string): string[][] {
+  return [...when.matchAll(ARGUMENT)].flatMap(([, opening, path = '', closing]) =>
+    opening !== undefined && closing !== undefined ? [] : [path.split('.').slice(1)],
+  );
+}
+
 /** Returns the commands of a call that perform one of `actions`, or if it has no commands, such statements. */
 export function partsWithActions(call: Call, actions: readonly ToolAction[]): string[] {
   const wanted = actions.filter((action) => !unconditionalActionsOf(call).includes(action));

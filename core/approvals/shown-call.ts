@@ -52,14 +52,25 @@ export function showCall(
   return showWithin(MAX_SHOWN, mark + start, args, when);
 }
 
-/** Like `showCall`, but in at most MAX_WHOLE_CALL characters. */
+/** Like `showCall`, but in at most MAX_WHOLE_CALL characters. The result begins with that of `toTooLongMark`. */
 export function showWholeCall(line: string, args: Arguments): string | undefined {
-  return showWithin(
-    MAX_WHOLE_CALL,
-    line === '' ? '' : `${cut(toVisible(line), MAX_WHOLE_CALL / 2)} `,
-    args,
-    '',
-  );
+  const parts = [toTooLongMark(line, args), cut(toVisible(line), MAX_WHOLE_CALL / 2)];
+  return showWithin(MAX_WHOLE_CALL, parts.map((part) => part && `${part} `).join(''), args, '');
+}
+
+/** Tells the approver that even `showWholeCall` omits a part of this call. Returns '' if it does not. */
+export function toTooLongMark(line: string, args: Arguments): string {
+  const start = line === '' ? '' : `${toVisible(line)} `;
+  const { length } = showWithin(Number.POSITIVE_INFINITY, start, args, '') ?? '';
+  return length > MAX_WHOLE_CALL
+    ? `[TOO LONG TO SHOW WHOLE: ${length.toLocaleString('en-US')} characters]`
+    : '';
+}
+
+/** Whether `shown` has all of the value at this path of fields. The empty path stands for all arguments. */
+export function showsValue(shown: string, args: Arguments, path: readonly string[]): boolean {
+  const value = path.reduce<unknown>((map, name) => (isMap(map) ? map[name] : undefined), args);
+  return value === undefined || shown.includes(toText(value));
 }
 
 /** Whether a result of `showCall` may omit a part of the call. */

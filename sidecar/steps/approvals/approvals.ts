@@ -90,7 +90,7 @@ export function approvals(
       const { chain } = later;
       const denial = denyRepeated(governor, request.call, 'Enforce');
       if (denial !== undefined) return { kind: 'deny', chain, denial };
-      return toCallQuestion({ call: request.call }, rule, []) === undefined
+      return toCallQuestion({ call: request.call }, rule, governor.active.policies.approvals) === undefined
         ? { kind: 'deny', chain, denial: denyUnseen(rule.policy) }
         : { kind: 'hold', chain, waitMs: longestApprovalWaitMs(request.hold) };
     },

@@ -2,7 +2,7 @@
 
 import type { Question } from '../../../core/approvals/approval.ts';
 import type { ApprovalRule } from '../../../core/approvals/approval-rules.ts';
-import { showCall, showWholeCall } from '../../../core/approvals/shown-call.ts';
+import { showCall, showsValue, showWholeCall, toTooLongMark } from '../../../core/approvals/shown-call.ts';
 import { toTrustable } from '../../../core/approvals/trusted-addresses.ts';
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { abbreviateList } from '../../../core/common/abbreviate-list.ts';
@@ -14,7 +14,8 @@ import { toPlainName } from '../../protocol/tool-calls/notice.ts';
 const MAX_SHOWN_ADDRESSES = 5;
 
 /**
- * Builds a call's approval request, or returns undefined if the call's arguments cannot be shown.
+ * Builds a call's approval request, or returns undefined if the call's arguments cannot be shown, or if the call is so
+ * long that the approver might not see what made a rule apply.
  * One approval satisfies all `rules`, so the request gives the reasons of each.
  */
 export function toCallQuestion(
@@ -23,6 +24,7 @@ export function toCallQuestion(
   rules: readonly ApprovalRule[],
 ): Question | undefined {
   const { args = call.isFromModel === true ? UNREADABLE_ARGS : {} } = call;
+  if (args === UNREADABLE_ARGS) return undefined;
   const line = requestLineOf({ call, target });
   const applying = rules.filter((rule) => !rule.isShadow && rule.appliesTo(call));
   const reasons = applying.map((rule) => rule.reasonsFor(call));
@@ -34,8 +36,15 @@ export function toCallQuestion(
   // Long arguments are cut, which could hide an address. It belongs in `shown`, because `what` outlives the verdict.
   const mark = addresses.length > 0 ? `[UNKNOWN: ${abbreviateList(addresses, MAX_SHOWN_ADDRESSES)}]` : '';
   const toMatched = (): string[] => applying.flatMap((rule) => rule.matchedPartsOf(call));
-  const shown =
-    args === UNREADABLE_ARGS ? undefined : showCall(`${mark} ${line}`.trim(), args, when, toMatched);
+  const tooLong = toTooLongMark(line, args);
+  const unmarked = addresses.filter((address) => !mark.includes(address));
+  if (tooLong !== '' && !showsReasons({ call, target }, applying, unmarked)) return undefined;
+  const shown = showCall(
+    [tooLong, mark, line].filter((part) => part !== '').join(' '),
+    args,
+    when,
+    toMatched,
+  );
   if (shown === undefined) return undefined;
   const place =
     call.isFromModel === true || call.upstream === UNKNOWN ? '' : ` at ${toPlainName(call.upstream)}`;
@@ -65,6 +74,20 @@ export function toCallQuestion(
 /** Formats the call of a question without shortening it. */
 export function showWholeCallOf(request: Pick<CallRequest, 'call' | 'target'>): string {
   return showWholeCall(requestLineOf(request), request.call.args ?? {}) ?? '';
+}
+
+/** Whether the longest view of a call has these addresses, and all that the rules have read. */
+function showsReasons(
+  request: Pick<CallRequest, 'call' | 'target'>,
+  rules: readonly ApprovalRule[],
+  addresses: readonly string[],
+): boolean {
+  const [whole, { call }] = [showWholeCallOf(request), request];
+  const paths = rules.flatMap((rule) => rule.decidingPathsOf(call));
+  return (
+    paths.every((path) => showsValue(whole, call.args ?? {}, path)) &&
+    addresses.every((address) => whole.includes(address))
+  );
 }
 
 function requestLineOf({ call, target }: Pick<CallRequest, 'call' | 'target'>): string {

@@ -75,3 +75,9 @@ it('wraps its sentences between words', () => {
   expect(waiting).toContainEqual(expect.stringContaining(`flyball approve ${request.id},`));
   expect(lines.join(' ').split(/\s+/)).toEqual(describeApproval(request).split(/\s+/));
 });
+
+it('says after a whole call whether parts of it are still cut', () => {
+  const warns = (wholeCall: string): boolean =>
+    describeApproval(REQUEST, { wholeCall }).includes('an approval also covers the parts marked [CUT]');
+  expect([warns('{"a":"b[CUT: 9 characters]}'), warns('{"a":"b"}')]).toEqual([true, false]);
+});

@@ -168,7 +168,11 @@ it('a team member can tell why an agent is blocked with get, describe and events
   await untilDenied(await startAgent('banned'), 'STOPPED');
   await loop(await startAgent('spinner'), 10, { task: 'secret' });
   const leaving = new AbortController();
-  const paying = pay(await startAgent('payer'), { to: 'secret' }, { signal: leaving.signal });
+  const paying = pay(
+    await startAgent('payer'),
+    { to: `${'secret '.repeat(200)}and more` },
+    { signal: leaving.signal },
+  );
 
   await shown(
     'describe pod spender-1',
@@ -183,6 +187,10 @@ it('a team member can tell why an agent is blocked with get, describe and events
   await shown('events', /ApprovalRequested .*agent payer \(pod payer-1 of job\/payer\)/);
   const events = await shown('events', /Warning +ApprovalPending +Pod\/payer-1 .*approvals -n team-a/);
   expect(events).not.toContain('secret');
+  const listed = await shown('flyball approvals', /\[CUT: /);
+  const [, id] = /with\s+the\s+ID\s+(\S+)/.exec(listed) ?? [];
+  expect(listed).not.toContain('and more');
+  expect(await paste(`kubectl flyball approvals ${id} -n team-a`, as('member'))).toContain('and more');
   await shown('get frlp', /EXHAUSTED\nteam .* own +100 .* True\n/);
   const policy = await shown('describe frlp team', /too little left for its next call: own\./);
   expect(policy.match(/Type: +\w+/g)).toHaveLength(5);

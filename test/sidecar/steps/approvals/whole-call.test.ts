@@ -5,7 +5,7 @@ import { approvalRulesOf } from '../../../../core/approvals/approval-rules.ts';
 import { ROUTES } from '../../../../lib/admin/admin.ts';
 import { CALLS_PREFIX } from '../../../../operator/approvals/etcd-approval-store.ts';
 import { takeBackup } from '../../../../operator/backup/backup.ts';
-import { toCallQuestion } from '../../../../sidecar/steps/approvals/call-question.ts';
+import { showWholeCallOf, toCallQuestion } from '../../../../sidecar/steps/approvals/call-question.ts';
 import { fromModel, planOf } from '../../../core/action/tool-calls.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import { sendCall } from '../../../send-call.ts';
@@ -51,6 +51,50 @@ it.each([
   expect(question?.shown.length).toBeLessThanOrEqual(1_000);
 });
 
+describe('a call that is too long to show whole', () => {
+  const HUGE = 'x '.repeat(100_000);
+  const MANY = Array.from({ length: 6 }, (_, at) => `user${at}@evil.org`).join(' ');
+
+  function askAbout(approval: object, tool: string, args: Record<string, unknown>) {
+    const rules = approvalRulesOf(planOf({ requireApproval: [approval] }).tools);
+    const request = { call: fromModel(tool, args) };
+    expect(rules.map((rule) => rule.appliesTo(request.call))).toEqual([true]);
+    const [question] = rules.map((rule) => toCallQuestion(request, rule, rules));
+    return question && [question.shown, showWholeCallOf(request)];
+  }
+
+  it.each([
+    [{ tools: ['Write'] }, 'Write', { content: HUGE }],
+    [{ tools: ['action:SendMail'] }, 'send_email', { body: HUGE }],
+    [{ tools: ['pay'], when: 'call.args.order.amount > 9' }, 'pay', { order: { amount: 10, memo: HUGE } }],
+    [{ tools: ['Write'], when: 'has(call.args.text) && size(call.args.text) > 9' }, 'Write', { text: HUGE }],
+    [{ tools: ['send'], when: 'call.hasUnknownAddress' }, 'send', { to: 'eve@evil.org', body: HUGE }],
+  ])('says so, and can be approved if what matched is shown: %j', (approval, tool, args) => {
+    const [shown, whole] = askAbout(approval, tool, args) ?? [];
+    for (const text of [shown, whole])
+      expect(text).toMatch(/^\[TOO LONG TO SHOW WHOLE: 200,0\d\d characters\] /);
+    expect(whole?.length).toBeLessThanOrEqual(150_000);
+  });
+
+  it.each([
+    [
+      { tools: ['run'], when: 'call.args.job.text.contains("destroy")' },
+      'run',
+      { job: { text: `${HUGE}destroy` } },
+    ],
+    [{ tools: ['run'], when: 'call.args["a-b"].endsWith("rm")' }, 'run', { 'a-b': `${HUGE}rm` }],
+    [{ tools: ['action:ForcePush'] }, 'Bash', { command: `git push origin ${HUGE}--force` }],
+    [
+      { tools: ['action:DeleteData'] },
+      'execute_sql',
+      { query: `${'select 1;\n'.repeat(20_000)}DROP TABLE a` },
+    ],
+    [{ tools: ['send'], when: 'call.hasUnknownAddress' }, 'send', { body: HUGE + MANY }],
+  ])('cannot be approved if what matched may be hidden: %j', (approval, tool, args) => {
+    expect(askAbout(approval, tool, args)).toBeUndefined();
+  });
+});
+
 describe('the whole call', () => {
   const LONG = { amount: 500, memo: `${'x'.repeat(100_000)}the end` };
 
@@ -69,6 +113,19 @@ describe('the whole call', () => {
     expect(JSON.stringify([request, asking.told])).not.toContain('the end');
     await asking.person.answer(request.id, true);
     expect([await paying, await readCall(asking.url, request.id)]).toEqual(['paid', undefined]);
+  });
+
+  it('says at every replica that it is cut, also if each character takes three bytes', async () => {
+    const { sidecars, replicas, person } = await startFleet(
+      payments(['{name: a, unit: Concurrency, per: [pod], max: 9}']),
+    );
+    const huge = { amount: 500, memo: '語'.repeat(200_000) };
+    expect(await pay(sidecars[0], huge, { headers: HASTY })).toBe('APPROVAL_PENDING');
+    const { id } = await person.next();
+    for (const { healthPort } of replicas)
+      expect(await readCall(`http://127.0.0.1:${healthPort}`, id)).toMatch(
+        /^\[TOO LONG .*語{130000}.*\[CUT: /,
+      );
   });
 
   it('is available at every replica, is not backed up, and is deleted with the verdict', async () => {
