@@ -58,7 +58,9 @@ function* matching(
   const only = { ruleId: id, kind: 'key', key: ['trusted', ''], payer: '' } as const;
   for (const { ruleId, kind, key, payer } of per.length === 0 ? [only] : known(id)) {
     const values = valuesOf(per, key);
-    const isMatch = Object.entries(search.key).every(([part, value]) => values[part] === value);
+    const isMatch = Object.entries(search.key).every(([part, value]) =>
+      part === 'tool' ? values.tool?.toLowerCase() === value.toLowerCase() : values[part] === value,
+    );
     if (ruleId === id && kind === 'key' && isMatch) yield { ruleId, kind, key, payer };
   }
 }

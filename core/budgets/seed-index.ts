@@ -1,6 +1,6 @@
 // Looks up the usage that a seed (seed.ts) gives to a bucket.
 
-import { mayBeClientSupplied } from '../key/key.ts';
+import { mayBeClientSupplied, toCanonicalValues } from '../key/key.ts';
 import { type BucketName, fromBucketName, toBucketName } from '../key/key-name.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { Seed } from './seed.ts';
@@ -40,7 +40,7 @@ export class SeedIndex {
   }
 
   #add(values: readonly string[], used: number): void {
-    const text = values.join('\n');
+    const text = toCanonicalValues(this.#rule.per, values).join('\n');
     this.#used.set(text, (this.#used.get(text) ?? 0) + used);
   }
 }

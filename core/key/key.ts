@@ -86,12 +86,23 @@ export function keyOf(rule: LimitRule, call: Call): Key {
   };
 }
 
+/** Converts values of `per` that a person, a store or another version gives to those that `keyOf` returns. */
+export function toCanonicalValues(per: readonly string[], values: readonly string[]): readonly string[] {
+  return values.map((value, at) => (per[at] === 'tool' ? value.toLowerCase() : value));
+}
+
 /** Rebuilds the key that `keyOf` returned for a bucket of this rule. */
 export function toWholeKey({ per }: LimitRule, trust: Trust, key: OwnKey): Key {
+  const values = toCanonicalValues(per, key.values);
   const isOfVerifiedUser = key.payer !== undefined && key.verifiedUser !== undefined;
   const agent = isOfVerifiedUser ? key.payer.split('\n')[0] || undefined : key.values[per.indexOf('agent')];
   const verifiedUser = isOfVerifiedUser ? key.verifiedUser : undefined;
-  return { ...key, trust, sharer: { agent: per.includes('agent') ? agent : undefined, verifiedUser } };
+  return {
+    ...key,
+    values,
+    trust,
+    sharer: { agent: per.includes('agent') ? agent : undefined, verifiedUser },
+  };
 }
 
 /** Whether a client can choose the value of this part. If no part of `per` is such a part, every key is verified. */

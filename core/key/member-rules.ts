@@ -8,10 +8,9 @@ import { ClaimList, combinationsOf } from '../call/claim-list.ts';
 import { isFixedPart, valueOfPart } from '../call/custom-parts.ts';
 import { matchesTool } from '../policy/agent-tools.ts';
 import type { LimitRule } from '../policy/plan.ts';
-
-type KeyedRule = Partial<Pick<LimitRule, 'members' | 'match'>>;
-
 import { matchesValue } from '../policy/value/glob.ts';
+
+type KeyedRule = Partial<Pick<LimitRule, 'members' | 'match' | 'overrides'>>;
 
 const UNREADABLE = new ClaimList([], 'unreadable', UNKNOWN);
 
@@ -65,13 +64,19 @@ export function keyValueOf(rule: KeyedRule, call: Call, part: KeyPart): string {
 }
 
 /**
- * The tool that a call counts as under a limit. If the limit matches only a later segment of the path, it is that
- * segment, so that a caller cannot get a new bucket by varying the earlier ones.
+ * The tool that a call counts as under a limit. If the limit matches only another segment of the path, it is that
+ * segment, so that a caller cannot get a new bucket by varying the others. Likewise, it is the path's prefix if an
+ * override names only that.
  */
-export function countedToolOf({ match: { tools } = {} }: KeyedRule, call: Call): string {
+export function countedToolOf({ match: { tools } = {}, overrides = [] }: KeyedRule, call: Call): string {
   const { tool, toolNames, path, isNamedInBody } = call;
-  if (tools === undefined || path === '' || isNamedInBody || matchesTool(tools, [tool])) return tool;
-  return toolNames.find((name) => matchesTool(tools, [name])) ?? tool;
+  if (path === '' || isNamedInBody) return tool;
+  if (tools !== undefined && !matchesTool(tools, [tool]))
+    return toolNames.find((name) => matchesTool(tools, [name])) ?? tool;
+  const [prefix = tool] = toolNames;
+  if (prefix === tool) return tool;
+  const overridden = overrides.flatMap(({ key }) => key.tool ?? []);
+  return matchesTool(overridden, [prefix]) && !matchesTool(overridden, [tool]) ? prefix : tool;
 }
 
 /**

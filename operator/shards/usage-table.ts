@@ -5,6 +5,7 @@ import { createHash } from 'node:crypto';
 import { isSetBack } from '../../core/bucket/budget-period.ts';
 import { isChunk, isChunkAccounts } from '../../core/bucket/chunk.ts';
 import { isExtras } from '../../core/budgets/change-extras.ts';
+import { addUpSpellings, findSpellings } from '../../core/budgets/tool-spellings.ts';
 import { isIdleEnd } from '../../core/chain/idle-budgets.ts';
 import type { BucketName, DueUsage, UsageRecord } from '../../core/key/durable-usage.ts';
 import { isSavedBooks } from '../../core/key/saved-books.ts';
@@ -77,10 +78,18 @@ export class UsageTable {
   async load(wallMs: number): Promise<SavedShard> {
     const entries = this.#writer.resume(await this.#store.read(this.#prefix));
     const handover = entries.find(({ key }) => key === this.#handoverKey);
-    const saved = entries.filter((entry) => entry !== handover).map(readRecord);
+    const stored = entries.filter((entry) => entry !== handover).map(readRecord);
+    const { all: saved, sums, replaced } = mergeSpellings(stored);
+    // Delete last, so that a partial write never understates usage.
+    const obsolete = new Set(replaced.map((name) => this.#keyOf(name))).difference(
+      new Set(sums.map((name) => this.#keyOf(name))),
+    );
+    await this.save({ forgotten: [], records: sums }, [], [...obsolete]);
     if (handover === undefined) return { saved, isFirst: await this.#writer.begin() };
     const lines = handover.value === '' ? [] : handover.value.split('\n');
-    const handedOver = lines.map((value) => ({ ...readRecord({ ...handover, value }), wallMs }));
+    const handedOver = mergeSpellings(
+      lines.map((value) => ({ ...readRecord({ ...handover, value }), wallMs })),
+    ).all;
     // Delete the handover before using it, so that no later owner can use it again.
     await this.#writer.write([{ kind: 'delete', key: this.#handoverKey }]);
     return { saved, isFirst: false, handedOver };
@@ -147,6 +156,13 @@ export class UsageTable {
     const name = createHash('sha256').update(JSON.stringify([ruleId, kind, key, payer]));
     return `${this.#prefix}buckets/${name.digest('base64url')}`;
   }
+}
+
+/** `all` is the records, with `sums` in place of those that are `replaced`. */
+function mergeSpellings(records: readonly UsageRecord[]): Record<'all' | 'sums' | 'replaced', UsageRecord[]> {
+  const spellings = findSpellings(records);
+  const [sums, replaced] = [spellings.map(addUpSpellings), spellings.flatMap(({ saved }) => saved)];
+  return { all: [...new Set(records).difference(new Set(replaced)), ...sums], sums, replaced };
 }
 
 /** Serializes a record, without its marks if they do not fit into a write. */

@@ -23,7 +23,8 @@ export type SharedCall = Pick<
 
 /**
  * Copies only the fields of `SharedCall`. A custom key part is included only if one of `rules` names it in `per`.
- * Owners do not handle list claims, so `members` is sent instead, and must be the same for all `rules`.
+ * Owners do not handle list claims, so `members` is sent instead, and must be the same for all `rules`. So must
+ * `countedToolOf`, for those with `per: [tool]`.
  */
 export function toSharedCall(call: Call, rules: readonly LimitRule[]): SharedCall {
   const { tenant, agent, agentListed, user, userVerified, session, model, upstream, pod } = call;

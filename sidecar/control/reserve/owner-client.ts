@@ -1,7 +1,9 @@
 // Reserves shared limits at their owners, for all calls of this process. Messages from one turn of the event loop are
 // batched.
 
+import type { Call } from '../../../core/call/call.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
+import { countedToolOf } from '../../../core/key/member-rules.ts';
 import type { OwnerReply, SidecarReport } from '../../../core/lease/protocol/reserve-messages.ts';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import type { ShareHolder } from '../../../core/lease/sidecar/share-holder.ts';
@@ -70,7 +72,7 @@ export class OwnerClient implements SharedLimits {
     const call = new ReservingCall({
       clock,
       request,
-      parts: this.#partsOf(rules),
+      parts: this.#partsOf(rules, request.call),
       onReply,
       ended: (outcome, tookMs) => {
         this.#waiting.delete(call);
@@ -138,7 +140,7 @@ export class OwnerClient implements SharedLimits {
     this.#ticker.cancel();
   }
 
-  #partsOf(rules: readonly LimitRule[]): ShardRules[] {
+  #partsOf(rules: readonly LimitRule[], call: Call): ShardRules[] {
     const byShard = new Map<number, LimitRule[]>();
     for (const rule of rules) {
       const shard = shardOf(rule);
@@ -149,7 +151,9 @@ export class OwnerClient implements SharedLimits {
     return [...byShard]
       .sort(([a], [b]) => a - b)
       .flatMap(([shard, own]) =>
-        byMembers(own).map((each) => ({ shardClient: this.#clientOf(shard), rules: each })),
+        byMembers(own)
+          .flatMap((group) => byTool(group, call))
+          .map((each) => ({ shardClient: this.#clientOf(shard), rules: each })),
       );
   }
 
@@ -214,4 +218,13 @@ function byMembers(rules: readonly LimitRule[]): (readonly LimitRule[])[] {
   if (rules.every(({ members }) => members === undefined)) return [rules];
   const groups = Map.groupBy(rules, ({ members = {} }) => JSON.stringify(members));
   return [...groups].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, group]) => group);
+}
+
+/** Limits that count a call as different tools need separate requests too. */
+function byTool(rules: readonly LimitRule[], call: Call): (readonly LimitRule[])[] {
+  const first = rules.find(({ per }) => per.includes('tool'));
+  if (first === undefined) return [rules];
+  return [
+    ...Map.groupBy(rules, (rule) => countedToolOf(rule.per.includes('tool') ? rule : first, call)).values(),
+  ];
 }

@@ -14,6 +14,7 @@ import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
 import type { SqliteFile } from '../sqlite-file.ts';
 import { type FileBudget, findUnstarted, startBudgets, toFileFilter } from './budget-starts.ts';
 import { assignProject } from './policy-files.ts';
+import { mergeToolSpellings } from './tool-spellings.ts';
 
 const RETRY_MS = 1_000;
 
@@ -130,6 +131,7 @@ export class PolicyPreparer {
       const assigned = new Map(needed.map((policy) => [policy, this.#assign(policy)]));
       policies = given.map((policy) => assigned.get(policy)?.policy ?? policy);
       atRisk = [...assigned.values()].flatMap(({ rules }) => rules);
+      if (atRisk.some(({ per }) => per.includes('tool'))) mergeToolSpellings(this.#usage);
       const budgets = [...assigned.values()].flatMap((each) => each.budgets);
       const unstarted = findUnstarted(this.#usage, budgets, paths);
       const all = atRisk;

@@ -32,11 +32,11 @@ export class RateTable {
 
   /** Throws a LostFile if the rate's row is invalid. */
   find(name: BucketName): StoredRate {
-    const snapshot = this.#snapshotOf(name);
+    const snapshot = this.snapshotOf(name);
     const replaced = this.#replaced.getOrInsertComputed(name.ruleId, (id) => this.#findReplaced(id));
     const earlier = [
       snapshot === undefined ? findRecord(this.#file, name) : undefined,
-      ...replaced.map((ruleId) => this.#usageOf({ ...name, ruleId })),
+      ...replaced.map((ruleId) => this.usageOf({ ...name, ruleId })),
     ].flatMap((usage) => (usage !== undefined && usage.wallMs > (snapshot?.wallMs ?? 0) ? usage : []));
     const lastMark = snapshot?.mark ?? this.#file.run('SELECT max(mark) AS mark FROM rate_state')[0]?.mark;
     return { snapshot, earlier, lastMark: Number(lastMark) };
@@ -54,7 +54,8 @@ export class RateTable {
     this.#file.run('INSERT OR REPLACE INTO rate_state VALUES (?, ?, ?, ?, ?, ?, ?)', ...values);
   }
 
-  #snapshotOf(name: BucketName): RateSnapshot | undefined {
+  /** Throws a LostFile if the rate's row is invalid. */
+  snapshotOf(name: BucketName): RateSnapshot | undefined {
     const [row] = this.#file.run(
       `SELECT * FROM rate_state WHERE ${BUCKET_CONDITION}`,
       ...toBucketValues(name),
@@ -64,8 +65,9 @@ export class RateTable {
     return snapshot;
   }
 
-  #usageOf(name: BucketName): SavedUsage | undefined {
-    const snapshot = this.#snapshotOf(name);
+  /** The usage in the bucket's snapshot, or else in its row of `bucket_use`. */
+  usageOf(name: BucketName): SavedUsage | undefined {
+    const snapshot = this.snapshotOf(name);
     if (snapshot === undefined) return findRecord(this.#file, name);
     const { capacity, level, forgiven, wallMs } = snapshot;
     return { used: capacity - level + forgiven, wallMs, mostAllowed: capacity + forgiven, periodEndMs: 0 };

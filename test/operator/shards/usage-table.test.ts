@@ -43,6 +43,26 @@ describe("a shard's saved usage", () => {
     expect(await own().load(9)).toEqual({ saved, isFirst: false });
   });
 
+  it('adds up the spellings of a tool once, with their top-ups and without past periods', async () => {
+    const of = (tool: string, used: number, endMs = 99) => ({
+      ...recordOf(tool, used, endMs),
+      ruleId: 'RateLimitPolicy/team/policy/each/ToolCalls/tool/Day',
+    });
+    const extras = { units: 2, resetUnits: 0, fromMs: 0, entries: [] };
+    const records = [
+      { ...of('Bash', 3), extras },
+      { ...of('bash', 4), extras },
+      of('BASH', 9, 4),
+      of('Read', 1),
+    ];
+    await own().save({ forgotten: [], records });
+    for (const table of [own, own]) {
+      const { saved } = await table().load(9);
+      expect([saved.length, byUser(saved)]).toEqual([2, { bash: 7, read: 1 }]);
+      expect(saved.find(({ used }) => used === 7)?.extras?.units).toBe(4);
+    }
+  });
+
   it('is marked as never owned only on the first load', async () => {
     expect(await own().load(9)).toEqual({ saved: [], isFirst: true });
     expect(await own().load(9)).toEqual({ saved: [], isFirst: false });

@@ -54,3 +54,35 @@ it('in an outage, the rate falls back like a token bucket unless it is strict', 
   expect(await sentInOutage('{limit: 60, window: 1h}')).toBe(ofBucket);
   expect(await sentInOutage('{limit: 60, window: 1h, strict: true}')).toBe(0);
 });
+
+it('two sidecars together refund 500 in an hour', async () => {
+  const world = new ControlWorld();
+  onTestFinished(() => world.close());
+  const { address } = await world.start(
+    policyOf([
+      '{name: total, match: {tools: [refund]}, unit: ArgumentSum, argument: amount, rates: [{limit: 500, window: 1h}]}',
+    ]),
+  );
+  const start = () => startControlled([address], { upstreams: { shop: '/tools' } });
+  const [first, second] = [await start(), await start()];
+  const refund = async ({ url }: Governed, amount: number): Promise<boolean> =>
+    (await sendCall(`${url}/upstream/shop/refund`, { amount })).ok;
+  expect([await refund(first, 450), await refund(second, 51)]).toEqual([true, false]);
+  await advance(20 * 60_000);
+  expect([await refund(second, 51), await refund(second, 50)]).toEqual([false, true]);
+});
+
+it('each limit counts a call under the segment of its path that the limit names', async () => {
+  const world = new ControlWorld();
+  onTestFinished(() => world.close());
+  const each = 'per: [tool], unit: ToolCalls';
+  const { address } = await world.start(
+    policyOf([
+      `{name: all, ${each}, rates: [{limit: 9, window: 1h}]}`,
+      `{name: mails, match: {tools: [send_email]}, ${each}, rates: [{limit: 1, window: 1h}]}`,
+    ]),
+  );
+  const { url } = await startControlled([address], { upstreams: { mail: '/tools' } });
+  const send = async (path: string) => (await sendCall(`${url}/upstream/mail/${path}`, {})).ok;
+  expect([await send('a/send_email'), await send('b/send_email')]).toEqual([true, false]);
+});

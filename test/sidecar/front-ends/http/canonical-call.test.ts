@@ -51,6 +51,28 @@ describe("a tool's name", () => {
   });
 });
 
+describe('a prefix of a path, which 0.7 took for the tool,', () => {
+  const each = (fields: string): string => `{name: each, per: [tool], unit: ToolCalls, ${fields}}`;
+  const NONE = 'budget: {limit: 0, period: Total}';
+
+  it.each([
+    [[MANY], '  allowedTools: [api]\n', 'allowed'],
+    [[MANY], '  restrictedTools: [api]\n', 'TOOL_RESTRICTED'],
+    [[MANY], `  restrictedCalls: [{tools: ['*'], when: 'call.tool == "api"'}]\n`, 'TOOL_RESTRICTED'],
+    [[MANY], '  stops: [{tool: api}]\n', 'STOPPED'],
+    [[each(`match: {tools: [api]}, ${NONE}`)], '', 'LIMIT_IS_ZERO'],
+    [
+      [each('budget: {limit: 5, period: Total}, overrides: [{key: {tool: api}, limit: 0}]')],
+      '',
+      'LIMIT_IS_ZERO',
+    ],
+    [[each(`${NONE}, overrides: [{key: {tool: 'ap*'}, limit: 5}]`)], '', 'allowed'],
+  ])('still matches in %s %s', async (limits, fields, reason) => {
+    await office.start(policyOf(limits, fields));
+    expect(await reasonFor('/api/v2/search', '{}')).toBe(reason);
+  });
+});
+
 describe('the query', () => {
   const SUM =
     '{name: total, match: {tools: [refund]}, unit: ArgumentSum, argument: amount, budget: {limit: 500, period: Total}}';
