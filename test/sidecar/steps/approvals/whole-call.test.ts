@@ -124,7 +124,7 @@ describe('the whole call', () => {
     const { id } = await person.next();
     for (const { healthPort } of replicas)
       expect(await readCall(`http://127.0.0.1:${healthPort}`, id)).toMatch(
-        /^\[TOO LONG .*語{130000}.*\[CUT: /,
+        /^\[TOO LONG [^語]*語{130000,}\[CUT: /,
       );
   });
 
