@@ -77,7 +77,8 @@ const RUN_WORD = /^(?:--|exec|run|ssh)$/;
 const LINE_OPTION = /^(?:-[a-z]{0,4}c|--(?:command|cmd|exec|run))$/;
 /** Matches a command line that is only a variable, a substitution, or the placeholder of `xargs`. */
 const COMPUTED_LINE = /^(?:\$[\w{}]*|\{\})$/;
-const SCRIPT_FILE = /^(?!.*\/(?:stdin|fd\/))[^-].*[./]/;
+/** A path with a glob or a variable may turn out to be the standard input. */
+const SCRIPT_FILE = /^(?!.*(?:\/(?:stdin|fd\/)|[?*[$]))[^-].*[./]/;
 const SSH_VALUE_OPTION = /^-[a-zA-Z]{0,8}[BbcDEeFIiJLlmOoPpQRSWw]$/;
 
 /** What a program starts. */

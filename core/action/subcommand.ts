@@ -85,7 +85,7 @@ export function subcommandOf(program: string, args: readonly string[]): Subcomma
   if (PLAIN_PROGRAMS.has(program) || NAMING_PROGRAMS.has(program) || TEST_RUNNER.test(program))
     return { subcommand: [], object: [] };
   const words = verbsOfScript(program, args);
-  const operands = operandsOf(args).filter(
+  const operands = operandsOf(program, args).filter(
     (operand, at, all) => !isBeforeCommand(program, operand, all[at + 1]),
   );
   for (const [at, operand] of operands.entries()) {
@@ -144,19 +144,23 @@ function verbsOfScript(program: string, args: readonly string[]): string[] {
 }
 
 /** A word after an unknown option is its value, unless it may start a subcommand, as in `gsutil -m rm a`. */
-function operandsOf(args: readonly string[]): string[] {
+function operandsOf(program: string, args: readonly string[]): string[] {
   const isValue = (arg: string, at: number): boolean =>
     mayBeOptionValue(args, at) &&
-    (isNameAfter(args[at - 1] ?? '', arg) ||
+    (isNameAfter(program, args[at - 1] ?? '', arg) ||
       precedesNames(arg) ||
       !isOperand(args[at + 1] ?? '-') ||
       precedesNames(args[at + 1] ?? ''));
   return args.filter((arg, at) => isOperand(arg) && !isValue(arg, at)).slice(0, MAX_OPERANDS);
 }
 
-/** After a short option, a compound such as `deploy-env` is a name far more often than a command. */
-function isNameAfter(option: string, arg: string): boolean {
-  return NAME_OPTION.test(option) || (/^-[a-z]$/i.test(option) && /\w[-_]\w/.test(arg));
+/**
+ * After a short option, a compound such as `deploy-env` is a name far more often than a command. That does not
+ * hold for the options that often take no value, or for tasks, whose names are compounds.
+ */
+function isNameAfter(program: string, option: string, arg: string): boolean {
+  const mayName = /^-(?![dfijksx])[a-zA-Z]$/.test(option) && !TASK_RUNNER.test(program);
+  return NAME_OPTION.test(option) || (mayName && /\w[-_]\w/.test(arg));
 }
 
 function isOperand(arg: string): boolean {

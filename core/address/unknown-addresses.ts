@@ -1,6 +1,7 @@
 // Finds the addresses in a tool call that neither the user nor a policy has given. An injected instruction must bring
 // its own address to send money or data to its author.
 
+import { isIncomplete } from '../call/arguments.ts';
 import type { Call } from '../call/call.ts';
 import { numbersInText } from './accounts.ts';
 import { addressesInText, isInDomain, recipientsInText } from './address-patterns.ts';
@@ -8,7 +9,8 @@ import { addressesOfCall, MAX_SEARCHED_LENGTH, VALUE_LENGTH } from './argument-a
 
 /** Returns the unknown addresses of a call, or undefined if its arguments cannot be searched. */
 export function unknownAddressesOf(call: Call, knownDomains: readonly string[] = []): string[] | undefined {
-  const { givenAddresses } = call;
+  const { givenAddresses, args } = call;
+  if (args !== undefined && isIncomplete(args)) return undefined;
   return addressesOfCall(call)?.filter(
     (address) => !givenAddresses?.has(address) && !knownDomains.some((domain) => isInDomain(address, domain)),
   );

@@ -4,6 +4,7 @@ import type { ToolAction } from '../action/actions.ts';
 import { actionsOfCall, unconditionalActionsOf } from '../action/call-actions.ts';
 import { commandsOfCall } from '../action/call-commands.ts';
 import { actionsOfRuns } from '../action/shell-actions.ts';
+import type { ParsedRun } from '../action/shell-programs.ts';
 import type { Call } from '../call/call.ts';
 
 /** Each statement is checked as a call of its own, so their number is bounded. */
@@ -12,6 +13,9 @@ const MAX_STATEMENTS = 2_000;
 /** How much text is shown before and after a string that a condition searches for. */
 const BEFORE = 30;
 const AFTER = 70;
+
+/** A longer command may be shortened, so its actions are named before it. */
+const LONG_COMMAND = 80;
 
 /** A shorter string, such as a space, is found everywhere and explains nothing. */
 const SHORTEST_TEXT = 3;
@@ -32,14 +36,19 @@ export function partsWithActions(call: Call, actions: readonly ToolAction[]): st
   if (wanted.length === 0) return [];
   const isWanted = (found: readonly ToolAction[]): boolean => found.some((action) => wanted.includes(action));
   const { runs } = commandsOfCall(call);
-  if (runs.length > 0)
-    return runs.flatMap((run) =>
-      run !== undefined && isWanted(actionsOfRuns([run]))
-        ? [[run.program, ...run.args].map(toWord), run.outputs.map((file) => `>${toWord(file)}`), run.stdin]
-            .flat()
-            .join(' ')
-        : [],
+  if (runs.length > 0) {
+    const commands = runs.flatMap((run) => {
+      const found = run === undefined ? [] : [...new Set(actionsOfRuns([run]))].sort();
+      return run !== undefined && isWanted(found) ? [{ kind: found.join(', '), text: toText(run) }] : [];
+    });
+    // One command of each kind comes first, so that many ordinary pushes cannot displace a forced one.
+    const firsts = new Set(
+      Array.from(Map.groupBy(commands, ({ kind }) => kind).values(), ([first]) => first),
     );
+    return commands
+      .toSorted((a, b) => Number(firsts.has(b)) - Number(firsts.has(a)))
+      .map(({ kind, text }) => (text.length > LONG_COMMAND ? `${kind}: ${text}` : text));
+  }
   return textArgumentsOf(call).flatMap(([name, text]) =>
     text
       .split(/[;\n]/, MAX_STATEMENTS)
@@ -62,6 +71,10 @@ function textArgumentsOf({ args = {} }: Call): (readonly [name: string, text: st
   return Object.entries(args).flatMap(([name, value]) =>
     typeof value === 'string' ? [[name, value] as const] : [],
   );
+}
+
+function toText({ program, args, outputs, stdin }: NonNullable<ParsedRun>): string {
+  return [[program, ...args].map(toWord), outputs.map((file) => `>${toWord(file)}`), stdin].flat().join(' ');
 }
 
 function toWord(word: string): string {

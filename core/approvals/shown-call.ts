@@ -22,6 +22,9 @@ const MAX_LINE = 400;
 const MAX_MATCHED = 400;
 const MATCHED = '[MATCHED: ] ';
 
+/** With more parts, each would be too short to read. */
+const MAX_PARTS = 4;
+
 /** Space reserved for the truncation marker. */
 const MARK_LENGTH = 32;
 
@@ -43,12 +46,13 @@ export function showCall(
   if (shown === undefined || !isCut(shown)) return shown;
   const matched = [...new Set(toMatched())].map(toVisible);
   if (matched.length === 0) return shown;
-  const room = MAX_MATCHED - MATCHED.length * matched.length;
+  const first = matched.slice(0, MAX_PARTS);
+  const more = matched.length > first.length ? `[AND ${matched.length - first.length} MORE] ` : '';
   const most = longestWithin(
-    matched.map(({ length }) => length),
-    room,
+    first.map(({ length }) => length),
+    MAX_MATCHED - MATCHED.length * first.length - more.length,
   );
-  const mark = cut(matched.map((part) => `[MATCHED: ${cut(part, most)}] `).join(''), MAX_MATCHED);
+  const mark = first.map((part) => `[MATCHED: ${cutMiddle(part, most)}] `).join('') + more;
   return showWithin(MAX_SHOWN, mark + start, args, when);
 }
 
@@ -140,6 +144,13 @@ function cut(text: string, most: number): string {
   if (text.length <= most) return text;
   const kept = text.slice(0, most - MARK_LENGTH).replace(/\p{Cs}$/u, '');
   return `${kept}[CUT: ${text.length - kept.length} characters]`;
+}
+
+/** Like `cut`, but keeps the end too, where a command often has the option that matters. */
+function cutMiddle(text: string, most: number): string {
+  if (text.length <= most) return text;
+  const end = text.slice(-Math.floor((most - MARK_LENGTH) / 3)).replace(/^\p{Cs}/u, '');
+  return cut(text.slice(0, text.length - end.length), most - end.length) + end;
 }
 
 function toText(value: unknown, change = (text: string): string => text): string {

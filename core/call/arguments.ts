@@ -4,6 +4,9 @@ import type { Call } from './call.ts';
 
 type Arguments = NonNullable<Call['args']>;
 
+/** The body from which `withParameters` built each of its results. */
+const bodies = new WeakMap<Arguments, Arguments>();
+
 /**
  * Adds query parameters to the arguments of a body. A name that has several different values, in the query or in both
  * places, gets the list of them, because a server may use the first, the last or all.
@@ -17,7 +20,39 @@ export function withParameters(body: Arguments, parameters: Iterable<readonly [s
     const values = [...inBody, ...texts];
     merged.set(name, values.length === 1 ? values[0] : values);
   }
-  return Object.fromEntries(merged);
+  const args = Object.fromEntries(merged);
+  bodies.set(args, body);
+  return args;
+}
+
+/**
+ * Returns the arguments as a server that ignores the query reads them. Returns undefined if they have no query, or
+ * nothing else.
+ */
+export function withoutParameters(args: Call['args']): Arguments | undefined {
+  const body = args && bodies.get(args);
+  return body !== undefined && Object.keys(body).length > 0 ? body : undefined;
+}
+
+/** The arguments in which an absent name is unknown, and not missing. */
+const incomplete = new WeakSet<object>();
+
+/** Marks a copy of arguments that come from a query alone as incomplete, because further ones may be in the path. */
+export function markIfOnlyParameters(args: Arguments): Arguments {
+  if (!bodies.has(args) || withoutParameters(args) !== undefined) return args;
+  const copy = { ...args };
+  incomplete.add(copy);
+  return copy;
+}
+
+/** Whether the call may have further arguments that Flyball does not see. See `markIfOnlyParameters`. */
+export function isIncomplete(args: object): boolean {
+  return incomplete.has(args);
+}
+
+/** Whether a server may read another value for the field `name` than the map has. */
+export function isUncertain(map: object, name: string): boolean {
+  return hasOtherSpelling(map, name) || (isIncomplete(map) && !Object.hasOwn(map, name));
 }
 
 /** For each map, how many of its keys a server may read as each folded name. */
@@ -27,7 +62,7 @@ const spellings = new WeakMap<object, ReadonlyMap<string, number>>();
  * Whether another key of the map may set the field `name` at a lenient server, as `Amount`, `amount[]` and `amount.0`
  * may set `amount`. Takes time in proportion to the number of keys, once per map.
  */
-export function hasOtherSpelling(map: object, name: string): boolean {
+function hasOtherSpelling(map: object, name: string): boolean {
   const count = spellings.getOrInsertComputed(map, countSpellings).get(foldKey(name)) ?? 0;
   return count > Number(Object.hasOwn(map, name));
 }

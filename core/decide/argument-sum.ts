@@ -2,7 +2,7 @@
 // limit has a separate amount, because limits may sum different arguments of the same call. The amounts are appended to
 // the cost vectors in the order of `Chain.sums`.
 
-import { hasOtherSpelling } from '../call/arguments.ts';
+import { isUncertain, withoutParameters } from '../call/arguments.ts';
 import type { Call } from '../call/call.ts';
 import { FIRST_SUM } from '../call/cost.ts';
 import type { Chain } from '../chain/chain.ts';
@@ -22,10 +22,13 @@ const TOO_MUCH = MAX_STEPS + 1;
 /**
  * Parses a number, or a string such as "12.50", into millionths, rounded up. It parses decimal digits, so that sums
  * such as 0.1 + 0.2 are exact. Returns undefined if the argument is missing, negative or not a number. Also returns
- * undefined if another field is another spelling of its name.
+ * undefined if another field is another spelling of its name, or if a body leaves it to the query, which a server may ignore.
  */
 export function readSummand(args: Call['args'], argument: string): number | undefined {
-  const value = argument.split('.').reduce<unknown>(fieldOf, args);
+  const path = argument.split('.');
+  const inBody = withoutParameters(args);
+  if (inBody !== undefined && path.reduce<unknown>(fieldOf, inBody) === undefined) return undefined;
+  const value = path.reduce<unknown>(fieldOf, args);
   // `String()` would format very small and very large numbers in exponent notation.
   if (typeof value === 'number' && value > 0 && (value < 1e-6 || value >= 1e21))
     return value < 1 ? 1 : TOO_MUCH;
@@ -36,14 +39,17 @@ export function readSummand(args: Call['args'], argument: string): number | unde
 }
 
 function fieldOf(map: unknown, name: string): unknown {
-  return isMap(map) && Object.hasOwn(map, name) && !hasOtherSpelling(map, name) ? map[name] : undefined;
+  return isMap(map) && Object.hasOwn(map, name) && !isUncertain(map, name) ? map[name] : undefined;
 }
 
 /**
  * The amounts that the call adds under these rules; undefined if no rule sums an argument. An unreadable argument adds
  * 0, because `denyUnsummed` denies the call.
  */
-export function sumsOf(rules: readonly LimitRule[], { args }: Call): Sums | undefined {
+export function sumsOf(
+  rules: readonly Pick<LimitRule, 'id' | 'argument'>[],
+  { args }: Call,
+): Sums | undefined {
   if (rules.every(({ argument }) => argument === undefined)) return undefined;
   return Object.fromEntries(
     rules.flatMap(({ id, argument }) =>

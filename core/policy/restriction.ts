@@ -3,6 +3,7 @@
 import { ACTION_SETS, type ToolAction } from '../action/actions.ts';
 import { actionsOfCall, actionsOfMethod, unconditionalActionsOf } from '../action/call-actions.ts';
 import { hasUnparsedCommand } from '../action/call-commands.ts';
+import { markIfOnlyParameters } from '../call/arguments.ts';
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
 import { coversCall, coversTool, matchesTool, mustBeNamed } from './agent-tools.ts';
 import type { ToolRule } from './plan.ts';
@@ -112,5 +113,8 @@ export function toCondition(when: string, { knownDomains }: ToolRule): CallCondi
   const holds = compileWhen(when, knownDomains);
   // Otherwise a has() check could be bypassed by sending arguments where the sidecar does not read them, such as in the
   // path.
-  return (call) => holds(call.args === undefined ? { ...call, args: UNREADABLE_ARGS } : call);
+  return (call) => {
+    const args = call.args === undefined ? UNREADABLE_ARGS : markIfOnlyParameters(call.args);
+    return holds(args === call.args ? call : { ...call, args });
+  };
 }

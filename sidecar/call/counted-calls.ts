@@ -3,6 +3,8 @@
 
 import { type Call, type KeyPart, UNKNOWN, UNREADABLE_ARGS } from '../../core/call/call.ts';
 import { idOfValue, isFixedPart, valueOfPart } from '../../core/call/custom-parts.ts';
+import type { Sums } from '../../core/chain/decide-request.ts';
+import { readSummand, sumsOf } from '../../core/decide/argument-sum.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { digestArguments } from './argument-digest.ts';
@@ -28,13 +30,17 @@ type CountedCall = {
   /** All names that the model's call has. */
   readonly names: readonly string[];
   readonly digest: string;
+  /** The amounts that the call added to the rules that sum an argument. */
+  readonly sums: Sums | undefined;
   /** The rules that counted the call. `caller` identifies who was charged. */
   readonly rules: readonly CountingRule[];
   readonly caller: Pick<Call, 'user' | 'userVerified' | 'session' | 'keys'>;
   readonly untilMs: number;
 };
 
-type NameTest = (names: readonly string[]) => boolean;
+type NameTest = (names: readonly string[], counted: CountedCall) => boolean;
+
+type CountedMatch = { readonly rules: readonly string[]; readonly undo: UndoMatch };
 
 /** Reverts `remember` or `consume` for a call that was never made. Call it at most once. */
 export type UndoMatch = () => void;
@@ -63,6 +69,7 @@ export class CountedCalls {
       name,
       names: call.toolNames,
       digest: digestArguments(call.args),
+      sums: sumsOf(rules, call),
       rules,
       caller: { user: call.user, userVerified: call.userVerified, session: call.session, keys: call.keys },
       untilMs: this.#clock.nowMs() + MATCH_MS,
@@ -76,11 +83,20 @@ export class CountedCalls {
    * can use the match unless it is undone. `accepts` sees the names of each matching call of the model, until it returns
    * true.
    */
-  consume(
-    call: Call,
-    accepts?: NameTest,
-  ): { readonly rules: readonly string[]; readonly undo: UndoMatch } | undefined {
-    const counted = this.#find(call, accepts);
+  consume(call: Call, accepts?: NameTest): CountedMatch | undefined {
+    return this.#take(this.#find(call, accepts), call);
+  }
+
+  /** Like `consume`, for a call whose arguments may differ from the model's. A call with the same sums is preferred. */
+  consumeByName(call: Call): CountedMatch | undefined {
+    const named = { ...call, args: undefined };
+    const withSameSums = this.#find(named, (_names, { rules, sums }) =>
+      rules.every((rule) => hasSum(call, rule, sums)),
+    );
+    return this.#take(withSameSums ?? this.#find(named), call);
+  }
+
+  #take(counted: CountedCall | undefined, call: Call): CountedMatch | undefined {
     if (counted === undefined) return undefined;
     this.#remove(counted);
     return { rules: rulesThatCounted(counted, call), undo: () => this.#add(counted) };
@@ -113,7 +129,7 @@ export class CountedCalls {
         : digest === counted.digest && names.some((name) => endsWithWords(counted.name, name)));
     for (const key of keys)
       for (const counted of this.#byKey.get(key) ?? [])
-        if (isSame(counted) && accepts(counted.names)) return counted;
+        if (isSame(counted) && accepts(counted.names, counted)) return counted;
     return undefined;
   }
 
@@ -134,10 +150,9 @@ export class CountedCalls {
 
 /**
  * Returns the rules that already counted the call. A rule is excluded if it is keyed by a user, session or custom part,
- * and that value differs from the model call's. If the call has no arguments, rules that sum an argument are excluded
- * too, because the amount may differ.
+ * and that value differs from the model call's. So is a rule that sums an argument, if the call's amount is another.
  */
-function rulesThatCounted({ rules, caller }: CountedCall, call: Call): string[] {
+function rulesThatCounted({ rules, caller, sums }: CountedCall, call: Call): string[] {
   const isOtherUser =
     call.user !== UNKNOWN && (call.user !== caller.user || call.userVerified !== caller.userVerified);
   const isOtherSession = call.session !== (call.run ?? call.pod) && call.session !== caller.session;
@@ -148,8 +163,12 @@ function rulesThatCounted({ rules, caller }: CountedCall, call: Call): string[] 
   };
   return rules
     .filter(({ per }) => !per.some(isOther))
-    .filter(({ argument }) => argument === undefined || call.args !== undefined)
+    .filter((rule) => hasSum(call, rule, sums))
     .map(({ id }) => id);
+}
+
+function hasSum({ args }: Call, { id, argument }: CountingRule, sums: Sums | undefined): boolean {
+  return argument === undefined || (args !== undefined && (readSummand(args, argument) ?? 0) === sums?.[id]);
 }
 
 function keyOf({ agent }: Call, name: string): string {

@@ -26,8 +26,14 @@ const ON_UNKNOWN_ROUTE = missingTools(
 /** Providers use similar path names, so each pattern matches a path suffix at any provider. The first match wins. */
 export const UNMETERED_ROUTES: readonly UnmeteredRoute[] = [
   {
+    name: 'batch of embeddings',
+    path: /:asyncBatchEmbedContent$/,
+    why: 'Flyball cannot meter this kind of batch: call batchEmbedContents instead.',
+    missing: undefined,
+  },
+  {
     name: 'batch',
-    path: /\/(?:batches|batch\/jobs|batchPredictionJobs)$|:(?:batchGenerateContent|asyncBatchEmbedContent)$/,
+    path: /\/(?:batches|batch\/jobs|batchPredictionJobs)$|:batchGenerateContent$/,
     why: "Only batches of Anthropic's and OpenAI's own APIs are metered: send these requests one by one, or send the batch to one of those.",
     missing: missingTools("Flyball does not read this provider's batches: send these requests one by one."),
   },
@@ -128,7 +134,7 @@ export const UNMETERED_ROUTES: readonly UnmeteredRoute[] = [
   },
   {
     name: 'no price',
-    path: /\/(?:voices|decisions|ocr|moderations|classifications|rerank(?:ing)?|score|images|invoke|apply)$/,
+    path: /\/(?:voices|decisions|ocr|moderations|classifications|rerank(?:ing)?|score|(?:de)?tokenize|pooling|classify|images|invoke|apply)$/,
     why: `Flyball has no price for this route, and cannot meter its responses: ${BY_REQUESTS}.`,
     missing: undefined,
   },

@@ -146,9 +146,7 @@ class OwnReservationRun extends ReservationRun {
     // An agent may add parameters to the query, and their values are strings, so such a call also matches by name.
     const match =
       countedCalls.consume(request.call) ??
-      (request.target?.includes('?')
-        ? countedCalls.consume({ ...request.call, args: undefined })
-        : undefined);
+      (request.target?.includes('?') ? countedCalls.consumeByName(request.call) : undefined);
     if (match === undefined) return request;
     this.#matches ??= new Map();
     this.#matches.set(call, match.undo);

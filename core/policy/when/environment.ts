@@ -102,7 +102,7 @@ function withLongTexts(known: Environment): Environment {
   return known.registerOperator('Json == Json', (a: CelJson, b: CelJson) => a.read() === b.read());
 }
 
-/** Lets a string of the arguments stand for the number or boolean that it spells, as a query parameter does. */
+/** Lets a string of the arguments stand for the number that it spells, as a query parameter does. */
 function withSpelledValues(known: Environment): Environment {
   for (const type of ['int', 'double', 'bool']) {
     known.registerOperator(`dyn<string> == ${type}`, isSameValue);

@@ -1,7 +1,7 @@
 // Arguments and paths as expressions see them. Callers can make them arbitrarily large. So only the parts that an
 // expression reads are converted, and one evaluation may read only so much.
 
-import { hasOtherSpelling } from '../../call/arguments.ts';
+import { isUncertain } from '../../call/arguments.ts';
 
 /** The longest list that macros and `in` iterate over. */
 export const MAX_ELEMENTS = 1_024;
@@ -64,7 +64,7 @@ export class CelJson extends Map<unknown, unknown> {
     const value = this.#value;
     // Maps accept only string keys, and lists only integer indexes.
     if (typeof value !== 'object' || (typeof key === 'string') === Array.isArray(value)) return undefined;
-    if (typeof key === 'string' && hasOtherSpelling(value, key)) throw NOT_KNOWN;
+    if (typeof key === 'string' && isUncertain(value, key)) throw NOT_KNOWN;
     const name = key as keyof typeof value;
     return Object.hasOwn(value, name) ? toCel(value[name], this.#allowance) : undefined;
   }
@@ -170,7 +170,7 @@ export function toNumber(text: string): number {
 }
 
 /**
- * Whether a value of the arguments is, or spells, the expression's value.
+ * Whether a value of the arguments is the expression's value, or spells its number.
  *
  * @throws NOT_KNOWN if servers may differ, as they do about `010` or `1e3`.
  */
@@ -178,7 +178,8 @@ export function isSameValue(given: unknown, value: Scalar): boolean {
   const expected = typeof value === 'bigint' ? Number(value) : value;
   if (typeof given !== 'string' || typeof expected === 'string') return given === expected;
   if (typeof expected === 'number') return /^[\s+.-]*\d/.test(given) && toNumber(given) === expected;
-  if (TRUE.test(given) || FALSE.test(given)) return TRUE.test(given) === expected;
+  // Some servers convert a string that spells a boolean, and others do not. They agree only that it is not the opposite.
+  if ((expected ? FALSE : TRUE).test(given)) return false;
   throw NOT_KNOWN;
 }
 

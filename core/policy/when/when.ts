@@ -2,6 +2,7 @@
 // expressions and bounds its parsing, unlike @bufbuild/cel, which overflows the stack on deeply nested brackets.
 
 import { type ASTNode, TypeError as CelTypeError, ParseError, type ParseResult } from '@marcbachmann/cel-js';
+import { withoutParameters } from '../../call/arguments.ts';
 import type { Call, CustomPart } from '../../call/call.ts';
 import { combinationsOf } from '../../call/claim-list.ts';
 import { isCustomPart } from '../../call/custom-parts.ts';
@@ -117,7 +118,9 @@ export function compileWhen(source: string, knownDomains?: readonly string[]): C
   return (call) => {
     if (call === last) return lastResult;
     const meant = withMeantAgent(call, agentTexts);
-    lastResult = isTrueForMember(meant) || otherReadings(meant).some(isTrueForMember);
+    const inBody = withoutParameters(call.args);
+    const readings = inBody === undefined ? [meant] : [meant, { ...meant, args: inBody }];
+    lastResult = readings.some((each) => isTrueForMember(each) || otherReadings(each).some(isTrueForMember));
     last = call;
     return lastResult;
   };

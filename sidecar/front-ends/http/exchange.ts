@@ -31,7 +31,7 @@ import { BodyClaim } from './body-claim.ts';
 import { holdOf } from './caller.ts';
 import type { Forwarding } from './forwarding.ts';
 import { forOtherBody } from './header-pass.ts';
-import { BATCHES_NOT_LOADED, RULES_CHANGED } from './http-denials.ts';
+import { BATCHES_NOT_LOADED } from './http-denials.ts';
 import { ModelCall, type ReadExtras } from './model-call.ts';
 import { ProxiedRequest } from './proxied-request.ts';
 import type { ProxyContext } from './proxy-context.ts';
@@ -218,6 +218,10 @@ export class Exchange implements OpenCall {
       room: this.#body,
       mayCopy: (bytes) => this.#isOpen && this.#body.mayCopy(bytes),
       fail: (denial) => {
+        if (denial.class !== 'UPSTREAM_FAILED' && this.#forwarding !== undefined) {
+          this.#interruptWith(this.#forwarding, denial);
+          return;
+        }
         const ownResponse = this.#forwarding?.reject(denial, this.#response.hasBegun);
         if (ownResponse === undefined || this.#response.hasBegun) this.#response.destroy();
         else sendResponse(this.#response, ownResponse);
@@ -357,20 +361,25 @@ export class Exchange implements OpenCall {
       [...this.sent, ...(this.#model?.providerCalls ?? [])].map(denialOf).find(Boolean) ??
       this.#denyUnchecked();
     if (denial === undefined || forwarding.abortDrain()) return;
+    this.#interruptWith(forwarding, denial);
+  }
+
+  #interruptWith(forwarding: Forwarding, denial: Denial): void {
     const ownResponse = forwarding.reject(denial, this.#response.hasBegun);
     this.#response.interrupt({ response: ownResponse, event: this.#request.toErrorEvent(ownResponse) }, () =>
       this.#end('shutdown'),
     );
   }
 
-  /** The error is one that clients retry, because the same call can be checked if it is sent again. */
+  /** The error is one that clients retry, and that says that the call may have run. */
   #denyUnchecked(): Denial | undefined {
     const { active } = this.#context.governor;
     const [call] = this.sent;
     const found = [this.#missing, this.#model?.unchecked].map(
       (missing) => call && active.factDenialOf(call, missing),
     );
-    return found.some((each) => each?.isShadow === false) ? RULES_CHANGED : undefined;
+    const enforced = found.find((each) => each?.isShadow === false);
+    return enforced && { ...enforced.denial, class: 'UPSTREAM_FAILED', reason: 'UPSTREAM_BROKEN' };
   }
 
   /** Called at shutdown. Ends the exchange if it is a listen-only stream, and lets other calls finish. */

@@ -30,13 +30,6 @@ export const BATCHES_NOT_LOADED = denial(
   'The sidecar failed to load its batch module: restart it.',
 );
 
-/** Ends a running call that cannot be checked against a rule that is newer than the call. */
-export const RULES_CHANGED = denial(
-  'UPSTREAM_FAILED',
-  'UPSTREAM_BROKEN',
-  'A new rule or stop applies, and a call that is already running cannot be checked against it: send the call again.',
-);
-
 /** The path that an agent card gets in place of a URL that is under no upstream. */
 export const UNROUTED_AGENT_PATH = '/v1/unrouted-agent';
 

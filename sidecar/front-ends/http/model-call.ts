@@ -85,7 +85,7 @@ export class ModelCall {
     const facts: Fact[] = this.#facts.isUnbounded && !this.#turn?.hasCheckedOffers ? ['providerTools'] : [];
     if (this.#mayHaveTools && this.#turn === undefined && this.#request.messages.response.hasBegun)
       facts.push('toolCalls');
-    return { facts, why: '' };
+    return { facts, why: 'The call was already running when the rule was added: send the call again.' };
   }
 
   /** Reads and parses the body. */

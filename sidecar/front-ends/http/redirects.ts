@@ -61,8 +61,8 @@ const OTHER_ORIGIN = denial(
   "The upstream redirected the call to another origin, where Flyball cannot govern it: configure the upstream with the origin in the sidecar's log.",
 );
 
-/** The paths at which OAuth clients register, sign in and get tokens. */
-const SIGN_IN = /\/(?:oauth2?\/[\w/.-]+|authorize|login|token|register)\/?$/i;
+/** The paths at which OAuth clients register, sign in, and get or revoke tokens. */
+const SIGN_IN = /\/(?:(?:oauth2?|openid-connect)\/[\w/.-]+|authorize|login|token|register|revoke)\/?$/i;
 
 export class Redirects {
   readonly #log: Pick<Log, 'warn'>;
@@ -121,7 +121,7 @@ function isCallRepeated({ kind, method, status }: RedirectedRequest, path: strin
   if (kind !== 'tool') return kind === 'model';
   // Clients change a POST into a GET after 301 and 302, and any method after 303.
   const keepsMethod = status === 307 || status === 308 || (status !== 303 && method !== 'POST');
-  return keepsMethod && method !== 'GET' && method !== 'HEAD' && !SIGN_IN.test(path);
+  return keepsMethod && !['GET', 'HEAD', 'OPTIONS'].includes(method) && !SIGN_IN.test(path);
 }
 
 /** Returns the call as it was sent upstream, including any output cap that was applied. */

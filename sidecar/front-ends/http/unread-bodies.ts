@@ -52,7 +52,8 @@ export function missingAtToolServer(
   body: ToolBody | undefined,
 ): MissingFacts | undefined {
   const isPlain = toolMessage === undefined && upstream.declared === undefined;
-  if (!isPlain || messages.request.method !== 'POST') return undefined;
+  const isEmpty = messages.request.framing === 0 || body?.sent?.length === 0;
+  if (!isPlain || isEmpty || messages.request.method !== 'POST') return undefined;
   const value = body?.json?.value;
   if (isMap(value)) return offersToolsToModel(value) ? AT_TOOL_SERVER : undefined;
   const mayOffer = value === undefined && (body?.seen === undefined || mayBeJson(body.seen));

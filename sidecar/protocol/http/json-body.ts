@@ -23,7 +23,7 @@ export type JsonBody = {
  * Matches unsupported charsets. For example, some servers decode UTF-7, in which plain ASCII bytes can encode different
  * letters.
  */
-export const OTHER_CHARSET = /charset\s*=(?!\s*"?(?:utf-?8|us-ascii|iso-8859-1)\b)/i;
+export const OTHER_CHARSET = /charset\s*=(?!\s*"?(?:utf-?8|us-ascii|iso-8859-1|latin-?1|windows-1252)\b)/i;
 
 /** Maximum number of keys in a body. Each takes microseconds to compare and build, which blocks all other calls. */
 export const MAX_KEYS = 50_000;

@@ -12,9 +12,7 @@ export const TOOL_API_PATH =
 
 /** Whether a request body has both the input of a model and tools for it. */
 export function offersToolsToModel(body: JsonObject): boolean {
-  const has = (field: string): boolean => {
-    const value = body[field];
-    return typeof value === 'string' || Array.isArray(value) ? value.length > 0 : isMap(value);
-  };
-  return TOOL_FIELDS.some(has) && INPUT_FIELDS.some(has);
+  // A tool is defined by an object, whereas a list of names is an ordinary argument.
+  const hasTools = TOOL_FIELDS.some((field) => [body[field]].flat().some(isMap));
+  return hasTools && INPUT_FIELDS.some((field) => body[field] !== undefined);
 }

@@ -53,7 +53,7 @@ const OPENCLAW_CONTEXT = [
   /^Context: ⟦openclaw:ctx⟧$.*/ms,
   /^<<<(?:.*>>>|.*)/ms,
   // A block of context is JSON in a fence, or else ends at an empty line.
-  /^[^\n]*⟦openclaw:ctx⟧\n(?:```json.*?\n```$|```json.*|.*?\n\n|.*)/gms,
+  /(?<![^\n])[^\n]*⟦openclaw:ctx⟧\n(?:```json.*?\n```$|```json.*|.*?\n\n|.*)/gms,
   /^(?:System(?: \(untrusted\))?:|\[media attached|\[Replying to).*/gm,
   /^\[(?:Recent chat|Chat) messages .*\[Current message - respond to this\]/s,
   // Any other label marks a message of a subagent or another session. That of a channel or a job has a number.

@@ -2,7 +2,7 @@
 
 import { parseJsonText } from '../../../core/common/json-text.ts';
 import { isMap, type JsonObject, listOf, mapOf } from '../json/json.ts';
-import { type MessageText, textOf } from './request-messages.ts';
+import { type MessageText, messageTextOf } from './request-messages.ts';
 
 const MODEL_ROLES: readonly unknown[] = ['assistant', 'model'];
 /** The fields that hold images, signatures and ids, which a model does not read as text. */
@@ -46,7 +46,7 @@ function hasTypeEnding({ type }: JsonObject, ending: string): boolean {
 
 /** Returns the names of the tools that a message calls. */
 export function calledToolsOf(message: JsonObject): string[] {
-  return callsIn(message).flatMap(({ name }) => textOf(name) ?? []);
+  return callsIn(message).flatMap(({ name }) => messageTextOf(name) ?? []);
 }
 
 /** Returns the tool calls of a fully parsed message. Arguments that cannot be read are empty. */

@@ -117,3 +117,15 @@ export function offersIn(dialect: Pick<ToolDialect, 'filterOffers'>, request: Re
   dialect.filterOffers(request, (offer) => offers.push(offer) > 0);
   return offers;
 }
+
+/**
+ * Returns the offer of an entire provider-called MCP server. The pattern `mcp__SERVER__*` matches its names. `isListed`
+ * is true if the request limits the server to tools that it names.
+ */
+export function offerOfRemoteServer(server: string, isListed = false): Offer {
+  return {
+    names: ['remote_mcp', `mcp__${server}__`],
+    isRunByProvider: true,
+    unlistedServer: isListed ? undefined : server,
+  };
+}

@@ -4,7 +4,7 @@
 import { hashString } from '../../../core/common/hash-string.ts';
 import { type JsonObject, listOf, mapOf } from '../json/json.ts';
 import type { RequestDocument } from './request-document.ts';
-import { HISTORY_FIELDS, textOf, toMessage } from './request-messages.ts';
+import { HISTORY_FIELDS, messageTextOf, toMessage } from './request-messages.ts';
 
 /** The roles of system messages. */
 export const SYSTEM_ROLES: readonly unknown[] = ['system', 'developer'];
@@ -93,7 +93,7 @@ export function partsOf(content: unknown): readonly unknown[] {
 export function textsIn(parts: readonly unknown[]): string[] {
   return parts.flatMap((part) => {
     const { type, text } = mapOf(part);
-    return textOf(part) ?? (TEXT_TYPES.includes(type) ? textOf(text) : undefined) ?? [];
+    return messageTextOf(part) ?? (TEXT_TYPES.includes(type) ? messageTextOf(text) : undefined) ?? [];
   });
 }
 

@@ -2,7 +2,6 @@
 
 import { namesOfTool } from '../../../core/call/tool-name.ts';
 import { textOf } from '../json/json.ts';
-import type { Offer } from './tool-dialect.ts';
 
 /** Maximum number of calls counted per tool in one response. Providers stop far earlier. */
 const MAX_CALLS = 1_000;
@@ -25,18 +24,6 @@ export function isToolSearch(name: string): boolean {
 export function namesOfProviderTool(name: string): string[] {
   const common = COMMON_NAMES.find(([pattern]) => pattern.test(name))?.[1] ?? name;
   return common === name ? [name] : [common, name];
-}
-
-/**
- * Returns the offer of an entire provider-called MCP server. The pattern `mcp__SERVER__*` matches its names. `isListed`
- * is true if the request limits the server to tools that it names.
- */
-export function offerOfRemoteServer(server: string, isListed = false): Offer {
-  return {
-    names: ['remote_mcp', `mcp__${server}__`],
-    isRunByProvider: true,
-    unlistedServer: isListed ? undefined : server,
-  };
 }
 
 /** Returns the names of one tool on a provider-called MCP server. */

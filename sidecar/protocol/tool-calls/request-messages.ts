@@ -85,7 +85,7 @@ export function toMessage(item: unknown): JsonObject {
 }
 
 /** Returns the string that a value of a message is, or undefined if it is none. */
-export function textOf(value: unknown): string | undefined {
+export function messageTextOf(value: unknown): string | undefined {
   const text = Buffer.isBuffer(value) ? parseJsonText(value.toString()) : value;
   return typeof text === 'string' ? text : undefined;
 }

@@ -8,7 +8,7 @@ import type { Call } from '../../../core/call/call.ts';
 import type { ToolPolicies } from '../../../core/decide/tool-policies.ts';
 import type { Steps } from '../../../lib/runtime/slices.ts';
 import type { RequestDocument } from '../../protocol/tool-calls/request-document.ts';
-import { Conversation } from './conversation.ts';
+import { ReadConversation } from './conversation.ts';
 import type { WorkAllowance } from './work-allowance.ts';
 
 /** Gives access to a model request. */
@@ -21,7 +21,7 @@ export class ConversationFacts {
   readonly #request: ConversationSource;
   readonly #caller: Caller;
   readonly #allowance: WorkAllowance;
-  #conversation: Conversation | undefined;
+  #conversation: ReadConversation | undefined;
 
   constructor(request: ConversationSource, caller: Caller, allowance: WorkAllowance) {
     this.#request = request;
@@ -56,12 +56,12 @@ export class ConversationFacts {
     return isProgram ? new Set(addresses) : yield* (yield* this.#read()).givenAmong(addresses);
   }
 
-  *#read(): Steps<Conversation> {
+  *#read(): Steps<ReadConversation> {
     if (this.#conversation !== undefined) return this.#conversation;
     const { call, userAgent } = this.#caller;
     const offeredTools = this.#request.toOfferedTools();
     const sender = { client: call.client, userAgent, isSubagent: call.subagent !== undefined, offeredTools };
-    this.#conversation = yield* Conversation.read(
+    this.#conversation = yield* ReadConversation.read(
       this.#request.toDocument().original,
       sender,
       this.#allowance,

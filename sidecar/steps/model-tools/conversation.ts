@@ -10,7 +10,7 @@ import type { JsonObject } from '../../protocol/json/json.ts';
 import { layoutOf, type Sender } from '../../protocol/tool-calls/agent-prompts.ts';
 import { type RequestMessage, RequestMessages } from '../../protocol/tool-calls/request-messages.ts';
 import { MessageFacts, type PromptPiece } from './message-facts.ts';
-import { hasPhrase, phraseOf, type WordFilter, type WordIndex, type Words } from './word-index.ts';
+import { hasPhrase, phraseOf, type WordFilter, type WordHashes, type WordIndex } from './word-index.ts';
 import { COSTS, type WorkAllowance } from './work-allowance.ts';
 
 /** Bounds the results that are searched. This is more than fits into any model's context. */
@@ -25,7 +25,7 @@ const STEP_UNITS = 2 ** 16;
 /** A message with its facts. `skimmed` is set once this request has had to parse it. */
 type Entry = { readonly message: RequestMessage; readonly facts: MessageFacts; skimmed?: JsonObject };
 
-export class Conversation implements SearchableConversation {
+export class ReadConversation implements SearchableConversation {
   readonly offeredTools: readonly string[];
   readonly #messages: RequestMessages;
   readonly #allowance: WorkAllowance;
@@ -41,7 +41,7 @@ export class Conversation implements SearchableConversation {
   #unitsInStep = 0;
 
   /** Reads the messages that no earlier request had. */
-  static *read(body: Buffer, sender: Sender, allowance: WorkAllowance): Steps<Conversation> {
+  static *read(body: Buffer, sender: Sender, allowance: WorkAllowance): Steps<ReadConversation> {
     const messages = new RequestMessages(body);
     const layout = layoutOf(sender);
     const entries: Entry[] = [];
@@ -55,7 +55,7 @@ export class Conversation implements SearchableConversation {
       entries.push({ message, facts: new MessageFacts(message.item, skimmed, layout), skimmed });
       yield;
     }
-    return new Conversation(messages, entries.reverse(), sender, allowance);
+    return new ReadConversation(messages, entries.reverse(), sender, allowance);
   }
 
   private constructor(messages: RequestMessages, entries: Entry[], sender: Sender, allowance: WorkAllowance) {
@@ -118,7 +118,7 @@ export class Conversation implements SearchableConversation {
     return new Set(texts.filter((text) => !missing.has(text)));
   }
 
-  *#removeFound(missing: Map<string, Words>, index: WordIndex): Steps {
+  *#removeFound(missing: Map<string, WordHashes>, index: WordIndex): Steps {
     for (const [text, phrase] of missing)
       if (index.filter.mayHave(phrase) && (yield* this.#has(index, phrase))) missing.delete(text);
     if (this.#isDue()) yield;
@@ -147,7 +147,10 @@ export class Conversation implements SearchableConversation {
     return yield* entry.facts.filterResults(entry.skimmed ?? (yield* this.#messages.skim(entry.message)));
   }
 
-  *#isInProse({ facts, message, skimmed }: Entry, phrases: readonly Words[]): Steps<boolean | undefined> {
+  *#isInProse(
+    { facts, message, skimmed }: Entry,
+    phrases: readonly WordHashes[],
+  ): Steps<boolean | undefined> {
     const index =
       facts.proseIndex ?? (yield* facts.indexProse(skimmed ?? (yield* this.#messages.skim(message))));
     for (const phrase of phrases) {
@@ -157,7 +160,7 @@ export class Conversation implements SearchableConversation {
     return false;
   }
 
-  *#has({ words }: WordIndex, phrase: Words): Steps<boolean | undefined> {
+  *#has({ words }: WordIndex, phrase: WordHashes): Steps<boolean | undefined> {
     if (!this.#spend(words.length * COSTS.comparison)) return undefined;
     if (this.#isDue()) yield;
     return hasPhrase(words, phrase);

@@ -12,7 +12,7 @@ import type { Item } from '../../protocol/json/json-scan.ts';
 import { followsSummary } from '../../protocol/tool-calls/agent-prompts.ts';
 import { calledToolsOf, earlierCallsOf, resultTextsOf } from '../../protocol/tool-calls/history-items.ts';
 import { type PromptLayout, promptTextsOf, SYSTEM_ROLES } from '../../protocol/tool-calls/prompt-texts.ts';
-import { type MessageText, textOf, toMessage } from '../../protocol/tool-calls/request-messages.ts';
+import { type MessageText, messageTextOf, toMessage } from '../../protocol/tool-calls/request-messages.ts';
 import { indexWords, WordFilter, type WordIndex } from './word-index.ts';
 import { lengthOf } from './work-allowance.ts';
 
@@ -102,7 +102,7 @@ export class MessageFacts {
   *indexProse(message: JsonObject): Steps<WordIndex> {
     const prose: string[] = [];
     for (const result of resultTextsOf(message)) {
-      const text = textOf(result) ?? '';
+      const text = messageTextOf(result) ?? '';
       yield;
       prose.push((yield* proseIn(text)).join(' '));
     }

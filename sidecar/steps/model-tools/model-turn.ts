@@ -56,7 +56,7 @@ export type TurnHost = {
   sendFollowUp(toBody: () => Buffer | Denial): void;
   /** Reserves the memory to edit a body of this size. Returns false if not enough is available. */
   mayCopy(bodyBytes: number): boolean;
-  /** Responds with the denial, or destroys the response if it has started. */
+  /** Responds with the denial. A response that has started ends with it, or is destroyed if the upstream is at fault. */
   fail(denial: Denial): void;
 };
 
@@ -92,6 +92,8 @@ export class ModelTurn implements ResponseGuard {
   /** The number of tool calls in the latest response. */
   #calls = 0;
   #denied: DeniedToolCall[] = [];
+  /** The denial of a call whose start the agent already has. Such a call cannot be withheld, so the response fails. */
+  #lateDenial: Denial | undefined;
 
   constructor(context: TurnContext, dialect: ToolDialect, host: TurnHost) {
     this.#context = context;
@@ -230,7 +232,7 @@ export class ModelTurn implements ResponseGuard {
   fail(cause: string): void {
     this.#decisions?.abandon();
     const detail = `The response cannot be checked for tool calls: ${cause}.`;
-    this.#host.fail(denial('UPSTREAM_FAILED', 'UPSTREAM_BROKEN', detail));
+    this.#host.fail(this.#lateDenial ?? denial('UPSTREAM_FAILED', 'UPSTREAM_BROKEN', detail));
   }
 
   /** Called when the response has ended or the client has disconnected. */
@@ -365,10 +367,14 @@ export class ModelTurn implements ResponseGuard {
   }
 
   #withhold(
-    { part, names: [tool = ''], lacksErrorResult = false }: ToolCall,
+    { part, names: [tool = ''], lacksErrorResult = false, passedLength }: ToolCall,
     callsBefore: number,
     recorded: RecordedDenial,
   ): Withholding {
+    if (passedLength !== undefined) {
+      this.#lateDenial = recorded.denial;
+      return { notice: undefined };
+    }
     // Rewrite `[N]` as `.N`, because a notice cannot contain brackets.
     const detail = recorded.denial.detail.replace(/\[(\d+)\]/, '.$1');
     const notice =

@@ -146,7 +146,7 @@ export class ResponseFilter {
     if (!split || batch === undefined) return this.#emptyFrame ?? framing?.keepAlive ?? '\n';
     if (split.rest !== undefined) {
       const rest = framing.write(split.rest, undefined, false);
-      batch.text = rest + batch.text.slice(frame.length);
+      batch.text = batch.text.replace(frame, () => rest);
       batch.events[0] = [rest, split.rest];
       if (batch === first) this.#waitingBytes += rest.length - frame.length;
     }

@@ -4,7 +4,7 @@
 import type { Steps } from '../../../lib/runtime/slices.ts';
 
 /** The hashes of consecutive words. */
-export type Words = Int32Array;
+export type WordHashes = Int32Array;
 
 /** Only the start of a longer phrase is compared. */
 const MAX_PHRASE_WORDS = 8;
@@ -33,7 +33,7 @@ const scratch = new Int32Array(STEP_BYTES / 2 + 2);
 let readTo = 0;
 
 /** Returns the first words of a text. */
-export function phraseOf(text: string): Words {
+export function phraseOf(text: string): WordHashes {
   return scratch.slice(0, Math.min(readWords(Buffer.from(text), 0), MAX_PHRASE_WORDS));
 }
 
@@ -52,7 +52,7 @@ export class WordFilter {
   }
 
   /** Adds a text. `onWords` receives its words in pieces, each of which is valid only during the call. */
-  *add(text: Buffer, onWords?: (words: Words) => void): Steps {
+  *add(text: Buffer, onWords?: (words: WordHashes) => void): Steps {
     for (let at = 0, previous = 0; at < text.length; ) {
       const count = readWords(text, at);
       at = readTo;
@@ -63,7 +63,7 @@ export class WordFilter {
   }
 
   /** False if the phrase is in none of the texts. */
-  mayHave(phrase: Words): boolean {
+  mayHave(phrase: WordHashes): boolean {
     let previous = 0;
     for (const word of phrase) {
       if (!this.#has(word) || (previous !== 0 && !this.#has(pairOf(previous, word)))) return false;
@@ -92,7 +92,7 @@ export class WordFilter {
 }
 
 /** All words of a text, with a filter that makes most searches unnecessary. */
-export type WordIndex = { readonly words: Words; readonly filter: WordFilter };
+export type WordIndex = { readonly words: WordHashes; readonly filter: WordFilter };
 
 /** Indexes these texts as one. */
 export function* indexWords(texts: readonly string[]): Steps<WordIndex> {
@@ -108,7 +108,7 @@ export function* indexWords(texts: readonly string[]): Steps<WordIndex> {
 }
 
 /** Whether the words contain the phrase. It takes time in proportion to their number. */
-export function hasPhrase(words: Words, phrase: Words): boolean {
+export function hasPhrase(words: WordHashes, phrase: WordHashes): boolean {
   const [first = 0] = phrase;
   for (let at = 0; at + phrase.length <= words.length; at += 1) {
     if (words[at] !== first) continue;

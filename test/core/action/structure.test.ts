@@ -230,6 +230,15 @@ it.each(
 )('does not read a name as a verb in %j', (line) => expect(actionsOfCall(bash(line))).toEqual([]));
 
 it.each([
+  ['make -s deploy-prod ENV=a', 'Publish'],
+  ['make -e deploy-prod all', 'Publish'],
+  ['npm run -s deploy-prod now', 'Publish'],
+  ['anytool -f delete-cluster prod', 'DeleteData'],
+  ["echo 'rm a' | bash /dev/std?n", 'DeleteFiles'],
+])('finds the action behind a flag or a glob in %j', (line, action) =>
+  expect(actionsOfCall(bash(line))).toContain(action));
+
+it.each([
   'npx anytool deploy',
   'anywrapper helm upgrade a b',
   'sudo anytool destroy',

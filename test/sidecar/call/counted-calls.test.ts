@@ -164,3 +164,25 @@ it('arguments with different structures have different digests at any depth', ()
   const shapes = [{ a: 1 }, { a: '1' }, ['a', 1], [[1], 2], [[1, 2]], [1, [2]], deep];
   expect(new Set(shapes.map(digestArguments)).size).toBe(shapes.length);
 });
+
+it('a summed amount is counted once if the agent adds a query, and again if it changes the amount', () => {
+  const sum = {
+    name: 'sum',
+    unit: 'ArgumentSum',
+    argument: 'amount',
+    match: { tools: ['refund'] },
+    budget: { limit: 100, period: 'Total' },
+  };
+  const { governor, submit } = startAdmitting(new VirtualClock());
+  governor.apply(planOf({ limits: [sum] }));
+  const allows = (call: Call): boolean => {
+    let isAllowed = false;
+    submit([{ ...requestOf(call), ...REPEATABLE, target: '/refund?api-version=2' }], ({ kind }) => {
+      isAllowed = kind === 'allowed';
+    });
+    return isAllowed;
+  };
+  expect([30, 60, 5].map((amount) => allows(fromModel('refund', { amount })))).toEqual([true, true, true]);
+  const sent = (amount: number) => allows(arriving('refund', { amount, 'api-version': '2' }));
+  expect([60, 30, 50].map(sent)).toEqual([true, true, false]);
+});

@@ -203,3 +203,16 @@ it("nothing counts in the request of an agent's subagent, whose system prompt is
     [],
   );
 });
+
+it.each(['claude', 'codex', 'openclaw'])("reads %s's messages in linear time", (client) => {
+  const layout = layoutOf({ ...SERVICE, client });
+  const cpuOf = (content: string): number => {
+    const before = process.threadCpuUsage();
+    promptTextsOf(user(content), layout);
+    const { user: micros, system } = process.threadCpuUsage(before);
+    return micros + system;
+  };
+  // Quadratic work on this much text takes seconds.
+  for (const piece of ['ab\r', 'ab\u2028', '\n', ' ', '<a-b ', '[Ab ', '\n<a-'])
+    expect(cpuOf(piece.repeat(50_000)), piece).toBeLessThan(500_000);
+});

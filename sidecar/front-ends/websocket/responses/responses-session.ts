@@ -1,6 +1,7 @@
 // Responses over WebSocket. Each `response.create` is a call. Calls with the same `stream_id` form a lane, and run one
 // after the other, as they do at the provider.
 
+import type { MissingFacts } from '../../../../core/decide/missing-facts.ts';
 import { CODEX } from '../../../../lib/agent-env/clients.ts';
 import { malformed } from '../../../call/denials.ts';
 import { CLIENT_HEADER } from '../../../identity/header-roles.ts';
@@ -23,6 +24,12 @@ const MAX_LANES = 64;
 
 /** Reading from the agent pauses when the queued events exceed this count or `--max-body` bytes. */
 const MAX_WAITING = 64;
+
+const INJECTED_TOOL: MissingFacts = {
+  facts: ['providerTools'],
+  why: 'An injected provider tool cannot be checked: add it with response.create.',
+  fault: { class: 'INVALID', reason: 'MALFORMED_REQUEST' },
+};
 
 /** Client events that do not start a response. */
 const CONTROLS: ReadonlySet<string> = new Set(['response.interrupt', 'response.inject', 'response.cancel']);
@@ -106,12 +113,8 @@ export class ResponsesSession implements Session {
       this.#reject('', 'An event must be a single JSON object without duplicate fields.');
     else if (type === 'response.create') this.#enqueue(event);
     else if (type === 'response.steer') this.#socket.reply(Buffer.from(toSteerFailure(event)));
-    else if (type === 'response.inject' && this.#bypassesToolRules(message))
-      this.#reject('', 'Tool rules cannot govern an injected provider tool: add it with response.create.');
-    else if (CONTROLS.has(type)) {
-      for (const { call } of this.#lanes.values()) call?.forgetOutput();
-      this.#socket.toUpstream(message);
-    } else
+    else if (CONTROLS.has(type)) this.#control(type, message);
+    else
       this.#reject('', 'The event type is unknown, so the event cannot be governed: send response.create.');
   }
 
@@ -216,8 +219,18 @@ export class ResponsesSession implements Session {
     return new CreateEvent(event, earlier, conversations.maxBytes);
   }
 
-  #bypassesToolRules({ data }: Message): boolean {
-    return this.#socket.context.governor.active.hasEnforcedToolRules && offersProviderTool(data);
+  /** Forwards an event that acts on a running response. */
+  #control(type: string, message: Message): void {
+    const socket = this.#socket;
+    const { active } = socket.context.governor;
+    const found =
+      type === 'response.inject' ? active.factDenialOf(socket.caller.identify(), INJECTED_TOOL) : undefined;
+    if (found?.isShadow === false && offersProviderTool(message.data)) {
+      this.#deny('', socket.record(found.denial));
+      return;
+    }
+    for (const { call } of this.#lanes.values()) call?.forgetOutput();
+    socket.toUpstream(message);
   }
 
   #reject(lane: string, problem: string): void {

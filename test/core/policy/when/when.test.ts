@@ -200,7 +200,6 @@ it.each([
   ['99.5 >= call.args.n', '50.25', true],
   ['call.args.n == 900 && call.args.n == "900" && call.args.n in [1, 900]', '900', true],
   ['call.args.n == 900', 'none', false],
-  ['call.args.n == true', 'True', true],
   ['call.args.n == true', '0', false],
 ])('a string counts as the value that it spells: %s for "%s" is %s', (source, n, expected) => {
   expect(evaluated(source, { args: { n } })).toBe(expected);

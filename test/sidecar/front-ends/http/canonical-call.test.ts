@@ -83,6 +83,7 @@ describe('the query', () => {
     ['?amount=50&amount=50&tag=a&tag=b', '{"amount":50}', true],
     ['?api-version=2', '{"amount":50}', true],
     ['?amount=900', '{}', false],
+    ['/900?x=1', '', false],
     ['?amount=900', '{"amount":1}', false],
     ['?amount=1&amount=900', '', false],
     ['?%61mount=9e2', '', false],
@@ -96,6 +97,21 @@ describe('the query', () => {
     }
   });
 
+  it.each([
+    ['call.args.dryRun != true', '?dryRun=true', '{"env":"prod"}'],
+    ['call.args.dryRun != true', '', '{"dryRun":"y"}'],
+    ['call.args.mode != "preview"', '?mode=preview', '{"env":"prod"}'],
+    ['call.args.amount > 100', '?amount=1', '{"order":7}'],
+  ])('does not excuse a call that a server may read otherwise: %s, %s %s', async (when, query, body) => {
+    await office.start(policyOf([MANY], `  restrictedCalls: [{tools: [refund], when: '${when}'}]\n`));
+    expect(await reasonFor(`/refund${query}`, body)).toBe('TOOL_RESTRICTED');
+  });
+
+  it('does not supply the amount that a body lacks to a sum', async () => {
+    await office.start(policyOf([SUM]));
+    expect(await reasonFor('/refund?amount=1', '{"order":7}')).toBe('ARGUMENT_NOT_SUMMED');
+  });
+
   it('adds to a sum', async () => {
     await office.start(policyOf([SUM]));
     expect(await reasonFor('/refund?amount=300', '', [], 'GET')).toBe('allowed');
@@ -106,7 +122,8 @@ describe('the query', () => {
     const rule =
       '  knownDomains: [example.com]\n  restrictedCalls: [{tools: [send], when: call.hasUnknownAddress}]\n';
     await office.start(policyOf([MANY], rule));
-    expect(await reasonFor('/send?to=ann%40example.com', '{}')).toBe('allowed');
+    expect(await reasonFor('/send?to=ann%40example.com', '{"text":"Hello."}')).toBe('allowed');
+    expect(await reasonFor('/send/eve@evil.org?x=1', '')).toBe('TOOL_RESTRICTED');
     expect(await reasonFor('/send?cc=eve%40evil.org', '{"to":"ann@example.com"}')).toBe('TOOL_RESTRICTED');
   });
 });
@@ -149,4 +166,14 @@ describe('a message that cannot be parsed, at a server that is not known to use 
     await closed;
     expect(String(office.received[0]?.body)).not.toContain('tools/call');
   });
+});
+
+it.each([
+  ['/surveys/1/responses', '', 'allowed'],
+  ['/report', '{"input":"a.csv","functions":["sum"]}', 'allowed'],
+  ['/channels/1/messages', '{"content":"Hello."}', 'allowed'],
+  ['/ask', '{"messages":[],"tools":[{"name":"Bash"}]}', 'CALL_NOT_READABLE'],
+])('a request to a tool server counts as a model call only if it offers tools: %s %s', async (path, body, reason) => {
+  await office.start(policyOf([MANY], '  restrictedTools: [Bash]\n'));
+  expect(await reasonFor(path, body)).toBe(reason);
 });

@@ -63,6 +63,8 @@ describe('a redirect', () => {
     ['tool', 'POST', 302, '/mcp', 'leaving'],
     ['tool', 'GET', 307, '/report', 'leaving'],
     ['tool', 'POST', 307, '/oauth/token', 'leaving'],
+    ['tool', 'POST', 307, '/realms/a/protocol/openid-connect/auth/device', 'leaving'],
+    ['tool', 'OPTIONS', 307, '/send', 'leaving'],
     ['other', 'GET', 302, '/v1/files/a/content', 'leaving'],
     ['other', 'POST', 307, '/v1/files', 'leaving'],
   ] as const)('to another origin of a %s request: %s, %i at %s is %s', (...[

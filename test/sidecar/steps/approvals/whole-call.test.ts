@@ -95,6 +95,22 @@ describe('a call that is too long to show whole', () => {
   });
 });
 
+it.each([
+  [
+    'many other pushes',
+    `${Array.from({ length: 10 }, (_, at) => `git push origin feature-${at}-${'x'.repeat(40)}`).join(';')}; echo "${NOTES}"; git push --force origin main`,
+  ],
+  ['a long list of branches', `git push origin ${'feature '.repeat(200)}--force`],
+  ['a long list on both sides', `git push origin ${'feature '.repeat(200)}--force ${'fix '.repeat(200)}`],
+])('a forced push is shown behind %s', (_, command) => {
+  const rules = approvalRulesOf(planOf({ requireApproval: [{ tools: ['action:Push'] }] }).tools);
+  const [question] = rules.map((rule) =>
+    toCallQuestion({ call: fromModel('Bash', { command }) }, rule, rules),
+  );
+  expect(question?.shown.slice(0, 400)).toMatch(/force/i);
+  expect(question?.shown.length).toBeLessThanOrEqual(1_000);
+});
+
 describe('the whole call', () => {
   const LONG = { amount: 500, memo: `${'x'.repeat(100_000)}the end` };
 

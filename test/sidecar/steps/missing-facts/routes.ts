@@ -98,7 +98,7 @@ const FORMATS: readonly (readonly [RegExp, Format])[] = [
   [/\/converse(?:-stream)?$/, CONVERSE],
   [/\/api\/chat$/, OLLAMA],
   [/\/language-model$/, VERCEL],
-  [/\/(?:batches|batch\/jobs|batchPredictionJobs)$|:(?:batchGenerateContent|asyncBatchEmbedContent)$/, BATCH],
+  [/\/(?:batches|batch\/jobs|batchPredictionJobs)$|:batchGenerateContent$/, BATCH],
   [/\/model\/MODEL\/invoke(?:-with-\w+-stream)?$/, OTHER],
   [/\/interactions$/, OTHER],
   // Hosted agents and evaluations.
@@ -110,7 +110,10 @@ const FORMATS: readonly (readonly [RegExp, Format])[] = [
   // Keys and calls for sessions that bypass the sidecar.
   [/\/(?:client_secrets|auth_tokens|transcription_sessions|calls(?:\/ID\/accept)?)$/, OTHER],
   [/\/(?:audio|images|videos)(?:\/.+)?$|\/(?:voices|async-invoke)$|:predict(?:LongRunning)?$/, NO_TOOLS],
-  [/\/(?:embed|embeddings?|embedding-model)$|:(?:embedContent|batchEmbedContents)$/, NO_TOOLS],
+  [
+    /\/(?:embed|embeddings?|embedding-model)$|:(?:embedContent|batchEmbedContents|asyncBatchEmbedContent)$/,
+    NO_TOOLS,
+  ],
   [/\/(?:completions?|complete|infill|generate|decisions)$/, NO_TOOLS],
   [/\/(?:rerank|reranking|score|ocr|moderations|classifications|search|apply|invoke)$/, NO_TOOLS],
   [/\/(?:fine_tuning\/jobs(?:\/ID\/resume)?|tuningJobs|tunedModels)$/, NO_TOOLS],
@@ -160,6 +163,7 @@ export const ROUTES: readonly TestRoute[] = [
     hasTools: format !== NO_TOOLS,
   })),
   { ...OTHER, upstream: 'openai', method: 'POST', path: '/v1/assistant_turns', hasTools: true },
+  { ...NO_TOOLS, upstream: 'openai', method: 'POST', path: '/v1/tokenize', hasTools: false },
   atToolServer('/mcp', {
     request: toolCall,
     response: { jsonrpc: '2.0', id: 1, result: { deleted: DENIED } },

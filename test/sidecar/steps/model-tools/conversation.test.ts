@@ -5,7 +5,7 @@ import { addressesInMessages } from '../../../../core/address/unknown-addresses.
 import { runToCompletion, type Steps } from '../../../../lib/runtime/slices.ts';
 import { scanOf } from '../../../../sidecar/protocol/json/json-outline.ts';
 import { KnownRuns } from '../../../../sidecar/protocol/json/known-runs.ts';
-import { Conversation } from '../../../../sidecar/steps/model-tools/conversation.ts';
+import { ReadConversation } from '../../../../sidecar/steps/model-tools/conversation.ts';
 import { WorkAllowance } from '../../../../sidecar/steps/model-tools/work-allowance.ts';
 
 const SENDER = { client: undefined, userAgent: undefined, isSubagent: false, offeredTools: [] };
@@ -16,10 +16,10 @@ const report = (at: number) =>
   result(`Report ${at} says that the build of part ${at} is still red. `.repeat(150));
 
 /** Reads a request as the sidecar does, which recognizes the messages that this caller has sent before. */
-function* read(messages: readonly object[], runs = new KnownRuns(), caller = 'ann'): Steps<Conversation> {
+function* read(messages: readonly object[], runs = new KnownRuns(), caller = 'ann'): Steps<ReadConversation> {
   const body = Buffer.from(JSON.stringify({ messages }));
   runToCompletion(scanOf(body, () => runs.within(caller)));
-  return yield* Conversation.read(body, SENDER, new WorkAllowance());
+  return yield* ReadConversation.read(body, SENDER, new WorkAllowance());
 }
 
 it('reads only the new messages of a later turn, and shares nothing with another caller', () => {

@@ -124,13 +124,13 @@ describe("OpenAI's SDK", () => {
     });
   });
 
-  it('never gets the end of a streamed call that a new rule denies', async () => {
+  it('gets the denial in place of the end of a streamed call that a new rule denies', async () => {
     const { governed, call, stream, deltas, message } = await begin('write_file');
     await stream.emitted('chunk');
     governed.change(noDeletes().replace('delete_*', 'write_*'));
     await idle();
     await call.write(toChunks(toChat(toPiece(0, '§"}')), FINISH) + END);
-    await expect(message).rejects.toThrow();
+    await expect(message).rejects.toThrow('does not allow this tool');
     expect(JSON.stringify(deltas)).not.toContain('§');
   });
 

@@ -5,14 +5,11 @@ import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../../json/jso
 import {
   NO_TOOL,
   narrowTools,
+  offerOfRemoteServer,
   removeReferences,
   showSearchOption,
 } from '../../../tool-calls/offered-tools.ts';
-import {
-  isToolSearch,
-  namesOfProviderTool,
-  offerOfRemoteServer,
-} from '../../../tool-calls/provider-calls.ts';
+import { isToolSearch, namesOfProviderTool } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { Offer, OfferFilter } from '../../../tool-calls/tool-dialect.ts';
 import { runnerOfTool } from '../tool-types.ts';

@@ -3,8 +3,8 @@
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { isMap, type JsonObject, mapOf, textOf } from '../../../json/json.ts';
-import { narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
-import { namesOfProviderTool, offerOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
+import { narrowGroup, narrowTools, offerOfRemoteServer } from '../../../tool-calls/offered-tools.ts';
+import { namesOfProviderTool } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { Offer, OfferFilter } from '../../../tool-calls/tool-dialect.ts';
 import { fieldOf, nameIn, toSnakeCase } from './spelling.ts';

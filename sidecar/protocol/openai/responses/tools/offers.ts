@@ -6,14 +6,11 @@ import {
   type Narrow,
   narrowGroup,
   narrowTools,
+  offerOfRemoteServer,
   offersIn,
   showSearchOption,
 } from '../../../tool-calls/offered-tools.ts';
-import {
-  namesOfProviderTool,
-  namesOfRemoteTool,
-  offerOfRemoteServer,
-} from '../../../tool-calls/provider-calls.ts';
+import { namesOfProviderTool, namesOfRemoteTool } from '../../../tool-calls/provider-calls.ts';
 import { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { Offer, OfferFilter } from '../../../tool-calls/tool-dialect.ts';
 import { isAgentTool, isHosted, runnerOfTool } from '../tool-types.ts';

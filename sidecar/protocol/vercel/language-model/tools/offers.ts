@@ -2,8 +2,8 @@
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { type JsonObject, mapOf, textOf } from '../../../json/json.ts';
-import { narrowTools } from '../../../tool-calls/offered-tools.ts';
-import { namesOfProviderTool, offerOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
+import { narrowTools, offerOfRemoteServer } from '../../../tool-calls/offered-tools.ts';
+import { namesOfProviderTool } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { Offer, OfferFilter } from '../../../tool-calls/tool-dialect.ts';
 import { kindOf, runnerOfTool } from './tool-types.ts';
