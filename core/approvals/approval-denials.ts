@@ -3,7 +3,7 @@
 
 import { denyAtCapacity } from '../denial/capacity.ts';
 import type { Denial, PolicyName } from '../denial/denial.ts';
-import type { ApprovalVerdict } from './approval.ts';
+import { type ApprovalVerdict, MAX_WHOLE_CALL } from './approval.ts';
 
 /** The retry delay. It is short because the retried call is held again, and proceeds as soon as there is a verdict. */
 const REPEAT_MS = 1_000;
@@ -78,7 +78,7 @@ export function denyRejected(policy: PolicyName, id: string, budgetDenial: Denia
 export function denyUnseen(policy: PolicyName): Denial {
   return forbid(
     policy,
-    'This call requires approval, but its arguments cannot be shown: they must be a JSON object that is known before the tool runs. If they are very long, split the call into shorter ones.',
+    `This call requires approval, but its arguments cannot be shown: they must be a JSON object that is known before the tool runs. Split a call of over ${MAX_WHOLE_CALL} characters into shorter ones.`,
   );
 }
 

@@ -84,7 +84,7 @@ export function denyUnsummed(
       readSummand(call.args, argument) === undefined,
   );
   if (rule === undefined) return undefined;
-  const detail = `A limit sums the argument ${rule.argument}: it must appear exactly once, as a non-negative number.`;
+  const detail = `A limit sums the argument ${rule.argument}: it must be one non-negative number, and in the body if there is one.`;
   return {
     class: 'FORBIDDEN',
     reason: 'ARGUMENT_NOT_SUMMED',

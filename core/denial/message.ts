@@ -243,8 +243,9 @@ function adviceOf(denial: Denial): string {
 function forbiddenAdvice(denial: Denial): string {
   if (denial.reason === 'STOPPED' || denial.reason === 'INTERRUPTED')
     return 'Do not repeat it while the stop is active: report the stop.';
-  if (denial.reason === 'COST_NOT_BOUNDED' || denial.reason === 'CALL_NOT_READABLE')
-    return 'Do not repeat it unchanged.';
+  if (denial.reason === 'COST_NOT_BOUNDED') return 'Do not repeat it unchanged.';
+  if (denial.reason === 'CALL_NOT_READABLE')
+    return `Do not repeat it unchanged: change it, or ask ${ownerOf(denial)} to allow it.`;
   // No policy can allow these.
   if (denial.reason === 'ROUTE_NOT_ALLOWED' || denial.reason === 'OBJECT_NOT_OWNED')
     return 'Do not repeat it.';

@@ -31,8 +31,10 @@ export function describeCause(facts: CauseFacts): string {
   const ofLimit = violation && describeLimitCause(facts, violation);
   if (ofLimit !== undefined) return ofLimit;
   const limit = violation && nameOf(violation);
-  // A detail already names its policy, if that matters.
-  const source = limit === undefined ? !detail && policy && `policy ${policyName(policy)}` : `limit ${limit}`;
+  // Other details already name their policy, if that matters.
+  const needsPolicy = !detail || reason === 'CALL_NOT_READABLE';
+  const source =
+    limit === undefined ? needsPolicy && policy && `policy ${policyName(policy)}` : `limit ${limit}`;
   const context = [route, source].filter(Boolean).join(', ');
   // A log line of a later version may have an unknown reason.
   const cause = toSentence(detail || (REASON_RULES[reason]?.meaning ?? reason));

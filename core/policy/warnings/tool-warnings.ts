@@ -13,6 +13,7 @@ export const TOOLS_PAGE = 'docs/explanation/tool-rules.md#which-tools-are-covere
 export function warnAboutTools(policy: Policy): string[] {
   return [
     ...warnAboutToolGlobs(policy),
+    ...warnAboutAllowedEndpoint(policy),
     ...policy.limits.flatMap((limit, at) => {
       const cause = explainUncountedTools(limit, policy);
       return cause === undefined
@@ -118,6 +119,15 @@ function warnAboutUpstreamLimits({ limits }: Policy): string[] {
         ]
       : [],
   );
+}
+
+/** `mcp` is the usual path of an MCP server, but only the message names its tool. */
+function warnAboutAllowedEndpoint({ allowedTools = [] }: Policy): string[] {
+  return allowedTools.includes('mcp') && !allowedTools.some((glob) => glob.startsWith('mcp__'))
+    ? [
+        'spec.allowedTools contains "mcp", which allows no MCP tool: for all tools of a server, use "mcp__NAME__*"',
+      ]
+    : [];
 }
 
 function warnAboutIdleFields(policy: Policy): string[] {

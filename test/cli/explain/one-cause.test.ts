@@ -56,6 +56,12 @@ describe.each(DENIALS)('a denial for %s that names a limit', (reason) => {
   });
 });
 
+it('names the policy whose rule could not read a call', () => {
+  expect(
+    describeCause({ reason: 'CALL_NOT_READABLE', policy: 'default/mail', detail: 'A rule needs it.' }),
+  ).toMatch(/^A rule needs it \(policy \S*mail\)\.$/);
+});
+
 it('explain shows the fix that a denial without a policy gave to the agent', () => {
   const denial = { ...denialOf('FORBIDDEN', 'ROUTE_NOT_METERED', 1), detail: 'Use another route.' };
   const line = new LogFormat().decision({

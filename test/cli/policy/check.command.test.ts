@@ -27,6 +27,7 @@ beforeAll(() => {
       `  restrictedTools: [DeleteFiles, "actions:Push", push_all]
   requireApproval: [{tools: ["action:push", pay]}, {tools: [send], when: call.hasUnknownAddress}]\n`,
     ),
+    'endpoint.yaml': policyOf(['{name: slots, unit: Concurrency, max: 1}'], '  allowedTools: [mcp]\n'),
     'broken.yaml': BROKEN,
     'syntax.yaml': 'kind: [unclosed\n',
   });
@@ -43,6 +44,13 @@ describe('flyball check', () => {
       '"DeleteFiles", which is the name of a tool: for the action, use "action:DeleteFiles"',
       '"actions:Push", which is the name of a tool: for the action, use "action:Push"',
     ]);
+  });
+
+  it("warns that an MCP server's path allows none of its tools", async () => {
+    const { out } = await invoke(check, [folder.pathOf('endpoint.yaml')]);
+    expect(out).toContain(
+      'contains "mcp", which allows no MCP tool: for all tools of a server, use "mcp__NAME__*"',
+    );
   });
 
   it('accepts valid policies with exit code 0', async () => {
