@@ -43,7 +43,7 @@ const OFFERS_TOOLS: MissingFacts = {
 const APIS: Readonly<Record<BatchApiName, BatchApi>> = { anthropic: anthropicBatches, openai: openaiBatches };
 
 const NOT_SEEN = unreadable(
-  "Flyball has not seen the batch's input file since this policy became active: upload it again through Flyball, with POST /files (files.create), and use the new id.",
+  "Flyball has not seen the batch's input file since this policy became active: upload it again through Flyball (files.create), and use the new id.",
 );
 
 const NO_STORE = unreadable(

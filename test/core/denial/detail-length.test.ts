@@ -15,6 +15,9 @@ const ROOT = join(import.meta.dirname, '../../..');
 /** What precedes a protocol's explanation of why a call cannot be metered. */
 const UNMETERED = 'The limit counts OutputTokens. ';
 
+/** The longest sentence that precedes the explanation of a missing fact. */
+const MISSING_FACT = 'A rule needs the tools that the provider runs. ';
+
 /** A string literal that is a sentence, or several that are joined with `+`. */
 const SENTENCE = /(['"`])[A-Z](?:(?!\1)[^\n]|\1 \+\n\s*\1)*\.\1/g;
 
@@ -40,6 +43,15 @@ it.each([
   ],
   ['of a protocol', () => sentencesIn('sidecar/protocol/**/*.ts').map((why) => UNMETERED + why)],
   ['of an unmetered route', () => UNMETERED_ROUTES.map(({ why }) => UNMETERED + why)],
+  [
+    'of a missing fact',
+    () =>
+      [
+        ...sentencesIn('sidecar/front-ends/http/{batch-request,model-call,unread-bodies}.ts'),
+        ...sentencesIn('sidecar/protocol/{batch,tool-calls}/*.ts'),
+        ...UNMETERED_ROUTES.flatMap(({ missing }) => missing?.why ?? []),
+      ].map((why) => MISSING_FACT + why),
+  ],
   ['that a reason has by default', () => Object.values(REASON_RULES).map(({ meaning }) => meaning)],
   [
     'of a guessed price in a shared bucket',

@@ -398,7 +398,7 @@ describe('under tool rules', () => {
   ])('a batch with %s is denied', async (_, create) => {
     const world = await BatchWorld.start([REQUESTS], RULE);
     await expect(create(world)).rejects.toThrow(
-      /offers tools, and tool rules cannot be applied to its results/,
+      /offers tools, and its results cannot be checked/,
     );
     expect(world.provider.batchCount).toBe(0);
   });
@@ -408,7 +408,7 @@ describe('under tool rules', () => {
     await world.createMessages([HAIKU]);
     await world.createOpenAI([GPT]);
     await expect(world.createFrom('file-9')).rejects.toThrow(
-      /must read the batch's input. Flyball has not seen.*the owner of policy test/,
+      /needs the tool calls in the response. Flyball has not seen.*use the new id.*the owner of policy test/,
     );
   });
 
@@ -418,7 +418,7 @@ describe('under tool rules', () => {
     const response = await sendCall(url, '{}');
     expect([response.status, await response.text()]).toEqual([
       403,
-      expect.stringContaining('does not read them'),
+      expect.stringContaining("does not read this provider's batches"),
     ]);
   });
 
@@ -427,6 +427,6 @@ describe('under tool rules', () => {
     const requests = [{ custom_id: 'a', params: { ...HAIKU, tools: [tool] } }];
     const { data, response } = await world.anthropic.messages.batches.create({ requests }).withResponse();
     await world.anthropic.messages.batches.cancel(data.id);
-    expect(JSON.stringify(await readRecord(world.governed, response))).toContain('TOOL_RESTRICTED');
+    expect(JSON.stringify(await readRecord(world.governed, response))).toContain('CALL_NOT_READABLE');
   });
 });

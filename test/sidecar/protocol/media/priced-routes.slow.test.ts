@@ -315,7 +315,7 @@ describe('a call whose cost cannot be determined', () => {
     await start([dollars('100')], '  restrictedTools: [delete_*]\n');
     await expect(
       google.interactions.create({ ...INTERACTION, tools: [{ type: 'function', name: 'delete_all' }] }),
-    ).rejects.toThrow(/cannot read tool calls/);
+    ).rejects.toThrow(/cannot read the tools of an interaction/);
     await google.interactions.create(INTERACTION);
   });
 });
