@@ -47,6 +47,14 @@ describe('a host that serves models', () => {
     expect(world.seen).toEqual([]);
   });
 
+  it('is logged for at most 100 of 150 hosts, because the client chooses them', async () => {
+    const warned: string[] = [];
+    const log = { ...SILENT, warn: (message: string) => void warned.push(message) };
+    const { tunnel } = await startProxy(policyOf([TOKENS]), { log });
+    for (let host = 0; host < 150; host++) await tunnel(`h${host}.openai.azure.com:443`);
+    expect(warned).toHaveLength(100);
+  });
+
   it('gets no tunnel if only one of its paths is a tool server', async () => {
     const upstreams = new Map([['search', new URL('https://api.z.ai/api/mcp')]]);
     const { tunnel } = await startProxy(policyOf([TOKENS]), { settings: { upstreams } });

@@ -4,7 +4,6 @@ import { ProxyAgent, fetch as proxiedFetch } from 'undici';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createCertificate } from '../../../certificate.ts';
 import { createFolder } from '../../../folder.ts';
-import { SILENT } from '../../../silent-log.ts';
 import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { startAgent } from '../../a2a/agent.ts';
 import { ask as askAgent, connect } from '../../a2a/world.ts';
@@ -164,14 +163,6 @@ describe('plain HTTP through the forward proxy', () => {
     const text = await metrics();
     expect(text).toMatch(/^flyball_calls_total\{.*upstream="other".* 200$/m);
     expect(text.match(/upstream="h\d+\.test"/g)).toHaveLength(100);
-  });
-
-  it('warns about at most 100 of 150 hosts that appear to serve models', async () => {
-    const warned: string[] = [];
-    const log = { ...SILENT, warn: (message: string) => void warned.push(message) };
-    const { ask } = await startProxy(policyOf([OPEN], '  restrictedTools: [delete_file]\n'), { log });
-    for (let host = 0; host < 150; host++) await ask(`http://h${host}.test/messages`, post({}));
-    expect(warned.filter((message) => message.includes('if it serves models'))).toHaveLength(100);
   });
 });
 
