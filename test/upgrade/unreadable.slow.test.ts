@@ -24,6 +24,8 @@ const budget = (name: string) => ({
 });
 
 const LATER = { fieldOfLaterVersion: true };
+/** Without a valid version, an unreadable policy denies the agents that it selects. */
+const LATER_FOR_OTHERS = { ...LATER, selector: { matchLabels: { app: 'other' } } };
 const TOOLS = { workload: { tenant: 'default' }, upstreams: { web: '/tools' } };
 
 async function deniedOf({ url }: Governed): Promise<string> {
@@ -42,7 +44,7 @@ it('a sidecar loads readable policies, and keeps the last valid version of an un
   const control = await startScripted(denying('a'));
   const options = { ...TOOLS, settings: { state: temporaryFolder() } };
   const first = await startControlled([control.address], options);
-  control.send([documentOf('a', LATER), denying('b'), denying('c', LATER)]);
+  control.send([documentOf('a', LATER), denying('b'), denying('c', LATER_FOR_OTHERS)]);
   await idle();
   expect(await deniedOf(first)).toBe('ab');
   expect((await readiness(first)).details['newest policies']).toMatch(
@@ -76,7 +78,7 @@ it('an owner denies calls under a limit whose policy it cannot read', async () =
 it('an owner enforces readable policies, and a publisher preserves the unreadable one', async () => {
   const world = startWorld();
   const registry = new Registry(createMemoryStore(clock, world.keys), clock);
-  const documents = [documentOf('a', LATER), denying('c')].map(toPublishedDocument);
+  const documents = [documentOf('a', LATER_FOR_OTHERS), denying('c')].map(toPublishedDocument);
   await registry.publish({ documents, by: 'later', conditions: [] });
   const load = {
     kind: 'loaded',

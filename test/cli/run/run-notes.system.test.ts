@@ -23,7 +23,7 @@ beforeAll(async () => {
     'cheaper.yaml': policyOf([
       '{name: lasting, unit: USD, budget: {limit: "0.001", period: Total}, cheaperModels: [{fromSpentPercent: 1, replace: "*", with: gpt-5-nano}]}',
     ]),
-    'tools.yaml': policyOf([ONE_AN_HOUR], '  restrictedTools: ["*"]'),
+    'tools.yaml': policyOf([ONE_AN_HOUR], '  restrictedTools: ["*"]\n  governAgentTools: Named'),
     'quiet.yaml': policyOf([ONE_AN_HOUR.replace('unit:', 'warnAt: [], unit:')]),
     'shadow.yaml': policyOf([ONE_AN_HOUR]).replace('spec:', 'spec:\n  mode: Shadow'),
   });
