@@ -260,10 +260,13 @@ it('a failed probe keeps the window, and counts for every process', async () => 
   const { path } = folderOf({});
   const first = await start(weekly(0.9), CEILING, path);
   await first.call();
-  await advance(HOUR);
-  Object.assign(first.provider, { status: 529, headers: {} });
-  expect(await first.call()).toBe(529);
+  // A running sidecar polls its folder, and an hour of polls takes many real seconds.
   await first.sidecar.close();
+  await advance(HOUR);
+  const second = await start({}, CEILING, path);
+  second.provider.status = 529;
+  expect(await second.call()).toBe(529);
+  await second.sidecar.close();
   expect(await (await start({}, CEILING, path)).call()).toBe(DENIED);
   expect(readSavedPlans(path, clock.wallMs())).toHaveLength(1);
 });
