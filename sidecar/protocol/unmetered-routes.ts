@@ -134,7 +134,7 @@ export const UNMETERED_ROUTES: readonly UnmeteredRoute[] = [
   },
   {
     name: 'no price',
-    path: /\/(?:voices|decisions|ocr|moderations|classifications|rerank(?:ing)?|score|(?:de)?tokenize|pooling|classify|images|invoke|apply)$/,
+    path: /\/(?:voices|decisions|ocr|moderations|classifications|rerank(?:ing)?|score|(?:de)?tokenize|pooling|classify|images|invoke|apply|alpha\/search)$/,
     why: `Flyball has no price for this route, and cannot meter its responses: ${BY_REQUESTS}.`,
     missing: undefined,
   },

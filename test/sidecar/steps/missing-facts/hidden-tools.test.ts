@@ -106,3 +106,10 @@ describe('an MCP server that the provider calls', () => {
     expect(await isKept(rule, UNLISTED)).toEqual(new Set([true]));
   });
 });
+
+it("forwards the search of Codex's own web tool, which runs no model", async () => {
+  const governed = await startWith(['restrictedTools: [delete_file]']);
+  const search = { ...PLAIN.responses, path: '/openai/v1/alpha/search' };
+  void governed.answer({});
+  expect((await post(governed, search)).status).toBe(200);
+});
