@@ -47,7 +47,11 @@ const OUTDATED: Readonly<Record<string, readonly [spec: object, fix: string]>> =
   ],
 };
 
-const OTHERS = { unreadable: forbidding({ when: 'call.kind ==' }), clean: { restrictedTools: ['rm'] } };
+const OTHERS = {
+  // An unreadable policy denies the agents that it selects.
+  unreadable: { ...forbidding({ when: 'call.kind ==' }), selector: { matchLabels: { app: 'other' } } },
+  clean: { restrictedTools: ['rm'] },
+};
 
 async function storePolicies(server: ApiServer): Promise<void> {
   server.kubectl(

@@ -397,9 +397,7 @@ describe('under tool rules', () => {
     ],
   ])('a batch with %s is denied', async (_, create) => {
     const world = await BatchWorld.start([REQUESTS], RULE);
-    await expect(create(world)).rejects.toThrow(
-      /offers tools, and its results cannot be checked/,
-    );
+    await expect(create(world)).rejects.toThrow(/offers tools, and its results cannot be checked/);
     expect(world.provider.batchCount).toBe(0);
   });
 
