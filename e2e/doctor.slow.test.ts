@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { PodResource } from '../cli/doctor/resources.ts';
 import type { ControlPlaneView } from '../cli/top/control-plane-view.ts';
+import { HOUR_MS } from '../core/common/time-units.ts';
 import { createAuthority, issue } from '../operator/kube/certificates/certificate-authority.ts';
 import { writePlugin } from '../scripts/plugin/plugin-file.ts';
 import { IMAGE } from '../scripts/release/version.ts';
@@ -14,8 +15,6 @@ import type { ProgramFailure } from './cluster/program.ts';
 import { Doctor } from './doctor.ts';
 import { Installation } from './installation.ts';
 import { suspendScript } from './suspend.ts';
-
-const HOUR_MS = 3_600_000;
 
 let flyball: Installation;
 let doctor: Doctor;

@@ -2,9 +2,10 @@
 // between runs.
 
 import type { AgentNames } from '../core/call/agent-names.ts';
+import { DAY_MS, HOUR_MS } from '../core/common/time-units.ts';
 import { toTimestamp } from '../core/common/timestamp.ts';
 import { policyLabel } from '../core/denial/denial.ts';
-import { HOUR_MS, OTHERS } from '../core/history/hour-sum.ts';
+import { OTHERS } from '../core/history/hour-sum.ts';
 import type { HistoryReader } from '../core/history/usage-history.ts';
 import type { AgentActivity } from '../core/page/agent-activity.ts';
 import { type Selectable, selects } from '../core/policy/plan.ts';
@@ -40,8 +41,6 @@ export type AgentSources = {
 
 type Named = Pick<AgentRecord, 'namespace' | 'agent'>;
 type LastCall = Named & { readonly atMs: number; readonly isExact: boolean };
-
-const DAY_MS = 24 * HOUR_MS;
 
 const keyOf = ({ namespace, agent }: Named): string => `${namespace} ${agent}`;
 

@@ -16,7 +16,7 @@ import { refundIncident } from './budgets/incident-refund.ts';
 import { actInCluster } from './clusters/cluster-stops.ts';
 import type { HubStops } from './clusters/hub-stops.ts';
 import type { SharedKeys } from './gateway/shared-keys.ts';
-import type { SharedJobs } from './late/shared-jobs.ts';
+import type { SharedJobs } from './jobs/shared-jobs.ts';
 import type { PageData } from './page/page-data.ts';
 import type { ControlReplicaOptions } from './replica-options.ts';
 import { readSavedUsage } from './shards/usage-table.ts';

@@ -1,5 +1,6 @@
 // Certificates for tests.
 
+import { DAY_MS } from '../core/common/time-units.ts';
 import 'reflect-metadata'; // @peculiar/x509 requires this import to come first.
 import { KeyObject, webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';
@@ -16,7 +17,6 @@ export type Authority = Certificate & {
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 const LOOPBACK = 'IP:127.0.0.1,DNS:localhost';
-const DAY_MS = 86_400_000;
 
 type Signer = { readonly name: string; readonly keys: webcrypto.CryptoKeyPair };
 

@@ -13,11 +13,11 @@ const ROOT = join(import.meta.dirname, '..');
 const LAYERS: Readonly<Record<string, string>> = {
   '.': 'core|proto|clients|examples lib web sidecar|operator cli scripts e2e bench test',
   core: `common call action address estimate history bucket denial providers policy prices suggest stops names runaways tasks key
-    chain queue view budgets decide subscriptions budget-notes late lease adaptive approvals simulate page notices gateway`,
+    chain queue view budgets decide subscriptions budget-notes jobs lease adaptive approvals simulate page notices gateway`,
   lib: 'runtime wire state-file history|admin agent-env|notices|prices',
   web: 'browser|server',
-  sidecar: `transport protocol identity settings upstream call state late tasks control steps observe front-ends mcp a2a start`,
-  operator: `inject store etcd-member membership stops tasks prices registry clusters shards budgets late gateway notices approvals
+  sidecar: `transport protocol identity settings upstream call state jobs tasks control steps observe front-ends mcp a2a start`,
+  operator: `inject store etcd-member membership stops tasks prices registry clusters shards budgets jobs gateway notices approvals
     sidecars history page kube backup`,
   'operator/kube': 'api policies page certificates pods status admin admission',
   cli: `launcher command macos terminal machine confirm policy policy-process completion inject prices simulate suggest stops approvals

@@ -1,11 +1,11 @@
 // The files of a state folder on which decisions depend, and how to continue after the loss of each.
 
 import { existsSync, renameSync, rmSync } from 'node:fs';
-import { parseJob } from '../../core/late/parse-job.ts';
+import { parseJob } from '../../core/jobs/parse-job.ts';
 import { HISTORY_FILE, openHistory } from '../../lib/history/sqlite-history.ts';
 import { ACCEPTED, LostFile, ManifestEntry } from '../../lib/state-file/manifest.ts';
 import { OWNERS_LAYOUT } from '../../sidecar/front-ends/gateway/objects/sqlite-owner-store.ts';
-import { JOBS_LAYOUT } from '../../sidecar/late/sqlite-late-store.ts';
+import { JOBS_LAYOUT } from '../../sidecar/jobs/sqlite-job-store.ts';
 import { checkKeysHaveMoved } from '../../sidecar/start/gateway-stores.ts';
 import { JOINED } from '../../sidecar/state/open-state.ts';
 import { SQLITE_SUFFIXES, type SqliteLayout } from '../../sidecar/state/sqlite-connection.ts';

@@ -2,7 +2,7 @@
 
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { type FoundBudgets, isNamed, valuesOf } from '../../core/budgets/budget-search.ts';
-import { DAY_MS } from '../../core/history/coarse-sums.ts';
+import { DAY_MS } from '../../core/common/time-units.ts';
 import type { BucketName } from '../../core/key/durable-usage.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { findDecision } from '../machine/decisions.ts';

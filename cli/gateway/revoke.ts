@@ -1,9 +1,9 @@
 // `flyball revoke ID|TOKEN|--user NAME`: revokes a gateway's tokens.
 
 import { CLEAN_ID } from '../../core/call/call.ts';
+import { DAY_MS } from '../../core/common/time-units.ts';
 import { type KeyRecord, parseKeyRecord } from '../../core/gateway/key-record.ts';
 import { toClaimMs } from '../../core/gateway/own-token.ts';
-import { DAY_MS } from '../../core/history/coarse-sums.ts';
 import { toApproverName } from '../../lib/admin/admin.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { string } from '../../lib/runtime/setting-parsers.ts';

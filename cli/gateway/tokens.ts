@@ -1,10 +1,10 @@
 // `flyball tokens`: lists a gateway's tokens, with their last use and spend.
 
 import { toUsd } from '../../core/call/usd.ts';
+import { DAY_MS } from '../../core/common/time-units.ts';
 import { toTimestamp } from '../../core/common/timestamp.ts';
 import { KeyIndex } from '../../core/gateway/key-index.ts';
 import type { TokenRecord } from '../../core/gateway/key-record.ts';
-import { DAY_MS } from '../../core/history/coarse-sums.ts';
 import { valueIn } from '../../core/history/custom-columns.ts';
 import { sumAmounts, type UsageAmounts } from '../../core/history/hour-sum.ts';
 import { toProblem } from '../../lib/runtime/problem.ts';

@@ -3,13 +3,13 @@
 import { join } from 'node:path';
 import { NO_LOCAL_NAMES, sumAmounts } from '../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryRow } from '../../core/history/usage-history.ts';
-import type { OpenJob } from '../../core/late/open-job.ts';
+import type { OpenJob } from '../../core/jobs/open-job.ts';
 import type { PlanRow } from '../../core/subscriptions/plan-rows.ts';
 import { type Admin, ROUTES } from '../../lib/admin/admin.ts';
 import { adminClient, fetchUsage } from '../../lib/admin/client.ts';
 import { HISTORY_FILE, openHistory } from '../../lib/history/sqlite-history.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
-import { listOpenJobs } from '../../sidecar/late/sqlite-late-store.ts';
+import { listOpenJobs } from '../../sidecar/jobs/sqlite-job-store.ts';
 import { fetchViews } from '../machine/live-view.ts';
 import { askAll, foldersOf, type Machine, type SidecarReply, savesIn } from '../machine/machine.ts';
 import { listPlans } from '../machine/machine-plans.ts';

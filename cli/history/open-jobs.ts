@@ -3,7 +3,7 @@
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import type { Correction } from '../../core/budgets/correction.ts';
 import { toDollars, usdColumn } from '../../core/call/dollars.ts';
-import type { OpenJob } from '../../core/late/open-job.ts';
+import type { OpenJob } from '../../core/jobs/open-job.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import type { OutputStyle } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';

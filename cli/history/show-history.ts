@@ -14,7 +14,7 @@ import {
 import { type Now, spanAt } from '../../core/history/time-span.ts';
 import type { HistoryQuery } from '../../core/history/usage-history.ts';
 import { type ReportRow, toHistoryGroups, toReport } from '../../core/history/usage-report.ts';
-import type { OpenJob } from '../../core/late/open-job.ts';
+import type { OpenJob } from '../../core/jobs/open-job.ts';
 import { markGuess, toGuessNote } from '../../core/prices/guess-words.ts';
 import { type PlanRow, toPlansField } from '../../core/subscriptions/plan-rows.ts';
 import { localTimeZone } from '../../lib/runtime/clock.ts';

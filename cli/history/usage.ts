@@ -11,7 +11,7 @@ import type { KeyView } from '../../core/view/limit-view.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { string, url } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
-import { listCorrections } from '../../sidecar/late/sqlite-late-store.ts';
+import { listCorrections } from '../../sidecar/jobs/sqlite-job-store.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import { isRunning, listUsage } from '../../sidecar/state/usage/usage-list.ts';
 import { isTurnedOff } from '../always-on/config.ts';

@@ -66,10 +66,10 @@ export function registerThisProcess(
   if (home === undefined) return () => undefined;
   const started = attempt(() => readProcess(process.pid, 'UTC').started);
   const isInHome = storage === 'folder' && folder === home;
-  const ownBooks = isInHome ? 'shared' : 'own';
+  const ownKind = isInHome ? 'shared' : 'own';
   // The name is written last, so that readers see a complete entry.
   const files = {
-    '.books': storage === 'control' ? storage : ownBooks,
+    '.books': storage === 'control' ? storage : ownKind,
     '.json': JSON.stringify({ ...details, state: isInHome ? undefined : folder, started }),
     '.overlaps': '',
     '.page': '',
@@ -169,7 +169,7 @@ function readEntry({ path, pid, port, home }: Entry): LocalSidecar | undefined {
   process.kill(pid, 0);
   const read = (suffix: string): string => attempt(() => readFileSync(path + suffix, 'utf8')) ?? '';
   const { started, state, isAlwaysOn, isGateway, outerPids } = mapOf(parseJsonText(read('.json')));
-  const [now, books] = [attempt(() => readProcess(pid, 'UTC')), read('.books')];
+  const [now, kind] = [attempt(() => readProcess(pid, 'UTC')), read('.books')];
   // Version 0.4 registers no start time.
   if (now !== undefined && (started ?? now.started) !== now.started) return undefined;
   const pagePort = Number(read('.page'));
@@ -177,7 +177,7 @@ function readEntry({ path, pid, port, home }: Entry): LocalSidecar | undefined {
     name: `${toPrintable(read(''), MAX_NAME)} (pid ${pid})`,
     origin: new URL(`http://127.0.0.1:${port}`),
     pid,
-    ...toStorage(books, typeof state === 'string' ? state : undefined, home),
+    ...toStorage(kind, typeof state === 'string' ? state : undefined, home),
     isGateway: isGateway === true,
     isAlwaysOn: typeof isAlwaysOn === 'boolean' ? isAlwaysOn : undefined,
     outerPids: listOf(outerPids).map(Number),
@@ -190,14 +190,14 @@ function readEntry({ path, pid, port, home }: Entry): LocalSidecar | undefined {
   };
 }
 
-/** `books` is `shared` for the user's folder, `control`, or `own` for the folder `named` or for memory. */
+/** `kind` is `shared` for the user's folder, `control`, or `own` for the folder `named` or for memory. */
 function toStorage(
-  books: string,
+  kind: string,
   named: string | undefined,
   home: string,
 ): Pick<Registration, 'storage' | 'folder'> {
-  if (books === 'control') return { storage: books, folder: named };
-  const folder = books === 'own' ? named : home;
+  if (kind === 'control') return { storage: kind, folder: named };
+  const folder = kind === 'own' ? named : home;
   return { storage: folder === undefined ? 'memory' : 'folder', folder };
 }
 

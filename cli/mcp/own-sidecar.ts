@@ -11,15 +11,15 @@ import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import { SIDECAR_SETTINGS, type SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
 import { createProcessParser } from '../policy-process/process-parser.ts';
-import { findGovernor } from '../run/command-governor.ts';
-import type { CommandGovernor } from '../run/governor-types.ts';
+import type { CommandSidecar } from '../run/command-sidecar.ts';
+import { connectSidecar } from '../run/connect-sidecar.ts';
 import type { McpInvocation } from './settings.ts';
 
 /** Starts a dedicated sidecar. `ofAgent` is the agent's sidecar, which checks each call first. */
 export async function startOwnSidecar(
   { settings: given, terminal, version }: McpInvocation,
   ofAgent: URL | undefined,
-): Promise<CommandGovernor> {
+): Promise<CommandSidecar> {
   const defaults = readSettings(SIDECAR_SETTINGS, { flag: new Map(), env: new Map() });
   if (defaults.kind === 'invalid') return { kind: 'none', problems: defaults.problems };
   const settings = { ...defaults.settings, ...given, port: 0, healthPort: 0, summary: 'text' } as const;
@@ -44,7 +44,7 @@ export async function startOwnSidecar(
     };
   // Drop the providers' base URLs. They belong to the server, which does not call providers through this sidecar.
   const { HOME, XDG_STATE_HOME } = terminal.env;
-  return findGovernor(
+  return connectSidecar(
     {
       settings,
       isSavedElsewhere: (rule) =>

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { withoutGeneratedUser } from '../../core/approvals/approval.ts';
-import { DAY_MS } from '../../core/history/coarse-sums.ts';
+import { DAY_MS } from '../../core/common/time-units.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
 import type { PageState } from '../../core/page/page-source.ts';
 import { PAST_DAYS } from '../../core/page/spend-table.ts';
@@ -67,7 +67,7 @@ export function openSavedSource(
   return {
     history,
     state: () => readState().catch(fail),
-    acts: () => readActions().catch(fail),
+    actions: () => readActions().catch(fail),
     approvalCall: (id) => fetchWholeCall(find(), id),
     stop: refuse,
     answer: refuse,

@@ -20,8 +20,8 @@ import type { ClientSetup, RunningSidecar, StartedCommand } from './clients/clie
 import { codex, codexProxy } from './clients/codex.ts';
 import { liteLlm } from './clients/gemini-api-base.ts';
 import { geminiCli } from './clients/gemini-cli.ts';
+import type { CommandSidecar } from './command-sidecar.ts';
 import { findHookDefaults, findOwnProxySetting, findPipe, readEnvFiles } from './env-files.ts';
-import type { CommandGovernor } from './governor-types.ts';
 import { describeUncaptured, findOwnAddresses, type OwnAddress, withOwnAddresses } from './own-addresses.ts';
 
 /** Order matters: Gemini CLI removes a variable that LiteLLM's setup reads. */
@@ -48,7 +48,7 @@ type SetupSettings = {
   readonly clientLimits: boolean;
 };
 
-type Governor = Extract<CommandGovernor, { kind: 'found' }>;
+type Connection = Extract<CommandSidecar, { kind: 'found' }>;
 
 export type CommandSetup = {
   readonly plan: CommandPlan;
@@ -58,7 +58,7 @@ export type CommandSetup = {
    */
   readonly settings: Pick<SetupSettings, 'upstreams' | 'podCas'>;
   /** Returns the final command, with notes and warnings about its background server and base URLs. */
-  finish(governor: Governor, capture: CommandCapture): StartedCommand & Remarks;
+  finish(connected: Connection, capture: CommandCapture): StartedCommand & Remarks;
 };
 
 /** Notes and warnings for the user, one sentence each. */
@@ -91,7 +91,7 @@ export function setUpCommand(
         isCaptured && !isJoined ? withOwnAddresses(upstreams, addresses, { named, isSidecar }) : upstreams,
       podCas: [settings.podCas ?? [], findCas(plan, env)].flat().join(':') || undefined,
     },
-    finish: (governor, capture) => {
+    finish: (connected, capture) => {
       const keeps = (url: URL): boolean => plan.keepsBaseUrls && capture.reaches(url);
       const isOverridden = (provider: ProviderAddress): boolean =>
         named?.has(provider.name) ||
@@ -99,13 +99,13 @@ export function setUpCommand(
           !keepsBaseUrl(provider, env, addresses, keeps));
       const governed = {
         ...withForwardProxy(
-          governedEnvironment(env, governor.url, governor.providers.filter(isOverridden), named),
-          governor.proxy,
+          governedEnvironment(env, connected.url, connected.providers.filter(isOverridden), named),
+          connected.proxy,
         ),
-        ...grpcEnvironment(governor.grpcTarget),
+        ...grpcEnvironment(connected.grpcTarget),
         ...capture.variables,
       };
-      const command = apply({ words, env: governed }, { url: governor.url, capture: capture.mode, keeps });
+      const command = apply({ words, env: governed }, { url: connected.url, capture: capture.mode, keeps });
       // Ignore an address if Flyball has set its variable, because the variable takes precedence over most files.
       const inUse = addresses.filter(
         ({ variable, overridesEnv }) => overridesEnv || command.env[variable] === env[variable],

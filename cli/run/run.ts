@@ -23,10 +23,10 @@ import type { AlwaysOnRun } from './always-on.ts';
 import { type ChildEnd, runChild } from './child.ts';
 import { findDisabledFeature, findServerProblem } from './clients/background-servers.ts';
 import { clientLimitsProblem } from './clients/claude-code.ts';
-import { findGovernorOf } from './command-governor.ts';
 import { type CommandSetup, setUpCommand } from './command-setup.ts';
+import type { CommandSidecar } from './command-sidecar.ts';
+import { connectSidecarFor } from './connect-sidecar.ts';
 import { givenLimitFlags, LIMIT_FLAGS, limitFlagsProblem, PRINT_POLICY } from './flag-limits/flags.ts';
-import type { CommandGovernor } from './governor-types.ts';
 import type { KeyHolding } from './hold-keys.ts';
 import { isJobStep, runInJobStep, STEP_GRACE_MS } from './job-step/job-step.ts';
 import { joinUrl } from './join-url.ts';
@@ -266,7 +266,7 @@ async function govern(
   const display = new RunDisplay(invocation);
   const beside = display.terminal;
   const matches = trackMatches(settings, beside);
-  const governor = await findGovernorOf(
+  const connected = await connectSidecarFor(
     {
       ...invocation,
       settings,
@@ -284,32 +284,32 @@ async function govern(
     },
     invocation.rest,
   );
-  if (governor.kind === 'none') {
+  if (connected.kind === 'none') {
     capture?.cancel();
     display.end();
-    for (const each of governor.problems) terminal.err(`flyball run: ${each}\n`);
+    for (const each of connected.problems) terminal.err(`flyball run: ${each}\n`);
     return EXIT.failed;
   }
-  const started = { setup, governor, held, hosts, isStep, display };
+  const started = { setup, connected, held, hosts, isStep, display };
   const { env, ...ended } = await runCommand({ ...invocation, settings, terminal: beside }, started);
-  const used = await governor.leave();
+  const used = await connected.leave();
   display.end();
   return reportEnd(invocation, {
     ...ended,
-    heading: governor.heading,
+    heading: connected.heading,
     briefStatus: display.isBrief ? (display.status()?.text ?? '') : undefined,
     ...used,
     capture: mode,
     agent: setup.plan.agent,
     hosts,
-    matches: governor.sidecar && matches,
+    matches: connected.sidecar && matches,
     leftoverProcesses: await findLeftoverProcesses(env, terminal.env, process.platform),
   });
 }
 
 type StartedRun = {
   readonly setup: CommandSetup;
-  readonly governor: Extract<CommandGovernor, { kind: 'found' }>;
+  readonly connected: Extract<CommandSidecar, { kind: 'found' }>;
   readonly held: HeldKeys | undefined;
   readonly hosts: ContactedHosts;
   /** Whether the run is a step of a CI job. */
@@ -320,33 +320,33 @@ type StartedRun = {
 /** Runs the command under a started sidecar. Resolves to how it ended, and to the environment that it had. */
 async function runCommand(
   invocation: RunInvocation,
-  { setup, governor, held, hosts, isStep, display }: StartedRun,
+  { setup, connected, held, hosts, isStep, display }: StartedRun,
 ): Promise<{
   readonly end: ChildEnd;
   readonly env: NodeJS.ProcessEnv;
   readonly scanFailure: string | undefined;
 }> {
   const { settings, terminal } = invocation;
-  if (settings.open && governor.sidecar) await openPage(governor.sidecar, terminal);
-  const captured = captureCommand(setup.plan, governor.captured, terminal, invocation.keychainCas);
-  const prepared = setup.finish(governor, captured);
+  if (settings.open && connected.sidecar) await openPage(connected.sidecar, terminal);
+  const captured = captureCommand(setup.plan, connected.captured, terminal, invocation.keychainCas);
+  const prepared = setup.finish(connected, captured);
   const remarks = [captured, prepared, held?.describe(captured.mode) ?? []].flat();
   // The notes about a known agent are the same at every start.
   const hasNotes = settings.summary === 'text' && !(display.isBrief && setup.plan.agent);
-  terminal.err(describeStart({ ...invocation, hasNotes }, governor, captured.mode, remarks));
-  const command = display.start(prepared, governor.sidecar);
+  terminal.err(describeStart({ ...invocation, hasNotes }, connected, captured.mode, remarks));
+  const command = display.start(prepared, connected.sidecar);
   if (captured.reportFolder !== undefined)
-    hosts.startReading(captured.reportFolder, new URL(governor.origin));
+    hosts.startReading(captured.reportFolder, new URL(connected.origin));
   // Loaded lazily, because `serve` shares this file's bundle.
   const { watchRun } = await import('./direct/direct-watch.ts');
-  const endWatch = await watchRun(governor.upstreams, settings.upstreams, {
+  const endWatch = await watchRun(connected.upstreams, settings.upstreams, {
     capture: captured.mode,
     hosts,
     log: logOf(terminal, settings.summary === 'json' ? 'json' : 'text'),
   });
   const end = await (isStep
-    ? runInJobStep(command, terminal, () => void governor.sidecar?.close())
-    : runChild(command.words, command.env, { onStart: governor.commandStarted }));
+    ? runInJobStep(command, terminal, () => void connected.sidecar?.close())
+    : runChild(command.words, command.env, { onStart: connected.commandStarted }));
   const scanFailure = await endWatch();
   hosts.stopReading();
   captured.remove();

@@ -124,8 +124,11 @@ async function start({
   const gateway =
     listen &&
     (await (
-      await import('../gateway/prepare-gateway.ts')
-    ).prepareGateway(listen, settings, agents, terminal));
+      await import('../../sidecar/start/prepare-gateway.ts')
+    ).prepareGateway(listen, settings, agents, {
+      clock: createClock(),
+      report: (sentence) => terminal.err(`flyball: ${sentence}\n`),
+    }));
   const started = await startStandalone({
     name: SERVE_NAME,
     projectOf: (listen ?? settings.podState) === undefined ? createProjectLookup() : undefined,

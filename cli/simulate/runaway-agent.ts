@@ -4,6 +4,7 @@
 import { type Call, UNKNOWN } from '../../core/call/call.ts';
 import type { HoldPolicy } from '../../core/chain/hold-policy.ts';
 import { type PeriodName, periodAt } from '../../core/common/calendar.ts';
+import { DAY_MS, HOUR_MS } from '../../core/common/time-units.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { announcedWait } from '../../core/denial/retry-after.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
@@ -70,8 +71,6 @@ export type RunawayTimeline = {
   readonly limits: readonly OutcomeCause[];
 };
 
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
 const MONTH_MS = 30 * DAY_MS;
 
 /** An hour, a day and a month. */

@@ -3,6 +3,7 @@
 import { dollarColumn, toDollars, type UsdFormat } from '../../core/call/dollars.ts';
 import { METERED_UNITS } from '../../core/call/unit.ts';
 import { toDuration } from '../../core/common/duration.ts';
+import { DAY_MS } from '../../core/common/time-units.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { GUESS_FIX, markGuess } from '../../core/prices/guess-words.ts';
 import { toJudged } from '../../core/simulate/simulation-plan.ts';
@@ -26,8 +27,6 @@ export type RunawayResult = {
   readonly guessedFrom?: string | undefined;
   readonly courses: readonly RunawayTimeline[];
 };
-
-const DAY_MS = 86_400_000;
 
 /** The labels of HORIZONS_MS. */
 const HORIZONS = ['after an hour', 'after a day', 'after 30 days'];

@@ -22,7 +22,7 @@ import type { CallRequest } from '../../sidecar/call/call-request.ts';
 import { MAX_BUDGET_WAIT_MS } from '../../sidecar/call/deadline.ts';
 import { Governor } from '../../sidecar/call/governor.ts';
 import { NO_WAIT, type Waited } from '../../sidecar/call/waited.ts';
-import { TOP_UP_INTERVAL_MS } from '../../sidecar/front-ends/http/http-proxy.ts';
+import { PROGRESS_INTERVAL_MS } from '../../sidecar/front-ends/http/http-proxy.ts';
 import type { Prices } from '../../sidecar/protocol/meter/prices.ts';
 import { ToolMeter } from '../../sidecar/protocol/meter/tool-meter.ts';
 import { DECIDER_BOUNDS } from '../../sidecar/start/bounds.ts';
@@ -99,7 +99,7 @@ export class SimulatedSidecar {
       nextDecisionId: () => '',
     };
     governor.apply(options.plan.policies);
-    clock.every(TOP_UP_INTERVAL_MS, () => this.#topUp());
+    clock.every(PROGRESS_INTERVAL_MS, () => this.#reportProgress());
   }
 
   /** Returns the highest utilization of this limit among all keys, as a fraction. Reserved units count as used. */
@@ -201,13 +201,13 @@ export class SimulatedSidecar {
     return { kind: 'allowed', rules: chain.rules, changedBy, costMicros, ...holdOf(waited) };
   }
 
-  #topUp(): void {
+  #reportProgress(): void {
     for (const running of this.#running) {
       const { allowed, metered } = running;
       const progress = metered.progress?.(allowed.ranMs, allowed.decided.outputCap);
       if (progress === undefined) continue;
       const { used, held } = progress;
-      allowed.topUp(actualOf({ kind: 'used', ...used }), actualOf({ kind: 'used', ...held }));
+      allowed.reportProgress(actualOf({ kind: 'used', ...used }), actualOf({ kind: 'used', ...held }));
       this.#keepReserved(running);
     }
   }

@@ -1,7 +1,7 @@
 // State transitions of approval requests, as pure functions over one namespace's list of requests (oldest first). The
 // caller must apply one transition at a time, and persist the new list before returning the result.
 
-import { freeForMember } from '../common/member-share.ts';
+import { freeForCaller } from '../common/caller-share.ts';
 import { parseAmount } from '../policy/value/amount.ts';
 import {
   type Approval,
@@ -143,7 +143,7 @@ function hasRoom(list: ApprovalList, question: Question): boolean {
     isOfCluster ? MAX_OPEN_OF_AGENT - ofNamespace.length : MAX_OPEN,
   );
   // Count by user: a gateway's callers choose their own agent names, which often collide.
-  if (question.isOfMember) return freeForMember(free, countSame('user')) > 0;
+  if (question.isOfMember) return freeForCaller(free, countSame('user')) > 0;
   return free > 0 && countSame('agent') < MAX_OPEN_OF_AGENT;
 }
 

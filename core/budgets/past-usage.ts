@@ -15,7 +15,7 @@ import { isFixedPart } from '../call/custom-parts.ts';
 import { UNIT_INDEX, WITH_CACHE_READS } from '../call/unit.ts';
 import { matches } from '../chain/chain-cache.ts';
 import { periodAt } from '../common/calendar.ts';
-import { DAY_MS } from '../history/coarse-sums.ts';
+import { DAY_MS } from '../common/time-units.ts';
 import { columnOf, valueIn } from '../history/custom-columns.ts';
 import { DIMENSIONS, type Dimension, OTHERS, type UsageAmounts } from '../history/hour-sum.ts';
 import type { HistoryQuery, HistoryRow } from '../history/usage-history.ts';

@@ -152,8 +152,8 @@ export class Engine {
   /**
    * Ends a reservation with the call's actual usage, by unit. Returns false, and does nothing, if it has already ended.
    *
-   * - Unused units are refunded to the extent that the bucket would still have them. Charges added by `topUp` are
-   *   treated as made at the first `topUp`.
+   * - Unused units are refunded to the extent that the bucket would still have them. Charges added by `reportProgress` are
+   *   treated as made at the first `reportProgress`.
    * - Usage beyond the reservation is charged, into debt if necessary.
    * - If `actual` is undefined, or an amount is negative or NaN, the reserved amount counts as used.
    * - Concurrency is always released.
@@ -166,7 +166,7 @@ export class Engine {
     const { rows: bucketRows, unitAt, chargeAt } = reservations.chainOf(row);
     const cost = reservations.costOf(row);
     const adjusted = reservations.adjustedOf(row);
-    const isToppedUp = reservations.toppedUpOf(row) !== undefined;
+    const isToppedUp = reservations.progressChargesOf(row) !== undefined;
     const margins = reservations.marginsOf(row);
     for (let i = 0; i < bucketRows.length; i++) {
       const bucketRow = bucketRows[i] as number;
@@ -185,12 +185,12 @@ export class Engine {
   }
 
   /**
-   * Settles the additional charges that `topUp` made to one bucket. They are refunded before the initial charge.
+   * Settles the additional charges that `reportProgress` made to one bucket. They are refunded before the initial charge.
    * Returns the portion of the reported usage that counts against the initial charge, or UNKNOWN if the usage is
    * unknown.
    */
   #closeToppedUp(row: ReservationRow, at: number, reserved: number, reported: number): number {
-    const toppedUp = this.#reservations.toppedUpOf(row);
+    const toppedUp = this.#reservations.progressChargesOf(row);
     const added = toppedUp?.amounts[at] ?? 0;
     if (added === 0) return reported;
     const bucketRow = this.#reservations.chainOf(row).rows[at] as number;
@@ -214,7 +214,12 @@ export class Engine {
    * reservation. Learned limits are charged the greater of `usedSoFar` and `reserved`. Both vectors are cumulative. Returns
    * false if the reservation has ended. A call that reports its compute time is no longer charged by `chargeRunning`.
    */
-  topUp(reservation: ReservationId, usedSoFar: CostVector, nowMs: number, toReserve = usedSoFar): boolean {
+  reportProgress(
+    reservation: ReservationId,
+    usedSoFar: CostVector,
+    nowMs: number,
+    toReserve = usedSoFar,
+  ): boolean {
     const reservations = this.#reservations;
     const row = reservations.find(reservation);
     if (row === NO_ROW) return false;
@@ -227,7 +232,7 @@ export class Engine {
       const maxReserved =
         rules[i]?.reserve === 'Learned' ? this.#buckets.capacityOf(bucketRows[i] as number) : 0;
       const reservedHere = Math.min(maxReserved, toAmount(toReserve[unit] as number, UNKNOWN));
-      this.#topUpAt(row, i, Math.max(usedHere, reservedHere), nowMs);
+      this.#chargeProgressAt(row, i, Math.max(usedHere, reservedHere), nowMs);
       reservations.marginsOf(row)?.[i]?.update(reservations.chargedAt(row, i), usedHere);
     }
     reservations.setUsedSoFar(row, usedSoFar);
@@ -258,7 +263,7 @@ export class Engine {
       const row = this.#reservations.find(reservation);
       const chain = this.#reservations.chainOf(row);
       const ranMs = nowMs - this.#reservations.startedAtMs(row);
-      for (const at of chain.timed) this.#topUpAt(row, at, ranMs, nowMs);
+      for (const at of chain.timed) this.#chargeProgressAt(row, at, ranMs, nowMs);
       return chain;
     });
   }
@@ -266,12 +271,12 @@ export class Engine {
   /**
    * Raises a reservation's charge on one bucket to `used`, by charging only the amount that has not been charged yet.
    */
-  #topUpAt(row: ReservationRow, at: number, used: number, nowMs: number): void {
+  #chargeProgressAt(row: ReservationRow, at: number, used: number, nowMs: number): void {
     const reservations = this.#reservations;
     const bucketRow = reservations.chainOf(row).rows[at] as number;
     const amount = this.#reservations.chargedAt(row, at);
     if (amount === NOT_CHARGED || this.#buckets.isGauge(bucketRow)) return;
-    const added = reservations.toppedUpOf(row)?.amounts[at] ?? 0;
+    const added = reservations.progressChargesOf(row)?.amounts[at] ?? 0;
     const more = used - amount - added;
     if (more <= 0) return;
     if (this.#buckets.isBudget(bucketRow)) {
@@ -279,7 +284,7 @@ export class Engine {
       reservations.raise(row, at, more);
       return;
     }
-    const { amounts, marks } = reservations.topUp(row);
+    const { amounts, marks } = reservations.openProgressCharges(row);
     this.#buckets.refill(bucketRow, nowMs);
     if (added > 0) this.#buckets.chargeMore(bucketRow, more);
     else {
@@ -375,7 +380,7 @@ export class Engine {
     return isCharged ? Math.max(0, reservations.chargedAt(row, at)) : 0;
   }
 
-  /** The total charged to a bucket by open reservations made since `sinceMs`, including charges added by `topUp`. */
+  /** The total charged to a bucket by open reservations made since `sinceMs`, including charges added by `reportProgress`. */
   reservedOf(bucketRow: BucketIndex, sinceMs: number): number {
     const reservations = this.#reservations;
     let units = 0;
@@ -383,7 +388,8 @@ export class Engine {
     reservations.forEachAt(bucketRow, (row, at) => {
       if (reservations.startedAtMs(row) < sinceMs) return;
       units +=
-        Math.max(0, reservations.chargedAt(row, at)) + (reservations.toppedUpOf(row)?.amounts[at] ?? 0);
+        Math.max(0, reservations.chargedAt(row, at)) +
+        (reservations.progressChargesOf(row)?.amounts[at] ?? 0);
     });
     return units;
   }

@@ -67,7 +67,7 @@ export class OpenCallSums {
     if (charged === NOT_CHARGED || !isOfPeriod(this.#buckets, bucketRow, reservations.markOf(row))) return 0;
     if (reservations.chainOf(row).sums.includes(at)) return 0;
     const unit = reservations.chainOf(row).unitAt[at] as number;
-    const reserved = charged + (reservations.toppedUpOf(row)?.amounts[at] ?? 0);
+    const reserved = charged + (reservations.progressChargesOf(row)?.amounts[at] ?? 0);
     const used = reservations.usedSoFarOf(row)?.[unit] ?? reservations.costOf(row)[KNOWN_LEARNED + unit];
     return Math.max(0, reserved - toAmount(used as number, 0));
   }

@@ -43,7 +43,7 @@ const INITIAL_ROWS = 64;
 const SCANS_PER_INDEX = 16;
 
 /** The amounts charged to a running call beyond its reservation, by position in the chain. */
-export type TopUpCharges = {
+export type ProgressCharges = {
   readonly amounts: Float64Array;
   /**
    * The mark (sequence number) of the first additional charge on each bucket. Later additional charges are refunded as
@@ -62,7 +62,7 @@ export class ReservationTable {
   readonly #costs: CallCost[] = [];
   /** Charges by position in the chain, if they differ from the cost. */
   readonly #adjusted: (Float64Array | undefined)[] = [];
-  readonly #toppedUp: (TopUpCharges | undefined)[] = [];
+  readonly #progressCharges: (ProgressCharges | undefined)[] = [];
   readonly #usedSoFar: (CostVector | undefined)[] = [];
   readonly #releasedMarks: (number | undefined)[] = [];
   readonly #margins: (readonly (CallMargin | undefined)[] | undefined)[] = [];
@@ -112,7 +112,7 @@ export class ReservationTable {
     if (whole !== undefined) this.#countWhole(whole, -1);
     this.#chains[row] = undefined;
     this.#adjusted[row] = undefined;
-    this.#toppedUp[row] = undefined;
+    this.#progressCharges[row] = undefined;
     this.#usedSoFar[row] = undefined;
     this.#releasedMarks[row] = undefined;
     this.#margins[row] = undefined;
@@ -177,17 +177,17 @@ export class ReservationTable {
   }
 
   /** The charges added while the call was running; undefined if there are none. */
-  toppedUpOf(row: ReservationRow): TopUpCharges | undefined {
-    return this.#toppedUp[row];
+  progressChargesOf(row: ReservationRow): ProgressCharges | undefined {
+    return this.#progressCharges[row];
   }
 
   /** The charges added while the call is running, for the caller to modify. Created on first use. */
-  topUp(row: ReservationRow): TopUpCharges {
-    const known = this.#toppedUp[row];
+  openProgressCharges(row: ReservationRow): ProgressCharges {
+    const known = this.#progressCharges[row];
     if (known !== undefined) return known;
     const { length } = this.chainOf(row).rows;
     const added = { amounts: new Float64Array(length), marks: new Float64Array(length) };
-    this.#toppedUp[row] = added;
+    this.#progressCharges[row] = added;
     return added;
   }
 
@@ -295,7 +295,7 @@ export class ReservationTable {
     this.#chains.push(undefined);
     this.#costs.push(cost);
     this.#adjusted.push(undefined);
-    this.#toppedUp.push(undefined);
+    this.#progressCharges.push(undefined);
     this.#usedSoFar.push(undefined);
     this.#releasedMarks.push(undefined);
     this.#margins.push(undefined);

@@ -2,6 +2,7 @@
 // In some zones a clock change skips midnight once a year. The period then begins with the first moment after it.
 
 import { attempt } from './attempt.ts';
+import { DAY_MS, HOUR_MS } from './time-units.ts';
 
 /** The periods after which a budget resets. `Total` never resets. */
 export const PERIODS = ['Hour', 'Day', 'Week', 'Month', 'Quarter', 'Year', 'Total'] as const;
@@ -24,9 +25,6 @@ export function periodWords(period: PeriodName): string {
 export type Period = { readonly startMs: number; readonly endMs: number };
 
 const ALWAYS: Period = { startMs: Number.NEGATIVE_INFINITY, endMs: Number.POSITIVE_INFINITY };
-
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
 
 /** An upper bound of each period's length. Clock changes can make a day longer than 24 hours. */
 const LONGEST_MS: Readonly<Record<PeriodName, number>> = {

@@ -2,6 +2,7 @@
 // error messages, so ambiguous values are never guessed. Callers filter out the suggestions that they do not accept.
 
 import { toBareText } from './plain-text.ts';
+import { HOUR_MS } from './time-units.ts';
 
 /** Longer strings are not treated as amounts, which keeps the patterns below cheap. */
 const MAX_LENGTH = 48;
@@ -16,8 +17,6 @@ const MULTIPLES: readonly (readonly [RegExp, number])[] = [
   [/^ki$/, 2 ** 10],
   [/^mi$/, 2 ** 20],
 ];
-
-const HOUR_MS = 3_600_000;
 
 const TIME_UNITS: readonly (readonly [RegExp, number])[] = [
   [/^(?:ms|msecs?|millis(?:econds?)?)$/, 1],

@@ -405,13 +405,18 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     }
   }
 
-  /** Reports the progress of an open call. See `Engine.topUp`. */
-  topUp(reservation: ReservationId, usedSoFar: CostVector, nowMs: number, held?: CostVector): boolean {
+  /** Reports the progress of an open call. See `Engine.reportProgress`. */
+  reportProgress(
+    reservation: ReservationId,
+    usedSoFar: CostVector,
+    nowMs: number,
+    held?: CostVector,
+  ): boolean {
     const chain = this.#engine.chainOf(reservation);
     if (chain === undefined) return false;
     this.machine?.refresh(chain.rows);
     this.#tracker?.touch(chain.rows);
-    return this.#engine.topUp(reservation, usedSoFar, nowMs, held);
+    return this.#engine.reportProgress(reservation, usedSoFar, nowMs, held);
   }
 
   /**

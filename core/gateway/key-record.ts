@@ -5,7 +5,7 @@
 
 import { CLEAN_ID } from '../call/call.ts';
 import { isMap, isNonNegativeInteger, listOf, mapOf } from '../common/plain-value.ts';
-import { DAY_MS } from '../history/coarse-sums.ts';
+import { DAY_MS } from '../common/time-units.ts';
 import { MAX_STEPS } from '../policy/value/amount.ts';
 
 export const KEYS_FORMAT = 1;

@@ -1,6 +1,6 @@
 // The format and the bounds of a gateway's records of who owns which stored object.
 
-import { freeForMember } from '../common/member-share.ts';
+import { freeForCaller } from '../common/caller-share.ts';
 
 export const OWNERS_FORMAT = 1;
 export const SECRET_BYTES = 32;
@@ -29,11 +29,11 @@ export function objectRoomProblem(counts: ObjectCounts, bounds: ObjectCounts): s
   // Any sidecar can act as a gateway, so each gateway also gets only a fair share of the control plane's room.
   const free = Math.min(
     bounds.gateway - counts.gateway,
-    freeForMember(bounds.all - counts.all, counts.gateway),
+    freeForCaller(bounds.all - counts.all, counts.gateway),
   );
   if (free <= 0)
     return 'the gateway cannot record more stored objects: its users must delete files that they no longer need';
-  return freeForMember(free, counts.user) === 0
+  return freeForCaller(free, counts.user) === 0
     ? "the gateway's remaining room for stored objects is reserved for users who have fewer: delete files that you no longer need"
     : undefined;
 }

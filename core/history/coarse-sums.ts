@@ -1,17 +1,8 @@
 // Merges hourly rows until they fit a row limit. No amount is lost. A namespace keeps its full detail as long as it
 // stays within an equal share of the rows.
 
-import {
-  addAmounts,
-  DIMENSIONS,
-  type Dimension,
-  HOUR_MS,
-  type HourSum,
-  OTHERS,
-  toOthers,
-} from './hour-sum.ts';
-
-export const DAY_MS = 24 * HOUR_MS;
+import { DAY_MS, HOUR_MS } from '../common/time-units.ts';
+import { addAmounts, DIMENSIONS, type Dimension, type HourSum, OTHERS, toOthers } from './hour-sum.ts';
 
 /** The order in which dimensions are dropped. Rows that differ only in the dropped dimensions are merged. */
 const GIVEN_UP: readonly (readonly (Dimension | 'hourMs')[])[] = [

@@ -70,8 +70,6 @@ export const MEASURES = [...AMOUNTS, ...TIMES] as const;
 export type MutableAmounts = Record<(typeof MEASURES)[number], number>;
 export type UsageAmounts = Readonly<MutableAmounts>;
 
-export const HOUR_MS = 3_600_000;
-
 /**
  * One hourly row. `hourMs` is the start of the UTC hour. A call is counted in the hour in which it was decided. Its
  * tokens and dollars are counted in the hour in which it ended.

@@ -1,10 +1,10 @@
 // Buffers hourly sums until they are stored. The number of rows is bounded, because many names are client-supplied. On
 // overflow, names are dropped but amounts are preserved.
 
+import { HOUR_MS } from '../common/time-units.ts';
 import {
   addAmounts,
   type Dimension,
-  HOUR_MS,
   type HourSum,
   type MutableAmounts,
   NO_AMOUNTS,

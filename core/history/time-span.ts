@@ -1,7 +1,7 @@
 // Parses and labels the time spans of usage queries, such as `today` or `2026-Q4`, in one time zone.
 
 import { attempt } from '../common/attempt.ts';
-import { HOUR_MS } from './hour-sum.ts';
+import { HOUR_MS } from '../common/time-units.ts';
 import type { Span } from './usage-history.ts';
 
 /** The time intervals by which sums can be grouped. Weeks begin on Monday. */

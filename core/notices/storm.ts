@@ -1,8 +1,8 @@
 // Replaces many notices of one group with a single summary. The summary is sent again each time the count reaches the
 // next power of ten.
 
+import { HOUR_MS } from '../common/time-units.ts';
 import { withCommas } from '../common/with-commas.ts';
-import { HOUR_MS } from '../history/hour-sum.ts';
 import type { Notice } from './notice.ts';
 
 /** Up to this many notices of a group are sent one by one. */

@@ -4,9 +4,10 @@
 import { isCustomPart } from '../call/custom-parts.ts';
 import type { Unit } from '../call/unit.ts';
 import { abbreviateList } from '../common/abbreviate-list.ts';
+import { HOUR_MS } from '../common/time-units.ts';
 import { toTimestamp } from '../common/timestamp.ts';
 import { columnOf, valueIn } from '../history/custom-columns.ts';
-import { HOUR_MS, NAME_COLUMNS, sumAmounts, type UsageAmounts } from '../history/hour-sum.ts';
+import { NAME_COLUMNS, sumAmounts, type UsageAmounts } from '../history/hour-sum.ts';
 import type { HistoryQuery, HistoryRow } from '../history/usage-history.ts';
 import { describeAmount } from '../page/amount-words.ts';
 import { matchesAny } from '../policy/value/glob.ts';

@@ -6,6 +6,7 @@ import { partsOfRule } from '../budgets/budget-name.ts';
 import { valuesOf } from '../budgets/budget-search.ts';
 import type { FixedPart } from '../call/call.ts';
 import { UNIT_TABLE, UNITS } from '../call/unit.ts';
+import { MINUTE_MS } from '../common/time-units.ts';
 import type { Reason } from '../denial/denial.ts';
 import { type Stop, type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
 import { hasWildcard, matchesGlob } from '../policy/value/glob.ts';
@@ -15,8 +16,6 @@ import type { AgentActivity, LimitedDecision } from './agent-activity.ts';
 import type { PageState } from './page-source.ts';
 import { countsAll, type ShownLimit, type ShownLimits, toSteps } from './shown-limits.ts';
 import { namespaceOfPolicy, reaches, sees, toNameKey, type ViewerContext } from './viewer-context.ts';
-
-const MINUTE_MS = 60_000;
 
 /** More than the jitter of any wait, and less than the shortest period of a budget. */
 const MAX_JITTER_MS = 30 * MINUTE_MS;

@@ -4,14 +4,13 @@
 // none of the words that make them retry, sleep, or blame the provider account.
 
 import { dollarColumn } from '../call/dollars.ts';
+import { MINUTE_MS } from '../common/time-units.ts';
 import { toUtcOffset } from '../common/timestamp.ts';
 import type { Denial } from '../denial/denial.ts';
 import { countedViolations, limitName, PAUSED } from '../denial/violation.ts';
 import { describeAllowance, describeAmount } from './amount-words.ts';
 import { describeTime } from './sentences.ts';
 import type { ZonedMoment } from './viewer-context.ts';
-
-const MINUTE_MS = 60_000;
 
 /**
  * Hermes Agent shows only the first 300 characters of an error. With a longer name than this, a lead would push the end

@@ -1,11 +1,10 @@
 // Which limits block agents now, and when the other budgets will be used up.
 
+import { MINUTE_MS } from '../common/time-units.ts';
 import type { AgentActivity } from './agent-activity.ts';
 import type { BlockCause } from './causes.ts';
 import type { ShownLimit } from './shown-limits.ts';
 import { toIso, toNameKey } from './viewer-context.ts';
-
-const MINUTE_MS = 60_000;
 
 /** Sets `isBlocking` and `usedUpAt` in the row of each limit. `agents` are the visible ones. */
 export function addOutlook(

@@ -1,6 +1,7 @@
 // Measures how fast budgets are being spent, from samples of their usage. The process that manages a budget samples it
 // continuously, even if the web UI is not open.
 
+import { MINUTE_MS } from '../common/time-units.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { KeyStatus } from '../view/limit-status.ts';
 import { type KeySelection, type LimitsSource, selectMostUsed, toKeyView } from '../view/limit-view.ts';
@@ -9,7 +10,6 @@ import type { PageLimit, PageLimits } from './page-source.ts';
 /** The interval between the samples of one key. */
 export const SAMPLE_MS = 10_000;
 
-const MINUTE_MS = 60_000;
 const TREND_MS = 15 * MINUTE_MS;
 
 type Sample = { readonly atMs: number; readonly spent: number };

@@ -3,9 +3,8 @@
 // (`withFallbackRule` in plan.ts).
 
 import { UNIT_TABLE } from '../call/unit.ts';
+import { HOUR_MS } from '../common/time-units.ts';
 import type { Limit, Rate } from './policy.ts';
-
-const HOUR_MS = 3_600_000;
 
 /**
  * The largest rate that logs each call. It exceeds that of strict rates, because a log lets an agent use the whole limit

@@ -1,5 +1,7 @@
 // The windows of a subscription plan, as its provider reports them. Flyball never counts their usage itself.
 
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../common/time-units.ts';
+
 /** One usage window of a plan. Times are wall-clock milliseconds. */
 export type PlanWindow = {
   /** Covers the whole account. It can exceed 100. */
@@ -12,10 +14,6 @@ export type PlanWindow = {
 
 /** A window, with the time at which its reading arrived. */
 export type ReadWindow = PlanWindow & { readonly readAtMs: number };
-
-const MINUTE_MS = 60_000;
-const HOUR_MS = 60 * MINUTE_MS;
-const DAY_MS = 24 * HOUR_MS;
 
 /** How far reset times may differ within one period. Providers round them, and clocks drift. */
 const RESET_TOLERANCE_MS = 5 * MINUTE_MS;

@@ -1,7 +1,7 @@
 // The interface for storing the tasks of one namespace. Its contract is defined by
 // test/sidecar/tasks/task-store.slow.test.ts.
 
-import { freeForMember } from '../common/member-share.ts';
+import { freeForCaller } from '../common/caller-share.ts';
 import { isAbandoned, retentionOf, type Task, type TaskKey, type WorkerId } from './task.ts';
 
 /** A task with its store revision, which changes on each write and is never 0. */
@@ -60,7 +60,7 @@ export function fits(used: StoreSize, added: StoreSize, bounds: StoreSize): bool
 /** Like `fits`, but for one gateway caller's share of the store. `own` is that member's portion of `used`. */
 export function fitsShare(used: StoreSize, own: StoreSize, added: StoreSize): boolean {
   return (['tasks', 'bytes'] as const).every(
-    (of) => added[of] <= freeForMember(NAMESPACE_BOUNDS[of] - used[of], own[of]),
+    (of) => added[of] <= freeForCaller(NAMESPACE_BOUNDS[of] - used[of], own[of]),
   );
 }
 

@@ -1,7 +1,7 @@
 // A background response that one pod starts and its successor fetches.
 
 import { afterAll, expect, it } from 'vitest';
-import type { OpenJob } from '../../core/late/open-job.ts';
+import type { OpenJob } from '../../core/jobs/open-job.ts';
 import { Auditor } from '../books.ts';
 import type { Installation } from '../installation.ts';
 

@@ -3,15 +3,13 @@
 
 import { X509Certificate } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../core/common/time-units.ts';
 import { createAuthority } from '../../operator/kube/certificates/certificate-authority.ts';
 import { AUTHORITY_SECRET } from '../../operator/kube/certificates/certificates.ts';
 import { AgentsUnderLimit } from '../agents-under-limit.ts';
 import { Installation } from '../installation.ts';
 import { runBackupJob } from './backup-job.ts';
 
-const MINUTE_MS = 60_000;
-const HOUR_MS = 60 * MINUTE_MS;
-const DAY_MS = 24 * HOUR_MS;
 const PATIENCE = { timeout: 240_000, interval: 2_000 };
 
 let flyball: Installation;

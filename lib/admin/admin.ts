@@ -31,7 +31,7 @@ import { type KeyRecord, parseKeyRecords } from '../../core/gateway/key-record.t
 import { MEASURES } from '../../core/history/hour-sum.ts';
 import { parseHistoryQuery } from '../../core/history/parse-query.ts';
 import type { HistoryQuery, HistoryRow } from '../../core/history/usage-history.ts';
-import { type OpenJob, parseOpenJobs } from '../../core/late/open-job.ts';
+import { type OpenJob, parseOpenJobs } from '../../core/jobs/open-job.ts';
 import type { NamespaceScope, ViewerContext } from '../../core/page/viewer-context.ts';
 import {
   parseReach,

@@ -1,6 +1,6 @@
 // The schema and SQL statements for the usage history (format 6 in docs/reference/compatibility.md).
 
-import { DAY_MS } from '../../core/history/coarse-sums.ts';
+import { DAY_MS } from '../../core/common/time-units.ts';
 import {
   AMOUNTS,
   CACHE_AMOUNTS,

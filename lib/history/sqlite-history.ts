@@ -3,8 +3,8 @@
 import { writeFile } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { attempt } from '../../core/common/attempt.ts';
-import { DAY_MS } from '../../core/history/coarse-sums.ts';
-import { HOUR_MS, type HourSum } from '../../core/history/hour-sum.ts';
+import { DAY_MS, HOUR_MS } from '../../core/common/time-units.ts';
+import type { HourSum } from '../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryRow, Span, UsageHistory } from '../../core/history/usage-history.ts';
 import { makeFolder } from '../runtime/make-folder.ts';
 import { Problem } from '../runtime/problem.ts';

@@ -1,12 +1,11 @@
 // Checks the usage history for gradual growth once per UTC day. Processes that share a history also share their record
 // of sent notices, so only one of them reads the history, and none repeats a notice.
 
+import { DAY_MS, HOUR_MS } from '../../core/common/time-units.ts';
 import { type PolicyName, policyLabel } from '../../core/denial/denial.ts';
-import { DAY_MS } from '../../core/history/coarse-sums.ts';
 import { DAILY_GROUPS, type DailyUsage, toDailyUsage } from '../../core/history/daily-usage.ts';
 import { findGrowth, GROWTH_DAYS, type Growth, WEEK_DAYS } from '../../core/history/growth.ts';
 import { toGrowthSentences } from '../../core/history/growth-words.ts';
-import { HOUR_MS } from '../../core/history/hour-sum.ts';
 import type { HistoryReader } from '../../core/history/usage-history.ts';
 import type { RunawayReport } from '../../core/notices/runaway-notices.ts';
 import type { Clock } from '../runtime/clock.ts';

@@ -1,14 +1,12 @@
 // Fetches the published prices once a day, for a standalone sidecar or for a control plane.
 
+import { DAY_MS, HOUR_MS } from '../../core/common/time-units.ts';
 import type { PriceChange } from '../../core/prices/list/draft.ts';
 import type { Clock } from '../runtime/clock.ts';
 import type { Log } from '../runtime/log.ts';
 import type { Egress } from '../runtime/outbound/egress.ts';
 import { fetchPrices, nameOfSource } from './fetch-prices.ts';
 import { type PriceUpdate, unlessOutdated } from './price-update.ts';
-
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
 
 /** Minimum interval between attempts. */
 export const RETRY_MS = HOUR_MS;

@@ -24,8 +24,8 @@ import type { BucketPart, LeaseReport, PreviousLease } from '../../core/lease/pr
 import {
   REPORT_BOUNDS,
   type ReserveEnd,
+  type ReserveProgress,
   type ReserveRequest,
-  type ReserveTopUp,
   type SidecarReport,
 } from '../../core/lease/protocol/reserve-messages.ts';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
@@ -81,7 +81,7 @@ export function toReportMessage(report: SidecarReport): ShardReport {
     endedBelow: BigInt(report.endedBelow),
     asks: report.reserveRequests.map(toReserveRequestMessage),
     ends: report.ends.map(({ id, used = [] }) => ({ id: BigInt(id), used })),
-    topUps: report.topUps.map(({ id, usedSoFar, held = [] }) => ({ id: BigInt(id), usedSoFar, held })),
+    topUps: report.progress.map(({ id, usedSoFar, held = [] }) => ({ id: BigInt(id), usedSoFar, held })),
     leases: report.leases.map(toLeaseMessage),
     shares: report.shares.map(toShareReportMessage),
     equalParts: report.equalAllowances.map(toEqualAllowanceReportMessage),
@@ -201,7 +201,7 @@ export function readReport(message: ShardReport): SidecarReport {
     endedBelow: readInteger('ended_below', message.endedBelow),
     reserveRequests: readList('asks', message.asks, REPORT_BOUNDS.reserveRequests).map(readReserveRequest),
     ends: readList('ends', message.ends, REPORT_BOUNDS.ends).map(readEnd),
-    topUps: readList('top_ups', message.topUps, REPORT_BOUNDS.topUps).map(readTopUp),
+    progress: readList('top_ups', message.topUps, REPORT_BOUNDS.progress).map(readProgress),
     leases: readList('leases', message.leases, REPORT_BOUNDS.shares).map(readLease),
     shares: readList('shares', message.shares, REPORT_BOUNDS.shares).map(readShareReport),
     equalAllowances: readList('equal_parts', message.equalParts, REPORT_BOUNDS.equalAllowances).map(
@@ -298,7 +298,7 @@ function readEnd({ id, used }: AskEnd): ReserveEnd {
   };
 }
 
-function readTopUp({ id, usedSoFar, held }: AskTopUp): ReserveTopUp {
+function readProgress({ id, usedSoFar, held }: AskTopUp): ReserveProgress {
   return {
     id: readInteger('top_ups.id', id, 1),
     usedSoFar: readVector('top_ups.used_so_far', usedSoFar),

@@ -1,13 +1,13 @@
 // Encodes and validates the hourly sums that a sidecar sends to a replica: `ReceivedUsage` in control_service.proto.
 
 import { MAX_ID_LENGTH, UNKNOWN } from '../../core/call/call.ts';
-import { coarsenInSteps, DAY_MS } from '../../core/history/coarse-sums.ts';
+import { DAY_MS, HOUR_MS } from '../../core/common/time-units.ts';
+import { coarsenInSteps } from '../../core/history/coarse-sums.ts';
 import { parseColumn, toColumns } from '../../core/history/custom-columns.ts';
 import {
   CACHE_AMOUNTS,
   CUSTOM_COLUMNS,
   type CustomColumn,
-  HOUR_MS,
   type HourSum,
   includeTime,
   NO_AMOUNTS,

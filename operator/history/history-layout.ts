@@ -9,8 +9,7 @@
 //
 // One read of open/, plus the pieces that it names, yields every sum exactly once.
 
-import { DAY_MS } from '../../core/history/coarse-sums.ts';
-import { HOUR_MS } from '../../core/history/hour-sum.ts';
+import { DAY_MS, HOUR_MS } from '../../core/common/time-units.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { KEY_PREFIX, type Reading, type StoreEntry } from '../store/store.ts';
 

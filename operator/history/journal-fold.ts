@@ -3,8 +3,9 @@
 // may stop at any step.
 
 import { randomBytes } from 'node:crypto';
-import { coarsenInSteps, DAY_MS } from '../../core/history/coarse-sums.ts';
-import { HOUR_MS, type HourSum } from '../../core/history/hour-sum.ts';
+import { DAY_MS, HOUR_MS } from '../../core/common/time-units.ts';
+import { coarsenInSteps } from '../../core/history/coarse-sums.ts';
+import type { HourSum } from '../../core/history/hour-sum.ts';
 import { inSteps } from '../../lib/runtime/in-steps.ts';
 import { isAsRead, type Reading, type Store, type StoreChange, type StoreEntry } from '../store/store.ts';
 import {

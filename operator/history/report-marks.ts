@@ -1,8 +1,8 @@
 // Deduplicates usage reports. A sidecar numbers its reports, and their first copies are always stored in that order.
 
 import { hash } from 'node:crypto';
+import { HOUR_MS } from '../../core/common/time-units.ts';
 import { equalShare } from '../../core/history/coarse-sums.ts';
-import { HOUR_MS } from '../../core/history/hour-sum.ts';
 import { MAX_AGE_MS } from '../../lib/wire/usage-message.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 

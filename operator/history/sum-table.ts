@@ -1,10 +1,10 @@
 // Usage sums in columns, with each name stored once. This is their form in etcd and in the query cache.
 
+import { HOUR_MS } from '../../core/common/time-units.ts';
 import {
   AMOUNTS,
   CUSTOM_COLUMNS,
   type Dimension,
-  HOUR_MS,
   type HourSum,
   NAME_COLUMNS,
 } from '../../core/history/hour-sum.ts';

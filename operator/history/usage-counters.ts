@@ -1,7 +1,8 @@
 // Running totals of the usage history, for Prometheus. They are a pure function of the sequence of journal entries.
 // So all replicas compute the same values, whenever the journal is compacted, and a counter never decreases.
 
-import { HOUR_MS, type HourSum } from '../../core/history/hour-sum.ts';
+import { HOUR_MS } from '../../core/common/time-units.ts';
+import type { HourSum } from '../../core/history/hour-sum.ts';
 import { inSteps } from '../../lib/runtime/in-steps.ts';
 import { OTHER } from '../../lib/runtime/metric-definition.ts';
 import type { USAGE_METRICS } from '../metrics.ts';

@@ -64,7 +64,7 @@ export function createPageSource(replica: ShownReplica, parts: PageSourceParts):
     ...admin,
     history,
     state,
-    acts: async () => ({
+    actions: async () => ({
       stops: await admin.stopHistory(),
       answers: await admin.approvalHistory(),
       budgets: await admin.budgetHistory(),

@@ -4,7 +4,7 @@
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { type Correction, parseCorrection } from '../../core/budgets/correction.ts';
 import { listOf } from '../../core/common/plain-value.ts';
-import { LATE_FORMAT } from '../../core/late/late-job.ts';
+import { JOB_FORMAT } from '../../core/jobs/job.ts';
 import { shardOf } from '../../core/lease/protocol/shard.ts';
 import { formatShard } from '../membership/cluster-layout.ts';
 import { parseJsonMap } from '../store/json-map.ts';
@@ -23,13 +23,13 @@ export function toQueueWrites(id: string, corrections: readonly Correction[]): S
   return [...byShard].map(([shard, own]) => ({
     kind: 'put',
     key: prefixOf(shard) + id,
-    value: JSON.stringify({ format: LATE_FORMAT, corrections: own }),
+    value: JSON.stringify({ format: JOB_FORMAT, corrections: own }),
   }));
 }
 
 /** Returns the shards that have corrections in the current format, given a read of CORRECTIONS_PREFIX. */
 export function shardsWithCorrections({ entries }: Reading): ReadonlySet<number> {
-  const known = entries.filter(({ value }) => value.startsWith(`{"format":${LATE_FORMAT},`));
+  const known = entries.filter(({ value }) => value.startsWith(`{"format":${JOB_FORMAT},`));
   return new Set(known.map(({ key }) => Number.parseInt(key.slice(CORRECTIONS_PREFIX.length), 10)));
 }
 
@@ -44,7 +44,7 @@ export async function readCorrections(store: Store, shard: number): Promise<Queu
     .flatMap(({ key, value }) => {
       const { format, corrections } = parseJsonMap(value);
       const parsed = listOf(corrections).flatMap((each) => parseCorrection(each) ?? []);
-      return format === LATE_FORMAT ? [{ key, corrections: parsed }] : [];
+      return format === JOB_FORMAT ? [{ key, corrections: parsed }] : [];
     })
     .slice(0, MAX_BATCH_SIZE);
 }

@@ -24,8 +24,8 @@ import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v
 import { handleApprovalRequest } from '../approvals/approval-requests.ts';
 import { type GatewayStores, serveGatewayRequest } from '../gateway/gateway-requests.ts';
 import type { GatewayScope } from '../gateway/shared-owners.ts';
-import { serveLateRequest } from '../late/late-requests.ts';
-import type { SharedJobs } from '../late/shared-jobs.ts';
+import { serveJobRequest } from '../jobs/job-requests.ts';
+import type { SharedJobs } from '../jobs/shared-jobs.ts';
 import { type Cluster, isFullyOwned } from '../membership/cluster-layout.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import type { ReplicaNotices } from '../notices/replica-notices.ts';
@@ -317,8 +317,8 @@ export class SidecarServer implements SidecarStreamListener {
     return handleTaskRequest(this.#options.tasks, sidecar, request);
   }
 
-  handleLateJob({ namespace }: SidecarIdentity, request: LateStoreRequest): Promise<LateStoreReply> {
-    return serveLateRequest(this.#options.jobs, namespace, request);
+  handleJobRequest({ namespace }: SidecarIdentity, request: LateStoreRequest): Promise<LateStoreReply> {
+    return serveJobRequest(this.#options.jobs, namespace, request);
   }
 
   handleGateway(scope: GatewayScope, request: GatewayStoreRequest): Promise<GatewayStoreReply> {

@@ -87,7 +87,7 @@ export interface SidecarStreamListener {
   /** Handles an approval request. Never rejects. */
   handleApproval(sidecar: SidecarIdentity, request: ApprovalRequest): Promise<ApprovalReply>;
   /** Handles a job store request. Never rejects. */
-  handleLateJob(sidecar: SidecarIdentity, request: LateStoreRequest): Promise<LateStoreReply>;
+  handleJobRequest(sidecar: SidecarIdentity, request: LateStoreRequest): Promise<LateStoreReply>;
   /** Handles a request about a gateway's records. Never rejects. */
   handleGateway(scope: GatewayScope, request: GatewayStoreRequest): Promise<GatewayStoreReply>;
   runaway(sidecar: SidecarIdentity, report: RunawayReport): void;
@@ -297,7 +297,7 @@ export class SidecarStream implements Worker {
         this.#reply('approvalReply', () => this.#listener.handleApproval(sidecar, message.value));
         return;
       case 'lateRequest':
-        this.#reply('lateReply', () => this.#listener.handleLateJob(sidecar, message.value));
+        this.#reply('lateReply', () => this.#listener.handleJobRequest(sidecar, message.value));
         return;
       case 'gatewayRequest':
         this.#reply('gatewayReply', () =>

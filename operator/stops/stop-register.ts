@@ -165,12 +165,12 @@ export class StopRegister {
 
   /** Returns the history records in ascending order of revision. */
   async #records(): Promise<HistoryRecord[]> {
-    const [acts, recoveries] = await Promise.all([
+    const [actions, recoveries] = await Promise.all([
       this.#store.read(ACTIONS_PREFIX),
       this.#store.read(RECOVERED_PREFIX),
     ]);
     return [
-      ...acts.entries.map(({ key, value }) => ({
+      ...actions.entries.map(({ key, value }) => ({
         revision: revisionOf(key),
         actions: parseActions([parseJsonMap(value)]),
       })),

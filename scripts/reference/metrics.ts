@@ -1,6 +1,6 @@
 // The tables of docs/reference/metrics.md.
 
-import { HOUR_MS } from '../../core/history/hour-sum.ts';
+import { HOUR_MS } from '../../core/common/time-units.ts';
 import { MAX_SERIES, type MetricDefinition, OTHER } from '../../lib/runtime/metric-definition.ts';
 import { COUNTER_LIMITS } from '../../operator/history/usage-counters.ts';
 import { OPERATOR_METRICS } from '../../operator/kube/metrics.ts';

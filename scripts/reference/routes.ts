@@ -64,7 +64,7 @@ function treatmentOf(provider: Provider, written: string): string | undefined {
   switch (route.kind) {
     case 'metered':
       return 'metered: tokens';
-    case 'late':
+    case 'lazy':
       return `metered: ${route.billing}`;
     case 'invalid':
       return `never forwarded. ${route.problem}`;

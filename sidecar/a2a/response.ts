@@ -5,7 +5,7 @@ import { isMap } from '../../core/common/plain-value.ts';
 import { KeySearch } from '../protocol/json/key-search.ts';
 import { SseEvents } from '../protocol/read-response/sse-events.ts';
 import { isEventStream } from '../protocol/response/edited-response.ts';
-import { MAX_RESULT_BYTES } from '../tasks/buffered-response.ts';
+import { MAX_RESULT_BYTES } from '../transport/buffered-response.ts';
 import type { ResponseHead } from '../transport/http1/head.ts';
 import { toId } from './request.ts';
 

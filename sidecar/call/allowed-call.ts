@@ -1,4 +1,4 @@
-// Tracks an allowed call until settlement. It is recorded once, topped up while it runs, and settled once.
+// Tracks an allowed call until settlement. It is recorded once, charged as it progresses, and settled once.
 
 import type { TargetEnding, WatchedCall } from '../../core/adaptive/watched-call.ts';
 import type { Call } from '../../core/call/call.ts';
@@ -9,8 +9,8 @@ import type { ReservationId } from '../../core/chain/reservation-table.ts';
 import { actualOfGroup, hasRequestedModel, type ModelGroup } from '../../core/decide/model-groups.ts';
 import { actualOf, UNSENT } from '../../core/decide/settlement.ts';
 import type { Denial } from '../../core/denial/denial.ts';
-import { type CallProgress, type ReservedPart, toCharges, toEstimate } from '../../core/late/estimate.ts';
-import type { LateCall } from '../../core/late/late-job.ts';
+import { type CallProgress, type ReservedPart, toCharges, toEstimate } from '../../core/jobs/estimate.ts';
+import type { ChargedCall } from '../../core/jobs/job.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { PendingCall } from './admission-step.ts';
 import type { CallContext } from './call-context.ts';
@@ -152,31 +152,31 @@ export class AllowedCall {
    * Reports the usage so far and renews the reservation. `toReserve` is the amount to reserve under limits that use
    * learned estimates.
    */
-  topUp(usedSoFar: CostVector, toReserve?: CostVector): void {
+  reportProgress(usedSoFar: CostVector, toReserve?: CostVector): void {
     const { governor } = this.#context;
     for (const each of this.#reservations) {
       // Charge only the requested model for now, because whether another model ran is known only at the end of the
       // response.
-      if (countsRequestedModel(each)) governor.topUp(each.id, usedSoFar, toReserve);
-      else governor.topUp(each.id, UNSENT);
+      if (countsRequestedModel(each)) governor.reportProgress(each.id, usedSoFar, toReserve);
+      else governor.reportProgress(each.id, UNSENT);
     }
   }
 
   /** Renews the reservation without changing its amounts. */
   renew(): void {
-    this.topUp(actualOf({ kind: 'counted' }));
+    this.reportProgress(actualOf({ kind: 'counted' }));
   }
 
-  /** Settles at the reserved amount after `ttlMs`, unless the reservation is topped up or renewed first. */
+  /** Settles at the reserved amount after `ttlMs`, unless progress is reported or the reservation is renewed first. */
   expireAfter(ttlMs: number): void {
     for (const { id } of this.#reservations) this.#context.governor.renew(id, ttlMs);
   }
 
   /**
    * Describes the call as a job that is settled later. Also raises its reservations to the estimate, so that at least
-   * this much stays charged after a crash. See `LateCall.details`.
+   * this much stays charged after a crash. See `ChargedCall.details`.
    */
-  toLateCall(details: unknown, progress?: CallProgress): LateCall {
+  toChargedCall(details: unknown, progress?: CallProgress): ChargedCall {
     // If a Shadow limit would have denied the call, that limit has not charged it.
     const parts = this.#reservations.map((part) =>
       this.decided.shadow === undefined
@@ -185,14 +185,14 @@ export class AllowedCall {
     );
     const estimate = toEstimate(parts, progress);
     for (const { id } of this.#reservations)
-      this.#context.governor.topUp(id, actualOf({ kind: 'counted' }), estimate);
+      this.#context.governor.reportProgress(id, actualOf({ kind: 'counted' }), estimate);
     const { tenant, agent, user, userVerified, session, model, upstream, pod } = this.call;
     const keys = this.call.keys && toRecordedValues(this.call.keys);
     const caller = { tenant, agent, user, userVerified, session, model, upstream, pod, keys };
     return { decision: this.id, caller, estimate, charges: toCharges(parts), details };
   }
 
-  /** Ends the call and charges the estimate from `toLateCall`. The actual usage is reported when the job is settled. */
+  /** Ends the call and charges the estimate from `toChargedCall`. The actual usage is reported when the job is settled. */
   defer(estimate: CostVector, status: number): void {
     this.settle({
       // Compute time is never corrected later, so keep the amount charged so far.
@@ -219,7 +219,7 @@ export class AllowedCall {
       this.#unreleased = settlement;
       // Only a positive compute time stops the charges for elapsed time.
       if (settlement.actual?.[UNIT_INDEX.ToolCalls])
-        this.topUp(actualOf({ kind: 'ran', ranMs: Math.max(1, durationMs) }));
+        this.reportProgress(actualOf({ kind: 'ran', ranMs: Math.max(1, durationMs) }));
     } else this.#settleReservations(settlement);
     this.#onEnd?.(settlement);
     this.#context.observer.settled({

@@ -175,14 +175,16 @@ export class Governor {
    * Reports an open call's usage so far. `toReserve` is the amount to reserve under limits that use learned estimates.
    * Both values are cumulative.
    */
-  topUp(reservation: ReservationId, usedSoFar: CostVector, toReserve = usedSoFar): void {
-    this.#persistence.locked(() => this.#decider.topUp(reservation, usedSoFar, this.#now(), toReserve));
+  reportProgress(reservation: ReservationId, usedSoFar: CostVector, toReserve = usedSoFar): void {
+    this.#persistence.locked(() =>
+      this.#decider.reportProgress(reservation, usedSoFar, this.#now(), toReserve),
+    );
     this.#waiting.topUpGrants(reservation, usedSoFar, toReserve);
   }
 
-  /** Runs `topUps`, and saves all of its `topUp` calls in one write. It must not decide or settle a call. */
-  topUpTogether(topUps: () => void): void {
-    this.#persistence.locked(topUps);
+  /** Runs `reports`, and saves all of its `reportProgress` calls in one write. It must not decide or settle a call. */
+  reportTogether(reports: () => void): void {
+    this.#persistence.locked(reports);
   }
 
   /**

@@ -7,7 +7,7 @@ import type { BudgetSearch } from '../../core/budgets/budget-search.ts';
 import type { Call } from '../../core/call/call.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import type { Denial, PolicyName } from '../../core/denial/denial.ts';
-import type { OpenJob } from '../../core/late/open-job.ts';
+import type { OpenJob } from '../../core/jobs/open-job.ts';
 import type { CauseFacts } from '../../core/page/denial-cause.ts';
 import type { Selectable } from '../../core/policy/plan.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';

@@ -16,7 +16,7 @@ export interface SharedGrant {
    * Reports the usage so far. `toReserve` is the amount to reserve under limits that use learned estimates. Both values
    * are cumulative.
    */
-  topUp(usedSoFar: CostVector, toReserve: CostVector): void;
+  reportProgress(usedSoFar: CostVector, toReserve: CostVector): void;
 }
 
 /** The owners' combined reply. Either every owner has granted the call, or nothing is reserved anywhere. */

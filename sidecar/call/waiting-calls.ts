@@ -108,7 +108,7 @@ export class WaitingCalls {
 
   /** Reports the progress of an open call to the owners that granted it, if any. */
   topUpGrants(reservation: ReservationId, usedSoFar: CostVector, held: CostVector): void {
-    for (const grant of this.#grants.get(reservation) ?? []) grant.topUp(usedSoFar, held);
+    for (const grant of this.#grants.get(reservation) ?? []) grant.reportProgress(usedSoFar, held);
   }
 
   /** Reports the actual usage of a call to the owners that granted it, if any. */

@@ -32,9 +32,9 @@ import type { TaskStorage } from '../tasks/store/task-records.ts';
 import { ControlApprovals } from './control-approvals.ts';
 import { checkNewest, checkOwners, checkReplicas, type OwnerlessLimit } from './control-checks.ts';
 import { ControlGatewayStore } from './control-gateway-store.ts';
+import { ControlJobStore } from './control-job-store.ts';
 import { ControlKeys } from './control-keys.ts';
 import { ControlLabels } from './control-labels.ts';
-import { ControlLateStore } from './control-late-store.ts';
 import { ControlPeers } from './control-peers.ts';
 import { type AppliedPolicies, ControlPolicies, type PolicyListener } from './control-policies.ts';
 import { ControlPrices } from './control-prices.ts';
@@ -86,7 +86,7 @@ export class ControlPlane {
   /** Stores approval requests in the control plane. */
   readonly approvals: ControlApprovals;
   /** Stores open jobs in the control plane. */
-  readonly late: ControlLateStore;
+  readonly jobs: ControlJobStore;
   /** Stores a gateway's records in the control plane. */
   readonly gatewayStore: ControlGatewayStore;
   /** Reports usage, for the history and the web UI. */
@@ -133,7 +133,7 @@ export class ControlPlane {
       () => this.#link?.taskStreams.filter(({ keepsApprovals }) => keepsApprovals) ?? [],
       options.clock,
     );
-    this.late = new ControlLateStore(
+    this.jobs = new ControlJobStore(
       () => this.#link?.streams.filter(({ storesOpenJobs }) => storesOpenJobs) ?? [],
       options.clock,
     );
@@ -393,7 +393,7 @@ export class ControlPlane {
         prices: (compressed) => this.#listed(this.prices.applyUpdate(compressed)),
         reply: (reply) => this.#owners.handleReply(reply),
         taskReply: (reply) => this.#tasks.handleReply(reply),
-        lateReply: (reply) => this.late.receive(reply),
+        lateReply: (reply) => this.jobs.receive(reply),
         approvalReply: (reply) => this.approvals.handleReply(reply),
         gatewayPeers: (stream, peers) => this.peers.receive(stream, peers),
         gatewayReply: (reply) => this.gatewayStore.receive(reply),
@@ -404,7 +404,7 @@ export class ControlPlane {
           this.#saved?.listCompanions();
           this.#owners.connect();
           this.#tasks.advance();
-          this.late.advance();
+          this.jobs.advance();
           this.gatewayStore.advance();
           this.usage.connect();
           this.traffic.connect();

@@ -3,7 +3,7 @@
 // because a caller could then keep registering new ones.
 
 import { BoundedMap } from '../../core/common/bounded-map.ts';
-import { SharedCapacity } from '../../core/common/member-share.ts';
+import { SharedCapacity } from '../../core/common/caller-share.ts';
 import type { PoolClaim } from './pool-claim.ts';
 
 /** Maximum number of unlisted names that one process accepts in its lifetime. */

@@ -39,7 +39,7 @@ export function changeEndpoint(
   route: Route | undefined,
   change: (endpoint: Endpoint) => Endpoint,
 ): Route | undefined {
-  if (route?.kind === 'late') return { ...route, load: (headers) => route.load(headers).then(change) };
+  if (route?.kind === 'lazy') return { ...route, load: (headers) => route.load(headers).then(change) };
   return route?.kind === 'metered' ? { ...route, endpoint: change(route.endpoint) } : route;
 }
 

@@ -28,7 +28,7 @@ import type { TurnDialect } from './turns/turn-dialect.ts';
  * The classification of a request path.
  * - metered: the body contains calls, which `endpoint` parses. If the path names the model, the endpoint is created for
  *   that model.
- * - late: metered too, by an endpoint whose code is loaded on first use. `billing` describes the charge for
+ * - lazy: metered too, by an endpoint whose code is loaded on first use. `billing` describes the charge for
  *   docs/reference/routes.md.
  * - free: counts as a request, but costs no tokens or dollars (model lists, count_tokens, reads).
  * - report: free, but the response may report the usage of the background call `id`, in the format of `endpoint`.
@@ -38,7 +38,7 @@ import type { TurnDialect } from './turns/turn-dialect.ts';
  */
 export type Route =
   | { readonly kind: 'metered'; readonly endpoint: Endpoint }
-  | { readonly kind: 'late'; readonly billing: string; load(headers: RouteHeaders): Promise<Endpoint> }
+  | { readonly kind: 'lazy'; readonly billing: string; load(headers: RouteHeaders): Promise<Endpoint> }
   | { readonly kind: 'free'; readonly missing?: MissingFacts }
   | { readonly kind: 'report'; readonly endpoint: Endpoint; readonly id: string }
   | {

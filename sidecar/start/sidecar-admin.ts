@@ -1,7 +1,7 @@
 // Admin actions for a single `flyball run` or `flyball serve` process.
 
 import type { HistoryReader } from '../../core/history/usage-history.ts';
-import type { OpenJob } from '../../core/late/open-job.ts';
+import type { OpenJob } from '../../core/jobs/open-job.ts';
 import { type AdminAction, adminRoutes, type SidecarAdmin } from '../../lib/admin/admin.ts';
 import type { ApprovalKeeper } from '../../lib/admin/approval-keeper.ts';
 import type { SidecarAdminRoutes } from '../front-ends/http/admin-routes.ts';

@@ -28,7 +28,7 @@ import type { RequestPath } from '../front-ends/http/request-router.ts';
 import type { OpenSockets } from '../front-ends/http/socket-front-end.ts';
 import { AgentRoster } from '../identity/agent-roster.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
-import { openLocalLate, openSharedLate } from '../late/open-late.ts';
+import { openLocalJobs, openSharedJobs } from '../jobs/open-jobs.ts';
 import { openBypassWatch } from '../observe/bypass/open-bypass-watch.ts';
 import { watchGrowth } from '../observe/notices/watch-growth.ts';
 import { openOtlp } from '../observe/otlp/open-otlp.ts';
@@ -170,11 +170,11 @@ async function start(
     telemetry,
     records,
   });
-  const lateContext = { ...parts, ...shared, ...context };
-  const { late, openJobs } =
+  const jobContext = { ...parts, ...shared, ...context };
+  const { settlements, openJobs } =
     control === undefined
-      ? openLocalLate(callRecordPlaceOf(parts), lateContext)
-      : openSharedLate(control.late, lateContext);
+      ? openLocalJobs(callRecordPlaceOf(parts), jobContext)
+      : openSharedJobs(control.jobs, jobContext);
   const usage = () => withSellers(records.usage(), upstreams);
   const plans = () => governorParts.plans.views();
   const activity = (): AgentActivity[] => records.activity(proxy.openByAgent());
@@ -199,7 +199,7 @@ async function start(
     ...shared,
     meter: createModelMeter(saved.estimator, prices, settings.strictCaps),
     prices,
-    late,
+    settlements,
     plans: governorParts.plans,
     upstreams,
     catalog,
@@ -218,7 +218,7 @@ async function start(
     isGateway: !!parts.gateway,
     signing: settings,
     clientSeen: bypass?.clientSeen,
-    person: toAdminRoutes({ ...governorParts, openJobs }, records.history, parts.confirmation),
+    admin: toAdminRoutes({ ...governorParts, openJobs }, records.history, parts.confirmation),
     withheld,
     ...openTools(settings, control?.tasks, {
       ...shared,

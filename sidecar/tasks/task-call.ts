@@ -1,15 +1,15 @@
 // Makes the call for a task. It is an ordinary call, except that its response is buffered. If it is denied with a retry
 // delay, it is retried.
 
-import { type CapacityShare, SharedCapacity } from '../../core/common/member-share.ts';
+import { type CapacityShare, SharedCapacity } from '../../core/common/caller-share.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { executedOf } from '../../core/denial/deny-class.ts';
 import type { OpenState } from '../../core/tasks/task.ts';
 import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import type { DenialOf } from '../call/open-calls.ts';
+import { BufferedResponse, type ResponseListener } from '../transport/buffered-response.ts';
 import { IncomingBody } from '../transport/http1/incoming-body.ts';
 import type { Messages } from '../transport/http1/request-handler.ts';
-import { BufferedResponse, type ResponseListener } from './buffered-response.ts';
 import type { SendRequest, StartCall, StartedCall, TaskOutcome, TaskRequest } from './task-request.ts';
 
 export type TaskCallContext = {

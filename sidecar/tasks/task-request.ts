@@ -4,9 +4,9 @@ import type { Call } from '../../core/call/call.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import type { Task, TaskEnding, TaskPlan } from '../../core/tasks/task.ts';
 import type { HttpResponse } from '../protocol/protocol.ts';
+import type { BufferedResponse } from '../transport/buffered-response.ts';
 import type { RequestHead } from '../transport/http1/head.ts';
 import type { Messages, ResponseWriter, WholeResponse } from '../transport/http1/request-handler.ts';
-import type { BufferedResponse } from './buffered-response.ts';
 
 /** The outcome of a task. Without `response` there is no result. */
 export type TaskOutcome = Omit<TaskEnding, 'result'> & { readonly response?: WholeResponse };

@@ -1,7 +1,7 @@
 // What a caller can do with tasks, in any protocol: submit, read, list, watch and cancel.
 
 import { createHmac, hash, randomUUID } from 'node:crypto';
-import { SharedCapacity } from '../../core/common/member-share.ts';
+import { SharedCapacity } from '../../core/common/caller-share.ts';
 import {
   createTask,
   end,

@@ -71,7 +71,7 @@ class Conversation {
           ...this.#wake(),
         ];
       case 'topup':
-        return [this.#topUp(plain[0] ?? '', Number(options.get('used')))];
+        return [this.#reportProgress(plain[0] ?? '', Number(options.get('used')))];
       case 'tick':
         this.#decider.chargeRunning(this.#nowMs);
         return ['ok'];
@@ -148,8 +148,12 @@ class Conversation {
     return settled ? `${name} settled` : `${name} was settled already`;
   }
 
-  #topUp(name: string, used: number): string {
-    const open = this.#decider.topUp(this.#open.get(name) ?? -1, amounts({ TotalTokens: used }), this.#nowMs);
+  #reportProgress(name: string, used: number): string {
+    const open = this.#decider.reportProgress(
+      this.#open.get(name) ?? -1,
+      amounts({ TotalTokens: used }),
+      this.#nowMs,
+    );
     return open ? 'ok' : `${name} was settled already`;
   }
 

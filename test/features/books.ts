@@ -5,7 +5,7 @@ import { request } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { type FoundBudgets, valuesOf } from '../../core/budgets/budget-search.ts';
-import type { OpenJob } from '../../core/late/open-job.ts';
+import type { OpenJob } from '../../core/jobs/open-job.ts';
 import type { SharesView } from '../../operator/shares-view.ts';
 import { type Books, type Limit, type Policies, type Spent, START_MS, type Usage } from './model.ts';
 import { isMetered, limitsOf } from './rules.ts';

@@ -2,7 +2,8 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { agentLines } from '../../cli/kube/agents.ts';
-import { HOUR_MS, NO_AMOUNTS } from '../../core/history/hour-sum.ts';
+import { HOUR_MS } from '../../core/common/time-units.ts';
+import { NO_AMOUNTS } from '../../core/history/hour-sum.ts';
 import type { HistoryQuery } from '../../core/history/usage-history.ts';
 import { parsePolicy } from '../../core/policy/parse.ts';
 import { adminClient } from '../../lib/admin/client.ts';

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { DAY_MS } from '../../core/common/time-units.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
 import { createInstruments } from '../../lib/runtime/instruments.ts';
 import { createTelemetry } from '../../lib/runtime/telemetry.ts';
@@ -13,7 +14,6 @@ import { Certificates } from '../../operator/kube/certificates/certificates.ts';
 import { EtcdCertificates } from '../../operator/kube/certificates/etcd-certificates.ts';
 import { CONTROL_METRICS } from '../../operator/metrics.ts';
 
-const DAY_MS = 86_400_000;
 const NOW_MS = Date.parse('2026-01-01T00:00:00Z');
 
 /** The days until each certificate expires, as a scrape shows them. */

@@ -14,7 +14,7 @@ import { HttpProxy } from '../../sidecar/front-ends/http/http-proxy.ts';
 import type { ToolProtocol } from '../../sidecar/front-ends/http/tool-protocol.ts';
 import { AgentRoster } from '../../sidecar/identity/agent-roster.ts';
 import { openUserTokens } from '../../sidecar/identity/open-user-tokens.ts';
-import { openLocalLate } from '../../sidecar/late/open-late.ts';
+import { openLocalJobs } from '../../sidecar/jobs/open-jobs.ts';
 import { createModelMeter } from '../../sidecar/protocol/meter/model-meter.ts';
 import { ToolMeter } from '../../sidecar/protocol/meter/tool-meter.ts';
 import { OTHER_SERVICE, PROVIDERS } from '../../sidecar/protocol/providers.ts';
@@ -52,7 +52,7 @@ export async function startProxy(dialect: string, url: URL, toolProtocols: reado
       log: SILENT,
       state: { kind: 'memory', userFolder: undefined },
     }),
-    ...openLocalLate(
+    ...openLocalJobs(
       { folder: undefined, prefix: '' },
       {
         governor,

@@ -13,10 +13,10 @@ export type PageActions = Pick<Admin, 'stop' | 'answer' | 'findBudgets' | 'chang
  *
  * @throws Problem from any method if its store is unavailable.
  * @example
- * const [state, actions] = await Promise.all([source.state(), source.acts()]);
+ * const [state, actions] = await Promise.all([source.state(), source.actions()]);
  */
 export interface PageSource extends PageActions, Pick<Admin, 'approvalCall'> {
   readonly history: HistoryReader;
   state(): Promise<PageState>;
-  acts(): Promise<ActionHistory>;
+  actions(): Promise<ActionHistory>;
 }

@@ -55,7 +55,7 @@ export class PageViews {
   readonly #clock: Clock;
   readonly #spend: SpendReader;
   readonly #state = new AsyncCache<PageState>(1);
-  readonly #acts = new AsyncCache<ActionHistory>(1);
+  readonly #actions = new AsyncCache<ActionHistory>(1);
   readonly #scenes = new AsyncCache<Scene>(16);
   readonly #days = new AsyncCache<Days>(64);
   readonly #forecasts = new AsyncCache<Forecast | null>(256);
@@ -71,7 +71,7 @@ export class PageViews {
 
   /** Clears the caches after an action, so that the next views read the state again. */
   forget(): void {
-    for (const kept of [this.#state, this.#acts, this.#scenes]) kept.clear();
+    for (const kept of [this.#state, this.#actions, this.#scenes]) kept.clear();
   }
 
   scene(context: ViewerContext): Promise<Scene> {
@@ -144,11 +144,11 @@ export class PageViews {
   async activity(context: ViewerContext, offset: number): Promise<ActivityReply> {
     const [history, { agents }] = await Promise.all([this.#earlierActions(), this.scene(context)]);
     const { rows, total } = toActionRows(history, context, { offset, count: PAGE_ROWS });
-    return { acts: rows, after: toNextCursor(offset, total), ...toDeniedCalls(agents.values()) };
+    return { actions: rows, after: toNextCursor(offset, total), ...toDeniedCalls(agents.values()) };
   }
 
   #earlierActions(): Promise<ActionHistory> {
-    return this.#acts.get('', cachedFor(this.#clock), () => this.#source.acts());
+    return this.#actions.get('', cachedFor(this.#clock), () => this.#source.actions());
   }
 
   #daysOf(context: ViewerContext): Promise<Days> {

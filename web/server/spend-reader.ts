@@ -2,7 +2,8 @@
 // changed. The reader yields to the event loop between steps, so that it does not delay calls.
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { HOUR_MS, sumAmounts, type UsageAmounts } from '../../core/history/hour-sum.ts';
+import { HOUR_MS } from '../../core/common/time-units.ts';
+import { sumAmounts, type UsageAmounts } from '../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryReader, HistoryRow, Span } from '../../core/history/usage-history.ts';
 import { dimensionOf, valueOfGroup } from '../../core/history/usage-report.ts';
 import type { AgentParts } from '../../core/page/agent-view.ts';

@@ -75,7 +75,7 @@ async function activeStops({ source, context }: ActionContext): Promise<StopActi
 }
 
 async function actsOn({ source, context }: ActionContext, id: string): Promise<StopAction[]> {
-  const { stops } = await source.acts();
+  const { stops } = await source.actions();
   return stops.filter(
     (action) => sees(context, namespaceOfStop(action)) && idOfTarget(action.target, context) === id,
   );

@@ -30,7 +30,7 @@ export async function submitVerdict(
     ({ state }) => state === 'open',
   );
   if (open.length === 0)
-    throw toAlreadyDecided(acting, findRequests(acting, id, (await source.acts()).answers).at(-1));
+    throw toAlreadyDecided(acting, findRequests(acting, id, (await source.actions()).answers).at(-1));
   for (const request of open) checkRight(acting.context.acts, namespaceOfRequest(request));
   const outcomes: VerdictOutcome[] = [];
   for (const { id, budget } of open) {
@@ -90,7 +90,7 @@ function toReply(acting: ActionContext, outcomes: readonly VerdictOutcome[], all
 /** Withdraws a remembered approval, or reverts the unspent part of the top-ups granted by these approvals. */
 export async function undoVerdicts(acting: ActionContext, ids: readonly string[]): Promise<ActionReply> {
   const wanted = new Set(ids);
-  const verdicts = (await acting.source.acts()).answers.filter(
+  const verdicts = (await acting.source.actions()).answers.filter(
     ({ id, namespace }) => wanted.has(id) && reaches(acting.context.reads, namespace),
   );
   const remembered = verdicts.find(({ remember }) => remember !== undefined);

@@ -2,6 +2,7 @@
 
 import { accessSync, constants, existsSync, statfsSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
+import { DAY_MS } from '../../../core/common/time-units.ts';
 import { policyLabel, policyName } from '../../../core/denial/denial.ts';
 import { selects } from '../../../core/policy/plan.ts';
 import { describeProblem } from '../../../core/policy/problem.ts';
@@ -22,7 +23,6 @@ import { describeTarget, withoutDefaultNamespace } from '../../stops/stop-words.
 import type { CheckFinding } from '../check.ts';
 import { fromMessage, type Laptop, type LaptopCheck } from './laptop.ts';
 
-const DAY_MS = 86_400_000;
 /**
  * List prices are considered stale after this many days, because new models ship every few weeks. A custom price table,
  * by contrast, changes only when a contract does.

@@ -7,7 +7,7 @@ import { describeUnclearProviders } from '../../local-sidecar/environment.ts';
 import { describeEscapes } from '../../local-sidecar/outer-sidecars.ts';
 import type { AlwaysOnRun } from '../always-on.ts';
 import type { Remarks } from '../command-setup.ts';
-import type { CommandGovernor } from '../governor-types.ts';
+import type { CommandSidecar } from '../command-sidecar.ts';
 import { describeIdleToolRules } from './idle-tool-rules.ts';
 
 type StartingRun = {
@@ -23,15 +23,15 @@ type StartingRun = {
 /** Returns the lines to print. */
 export function describeStart(
   { settings, terminal: { env }, alwaysOn, hasNotes }: StartingRun,
-  governor: Extract<CommandGovernor, { kind: 'found' }>,
+  connected: Extract<CommandSidecar, { kind: 'found' }>,
   capture: CaptureMode,
   remarks: readonly Remarks[],
 ): string {
   return (
     (hasNotes ? remarks.flatMap(({ notes }) => notes) : []).map((note) => `flyball: ${note}\n`).join('') +
-    describeIdleToolRules(governor.policies, settings, governor.providers, env) +
+    describeIdleToolRules(connected.policies, settings, connected.providers, env) +
     describeUnclearProviders(env, settings.upstreams, settings.join === undefined ? capture : 'joined') +
-    governor.warnings +
+    connected.warnings +
     remarks
       .flatMap(({ warnings }) => warnings)
       .concat(alwaysOn?.warning ?? [])

@@ -6,7 +6,7 @@ import type { Denial } from '../../../core/denial/denial.ts';
 import type { OwnApprovals } from '../../../sidecar/steps/approvals/open-approvals.ts';
 import { describeIgnored } from '../../approvals/approval-lines.ts';
 import type { ApprovalListener } from '../../local-sidecar/output/sidecar-events.ts';
-import type { GovernorOptions } from '../governor-types.ts';
+import type { CommandSidecarOptions } from '../command-sidecar.ts';
 import { createApprovalBanner } from '../output/approval-banner.ts';
 import type { Dialog, Suspension } from './suspension.ts';
 
@@ -21,7 +21,7 @@ export type RunApprovals = ApprovalListener & {
 
 /** `approvalsOf` is called only after a request has been opened, so the sidecar may start later. */
 export function watchOwnApprovals(
-  { settings, terminal }: Pick<GovernorOptions, 'settings' | 'terminal'>,
+  { settings, terminal }: Pick<CommandSidecarOptions, 'settings' | 'terminal'>,
   suspension: Suspension,
   approvalsOf: () => OwnApprovals | undefined,
 ): RunApprovals {

@@ -1,7 +1,7 @@
 // Sets up what a person can do with Ctrl-Z in a run that has its own sidecar.
 
 import type { Sidecar } from '../../../sidecar/start/sidecar.ts';
-import type { GovernorOptions } from '../governor-types.ts';
+import type { CommandSidecarOptions } from '../command-sidecar.ts';
 import type { TopUpGuide } from '../output/top-up-guide.ts';
 import { type RunApprovals, watchOwnApprovals } from './run-approvals.ts';
 import { openTopUps } from './run-top-ups.ts';
@@ -20,7 +20,7 @@ type RunPrompts = {
 
 /** `sidecarOf` is called only after an event of the sidecar, so the sidecar may start later. */
 export function openPrompts(
-  options: Pick<GovernorOptions, 'settings' | 'terminal' | 'client'>,
+  options: Pick<CommandSidecarOptions, 'settings' | 'terminal' | 'client'>,
   sidecarOf: () => Sidecar | undefined,
 ): RunPrompts {
   const { control, confirmation } = options.settings;

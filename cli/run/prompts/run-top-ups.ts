@@ -9,13 +9,13 @@ import { NO_STATE } from '../../../sidecar/state/open-state.ts';
 import type { Terminal } from '../../command/command.ts';
 import { toShellWord } from '../../command/shell-word.ts';
 import { canConfirm } from '../../confirm/shown-code.ts';
-import type { GovernorOptions } from '../governor-types.ts';
+import type { CommandSidecarOptions } from '../command-sidecar.ts';
 import { TopUpGuide } from '../output/top-up-guide.ts';
 import type { Dialog, Suspension } from './suspension.ts';
 
 /** `budgetsOf` is called only after a budget has run low, so the sidecar may start later. */
 export function openTopUps(
-  { settings, terminal }: Pick<GovernorOptions, 'settings' | 'terminal'>,
+  { settings, terminal }: Pick<CommandSidecarOptions, 'settings' | 'terminal'>,
   suspension: Suspension,
   budgetsOf: () => Sidecar['budgets'] | undefined,
 ): TopUpGuide {

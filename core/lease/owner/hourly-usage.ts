@@ -2,7 +2,7 @@
 // if the sidecar dies. Invariant: the result is at most its usage in the last hour, so a lost share never costs more
 // than its sidecar has spent. With `isExtrapolated`, the rest of the first hour is added, but only from a sustained rate.
 
-import { HOUR_MS } from '../../history/hour-sum.ts';
+import { HOUR_MS } from '../../common/time-units.ts';
 import { SLACK } from '../protocol/safety.ts';
 import type { OwnerTuning } from './tuning.ts';
 

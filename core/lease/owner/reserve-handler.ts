@@ -56,7 +56,7 @@ export class ReserveHandler {
   applyReport(
     sidecar: string,
     session: OwnerSession,
-    { reserveRequests, decided, endedBelow, ends, topUps }: SidecarReport,
+    { reserveRequests, decided, endedBelow, ends, progress }: SidecarReport,
     nowMs: number,
   ): void {
     for (const id of decided) {
@@ -66,9 +66,10 @@ export class ReserveHandler {
     session.requests.forgetBelow(endedBelow);
     for (const request of reserveRequests)
       if (request.isRunning) this.#receive(sidecar, session, request, nowMs);
-    for (const { id, usedSoFar, held } of topUps) {
+    for (const { id, usedSoFar, held } of progress) {
       const state = session.requests.open.get(id)?.state;
-      if (state?.kind === 'granted') this.#owner.decider.topUp(state.reservation, usedSoFar, nowMs, held);
+      if (state?.kind === 'granted')
+        this.#owner.decider.reportProgress(state.reservation, usedSoFar, nowMs, held);
     }
     for (const { id, used } of ends) this.#end(session, id, used, nowMs);
     for (const request of reserveRequests)

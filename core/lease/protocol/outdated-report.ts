@@ -16,7 +16,7 @@ export function isOutdatedBy(report: SidecarReport, later: SidecarReport): boole
     isSubset(report.slotShares ?? [], later.slotShares ?? [], 'bucket') &&
     isSubset(report.equalAllowances, later.equalAllowances, 'rule') &&
     isSubset(report.ends, later.ends, 'id') &&
-    isSubset(report.topUps, later.topUps, 'id') &&
+    isSubset(report.progress, later.progress, 'id') &&
     isSubset<{ readonly id: number }>(report.reserveRequests, [...later.reserveRequests, ...later.ends], 'id')
   );
 }

@@ -51,7 +51,7 @@ export type ReserveEnd = { readonly id: number; readonly used: CostVector | unde
  * A progress update with a running call's cumulative usage. `held` is the amount to keep reserved under learned limits,
  * and defaults to `usedSoFar`.
  */
-export type ReserveTopUp = {
+export type ReserveProgress = {
   readonly id: number;
   readonly usedSoFar: CostVector;
   readonly held?: CostVector | undefined;
@@ -66,7 +66,7 @@ export const REPORT_BOUNDS = {
   decided: 5_000,
   reserveRequests: 100,
   ends: 1_000,
-  topUps: 1_000,
+  progress: 1_000,
   shares: 100,
   equalAllowances: 64,
   equalText: 40_960,
@@ -124,7 +124,7 @@ export type SidecarReport = ShareReports & {
   readonly endedBelow: number;
   readonly reserveRequests: readonly ReserveRequest[];
   readonly ends: readonly ReserveEnd[];
-  readonly topUps: readonly ReserveTopUp[];
+  readonly progress: readonly ReserveProgress[];
   /** Timed leases, which only older sidecar versions send. */
   readonly leases: readonly LeaseReport[];
   /**

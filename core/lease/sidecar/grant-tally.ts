@@ -46,7 +46,7 @@ export class GrantTally {
     this.#sinceMs = sinceMs;
   }
 
-  topUp(usedSoFar: CostVector): void {
+  reportProgress(usedSoFar: CostVector): void {
     for (const entry of this.#entries) entry.held = Math.max(entry.held, unitsIn(usedSoFar, entry, 0));
   }
 

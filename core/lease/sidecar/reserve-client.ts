@@ -12,9 +12,9 @@ import {
   type OwnerReply,
   REPORT_BOUNDS,
   type ReserveEnd,
+  type ReserveProgress,
   type ReserveReply,
   type ReserveRequest,
-  type ReserveTopUp,
   SENT_TOP_UPS,
   SENT_TOP_UPS_WITH_SLOTS,
   type SidecarReport,
@@ -80,7 +80,7 @@ export class ReserveClient {
   /** The requests that have no reply yet, ascending. */
   readonly #waiting = new Map<number, SentRequest>();
   readonly #ends = new Map<number, OpenEnd>();
-  readonly #topUps = new Map<number, ReserveTopUp>();
+  readonly #progress = new Map<number, ReserveProgress>();
   /** The send time of each report. An entry is kept as long as a reply to that report could still be valid. */
   readonly #sentMs = new Map<number, number>();
   #lastReportMs = DUE;
@@ -152,11 +152,11 @@ export class ReserveClient {
   }
 
   /** Reports what a running call has used so far, and what to keep reserved for it. */
-  topUp(id: number, usedSoFar: CostVector, held: CostVector): void {
+  reportProgress(id: number, usedSoFar: CostVector, held: CostVector): void {
     const open = this.#open.get(id);
-    open?.tally?.topUp(usedSoFar);
+    open?.tally?.reportProgress(usedSoFar);
     if (open?.isGranted !== true) return;
-    this.#topUps.set(open.request.id, {
+    this.#progress.set(open.request.id, {
       id: open.request.id,
       usedSoFar: beyond(usedSoFar, open.charged) ?? usedSoFar,
       held: beyond(held, open.charged),
@@ -222,7 +222,7 @@ export class ReserveClient {
     const ends = this.#takeEnds(nowMs);
     if (leaving) this.#shares?.leave(nowMs);
     const { equalAllowances = [], shares = [], slotShares } = this.#shares?.takeReports(nowMs) ?? {};
-    const topUps = this.#takeTopUps(slotShares !== undefined);
+    const progress = this.#takeProgress(slotShares !== undefined);
     const decided = this.#decided.splice(0, REPORT_BOUNDS.decided);
     this.#decidedDueMs = this.#decided.length === 0 ? Number.POSITIVE_INFINITY : DUE;
     // A report that frees a slot may be early, and must not let new requests skip their pause.
@@ -247,7 +247,7 @@ export class ReserveClient {
       endedBelow: Math.min(firstOf(this.#byNumber)?.request.id ?? this.#nextNumber, ...this.#ends.keys()),
       reserveRequests,
       ends,
-      topUps,
+      progress,
       leases: [],
       equalAllowances,
       shares,
@@ -295,11 +295,11 @@ export class ReserveClient {
     return ends.map(({ end }) => end);
   }
 
-  #takeTopUps(hasSlotShares: boolean): ReserveTopUp[] {
+  #takeProgress(hasSlotShares: boolean): ReserveProgress[] {
     const most = hasSlotShares ? SENT_TOP_UPS_WITH_SLOTS : SENT_TOP_UPS;
-    const topUps = [...this.#topUps.values()].slice(0, most);
-    for (const { id } of topUps) this.#topUps.delete(id);
-    return topUps;
+    const progress = [...this.#progress.values()].slice(0, most);
+    for (const { id } of progress) this.#progress.delete(id);
+    return progress;
   }
 
   /** The due requests, up to the size limit of one report. */
@@ -393,7 +393,7 @@ export class ReserveClient {
     this.#open.delete(id);
     this.#byNumber.delete(request.id);
     this.#waiting.delete(request.id);
-    this.#topUps.delete(request.id);
+    this.#progress.delete(request.id);
   }
 
   /** A grant for a request that has ended blocks its slot until the owner learns of that. */
@@ -445,7 +445,7 @@ export class ReserveClient {
     this.#shares?.adopt();
     const opens = [...this.#open.values()];
     const ends = [...this.#ends.values()];
-    for (const known of [this.#open, this.#byNumber, this.#waiting, this.#ends, this.#topUps, this.#sentMs])
+    for (const known of [this.#open, this.#byNumber, this.#waiting, this.#ends, this.#progress, this.#sentMs])
       known.clear();
     this.#shares?.slots.adopt(leasesSlots ? undefined : (of) => this.#reportRunning(of, nowMs));
     const over = ends.map((end) => ({ ...end.open, over: end.over }));

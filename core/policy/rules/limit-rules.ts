@@ -4,6 +4,7 @@ import { METERED_UNITS, UNIT_TABLE, UNITS, type Unit } from '../../call/unit.ts'
 import { attempt } from '../../common/attempt.ts';
 import { isTimeZone } from '../../common/calendar.ts';
 import { listOf, mapOf } from '../../common/plain-value.ts';
+import { HOUR_MS, SECOND_MS } from '../../common/time-units.ts';
 import { parseTimestamp } from '../../common/timestamp.ts';
 import { type Finding, invalid, outdated, type Path, suspicious } from '../finding.ts';
 import { isLogged, leastStrictBucket, MOST_LOGGED } from '../strict.ts';
@@ -14,9 +15,6 @@ import { checkIdle } from './idle-rules.ts';
 import { checkSessions } from './session-rules.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
-
-const SECOND_MS = 1_000;
-const HOUR_MS = 3_600_000;
 
 const BOUNDS = ['rates', 'budget', 'max'] as const;
 

@@ -2,6 +2,7 @@
 // are wrong. They skip missing or malformed values, which the shape check reports.
 
 import { isMap, listOf, mapOf } from '../../common/plain-value.ts';
+import { HOUR_MS } from '../../common/time-units.ts';
 import { POLICY_KINDS, type PolicyKind } from '../description.ts';
 import { type Finding, invalid, type Path } from '../finding.ts';
 import { hintFor, oneOf } from '../shape.ts';
@@ -14,8 +15,6 @@ import { checkOverrides } from './override-rules.ts';
 import { checkSessionBounds } from './session-rules.ts';
 import { checkTexts } from './text-rules.ts';
 import { checkWhens } from './when-rules.ts';
-
-const HOUR_MS = 3_600_000;
 
 const TASK_TIMES = [
   { field: 'after', leastMs: 0, mostMs: HOUR_MS, range: '0s to 1h' },

@@ -2,6 +2,7 @@
 
 import { MICROS_PER_USD } from '../../call/unit.ts';
 import { MEDIA, type Medium, type SoldUnit } from '../../call/usage.ts';
+import { DAY_MS } from '../../common/time-units.ts';
 import {
   ANY_VARIANT,
   type Factors,
@@ -79,8 +80,6 @@ export const PRICE_KEYS: ReadonlySet<string> = new Set([
 
 /** The keys of `when` that name a service tier. */
 const TIER_KEYS = ['service_tier', 'processing', 'speed'];
-
-const DAY_MS = 86_400_000;
 
 /**
  * A reasoning price below this fraction of the output price is ignored as an error. This is checked on use, because a

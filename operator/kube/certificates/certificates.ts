@@ -4,13 +4,13 @@
 // A new CA is trusted for a while before it signs anything, and stays trusted until it expires. So a rotation breaks no
 // connection.
 
+import { DAY_MS } from '../../../core/common/time-units.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { CertificateSources } from '../../certificate-metrics.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import { type Files, keepSecret, type Renewal } from '../api/shared-secret.ts';
 import { createAuthority, isDue, isKeyPair, issue, type KeyPair, termOf } from './certificate-authority.ts';
 
-const DAY_MS = 86_400_000;
 const AUTHORITY_LASTS_MS = 365 * DAY_MS;
 const OWN_LASTS_MS = 7 * DAY_MS;
 

@@ -2,11 +2,11 @@
 // That CA is valid for ten years, because etcd reloads a renewed certificate but not a new CA.
 
 import { X509Certificate } from 'node:crypto';
+import { DAY_MS } from '../../../core/common/time-units.ts';
 import type { TlsFiles } from '../../../lib/runtime/grpc-tls.ts';
 import { type Files, keepSecret, type Renewal, type SecretPlace } from '../api/shared-secret.ts';
 import { createAuthority, isDue, isKeyPair, issue, type KeyPair } from './certificate-authority.ts';
 
-const DAY_MS = 86_400_000;
 const AUTHORITY_LASTS_MS = 3_650 * DAY_MS;
 const LASTS_MS = 90 * DAY_MS;
 

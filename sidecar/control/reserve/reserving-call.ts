@@ -109,9 +109,9 @@ export class ReservingCall implements SharedGrant {
       if (state === 'granted') shardClient.end(id, actual);
   }
 
-  topUp(usedSoFar: CostVector, toReserve: CostVector): void {
+  reportProgress(usedSoFar: CostVector, toReserve: CostVector): void {
     for (const { shardClient, id, state } of this.#parts)
-      if (state === 'granted') shardClient.topUp(id, usedSoFar, toReserve);
+      if (state === 'granted') shardClient.reportProgress(id, usedSoFar, toReserve);
   }
 
   /** Cancels the reserve requests because the caller has disconnected. */

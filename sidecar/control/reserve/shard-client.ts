@@ -127,8 +127,8 @@ export class ShardClient {
     this.#notify();
   }
 
-  topUp(id: number, usedSoFar: CostVector, toReserve: CostVector): void {
-    this.#client.topUp(id, usedSoFar, toReserve);
+  reportProgress(id: number, usedSoFar: CostVector, toReserve: CostVector): void {
+    this.#client.reportProgress(id, usedSoFar, toReserve);
     this.#notify();
   }
 

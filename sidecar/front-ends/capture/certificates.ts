@@ -3,9 +3,8 @@
 
 import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } from 'node:crypto';
 import { isIP } from 'node:net';
+import { DAY_MS } from '../../../core/common/time-units.ts';
 import type { CaptureCertificates } from './captured.ts';
-
-const DAY_MS = 86_400_000;
 
 /** Apple's systems reject a server certificate that is valid for more than 825 days. */
 const VALID_DAYS = 800;

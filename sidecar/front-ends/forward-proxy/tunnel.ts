@@ -180,7 +180,7 @@ export class Tunnel implements TrackedRequest {
   }
 
   /** Renews the tunnel's reservation. */
-  topUp(): void {
+  reportProgress(): void {
     this.#allowed?.renew();
   }
 

@@ -4,7 +4,7 @@
 // own bound. No address has a fixed quota, because all callers may be behind one ingress.
 
 import type { Socket } from 'node:net';
-import { freeForBorrower, SharedCapacity } from '../../../core/common/member-share.ts';
+import { freeForBorrower, SharedCapacity } from '../../../core/common/caller-share.ts';
 import { denyAtCapacity } from '../../../core/denial/capacity.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import type { RecordCapacityDenial } from '../../call/capacity-denials.ts';

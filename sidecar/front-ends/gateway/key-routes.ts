@@ -100,7 +100,7 @@ export function keyRouteOf(service: Service, method: string, path: string): KeyR
     if (match !== null) return { kind, id: match.groups?.id };
   }
   const { kind } = routeOf(service, method, path);
-  if (kind !== 'metered' && kind !== 'late') return undefined;
+  if (kind !== 'metered' && kind !== 'lazy') return undefined;
   return { kind: path.endsWith('/responses') ? 'sealed' : 'call' };
 }
 

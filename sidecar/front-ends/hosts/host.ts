@@ -242,7 +242,7 @@ function findCall(upstreams: readonly Upstream[], method: string, path: string):
     });
   const kindAt = ({ upstream, rest }: CallRoute): string => routeOf(upstream.service, method, rest).kind;
   return (
-    routes.find((route) => route.kind === 'model' && /^(?:metered|late)$/.test(kindAt(route))) ??
+    routes.find((route) => route.kind === 'model' && /^(?:metered|lazy)$/.test(kindAt(route))) ??
     // Every API has file endpoints, so only a batch path identifies the API.
     routes.find(({ upstream, rest }) => rest.includes('/batches') && batchRouteOf(upstream, method, rest)) ??
     routes.find(({ upstream }) => isBelow(path, upstream.paths.base)) ??

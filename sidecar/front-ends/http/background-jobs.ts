@@ -1,5 +1,5 @@
 // Background responses: calls that keep running at the provider after their HTTP response has ended. Their usage
-// appears in a later response, when an agent polls the provider. sidecar/late/ stores and settles them.
+// appears in a later response, when an agent polls the provider. sidecar/jobs/ stores and settles them.
 //
 // This process keeps the call's reservation open while it sees that the job is running. The job therefore keeps its
 // concurrency slot; otherwise background calls would bypass concurrency limits. Polls need no slot, because the job
@@ -8,9 +8,9 @@
 import { isPlausible } from '../../../core/call/plausible-usage.ts';
 import type { CostVector } from '../../../core/call/unit.ts';
 import { RESERVATION_DEADLINE_MS } from '../../../core/chain/engine.ts';
-import { type LateJob, MAX_OPEN_JOBS } from '../../../core/late/late-job.ts';
+import { type Job, MAX_OPEN_JOBS } from '../../../core/jobs/job.ts';
 import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
-import { type LateSettlements, toLateKey } from '../../late/late-settlements.ts';
+import { type JobSettlements, toJobStoreKey } from '../../jobs/job-settlements.ts';
 import type { PriceSource } from '../../protocol/meter/prices.ts';
 import type { JobState, ResponseEnding, UsageReader } from '../../protocol/protocol.ts';
 import type { ServedByHeaders } from '../../protocol/served-usage.ts';
@@ -35,14 +35,14 @@ type JobUpstream = Pick<Upstream, 'origin' | 'paths' | 'seller'>;
 export type JobKey = { readonly upstream: JobUpstream; readonly id: string };
 
 export type BackgroundContext = {
-  readonly late: Pick<LateSettlements, 'open' | 'settle' | 'stateOf'>;
+  readonly settlements: Pick<JobSettlements, 'open' | 'settle' | 'stateOf'>;
   readonly prices: PriceSource;
   readonly clock: Clock;
 };
 
 /** The subset of a call that a job needs. */
 export type JobCall = Pick<ForwardedCall, 'renew' | 'settle' | 'pricedBy' | 'progressAt'> & {
-  readonly allowed: Pick<ForwardedCall['allowed'], 'toLateCall' | 'defer' | 'ranMs'>;
+  readonly allowed: Pick<ForwardedCall['allowed'], 'toChargedCall' | 'defer' | 'ranMs'>;
 };
 
 /** A job whose reservation is open in this process. */
@@ -65,7 +65,7 @@ type Poll = { readonly reader: UsageReader; readonly served: ServedByHeaders | u
  */
 export class BackgroundJobs {
   readonly #context: BackgroundContext;
-  /** Keyed by `toLateKey`. Ordered by last renewal, oldest first. */
+  /** Keyed by `toJobStoreKey`. Ordered by last renewal, oldest first. */
   readonly #reservedJobs = new Map<string, ReservedJob>();
   #timer: Timer | undefined;
 
@@ -75,8 +75,8 @@ export class BackgroundJobs {
 
   /** Whether the job is open: some process has started it, and no process has settled it. */
   async isOpen({ upstream, id }: JobKey): Promise<boolean> {
-    const key = toLateKey(upstream, id);
-    return this.#reservedJobs.has(key) || (await this.#context.late.stateOf(key)) === 'open';
+    const key = toJobStoreKey(upstream, id);
+    return this.#reservedJobs.has(key) || (await this.#context.settlements.stateOf(key)) === 'open';
   }
 
   /**
@@ -86,13 +86,13 @@ export class BackgroundJobs {
   keep(upstream: JobUpstream, call: JobCall, { status, reader, served }: ForwardedEnd): boolean {
     const job = reader?.job;
     if (job === undefined || job.isOver || status >= 400) return false;
-    const key = toLateKey(upstream, job.id);
+    const key = toJobStoreKey(upstream, job.id);
     // If the provider reuses an id, later responses refer to the new call.
     this.#defer(key);
     if (this.#reservedJobs.size >= MAX_OPEN_JOBS) this.#defer(this.#reservedJobs.keys().next().value ?? '');
     const progress = call.progressAt(reader?.outputBytes ?? 0);
-    const stored = call.allowed.toLateCall({ ...call.pricedBy, served }, progress);
-    this.#context.late.open(key, { id: job.id, calls: [stored] }, call.allowed.ranMs);
+    const stored = call.allowed.toChargedCall({ ...call.pricedBy, served }, progress);
+    this.#context.settlements.open(key, { id: job.id, calls: [stored] }, call.allowed.ranMs);
     this.#renew(key, { call, estimate: stored.estimate, status, served });
     this.#timer ??= this.#context.clock.every(SWEEP_MS, () => this.#sweep());
     return true;
@@ -100,7 +100,7 @@ export class BackgroundJobs {
 
   /** Wraps the reader of a response about a job, so that the response renews or settles the job. */
   watch({ upstream, id }: JobKey, reader: UsageReader, served?: ServedByHeaders): UsageReader {
-    const key = toLateKey(upstream, id);
+    const key = toJobStoreKey(upstream, id);
     return new JobReader(reader, (isEnd) => {
       const state = reader.job;
       if (state?.id !== id) return;
@@ -129,13 +129,13 @@ export class BackgroundJobs {
   }
 
   #settle(key: string, { seller }: JobUpstream, { reader, served }: Poll): void {
-    const { late, prices } = this.#context;
+    const { settlements, prices } = this.#context;
     const usage = reader.usage();
-    const toUsage = (job: LateJob) => [usage && priceResponse(job, usage, { prices, seller, served })];
+    const toUsage = (job: Job) => [usage && priceResponse(job, usage, { prices, seller, served })];
     const reservedJob = this.#reservedJobs.get(key);
     if (reservedJob === undefined || usage === undefined || !isPlausible(usage)) {
       this.#defer(key);
-      late.settle(key, toUsage);
+      settlements.settle(key, toUsage);
       return;
     }
     this.#reservedJobs.delete(key);
@@ -143,7 +143,7 @@ export class BackgroundJobs {
     // Renew the reservation so that it does not expire during the store request.
     call.renew();
     const end = { outcome: 'complete', wasSent: true, isBackground: true, status, reader } as const;
-    late.settle(key, toUsage, {
+    settlements.settle(key, toUsage, {
       settle: () => call.settle({ ...end, served: served ?? reservedJob.served }),
       defer: () => call.allowed.defer(estimate, status),
     });
@@ -168,7 +168,7 @@ export class BackgroundJobs {
 
   /** Frees the slot of a job that another process has settled. */
   async #deferIfClosed(key: string, job: ReservedJob): Promise<void> {
-    const state = await this.#context.late.stateOf(key);
+    const state = await this.#context.settlements.stateOf(key);
     if (state === 'closed' && this.#reservedJobs.get(key) === job) this.#defer(key);
   }
 }

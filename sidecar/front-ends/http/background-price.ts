@@ -5,7 +5,7 @@ import type { OtherModel } from '../../../core/call/other-models.ts';
 import { isPlausible } from '../../../core/call/plausible-usage.ts';
 import type { Usage } from '../../../core/call/usage.ts';
 import { isMap, listOf, mapOf } from '../../../core/common/plain-value.ts';
-import type { LateJob } from '../../../core/late/late-job.ts';
+import type { Job } from '../../../core/jobs/job.ts';
 import { CallPricing } from '../../protocol/meter/call-pricing.ts';
 import type { MeteredUsage } from '../../protocol/meter/meter.ts';
 import type { PriceSource } from '../../protocol/meter/prices.ts';
@@ -39,7 +39,7 @@ export function toPricedBy(
 
 /** Prices a background response. Returns undefined if its usage is implausible. */
 export function priceResponse(
-  { calls: [{ caller, details }], startedMs }: LateJob,
+  { calls: [{ caller, details }], startedMs }: Job,
   usage: Usage,
   { prices, seller, served }: PriceContext,
 ): MeteredUsage | undefined {

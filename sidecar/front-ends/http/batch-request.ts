@@ -141,7 +141,7 @@ export class BatchRequest {
     const input = 'file' in read ? await this.#inputOf(read.file) : read;
     if (input.kind === 'unreadable') this.#decideUnread(input, body);
     else if (input.models.length === 0) this.#pass(undefined, body);
-    else this.#decideBatch(input, body, await this.#context.late.hasRoom());
+    else this.#decideBatch(input, body, await this.#context.settlements.hasRoom());
   }
 
   async #inputOf(file: string): Promise<InputSummary> {
@@ -165,7 +165,7 @@ export class BatchRequest {
     const { governor } = this.#context;
     const { prices } = this.#batches;
     const { isRegional } = this.#request.upstream;
-    if (!hasRoom) this.#request.whyUnmetered = this.#context.late.whyNoRoom;
+    if (!hasRoom) this.#request.whyUnmetered = this.#context.settlements.whyNoRoom;
     const meters = new Map(input.models.map((each) => [each.model, meterBatch(each, prices, isRegional)]));
     this.#host.decide(
       {

@@ -28,7 +28,7 @@ export function denialFormatOf(
     return (denial, context) => named.toDenialResponse(denial, { ...context, path: below });
   for (const { service } of upstreams.values()) {
     const { kind } = routeOf(service, method, path);
-    if (kind === 'metered' || kind === 'late')
+    if (kind === 'metered' || kind === 'lazy')
       return (denial, context) => service.protocol.toDenialResponse(denial, { ...context, path });
   }
   return http.toDenialResponse;

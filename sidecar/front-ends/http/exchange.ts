@@ -136,7 +136,7 @@ export class Exchange implements OpenCall {
       case 'metered':
         this.#toModelCall(route.endpoint).read();
         return;
-      case 'late':
+      case 'lazy':
         // If the parser fails to load, the call's cost is unknown.
         void route.load(this.#request.headers.single).then(
           (endpoint) => this.#isOpen && this.#toModelCall(endpoint).read(),
@@ -326,12 +326,12 @@ export class Exchange implements OpenCall {
 
   // External events
 
-  /** Updates the reservations of running calls. See `Forwarding.topUp`. */
-  topUp(): void {
-    this.#forwarding?.topUp();
+  /** Updates the reservations of running calls. See `Forwarding.reportProgress`. */
+  reportProgress(): void {
+    this.#forwarding?.reportProgress();
   }
 
-  /** Call this every second, after `topUp`. */
+  /** Call this every second, after `reportProgress`. */
   tick(): void {
     this.#model?.tick();
   }

@@ -8,10 +8,10 @@ import type { Upstream } from '../../upstream/upstream.ts';
 import type { Exchange } from './exchange.ts';
 import type { ProxyContext } from './proxy-context.ts';
 
-/** A request in progress, which the HTTP port tops up, interrupts and drains. */
+/** A request in progress, which the HTTP port charges, interrupts and drains. */
 export type TrackedRequest = Pick<
   Exchange,
-  'place' | 'agent' | 'isHeld' | 'start' | 'topUp' | 'tick' | 'cancelIf' | 'interrupt' | 'stop'
+  'place' | 'agent' | 'isHeld' | 'start' | 'reportProgress' | 'tick' | 'cancelIf' | 'interrupt' | 'stop'
 > &
   Partial<Pick<Exchange, 'drain'>>;
 

@@ -1,9 +1,9 @@
-// Tops up and settles one allowed call, based on the usage in its response. It references neither the request body nor
+// Charges and settles one allowed call, based on the usage in its response. It references neither the request body nor
 // the response body, so it can outlive its exchange.
 
 import { actualOf, timedActualOf } from '../../../core/decide/settlement.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
-import type { CallProgress } from '../../../core/late/estimate.ts';
+import type { CallProgress } from '../../../core/jobs/estimate.ts';
 import type { AfterDisconnect } from '../../../core/providers/disconnects.ts';
 import type { AllowedCall } from '../../call/allowed-call.ts';
 import type { MeteredModelCall } from '../../protocol/meter/meter.ts';
@@ -75,10 +75,10 @@ export class ForwardedCall {
   }
 
   /** Renews the reservation of a running call. Any output beyond the reserved amount is charged immediately. */
-  topUp(outputBytes: number): void {
+  reportProgress(outputBytes: number): void {
     const progress = this.progressAt(outputBytes);
     if (progress === undefined) this.allowed.renew();
-    else this.allowed.topUp(progress.used, progress.held);
+    else this.allowed.reportProgress(progress.used, progress.held);
   }
 
   /** The progress of the call after `outputBytes` of output. Undefined if the call is counted only as a request. */
@@ -138,6 +138,6 @@ export class ForwardedCall {
 
   /** Brings the reservation of an interrupted call up to date, because it may lag the output by up to a second. */
   #catchUp({ afterDisconnect, reader }: ForwardedEnd): void {
-    if (afterDisconnect !== undefined && reader?.outputBytes) this.topUp(reader.outputBytes);
+    if (afterDisconnect !== undefined && reader?.outputBytes) this.reportProgress(reader.outputBytes);
   }
 }

@@ -207,9 +207,9 @@ export class Forwarding implements ResponseHandler {
   }
 
   /** Keeps the reservations of running calls up to date. Call this every second, even if no bytes arrive. */
-  topUp(): void {
+  reportProgress(): void {
     if (this.#state === 'done') return;
-    for (const call of this.#forwarded.calls) call.topUp(this.#reader?.outputBytes ?? 0);
+    for (const call of this.#forwarded.calls) call.reportProgress(this.#reader?.outputBytes ?? 0);
   }
 
   /**

@@ -71,8 +71,8 @@ const LAST_RESPONSES_MS = 1_000;
  */
 const KEEP_ALIVE_MS = 65_000;
 
-/** How often the reservations of open calls are topped up. */
-export const TOP_UP_INTERVAL_MS = 1_000;
+/** How often open calls report their progress. */
+export const PROGRESS_INTERVAL_MS = 1_000;
 
 /** Serves one sidecar's HTTP port. */
 export class HttpProxy {
@@ -81,7 +81,7 @@ export class HttpProxy {
   readonly #router: RequestRouter;
   readonly #server: HttpServer;
   readonly #open = new OpenCalls<TrackedRequest>();
-  readonly #toppingUp: Timer;
+  readonly #reportingProgress: Timer;
   #onIdle: (() => void) | undefined;
 
   constructor(options: HttpProxyOptions) {
@@ -119,12 +119,12 @@ export class HttpProxy {
       requestMs: options.requestTimeoutMs,
       idleMs: KEEP_ALIVE_MS,
     });
-    this.#toppingUp = this.#context.clock.every(TOP_UP_INTERVAL_MS, () => {
+    this.#reportingProgress = this.#context.clock.every(PROGRESS_INTERVAL_MS, () => {
       const open = [...this.#open.all()];
       const topUpAll = (): void => {
-        for (const exchange of open) exchange.topUp();
+        for (const exchange of open) exchange.reportProgress();
       };
-      if (open.length > 0) this.#context.governor.topUpTogether(topUpAll);
+      if (open.length > 0) this.#context.governor.reportTogether(topUpAll);
       for (const exchange of open) exchange.tick();
       this.#context.bodyMemory.tick();
     });
@@ -201,7 +201,7 @@ export class HttpProxy {
     void this.#options.tasks.stop();
     for (const exchange of this.#open.all()) exchange.stop();
     if (this.#open.size > 0) await this.#idle(READING_MS);
-    this.#toppingUp.cancel();
+    this.#reportingProgress.cancel();
     this.#context.keptSlots.close();
     this.#context.jobs.close();
     // A client that waits for a task gets its response only after the task's call has ended.

@@ -107,8 +107,8 @@ export class ModelCall {
   }
 
   async #prepareJob(parsed: Parsed): Promise<void> {
-    const { late } = this.#context;
-    if (!(await late.hasRoom())) this.#request.whyUnmetered = late.whyNoRoom;
+    const { settlements } = this.#context;
+    if (!(await settlements.hasRoom())) this.#request.whyUnmetered = settlements.whyNoRoom;
     this.#prepare(parsed);
   }
 

@@ -1,4 +1,4 @@
-// Tracks the batches of one upstream as late settlement jobs (sidecar/late/). Stored notes link the requests of a
+// Tracks the batches of one upstream as open jobs (sidecar/jobs/). Stored notes link the requests of a
 // batch:
 //
 //   upload ─(note: summary of the input)→ creation ─(job)→ status ─(note: batch of the result file)→ results
@@ -7,9 +7,9 @@
 
 import * as z from 'zod/mini';
 import { parseJsonText } from '../../../core/common/json-text.ts';
-import { LATE_FORMAT } from '../../../core/late/late-job.ts';
+import { JOB_FORMAT } from '../../../core/jobs/job.ts';
 import type { AllowedCall } from '../../call/allowed-call.ts';
-import { type LateSettlements, toLateKey } from '../../late/late-settlements.ts';
+import { type JobSettlements, toJobStoreKey } from '../../jobs/job-settlements.ts';
 import type { BatchApi, BatchStatus } from '../../protocol/batch/batch-api.ts';
 import {
   BATCH_DETAILS,
@@ -24,8 +24,8 @@ import type { UsageReader } from '../../protocol/protocol.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import type { ProxyContext } from './proxy-context.ts';
 
-const INPUT_NOTE = z.object({ format: z.literal(LATE_FORMAT), input: INPUT_SUMMARY });
-const RESULTS_NOTE = z.object({ format: z.literal(LATE_FORMAT), batch: z.string(), results: z.number() });
+const INPUT_NOTE = z.object({ format: z.literal(JOB_FORMAT), input: INPUT_SUMMARY });
+const RESULTS_NOTE = z.object({ format: z.literal(JOB_FORMAT), batch: z.string(), results: z.number() });
 
 /** A batch that has not been settled. */
 export type OpenBatch = StartedBatch & { readonly id: string };
@@ -37,16 +37,16 @@ export type CreateResultsReader = () => UsageReader;
  * The store lookups that are still running for the batch lists that this process has forwarded. The notes for those
  * batches exist only after the lookups finish.
  */
-const listLookups = new WeakMap<LateSettlements, Promise<unknown>>();
+const listLookups = new WeakMap<JobSettlements, Promise<unknown>>();
 
 export class OpenBatches {
   /** The prices of batches at this upstream. */
   readonly prices: PriceSource;
-  readonly #context: Pick<ProxyContext, 'late'>;
+  readonly #context: Pick<ProxyContext, 'settlements'>;
   readonly #upstream: Upstream;
   readonly #api: BatchApi;
 
-  constructor(context: Pick<ProxyContext, 'late' | 'prices'>, upstream: Upstream, api: BatchApi) {
+  constructor(context: Pick<ProxyContext, 'settlements' | 'prices'>, upstream: Upstream, api: BatchApi) {
     this.#context = context;
     this.#upstream = upstream;
     this.#api = api;
@@ -59,7 +59,7 @@ export class OpenBatches {
   }
 
   rememberInput(file: string, input: InputSummary): void {
-    this.#context.late.remember(this.#keyOf(file), { format: LATE_FORMAT, input });
+    this.#context.settlements.remember(this.#keyOf(file), { format: JOB_FORMAT, input });
   }
 
   /** The summary of an uploaded file; undefined if none is stored. */
@@ -69,7 +69,7 @@ export class OpenBatches {
 
   /** Checks that the store is available by looking up this id. */
   async isStoreAvailable(id: string): Promise<boolean> {
-    return (await this.#context.late.stateOf(this.#keyOf(id))) !== undefined;
+    return (await this.#context.settlements.stateOf(this.#keyOf(id))) !== undefined;
   }
 
   /**
@@ -77,16 +77,16 @@ export class OpenBatches {
    * the status of the provider's response.
    */
   open(id: string, calls: readonly AllowedCall[], details: BatchDetails, status: number): void {
-    const deferred = calls.map((call) => ({ call, stored: call.toLateCall(details) }));
+    const deferred = calls.map((call) => ({ call, stored: call.toChargedCall(details) }));
     const [first, ...others] = deferred.map(({ stored }) => stored);
     if (first === undefined) return;
-    this.#context.late.open(this.#keyOf(id), { id, calls: [first, ...others] }, calls[0]?.ranMs ?? 0);
+    this.#context.settlements.open(this.#keyOf(id), { id, calls: [first, ...others] }, calls[0]?.ranMs ?? 0);
     for (const { call, stored } of deferred) call.defer(stored.estimate, status);
   }
 
   /** The open batch with this id; undefined if it is unknown or settled, or if the store does not reply. */
   async find(id: string): Promise<OpenBatch | undefined> {
-    const job = await this.#context.late.find(this.#keyOf(id));
+    const job = await this.#context.settlements.find(this.#keyOf(id));
     const details = BATCH_DETAILS.safeParse(job?.calls[0].details).data;
     if (job === undefined || details === undefined) return undefined;
     const models = job.calls.map(({ caller }) => caller.model);
@@ -99,16 +99,20 @@ export class OpenBatches {
    */
   update(batch: OpenBatch, { id, billedRequests, total, resultFile }: BatchStatus): void {
     if (id !== batch.id || billedRequests === undefined) return;
-    const { late } = this.#context;
+    const { settlements } = this.#context;
     const bill = new BatchBill(batch, this.prices);
     if (billedRequests === 0 || (total !== undefined && bill.addTotal(total))) this.#settle(id, bill);
     else if (resultFile !== undefined)
-      late.remember(this.#keyOf(resultFile), { format: LATE_FORMAT, batch: id, results: billedRequests });
+      settlements.remember(this.#keyOf(resultFile), {
+        format: JOB_FORMAT,
+        batch: id,
+        results: billedRequests,
+      });
   }
 
   /** Calls `update` for each open batch in a list response. */
   updateAll(statuses: readonly BatchStatus[]): void {
-    const { late } = this.#context;
+    const { settlements } = this.#context;
     const lookups = statuses
       .filter(({ billedRequests }) => billedRequests !== undefined)
       .map(async (status) => {
@@ -116,8 +120,8 @@ export class OpenBatches {
         if (batch !== undefined) this.update(batch, status);
       });
     listLookups.set(
-      late,
-      Promise.all([listLookups.get(late), ...lookups]).then(() => undefined),
+      settlements,
+      Promise.all([listLookups.get(settlements), ...lookups]).then(() => undefined),
     );
   }
 
@@ -134,7 +138,7 @@ export class OpenBatches {
    * Returns a reader factory for a file's content, or undefined unless the file contains the results of an open batch.
    */
   async readerOfFile(file: string): Promise<CreateResultsReader | undefined> {
-    await listLookups.get(this.#context.late);
+    await listLookups.get(this.#context.settlements);
     const note = RESULTS_NOTE.safeParse(await this.#recall(file)).data;
     const batch = note && (await this.find(note.batch));
     return note && batch && (() => this.#toReader(batch, note.results));
@@ -157,14 +161,14 @@ export class OpenBatches {
   }
 
   #settle(id: string, { usage }: BatchBill): void {
-    this.#context.late.settle(this.#keyOf(id), () => usage);
+    this.#context.settlements.settle(this.#keyOf(id), () => usage);
   }
 
   async #recall(file: string): Promise<unknown> {
-    return parseJsonText((await this.#context.late.recall(this.#keyOf(file))) ?? '');
+    return parseJsonText((await this.#context.settlements.recall(this.#keyOf(file))) ?? '');
   }
 
   #keyOf(id: string): string {
-    return toLateKey(this.#upstream, id);
+    return toJobStoreKey(this.#upstream, id);
   }
 }

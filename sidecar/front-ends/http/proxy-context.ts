@@ -3,7 +3,7 @@
 import type { LongDenials } from '../../../lib/agent-env/call-settings.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import type { AdmissionContext } from '../../call/admission.ts';
-import type { LateSettlements } from '../../late/late-settlements.ts';
+import type { JobSettlements } from '../../jobs/job-settlements.ts';
 import type { KnownRuns } from '../../protocol/json/known-runs.ts';
 import type { Meter } from '../../protocol/meter/meter.ts';
 import type { Prices } from '../../protocol/meter/prices.ts';
@@ -39,7 +39,7 @@ export type ProxyContext = AdmissionContext & {
   readonly onToolsOffered?: OnToolsOffered | undefined;
   readonly callers: CallerSources;
   readonly toolServers: ToolServers;
-  readonly late: LateSettlements;
+  readonly settlements: JobSettlements;
   readonly jobs: BackgroundJobs;
   readonly abandoned: AbandonedCalls;
   readonly keptSlots: KeptSlots;

@@ -65,7 +65,7 @@ import type { OpenSockets, SocketEventFilter, SocketFrontEnd, SocketRequest } fr
 
 export type RouterOptions = TaskRouterOptions & {
   readonly own: OwnRoutes;
-  readonly person?: SidecarAdminRoutes | undefined;
+  readonly admin?: SidecarAdminRoutes | undefined;
   readonly providers: readonly Provider[];
   readonly upstreams: ReadonlyMap<string, Upstream>;
   /** Fallback for names that are not in `upstreams`. */
@@ -359,8 +359,8 @@ export class RequestRouter implements RequestHandler {
   }
 
   #serveOwn(messages: Messages, target: OwnTarget): void {
-    const { person, next, relay } = this.#options;
-    if (person !== undefined && serveAdminRoute(person, messages)) return;
+    const { admin, next, relay } = this.#options;
+    if (admin !== undefined && serveAdminRoute(admin, messages)) return;
     const deny = (reason: Denial): void => this.#deny(messages, reason, target.agent);
     const start: ReservationActions['start'] = (to, standIn, watch) => {
       if (to.agent !== undefined) this.#options.roster.register(to.agent);

@@ -54,7 +54,7 @@ export async function openNotices(
     keeper: folder ?? randomUUID(),
     sent: folder === undefined ? new SentInMemory() : new SentFiles(resolve(folder, 'notices'), clock),
     elsewhere: () => new Set(),
-    stops: () => stops.acts,
+    stops: () => stops.actions,
     approvals,
     ownNamespace: workload.tenant,
     toCommand: (words) => `flyball ${words}`,

@@ -1,7 +1,7 @@
 // Schedules the check for gradual growth at a sidecar that keeps its own usage history.
 
 import { resolve } from 'node:path';
-import { DAY_MS } from '../../../core/history/coarse-sums.ts';
+import { DAY_MS } from '../../../core/common/time-units.ts';
 import { MIN_HISTORY_DAYS } from '../../../core/history/growth.ts';
 import { GrowthCheck, type GrowthCheckParts } from '../../../lib/notices/growth-check.ts';
 import { SentInMemory } from '../../../lib/notices/sent-notices.ts';

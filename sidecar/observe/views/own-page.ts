@@ -99,7 +99,7 @@ function toSource(page: OwnPageParts, limits: LimitSampler): PageSource {
           .map(withoutGeneratedUser),
       };
     },
-    acts: () => orProblem(readActions()),
+    actions: () => orProblem(readActions()),
     stop: (action) => orProblem(admin.stop(action)),
   };
 }

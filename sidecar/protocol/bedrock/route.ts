@@ -56,7 +56,7 @@ function modelRoute(model: string | undefined, action: string): Route | undefine
     loaded ??= await import('./endpoints.ts');
     return loaded.endpointOf(model, action);
   };
-  return { kind: 'late', billing: 'tokens', load };
+  return { kind: 'lazy', billing: 'tokens', load };
 }
 
 /** Whether this path belongs to the OpenAI-compatible API. */

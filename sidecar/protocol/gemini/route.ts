@@ -29,14 +29,14 @@ const CHAT: Route = { kind: 'metered', endpoint: hostedChat((model) => model.rep
 
 const INTERACTIONS_PATH = /^\/v1(?:alpha|beta\d?)?\/interactions$/;
 const INTERACTIONS: Route = {
-  kind: 'late',
+  kind: 'lazy',
   billing: 'tokens. A request that sets `agent`, `environment` or `background` is denied.',
   load: async () => (await import('./interactions/endpoint.ts')).interactions,
 };
 
 const DECISIONS_PATH = /^\/v1(?:alpha|beta\d?)?\/decisions$/;
 const DECISIONS: Route = {
-  kind: 'late',
+  kind: 'lazy',
   billing: 'tokens',
   load: async () => (await import('./interactions/endpoint.ts')).decisions,
 };
@@ -60,8 +60,8 @@ export function route(method: string, path: string): Route | undefined {
 function predictRoute(model: string, call: string): Route | undefined {
   const load = () => import('./predict/endpoint.ts');
   if (call === 'predict' && model.startsWith('imagen'))
-    return { kind: 'late', billing: 'by the image', load: async () => (await load()).imagen(model) };
+    return { kind: 'lazy', billing: 'by the image', load: async () => (await load()).imagen(model) };
   if (call !== 'predictLongRunning' || !model.startsWith('veo')) return undefined;
   const billing = 'seconds of video, priced by resolution and charged when the job is accepted';
-  return { kind: 'late', billing, load: async () => (await load()).veo(model) };
+  return { kind: 'lazy', billing, load: async () => (await load()).veo(model) };
 }

@@ -17,7 +17,7 @@ const ENDPOINTS: ReadonlyMap<string, Endpoint> = new Map([
 ]);
 
 const IMAGES: Route = {
-  kind: 'late',
+  kind: 'lazy',
   billing: 'text and image tokens, or the number of images if the model is priced per image',
   load: async () => (await import('./images/endpoint.ts')).images,
 };
@@ -30,7 +30,7 @@ const MEDIA: ReadonlyMap<string, Route> = new Map<string, Route>([
   [
     '/audio/speech',
     {
-      kind: 'late',
+      kind: 'lazy',
       billing: 'characters or tokens. If the model is billed by tokens, set `stream_format: "sse"`.',
       load: async () => (await import('./audio/speech.ts')).speech,
     },
@@ -38,7 +38,7 @@ const MEDIA: ReadonlyMap<string, Route> = new Map<string, Route>([
   [
     '/audio/transcriptions',
     {
-      kind: 'late',
+      kind: 'lazy',
       billing: 'tokens or seconds of audio, depending on the model',
       load: async () => (await import('./audio/transcription.ts')).transcriptions,
     },
@@ -46,7 +46,7 @@ const MEDIA: ReadonlyMap<string, Route> = new Map<string, Route>([
   [
     '/audio/translations',
     {
-      kind: 'late',
+      kind: 'lazy',
       billing: 'seconds of audio (WAV or MP3 files only)',
       load: async () => (await import('./audio/transcription.ts')).translations,
     },
@@ -54,7 +54,7 @@ const MEDIA: ReadonlyMap<string, Route> = new Map<string, Route>([
   [
     '/videos',
     {
-      kind: 'late',
+      kind: 'lazy',
       billing: 'seconds of video, priced by resolution and charged when the job is accepted',
       load: async () => (await import('./videos/endpoint.ts')).videos,
     },

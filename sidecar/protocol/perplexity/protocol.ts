@@ -16,7 +16,7 @@ const AGENT_CALL: Route = {
 };
 
 const SEARCH: Route = {
-  kind: 'late',
+  kind: 'lazy',
   billing: 'by the request',
   load: async () => (await import('./search.ts')).search,
 };

@@ -11,7 +11,7 @@ const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
   [
     '/language-model',
     {
-      kind: 'late',
+      kind: 'lazy',
       billing: 'tokens',
       load: async (headers) => (await import('./language-model/endpoint.ts')).languageModel(headers),
     },
@@ -19,7 +19,7 @@ const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
   [
     '/embedding-model',
     {
-      kind: 'late',
+      kind: 'lazy',
       billing: 'tokens',
       load: async (headers) => (await import('./embedding-model.ts')).embeddingModel(headers),
     },

@@ -74,7 +74,7 @@ export class StopSources {
   }
 
   /** The stops created by commands and quarantines. Stops from policies are not included. Some may have expired. */
-  get acts(): readonly StopAction[] {
+  get actions(): readonly StopAction[] {
     return [...this.#unconfirmed, ...[...this.#actions.values()].flat()];
   }
 

@@ -7,6 +7,7 @@ import type {
   WebhookConfiguration,
   WorkloadResource,
 } from '../../../cli/doctor/resources.ts';
+import { DAY_MS } from '../../../core/common/time-units.ts';
 import { crdOf } from '../../../core/policy/crd/crd.ts';
 import { API_VERSION, POLICY_KINDS } from '../../../core/policy/description.ts';
 import type { PodTraffic } from '../../../lib/wire/pod-traffic.ts';
@@ -15,7 +16,6 @@ import type { Resource } from '../../../operator/kube/api/resource.ts';
 
 export const NOW_MS = Date.parse('2026-01-01T00:00:00Z');
 
-const DAY_MS = 86_400_000;
 const IMAGE = 'flyball.dev/flyball:0.1.0';
 const STARTED = { restartCount: 0, image: '', imageID: '' };
 

@@ -6,8 +6,9 @@ import { PLAIN } from '../../../cli/command/output-style.ts';
 import type { HistorySource } from '../../../cli/history/history-source.ts';
 import { describeRecentSpending } from '../../../cli/history/recent-spending.ts';
 import { showHistory } from '../../../cli/history/show-history.ts';
-import { HOUR_MS, type HourSum } from '../../../core/history/hour-sum.ts';
-import { answerOf, DAY_MS, START_MS, sumOf } from '../../lib/history/sums.ts';
+import { DAY_MS, HOUR_MS } from '../../../core/common/time-units.ts';
+import type { HourSum } from '../../../core/history/hour-sum.ts';
+import { answerOf, START_MS, sumOf } from '../../lib/history/sums.ts';
 
 const now = { wallMs: START_MS, timeZone: 'UTC' };
 

@@ -8,9 +8,9 @@ import type { UsageRequest } from '../../../cli/history/history-flags.ts';
 import type { HistorySource } from '../../../cli/history/history-source.ts';
 import { describeRecentSpending } from '../../../cli/history/recent-spending.ts';
 import { showHistory } from '../../../cli/history/show-history.ts';
-import { HOUR_MS } from '../../../core/history/hour-sum.ts';
+import { DAY_MS, HOUR_MS } from '../../../core/common/time-units.ts';
 import { expectGolden } from '../../golden-file.ts';
-import { answerOf, DAY_MS, START_MS, sumOf } from '../../lib/history/sums.ts';
+import { answerOf, START_MS, sumOf } from '../../lib/history/sums.ts';
 
 const during = (from: number, to: number) => ({
   firstMs: START_MS + from * 60_000,

@@ -3,9 +3,9 @@
 import { hostname } from 'node:os';
 import { expect, it } from 'vitest';
 import { belongsToRun, createUniquePodName } from '../../../cli/machine/run-budgets.ts';
+import { DAY_MS } from '../../../core/common/time-units.ts';
 import type { UsageRecord } from '../../../core/key/durable-usage.ts';
 
-const DAY_MS = 86_400_000;
 const NOW_MS = Date.UTC(2027, 0, 1);
 
 function recordOf(pod: string, changes: Partial<UsageRecord> = {}): UsageRecord {

@@ -3,9 +3,8 @@ import { basename } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { type FileSystem, FileTexts, LOCAL_FILE_SYSTEM } from '../../../cli/policy/file-texts.ts';
 import { readFiles } from '../../../cli/policy/policy-files.ts';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { createFolder } from '../../folder.ts';
-
-const HOUR_MS = 3_600_000;
 
 /** Watches real files with a fake clock. `timeAt` simulates a file system with different timestamps and no inodes. */
 function watch(files: Readonly<Record<string, string>>, timeAt?: (nowMs: number) => number) {

@@ -11,7 +11,7 @@ import { policyOf, startGoverned } from '../../sidecar/governed.ts';
 const ROOT = join(import.meta.dirname, '../../..');
 const SOURCES = [
   'core/{approvals,decide,denial,lease,runaways,stops,subscriptions}/**/*.ts',
-  'sidecar/{a2a,call,front-ends,identity,late,mcp,protocol,steps,tasks}/**/*.ts',
+  'sidecar/{a2a,call,front-ends,identity,jobs,mcp,protocol,steps,tasks}/**/*.ts',
 ];
 
 const BUDGET = 'budget: {limit: 30000, period: Day}';

@@ -1,8 +1,8 @@
 // `flyball run --join --forward-proxy`.
 
 import { expect, it } from 'vitest';
-import { findGovernor } from '../../../cli/run/command-governor.ts';
-import type { GovernorOptions } from '../../../cli/run/governor-types.ts';
+import type { CommandSidecarOptions } from '../../../cli/run/command-sidecar.ts';
+import { connectSidecar } from '../../../cli/run/connect-sidecar.ts';
 import { defaultSettings } from '../../sidecar/defaults.ts';
 import { type ProxyWorld, startProxy } from '../../sidecar/front-ends/forward-proxy/world.ts';
 import { policyOf } from '../../sidecar/governed.ts';
@@ -17,8 +17,8 @@ function joinWith({ url, provider }: ProxyWorld) {
   };
   const settings = { ...defaultSettings(), join: new URL(url), forwardProxy: true };
   // Joining reads no other fields.
-  return findGovernor(
-    { settings, terminal: { env }, version: '0.0.0' } as unknown as GovernorOptions,
+  return connectSidecar(
+    { settings, terminal: { env }, version: '0.0.0' } as unknown as CommandSidecarOptions,
     'coder',
   );
 }

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createServer, request } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { findGovernor } from '../../../cli/run/command-governor.ts';
+import { connectSidecar } from '../../../cli/run/connect-sidecar.ts';
 import { toFlagPolicy } from '../../../cli/run/flag-limits/flag-policy.ts';
 import { sendCall } from '../../send-call.ts';
 import { defaultSettings } from '../../sidecar/defaults.ts';
@@ -60,7 +60,7 @@ async function joinWith(
     grace: 0,
     forwardProxy,
   } as const;
-  const governor = await findGovernor(
+  const governor = await connectSidecar(
     { settings, terminal, version: '0.0.0', flagPolicy: policy.file },
     'coder',
   );

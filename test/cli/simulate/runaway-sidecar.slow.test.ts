@@ -2,12 +2,11 @@
 
 import { describe, expect, it } from 'vitest';
 import { simulateRunaway } from '../../../cli/simulate/runaway-agent.ts';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { historyOf, POLL } from '../../sidecar/steps/runaways/loops.ts';
 import { fileOf, PRICES, policiesOf } from './simulated.ts';
 import { chat, playVirtually, readLog } from './virtual-sidecar.ts';
-
-const HOUR_MS = 3_600_000;
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
 

@@ -4,10 +4,9 @@ import { allocateBucket, isForgettable, reshapeBucket } from '../../../core/buck
 import type { BucketShape } from '../../../core/bucket/bucket-shape.ts';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import { waitMsFor } from '../../../core/bucket/bucket-waits.ts';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { chargeMarked } from './marked-charge.ts';
 import { ReferenceBucket, type ReferenceCall } from './reference-bucket.ts';
-
-const HOUR_MS = 3_600_000;
 
 /** Small shapes where everything interacts, and the largest that a policy may have. */
 const anyShape: fc.Arbitrary<BucketShape> = fc.oneof(

@@ -6,8 +6,8 @@ import { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import { MAX_CLOSED } from '../../../core/bucket/budget.ts';
 import { chargeBudgetMore, setWallClock } from '../../../core/bucket/budget-rows.ts';
 import type { Calendar } from '../../../core/common/calendar.ts';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 
-export const HOUR_MS = 3_600_000;
 const HOURLY: Calendar = { period: 'Hour', timeZone: 'UTC' };
 
 /** A budget of `limit` per period. */

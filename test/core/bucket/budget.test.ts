@@ -5,7 +5,8 @@ import { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import { waitMsFor } from '../../../core/bucket/bucket-waits.ts';
 import { MAX_CLOSED } from '../../../core/bucket/budget.ts';
 import { setWallClock } from '../../../core/bucket/budget-rows.ts';
-import { BudgetWorld, HOUR_MS, shapeOf } from './budget-world.ts';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
+import { BudgetWorld, shapeOf } from './budget-world.ts';
 
 type Step = (world: BudgetWorld) => void;
 

@@ -99,7 +99,7 @@ describe('assumeMaxCost: Always', () => {
         for (const { kind, size, at } of steps) {
           const call = running[at % (running.length + 1)];
           if (call === undefined) start(5 + size);
-          else if (kind === 'progress') decider.topUp(call.id, amounts({ USD: size % call.max }), 0);
+          else if (kind === 'progress') decider.reportProgress(call.id, amounts({ USD: size % call.max }), 0);
           else {
             running.splice(running.indexOf(call), 1);
             spent += size % call.max;
@@ -135,7 +135,7 @@ describe('assumeMaxCost: WhenUncertain', () => {
     const { decider, fill, end } = afterRounds(1);
     const [long = 0, ...others] = fill(1, LIMIT);
     for (const id of others) end(id, 0);
-    for (const USD of [5, 6]) decider.topUp(long, amounts({ USD }), 0);
+    for (const USD of [5, 6]) decider.reportProgress(long, amounts({ USD }), 0);
     expect(fill(1, LIMIT)).toHaveLength(3);
   });
 });

@@ -58,14 +58,14 @@ export class ReferenceBucket {
   }
 
   /** Charges any part of `used` that the call has not been charged for yet. */
-  topUp({ charges }: ReferenceCall, used: number, atMs: number): void {
+  reportProgress({ charges }: ReferenceCall, used: number, atMs: number): void {
     const more = used - sum(charges);
     if (more > 0) charges.push(this.#charge(more, atMs));
   }
 
   /** Settles the call at `used`. An overcharge is refunded retroactively; any remainder is charged now. */
   settle(call: ReferenceCall, used: number, atMs: number): void {
-    this.topUp(call, used, atMs);
+    this.reportProgress(call, used, atMs);
     let left = used;
     for (const charge of call.charges) {
       if (!charge.isFinal) charge.charged = Math.min(charge.charged, left);

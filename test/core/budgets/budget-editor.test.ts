@@ -2,10 +2,11 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { BudgetChange } from '../../../core/budgets/budget-action.ts';
 import { bucketOfCall } from '../../../core/budgets/budget-name.ts';
 import { MAX_ENTRIES } from '../../../core/budgets/change-extras.ts';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { MAX_STEPS } from '../../../core/policy/value/amount.ts';
-import { BOUNDS, budgetOf, Disk, HOUR_MS, ruleOf } from '../decide/crashing-process.ts';
+import { BOUNDS, budgetOf, Disk, ruleOf } from '../decide/crashing-process.ts';
 import { amounts, costOf, createCall } from '../sample-rules.ts';
 import { budgetAct } from './actions.ts';
 

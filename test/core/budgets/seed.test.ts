@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { bucketOfCall } from '../../../core/budgets/budget-name.ts';
 import { parseSeed, type Seed, toSeed, toSeedQuery } from '../../../core/budgets/seed.ts';
 import type { Call } from '../../../core/call/call.ts';
+import { DAY_MS } from '../../../core/common/time-units.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import { NO_AMOUNTS } from '../../../core/history/hour-sum.ts';
 import type { HistoryRow } from '../../../core/history/usage-history.ts';
@@ -11,7 +12,6 @@ import { BOUNDS } from '../decide/crashing-process.ts';
 import { withSpec, writtenLimit } from '../policy/policies.ts';
 import { createCall } from '../sample-rules.ts';
 
-const DAY_MS = 86_400_000;
 const NAME = 'kubernetes.io/metadata.name';
 
 function plan(limit: object = {}, clusterSpec?: object) {

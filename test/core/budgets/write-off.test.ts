@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { parseWriteOff } from '../../../core/budgets/write-off.ts';
-import { BUCKET } from '../late/sample-job.ts';
+import { BUCKET } from '../jobs/sample-job.ts';
 
 it.each([
   ['from an earlier version that recorded none', undefined, 'sidecar-lost'],

@@ -102,14 +102,14 @@ export class EngineWorld {
   }
 
   /** Reports the usage so far of one open call. */
-  topUp(which: number, used: number): void {
+  reportProgress(which: number, used: number): void {
     const one = this.open[which % Math.max(1, this.open.length)];
     if (one === undefined) return;
-    if (!this.engine.topUp(one.id, amounts({ TotalTokens: used }), this.nowMs)) {
+    if (!this.engine.reportProgress(one.id, amounts({ TotalTokens: used }), this.nowMs)) {
       throw new Error('an open call was not topped up');
     }
     one.charges.forEach((charge, i) => {
-      if (charge !== undefined) this.references[one.rules[i] ?? 0]?.topUp(charge, used, this.nowMs);
+      if (charge !== undefined) this.references[one.rules[i] ?? 0]?.reportProgress(charge, used, this.nowMs);
     });
   }
 

@@ -24,7 +24,7 @@ type Step =
   | { readonly kind: 'wait'; readonly elapsedMs: number }
   | { readonly kind: 'reserve'; readonly rules: number; readonly amount: number }
   | {
-      readonly kind: 'topUp';
+      readonly kind: 'reportProgress';
       readonly elapsedMs: number;
       readonly which: number;
       readonly usedPercent: number;
@@ -64,7 +64,7 @@ const flowingSteps: fc.Arbitrary<Step[]> = stepsOf(300).chain((steps) =>
     .array(
       fc.record({
         at: fc.nat({ max: steps.length }),
-        kind: fc.constant('topUp' as const),
+        kind: fc.constant('reportProgress' as const),
         // The buckets have not been advanced to the current time at this step.
         elapsedMs: fc.nat({ max: 100 }),
         which: fc.nat(),
@@ -72,9 +72,9 @@ const flowingSteps: fc.Arbitrary<Step[]> = stepsOf(300).chain((steps) =>
       }),
       { maxLength: 30 },
     )
-    .map((topUps) => [
-      ...steps.flatMap((step, i) => [...topUps.filter(({ at }) => at === i), step]),
-      ...topUps.filter(({ at }) => at === steps.length),
+    .map((progress) => [
+      ...steps.flatMap((step, i) => [...progress.filter(({ at }) => at === i), step]),
+      ...progress.filter(({ at }) => at === steps.length),
     ]),
 );
 
@@ -145,7 +145,9 @@ function expectEndedOnce(steps: readonly Step[], again: readonly number[]): void
     const stale = ended[(again[i % again.length] ?? 0) % Math.max(1, ended.length)];
     const before = world.levels();
     expect(stale !== undefined && world.engine.settle(stale, amounts({}), world.nowMs)).toBe(false);
-    expect(stale !== undefined && world.engine.topUp(stale, amounts({ TotalTokens: 99 }), 0)).toBe(false);
+    expect(stale !== undefined && world.engine.reportProgress(stale, amounts({ TotalTokens: 99 }), 0)).toBe(
+      false,
+    );
     expect(world.levels()).toEqual(before);
     expect(world.engine.openReservations).toBe(ids.size - ended.length);
   }
@@ -180,12 +182,12 @@ function expectToppedUpReferences(rules: readonly LimitRule[], steps: readonly S
     if (step.kind === 'reserve' && world.open.length < MAX_CLASSES / 2) {
       world.reserve(chosen(step.rules), step.amount);
     }
-    if (step.kind === 'topUp') {
+    if (step.kind === 'reportProgress') {
       world.nowMs += step.elapsedMs;
       const call = world.open[step.which % Math.max(1, world.open.length)];
       if (call !== undefined && !toppedUp.has(call)) {
         toppedUp.add(call);
-        world.topUp(step.which, usedOf(call.reserved, step.usedPercent) ?? 0);
+        world.reportProgress(step.which, usedOf(call.reserved, step.usedPercent) ?? 0);
       }
     }
     expect(world.levels()).toEqual(world.trueLevels());
@@ -198,10 +200,10 @@ function expectNeverAbove(rules: readonly LimitRule[], steps: readonly Step[]): 
   for (const step of steps) {
     pass(world, step);
     if (step.kind === 'reserve') world.reserve(chosen(step.rules), step.amount);
-    if (step.kind === 'topUp') {
+    if (step.kind === 'reportProgress') {
       world.nowMs += step.elapsedMs;
       const call = world.open[step.which % Math.max(1, world.open.length)];
-      if (call !== undefined) world.topUp(step.which, usedOf(call.reserved, step.usedPercent) ?? 0);
+      if (call !== undefined) world.reportProgress(step.which, usedOf(call.reserved, step.usedPercent) ?? 0);
     }
     world.levels().forEach((level, at) => {
       expect(level).toBeLessThanOrEqual(world.trueLevels()[at] ?? 0);
@@ -420,7 +422,7 @@ describe('increasing the reservation of a running call', () => {
       [7, 3],
       [12, -2],
     ] as const) {
-      expect(world.engine.topUp(call?.id ?? -1, amounts({ TotalTokens: used }), 0)).toBe(true);
+      expect(world.engine.reportProgress(call?.id ?? -1, amounts({ TotalTokens: used }), 0)).toBe(true);
       expect(world.levels()).toEqual([level]);
     }
     world.engine.settle(call?.id ?? -1, amounts({ TotalTokens: 13 }), 0);
@@ -439,7 +441,7 @@ describe('increasing the reservation of a running call', () => {
     const world = oneBucket(10, 1);
     const silent = world.reserve([0], 1);
     const flowing = world.reserve([0], 1);
-    world.engine.topUp(flowing?.id ?? -1, amounts({}), 5);
+    world.engine.reportProgress(flowing?.id ?? -1, amounts({}), 5);
     expect(world.engine.overdue(RESERVATION_DEADLINE_MS - 1)).toEqual([]);
     expect(world.engine.overdue(RESERVATION_DEADLINE_MS)).toEqual([silent?.id]);
     expect(world.engine.overdue(RESERVATION_DEADLINE_MS + 5)).toEqual([silent?.id, flowing?.id]);

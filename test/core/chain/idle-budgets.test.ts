@@ -1,7 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import { BOUNDS, budgetOf, Disk, HOUR_MS, ruleOf } from '../decide/crashing-process.ts';
+import { BOUNDS, budgetOf, Disk, ruleOf } from '../decide/crashing-process.ts';
 import { allowedOf } from '../lease/meter.ts';
 import { SharedWorld } from '../lease/shared-world.ts';
 import { costOf, createCall } from '../sample-rules.ts';

@@ -7,8 +7,7 @@ import {
   type PeriodName,
   periodAt,
 } from '../../../core/common/calendar.ts';
-
-const HOUR_MS = 3_600_000;
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 
 /**
  * Time zones that cover the edge cases: no DST, half-hour offsets, transitions at midnight, half-hour transitions, and

@@ -80,7 +80,7 @@ it('charges a call that ran, whatever its outcome, and refunds one that did not'
   const { decider, refund } = start(sum('amount', total(10)));
   decider.settle(allowedOf(refund({ amount: 10 })).reservation, UNSENT, 0);
   decider.settle(allowedOf(refund({ amount: 6 })).reservation, actualOf({ kind: 'ran', ranMs: 0 }), 0);
-  decider.topUp(allowedOf(refund({ amount: 0 })).reservation, actualOf({ kind: 'counted' }), 0);
+  decider.reportProgress(allowedOf(refund({ amount: 0 })).reservation, actualOf({ kind: 'counted' }), 0);
   expect([4.000001, 4].map((amount) => refund({ amount }).kind)).toEqual(['deny', 'allow']);
 });
 

@@ -7,6 +7,7 @@ import { TYPICAL } from '../../../core/call/cost.ts';
 import { UNIT_INDEX } from '../../../core/call/unit.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
 import type { Calendar } from '../../../core/common/calendar.ts';
+import { HOUR_MS, MINUTE_MS } from '../../../core/common/time-units.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import type { Decision } from '../../../core/decide/decision.ts';
 import { toMessage } from '../../../core/denial/message.ts';
@@ -18,8 +19,6 @@ import { allowedOf } from '../lease/meter.ts';
 import { SharedWorld } from '../lease/shared-world.ts';
 import { amounts, costOf, createCall, createRule } from '../sample-rules.ts';
 
-const MINUTE_MS = 60_000;
-const HOUR_MS = 60 * MINUTE_MS;
 const HOURLY: Calendar = { period: 'Hour', timeZone: 'UTC' };
 
 /** 6,000 per hour, with 600 available immediately and 100 released each minute. */

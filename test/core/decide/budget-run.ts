@@ -26,7 +26,7 @@ import { createDecider } from './obedient-callers.ts';
 /** Micro-dollars per token. */
 const OUTPUT_PRICE = 5;
 
-const TOP_UP_MS = 1_000;
+const PROGRESS_MS = 1_000;
 
 /** The number of calls per agent that train the estimator beforehand. */
 const EARLIER_CALLS = 300;
@@ -267,12 +267,12 @@ class BudgetRun {
     const endMs = this.#nowMs + lastsMs(drawn);
     const startMs = this.#nowMs;
     this.#open += costOf(drawn);
-    const topUp = (): void => {
+    const reportProgress = (): void => {
       if (this.#nowMs >= endMs) return;
-      this.#topUp(caller.agent, drawn, { ...at, ranMs: this.#nowMs - startMs });
-      this.#after(TOP_UP_MS, topUp);
+      this.#reportProgress(caller.agent, drawn, { ...at, ranMs: this.#nowMs - startMs });
+      this.#after(PROGRESS_MS, reportProgress);
     };
-    if (this.#law !== 'afterwards') this.#after(TOP_UP_MS, topUp);
+    if (this.#law !== 'afterwards') this.#after(PROGRESS_MS, reportProgress);
     this.#after(lastsMs(drawn), () => {
       this.#open -= costOf(drawn);
       if (2 * this.#spent < this.#limit) this.#halfMs = this.#nowMs;
@@ -286,7 +286,7 @@ class BudgetRun {
     });
   }
 
-  #topUp(
+  #reportProgress(
     agent: AgentName,
     { isHidden, firstTokenMs, tokensPerMs }: DrawnCall,
     {
@@ -301,7 +301,7 @@ class BudgetRun {
     const held = amounts({
       USD: input + OUTPUT_PRICE * this.#estimator.outputToReserve(toInput(agent), seen),
     });
-    this.#decider.topUp(reservation, used, this.#nowMs, held);
+    this.#decider.reportProgress(reservation, used, this.#nowMs, held);
   }
 }
 

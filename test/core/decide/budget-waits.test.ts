@@ -2,10 +2,9 @@ import { expect, it } from 'vitest';
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
 import { TYPICAL } from '../../../core/call/cost.ts';
 import { createCostVector, UNIT_INDEX } from '../../../core/call/unit.ts';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import { costOf, createCall, createRule } from '../sample-rules.ts';
-
-const HOUR_MS = 3_600_000;
 
 it('a call denied by a budget with learned reservations is allowed in the next period, even if debt leaves less than the call reserves', () => {
   const decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 });

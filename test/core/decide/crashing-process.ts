@@ -1,13 +1,13 @@
 // A process with a simulated clock and disk, whose usage persists across restarts.
 
 import { BUDGET_WINDOW_MS, type BucketShape } from '../../../core/bucket/bucket-shape.ts';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import type { BucketName, DueUsage, UsageRecord } from '../../../core/key/durable-usage.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { LimitStatus } from '../../../core/view/limit-status.ts';
 import { amounts, costOf, createCall, createRule } from '../sample-rules.ts';
 
-export const HOUR_MS = 3_600_000;
 /** The decider's size limits. */
 export const BOUNDS = { maxBuckets: 100, maxKeysPerAgent: 3, maxChains: 100 };
 

@@ -4,12 +4,12 @@ import { TYPICAL } from '../../../core/call/cost.ts';
 import { UNIT_INDEX } from '../../../core/call/unit.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
 import type { Calendar } from '../../../core/common/calendar.ts';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import type { Decision } from '../../../core/decide/decision.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { amounts, costOf, createCall, createRule } from '../sample-rules.ts';
 
-const HOUR_MS = 3_600_000;
 const HOURLY: Calendar = { period: 'Hour', timeZone: 'UTC' };
 
 function budgetOf(limit: number, given: Partial<LimitRule> = {}, calendar = HOURLY): LimitRule {
@@ -199,7 +199,12 @@ describe('a call blocked by open reservations on a budget with reserve: Learned'
     apply(budgetOf(100, { maxWaitMs: 2_000 }));
     const first = learned();
     if (first.kind !== 'allow') throw new Error('it fits');
-    decider.topUp(first.reservation, amounts({ TotalTokens: 81 }), nowMs, amounts({ TotalTokens: 95 }));
+    decider.reportProgress(
+      first.reservation,
+      amounts({ TotalTokens: 81 }),
+      nowMs,
+      amounts({ TotalTokens: 95 }),
+    );
     expect(denialOf(learned())).toMatchObject({ reason: 'BUDGET_EXHAUSTED', waitMs: HOUR_MS });
   });
 
@@ -238,9 +243,9 @@ describe('a stream that spans the end of a period', () => {
     const decision = call(40);
     if (decision.kind !== 'allow') throw new Error('it fits');
     pass(HOUR_MS);
-    decider.topUp(decision.reservation, amounts({ TotalTokens: 90 }), nowMs);
+    decider.reportProgress(decision.reservation, amounts({ TotalTokens: 90 }), nowMs);
     expect(remaining(rule)).toBe(100);
-    decider.topUp(decision.reservation, amounts({ TotalTokens: 130 }), nowMs);
+    decider.reportProgress(decision.reservation, amounts({ TotalTokens: 130 }), nowMs);
     expect(remaining(rule)).toBe(70);
     decider.settle(decision.reservation, amounts({ TotalTokens: 110 }), nowMs);
     expect(remaining(rule)).toBe(90);

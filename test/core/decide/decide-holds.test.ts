@@ -234,7 +234,7 @@ describe('held calls', () => {
     heldOf(decider.decide(request(10), 0));
     heldOf(decider.decide(request(1), 500));
     // The first call used more than it reserved: the big one cannot be served in time, the small one can.
-    decider.topUp(first.reservation, amounts({ TotalTokens: 21 }), 500);
+    decider.reportProgress(first.reservation, amounts({ TotalTokens: 21 }), 500);
     expect(kinds(decider, 1_000)).toEqual([]);
     expect(kinds(decider, 2_000)).toEqual(['deny', 'allow']);
   });

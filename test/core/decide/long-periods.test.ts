@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
 import { bucketOfCall } from '../../../core/budgets/budget-name.ts';
 import type { Calendar } from '../../../core/common/calendar.ts';
+import { DAY_MS } from '../../../core/common/time-units.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import type { Decision } from '../../../core/decide/decision.ts';
 import type { UsageRecord } from '../../../core/key/durable-usage.ts';
@@ -12,7 +13,6 @@ import type { LimitRule } from '../../../core/policy/plan.ts';
 import { budgetAct } from '../budgets/actions.ts';
 import { amounts, costOf, createCall, createRule } from '../sample-rules.ts';
 
-const DAY_MS = 86_400_000;
 const LIMIT = 36_600;
 
 function ruleOf(calendar: Calendar, given: Partial<LimitRule> = {}): LimitRule {

@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
+import { DAY_MS, HOUR_MS } from '../../../core/common/time-units.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import { toMessage } from '../../../core/denial/message.ts';
 import { DECIDER_BOUNDS } from '../../../sidecar/start/bounds.ts';
@@ -9,8 +10,6 @@ import { heapBytes } from '../heap-bytes.ts';
 import { costOf, createCall, createRule } from '../sample-rules.ts';
 
 const USERS = 100_000;
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
 const SWEEP_MS = 600_000;
 
 /** See docs/reference/control-plane.md for the memory breakdown. */

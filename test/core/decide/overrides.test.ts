@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import { keyOf } from '../../../core/key/key.ts';
 import type { InheritedState } from '../../../core/key/key-table.ts';
@@ -10,7 +11,7 @@ import { readRuleUsage } from '../../../core/notices/budget-usage.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { type LimitsSource, toAllLimits } from '../../../core/view/limit-view.ts';
 import { amounts, createCall, createRule, withOverrides } from '../sample-rules.ts';
-import { BOUNDS, budgetOf, HOUR_MS } from './crashing-process.ts';
+import { BOUNDS, budgetOf } from './crashing-process.ts';
 import { allowedOf, tokenRequest } from './obedient-callers.ts';
 
 const per = ['tag:team'] as const;

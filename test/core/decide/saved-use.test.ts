@@ -1,10 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import { type DueUsage, saveStepOf, type UsageRecord } from '../../../core/key/durable-usage.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { costOf, createCall, createRule } from '../sample-rules.ts';
-import { BOUNDS, budgetOf, CrashingProcess, Disk, HOUR_MS, ruleOf } from './crashing-process.ts';
+import { BOUNDS, budgetOf, CrashingProcess, Disk, ruleOf } from './crashing-process.ts';
 
 const ALL_OF_100 = {
   call: createCall({ user: 'ada' }),

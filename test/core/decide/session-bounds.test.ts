@@ -1,11 +1,10 @@
 import { expect, it } from 'vitest';
 import type { Call } from '../../../core/call/call.ts';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { REMEMBERED_SESSIONS, SessionBounds } from '../../../core/decide/session-bounds.ts';
 import type { SessionRule } from '../../../core/policy/plan.ts';
 import { createCall } from '../sample-rules.ts';
 import { planned } from './planned-sessions.ts';
-
-const HOUR_MS = 3_600_000;
 
 function boundsOf(sessions: string) {
   const bounds = new SessionBounds();

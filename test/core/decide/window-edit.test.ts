@@ -2,12 +2,13 @@
 
 import { describe, expect, it } from 'vitest';
 import type { BucketShape } from '../../../core/bucket/bucket-shape.ts';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../core/common/time-units.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import { createRate, DAY_MS, MINUTE_MS } from '../lease/figures.ts';
+import { createRate } from '../lease/figures.ts';
 import { SharedWorld } from '../lease/shared-world.ts';
 import { costOf, createCall, createRule } from '../sample-rules.ts';
-import { BOUNDS, Disk, HOUR_MS } from './crashing-process.ts';
+import { BOUNDS, Disk } from './crashing-process.ts';
 
 function rate(limit: number, windowMs: number, side?: BucketShape['side']): LimitRule {
   const shape = { capacity: limit, limit, windowMs, ...(side && { side }) };

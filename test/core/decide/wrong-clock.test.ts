@@ -2,12 +2,13 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { DAY_MS, HOUR_MS } from '../../../core/common/time-units.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import { createBudget, DAY_MS } from '../lease/figures.ts';
+import { createBudget } from '../lease/figures.ts';
 import { SharedWorld } from '../lease/shared-world.ts';
 import { costOf, createCall } from '../sample-rules.ts';
-import { BOUNDS, Disk, HOUR_MS } from './crashing-process.ts';
+import { BOUNDS, Disk } from './crashing-process.ts';
 
 const NOON_MS = 1_000 * DAY_MS + 12 * HOUR_MS;
 const DAILY = createBudget(5);

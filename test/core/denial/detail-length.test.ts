@@ -38,7 +38,7 @@ it.each([
     'in the sources',
     () => [
       ...sentencesIn('core/{approvals,decide,lease,stops}/**/*.ts'),
-      ...sentencesIn('sidecar/{a2a,call,front-ends,identity,late,mcp,steps,transport,upstream}/**/*.ts'),
+      ...sentencesIn('sidecar/{a2a,call,front-ends,identity,jobs,mcp,steps,transport,upstream}/**/*.ts'),
     ],
   ],
   ['of a protocol', () => sentencesIn('sidecar/protocol/**/*.ts').map((why) => UNMETERED + why)],

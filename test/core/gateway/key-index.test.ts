@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { DAY_MS } from '../../../core/common/time-units.ts';
 import { KeyIndex } from '../../../core/gateway/key-index.ts';
 import {
   type KeyRecord,
@@ -7,7 +8,6 @@ import {
   parseKeyRecord,
   type TokenRecord,
 } from '../../../core/gateway/key-record.ts';
-import { DAY_MS } from '../../../core/history/coarse-sums.ts';
 
 const TOKEN: TokenRecord = {
   kind: 'token',

@@ -1,7 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { coarsenInSteps, weightOf } from '../../../core/history/coarse-sums.ts';
-import { HOUR_MS, type HourSum, OTHERS } from '../../../core/history/hour-sum.ts';
+import { type HourSum, OTHERS } from '../../../core/history/hour-sum.ts';
 import { runToCompletion } from '../../../lib/runtime/slices.ts';
 import { grouped, START_MS, sumOf } from '../../operator/history/sample-sums.ts';
 

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { DIMENSIONS, HOUR_MS, OTHERS, sumAmounts } from '../../../core/history/hour-sum.ts';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
+import { DIMENSIONS, OTHERS, sumAmounts } from '../../../core/history/hour-sum.ts';
 import { HourSums } from '../../../core/history/hour-sums.ts';
 import {
   answerOf,

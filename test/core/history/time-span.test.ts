@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { HOUR_MS } from '../../../core/history/hour-sum.ts';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { parseSpan } from '../../../core/history/time-span.ts';
 import { toReport } from '../../../core/history/usage-report.ts';
 import { sumOf } from '../../lib/history/sums.ts';

@@ -1,9 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { HOUR_MS, MINUTE_MS } from '../../../core/common/time-units.ts';
 import { createChoices } from '../../../scripts/corpus/random.ts';
 import { booksOf, recountSaved } from './books.ts';
 import { keepReplacing } from './churn.ts';
-import { createBudget, HOUR_MS, MINUTE_MS } from './figures.ts';
+import { createBudget } from './figures.ts';
 import { excessOf } from './meter.ts';
 import { SharedWorld } from './shared-world.ts';
 

@@ -2,10 +2,11 @@
 
 import { describe, expect, it } from 'vitest';
 import { UNKNOWN } from '../../../core/call/call.ts';
+import { MINUTE_MS } from '../../../core/common/time-units.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { booksOf } from './books.ts';
 import { keepReplacing } from './churn.ts';
-import { createBudget, createRate, createSlots, MINUTE_MS } from './figures.ts';
+import { createBudget, createRate, createSlots } from './figures.ts';
 import { SharedWorld } from './shared-world.ts';
 
 const CENT = 10_000;

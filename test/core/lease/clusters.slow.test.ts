@@ -2,8 +2,8 @@
 // allows it.
 
 import { describe, expect, it } from 'vitest';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import { HOUR_MS } from '../decide/crashing-process.ts';
 import { ruleOf } from '../policy/planned-rules.ts';
 import { HubWorld, LINK_MS } from './hub-world.ts';
 import { allowedOf, unitsOf } from './meter.ts';

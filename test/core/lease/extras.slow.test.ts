@@ -22,7 +22,7 @@ const USERS = ['ann', 'ben', 'cem'];
 /** A simulated administrator who takes random budget actions, repeats recent ones, and sums the results. */
 class Person {
   readonly #choices: Choices;
-  readonly #acts: { readonly act: BudgetAction; readonly user: string; units: number }[] = [];
+  readonly #actions: { readonly act: BudgetAction; readonly user: string; units: number }[] = [];
 
   constructor(seed: number) {
     this.#choices = createChoices(seed);
@@ -32,15 +32,15 @@ class Person {
     const { between, pick } = this.#choices;
     this.expectWithin(world);
     const user = pick(USERS);
-    const of = this.#acts.findLast((each) => each.user === user)?.act.id ?? 'none';
+    const of = this.#actions.findLast((each) => each.user === user)?.act.id ?? 'none';
     const change = pick<BudgetChange>([
       { kind: 'add', units: between(1, 3 * LIMIT) },
       { kind: 'reset' },
       { kind: 'undo', of },
     ]);
-    this.#acts.push({ user, act: actOn(user, change), units: 0 });
+    this.#actions.push({ user, act: actOn(user, change), units: 0 });
     const isSaved = between(0, 1) === 0;
-    for (const each of this.#acts.slice(-8)) {
+    for (const each of this.#actions.slice(-8)) {
       const result = world.changeBudget(each.act, false);
       if (!isDone(result)) continue;
       // An undo counts only once it is persisted, because the owner may crash first.
@@ -52,7 +52,7 @@ class Person {
 
   expectWithin({ calls }: SharedWorld): void {
     for (const user of USERS) {
-      const extra = this.#acts
+      const extra = this.#actions
         .filter((each) => each.user === user)
         .reduce((sum, { units }) => sum + units, 0);
       expect(unitsOf(allowedOf(calls).filter((call) => call.user === user))).toBeLessThanOrEqual(

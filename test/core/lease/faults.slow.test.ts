@@ -1,10 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { MINUTE_MS } from '../../../core/common/time-units.ts';
 import { OWNER_TUNING } from '../../../core/lease/owner/tuning.ts';
 import { SIDECAR_TUNING } from '../../../core/lease/sidecar/tuning.ts';
 import { booksOf } from './books.ts';
 import { drain, FAULTY_LIMITS, interruptRestart, runFaultyWorld } from './faulty-world.ts';
-import { createRate, MINUTE_MS } from './figures.ts';
+import { createRate } from './figures.ts';
 import { allowedOf, excessOf } from './meter.ts';
 import { SharedWorld } from './shared-world.ts';
 

@@ -1,10 +1,11 @@
 // Random worlds with every fault that a limit must withstand. Sidecars start and end throughout.
 
+import { HOUR_MS, MINUTE_MS } from '../../../core/common/time-units.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { createChoices } from '../../../scripts/corpus/random.ts';
 import { ruleOf } from '../policy/planned-rules.ts';
 import { keepReplacing } from './churn.ts';
-import { createBudget, createRate, createSlots, HOUR_MS, MINUTE_MS } from './figures.ts';
+import { createBudget, createRate, createSlots } from './figures.ts';
 import { HubWorld } from './hub-world.ts';
 import { SharedWorld, type WorldOptions } from './shared-world.ts';
 

@@ -1,15 +1,12 @@
 // Measures how well sidecars share limits of typical sizes.
 
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../core/common/time-units.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { type Choices, createChoices } from '../../../scripts/corpus/random.ts';
 import { createRule } from '../sample-rules.ts';
 import { allowedOf, excessOf, idealOf, unfairnessOf, unitsOf } from './meter.ts';
 import { type DecidedCall, SharedWorld, type WorldOptions } from './shared-world.ts';
-
-export const MINUTE_MS = 60_000;
-export const HOUR_MS = 60 * MINUTE_MS;
-export const DAY_MS = 24 * HOUR_MS;
 
 /** A limit, the cost of its calls, and its owner's processing time. */
 export type Limit = Pick<WorldOptions, 'rule' | 'reportMs'> & { readonly cost: (choices: Choices) => number };

@@ -3,7 +3,8 @@
 
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { createRate, HOUR_MS, MINUTE_MS } from './figures.ts';
+import { HOUR_MS, MINUTE_MS } from '../../../core/common/time-units.ts';
+import { createRate } from './figures.ts';
 import { excessOf } from './meter.ts';
 import { SharedWorld } from './shared-world.ts';
 

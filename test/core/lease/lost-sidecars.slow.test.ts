@@ -1,8 +1,9 @@
 // How much budget is forfeited when a sidecar is permanently lost, and how long a share lasts without an owner.
 
 import { describe, expect, it } from 'vitest';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../core/common/time-units.ts';
 import type { OwnerStart } from '../../../core/lease/owner/takeover.ts';
-import { createBudget, DAY_MS, HOUR_MS, MINUTE_MS } from './figures.ts';
+import { createBudget } from './figures.ts';
 import { allowedOf, excessOf, unitsOf } from './meter.ts';
 import { SharedWorld, type Wish } from './shared-world.ts';
 

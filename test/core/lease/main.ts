@@ -5,13 +5,12 @@
 
 import { writeFileSync } from 'node:fs';
 import { tableLines } from '../../../cli/terminal/table.ts';
+import { DAY_MS, MINUTE_MS } from '../../../core/common/time-units.ts';
 import { readSeeds } from '../seeds.ts';
 import {
-  DAY_MS,
   dollars,
   evenly,
   type Limit,
-  MINUTE_MS,
   measureBudget,
   measureBudgetOutage,
   measureConnected,

@@ -1,6 +1,7 @@
 // How an owner handles many unverified users of one busy agent.
 
 import { expect, it } from 'vitest';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { toMessage } from '../../../core/denial/message.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import type { ReserveReply } from '../../../core/lease/protocol/reserve-messages.ts';
@@ -9,7 +10,7 @@ import { ReserveClient } from '../../../core/lease/sidecar/reserve-client.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { heapBytes } from '../heap-bytes.ts';
 import { costOf, createCall } from '../sample-rules.ts';
-import { createBudget, createRate, HOUR_MS } from './figures.ts';
+import { createBudget, createRate } from './figures.ts';
 
 const USERS = 100_000;
 const AT_ONCE = 100;

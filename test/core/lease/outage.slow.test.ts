@@ -1,16 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../core/common/time-units.ts';
 import type { BudgetShares } from '../../../core/lease/owner/hourly-usage.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import {
-  createBudget,
-  createRate,
-  DAY_MS,
-  evenly,
-  HOUR_MS,
-  MINUTE_MS,
-  measureOutage,
-  RATES,
-} from './figures.ts';
+import { createBudget, createRate, evenly, measureOutage, RATES } from './figures.ts';
 import { allowedOf, excessOf } from './meter.ts';
 import { SharedWorld, type Wish } from './shared-world.ts';
 

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { createBudget, createRate, HOUR_MS, MINUTE_MS } from './figures.ts';
+import { HOUR_MS, MINUTE_MS } from '../../../core/common/time-units.ts';
+import { createBudget, createRate } from './figures.ts';
 import { allowedOf, unitsOf } from './meter.ts';
 import { SharedWorld } from './shared-world.ts';
 

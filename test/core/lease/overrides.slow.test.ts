@@ -1,11 +1,12 @@
 // Overrides of shared limits. The meters track policy changes but are independent of the protocol.
 
 import { describe, expect, it } from 'vitest';
+import { HOUR_MS, MINUTE_MS } from '../../../core/common/time-units.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { createChoices } from '../../../scripts/corpus/random.ts';
 import { createRule, withOverrides } from '../sample-rules.ts';
 import { FAULTY_LIMITS, runFaultyWorld } from './faulty-world.ts';
-import { createBudget, createRate, HOUR_MS, MINUTE_MS } from './figures.ts';
+import { createBudget, createRate } from './figures.ts';
 import { allowedOf, unitsOf } from './meter.ts';
 import { type DecidedCall, SharedWorld, type Wish } from './shared-world.ts';
 

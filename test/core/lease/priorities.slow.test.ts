@@ -1,6 +1,7 @@
 // How a saturated shared rate is divided among callers.
 
 import { describe, expect, it } from 'vitest';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { CappedPriority } from '../../../core/lease/owner/capped-priority.ts';
 import { Parties } from '../../../core/lease/owner/parties.ts';
 import { recalledUpTo } from '../../../core/lease/owner/recall.ts';
@@ -9,7 +10,7 @@ import { toSharedLimit } from '../../../core/lease/protocol/shared-limit.ts';
 import { WEIGHTS } from '../../../core/policy/priority.ts';
 import { createCall } from '../sample-rules.ts';
 import { contest, type Party } from './contest.ts';
-import { createRate, HOUR_MS } from './figures.ts';
+import { createRate } from './figures.ts';
 import { allowedOf } from './meter.ts';
 import { SharedWorld } from './shared-world.ts';
 

@@ -2,8 +2,9 @@
 // the new CA first.
 
 import { describe, expect, it } from 'vitest';
+import { MINUTE_MS } from '../../../core/common/time-units.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import { createRate, MINUTE_MS } from './figures.ts';
+import { createRate } from './figures.ts';
 import { excessOf } from './meter.ts';
 import { type DecidedCall, SharedWorld } from './shared-world.ts';
 

@@ -3,11 +3,12 @@
 
 import { type CallCost, NOTHING } from '../../../core/call/cost.ts';
 import { createCostVector, UNIT_INDEX } from '../../../core/call/unit.ts';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import { ReserveClient } from '../../../core/lease/sidecar/reserve-client.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { type Choices, createChoices } from '../../../scripts/corpus/random.ts';
-import { Disk, HOUR_MS } from '../decide/crashing-process.ts';
+import { Disk } from '../decide/crashing-process.ts';
 import { costOf, createCall } from '../sample-rules.ts';
 import { type Faults, LossyNetwork } from './lossy-network.ts';
 import { assertOwnerEquations } from './owner-equations.ts';

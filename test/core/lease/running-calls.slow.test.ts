@@ -1,9 +1,10 @@
 // Budget accounting while calls run across a change of owner, the end of a period or a restore.
 
 import { describe, expect, it } from 'vitest';
+import { DAY_MS, HOUR_MS } from '../../../core/common/time-units.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { booksOf } from './books.ts';
-import { createBudget, DAY_MS, HOUR_MS } from './figures.ts';
+import { createBudget } from './figures.ts';
 import { excessOf } from './meter.ts';
 import { SharedWorld, type Wish } from './shared-world.ts';
 

@@ -203,7 +203,7 @@ export class SharedWorld {
       hold: { maxHoldMs: 60_000, hasKnownTimeout: prefersHold, prefersHold },
       callerHash: () => hash,
     } as const;
-    sidecar.call(request, ({ reason, denial, hasAsked, isLocal = false, end, topUp }) => {
+    sidecar.call(request, ({ reason, denial, hasAsked, isLocal = false, end, reportProgress }) => {
       const isAlone = this.#owner === undefined || this.mute.has(at) || this.deaf.has(at);
       this.calls.push({
         sidecar: at,
@@ -229,7 +229,7 @@ export class SharedWorld {
         return;
       }
       if (usedSoFar !== undefined)
-        this.agenda.at(this.nowMs + 1_000, () => topUp?.(amounts({ [unit]: usedSoFar })));
+        this.agenda.at(this.nowMs + 1_000, () => reportProgress?.(amounts({ [unit]: usedSoFar })));
       const ended = this.auditor.allowed(sidecar, { call, reserved: units, used, isLocal }, this.nowMs);
       this.agenda.at(this.nowMs + lastsMs, () => {
         sidecar.openCalls -= 1;

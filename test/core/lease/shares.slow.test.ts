@@ -1,12 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { HOUR_MS, MINUTE_MS } from '../../../core/common/time-units.ts';
 import { createRule } from '../sample-rules.ts';
 import {
   createBudget,
   createRate,
   dollars,
   evenly,
-  HOUR_MS,
-  MINUTE_MS,
   measureBudget,
   measureConnected,
   RATES,

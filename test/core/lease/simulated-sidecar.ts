@@ -56,7 +56,7 @@ export type Outcome = {
   readonly isLocal?: boolean;
   readonly end?: (used: CostVector) => void;
   /** Reports the progress of a granted call to its owner. */
-  readonly topUp?: (usedSoFar: CostVector) => void;
+  readonly reportProgress?: (usedSoFar: CostVector) => void;
 };
 
 type OpenCall = {
@@ -202,11 +202,11 @@ export class SimulatedSidecar {
       };
       warn();
       const { terms } = waiting.request;
-      const topUp = (usedSoFar: CostVector): void => {
-        for (const grant of waiting.grants) grant.topUp(usedSoFar, usedSoFar);
+      const reportProgress = (usedSoFar: CostVector): void => {
+        for (const grant of waiting.grants) grant.reportProgress(usedSoFar, usedSoFar);
       };
       const isLocal = terms?.kind !== 'granted' || terms.rules.size === 0;
-      decided({ reason: '', hasAsked, isLocal, end, topUp });
+      decided({ reason: '', hasAsked, isLocal, end, reportProgress });
     }
   }
 

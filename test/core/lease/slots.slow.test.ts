@@ -1,9 +1,10 @@
 // Concurrency limits whose slots are leased. The meter counts the calls that run, and is independent of the protocol.
 
 import { describe, expect, it } from 'vitest';
+import { HOUR_MS, MINUTE_MS } from '../../../core/common/time-units.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { runFaultySlots } from './faulty-world.ts';
-import { createSlots, HOUR_MS, MINUTE_MS } from './figures.ts';
+import { createSlots } from './figures.ts';
 import { allowedOf, mostAtOnce } from './meter.ts';
 import { SharedWorld, type Wish, type WorldOptions } from './shared-world.ts';
 

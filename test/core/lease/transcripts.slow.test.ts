@@ -5,12 +5,13 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { it } from 'vitest';
+import { HOUR_MS, MINUTE_MS } from '../../../core/common/time-units.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Priority } from '../../../core/policy/policy.ts';
 import { expectGolden } from '../../golden-file.ts';
 import { withOverrides } from '../sample-rules.ts';
 import { FAULTY_LIMITS, runFaultyClusters, runFaultySlots, runFaultyWorld } from './faulty-world.ts';
-import { createRate, dollars, HOUR_MS, type Limit, MINUTE_MS, RATES } from './figures.ts';
+import { createRate, dollars, type Limit, RATES } from './figures.ts';
 import { SharedWorld } from './shared-world.ts';
 import { Transcript } from './transcript.ts';
 

@@ -3,11 +3,12 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { OWNER_TUNING } from '../../../core/lease/owner/tuning.ts';
 import { SIDECAR_TUNING } from '../../../core/lease/sidecar/tuning.ts';
 import { type Choices, createChoices } from '../../../scripts/corpus/random.ts';
 import { FAULTY_LIMITS, runFaultyClusters, runFaultySlots, runFaultyWorld } from './faulty-world.ts';
-import { createRate, HOUR_MS } from './figures.ts';
+import { createRate } from './figures.ts';
 import { allowedOf, excessOf, mostAtOnce, unitsOf } from './meter.ts';
 import { SharedWorld, type WorldOptions } from './shared-world.ts';
 

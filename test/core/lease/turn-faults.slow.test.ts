@@ -1,8 +1,9 @@
 // Faults and changes while sidecars take turns.
 
 import { expect, it } from 'vitest';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import { createRate, HOUR_MS } from './figures.ts';
+import { createRate } from './figures.ts';
 import { allowedOf, excessOf } from './meter.ts';
 import { SharedWorld, type WorldOptions } from './shared-world.ts';
 

@@ -2,7 +2,8 @@
 // to agents or cause reserve requests.
 
 import { describe, expect, it } from 'vitest';
-import { createRate, MINUTE_MS } from './figures.ts';
+import { MINUTE_MS } from '../../../core/common/time-units.ts';
+import { createRate } from './figures.ts';
 import { SharedWorld } from './shared-world.ts';
 
 const SEEDS = [1, 2, 3];

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { MINUTE_MS } from '../../../core/common/time-units.ts';
 import type { ObservedCall, ObservedUsage } from '../../../core/suggest/observed-call.ts';
 import { type SuggestedLimit, type SuggestOptions, suggestLimits } from '../../../core/suggest/suggestion.ts';
 import { UsageProfile } from '../../../core/suggest/usage-profile.ts';
 import { observed } from './observed.ts';
 
-const MINUTE_MS = 60_000;
 const OPTIONS: SuggestOptions = {
   units: ['Requests', 'TotalTokens', 'USD', 'Concurrency'],
   headroom: 1.5,

@@ -5,30 +5,13 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
-import {
-  DIMENSIONS,
-  HOUR_MS,
-  type HourSum,
-  MEASURES,
-  OTHERS,
-  sumAmounts,
-} from '../../../core/history/hour-sum.ts';
+import { DAY_MS, HOUR_MS } from '../../../core/common/time-units.ts';
+import { DIMENSIONS, type HourSum, MEASURES, OTHERS, sumAmounts } from '../../../core/history/hour-sum.ts';
 import { FORMAT } from '../../../lib/history/history-sql.ts';
 import { SqlThread } from '../../../lib/history/sql-thread.ts';
 import { type OpenHistory, openHistory } from '../../../lib/history/sqlite-history.ts';
 import { until } from '../../sidecar/until.ts';
-import {
-  answerOf,
-  anyQuery,
-  anySum,
-  BY_TEAM,
-  DAY_MS,
-  EVER,
-  floodOfTags,
-  START_MS,
-  sorted,
-  sumOf,
-} from './sums.ts';
+import { answerOf, anyQuery, anySum, BY_TEAM, EVER, floodOfTags, START_MS, sorted, sumOf } from './sums.ts';
 
 const ALL = { ...EVER, by: [...DIMENSIONS, 'hourMs'] } as const;
 

@@ -1,11 +1,10 @@
 // Sample hourly totals for the usage history tests, and a reference model for history queries.
 
 import fc from 'fast-check';
+import { DAY_MS, HOUR_MS } from '../../../core/common/time-units.ts';
 import { toColumns } from '../../../core/history/custom-columns.ts';
-import { DIMENSIONS, HOUR_MS, type HourSum, NO_AMOUNTS, sumAmounts } from '../../../core/history/hour-sum.ts';
+import { DIMENSIONS, type HourSum, NO_AMOUNTS, sumAmounts } from '../../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryRow } from '../../../core/history/usage-history.ts';
-
-export const DAY_MS = 24 * HOUR_MS;
 
 /** A Monday, 00:00 UTC. */
 export const START_MS = Date.UTC(2025, 2, 3);

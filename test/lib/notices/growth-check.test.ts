@@ -1,9 +1,10 @@
 import { expect, it } from 'vitest';
-import { HOUR_MS, type HourSum } from '../../../core/history/hour-sum.ts';
+import { DAY_MS, HOUR_MS } from '../../../core/common/time-units.ts';
+import type { HourSum } from '../../../core/history/hour-sum.ts';
 import { GrowthCheck } from '../../../lib/notices/growth-check.ts';
 import { SentInMemory } from '../../../lib/notices/sent-notices.ts';
 import { SILENT } from '../../silent-log.ts';
-import { answerOf, DAY_MS, growingSums, START_MS, sumOf } from '../history/sums.ts';
+import { answerOf, growingSums, START_MS, sumOf } from '../history/sums.ts';
 
 /** Each call of `start` stands for another process with the same history. */
 function createWorld(sums: readonly HourSum[]) {

@@ -3,6 +3,7 @@
 import { createHmac } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
+import { DAY_MS } from '../../../core/common/time-units.ts';
 import { Decider } from '../../../core/decide/decider.ts';
 import { NO_AMOUNTS } from '../../../core/history/hour-sum.ts';
 import type { HistoryReader } from '../../../core/history/usage-history.ts';
@@ -37,7 +38,6 @@ import { VirtualClock } from '../../time/virtual-clock.ts';
 import { startSlack } from './mock-slack.ts';
 
 const NOON_MS = Date.parse('2027-03-10T12:00:00Z');
-const DAY_MS = 86_400_000;
 const BUDGET =
   '{name: day, unit: TotalTokens, per: [user], warnAt: [50, 80], budget: {limit: 100, period: Day}}';
 

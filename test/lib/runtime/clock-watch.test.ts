@@ -1,9 +1,8 @@
 import { expect, it } from 'vitest';
+import { DAY_MS } from '../../../core/common/time-units.ts';
 import { warnOfFutureUsage, watchClock } from '../../../lib/runtime/clock-watch.ts';
 import { toLog } from '../../../lib/runtime/log.ts';
 import { VirtualClock } from '../../time/virtual-clock.ts';
-
-const DAY_MS = 86_400_000;
 
 function createLines() {
   const lines: string[] = [];

@@ -82,9 +82,12 @@ export const reports: fc.Arbitrary<SidecarReport> = fc.record({
   endedBelow: whole,
   reserveRequests: fc.array(ask, { maxLength: 4 }),
   ends: fc.array(fc.record({ id: from1, used: fc.option(vector, { nil: undefined }) }), { maxLength: 4 }),
-  topUps: fc.array(fc.record({ id: from1, usedSoFar: vector, held: fc.option(vector, { nil: undefined }) }), {
-    maxLength: 4,
-  }),
+  progress: fc.array(
+    fc.record({ id: from1, usedSoFar: vector, held: fc.option(vector, { nil: undefined }) }),
+    {
+      maxLength: 4,
+    },
+  ),
   leases: fc.array(
     fc.record({
       before: fc.option(fc.record({ rule: id, call, part, floor: part }), { nil: undefined }),

@@ -83,7 +83,7 @@ describe('a report', () => {
   it.each([
     [0, SENT_TOP_UPS],
     [REPORT_BOUNDS.slotShares, SENT_TOP_UPS_WITH_SLOTS],
-  ])('fits in one message at its maximum size, with %i slot shares', (slots, topUps) => {
+  ])('fits in one message at its maximum size, with %i slot shares', (slots, running) => {
     const id = 'ü'.repeat(256);
     const names = {
       tenant: id,
@@ -126,7 +126,7 @@ describe('a report', () => {
       decided: Array(REPORT_BOUNDS.decided).fill(1e15),
       reserveRequests: Array(most).fill(longest),
       ends: Array(REPORT_BOUNDS.ends).fill({ id: 1e15, used: vector }),
-      topUps: Array(topUps).fill({ id: 1e15, usedSoFar: vector, held: vector }),
+      progress: Array(running).fill({ id: 1e15, usedSoFar: vector, held: vector }),
       leases: [],
       equalAllowances: Array(REPORT_BOUNDS.equalAllowances).fill({
         rule: of.rule,

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { HOUR_MS, sumAmounts } from '../../../core/history/hour-sum.ts';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
+import { sumAmounts } from '../../../core/history/hour-sum.ts';
 import { runToCompletion } from '../../../lib/runtime/slices.ts';
 import { readUsage, toUsageMessageInSteps } from '../../../lib/wire/usage-message.ts';
 import { START_MS, sumOf } from '../../operator/history/sample-sums.ts';

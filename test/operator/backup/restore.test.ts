@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { HOUR_MS } from '../../../core/history/hour-sum.ts';
+import { DAY_MS, HOUR_MS } from '../../../core/common/time-units.ts';
 import type { UsageRecord } from '../../../core/key/durable-usage.ts';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import { type Backup, formatBackup, parseBackup, takeBackup } from '../../../operator/backup/backup.ts';
@@ -27,7 +27,6 @@ import { useVirtualTime } from '../../time/virtual-time.ts';
 import { EVER, START_MS, sumOf } from '../history/sample-sums.ts';
 import { createMemoryStore } from '../store/memory-store.ts';
 
-const DAY_MS = 24 * HOUR_MS;
 const SHARD = shardOf({ namespace: 'default', policy: 'test' });
 const POLICY = JSON.stringify({
   apiVersion: 'flyball.dev/v1alpha1',

@@ -3,8 +3,8 @@
 import { create } from '@bufbuild/protobuf';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { CAP_POLICY } from '../../../core/common/cap-names.ts';
+import { DAY_MS } from '../../../core/common/time-units.ts';
 import type { KeyRecord } from '../../../core/gateway/key-record.ts';
-import { DAY_MS } from '../../../core/history/coarse-sums.ts';
 import { preferredOwner, shardOf } from '../../../core/lease/protocol/shard.ts';
 import { serveGatewayRequest } from '../../../operator/gateway/gateway-requests.ts';
 import { SharedKeys } from '../../../operator/gateway/shared-keys.ts';

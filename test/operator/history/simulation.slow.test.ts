@@ -2,7 +2,8 @@
 // after they happen; replicas crash, and compact history concurrently.
 
 import { describe, expect, it } from 'vitest';
-import { HOUR_MS, type HourSum } from '../../../core/history/hour-sum.ts';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
+import type { HourSum } from '../../../core/history/hour-sum.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { readUsage } from '../../../lib/wire/usage-message.ts';

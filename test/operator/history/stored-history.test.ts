@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { DAY_MS } from '../../../core/history/coarse-sums.ts';
-import { HOUR_MS, type HourSum } from '../../../core/history/hour-sum.ts';
+import { DAY_MS, HOUR_MS } from '../../../core/common/time-units.ts';
+import type { HourSum } from '../../../core/history/hour-sum.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { MAX_AGE_MS, MAX_REPORT_ROWS } from '../../../lib/wire/usage-message.ts';
 import { JOURNAL_CAPACITY, USAGE_PREFIX } from '../../../operator/history/history-layout.ts';

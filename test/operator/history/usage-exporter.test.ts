@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { beforeEach, expect, it } from 'vitest';
-import { HOUR_MS, type HourSum } from '../../../core/history/hour-sum.ts';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
+import type { HourSum } from '../../../core/history/hour-sum.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { createTelemetry } from '../../../lib/runtime/telemetry.ts';
 import { COUNTERS_KEY } from '../../../operator/history/history-layout.ts';

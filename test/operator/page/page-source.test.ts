@@ -178,12 +178,12 @@ describe('web UI actions', () => {
     expect(await pageSource.answer({ id, isYes: false, by: 'ben' }, true)).toMatchObject({
       outcome: 'unchanged',
     });
-    expect((await pageSource.acts()).answers).toMatchObject([{ by: 'ann' }]);
+    expect((await pageSource.actions()).answers).toMatchObject([{ by: 'ann' }]);
   });
 
   it('show who created, changed and deleted each policy', async () => {
     const replica = await world.start(named('first'));
-    const edits = async () => (await replica.pageSource.acts()).policies;
+    const edits = async () => (await replica.pageSource.actions()).policies;
     await idle();
     expect(await edits()).toHaveLength(1);
     replica.edit(named('first', '  mode: Shadow\n'));

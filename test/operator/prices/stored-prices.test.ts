@@ -1,6 +1,7 @@
 // The daily price fetch, persisted in the control plane's store.
 
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { PriceBook } from '../../../core/prices/list/price-book.ts';
 import { PriceList } from '../../../core/prices/list/price-list.ts';
 import { fetchIfDue } from '../../../lib/prices/daily-prices.ts';
@@ -17,8 +18,6 @@ import { VirtualClock } from '../../time/virtual-clock.ts';
 import { idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld } from '../control-world.ts';
 import { createMemoryStore } from '../store/memory-store.ts';
-
-const HOUR_MS = 3_600_000;
 
 async function startFetching(body: string | number) {
   const server = await startPriceServer(body);

@@ -53,7 +53,7 @@ const NOTHING: SidecarReport = {
   endedBelow: 1,
   reserveRequests: [],
   ends: [],
-  topUps: [],
+  progress: [],
   leases: [],
   shares: [],
   equalAllowances: [],

@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import {
   FORGOTTEN_PREFIX,
   MISSED_MS,
@@ -26,8 +27,6 @@ const clock = useVirtualTime();
 
 /** The longest delay before a register saves a change. */
 const SAVE_MS = 100;
-
-const HOUR_MS = 3_600_000;
 
 /** A record in the format of the version that predates shares. */
 const FAR = {

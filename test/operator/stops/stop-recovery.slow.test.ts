@@ -1,6 +1,7 @@
 // etcd loses the stops since a backup, and the control plane recovers them from sidecars.
 
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { DAY_MS } from '../../../core/common/time-units.ts';
 import type { StopAction } from '../../../core/stops/stop-action.ts';
 import { formatStopList, parseStopList } from '../../../core/stops/stop-list.ts';
 import { adminClient } from '../../../lib/admin/client.ts';
@@ -26,7 +27,6 @@ const POLICY = policyOf([
   '{name: calls, per: [pod], unit: Requests, rates: [{limit: 1M, window: 1s}]}',
 ]).replace('RateLimitPolicy', 'ClusterRateLimitPolicy');
 
-const DAY_MS = 86_400_000;
 const stop = (agent: string, more: Partial<StopAction> = {}) => actionOf({ agent }, more);
 const resume = (agent: string, more: Partial<StopAction> = {}) => stop(agent, { kind: 'resume', ...more });
 const agentsOf = (stops: readonly StopAction[]) => stops.map(({ target }) => target.agent).sort();

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { type A2aUpdate, UpdateReader } from '../../../sidecar/a2a/response.ts';
-import { MAX_RESULT_BYTES } from '../../../sidecar/tasks/buffered-response.ts';
+import { MAX_RESULT_BYTES } from '../../../sidecar/transport/buffered-response.ts';
 
 const PIECE_BYTES = 10_000;
 

@@ -1,6 +1,7 @@
 // Completed tool calls are charged regardless of the remaining amount, both locally and on a real owner.
 
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import type { FinalDecision } from '../../../core/decide/decision.ts';
 import { planPolicySet } from '../../../core/policy/plan.ts';
 import { createTelemetry } from '../../../lib/runtime/telemetry.ts';
@@ -19,7 +20,6 @@ import { policyOf } from '../governed.ts';
 
 useVirtualTime();
 
-const HOUR_MS = 3_600_000;
 const SEARCH = requestOf({ ...fromModel('web_search'), tenant: WORKLOAD.tenant, pod: WORKLOAD.pod });
 const LIMIT = {
   name: 'searches',

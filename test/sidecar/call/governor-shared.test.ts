@@ -44,7 +44,7 @@ function ask(...rules: readonly LimitRule[]) {
   const decided: [FinalDecision, Waited][] = [];
   const call = () => governor?.decide(request, (...given) => decided.push(given)) as Hold; // The call waits for the owner.
   const hold = call();
-  const grant = { settle: (actual: unknown) => settled.push(actual), topUp: () => undefined };
+  const grant = { settle: (actual: unknown) => settled.push(actual), reportProgress: () => undefined };
   return {
     governor,
     hold,

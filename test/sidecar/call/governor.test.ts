@@ -1,10 +1,10 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
 import { costOf, createCall, createRule } from '../../core/sample-rules.ts';
 import { VirtualClock } from '../../time/virtual-clock.ts';
 
-const HOUR_MS = 3_600_000;
 const SPENT_BY_ONE = createRule({
   unit: 'Requests',
   shape: {

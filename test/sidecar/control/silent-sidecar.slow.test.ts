@@ -6,6 +6,7 @@ import { request } from 'node:http';
 import { connect, createServer, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
+import { MINUTE_MS } from '../../../core/common/time-units.ts';
 import { findFreePort } from '../../../examples/processes/free-port.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
@@ -18,7 +19,6 @@ const clock = useVirtualTime();
 
 type Call = { readonly cap: number; readonly tokens?: number; readonly ms?: number };
 
-const MINUTE_MS = 60_000;
 /** It may cost the whole budget of 10,000 tokens. */
 const ENDLESS: Call = { cap: 10_000, ms: 60 * MINUTE_MS };
 const SMALL: Call = { cap: 3_000 };

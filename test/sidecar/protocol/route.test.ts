@@ -12,7 +12,7 @@ const CHAT: Route = { kind: 'metered', endpoint: chat };
 const MESSAGES: Route = { kind: 'metered', endpoint: messages };
 const RESPONSES: Route = { kind: 'metered', endpoint: responses };
 const EMBEDDINGS: Route = { kind: 'metered', endpoint: embeddings };
-const LATE: Route = { kind: 'late', billing: expect.any(String), load: expect.any(Function) };
+const LAZY: Route = { kind: 'lazy', billing: expect.any(String), load: expect.any(Function) };
 const REPORT = { kind: 'report', endpoint: responses, id: 'resp_1' } satisfies Route;
 const FREE: Route = { kind: 'free' };
 const PAID: Route = { kind: 'unparsed', paid: true };
@@ -56,16 +56,16 @@ const OPENAI: readonly (readonly [method: string, path: string, route: Route])[]
   ['POST', '/v1/vector_stores/vs_1/file_batches/vsfb_1/cancel', FREE],
   ['POST', '/v1/vector_stores', PAID],
   ['POST', '/v1/vector_stores/vs_1/files', PAID],
-  ['POST', '/v1/images/edits', LATE],
-  ['POST', '/v1/images/variations', LATE],
-  ['POST', '/v1/audio/transcriptions', LATE],
-  ['POST', '/v1/videos', LATE],
+  ['POST', '/v1/images/edits', LAZY],
+  ['POST', '/v1/images/variations', LAZY],
+  ['POST', '/v1/audio/transcriptions', LAZY],
+  ['POST', '/v1/videos', LAZY],
   ['POST', '/v1/containers', PAID],
   ['POST', '/v1/realtime/client_secrets', PAID],
   ['POST', '/v1/agents/sessions', PAID],
   ['POST', '/v1/completions', CHAT],
-  ['POST', '/v1/images/generations', LATE],
-  ['POST', '/v1/audio/speech', LATE],
+  ['POST', '/v1/images/generations', LAZY],
+  ['POST', '/v1/audio/speech', LAZY],
   ['POST', '/v1/batches', PAID],
   ['POST', '/v1/threads/runs', PAID],
   ['POST', '/v1/vector_stores/vs_1/search', PAID],
@@ -111,9 +111,9 @@ const GEMINI: typeof OPENAI = [
   ['POST', '/v1beta/tunedModels', PAID],
   ['POST', '/v1beta/fileSearchStores/s1:importFile', PAID],
   ['POST', '/v1beta/models/gemini-4-neon:batchGenerateContent', PAID],
-  ['POST', '/v1beta/models/imagen-5:predict', LATE],
-  ['POST', '/v1beta/models/veo-5:predictLongRunning', LATE],
-  ['POST', '/v1beta/interactions', LATE],
+  ['POST', '/v1beta/models/imagen-5:predict', LAZY],
+  ['POST', '/v1beta/models/veo-5:predictLongRunning', LAZY],
+  ['POST', '/v1beta/interactions', LAZY],
   ['POST', '/v1beta/openai/images/generations', PAID],
   ['POST', '/v1beta/models/gemini-4-neon%3AgenerateContent', PAID],
   ['POST', '/v1beta/models/gemini-4-neon;a:generateContent', PAID],

@@ -4,6 +4,7 @@ import { DatabaseSync } from 'node:sqlite';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { BucketShape } from '../../../core/bucket/bucket-shape.ts';
+import { DAY_MS } from '../../../core/common/time-units.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
 import { listUsage } from '../../../sidecar/state/usage/usage-list.ts';
@@ -15,7 +16,6 @@ import { openStorage } from './folder-storage.ts';
 
 const BOUNDS = { maxBuckets: 100, maxKeysPerAgent: 10, maxChains: 100 };
 const WINDOW_MS = 7_000;
-const DAY_MS = 86_400_000;
 
 const ruleOf = (shape: BucketShape, more: Partial<LimitRule> = {}) =>
   createRule({ shape, unit: 'TotalTokens', per: ['user'], isMachineWide: true, ...more });

@@ -93,13 +93,13 @@ it('saves the progress of all open calls in one write', async () => {
   });
   const calls = arrivals.map(() => run.call());
   await Promise.all(arrivals.map(({ promise }) => promise));
-  const [commit, topUp] = [spyOn('commit'), vi.spyOn(Governor.prototype, 'topUp')];
-  onTestFinished(() => topUp.mockRestore());
+  const [commit, reportProgress] = [spyOn('commit'), vi.spyOn(Governor.prototype, 'reportProgress')];
+  onTestFinished(() => reportProgress.mockRestore());
   await until(
-    () => topUp.mock.calls.length,
+    () => reportProgress.mock.calls.length,
     (count) => count >= 5,
   );
-  const [first = 0, , , , last = 0] = topUp.mock.invocationCallOrder;
+  const [first = 0, , , , last = 0] = reportProgress.mock.invocationCallOrder;
   expect(commit.mock.invocationCallOrder.filter((at) => at > first && at < last)).toEqual([]);
   answer.resolve();
   expect(await Promise.all(calls)).toEqual(Array(5).fill('allowed'));

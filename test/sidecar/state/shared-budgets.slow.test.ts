@@ -5,6 +5,7 @@ import { bucketOfCall } from '../../../core/budgets/budget-name.ts';
 import { TYPICAL } from '../../../core/call/cost.ts';
 import { UNIT_INDEX } from '../../../core/call/unit.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { UsageTrend } from '../../../core/page/usage-trend.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { selectMostUsed } from '../../../core/view/limit-view.ts';
@@ -12,7 +13,7 @@ import { Governor } from '../../../sidecar/call/governor.ts';
 import type { FolderStorage } from '../../../sidecar/state/usage/folder-storage.ts';
 import { listUsage } from '../../../sidecar/state/usage/usage-list.ts';
 import { budgetAct } from '../../core/budgets/actions.ts';
-import { budgetOf, HOUR_MS, ruleOf } from '../../core/decide/crashing-process.ts';
+import { budgetOf, ruleOf } from '../../core/decide/crashing-process.ts';
 import { amounts, costOf, createCall, createRule } from '../../core/sample-rules.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { VirtualClock } from '../../time/virtual-clock.ts';
@@ -319,7 +320,7 @@ describe('a budget shared by several processes', () => {
   it("does not refund the previous period's overage if the budget is reset while the overspending call is open", () => {
     const process = new Process([ruleOf('hour', budgetOf(100))]);
     const open = process.call(50) ?? -1;
-    process.governor.topUp(open, amounts({ TotalTokens: 150 }));
+    process.governor.reportProgress(open, amounts({ TotalTokens: 150 }));
     clock.skip(HOUR_MS);
     expect(process.call(51)).toBeUndefined();
     process.governor.settle(process.call(50) ?? -1, amounts({ TotalTokens: 0 }));

@@ -1,13 +1,13 @@
 import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { DAY_MS } from '../../../core/common/time-units.ts';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { RecordStore } from '../../../sidecar/steps/record-store.ts';
 import { SILENT } from '../../silent-log.ts';
 import { temporaryFolder } from '../../temporary-folder.ts';
 
 const clock = createClock();
-const DAY_MS = 86_400_000;
 
 function open(folder: string | undefined, daysLater = 0): RecordStore {
   return new RecordStore(folder, { wallMs: () => clock.wallMs() + daysLater * DAY_MS }, SILENT);

@@ -1,18 +1,18 @@
 // States that cannot be reproduced with a complete sidecar. The test simulates the exchange and controls the clock.
 
 import { expect, test } from 'vitest';
-import { SharedCapacity } from '../../../core/common/member-share.ts';
+import { SharedCapacity } from '../../../core/common/caller-share.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { LEASE_MS } from '../../../core/tasks/task.ts';
 import { createTelemetry } from '../../../lib/runtime/telemetry.ts';
 import { stopping } from '../../../sidecar/call/denials.ts';
 import { createMetrics } from '../../../sidecar/call/metrics.ts';
 import { sendResponse, toJsonResponse } from '../../../sidecar/protocol/response/send-response.ts';
-import { BufferedResponse } from '../../../sidecar/tasks/buffered-response.ts';
 import { RunningTask } from '../../../sidecar/tasks/running-task.ts';
 import { SqliteTaskStore } from '../../../sidecar/tasks/store/sqlite-task-store.ts';
 import { Spool, TaskRecords } from '../../../sidecar/tasks/store/task-records.ts';
 import type { TaskRequest } from '../../../sidecar/tasks/task-request.ts';
+import { BufferedResponse } from '../../../sidecar/transport/buffered-response.ts';
 import type { RequestHead } from '../../../sidecar/transport/http1/head.ts';
 import type { Messages } from '../../../sidecar/transport/http1/request-handler.ts';
 import { sampleTask, WORKER } from '../../core/tasks/sample-task.ts';

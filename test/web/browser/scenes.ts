@@ -3,7 +3,8 @@
 import type { Approval } from '../../../core/approvals/approval.ts';
 import type { Unit } from '../../../core/call/unit.ts';
 import { hashString } from '../../../core/common/hash-string.ts';
-import { HOUR_MS, type HourSum, NO_AMOUNTS } from '../../../core/history/hour-sum.ts';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../core/common/time-units.ts';
+import { type HourSum, NO_AMOUNTS } from '../../../core/history/hour-sum.ts';
 import type { BucketName } from '../../../core/key/durable-usage.ts';
 import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-activity.ts';
 import type { Overview } from '../../../core/page/page-api.ts';
@@ -13,7 +14,6 @@ import type { StopAction } from '../../../core/stops/stop-action.ts';
 
 /** Monday 14 December 2026, 14:32, in UTC, which is also the zone of the browser. */
 export const NOW_MS = Date.UTC(2026, 11, 14, 14, 32);
-const [MINUTE_MS, DAY_MS] = [60_000, 24 * HOUR_MS];
 const TODAY_MS = NOW_MS - (NOW_MS % DAY_MS);
 const MIDNIGHT_MS = TODAY_MS + DAY_MS;
 

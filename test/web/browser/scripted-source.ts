@@ -55,7 +55,7 @@ export class ScriptedSource implements PageSource {
     return activeAt(this.stops.reduce<StopAction[]>(applyAction, []), this.#clock.wallMs());
   }
 
-  async acts(): Promise<ActionHistory> {
+  async actions(): Promise<ActionHistory> {
     return { stops: this.stops, answers: this.answers, budgets: this.budgets, policies: this.scene.edits };
   }
 

@@ -1,9 +1,9 @@
 // How much of each amount in the web UI comes from a guessed price.
 
 import { expect, it } from 'vitest';
+import { DAY_MS } from '../../../core/common/time-units.ts';
 import type { AgentReply, RowsReply } from '../../../core/page/page-api.ts';
 import { NOW } from '../../core/page/samples.ts';
-import { DAY_MS } from '../../lib/history/sums.ts';
 import { startPage, sumOf } from './page-world.ts';
 
 it('attributes spend at guessed prices to the right days, spans and rows', async () => {

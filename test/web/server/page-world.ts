@@ -97,7 +97,7 @@ export async function startPage(
       world.reads += 1;
       return world.state;
     },
-    acts: async () => acts,
+    actions: async () => acts,
     approvalCall: async (id) => `the whole call of ${id}`,
     stop: async (act) => {
       acts.stops.push(act);

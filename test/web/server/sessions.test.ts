@@ -1,10 +1,10 @@
 // Sessions and subscriptions in the web UI.
 
 import { expect, it } from 'vitest';
+import { DAY_MS } from '../../../core/common/time-units.ts';
 import type { AgentReply, RowsReply } from '../../../core/page/page-api.ts';
 import { toTime } from '../../../core/page/viewer-context.ts';
 import { NOW } from '../../core/page/samples.ts';
-import { DAY_MS } from '../../lib/history/sums.ts';
 import { startPage, sumOf } from './page-world.ts';
 
 const callAt = (atMs: number, project: string) =>

@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import type { ExtraRequest, LimitRow, StopRequest } from '../../../core/page/page-api.ts';
 import { MAX_REASON_LENGTH } from '../../../core/policy/stop-rule.ts';
 import { nowMs } from '../data/clock.ts';
@@ -12,7 +13,7 @@ import type { AgentRef } from '../parts/link.tsx';
 import { ToolArguments } from '../parts/tool-arguments.tsx';
 import { parseField, toField, unitWord } from '../words/amounts.ts';
 import { keyWords, spanWords, usedWords } from '../words/limits.ts';
-import { HOUR_MS, nextMidnight } from '../words/times.ts';
+import { nextMidnight } from '../words/times.ts';
 import { closeDialog, codeNeeded, dialog, perform, type SimpleAction } from './action.ts';
 import { type Entered, Field, Form } from './form.tsx';
 import { SignInForm } from './sign-in.tsx';

@@ -1,10 +1,10 @@
 // Chart of the month's cumulative daily spend, with the forecast band and the budget.
 
+import { DAY_MS } from '../../../core/common/time-units.ts';
 import type { Forecast } from '../../../core/page/page-api.ts';
 import { nowMs } from '../data/clock.ts';
 import { aboutUsd, plainUsd } from '../words/amounts.ts';
 import { daysIn, endOf, type Month, nameOf } from '../words/month.ts';
-import { DAY_MS } from '../words/times.ts';
 import { useWidth } from './width.ts';
 
 const [HEIGHT, TOP, BASE] = [190, 22, 168];

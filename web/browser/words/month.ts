@@ -1,9 +1,10 @@
 // Summary text about monthly spend and blocked agents.
 
+import { DAY_MS } from '../../../core/common/time-units.ts';
 import type { Forecast, Overview } from '../../../core/page/page-api.ts';
 import { markGuess } from '../../../core/prices/guess-words.ts';
 import { aboutUsd, counted, formatInteger, plainUsd, usd } from './amounts.ts';
-import { DAY_MS, dateOf, monthOf } from './times.ts';
+import { dateOf, monthOf } from './times.ts';
 
 export type Month = Overview['month'];
 

@@ -3,9 +3,6 @@
 const format = (options: Intl.DateTimeFormatOptions): ((ms: number) => string) =>
   new Intl.DateTimeFormat('en-GB', options).format;
 
-export const HOUR_MS = 3_600_000;
-export const DAY_MS = 24 * HOUR_MS;
-
 /** Date and time formatters. Example output: `14:50`, `14:50:07`, `December`, `31 December`, `Mon 14 Dec`. */
 const minuteOf = format({ hour: '2-digit', minute: '2-digit' });
 const secondOf = format({ hour: '2-digit', minute: '2-digit', second: '2-digit' });

@@ -29,7 +29,7 @@ export type LateStoreRequest = Message<"flyball.v1.LateStoreRequest"> & {
   number: number;
 
   /**
-   * The operation to perform. core/late/late-store.ts describes each.
+   * The operation to perform. core/jobs/job-store.ts describes each.
    *
    * @generated from oneof flyball.v1.LateStoreRequest.operation
    */
@@ -161,7 +161,7 @@ export type LateEntry = Message<"flyball.v1.LateEntry"> & {
   key: string;
 
   /**
-   * The entry as JSON, at most 256 KiB. For a job, see core/late/parse-job.ts.
+   * The entry as JSON, at most 256 KiB. For a job, see core/jobs/parse-job.ts.
    *
    * @generated from field: string json = 2;
    */

@@ -1,9 +1,9 @@
 // Records what a gateway learns from verified tokens. A token may have been signed on a machine that cannot reach the
 // store, by Flyball 0.6, or by another issuer.
 
+import { DAY_MS } from '../../../../core/common/time-units.ts';
 import type { CapRecord, KeyRecord } from '../../../../core/gateway/key-record.ts';
 import { BUDGET_CLAIM, OWN_ISSUER, toCapRecord, toTokenRecord } from '../../../../core/gateway/own-token.ts';
-import { DAY_MS } from '../../../../core/history/coarse-sums.ts';
 import type { Clock } from '../../../../lib/runtime/clock.ts';
 import { Problem } from '../../../../lib/runtime/problem.ts';
 import type { Claims } from '../../../identity/claims.ts';

@@ -1,6 +1,6 @@
 // Reads the stored objects that a provider returns. Providers name the same things differently.
 
-import { DAY_MS } from '../../../../core/history/coarse-sums.ts';
+import { DAY_MS } from '../../../../core/common/time-units.ts';
 import { type JsonObject, mapOf, textOf } from '../../../protocol/json/json.ts';
 
 const ID = /(?:^|\/)([\w-]{1,200})$/;

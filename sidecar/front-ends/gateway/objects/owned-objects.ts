@@ -1,6 +1,6 @@
 // The rules for objects that have an owner: only their creator may name them, and a list shows no other user's.
 
-import { SharedCapacity } from '../../../../core/common/member-share.ts';
+import { SharedCapacity } from '../../../../core/common/caller-share.ts';
 import type { Denial } from '../../../../core/denial/denial.ts';
 import type { JsonObject } from '../../../protocol/json/json.ts';
 import type { Crossing } from '../../http/boundary.ts';

@@ -1,10 +1,10 @@
 // Serves the requests whose responses change or reveal who owns what: creations, polls, deletions and lists. Such a
 // response is buffered, so that an object's owner is durable before its creator learns its id.
 
-import type { CapacityShare } from '../../../../core/common/member-share.ts';
+import type { CapacityShare } from '../../../../core/common/caller-share.ts';
 import { Problem } from '../../../../lib/runtime/problem.ts';
 import { isMap, type JsonObject, mapOf, parseExactly } from '../../../protocol/json/json.ts';
-import { BufferedResponse, MAX_RESULT_BYTES } from '../../../tasks/buffered-response.ts';
+import { BufferedResponse, MAX_RESULT_BYTES } from '../../../transport/buffered-response.ts';
 import { NO_BYTES } from '../../../transport/http1/body-piece.ts';
 import { withoutFields } from '../../../transport/http1/fields.ts';
 import { IncomingBody } from '../../../transport/http1/incoming-body.ts';

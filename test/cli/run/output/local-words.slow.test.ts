@@ -2,13 +2,12 @@
 
 import { createServer } from 'node:http';
 import { expect, it, onTestFinished } from 'vitest';
+import { HOUR_MS } from '../../../../core/common/time-units.ts';
 import { listen } from '../../../../lib/runtime/listen.ts';
 import { middayZone } from '../../../midday-zone.ts';
 import { policyOf } from '../../../sidecar/governed.ts';
 import { folderOf } from '../../../temporary-folder.ts';
 import { flyball, nodeCommand, startFlyball } from '../../flyball.ts';
-
-const HOUR_MS = 3_600_000;
 
 /** Sends calls until one is denied, once its input has ended. */
 const AGENT = nodeCommand(`

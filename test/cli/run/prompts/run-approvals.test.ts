@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import type { GovernorOptions } from '../../../../cli/run/governor-types.ts';
+import type { CommandSidecarOptions } from '../../../../cli/run/command-sidecar.ts';
 import { watchOwnApprovals } from '../../../../cli/run/prompts/run-approvals.ts';
 import { Suspension } from '../../../../cli/run/prompts/suspension.ts';
 import { HASTY, pay, startAsking } from '../../../sidecar/steps/approvals/world.ts';
@@ -13,7 +13,7 @@ it('the status line names a request that is no longer held, until it is decided'
   const remind = (_: string, text: string | undefined): void => {
     reminder = text;
   };
-  const options = { settings: {}, terminal: { remind } } as GovernorOptions;
+  const options = { settings: {}, terminal: { remind } } as CommandSidecarOptions;
   const watch = watchOwnApprovals(options, new Suspension({}, false), () => asking.sidecar.approvals);
   onTestFinished(watch.close);
   await pay(asking, { amount: 500 }, { headers: HASTY });

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { bucketOfCall } from '../../../../core/budgets/budget-name.ts';
+import { HOUR_MS } from '../../../../core/common/time-units.ts';
 import {
   type ChunkReply,
   type ChunkReport,
@@ -12,7 +13,6 @@ import type { LimitRule } from '../../../../core/policy/plan.ts';
 import { costOf, createCall, createRule } from '../../sample-rules.ts';
 import { OneSidecar } from '../one-sidecar.ts';
 
-const HOUR_MS = 3_600_000;
 const UNAVAILABLE = { kind: 'refused', class: 'UNAVAILABLE', reason: 'OWNER_MISSING' };
 const EXHAUSTED = { kind: 'refused', reason: 'BUDGET_EXHAUSTED' };
 

@@ -1,11 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { bucketOfCall } from '../../../../core/budgets/budget-name.ts';
+import { HOUR_MS } from '../../../../core/common/time-units.ts';
 import type { ChunkLedger } from '../../../../core/lease/owner/chunk-ledger.ts';
 import { ShardOwner } from '../../../../core/lease/owner/shard-owner.ts';
 import type { Awaited, ChunkReply, ChunkReport } from '../../../../core/lease/protocol/chunk-messages.ts';
 import type { LimitRule } from '../../../../core/policy/plan.ts';
 import { budgetAct } from '../../budgets/actions.ts';
-import { Disk, HOUR_MS } from '../../decide/crashing-process.ts';
+import { Disk } from '../../decide/crashing-process.ts';
 import { ruleOf } from '../../policy/planned-rules.ts';
 import { createCall } from '../../sample-rules.ts';
 

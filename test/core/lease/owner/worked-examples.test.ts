@@ -1,6 +1,7 @@
 // Runs the examples in the header comments of core/lease/owner/ against the real classes.
 
 import { expect, it } from 'vitest';
+import { MINUTE_MS } from '../../../../core/common/time-units.ts';
 import { AllowanceTable } from '../../../../core/lease/owner/allowance-table.ts';
 import { AllowancesInUse } from '../../../../core/lease/owner/allowances-in-use.ts';
 import { FreeUnits, NO_EXTERNAL_UNITS } from '../../../../core/lease/owner/free-units.ts';
@@ -10,7 +11,7 @@ import { Overlap } from '../../../../core/lease/owner/overlap.ts';
 import { toSharedLimit } from '../../../../core/lease/protocol/shared-limit.ts';
 import { createDecider } from '../../decide/obedient-callers.ts';
 import { createCall } from '../../sample-rules.ts';
-import { createRate, MINUTE_MS } from '../figures.ts';
+import { createRate } from '../figures.ts';
 
 it('free-units.ts: what a disconnected sidecar may refill is set aside, and released when it reconnects', () => {
   const rule = createRate(600, MINUTE_MS);

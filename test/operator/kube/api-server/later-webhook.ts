@@ -1,5 +1,6 @@
 // The webhook of another product, such as Dapr's, that the API server calls after Flyball's.
 
+import { HOUR_MS } from '../../../../core/common/time-units.ts';
 import { createClock } from '../../../../lib/runtime/clock.ts';
 import { createInstruments } from '../../../../lib/runtime/instruments.ts';
 import { createTelemetry } from '../../../../lib/runtime/telemetry.ts';
@@ -9,8 +10,6 @@ import { OPERATOR_METRICS } from '../../../../operator/kube/metrics.ts';
 import { SILENT } from '../../../silent-log.ts';
 import type { ApiServer } from './api-server.ts';
 import { WEBHOOKS } from './webhooks.ts';
-
-const HOUR_MS = 3_600_000;
 
 /** Adds this container to pods with the label `later`. */
 export async function startLaterWebhook(server: ApiServer, container: object): Promise<AdmissionServer> {

@@ -1,5 +1,6 @@
 // Connects a test API server to an operator's webhooks.
 
+import { HOUR_MS } from '../../../../core/common/time-units.ts';
 import { createClock } from '../../../../lib/runtime/clock.ts';
 import { createInstruments } from '../../../../lib/runtime/instruments.ts';
 import { type HostPort, writeHostPort } from '../../../../lib/runtime/setting-parsers.ts';
@@ -44,8 +45,6 @@ export function webhooksAt(address: HostPort, trusted = ''): object {
     ],
   };
 }
-
-const HOUR_MS = 3_600_000;
 
 /** Starts the operator's policy webhook and registers it with this API server. */
 export async function startWebhook(server: ApiServer): Promise<AdmissionServer> {

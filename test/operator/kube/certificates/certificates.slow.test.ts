@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { connect, createServer } from 'node:tls';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { mapOf } from '../../../../core/common/plain-value.ts';
+import { DAY_MS, HOUR_MS } from '../../../../core/common/time-units.ts';
 import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import type { KeyPair } from '../../../../operator/kube/certificates/certificate-authority.ts';
 import { Certificates } from '../../../../operator/kube/certificates/certificates.ts';
@@ -13,8 +14,6 @@ import { EtcdCertificates } from '../../../../operator/kube/certificates/etcd-ce
 import { VirtualClock } from '../../../time/virtual-clock.ts';
 import { FakeApi } from '../fake-api.ts';
 
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
 const SECRETS = '/api/v1/namespaces/flyball/secrets';
 const AUTHORITY = `${SECRETS}/flyball-authority`;
 

@@ -4,6 +4,7 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { mapOf } from '../../../../core/common/plain-value.ts';
+import { HOUR_MS } from '../../../../core/common/time-units.ts';
 import { Problem } from '../../../../lib/runtime/problem.ts';
 import type { ApiRequest } from '../../../../operator/kube/api/api-connection.ts';
 import type { Resource } from '../../../../operator/kube/api/resource.ts';
@@ -21,7 +22,6 @@ import type { Store } from '../../../../operator/store/store.ts';
 import { VirtualClock } from '../../../time/virtual-clock.ts';
 import { createMemoryStore } from '../../store/memory-store.ts';
 
-const HOUR_MS = 3_600_000;
 const PUBLIC = new URL('https://flyball.example.com');
 
 let clock: VirtualClock;

@@ -1,8 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { MINUTE_MS } from '../../../../core/common/time-units.ts';
 import type { SavedShares } from '../../../../core/lease/sidecar/share-holder.ts';
 import { SavedShareFile } from '../../../../sidecar/control/state/saved-shares.ts';
-import { createRate, MINUTE_MS } from '../../../core/lease/figures.ts';
+import { createRate } from '../../../core/lease/figures.ts';
 import { allowedOf } from '../../../core/lease/meter.ts';
 import { SharedWorld } from '../../../core/lease/shared-world.ts';
 import { createFolder, type Folder } from '../../../folder.ts';

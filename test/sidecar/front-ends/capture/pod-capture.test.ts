@@ -6,6 +6,7 @@ import { createConnection } from 'node:net';
 import { join } from 'node:path';
 import { connect, rootCertificates } from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
+import { DAY_MS } from '../../../../core/common/time-units.ts';
 import type { Captured } from '../../../../sidecar/front-ends/capture/captured.ts';
 import { createCertificates } from '../../../../sidecar/front-ends/capture/certificates.ts';
 import type { CaptureContext } from '../../../../sidecar/front-ends/capture/open-capture.ts';
@@ -19,8 +20,6 @@ import { advance, useVirtualTime } from '../../../time/virtual-time.ts';
 import { defaultSettings } from '../../defaults.ts';
 
 useVirtualTime();
-
-const DAY_MS = 86_400_000;
 
 type Start = {
   readonly settings?: Partial<SidecarSettings>;

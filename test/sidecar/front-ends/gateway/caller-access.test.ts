@@ -1,7 +1,7 @@
 import { createPrivateKey, createPublicKey } from 'node:crypto';
 import { calculateJwkThumbprint, decodeProtectedHeader, SignJWT } from 'jose';
 import { describe, expect, it } from 'vitest';
-import { DAY_MS } from '../../../../core/history/coarse-sums.ts';
+import { DAY_MS } from '../../../../core/common/time-units.ts';
 import { Problem } from '../../../../lib/runtime/problem.ts';
 import { toRejectionDenial } from '../../../../sidecar/front-ends/gateway/callers/caller-access.ts';
 import { parseUserKeys } from '../../../../sidecar/identity/user-keys.ts';

@@ -1,4 +1,4 @@
-// Tests how the reservation of a background response ends. The stored job is tested in test/sidecar/late/.
+// Tests how the reservation of a background response ends. The stored job is tested in test/sidecar/jobs/.
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
@@ -6,7 +6,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { VirtualTime } from '../../../../cli/simulate/virtual-time.ts';
 import type { Usage } from '../../../../core/call/usage.ts';
 import { RESERVATION_DEADLINE_MS } from '../../../../core/chain/engine.ts';
-import { MAX_OPEN_JOBS } from '../../../../core/late/late-job.ts';
+import { MAX_OPEN_JOBS } from '../../../../core/jobs/job.ts';
 import {
   BackgroundJobs,
   type JobCall,
@@ -14,7 +14,7 @@ import {
 } from '../../../../sidecar/front-ends/http/background-jobs.ts';
 import type { ForwardedEnd } from '../../../../sidecar/front-ends/http/forwarded-call.ts';
 import type { UsageReader } from '../../../../sidecar/protocol/protocol.ts';
-import { sampleJob } from '../../../core/late/sample-job.ts';
+import { sampleJob } from '../../../core/jobs/sample-job.ts';
 
 const USAGE: Usage = { inputTokens: 9, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: 5 };
 const UPSTREAM = { origin: 'http://one', paths: { base: '/v1', root: '', origin: '' } } as const;
@@ -33,7 +33,7 @@ function reset(): void {
   jobs = new BackgroundJobs({
     clock: time,
     prices: { of: () => undefined, wallMs: () => 0 },
-    late: {
+    settlements: {
       open: () => undefined,
       stateOf: async () => storedState,
       settle: (_key, _toUsage, live) => (live === undefined ? endsWithoutCall++ : live.settle()),
@@ -59,7 +59,11 @@ function createCall() {
     progressAt: () => undefined,
     renew: () => seen.renewals++,
     settle: ({ reader }) => seen.ends.push(reader?.usage()),
-    allowed: { ranMs: 0, toLateCall: () => sampleJob('d').calls[0], defer: () => seen.ends.push('estimate') },
+    allowed: {
+      ranMs: 0,
+      toChargedCall: () => sampleJob('d').calls[0],
+      defer: () => seen.ends.push('estimate'),
+    },
   };
   return { call, seen };
 }

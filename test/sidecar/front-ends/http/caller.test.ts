@@ -1,8 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { MINUTE_MS } from '../../../../core/common/time-units.ts';
 import { idleTimeoutMs } from '../../../../sidecar/front-ends/http/caller.ts';
 import { OTHER_SERVICE, PROVIDERS } from '../../../../sidecar/protocol/providers.ts';
-
-const MINUTE_MS = 60_000;
 
 describe('the upstream idle timeout', () => {
   it.each([

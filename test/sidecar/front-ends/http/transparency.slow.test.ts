@@ -5,6 +5,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { afterEach, describe, expect, it } from 'vitest';
+import { MINUTE_MS } from '../../../../core/common/time-units.ts';
 import { sendCall } from '../../../send-call.ts';
 import { advance, idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { type Governed, type GovernedOptions, policyOf, startGoverned } from '../../governed.ts';
@@ -18,7 +19,6 @@ const ROOMY = '{name: requests, unit: Requests, rates: [{limit: 1M, window: 1h}]
 const TOKENS = '{name: tokens, unit: TotalTokens, rates: [{limit: 100k, window: 744h}]}';
 const STREAMED = { model: 'local', stream: true, messages: [{ role: 'user', content: 'hi' }] };
 const DELTA = 'data: {"choices":[{"index":0,"delta":{"content":"ok"}}]}\n\n';
-const MINUTE_MS = 60_000;
 const DONE = 'data: [DONE]\n\n';
 const USAGE = 'data: {"choices":[],"usage":{"prompt_tokens":500,"completion_tokens":2}}\n\n';
 

@@ -8,12 +8,12 @@ import { gzipSync } from 'node:zlib';
 import Anthropic from '@anthropic-ai/sdk';
 import OpenAI from 'openai';
 import { describe, expect, it } from 'vitest';
-import { MAX_OPEN_JOBS } from '../../../../core/late/late-job.ts';
+import { MAX_OPEN_JOBS } from '../../../../core/jobs/job.ts';
 import { sendCall } from '../../../send-call.ts';
 import { useVirtualTime } from '../../../time/virtual-time.ts';
 import { readRecord } from '../../front-ends/http/books.ts';
 import { policyOf } from '../../governed.ts';
-import { addJobs } from '../../late/jobs.ts';
+import { addJobs } from '../../jobs/jobs.ts';
 import { BatchWorld, dollars, GPT, HAIKU, prompt, TOKENS, times, toLines } from './batch-world.ts';
 
 useVirtualTime();

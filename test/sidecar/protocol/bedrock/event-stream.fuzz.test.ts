@@ -217,7 +217,7 @@ it('never throws on an arbitrary path or signature', () =>
   fc.assert(
     fc.property(fc.string({ unit: 'binary-ascii' }), (text) => {
       expect(bedrock.route('POST', `/model/a${text}/converse`)?.kind).toBeOneOf([
-        'late',
+        'lazy',
         // Returned once any test in this worker has loaded the endpoints.
         'metered',
         'invalid',

@@ -32,7 +32,7 @@ it.each([
   ['/beta/completions', 'metered'],
   ['/anthropic/v1/messages', 'metered'],
   ['/inference/google/v1beta/models/gemini-2.5-flash:streamGenerateContent', 'metered'],
-  ['/v1/images/generations', 'late'],
+  ['/v1/images/generations', 'lazy'],
   ['/anthropic/v1/messages/count_tokens', 'free'],
   ['/v1/threads/t1/messages', undefined],
   ['/v1/async-jobs/files', undefined],

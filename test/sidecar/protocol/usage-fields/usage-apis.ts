@@ -26,9 +26,9 @@ function at(name: string, path: string, toBody: (report: object) => object): Usa
   return async (report) => {
     const provider = PROVIDERS.find((each) => each.name === name);
     const route = provider && routeOf(provider, 'POST', path);
-    if (route?.kind !== 'metered' && route?.kind !== 'late')
+    if (route?.kind !== 'metered' && route?.kind !== 'lazy')
       throw new Error(`${name} does not meter ${path}`);
-    const endpoint = route.kind === 'late' ? await route.load(new Map()) : route.endpoint;
+    const endpoint = route.kind === 'lazy' ? await route.load(new Map()) : route.endpoint;
     const reader = endpoint.createUsageReader(factsWith({ stream: false }), PLAIN);
     reader.push(Buffer.from(JSON.stringify(toBody(report))));
     reader.end();
