@@ -1,49 +1,46 @@
-// Runs the long suites in the current checkout, and records their results.
+// Runs the long suites on a release candidate: the commit that set the version, and the fixes after it.
 //
-//   run [SUITE]   runs that suite, or else all that have not passed on the current source
-//   check         fails unless all have passed on it, and everything is committed
-//   list          prints the suites as JSON, for the scheduled workflow
+//   run [SUITE]   runs that suite, or else all that are due, and records each result in an empty commit
+//   check         fails unless no suite is due, each failure has a cause, and everything is committed
 
 import { spawnSync } from 'node:child_process';
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
-import { describeCommit, listChanges } from '../release/commit.ts';
-import { type Candidate, findUnproven, parseResults, renderResults } from './results.ts';
-import { isUnaffectedSince } from './scopes.ts';
+import { closeSync, mkdirSync, openSync } from 'node:fs';
+import {
+  type Commit,
+  commitEmpty,
+  describeCommit,
+  hasChangedSince,
+  listChanges,
+  listCommitsAfter,
+  listCommitsOfVersion,
+} from '../release/commit.ts';
+import { listRuns, listUnexplained, namesSuite, toMessage } from './record.ts';
 import { SUITES } from './suites.ts';
 
-const PAGE = 'test/long-runs.md';
 const LOGS = '.cache/long-runs';
 
 /** Variables that would make a suite run only in part, or not at all. */
 const NARROWING =
   /^(?:MAKEFLAGS|MFLAGS|ONLY|CLIENT|TABLE|LATEST|CALLS|MINUTES|SEEDS?|TUNINGS|SCENARIO|KIND|CELLS|PART|SAMPLE|ABORTS|FUZZ_CASES|OUTAGE_S|RELEASED|REWRITE)$/;
 
-const readPage = (): string => (existsSync(PAGE) ? readFileSync(PAGE, 'utf8') : '');
-
-function readCandidate(): Candidate {
-  const { version } = JSON.parse(readFileSync('package.json', 'utf8'));
-  return {
-    version,
-    suites: SUITES,
-    isCurrent: ({ suite, commit }) => isUnaffectedSince(commit, suite),
-  };
-}
-
-/** Replaces the page atomically: a concurrent run that read a truncated page would drop every result. */
-function writePage(text: string): void {
-  const temporary = `${PAGE}.${process.pid}.md`;
-  writeFileSync(temporary, text);
-  renameSync(temporary, PAGE);
+/**
+ * The suites whose last run on this version did not pass, or was followed by a commit that names them. Any later change
+ * to the source also repeats `make test-all`.
+ */
+function listDue(commits: readonly Commit[]): string[] {
+  const runs = listRuns(commits);
+  return SUITES.filter((suite) => {
+    const last = runs.findLast((run) => run.suite === suite);
+    if (!last?.isPassed || !commits.some(({ id }) => id.startsWith(last.tested))) return true;
+    if (suite.startsWith('test-all ') && hasChangedSince(last.tested)) return true;
+    return listCommitsAfter(last.tested).some((commit) => namesSuite(commit, suite));
+  });
 }
 
 /** Runs a suite, records its result, and returns whether it passed. */
-function runSuite(suite: string, candidate: Candidate): boolean {
-  const [commit, changes] = [describeCommit(), listChanges()];
-  if (changes !== '')
-    console.error(
-      `warning: make ${suite} will not count for a release: commit these changes first\n${changes}`,
-    );
-  const log = `${LOGS}/${suite.replace(/\W/g, '-')}.log`;
+function runSuite(suite: string): boolean {
+  const tested = describeCommit();
+  const log = `${LOGS}/${tested}-${suite.replace(/\W/g, '-')}.log`;
   console.log(`make ${suite}: running; its output is in ${log}`);
   mkdirSync(LOGS, { recursive: true });
   const output = openSync(log, 'w');
@@ -53,8 +50,7 @@ function runSuite(suite: string, candidate: Candidate): boolean {
     spawnSync('make', suite.split(' '), { env, stdio: ['ignore', output, output] }).status === 0;
   closeSync(output);
   const minutes = Math.ceil((performance.now() - startMs) / 60_000);
-  const result = { suite, isPassed, commit, date: new Date().toISOString().slice(0, 10), minutes };
-  writePage(renderResults(parseResults(readPage(), candidate).set(suite, result), candidate));
+  commitEmpty(toMessage({ suite, isPassed, tested }, minutes));
   console.log(`make ${suite}: ${isPassed ? 'passed' : 'FAILED'} after ${minutes} min`);
   return isPassed;
 }
@@ -64,29 +60,35 @@ function run(only: string): number {
     console.error(`unknown suite "${only}": SUITE must be one of\n${SUITES.join('\n')}`);
     return 2;
   }
-  const candidate = readCandidate();
-  const due = only === '' ? findUnproven(readPage(), candidate) : [only];
-  const failed = due.filter((suite) => !runSuite(suite, candidate));
-  console.log(`${due.length - failed.length} passed, ${failed.length} failed`);
-  return failed.length === 0 ? 0 : 1;
+  const due = only === '' ? listDue(listCommitsOfVersion()) : [only];
+  let failed = 0;
+  for (const suite of due) {
+    const changes = listChanges();
+    if (changes !== '') {
+      console.error(
+        `cannot record a run of uncommitted changes: commit them, or run make ${suite}\n${changes}`,
+      );
+      return 1;
+    }
+    if (!runSuite(suite)) failed += 1;
+  }
+  console.log(`${due.length - failed} passed, ${failed} failed`);
+  return failed === 0 ? 0 : 1;
 }
 
 function check(): number {
-  const changes = listChanges([]);
-  if (changes !== '') {
-    console.error(`cannot release uncommitted changes: commit or remove them\n${changes}`);
-    return 1;
-  }
-  const candidate = readCandidate();
-  const unproven = findUnproven(readPage(), candidate);
-  if (unproven.length === 0) return 0;
-  console.error(
-    `these suites have not passed on the current source, according to ${PAGE}: run make long-runs (or, in a shallow clone, git fetch --unshallow)`,
-  );
-  console.error(unproven.map((suite) => `  make ${suite}`).join('\n'));
-  return 1;
+  const commits = listCommitsOfVersion();
+  const problems = Object.entries({
+    'cannot release uncommitted changes: commit or remove them': listChanges([]).match(/.+/g) ?? [],
+    'these suites are due: run make long-runs (or, in a shallow clone, git fetch --unshallow)': listDue(
+      commits,
+    ).map((suite) => `make ${suite}`),
+    'these runs failed: say why in a commit message, with a line "Cause: COMMIT TEXT" for each':
+      listUnexplained(commits).map(({ id, suite }) => `${id.slice(0, 8)} make ${suite}`),
+  }).filter(([, lines]) => lines.length > 0);
+  for (const [problem, lines] of problems) console.error([problem, ...lines].join('\n  '));
+  return problems.length === 0 ? 0 : 1;
 }
 
 const [command, suite = ''] = process.argv.slice(2);
-if (command === 'list') console.log(JSON.stringify(SUITES));
-else process.exitCode = command === 'run' ? run(suite) : check();
+process.exitCode = command === 'run' ? run(suite) : check();

@@ -25,7 +25,7 @@ plugin: node_modules/.installed ## build `kubectl flyball` as one file, kubectl-
 	@$(NODE) scripts/build-plugin.ts
 
 .PHONY: long-runs
-long-runs: node_modules/.installed ## run the long suites that have not passed on the current source, and record them in test/long-runs.md; SUITE=soak repeats one
+long-runs: node_modules/.installed ## run the long suites that a release candidate still needs, and commit each result; SUITE=soak repeats one
 	@scripts/system-packages system
 	@$(NODE) scripts/long-runs/main.ts run '$(SUITE)'
 
