@@ -10,3 +10,10 @@ it('each released version in the changelog begins with at most five highlights',
     expect(first.match(/^- /gm)?.length ?? 0, title).toBeLessThanOrEqual(5);
   }
 });
+
+it('the versions before 0.7 have only their highlights, and the steps that stored data needs', () => {
+  const headings = VERSIONS.filter((text) => /^0\.[1-6]\b/.test(text)).flatMap((text) =>
+    text.match(/^### .+/gm),
+  );
+  expect(new Set(headings)).toEqual(new Set(['### Highlights', '### Upgrade steps for stored data']));
+});

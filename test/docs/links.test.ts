@@ -32,12 +32,6 @@ const PRODUCT = globSync(
 ).filter((path) => statSync(join(ROOT, path)).isFile());
 const MANUAL_PATH = /(?<![\w./-])(docs\/[\w/-]+\.md)(?:#([\w#-]+))?/g;
 
-/** This page only redirects links from a `runbookUrl` that points to it. */
-const RUNBOOK_ALIAS = 'docs/notices.md';
-
-/** The title of a page that only forwards the links of released versions. */
-const MOVED = '# This page has moved';
-
 const CODE_BLOCK = /^ *```[\s\S]*?^ *```$/gm;
 const CODE_SPAN = /(`+).+?\1/g;
 /** `[text](target)`, `[name]: target`, or the `src` or `href` of an HTML tag. */
@@ -50,7 +44,7 @@ type Link = { readonly written: string; readonly path: string; readonly anchor: 
 it('each relative link leads to a file, and each anchor to a heading', () => {
   const broken = PAGES.flatMap((page) =>
     linksOf(page)
-      .filter((link) => !isCurrent(link))
+      .filter((link) => !resolves(link))
       .map(({ written }) => `${page}: ${written}`),
   );
   expect(broken).toEqual([]);
@@ -64,34 +58,14 @@ it('every link from the product to the manual resolves', () => {
     })),
   );
   expect(links.length).toBeGreaterThan(100);
-  expect(links.filter((link) => !isCurrent(link)).map(({ written }) => written)).toEqual([]);
+  expect(links.filter((link) => !resolves(link)).map(({ written }) => written)).toEqual([]);
 });
 
 it('the indexes link to each page and each decision record', () => {
   const linked = new Set([INDEX, 'design/adr/README.md'].flatMap(linksOf).map(({ path }) => path));
   const unlinked = PAGES.filter((page) => /^(?:docs\/|design\/adr\/\d)/.test(page) && !linked.has(page));
-  expect(unlinked.filter((page) => !hasMoved(page))).toEqual([INDEX, RUNBOOK_ALIAS]);
+  expect(unlinked).toEqual([INDEX]);
 });
-
-it('every link in the messages of a released version still resolves', () => {
-  const text = readFileSync(join(import.meta.dirname, 'released-links.txt'), 'utf8');
-  expect(manualLinksIn(text).filter((link) => !resolves(link))).toEqual([]);
-});
-
-it(`${RUNBOOK_ALIAS} forwards each of its anchors to the same one in the runbook`, () => {
-  const alerts = [...anchorsOf(RUNBOOK_ALIAS)].filter((anchor) => anchor.startsWith('flyball'));
-  const forwarded = linksOf(RUNBOOK_ALIAS).flatMap(({ anchor }) => anchor ?? []);
-  expect(alerts).toContain('flyballwithoutetcd');
-  expect(forwarded).toEqual(alerts);
-});
-
-function hasMoved(path: string): boolean {
-  return path.endsWith('.md') && readProse(path).startsWith(MOVED);
-}
-
-function isCurrent(link: Link): boolean {
-  return resolves(link) && !hasMoved(link.path);
-}
 
 function resolves({ path, anchor }: Link): boolean {
   if (!existsSync(join(ROOT, path))) return false;
@@ -112,9 +86,9 @@ function linksOf(page: string): Link[] {
     });
 }
 
-/** The anchors that GitHub gives the headings of a page, and explicit ones. A repeated heading gets `-1`, `-2` and so on. */
+/** The anchors that GitHub gives the headings of a page. A repeated heading gets `-1`, `-2` and so on. */
 function anchorsOf(page: string): ReadonlySet<string> {
-  const anchors = new Set(readProse(page).match(/(?<=<a id=")[^"]+/g));
+  const anchors = new Set<string>();
   for (const [, heading = ''] of readProse(page).matchAll(/^#+ (.+)$/gm)) {
     const name = heading
       .toLowerCase()
