@@ -403,9 +403,7 @@ export class ControlPlane {
           this.sent.applyOffered(this.#link?.streams.map(({ sidecarSettings }) => sidecarSettings) ?? []);
           this.#saved?.listCompanions();
           this.#owners.connect();
-          this.#tasks.advance();
-          this.jobs.advance();
-          this.gatewayStore.advance();
+          for (const store of [this.#tasks, this.jobs, this.gatewayStore, this.approvals]) store.advance();
           this.usage.connect();
           this.traffic.connect();
           this.peers.connect();

@@ -1,4 +1,4 @@
-// Sends numbered requests to any replica that serves them, and matches the replies.
+// Sends numbered requests to any replica, and matches the replies.
 
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
@@ -6,7 +6,7 @@ import type { ReplicaStream } from './replica-stream.ts';
 
 export type ReplicaRequestsOptions<Operation> = {
   readonly clock: Clock;
-  /** The streams to the replicas that serve these requests. */
+  /** The streams that are connected now. */
   streams(): readonly ReplicaStream[];
   send(stream: ReplicaStream, number: number, operation: Operation): void;
   /** Error messages for when no replica is available, and when a request gets no reply. */
@@ -86,14 +86,15 @@ export class ReplicaRequests<Operation, Reply> {
 
   #sendWaiting(streams: readonly ReplicaStream[]): void {
     const { noReplica, send } = this.#options;
-    const chosen = streams[this.#choice % streams.length];
+    const inTurn = [...streams.slice(this.#choice % streams.length), ...streams];
     for (const [number, request] of this.#waiting) {
-      const stream = streams.find((each) => each === request.preferred) ?? chosen;
-      if (stream === undefined) {
+      if (streams.length === 0) {
         request.settle(new Problem('UNAVAILABLE', noReplica));
         continue;
       }
-      if (this.#sent.size >= MAX_SENT || (stream.isFull && stream === chosen)) return;
+      const stream =
+        streams.find((each) => each === request.preferred) ?? inTurn.find(({ isFull }) => !isFull);
+      if (stream === undefined || this.#sent.size >= MAX_SENT) return;
       if (stream.isFull) continue;
       this.#waiting.delete(number);
       this.#sent.set(number, { ...request, stream });

@@ -111,13 +111,15 @@ it('a sidecar cannot choose the pod that its request names', async () => {
   expect(await keeper.list()).toMatchObject([{ pod: 'real', workload: undefined }]);
 });
 
-it('denies the call if the control plane does not support approvals', async () => {
+it('a lookup fails as soon as the stream to its replica closes', async () => {
+  // The scripted control plane never replies to a lookup.
   const control = await startScripted(payments(['{name: a, unit: Concurrency, per: [pod], max: 9}']));
   const governed = await startControlled([control.address], { upstreams: { bank: '/tools' } });
-  await idle();
-  const reason = await pay(governed, BIG, { headers: HASTY });
-  expect(reason).not.toBe('POLICIES_MISSING');
-  expect(reason).toBe('APPROVAL_UNAVAILABLE');
+  const paying = pay(governed, BIG, { headers: HASTY });
+  await advance(100);
+  const cutAtMs = clock.nowMs();
+  control.cut();
+  expect([await paying, clock.nowMs() - cutAtMs]).toEqual(['APPROVAL_UNAVAILABLE', 0]);
 });
 
 it('only one of several concurrent claims across replicas gets the approval', async () => {

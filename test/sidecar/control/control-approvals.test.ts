@@ -39,7 +39,8 @@ it.each([
     const reply = await handleApprovalRequest(keeper, 'a', create(ApprovalRequestSchema, message.value));
     service.handleReply({ ...reply, problem: problems.shift() ?? '' });
   };
-  const service = new ControlApprovals(() => [{ isFull: false, send }], testClock());
+  const stream = { isFull: false, send } as ReplicaStream;
+  const service = new ControlApprovals(() => [stream], testClock());
   const { id } = await service.consult(QUESTION, FIRST);
   await keeper.recordVerdict({ id, isYes: true, by: 'bob' });
   await expect(service.consult(QUESTION, FIRST)).rejects.toThrow('etcd');

@@ -203,7 +203,13 @@ export class ScriptedControl {
     this.hellos.push(hello);
     say(stream, {
       case: 'welcome',
-      value: { replica: this.#name, lineage: this.lineage, sidecarSettings: this.sidecarSettings },
+      value: {
+        replica: this.#name,
+        lineage: this.lineage,
+        sidecarSettings: this.sidecarSettings,
+        keepsApprovals: true,
+        storesTasks: true,
+      },
     });
     if (this.#revision > 0) this.#sendPolicies(stream);
     say(stream, { case: 'owners', value: this.#ownership() });
