@@ -55,7 +55,7 @@ export function toAgentView(
     tools: toParts(parts, 'tool'),
     sessions: toParts(parts, 'session'),
     decisions: decisions.slice(0, MAX_LINES).map(toDecisionRow),
-    actions: toActionRows(history, context, { offset: 0, count: MAX_LINES, agent: tally }).rows,
+    acts: toActionRows(history, context, { offset: 0, count: MAX_LINES, agent: tally }).rows,
   };
 }
 

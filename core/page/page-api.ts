@@ -277,7 +277,7 @@ export type DenialRow = DecisionRow & {
 
 /** `GET activity?after=`: the newest first. `after` pages through `acts`. */
 export type ActivityReply = {
-  readonly actions: readonly ActionRow[];
+  readonly acts: readonly ActionRow[];
   readonly after: string | null;
   /** At most 20 rows. They are built from each agent's last 50 denied or held calls. */
   readonly denials: readonly DenialRow[];
@@ -328,7 +328,7 @@ export type AgentReply = SpendRow & {
   readonly sessions: readonly PartRow[];
   /** The last 50 denied or held calls. */
   readonly decisions: readonly DecisionRow[];
-  readonly actions: readonly ActionRow[];
+  readonly acts: readonly ActionRow[];
 };
 
 /** `POST answers/ID`. Without `amount`, an approval adds the requested amount. */

@@ -5,11 +5,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { IMAGE, VERSION } from '../../scripts/release/version.ts';
 import { AgentsUnderLimit } from '../agents-under-limit.ts';
 import { changePolicy } from '../change-policy.ts';
-import { Installation } from '../installation.ts';
+import { Installation, RELEASED_CHART } from '../installation.ts';
 
 const CHART = new URL('../../helm/flyball', import.meta.url).pathname;
-// Built with `helm package`, as a chart repository would serve it.
-const PREVIOUS = new URL('../fixtures/flyball-0.1.0.tgz', import.meta.url).pathname;
 const WAIT = ['--wait', '--timeout', '5m'];
 const NO_VOLUME = ['--set', 'etcd.persistence.enabled=false'];
 
@@ -81,16 +79,21 @@ describe('an etcd without a volume', { timeout: 600_000 }, () => {
   let before = '';
 
   beforeAll(async () => {
-    // The image is the current one, which needs more permissions than the previous chart grants.
-    const grant = ['--clusterrole=cluster-admin', '--serviceaccount=flyball:flyball'];
-    await flyball.kubectl('create', 'clusterrolebinding', 'more-rights', ...grant);
-    await helm('install', 'flyball', PREVIOUS, '--create-namespace', ...NO_VOLUME, ...WAIT);
+    const olderEtcd = ['--set', 'etcd.image.repository=flyball.dev/etcd,etcd.image.tag=3.6.8'];
+    await helm(
+      'install',
+      'flyball',
+      RELEASED_CHART,
+      '--create-namespace',
+      ...olderEtcd,
+      ...NO_VOLUME,
+      ...WAIT,
+    );
     before = (await members()) + (await verify());
   }, 600_000);
 
   afterAll(async () => {
     await helm('uninstall', 'flyball', '--wait');
-    await flyball.kubectl('delete', 'clusterrolebinding', 'more-rights');
     await flyball.follow('docs/kubernetes/uninstall.md#remove-policies-and-volumes');
   });
 

@@ -21,7 +21,7 @@ const LOGS = '.cache/long-runs';
 
 /** Variables that would make a suite run only in part, or not at all. */
 const NARROWING =
-  /^(?:MAKEFLAGS|MFLAGS|ONLY|CLIENT|TABLE|LATEST|CALLS|MINUTES|SEEDS?|TUNINGS|SCENARIO|KIND|CELLS|PART|SAMPLE|ABORTS|FUZZ_CASES|OUTAGE_S|RELEASED|REWRITE)$/;
+  /^(?:MAKEFLAGS|MFLAGS|ONLY|CLIENT|TABLE|LATEST|CALLS|MINUTES|SEEDS?|TUNINGS|SCENARIO|KIND|CELLS|PART|SAMPLE|ABORTS|FUZZ_CASES|OUTAGE_S|REWRITE)$/;
 
 /**
  * The suites whose last run on this version did not pass, or was followed by a commit that names them. Any later change

@@ -69,10 +69,8 @@ repeats: node_modules/.installed .cache/clients/.installed ## measure how much o
 	$(NODE) test/cli/capture/namespace.ts $(NODE) test/real-agents/repeats/main.ts
 
 .PHONY: upgrade-test
-upgrade-test: build etcd .cache/released/$(RELEASED_COMMIT)/.built ## upgrade from the last release under load, and check that no limit is exceeded; RELEASED=0.2 selects another
-	@$(NODE) test/upgrade/new-fields/main.ts .cache/released/$(RELEASED_COMMIT)
-	@$(NODE) test/upgrade/register/main.ts .cache/released/$(RELEASED_COMMIT)
-	@$(NODE) test/upgrade/main.ts .cache/released/$(RELEASED_COMMIT)
+upgrade-test: build etcd .cache/released/$(RELEASED)/.built ## upgrade from the last release under load, and check that no limit is exceeded selects another
+	@$(NODE) test/upgrade/main.ts .cache/released/$(RELEASED)
 
 .PHONY: otel-test
 otel-test: build ## test traces and metrics against the OpenTelemetry Collector; the first run builds it with Go, which takes a few minutes
@@ -89,8 +87,8 @@ e2e: build etcd testbed ## run all cluster tests, including the slow ones: keys,
 	vitest run --config e2e/vitest.config.ts $(ONLY)
 
 .PHONY: e2e-faults
-e2e-faults: build etcd testbed .cache/released/$(RELEASED_COMMIT)/.built ## inject faults into a cluster under load, and upgrade, restore and reinstall it (slow); ONLY=upgrade runs only that file
-	FLYBALL_FAULTS=1 FLYBALL_RELEASED=$(CURDIR)/.cache/released/$(RELEASED_COMMIT) vitest run --config e2e/vitest.config.ts $(or $(ONLY),e2e/faults)
+e2e-faults: build etcd testbed .cache/released/$(RELEASED)/.built ## inject faults into a cluster under load, and upgrade, restore and reinstall it (slow); ONLY=upgrade runs only that file
+	FLYBALL_FAULTS=1 FLYBALL_RELEASED=$(CURDIR)/.cache/released/$(RELEASED) vitest run --config e2e/vitest.config.ts $(or $(ONLY),e2e/faults)
 
 # The registry listens only inside the test cluster's network.
 .PHONY: release-test

@@ -126,18 +126,17 @@ AGENTS := test/real-agents
 	  PIPX_HOME=pipx PIPX_BIN_DIR=pipx/bin PIPX_MAN_DIR=pipx/man .venv/bin/pipx install --quiet --force ./agent' \
 	  $(sort $(wildcard $(AGENTS)/toolchains/*.* $(AGENTS)/toolchains/agent/*.*))
 
-# The release to upgrade from: a version in the table of docs/reference/compatibility.md, or a commit. It is built from
-# the git history, with the packages of its own lock file.
-RELEASED ?= 0.6
-RELEASED_COMMIT := $(or $(shell sed -n 's/^| $(RELEASED) | `\([0-9a-f]*\)` |.*/\1/p' docs/reference/compatibility.md),$(RELEASED))
+# The commit of the last release, from which tests upgrade. It is built from the git history, with the packages of its own
+# lock file.
+RELEASED := 8c7e242e
 
-.PHONY: .cache/released/$(RELEASED_COMMIT)/.built
-.cache/released/$(RELEASED_COMMIT)/.built:
-	@commit=$$(git rev-parse --quiet --verify '$(RELEASED_COMMIT)^{commit}') || \
-	  { echo "commit $(RELEASED_COMMIT) not found in this clone: run git fetch --unshallow"; exit 1; }; \
+.PHONY: .cache/released/$(RELEASED)/.built
+.cache/released/$(RELEASED)/.built:
+	@commit=$$(git rev-parse --quiet --verify '$(RELEASED)^{commit}') || \
+	  { echo "commit $(RELEASED) not found in this clone: run git fetch --unshallow"; exit 1; }; \
 	scripts/cached $(@D) "git archive $$commit"' | tar -x -C "$$folder"; make -C "$$folder" build'
 
-# Prints the path of that release's program. Tests run this through test/upgrade/releases.ts.
+# Prints the path of that release's program. Tests run this through test/upgrade/release.ts.
 .PHONY: released-program
-released-program: .cache/released/$(RELEASED_COMMIT)/.built
+released-program: .cache/released/$(RELEASED)/.built
 	@echo '$(CURDIR)/$(<D)/bin/flyball'

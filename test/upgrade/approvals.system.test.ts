@@ -1,7 +1,6 @@
-// Remembered approvals and new tool rules in a real etcd, beside the replicas and sidecars of the real 0.6 and 0.7.
+// Remembered approvals and new tool rules in a real etcd, beside the replicas and sidecars of the real 0.7.
 
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
-import { REQUEST_MS } from '../../core/approvals/approval.ts';
 import { adminClient } from '../../lib/admin/client.ts';
 import { FLYBALL } from '../cli/flyball.ts';
 import { sendCall } from '../send-call.ts';
@@ -10,16 +9,14 @@ import { ADDRESS_POLICY, HASTY } from '../sidecar/steps/approvals/world.ts';
 import { startRecorder } from '../sidecar/tasks/world.ts';
 import { until } from '../sidecar/until.ts';
 import { MixedCluster } from './mixed-cluster.ts';
-import { BUILD_MS, buildRelease, LAST_OF_0_7 } from './releases.ts';
+import { BUILD_MS, buildRelease } from './release.ts';
 
 /** The results of a call before its sidecar has its policies and a connection. */
 const NOT_READY = /POLICIES_MISSING|UNAVAILABLE/;
 
-let released: string;
 let previous: string;
 beforeAll(async () => {
-  released = await buildRelease('0.6');
-  previous = await buildRelease(LAST_OF_0_7);
+  previous = await buildRelease();
 }, BUILD_MS);
 
 async function startCluster(policies: string) {
@@ -45,42 +42,22 @@ async function startCluster(policies: string) {
   return { restart, call };
 }
 
-it('a trusted address survives a restart, and 0.6 reduces it to one approval that expires', async () => {
+it('an address that 0.7 trusted stays trusted after an upgrade, and after a rollback', async () => {
   const { restart, call } = await startCluster(ADDRESS_POLICY);
-  const pay = (amount: number) => call('make_payment', { to: 'ann@acme.org', amount });
-  const first = await restart(FLYBALL);
-  expect(await pay(1)).toBe('APPROVAL_PENDING');
-  const [{ id = '' } = {}] = await first.approvals();
-  await first.answer({ id, isYes: true, by: 'bob', remember: 'always' });
-  await restart(FLYBALL);
-  expect(await pay(2)).toBe('allowed');
-
-  const old = await restart(released, FLYBALL);
-  expect(await pay(2)).toBe('APPROVAL_PENDING');
-  const [reduced, open] = await old.approvals();
-  expect(reduced).toMatchObject({ id, state: 'approved', untilMs: (reduced?.answeredMs ?? 0) + REQUEST_MS });
-  await old.answer({ id: open?.id ?? '', isYes: true, by: 'bob' });
-  expect([await pay(2), await pay(2)]).toEqual(['allowed', 'APPROVAL_PENDING']);
-
-  await restart(FLYBALL);
-  expect([await pay(3), await pay(1), await pay(1)]).toEqual([
-    'APPROVAL_PENDING',
-    'allowed',
-    'APPROVAL_PENDING',
-  ]);
-});
-
-it('a sidecar of 0.6 denies all calls under a rule for action:Publish, and a current one only those that publish', async () => {
-  const { restart, call } = await startCluster(
-    policyOf(
-      ['{name: calls, unit: Concurrency, per: [pod], max: 9}'],
-      '  restrictedTools: ["action:Publish"]\n',
-    ),
-  );
-  await restart(FLYBALL, released);
-  expect([await call('deploy_site'), await call('get_site')]).toEqual(['LIMIT_IS_ZERO', 'LIMIT_IS_ZERO']);
-  await restart(FLYBALL);
-  expect([await call('deploy_site'), await call('get_site')]).toEqual(['TOOL_RESTRICTED', 'allowed']);
+  const pay = (to: string) => call('make_payment', { to, amount: 1 });
+  for (const [program, to] of [
+    [previous, 'ann@acme.org'],
+    [FLYBALL, 'ben@acme.org'],
+  ] as const) {
+    const admin = await restart(program);
+    expect(await pay(to)).toBe('APPROVAL_PENDING');
+    const { id = '' } = (await admin.approvals()).find(({ state }) => state === 'open') ?? {};
+    await admin.answer({ id, isYes: true, by: 'bob', remember: 'always' });
+  }
+  for (const program of [FLYBALL, previous]) {
+    await restart(program);
+    expect([await pay('ann@acme.org'), await pay('ben@acme.org')]).toEqual(['allowed', 'allowed']);
+  }
 });
 
 it.each([

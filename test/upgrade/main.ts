@@ -1,9 +1,9 @@
 // `make upgrade-test`: the released version is replaced by this one, process by process, while agents want more than
 // their rates allow. Exits with 1 if a limit was exceeded, calls did not resume after a step, or the audit record lost
-// an entry. Its argument is a built checkout of the released version, named after its commit.
+// an entry. Its argument is a built checkout of the released version.
 
 import assert from 'node:assert/strict';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { preferredOwner } from '../../core/lease/protocol/shard.ts';
 import { createProvider } from '../../examples/provider/provider.ts';
@@ -17,12 +17,9 @@ const CHECKOUT = process.argv[2] ?? assert.fail('missing argument FOLDER: run ma
 const RELEASED = join(CHECKOUT, 'bin/flyball');
 const CURRENT = fileURLToPath(new URL('../../bin/flyball', import.meta.url));
 
-/** A replica without shares must get no shard while a newer one runs. */
-const RELEASED_HAS_SHARES = !basename(CHECKOUT).startsWith('af812ab');
-
 const SIDECARS = ['ann', 'ben', 'cem'];
 
-/** Sorted by owner preference, so that the returning old replica owns the limits if it is allowed to. */
+/** Sorted by owner preference, so that the returning old replica owns the limits. */
 const [RETURNING = '', OWNER = '', OTHER = ''] = ['control-1', 'control-2', 'control-3'].sort((a, b) =>
   preferredOwner(SHARD, [a, b]) === a ? -1 : 1,
 );
@@ -32,12 +29,6 @@ const OVERLOAD = 2;
 
 /** The budget usage that an owner persists in advance. */
 const AHEAD = BUDGET.burst / 64;
-
-/**
- * The maximum amount of the budget leased as shares. Sidecars drop these when an owner without share support takes
- * over.
- */
-const IN_SHARES = BUDGET.burst / 4;
 
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
 
@@ -76,9 +67,6 @@ await step('an old replica comes back while shares are out', async () => {
   await untilConnected(RETURNING);
   const settledMs = meter.nowMs() + 2 * SETTLED_MS;
   await until(meter.nowMs, (nowMs) => nowMs > settledMs);
-  if (RELEASED_HAS_SHARES) return;
-  const { control } = await cluster.viewsOf(OWNER);
-  assert.deepEqual(new Set(control.shards.map(({ owner }) => owner)), new Set([OWNER, OTHER]));
 });
 await step('the new replicas are killed, and the old one takes over', async () => {
   await Promise.all([OWNER, OTHER].map((name) => cluster.endReplica(name, 'kill')));
@@ -103,7 +91,8 @@ for (const limit of [...RATES, BUDGET]) {
 }
 console.log(`${SLOTS.tool}: at most ${slow.meter.report().peakOpenCalls} of ${SLOTS.max} calls were open`);
 checkLimits();
-checkBudgetLoss(0, IN_SHARES + AHEAD);
+// The owner that was killed also lost what it had persisted in advance.
+checkBudgetLoss(0, 2 * AHEAD);
 // The last entry is for the one policy that was added since.
 assert.deepEqual((await readAuditEntries(CURRENT)).slice(0, -1), entriesBefore);
 process.stdout.write(await cluster.audit(CURRENT, 'verify'));

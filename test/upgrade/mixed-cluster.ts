@@ -20,7 +20,7 @@ type Upstreams = Readonly<Record<string, string>>;
  * one version.
  */
 export class MixedCluster {
-  readonly etcdUrl: string;
+  readonly #etcdUrl: string;
   readonly #etcd: Member;
   readonly #folder: Folder;
   readonly #upstreams: Upstreams;
@@ -30,7 +30,7 @@ export class MixedCluster {
   private constructor(folder: Folder, etcd: Member & { readonly url: string }, upstreams: Upstreams) {
     this.#folder = folder;
     this.#etcd = etcd;
-    this.etcdUrl = etcd.url;
+    this.#etcdUrl = etcd.url;
     this.#upstreams = upstreams;
   }
 
@@ -52,7 +52,7 @@ export class MixedCluster {
         '--policies',
         this.#folder.pathOf('policies.yaml'),
         '--etcd',
-        this.etcdUrl,
+        this.#etcdUrl,
       ],
       ...['--listen', '127.0.0.1:0', '--health', '127.0.0.1:0'],
     ];
@@ -60,11 +60,6 @@ export class MixedCluster {
       name,
       await startMember(program, words, /sidecars on (\S+), metrics on (\S+)\/metrics/),
     );
-  }
-
-  /** The HOST:PORT at which a running replica serves sidecars. */
-  addressOf(replica: string): string {
-    return this.#replicas.get(replica)?.said[1] ?? '';
   }
 
   /** The origin at which a running replica serves its admin routes. */
@@ -114,7 +109,7 @@ export class MixedCluster {
 
   /** Runs `flyball audit` with these arguments and returns its output. Rejects on failure. */
   async audit(program: string, ...words: readonly string[]): Promise<string> {
-    return (await promisify(execFile)(program, ['audit', ...words, '--etcd', this.etcdUrl])).stdout;
+    return (await promisify(execFile)(program, ['audit', ...words, '--etcd', this.#etcdUrl])).stdout;
   }
 
   /** Rejects if the replica is not running. */

@@ -8,7 +8,7 @@ import { toolCall } from '../sidecar/mcp/sdks/messages.ts';
 import { startRecorder } from '../sidecar/tasks/world.ts';
 import { until } from '../sidecar/until.ts';
 import { MixedCluster } from './mixed-cluster.ts';
-import { BUILD_MS, buildRelease, LAST_OF_0_7 } from './releases.ts';
+import { BUILD_MS, buildRelease } from './release.ts';
 
 const LIMIT = 300;
 const BOUNDS = [
@@ -18,7 +18,7 @@ const BOUNDS = [
 
 let previous: string;
 beforeAll(async () => {
-  previous = await buildRelease(LAST_OF_0_7);
+  previous = await buildRelease();
 }, BUILD_MS);
 
 async function startCluster(bound: string) {

@@ -144,7 +144,7 @@ export class PageViews {
   async activity(context: ViewerContext, offset: number): Promise<ActivityReply> {
     const [history, { agents }] = await Promise.all([this.#earlierActions(), this.scene(context)]);
     const { rows, total } = toActionRows(history, context, { offset, count: PAGE_ROWS });
-    return { actions: rows, after: toNextCursor(offset, total), ...toDeniedCalls(agents.values()) };
+    return { acts: rows, after: toNextCursor(offset, total), ...toDeniedCalls(agents.values()) };
   }
 
   #earlierActions(): Promise<ActionHistory> {

@@ -63,7 +63,7 @@ async function startOwn(policies: string, parts: GovernedOptions['parts'] = {}) 
   const line = async (state: Blocked['state']) =>
     (await until(page.overview, ({ blocked }) => blocked[0]?.state === state)).blocked[0] as Blocked;
   const activity = async () =>
-    (await page.send<ActivityReply>('activity')).actions
+    (await page.send<ActivityReply>('activity')).acts
       .map(({ who, what, way }) => `${who} ${what}, ${way}`)
       .reverse();
   return { ...governed, port, page, openai, anthropic, call, line, activity };
@@ -78,7 +78,7 @@ it('an approval can trust an address, and Undo withdraws it', async () => {
   expect((await own.page.post(`answers/${id}`, { allow: true, remember: 'ever' })).status).toBe(400);
   const { undo } = await own.page.post(`answers/${id}`, { allow: true, remember: 'always' });
   expect(await payAnn(2)).toBe('paid');
-  expect((await own.page.send<ActivityReply>('activity')).actions[0]?.on).not.toContain('default/');
+  expect((await own.page.send<ActivityReply>('activity')).acts[0]?.on).not.toContain('default/');
   await own.page.post('undo', { undo });
   expect(await payAnn(3)).toBe('APPROVAL_PENDING');
 });

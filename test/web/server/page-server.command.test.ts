@@ -218,7 +218,7 @@ describe('a viewer of one namespace', () => {
       ],
     });
     expect((await ann.send<LimitsReply>('limits')).limits.map(({ mayAdd }) => mayAdd)).toEqual([true, false]);
-    expect((await ann.send<ActivityReply>('activity')).actions).toMatchObject([{ on: 'a/team' }]);
+    expect((await ann.send<ActivityReply>('activity')).acts).toMatchObject([{ on: 'a/team' }]);
     expect((await ann.send('overview?namespace=secret')).status).toBe(403);
     expect((await root.send<Overview>('overview?namespace=a')).month.spent).toBe(2);
   });
@@ -489,7 +489,7 @@ describe('requests', () => {
     const answers = [9e15, NOW].map((answeredMs) => requestOf('x', { state: 'used', answeredMs }));
     const { root } = await startPage({ agents: [agentOf('x')] }, [], { answers });
     for (const view of ['activity', 'agents/x'])
-      expect(await root.send(view)).toMatchObject({ actions: [{ at: '2026-12-14T14:30:00.000Z' }] });
+      expect(await root.send(view)).toMatchObject({ acts: [{ at: '2026-12-14T14:30:00.000Z' }] });
   });
 
   it('get an uncached error when the data source fails', async () => {

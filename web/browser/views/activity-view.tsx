@@ -50,7 +50,7 @@ export function ActivityView() {
   const { value, problem, pages } = usePages<ActivityReply>('activity', {
     namespace: address.value.namespace,
   });
-  const actions = value?.actions ?? [];
+  const actions = value?.acts ?? [];
   return (
     <section class="list">
       <h1 tabIndex={-1}>

@@ -156,7 +156,7 @@ function Lists({ agent }: { readonly agent: AgentReply }) {
       <List title="Sessions today" rows={agent.sessions} columns={PARTS} />
       <List
         title="Action history"
-        rows={agent.actions}
+        rows={agent.acts}
         columns={ACTS}
         none="No stops or top-ups for this agent."
       />

@@ -1,8 +1,8 @@
-// Runs and servers of different releases work together, with the real builds of the earlier ones.
+// Runs and servers of different releases work together, with the real build of 0.7.
 
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { policyOf } from '../../../sidecar/governed.ts';
-import { BUILD_MS, buildRelease } from '../../../upgrade/releases.ts';
+import { BUILD_MS, buildRelease } from '../../../upgrade/release.ts';
 import { startInternet } from '../../capture/internet.ts';
 import { FLYBALL, flyball } from '../../flyball.ts';
 import { CHAT, prepareGatewayFiles } from '../gateway.ts';
@@ -22,13 +22,12 @@ const AGENT = `
 
 const programs = new Map([['this version', FLYBALL]]);
 beforeAll(async () => {
-  for (const version of ['0.5', '0.6']) programs.set(version, await buildRelease(version));
-}, 2 * BUILD_MS);
+  programs.set('0.7', await buildRelease());
+}, BUILD_MS);
 
 describe.each([
-  { run: '0.6', server: 'this version' },
-  { run: 'this version', server: '0.6' },
-  { run: 'this version', server: '0.5' },
+  { run: '0.7', server: 'this version' },
+  { run: 'this version', server: '0.7' },
 ])('a run of $run is governed by a server of $server', (versions) => {
   it.each([
     { how: 'as a gateway', isGateway: true, flags: [] },

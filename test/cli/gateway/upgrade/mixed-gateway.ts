@@ -46,9 +46,6 @@ export async function prepareMixedGateway(policy: string) {
     replicas,
     url: new URL(`http://${balancer.url.host}`),
     stop,
-    pidOf: (name: string) => running.get(name)?.process.pid,
-    /** Resolves once a process has printed this text. */
-    said: async (name: string, text: string) => running.get(name)?.said(text),
     /** Starts or replaces the control replicas, one at a time. */
     startControlPlane: async (program: string): Promise<void> => {
       for (const name of CONTROL_REPLICAS) {

@@ -1,12 +1,10 @@
-// A gateway of the real 0.6 is upgraded under load. Its replicas exchange JSON, and cannot open a sealed id.
+// A gateway of the real 0.7 is upgraded under load.
 
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
-import { suspend } from '../../../../e2e/suspend.ts';
-import { isSealed } from '../../../../sidecar/front-ends/gateway/objects/id-seal.ts';
 import { sendCall } from '../../../send-call.ts';
 import { policyOf } from '../../../sidecar/governed.ts';
 import { until } from '../../../sidecar/until.ts';
-import { BUILD_MS, buildRelease } from '../../../upgrade/releases.ts';
+import { BUILD_MS, buildRelease } from '../../../upgrade/release.ts';
 import { FLYBALL } from '../../flyball.ts';
 import { type MixedGateway, prepareMixedGateway } from './mixed-gateway.ts';
 
@@ -20,7 +18,7 @@ const MESSAGE = { model: 'claude-sonnet-4-5', max_tokens: 8, messages: [{ role: 
 
 let released: string;
 beforeAll(async () => {
-  released = await buildRelease('0.6');
+  released = await buildRelease();
 }, BUILD_MS);
 
 async function startReleased(): Promise<MixedGateway> {
@@ -98,7 +96,7 @@ function startConversations({ url }: MixedGateway, tokens: readonly string[]) {
 it.each([
   { rollout: 'starts each new replica first', steps: ['start c', 'stop a', 'start d', 'stop b'] },
   { rollout: 'restarts each replica in place', steps: ['stop a', 'start a', 'stop b', 'start b'] },
-])('an upgrade from 0.6 that $rollout fails no call, and keeps a revocation', async ({ steps }) => {
+])('an upgrade from 0.7 that $rollout fails no call, and keeps a revocation', async ({ steps }) => {
   const gateway = await startReleased();
   const [revoked, ...signed] = await Promise.all([
     gateway.sign('eve', released),
@@ -129,27 +127,6 @@ it.each([
   const turns = conversations.reduce((sum, { turns }) => sum + turns, 0);
   expect(failures).toEqual([]);
   expect([gateway.account.received.length, gateway.provider.meter.total().calls]).toEqual([turns, turns]);
-  // Without an old replica, ids are sealed to their creators.
+  // The ids are still sealed to their creators.
   await expect(respond(gateway.url, tokens[1] ?? '', conversations[0]?.id)).rejects.toThrow('404');
-});
-
-it('ids stay plain while a replica of 0.6 hangs, and are sealed once it is dead', async () => {
-  const gateway = await startReleased();
-  await gateway.startControlPlane(FLYBALL);
-  await gateway.stop('a');
-  await gateway.startReplica('a', FLYBALL);
-  const upgraded = gateway.replicas.get('a');
-  let token = '';
-  for (let at = 0; !token || (await replicaOf(upgraded, token)) !== 'b'; at++)
-    ({ token } = await gateway.sign(`user-${at}`, released));
-
-  suspend(gateway.pidOf('b'));
-  await gateway.said('a', 'is unreachable');
-  const id = await respond(upgraded, token);
-  process.kill(Number(gateway.pidOf('b')), 'SIGCONT');
-  await expect.poll(() => replicaOf(upgraded, token)).toBe('b');
-  await expect(respond(upgraded, token, id)).resolves.toMatch(/^resp_/);
-
-  process.kill(Number(gateway.pidOf('b')), 'SIGKILL');
-  await expect.poll(() => respond(upgraded, token), { interval: 500 }).toSatisfy(isSealed);
 });

@@ -1,43 +1,53 @@
-// No name that version 0.6 offered is gone. `surface.json` has all its commands, flags and chart values, and the other
-// names that were new in it.
+// No name that version 0.7 offered is gone, unless an upgrade step in the changelog has it in backticks. json-keys.system.test.ts
+// checks the keys of its responses.
 
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type DescField, type DescFile, ScalarType } from '@bufbuild/protobuf';
+import {
+  createRegistry,
+  type DescEnum,
+  type DescField,
+  type DescMessage,
+  ScalarType,
+} from '@bufbuild/protobuf';
 import { expect, it } from 'vitest';
 import { parse } from 'yaml';
 import type { Command } from '../../../cli/command/command.ts';
 import { loadCommands } from '../../../cli/commands.ts';
 import { toCommandWords } from '../../../cli/completion/command-words.ts';
 import { KUBECTL_FLYBALL } from '../../../cli/kube/commands.ts';
+import { ACTIONS } from '../../../core/action/actions.ts';
 import { schemaOf } from '../../../core/policy/json-schema.ts';
+import { ATTRIBUTES } from '../../../core/policy/when/attributes.ts';
 import type { MetricDefinition } from '../../../lib/runtime/metric-definition.ts';
 import { POD_KEYS } from '../../../operator/inject/pod-keys.ts';
+import { OPERATOR_METRICS } from '../../../operator/kube/metrics.ts';
 import { CONTROL_METRICS, USAGE_METRICS } from '../../../operator/metrics.ts';
-import { file_flyball_v1_control_service } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
-import { file_flyball_v1_limits_service } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { METRICS } from '../../../sidecar/call/metrics.ts';
 import { readSample } from './sample.ts';
 
 type ByName<T> = Readonly<Record<string, T>>;
-/** The choices of each field of a schema, by its path. A field that is not an enum has none. */
+/** The choices of each field of a schema, by its path. A field that is not an enum has none, and `*` allows any value. */
 type Paths = ByName<readonly unknown[]>;
 type Flag = { readonly short?: string; readonly variable?: string; readonly default?: string };
 type Schema = {
   readonly properties?: ByName<Schema>;
   readonly additionalProperties?: Schema | boolean;
   readonly items?: Schema;
+  readonly 'x-kubernetes-preserve-unknown-fields'?: boolean;
   readonly enum?: readonly unknown[];
 };
 type Surface = {
   readonly commands: ByName<ByName<{ readonly subcommands: string[]; readonly flags: ByName<Flag> }>>;
-  readonly variables: readonly string[];
+  readonly names: ByName<readonly string[]>;
+  readonly actions: readonly string[];
+  readonly attributes: ByName<string>;
   readonly policySchema: ByName<Paths>;
   readonly crds: ByName<{ readonly version: string; readonly paths: Paths }>;
   readonly chart: { readonly paths: Paths; readonly gatewayPaths: Paths } & ByName<object>;
   readonly alerts: readonly string[];
-  readonly podKeys: readonly object[];
-  readonly metrics: ByName<ByName<{ readonly type: string; readonly labels: readonly string[] }>>;
+  readonly podKeys: readonly (readonly string[])[];
+  readonly metrics: ByName<{ readonly type: string; readonly labels: readonly string[] }>;
   readonly proto: ByName<string>;
 };
 
@@ -50,8 +60,14 @@ const PROGRAMS: ByName<readonly Command[]> = {
   'kubectl-flyball': KUBECTL_FLYBALL.commands,
 };
 
+const UPGRADE_STEPS =
+  /^### Upgrade steps$(.*?)^#/ms.exec(read('CHANGELOG.md').split('\n## 0.7.0')[0] ?? '')?.[1] ?? '';
+
+/** The released names that are not current, and whose last word no upgrade step mentions. */
 const findMissing = (released: readonly string[], current: readonly string[]): string[] =>
-  released.filter((name) => !current.includes(name));
+  released.filter(
+    (name) => !current.includes(name) && !UPGRADE_STEPS.includes(`\`${name.split(' ').at(-1)}\``),
+  );
 
 /** Returns the paths and choices that a schema lacks. A field that is no longer an enum lacks no choice. */
 function findMissingPaths(released: Paths, root: Schema | undefined): string[] {
@@ -62,7 +78,11 @@ function findMissingPaths(released: Paths, root: Schema | undefined): string[] {
     );
     if (node === undefined) return path;
     return choices
-      .filter((choice) => node.enum?.includes(choice) === false)
+      .filter((choice) =>
+        choice === '*'
+          ? !node['x-kubernetes-preserve-unknown-fields']
+          : node.enum?.includes(choice) === false,
+      )
       .map((choice) => `${path}: ${choice}`);
   });
 }
@@ -92,23 +112,28 @@ it.each(
     ]),
     ...commands.flatMap(({ name, table }) =>
       Object.values(table).flatMap((row) =>
-        describeFlag(name, row.flag ?? '', [row.short, row.env, row.formerEnv, row.default]),
+        describeFlag(name, row.flag ?? '', [row.short, row.env, row.default]),
       ),
     ),
   ];
   expect(findMissing(released, current)).toEqual([]);
 });
 
-it('the environment variables are still read', () => {
-  const rows = Object.values(PROGRAMS)
-    .flat()
-    .flatMap(({ table }) => Object.values(table));
+// Other tests compare the reference with the code.
+it.each(Object.entries(SURFACE.names))('the reference still has the %s', (_, names) => {
+  const reference = globSync('docs/{reference,help}/*.md', { cwd: ROOT }).map(read).join('\n');
   expect(
     findMissing(
-      SURFACE.variables,
-      rows.flatMap(({ env = '', formerEnv = '' }) => [env, formerEnv]),
+      names,
+      [/\w+/g, /\w+(?:[.-]\w+)+/g].flatMap((word) => reference.match(word) ?? []),
     ),
   ).toEqual([]);
+});
+
+it('policies keep their actions and attributes', () => {
+  expect(findMissing(SURFACE.actions, ACTIONS)).toEqual([]);
+  const attributes = Object.keys(ATTRIBUTES).map((name) => `call.${name}`);
+  expect(findMissing(Object.keys(SURFACE.attributes), attributes)).toEqual([]);
 });
 
 it('the chart keeps its values and their defaults', () => {
@@ -142,34 +167,52 @@ it.each(Object.entries(SURFACE.crds))('the CRD of %s keeps its version and field
 });
 
 it('the metrics keep their types and labels', () => {
-  const definitions = [METRICS, CONTROL_METRICS, USAGE_METRICS].flatMap(Object.values<MetricDefinition>);
+  const definitions = [METRICS, OPERATOR_METRICS, CONTROL_METRICS, USAGE_METRICS].flatMap(
+    Object.values<MetricDefinition>,
+  );
   const current = definitions.map(({ name, type, labels }) => [
     name,
     { type, labels: Object.keys(labels).sort() },
   ]);
-  expect(Object.fromEntries(current)).toMatchObject(Object.assign({}, ...Object.values(SURFACE.metrics)));
+  expect(Object.fromEntries(current)).toMatchObject(SURFACE.metrics);
 });
 
 it('the alerts, and the labels and annotations of pods, keep their names', () => {
   expect(
     findMissing(SURFACE.alerts, read('helm/flyball/alerts.yaml').match(/(?<=alert: )\w+/g) ?? []),
   ).toEqual([]);
-  const keys = Object.values(POD_KEYS).map(({ key, kind }) => ({ key, kind }));
+  const keys = Object.values(POD_KEYS).map(({ key, kind }) => [key, kind]);
   expect(keys).toEqual(expect.arrayContaining([...SURFACE.podKeys]));
 });
 
-it('the protobuf methods and fields keep their types and numbers', () => {
-  const withImports = (file: DescFile): DescFile[] => [file, ...file.dependencies.flatMap(withImports)];
-  const files = [file_flyball_v1_control_service, file_flyball_v1_limits_service].flatMap(withImports);
-  const typeOf = ({ fieldKind, message, scalar }: DescField): string =>
-    `${fieldKind === 'list' ? 'repeated ' : ''}${scalar === undefined ? message?.name : ScalarType[scalar].toLowerCase()}`;
-  const current = files.flatMap(({ services, messages }) => [
-    ...services.flatMap(({ typeName, methods }) =>
-      methods.map(({ name, input, output }) => [`${typeName}/${name}`, `${input.name} -> ${output.name}`]),
-    ),
-    ...messages.flatMap(({ typeName, fields }) =>
-      fields.map((field) => [`${typeName}.${field.name}`, `${typeOf(field)} = ${field.number}`]),
-    ),
-  ]);
-  expect(Object.fromEntries(current)).toMatchObject(SURFACE.proto);
+it('the protobuf methods, fields and values keep their types and numbers', async () => {
+  const modules = await Promise.all(globSync(join(ROOT, 'proto/gen/**/*_pb.ts')).map((file) => import(file)));
+  const types = [
+    ...createRegistry(...modules.flatMap(Object.values).filter((each) => each?.kind === 'file')),
+  ];
+  const nameOf = ({ name, typeName }: DescMessage | DescEnum) =>
+    typeName.startsWith('google.protobuf.') ? typeName : name;
+  const typeOf = (field: DescField): string => {
+    const name =
+      field.scalar === undefined
+        ? nameOf(field.message ?? field.enum)
+        : ScalarType[field.scalar].toLowerCase();
+    if (field.fieldKind === 'map') return `map<${ScalarType[field.mapKey].toLowerCase()}, ${name}>`;
+    if (field.proto.proto3Optional) return `optional ${name}`;
+    return field.fieldKind === 'list' ? `repeated ${name}` : name;
+  };
+  const current = types.flatMap((type) => {
+    if (type.kind === 'message')
+      return type.fields.map((field) => `${type.typeName}.${field.name}: ${typeOf(field)} = ${field.number}`);
+    if (type.kind === 'enum')
+      return type.values.map(({ name, number }) => `${type.typeName}.${name}: value = ${number}`);
+    return (type.kind === 'service' ? type.methods : []).map(({ name, input, output, proto }) => {
+      const [from, to] = [proto.clientStreaming, proto.serverStreaming].map((isStream) =>
+        isStream ? 'stream ' : '',
+      );
+      return `${type.typeName}/${name}: ${from}${input.name} -> ${to}${output.name}`;
+    });
+  });
+  const released = Object.entries(SURFACE.proto).map((entry) => entry.join(': '));
+  expect(released.filter((line) => !current.includes(line))).toEqual([]);
 });
