@@ -160,7 +160,9 @@ export class SharedJobs {
     const isOpen = job !== undefined && decisionOf(job) === decision && before.decision !== decision;
     const isRepeated = before.claim === claim;
     const hasCorrections = corrections.length > 0;
-    if (isRepeated ? before.hasCorrections === true || !hasCorrections : !isOpen) return isRepeated;
+    if (!isRepeated && !isOpen) return false;
+    const addsCorrections = hasCorrections && before.hasCorrections !== true;
+    if (isRepeated && !addsCorrections) return true;
     await this.#write({ open, closed }, [
       ...(isOpen ? [{ kind: 'delete', key: open.key } as const] : []),
       toDatedPut(closed.key, { decision, claim, hasCorrections }, this.#clock.wallMs()),

@@ -2,6 +2,7 @@
 // retry count, and many retry on a new connection. A call therefore counts as a retry if the same agent was denied an
 // identical call before.
 
+import type { Call } from '../../core/call/call.ts';
 import { hashString } from '../../core/common/hash-string.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 
@@ -24,12 +25,20 @@ export type CallerConnection = { readonly id: number; readonly isOpen: boolean }
 
 /** The attributes by which a retry is recognized. */
 export type RepeatableCall = {
-  /** A hash of the call and its agent, user and session. */
+  /** See `retryDigestOf`. */
   readonly digest: number;
   readonly connection: CallerConnection;
   /** The client's own retry count; undefined if it sends none. Some clients always send 0. */
   readonly repeats: number | undefined;
 };
+
+/**
+ * Hashes a call's agent, user and session with its `content`: whatever stays the same in a retry, and tells the call
+ * apart from the caller's other calls.
+ */
+export function retryDigestOf({ agent, user, session }: Call, ...content: readonly unknown[]): number {
+  return hashString([agent, user, session, ...content].join('\n'));
+}
 
 type ExpectedCaller = {
   readonly caller: number;

@@ -16,6 +16,7 @@ import {
   type Spec,
   START_MS,
   type Stop,
+  type Subject,
   type ToolRule,
   type ToolUse,
   UNKNOWN_ADDRESS,
@@ -172,3 +173,11 @@ export function keysOf({ per = [], match }: Limit, call: Call): Map<string, Call
     );
   return new Map(selected.map((each) => [keyOf(each), each]));
 }
+
+export function isAbout(subject: Subject | undefined, call: Call, use: ToolUse): boolean {
+  const { agent, user, tool, amount } = subject ?? {};
+  return agent === call.agent && user === call.user && tool === use.tool && amount === use.amount;
+}
+
+/** The units that count calls, for which the judge knows each call's cost. */
+export const COUNTED = ['Requests', 'ToolCalls', 'Concurrency'];

@@ -71,3 +71,5 @@ export const found = (kind: string, trip: Trip | undefined, detail: string): Vio
   kind,
   detail: trip ? `request ${trip.id}: ${detail}` : detail,
 });
+
+export const nounOf = (call: Call): string => (membersOf(call).length > 1 ? 'batch' : 'call');

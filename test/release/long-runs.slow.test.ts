@@ -36,7 +36,7 @@ function createRepository(files: Record<string, string> = {}) {
       env: { ...process.env, ...env },
       encoding: 'utf8',
     });
-  const listDue = () => run(['check']).stderr.match(/(?<=^ {2}make ).+/gm) ?? [];
+  const listDue = (): string[] => run(['check']).stderr.match(/(?<=^ {2}make ).+/gm) ?? [];
   return { folder, git, commit, run, listDue };
 }
 

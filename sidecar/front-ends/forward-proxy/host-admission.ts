@@ -4,13 +4,13 @@
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
 import { createToolCost } from '../../../core/call/cost.ts';
 import { NO_HOLD } from '../../../core/chain/hold-policy.ts';
-import { hashString } from '../../../core/common/hash-string.ts';
 import { denyForbidden } from '../../../core/decide/deny.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { memberIdOf } from '../../../core/key/member-rules.ts';
 import { Admission } from '../../call/admission.ts';
 import type { AdmissionStep } from '../../call/admission-step.ts';
 import type { AllowedCall } from '../../call/allowed-call.ts';
+import { retryDigestOf } from '../../call/denied-callers.ts';
 import { deny, type RecordedDenial } from '../../call/deny.ts';
 import type { Governor } from '../../call/governor.ts';
 import { toolNamesOf } from '../../protocol/http/tool-names.ts';
@@ -103,7 +103,7 @@ export class HostAdmission {
       return;
     }
     const toRepeatable = () => ({
-      digest: hashString([call.agent, call.user, call.session, call.upstream].join('\n')),
+      digest: retryDigestOf(call, call.upstream),
       connection: messages.connection,
       repeats: undefined,
     });

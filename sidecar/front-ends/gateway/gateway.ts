@@ -68,8 +68,8 @@ type OpenRequest = {
   passed?: PassedRoute;
   /** Whether the upload URLs in the response get tickets. */
   hasTickets?: boolean;
-  /** True while the request is offered to a peer, or served by one. */
-  isForwarded?: boolean;
+  /** Where the request is, once it has been offered to a peer. A peer that declines leaves it to this replica. */
+  servedBy?: 'offered' | 'peer' | 'self';
   /** The id of the peer that has forwarded the request to this replica, if any. */
   senderId?: string | undefined;
 };
@@ -133,7 +133,7 @@ export class Gateway {
 
   /** What a drain waits for. */
   get load(): Load {
-    const hasForwards = [...this.#open].some(({ isForwarded }) => isForwarded);
+    const hasForwards = [...this.#open].some(({ servedBy }) => servedBy === 'offered' || servedBy === 'peer');
     return { calls: this.#open.size, hasForwards, connections: this.#listener.connections };
   }
 
@@ -216,9 +216,9 @@ export class Gateway {
   }
 
   async #awaitForward(forwarding: Promise<boolean>, messages: Messages, open: OpenRequest): Promise<void> {
-    open.isForwarded = true;
-    open.isForwarded = await forwarding;
-    if (!open.isForwarded && messages.connection.isOpen) this.#serveHere(messages, open);
+    open.servedBy = 'offered';
+    open.servedBy = (await forwarding) ? 'peer' : 'self';
+    if (open.servedBy === 'self' && messages.connection.isOpen) this.#serveHere(messages, open);
   }
 
   /** Tracks a request until its response has ended. Calls `proceed` once it may be executed. */

@@ -3,12 +3,11 @@
 import type { sendUnaryData } from '@grpc/grpc-js';
 import type { Call } from '../../../core/call/call.ts';
 import type { HoldPolicy } from '../../../core/chain/hold-policy.ts';
-import { hashString } from '../../../core/common/hash-string.ts';
 import type { ReserveRequest, ReserveResponse } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { Admission, type AdmissionContext } from '../../call/admission.ts';
 import type { AllowedCall } from '../../call/allowed-call.ts';
 import { approvalWaitBoundMs, budgetWaitBoundMs, holdBoundMs } from '../../call/deadline.ts';
-import type { CallerConnection, RepeatableCall } from '../../call/denied-callers.ts';
+import { type CallerConnection, type RepeatableCall, retryDigestOf } from '../../call/denied-callers.ts';
 import type { RecordedDenial } from '../../call/deny.ts';
 import type { RequestedCall } from './call-request.ts';
 import type { GrpcContext } from './grpc-context.ts';
@@ -99,9 +98,7 @@ export function repeatableOf(
   connection: CallerConnection,
   repeats: number | undefined,
 ): RepeatableCall {
-  const { kind, agent, user, session, tool, model, upstream, inputTokens, maxOutputTokens } = call;
-  const digest = hashString(
-    [kind, agent, user, session, tool, model, upstream, inputTokens, maxOutputTokens].join('\n'),
-  );
+  const { kind, tool, model, upstream, inputTokens, maxOutputTokens } = call;
+  const digest = retryDigestOf(call, kind, tool, model, upstream, inputTokens, maxOutputTokens);
   return { digest, connection, repeats };
 }

@@ -4,12 +4,11 @@ import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../../core/call/call.ts
 import { createReportCost, createRequestCost, LEARNED, withComputeTime } from '../../../core/call/cost.ts';
 import type { OtherModel } from '../../../core/call/other-models.ts';
 import { UNIT_INDEX } from '../../../core/call/unit.ts';
-import { hashString } from '../../../core/common/hash-string.ts';
 import type { Fact, MissingFacts } from '../../../core/decide/missing-facts.ts';
 import type { ModelRequest } from '../../../core/decide/model-groups.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { denialFormOf } from '../../../lib/agent-env/clients.ts';
-import type { RepeatableCall } from '../../call/denied-callers.ts';
+import { type RepeatableCall, retryDigestOf } from '../../call/denied-callers.ts';
 import type { RecordedDenial } from '../../call/deny.ts';
 import { CLIENT_HEADER } from '../../identity/header-roles.ts';
 import type { MeteredModelCall } from '../../protocol/meter/meter.ts';
@@ -342,9 +341,9 @@ function toRepeatable(request: ProxiedRequest, call: Call, body: Buffer | undefi
   const content = isByName ? call.tool + call.path : body.toString('latin1', 0, 1_024) + body.length;
   const { service } = request.upstream;
   // A call with another API key is not a retry.
-  const keys = service.keyHeaders.map((name) => request.headers.single.get(name)).join('\n');
+  const keys = service.keyHeaders.map((name) => request.headers.single.get(name));
   return {
-    digest: hashString(`${call.agent}\n${call.user}\n${call.session}\n${keys}\n${content}`),
+    digest: retryDigestOf(call, ...keys, content),
     connection: request.messages.connection,
     repeats: retryCountOf(service, request.headers.single),
   };

@@ -6,7 +6,6 @@ import type { ActionParameter } from '../../../core/call/action-parameter.ts';
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { createToolCost } from '../../../core/call/cost.ts';
 import { type HoldPolicy, NO_HOLD } from '../../../core/chain/hold-policy.ts';
-import { hashString } from '../../../core/common/hash-string.ts';
 import { mayMatchRule, namedToolsOf } from '../../../core/decide/named-tools.ts';
 import { actualOf } from '../../../core/decide/settlement.ts';
 import { denyUnnamedTool } from '../../../core/decide/uncounted-calls.ts';
@@ -18,6 +17,7 @@ import type { AllowedCall, CallSettlement } from '../../call/allowed-call.ts';
 import type { CallRequest, UnqueuedRequest } from '../../call/call-request.ts';
 import { toToolCallHold } from '../../call/deadline.ts';
 import { malformed } from '../../call/denials.ts';
+import { retryDigestOf } from '../../call/denied-callers.ts';
 import { deny, type RecordedDenial } from '../../call/deny.ts';
 import { cleanId } from '../../identity/identity.ts';
 import type { OpenClawCall } from '../../protocol/tool-calls/openclaw-request.ts';
@@ -341,7 +341,7 @@ export class ToolDecisions {
       hold: toToolCallHold(hold),
       shadow,
       toTurn: () => this.#request && hashLastUserMessage(this.#request.toDocument()),
-      toRepeatable: () => ({ digest: digestOf(call), connection, repeats: undefined }),
+      toRepeatable: () => ({ digest: retryDigestOf(call, call.tool), connection, repeats: undefined }),
     };
   }
 
@@ -369,8 +369,4 @@ export class ToolDecisions {
 
 function toUnqueued(call: Call): UnqueuedRequest {
   return { call, cost: COST, metering: 'complete', hold: NO_HOLD };
-}
-
-function digestOf({ agent, user, session, tool }: Call): number {
-  return hashString(`${agent}\n${user}\n${session}\n${tool}`);
 }

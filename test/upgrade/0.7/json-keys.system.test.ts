@@ -98,7 +98,7 @@ async function useSidecar(file: string) {
       name,
       sendCall(`${url}/openai/v1/chat/completions`, CHAT, { ...HASTY, authorization: 'Bearer key' }),
     );
-  const tool = (name: string, headers = HASTY) =>
+  const tool = (name: string, headers: Record<string, string> = HASTY) =>
     request(name, sendCall(`${url}/upstream/web/${name}`, {}, headers));
 
   for (const name of ['allowed', 'allowed']) await chat(name);

@@ -140,13 +140,18 @@ export class OwnedResponses {
     const items = page.items.filter((item) => !this.#owners.isUnsaved(idOf(item) ?? ''));
     const owners = await this.#owners.find(items.flatMap((item) => idOf(item) ?? []));
     const ownerOf = (item: JsonObject) => owners.get(idOf(item) ?? '');
-    const isShared = (item: JsonObject) =>
-      ownerOf(item) === undefined && !mayBeUnrecorded(item) && !this.#owners.isRecent(createdMsOf(item));
     await this.#owners.claimUnowned(
       items.filter((item) => ownerOf(item) === user).flatMap(resultFilesOf),
       user,
     );
-    return items.filter((item) => ownerOf(item) === user || isShared(item));
+    return items.filter((item) => this.#isVisibleTo(user, item, ownerOf(item)));
+  }
+
+  #isVisibleTo(user: string, item: JsonObject, owner: string | undefined): boolean {
+    if (owner !== undefined) return owner === user;
+    // An object without an owner is shared, unless the provider may have created it for someone, or its owner may not be
+    // stored yet.
+    return !mayBeUnrecorded(item) && !this.#owners.isRecent(createdMsOf(item));
   }
 
   /** Resolves to undefined if the request was aborted or the response broke off. Otherwise it must be released. */
