@@ -272,9 +272,9 @@ export class ControlReplica implements ClaimUser {
     return reply;
   }
 
-  won(claim: ReplicaClaim, epoch: number, supportsShares: boolean): void {
+  won(claim: ReplicaClaim, epoch: number): void {
     if (claim === 'publisher') this.policyFlow.publisher.won(epoch);
-    else this.#shards.won(claim, epoch, supportsShares);
+    else this.#shards.won(claim, epoch);
   }
 
   async release(claim: ReplicaClaim): Promise<void> {

@@ -33,7 +33,8 @@ export function toReplyMessage(reply: OwnerReply): ShardReply {
     shares: reply.shares.map(toShareMessage),
     equalParts: reply.equalAllowances.map(toEqualAllowanceMessage),
     closed: reply.closed.map(BigInt),
-    spreads: reply.leasesShares,
+    // A sidecar of 0.7 drops its shares unless this is set.
+    spreads: true,
     leasesSlots: reply.leasesSlots === true,
     slotShares: reply.slotShares?.map(toSlotReplyMessage) ?? [],
     holdsMs: reply.holdsMs ?? 0,
@@ -81,7 +82,6 @@ export function readReply(message: ShardReply): OwnerReply {
     shares: message.shares.map(readShare),
     equalAllowances: message.equalParts.map(readEqualAllowance),
     closed: message.closed.map((number) => readInteger('closed', number)),
-    leasesShares: message.spreads,
     ...(message.leasesSlots && { leasesSlots: true }),
     ...(message.slotShares.length > 0 && { slotShares: message.slotShares.map(readSlotReply) }),
     ...(message.holdsMs > 0 && { holdsMs: message.holdsMs }),

@@ -3,24 +3,9 @@
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { BinaryReader, WireType } from '@bufbuild/protobuf/wire';
-import {
-  type CallCost,
-  LEARNED,
-  type Metering,
-  NOTHING,
-  type OutputCap,
-  STRENGTHS,
-  TYPICAL,
-} from '../../core/call/cost.ts';
-import {
-  type CostVector,
-  createCostVector,
-  UNIT_INDEX,
-  VECTOR_LENGTH,
-  WITH_CACHE_READS,
-} from '../../core/call/unit.ts';
+import { type CallCost, type Metering, NOTHING, type OutputCap } from '../../core/call/cost.ts';
+import { type CostVector, createCostVector, VECTOR_LENGTH } from '../../core/call/unit.ts';
 import type { Sums } from '../../core/chain/decide-request.ts';
-import type { BucketPart, LeaseReport, PreviousLease } from '../../core/lease/protocol/old-lease-messages.ts';
 import {
   REPORT_BOUNDS,
   type ReserveEnd,
@@ -36,14 +21,9 @@ import {
   type Ask as AskMessage,
   AskSchema,
   type AskTopUp,
-  type BucketPartSchema,
   ConnectRequestSchema,
-  type HeldLease as HeldLeaseMessage,
-  type LeaseReport as LeaseReportMessage,
-  type LeaseReportSchema,
   type OutputCap as OutputCapMessage,
   type OutputCapSchema,
-  type BucketPart as PartMessage,
   type ShardReport,
   ShardReportSchema,
 } from '../../proto/gen/flyball/v1/control_service_pb.ts';
@@ -82,7 +62,6 @@ export function toReportMessage(report: SidecarReport): ShardReport {
     asks: report.reserveRequests.map(toReserveRequestMessage),
     ends: report.ends.map(({ id, used = [] }) => ({ id: BigInt(id), used })),
     topUps: report.progress.map(({ id, usedSoFar, held = [] }) => ({ id: BigInt(id), usedSoFar, held })),
-    leases: report.leases.map(toLeaseMessage),
     shares: report.shares.map(toShareReportMessage),
     equalParts: report.equalAllowances.map(toEqualAllowanceReportMessage),
     slotShares: report.slotShares?.map(toSlotReportMessage) ?? [],
@@ -138,26 +117,6 @@ function toOutputMessage(output: OutputCap): MessageInitShape<typeof OutputCapSc
   return { tokens, least, leastBeside, kept: isKept, inputMicros, outputMicrosPerMtok };
 }
 
-function toLeaseMessage(lease: LeaseReport): MessageInitShape<typeof LeaseReportSchema> {
-  const { before } = lease;
-  return {
-    bucket: BigInt(lease.bucket),
-    leaseSeq: BigInt(lease.leaseSeq),
-    returned: BigInt(lease.returned),
-    demandMilliPerS: BigInt(lease.demandMilliPerS),
-    sureMilliPerS: BigInt(lease.sureMilliPerS),
-    callSize: BigInt(lease.callSize),
-    level: BigInt(lease.level),
-    ...(before && {
-      before: {
-        call: toBucketFields(before.call, [before.rule]),
-        part: toPartMessage(before.part),
-        floor: toPartMessage(before.floor),
-      },
-    }),
-  };
-}
-
 /**
  * Counts the fields in a sidecar's message before it is decoded. An empty reserve request is only two bytes, but
  * decoding it costs a thousand times more than sending it.
@@ -202,7 +161,6 @@ export function readReport(message: ShardReport): SidecarReport {
     reserveRequests: readList('asks', message.asks, REPORT_BOUNDS.reserveRequests).map(readReserveRequest),
     ends: readList('ends', message.ends, REPORT_BOUNDS.ends).map(readEnd),
     progress: readList('top_ups', message.topUps, REPORT_BOUNDS.progress).map(readProgress),
-    leases: readList('leases', message.leases, REPORT_BOUNDS.shares).map(readLease),
     shares: readList('shares', message.shares, REPORT_BOUNDS.shares).map(readShareReport),
     equalAllowances: readList('equal_parts', message.equalParts, REPORT_BOUNDS.equalAllowances).map(
       readEqualAllowanceReport,
@@ -245,10 +203,7 @@ function readReserveRequest(message: AskMessage): ReserveRequest {
   };
 }
 
-/**
- * Decodes a call's cost. Skips units added in newer versions, because no limit in this version counts them. Older
- * versions send no typical cost, so their learned cost is used instead.
- */
+/** Decodes a call's cost. Skips units added in newer versions, because no limit in this version counts them. */
 function readCost({ costAt, costAmounts }: AskMessage): CallCost {
   if (costAt.length !== costAmounts.length)
     throw new Problem('INVALID', 'asks.cost_amounts must have the same length as asks.cost_at');
@@ -258,9 +213,6 @@ function readCost({ costAt, costAmounts }: AskMessage): CallCost {
     const at = unit + VECTOR_LENGTH * Math.floor(wireAt / COST_BLOCK);
     if (unit < VECTOR_LENGTH && at < NOTHING) cost[at] = readAmount('asks.cost_amounts', costAmounts[i] ?? 0);
   }
-  if (!cost.some((amount, at) => at >= TYPICAL && amount > 0))
-    for (let unit = 0; unit < VECTOR_LENGTH; unit++) cost[TYPICAL + unit] = cost[LEARNED + unit] as number;
-  for (const block of STRENGTHS) countInput(cost, block);
   return cost;
 }
 
@@ -312,55 +264,5 @@ function readUsed(field: string, amount: number): number {
 }
 
 function readVector(field: string, amounts: readonly number[], read = readAmount): CostVector {
-  const vector = createCostVector().map((_, at) => read(field, amounts[at] ?? 0));
-  if (amounts.length < VECTOR_LENGTH) countInput(vector, 0);
-  return vector;
-}
-
-/**
- * Fills in the input total for older sidecars, which do not report cache reads. The total with cache reads is at least
- * the total without them.
- */
-function countInput(cost: number[], block: number): void {
-  for (const unit of ['InputTokens', 'TotalTokens'] as const) {
-    const whole = block + WITH_CACHE_READS[unit];
-    cost[whole] = Math.max(cost[whole] ?? 0, cost[block + UNIT_INDEX[unit]] ?? 0);
-  }
-}
-
-function readLease(message: LeaseReportMessage): LeaseReport {
-  return {
-    bucket: readInteger('leases.bucket', message.bucket),
-    before: message.before && readPreviousLease(message.before),
-    leaseSeq: readInteger('leases.lease_seq', message.leaseSeq),
-    returned: readInteger('leases.returned', message.returned),
-    demandMilliPerS: readInteger('leases.demand_milli_per_s', message.demandMilliPerS),
-    sureMilliPerS: readInteger('leases.sure_milli_per_s', message.sureMilliPerS),
-    callSize: readInteger('leases.call_size', message.callSize),
-    level: readInteger('leases.level', message.level),
-  };
-}
-
-function readPreviousLease({ call, part, floor }: HeldLeaseMessage): PreviousLease {
-  if (call === undefined) throw new Problem('INVALID', 'leases.before.call is missing');
-  const [rule = ''] = readRules('leases.before.call.rules', call.rules);
-  return {
-    rule,
-    call: readCall('leases.before.call', call),
-    part: readPart('leases.before.part', part),
-    floor: readPart('leases.before.floor', floor),
-  };
-}
-
-/** Encodes a `BucketPart`. */
-function toPartMessage({ milliPerS, burst }: BucketPart): MessageInitShape<typeof BucketPartSchema> {
-  return { milliPerS: BigInt(milliPerS), burst: BigInt(burst) };
-}
-
-/** Decodes a `BucketPart`; a missing message gives zeros. Throws a Problem (INVALID). */
-function readPart(field: string, message: PartMessage | undefined): BucketPart {
-  return {
-    milliPerS: readInteger(`${field}.milli_per_s`, message?.milliPerS ?? 0),
-    burst: readInteger(`${field}.burst`, message?.burst ?? 0),
-  };
+  return createCostVector().map((_, at) => read(field, amounts[at] ?? 0));
 }

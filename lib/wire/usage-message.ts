@@ -111,26 +111,19 @@ export function readUsage({ seq, sums }: UsageMessage): ReceivedUsage {
   return { seq: readInteger('usage.seq', seq, 1), sums: rows.map(readRow) };
 }
 
-/**
- * Decodes one row. Ignores values that a newer version appends. Rows from older versions may end after `spendMicros`.
- */
+/** Decodes one row. Ignores values that a newer version appends. */
 function readRow(row: unknown): HourSum {
   const values: readonly unknown[] = Array.isArray(row) ? row : [];
   const whole = (at: number, name: string): number =>
     readInteger(`usage.sums: ${name}`, typeof values[at] === 'number' ? values[at] : -1);
   const sum = { ...NO_NAMES, ...NO_AMOUNTS, hourMs: whole(0, 'the hour') * HOUR_MS };
   for (const [at, name] of NAMED.entries()) sum[name] = readName(name, values[1 + at]);
-  for (const [at, name] of COUNTED.entries()) {
-    const place = 1 + NAMED.length + at;
-    if (name !== 'guessedMicros' || place < values.length) sum[name] = whole(place, name);
-  }
+  for (const [at, name] of COUNTED.entries()) sum[name] = whole(1 + NAMED.length + at, name);
   for (const [at, name] of CUSTOM_COLUMNS.entries())
     sum[name] = readColumn(name, values[1 + NAMED.length + COUNTED.length + at]);
   const cacheAt = 1 + NAMED.length + COUNTED.length + CUSTOM_COLUMNS.length;
-  if (values.length <= cacheAt) return { ...sum, cacheUnknownTokens: sum.inputTokens };
   for (const [at, name] of CACHE_AMOUNTS.entries()) sum[name] = whole(cacheAt + at, name);
   const restAt = cacheAt + CACHE_AMOUNTS.length;
-  if (values.length <= restAt) return sum;
   sum.subscriptionMicros = whole(restAt, 'subscriptionMicros');
   includeTime(sum, whole(restAt + 1, 'firstMs'));
   includeTime(sum, whole(restAt + 2, 'lastMs'));

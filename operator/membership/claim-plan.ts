@@ -10,10 +10,7 @@ import { CLAIMS, type ReplicaClaim } from './cluster-layout.ts';
  */
 export const SETTLED_MS = 5_000;
 
-/**
- * If a shard has had no owner for this long, a new replica takes it even before the sidecars have connected. Replicas
- * up to 0.4 leave it for the new one.
- */
+/** If a shard has had no owner for this long, a new replica takes it even before the sidecars have connected. */
 export const MAX_VACANCY_MS = 5_000;
 
 /** The inputs to claim planning. */

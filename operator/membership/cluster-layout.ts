@@ -38,8 +38,6 @@ export type ReplicaMember = {
   readonly policies: string;
   /** The etcd lease of this run of the replica. */
   readonly lease: string;
-  /** True if the replica's version supports shares: see core/lease. */
-  readonly supportsShares: boolean;
   /** The etcd revision of the entry. */
   readonly revision: number;
 };
@@ -94,22 +92,14 @@ export function readCluster({ revision, entries }: Reading): Cluster {
   return { revision, members, holders, ...(Number.isSafeInteger(offset) && offset > 0 && { offset }) };
 }
 
-/**
- * True if every replica supports shares. Until then, owners lease no shares, because the next owner might ignore them.
- */
-export function allSupportShares({ members }: Cluster): boolean {
-  return members.size > 0 && [...members.values()].every(({ supportsShares }) => supportsShares);
-}
-
 function readMember({ key, value, modRevision }: StoreEntry): ReplicaMember | undefined {
-  const { address, healthPort, policies, lease, spreads } = parseJsonMap(value);
+  const { address, healthPort, policies, lease } = parseJsonMap(value);
   if (!key.startsWith(MEMBERS) || typeof address !== 'string') return undefined;
   return {
     address,
     healthPort: typeof healthPort === 'number' ? healthPort : 0,
     policies: textOf(policies),
     lease: textOf(lease),
-    supportsShares: spreads === true,
     revision: modRevision,
   };
 }

@@ -8,7 +8,6 @@ import { sleep } from '../../lib/runtime/wait.ts';
 import type { Store, StoreLease, WriteCondition } from '../store/store.ts';
 import { type ClaimView, isAwaitingSidecars, planClaims } from './claim-plan.ts';
 import {
-  allSupportShares,
   CLAIMS,
   CLUSTER_PREFIX,
   type Cluster,
@@ -30,11 +29,8 @@ const NOTABLE_STALL_MS = 2_000;
 
 /** Receives notifications when this replica acquires or loses a claim. */
 export interface ClaimUser {
-  /**
-   * Called when this replica acquires a claim. It holds the claim until `release` resolves or `lost` is called. For
-   * `supportsShares`, see `allSupportShares`.
-   */
-  won(claim: ReplicaClaim, epoch: number, supportsShares: boolean): void;
+  /** Called when this replica acquires a claim. It holds the claim until `release` resolves or `lost` is called. */
+  won(claim: ReplicaClaim, epoch: number): void;
   /** Stops using the claim gracefully. Never rejects; a second call does nothing. */
   release(claim: ReplicaClaim): Promise<void>;
   /** Called when the claim is lost. Another replica may already hold it. */
@@ -75,7 +71,6 @@ export class Membership {
   /** Claims of this replica with their epochs. */
   readonly #own = new Map<ReplicaClaim, number>();
   /** Shards that were acquired while some replica did not support shares. */
-  readonly #withoutShares = new Set<ReplicaClaim>();
   /** Epochs of released claims. A stale read may still show them. */
   readonly #released = new Set<number>();
   #policies = '';
@@ -179,9 +174,7 @@ export class Membership {
     this.#vacantSinceMs = isAllHeld ? undefined : (this.#vacantSinceMs ?? nowMs);
     const { take, give } = planClaims(this.#viewOf(cluster), nowMs);
     for (const claim of take) this.#start(claim, () => this.#acquire(claim, lease));
-    // Release shards that were acquired with shares disabled, so that they are reacquired with shares enabled.
-    const old = allSupportShares(cluster) ? this.#withoutShares : [];
-    for (const claim of [...give, ...old]) this.#start(claim, () => this.#release(claim));
+    for (const claim of give) this.#start(claim, () => this.#release(claim));
   }
 
   #viewOf({ holders }: Cluster): ClaimView {
@@ -208,11 +201,8 @@ export class Membership {
       if (revision >= epoch && holders.get(claim)?.epoch !== epoch) this.#lose(claim);
     }
     const nowMs = this.#options.clock.nowMs();
-    // Plan only with replicas that support shares, so that a shard with leased shares never moves to a replica that
-    // would ignore them.
-    const peers = [...members].filter(([, { supportsShares }]) => supportsShares);
     const awaited = nowMs < this.#cutOffMs + REJOIN_MS ? this.#known : [];
-    const listed = peers.map(([name]) => [name, this.#known.get(name) ?? nowMs] as const);
+    const listed = [...members.keys()].map((name) => [name, this.#known.get(name) ?? nowMs] as const);
     this.#known = new Map([...awaited, ...listed]);
   }
 
@@ -249,6 +239,7 @@ export class Membership {
       healthPort,
       policies: this.#policies,
       lease: lease.id,
+      // A replica of 0.7 leases no shares while any member lacks this.
       spreads: true,
     });
     const isOurs: WriteCondition =
@@ -285,20 +276,16 @@ export class Membership {
     }
     this.#released.add(epoch);
     this.#own.delete(claim);
-    this.#withoutShares.delete(claim);
   }
 
   #win(claim: ReplicaClaim, epoch: number): void {
     if (this.#own.has(claim) || this.#released.has(epoch)) return;
-    const supportsShares = this.#cluster !== undefined && allSupportShares(this.#cluster);
     this.#own.set(claim, epoch);
-    if (!supportsShares && claim !== 'publisher') this.#withoutShares.add(claim);
-    this.#options.user.won(claim, epoch, supportsShares);
+    this.#options.user.won(claim, epoch);
   }
 
   #lose(claim: ReplicaClaim): void {
     this.#own.delete(claim);
-    this.#withoutShares.delete(claim);
     this.#options.user.lost(claim);
   }
 

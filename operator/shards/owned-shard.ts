@@ -38,8 +38,6 @@ export type OwnedShardOptions = {
   readonly history: ShardSeedsOptions['history'];
   readonly clusters?: HubPlace['clusters'];
   readonly hubLink?: HubPlace['hubLink'];
-  /** True if the owner may lease shares, because every replica supports them. */
-  readonly supportsShares: boolean;
   readonly budgetShares: BudgetShares | undefined;
   readonly concurrencyShares: OwnerStart['concurrencyShares'];
   readonly clock: Clock;
@@ -317,17 +315,12 @@ export class OwnedShard {
    * Continues from the state in memory, on the claim with this revision. Sidecars keep their sessions and shares, as
    * after any pause of their owner. `failed` is called instead if another replica may have served the shard meanwhile.
    * It receives the arguments of `markUnused` since the claim, because sidecars do not repeat their acknowledgements.
-   * Returns false, and does nothing, if the shard was never served, may now lease shares differently, has been paused
-   * for over MAX_PAUSE_MS, or has lost the end of its wait for missing sidecars to the pause.
+   * Returns false, and does nothing, if the shard was never served, has been paused for over MAX_PAUSE_MS, or has
+   * lost the end of its wait for missing sidecars to the pause.
    */
-  resume(
-    claimRevision: number,
-    supportsShares: boolean,
-    failed: (idle: ReadonlyMap<string, number>) => void,
-  ): boolean {
+  resume(claimRevision: number, failed: (idle: ReadonlyMap<string, number>) => void): boolean {
     const owner = this.#owner;
-    // Replicas that do not support shares leave no record of their ownership.
-    if (owner === undefined || !supportsShares || !this.#options.supportsShares) return false;
+    if (owner === undefined) return false;
     const nowMs = this.#options.clock.nowMs();
     if (nowMs - this.#servedMs > MAX_PAUSE_MS || owner.isWaitCutShort(this.#servedMs, nowMs)) return false;
     this.#state = 'loading';
@@ -395,10 +388,9 @@ export class OwnedShard {
   }
 
   async #load(): Promise<void> {
-    const { clock, findSidecars, supportsShares, budgetShares, concurrencyShares, bucketsElsewhere } =
-      this.#options;
+    const { clock, findSidecars, budgetShares, concurrencyShares, bucketsElsewhere } = this.#options;
     const { shard, epoch } = this.ownership;
-    const settings = { supportsShares, budgetShares, concurrencyShares, bucketsElsewhere };
+    const settings = { budgetShares, concurrencyShares, bucketsElsewhere };
     while (this.#state === 'loading') {
       try {
         const [expected, role, seeds] = await Promise.all([

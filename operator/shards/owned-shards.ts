@@ -19,10 +19,9 @@ import { type LedgerState, OwnedShard, type OwnedShardOptions } from './owned-sh
 import { Ownership } from './ownership.ts';
 import type { ExactState } from './shard-store.ts';
 
-export type OwnedShardsOptions = Omit<
-  OwnedShardOptions,
-  'ownership' | 'supportsShares' | 'bucketsElsewhere' | 'unsaved'
-> & { readonly lastReports: Pick<LastReports, 'keep'> };
+export type OwnedShardsOptions = Omit<OwnedShardOptions, 'ownership' | 'bucketsElsewhere' | 'unsaved'> & {
+  readonly lastReports: Pick<LastReports, 'keep'>;
+};
 
 /**
  * How long a lost shard stays in memory, so that its exact usage can be saved if it is reacquired. After that it is
@@ -115,26 +114,26 @@ export class OwnedShards implements LimitsSource {
     return this.#shards.get(shard);
   }
 
-  /** Starts to serve a shard, on the claim with this revision. `supportsShares`: the owner may lease shares. */
-  won(shard: number, claimRevision: number, supportsShares: boolean): void {
+  /** Starts to serve a shard, on the claim with this revision. */
+  won(shard: number, claimRevision: number): void {
     const { owned, expiry } = this.#paused.get(shard) ?? {};
     this.#paused.delete(shard);
     expiry?.cancel();
     const start = (idle: ReadonlyMap<string, number> = new Map()): void => {
-      const started = this.#start(new Ownership(shard, claimRevision), supportsShares, owned?.abandon());
+      const started = this.#start(new Ownership(shard, claimRevision), owned?.abandon());
       for (const [sidecar, revision] of idle) started.markUnused(sidecar, revision);
     };
-    if (owned?.resume(claimRevision, supportsShares, start)) this.#shards.set(shard, owned);
+    if (owned?.resume(claimRevision, start)) this.#shards.set(shard, owned);
     else start();
   }
 
-  #start(ownership: Ownership, supportsShares: boolean, unsaved: ExactState | undefined): OwnedShard {
+  #start(ownership: Ownership, unsaved: ExactState | undefined): OwnedShard {
     const bucketsElsewhere = (trust: Trust): number => {
       let buckets = 0;
       for (const other of this.#shards.values()) if (other !== owned) buckets += other.bucketsOf(trust);
       return buckets;
     };
-    const owned = new OwnedShard({ ...this.#options, ownership, supportsShares, bucketsElsewhere, unsaved });
+    const owned = new OwnedShard({ ...this.#options, ownership, bucketsElsewhere, unsaved });
     this.#shards.set(ownership.shard, owned);
     this.#applyTo(owned);
     return owned;

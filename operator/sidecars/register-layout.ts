@@ -10,7 +10,6 @@
 // replicas of both kinds can run together, or replace each other under one name.
 
 import { parseJsonText } from '../../core/common/json-text.ts';
-import { LEASE_MEMORY_MS } from '../../core/lease/protocol/safety.ts';
 import type { AppliedLabels } from '../../lib/wire/pod-labels.ts';
 import type { PodTraffic } from '../../lib/wire/pod-traffic.ts';
 import { KEY_PREFIX, type Store, type StoreEntry } from '../store/store.ts';
@@ -22,11 +21,8 @@ export const REGISTERS_PREFIX = `${KEY_PREFIX}v1/agents/`;
 /** The prefix of the keys that declare sidecars dead; see `toForgotten`. */
 export const FORGOTTEN_PREFIX = `${REGISTERS_PREFIX}forgotten/`;
 
-/**
- * How long a departed replica's register is kept. Other members adopt its sidecars much earlier. Versions without
- * shares do not adopt sidecars, but by this time those sidecars' leases have expired.
- */
-export const REMEMBERED_MS = LEASE_MEMORY_MS;
+/** How long a departed replica's register is kept. Other members adopt its sidecars much earlier. */
+export const REMEMBERED_MS = 10 * 60_000;
 
 /** A sidecar counts as dead this long after it was last seen. */
 export const MISSED_MS = 24 * 60 * 60_000;

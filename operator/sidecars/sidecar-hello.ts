@@ -71,12 +71,9 @@ export function readHello(
  */
 export function checkCalls(
   { namespace, name }: SidecarIdentity,
-  { reserveRequests, leases, shares, slotShares = [], equalAllowances }: SidecarReport,
+  { reserveRequests, shares, slotShares = [], equalAllowances }: SidecarReport,
 ): void {
-  const leased = [
-    ...leases.flatMap(({ before }) => before ?? []),
-    ...[...shares, ...slotShares].flatMap(({ of }) => of ?? []),
-  ];
+  const leased = [...shares, ...slotShares].flatMap(({ of }) => of ?? []);
   const foreign = [...reserveRequests, ...leased].find(
     ({ call }) => call.tenant !== namespace || call.pod !== name,
   )?.call;

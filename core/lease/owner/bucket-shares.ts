@@ -13,7 +13,6 @@
 //   the owner leases 30 more, and the reply is lost       free 470   leased 100
 //   the sidecar reports from a new session                free 500   leased  70
 
-import type { BucketPart } from '../protocol/old-lease-messages.ts';
 import { BUDGET_MARGIN_MS, ROUNDING, UNREPORTED_FRACTION } from '../protocol/safety.ts';
 import { type ShareReply, type ShareReport, spentOf } from '../protocol/share-messages.ts';
 import { maxAllowanceUnits, refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
@@ -34,7 +33,6 @@ import {
   type ShareAccount,
 } from './lease-granter.ts';
 import type { LimitShares } from './limit-shares.ts';
-import { OldLeases } from './old-leases.ts';
 import { Overlap } from './overlap.ts';
 import { toMark, unsettledOf } from './share-mark.ts';
 import { isResumed, type SidecarDeath } from './share-record.ts';
@@ -42,7 +40,11 @@ import { isResumed, type SidecarDeath } from './share-record.ts';
 /**
  * The portion of the bucket that one sidecar may use without contacting the owner, together with that sidecar's demand.
  */
-export type Holding = { readonly part: BucketPart; readonly demandMilliPerS: number };
+export type Holding = {
+  /** The rate of the fallback allowance, in thousandths of a unit per second, and the leased units. */
+  readonly part: { readonly milliPerS: number; readonly burst: number };
+  readonly demandMilliPerS: number;
+};
 
 /** The accounts of one shared bucket. Sidecar ids are arbitrary strings chosen by the owner. */
 export class BucketShares implements BucketStatus {
@@ -58,7 +60,6 @@ export class BucketShares implements BucketStatus {
   readonly allowances: AllowanceTable;
   readonly overlaps: BucketOverlaps;
   readonly #accounts = new Map<string, ShareAccount>();
-  readonly #oldLeases = new OldLeases();
   readonly #openedMs: number;
   /** When `#restartEmpty` was called; -Infinity if never. */
   #restartedMs = Number.NEGATIVE_INFINITY;
@@ -242,12 +243,6 @@ export class BucketShares implements BucketStatus {
     return this.granter.beforeRequest(request, units, nowMs);
   }
 
-  /** Records a timed lease that a previous owner granted to a sidecar running an older version. */
-  addOldLease(id: string, part: BucketPart, nowMs: number): void {
-    this.#oldLeases.add(id, part, nowMs);
-    this.#updateFree(0, nowMs);
-  }
-
   /** Charges units that may have been spent and will never be reported. */
   charge(units: number, nowMs: number): void {
     this.free.refill(nowMs);
@@ -257,7 +252,6 @@ export class BucketShares implements BucketStatus {
   /** Sets aside the allowances of sidecars that are now disconnected. For a rate, call it every DISCONNECTION_SWEEP_MS. */
   sweep(nowMs: number): void {
     this.allowances.sweep(nowMs);
-    if (this.#oldLeases.sweep(nowMs)) this.#updateFree(0, nowMs);
     // Skip unchanged buckets, because there can be thousands of buckets and few of them change. This is safe because
     // every decision advances its bucket first, except decisions on queued calls.
     const isNewPeriod = this.#limit.isBudget && this.free.periodEndMs !== this.#period.endMs;
@@ -268,7 +262,7 @@ export class BucketShares implements BucketStatus {
   /** Closes these accounts if no state would be lost. Returns whether they were closed. */
   close(nowMs: number): boolean {
     this.sweep(nowMs);
-    if (this.#accounts.size > 0 || !this.#oldLeases.isEmpty) return false;
+    if (this.#accounts.size > 0) return false;
     this.#advance(nowMs);
     // Keep the accounts while units are set aside, because reopening them would lose that amount. A full bucket is
     // exempt.
@@ -389,7 +383,6 @@ export class BucketShares implements BucketStatus {
       missingUncharged: Math.max(0, missingUnitsAt(this.#openedMs) - this.inheritance.roomLeft),
       missingRoomAt: (atMs: number): number =>
         Math.floor(allowance * (this.#limit.burst - refilledIn(this.#limit, atMs - sinceMs)) + ROUNDING),
-      oldLeases: this.#oldLeases.sum,
     };
     this.free.update(elsewhere, returned, nowMs);
   }

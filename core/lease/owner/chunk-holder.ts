@@ -12,7 +12,7 @@ import type { LimitRule, PolicySet } from '../../policy/plan.ts';
 import { type ChunkReport, type Draw, type DrawReply, MAX_CHUNKS } from '../protocol/chunk-messages.ts';
 import { type ChunkContext, LeasedChunk } from './leased-chunk.ts';
 import type { OwnerContext } from './owner-context.ts';
-import type { CallAtOwner } from './shard-shares.ts';
+import type { CallAtOwner } from './shares-outlook.ts';
 
 /** The parts of the shard owner that `ChunkHolder` depends on. */
 type HolderContext = OwnerContext &

@@ -26,7 +26,6 @@ import { isPeriodMoved, periodStartMs } from '../../bucket/budget-rows.ts';
 import { returnLeased, roundDown, setLeased } from '../../bucket/lease-rows.ts';
 import type { DeciderTables } from '../../decide/owner-buckets.ts';
 import type { LimitRule } from '../../policy/plan.ts';
-import type { BucketPart } from '../protocol/old-lease-messages.ts';
 import { ROUNDING } from '../protocol/safety.ts';
 import type { SharedLimit } from '../protocol/shared-limit.ts';
 import type { AllowancesInUse } from './allowances-in-use.ts';
@@ -47,8 +46,6 @@ export type ExternalUnits = {
   readonly missingUncharged: number;
   /** The whole units that fit into the buckets of the missing sidecars at some time, besides their refill. */
   readonly missingRoomAt: (atMs: number) => number;
-  /** The timed leases held by sidecars that run an older version. */
-  readonly oldLeases: BucketPart;
 };
 
 /** The value for a bucket with no units outside the owner. */
@@ -58,7 +55,6 @@ export const NO_EXTERNAL_UNITS: ExternalUnits = {
   missingHeld: 0,
   missingUncharged: 0,
   missingRoomAt: () => 0,
-  oldLeases: { milliPerS: 0, burst: 0 },
 };
 
 export class FreeUnits {
@@ -196,7 +192,7 @@ export class FreeUnits {
     const lessUncharged =
       moreUncharged < 0 ? Math.min(-moreUncharged, this.#freedOfMissing(elsewhere, nowMs)) : 0;
     this.last = { elsewhere, limit: this.limit, atMs: nowMs };
-    this.#limitBucket(elsewhere.leased + elsewhere.oldLeases.burst, 0);
+    this.#limitBucket(elsewhere.leased, 0);
     returnLeased(this.#tables.buckets, this.row, returned + wholeReleased + lessUncharged);
     this.#tables.buckets.chargeMore(this.row, Math.max(0, moreUncharged));
     this.#carryRemainder(released - wholeReleased, refilled % 1);
@@ -239,7 +235,7 @@ export class FreeUnits {
    * Charges the units that disconnected sidecars may have refilled, and stops the bucket from refilling that capacity.
    */
   #setAside(refilled: number): void {
-    const { leased, oldLeases, missingHeld, missingUncharged } = this.last.elsewhere;
+    const { leased, missingHeld, missingUncharged } = this.last.elsewhere;
     const uncharged = Math.max(0, Math.min(missingUncharged, this.room));
     this.aside = refilled + uncharged;
     if (this.aside + missingHeld === 0) return;
@@ -247,7 +243,7 @@ export class FreeUnits {
     // `uncharged` is saved as used, because the next owner takes any saved usage as payment for the shares of missing
     // sidecars. See test/models/inherit.pml.
     const savedAsUnused = Math.min(refilled, this.#highestSavedLevel(this.level) - this.level);
-    this.#limitBucket(leased + oldLeases.burst + refilled + missingHeld, savedAsUnused);
+    this.#limitBucket(leased + refilled + missingHeld, savedAsUnused);
   }
 
   /**
@@ -279,11 +275,7 @@ export class FreeUnits {
    * The owner's part of the rate, in units per window, after subtracting what sidecars may be refilling. Not rounded.
    */
   get #ownLimit(): number {
-    const { limit, windowMs } = this.rule.shape;
-    return Math.max(
-      0,
-      (1 - this.#allowance) * limit - (this.last.elsewhere.oldLeases.milliPerS * windowMs) / 1e6,
-    );
+    return Math.max(0, (1 - this.#allowance) * this.rule.shape.limit);
   }
 }
 

@@ -9,7 +9,7 @@ import type { Outstanding } from './shard-books.ts';
 import { toMark } from './share-mark.ts';
 
 /** The components of an owner that track outstanding units. */
-type Accounts = {
+export type OwnerAccounts = {
   readonly decider: Decider;
   readonly shares: { readonly buckets: ReadonlyMap<BucketIndex, BucketShares> };
   readonly granted: Iterable<OpenRequest>;
@@ -19,7 +19,7 @@ type Accounts = {
  * Returns a function that computes the outstanding units of a budget. The function is valid only until the owner's
  * state changes.
  */
-export function findOutstanding(accounts: Accounts): (row: BucketIndex) => Outstanding {
+export function findOutstanding(accounts: OwnerAccounts): (row: BucketIndex) => Outstanding {
   const { buckets } = accounts.decider.ownerBuckets.tables;
   let granted: ReadonlyMap<BucketIndex, ReadonlyMap<string, number>> | undefined;
   return (row) => {
@@ -34,8 +34,8 @@ export function findOutstanding(accounts: Accounts): (row: BucketIndex) => Outst
       units,
       markCount: shares.size,
       marks: () => Array.from(shares.values(), (account) => toMark(account, grants.get(account.id) ?? 0)),
-      // A sidecar accounts for its grants only if it has a share and reports the `settled` field.
-      isComplete: [...grants.keys()].every((sidecar) => shares.get(sidecar)?.report.settled !== undefined),
+      // A sidecar accounts for its grants only if it has a share.
+      isComplete: [...grants.keys()].every((sidecar) => shares.has(sidecar)),
     };
   };
 }
@@ -44,7 +44,7 @@ export function findOutstanding(accounts: Accounts): (row: BucketIndex) => Outst
 function sumGrants({
   decider,
   granted: requests,
-}: Accounts): ReadonlyMap<BucketIndex, ReadonlyMap<string, number>> {
+}: OwnerAccounts): ReadonlyMap<BucketIndex, ReadonlyMap<string, number>> {
   const granted = new Map<BucketIndex, Map<string, number>>();
   for (const open of requests)
     for (const { row, units } of budgetChargesOf(open, decider)) {

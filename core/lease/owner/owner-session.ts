@@ -127,7 +127,7 @@ export class OwnerSession {
    * the sidecar's newest report, or undefined if they are not saved yet.
    */
   takeReply(
-    from: Pick<OwnerReply, 'shard' | 'epoch' | 'leasesShares' | 'leasesSlots'>,
+    from: Pick<OwnerReply, 'shard' | 'epoch' | 'leasesSlots'>,
     findShares: (sidecar: string) => ShareReplies | undefined,
   ): OwnerReply | undefined {
     this.#pending.delete(this);

@@ -17,7 +17,7 @@
 
 import type { WriteOffCause } from '../../budgets/write-off.ts';
 import type { SavedBooks, ShareMark } from '../../key/saved-books.ts';
-import { type ShareReport, settledOf } from '../protocol/share-messages.ts';
+import type { ShareReport } from '../protocol/share-messages.ts';
 
 /** Units to write off. `holder` is set if they are known to belong to one sidecar or cluster. */
 export type Remainder = {
@@ -105,10 +105,10 @@ export class Reconciliation {
    */
   confirm(sidecar: string, report: ShareReport, mayReturn: boolean): number {
     const [, , settledBefore = 0, held = 0] = this.#marks.get(sidecar) ?? [];
-    const open = report.open ?? 0;
+    const { open = 0, settled = 0 } = report;
     if (this.hasMark(sidecar, report)) {
       this.#marks.delete(sidecar);
-      const units = report.level + open + settledOf(report) - settledBefore;
+      const units = report.level + open + settled - settledBefore;
       if (!this.#isExact) return this.#deduct(units);
       // A share that was closed before the shutdown omits granted calls that were still running.
       const isComplete = mayReturn && (!report.isOver || report.released !== undefined);
@@ -116,7 +116,7 @@ export class Reconciliation {
     }
     // An earlier owner may already have closed this share, if its acknowledgement never reached the sidecar.
     if (report.isOver) return 0;
-    this.#claimed += Math.max(0, this.#hasAllMarks ? settledOf(report) : report.spentUnknown);
+    this.#claimed += Math.max(0, this.#hasAllMarks ? settled : report.spentUnknown);
     this.#resumed += Math.max(0, report.level);
     return this.#deduct(Math.max(0, report.level) + open);
   }

@@ -19,7 +19,8 @@ import type { OwnerContext } from './owner-context.ts';
 import type { OwnerSession } from './owner-session.ts';
 import type { ReserveGrants } from './reserve-grants.ts';
 import { heldMsOf, type OpenRequest } from './reserve-requests.ts';
-import type { CallAtOwner, ShardShares } from './shard-shares.ts';
+import type { ShardShares } from './shard-shares.ts';
+import type { CallAtOwner } from './shares-outlook.ts';
 import type { SlotLeases } from './slot-leases.ts';
 
 /** The state of the `ShardOwner` that the handler works on. */

@@ -23,7 +23,6 @@ import type { ShareReplies } from '../protocol/share-messages.ts';
 import { CappedPriority } from './capped-priority.ts';
 import { ChunkHolder, toDrawn } from './chunk-holder.ts';
 import { ChunkLedger } from './chunk-ledger.ts';
-import { findOutstanding } from './outstanding.ts';
 import type { OwnerContext } from './owner-context.ts';
 import { OwnerSession, PendingSessions } from './owner-session.ts';
 import { ReserveGrants } from './reserve-grants.ts';
@@ -35,6 +34,7 @@ import { isResumed, isSlotShare, type ShareRecord, type SidecarDeath } from './s
 import { SlotLeases } from './slot-leases.ts';
 import { type OwnerStart, Takeover } from './takeover.ts';
 import { OWNER_TUNING, type OwnerTuning } from './tuning.ts';
+import { type BookSources, toFinalUsage, toInterimUsage } from './usage-with-books.ts';
 
 /** The status of a sidecar at its owner. `silentMs` is the time since it was last seen. */
 export type SidecarAtOwner = {
@@ -63,8 +63,6 @@ export class ShardOwner {
   readonly #shares: ShardShares;
   readonly #slots: SlotLeases;
   readonly #handler: ReserveHandler;
-  /** True if this owner leases shares. Otherwise it only counts the leases of earlier owners. */
-  readonly #supportsShares: boolean;
   readonly #leasesSlots: boolean;
   readonly #sessions = new Map<string, OwnerSession>();
   /** The sidecars that have a session, but have not reported in it yet. */
@@ -105,8 +103,7 @@ export class ShardOwner {
     };
     this.#slots = new SlotLeases(context);
     for (const share of start.heldShares ?? []) if (start.expected.has(share.sidecar)) this.#inherit(share);
-    this.#supportsShares = start.supportsShares === true;
-    this.#leasesSlots = this.#supportsShares && start.concurrencyShares !== 'off';
+    this.#leasesSlots = start.concurrencyShares !== 'off';
     this.#shares = new ShardShares(context, nowMs);
     this.#grants = new ReserveGrants(context, this.#shares);
     if (start.chunks?.kind === 'hub') this.ledger = new ChunkLedger(context, start.chunks);
@@ -230,14 +227,13 @@ export class ShardOwner {
     session.priorities = report.priorities ?? NORMAL;
     session.lastSeenMs = nowMs;
     this.#catchUp(nowMs);
-    this.#shares.addOldLeases(sidecar, report.leases, nowMs);
     // The sidecar may hold shares of limits that this owner has not received yet. Those shares cannot be counted from
     // this report.
     const { equalAllowances, shares, slotShares = [] } = report;
     const knowsRules = this.#revision >= report.revision;
     const isCounted = knowsRules || equalAllowances.length + shares.length + slotShares.length === 0;
     if (this.#leasesSlots) this.#slots.report(sidecar, slotShares, knowsRules, nowMs);
-    if (this.#supportsShares && this.#revision >= 0) this.#applyShareReports(sidecar, report, nowMs);
+    if (this.#revision >= 0) this.#applyShareReports(sidecar, report, nowMs);
     // A sidecar's first report lists all its allowances and shares. If `hasReportedRunning` is set, the owner also knows all
     // its running calls.
     if (report.hasReportedRunning && isCounted) this.#markReported(sidecar, nowMs);
@@ -386,7 +382,6 @@ export class ShardOwner {
     const from = {
       shard: this.#shard,
       epoch: this.#epoch,
-      leasesShares: this.#supportsShares,
       ...(this.#leasesSlots && { leasesSlots: true as const }),
     };
     for (const session of this.#pending.ready) {
@@ -402,7 +397,7 @@ export class ShardOwner {
    */
   takeDueUsage(): DueUsage | undefined {
     const due = this.#grants.takeDueUsage();
-    return due && this.#withBooks(due, false);
+    return due && toInterimUsage(due, this.#bookSources);
   }
 
   /** Whether any usage is unsaved, even if `takeDueUsage` does not return it yet. */
@@ -437,14 +432,7 @@ export class ShardOwner {
    */
   exactUsage(nowMs: number): DueUsage | undefined {
     const exact = this.#decider.durable?.exact(nowMs);
-    if (exact === undefined) return undefined;
-    const { records, rows } = this.#withBooks(exact, true);
-    const isChanged = records.map((record, at) => !this.#books.isSaved(rows[at] as BucketIndex, record));
-    return {
-      ...exact,
-      records: records.filter((_, at) => isChanged[at]),
-      rows: rows.filter((_, at) => isChanged[at]),
-    };
+    return exact && toFinalUsage(exact, this.#bookSources);
   }
 
   /**
@@ -457,20 +445,8 @@ export class ShardOwner {
       : [...(this.#decider.durable?.exactOfFast(nowMs) ?? []), ...this.#takeover.unclaimed(nowMs)];
   }
 
-  #withBooks(due: DueUsage, isFinal: boolean): DueUsage {
-    const { buckets } = this.#decider.ownerBuckets.tables;
-    const { maxMarks, maxFinalMarks } = this.#tuning.budgets;
-    const outstandingOf = findOutstanding({ ...this.accounts, granted: this.#grants.open });
-    const records = due.records.map((record, at) => {
-      const row = due.rows[at] as BucketIndex;
-      if (!buckets.isBudget(row)) return record;
-      const outstanding = outstandingOf(row);
-      const books = isFinal
-        ? this.#books.toSaved(row, outstanding, maxFinalMarks)
-        : this.#books.toSaved(row, { ...outstanding, isComplete: false }, maxMarks);
-      return { ...record, books };
-    });
-    return { ...due, records };
+  get #bookSources(): BookSources {
+    return { ...this.accounts, granted: this.#grants.open, books: this.#books, tuning: this.#tuning };
   }
 
   /** Runs overdue periodic work, because reports may be processed before a late timer fires. */
@@ -541,7 +517,7 @@ export class ShardOwner {
     this.#departed.set(sidecar, true);
     this.#catchUp(nowMs);
     const closed = shares.filter(({ isOver }) => isOver);
-    if (this.#supportsShares) this.#shares.report(sidecar, { equalAllowances: [], shares: closed }, nowMs);
+    this.#shares.report(sidecar, { equalAllowances: [], shares: closed }, nowMs);
     this.#books.lastReportApplied(sidecar);
     this.#markReported(sidecar, nowMs);
     this.removeSidecar(sidecar, nowMs, 'permanent');

@@ -11,14 +11,7 @@ import { chargeAtOf } from '../../chain/chain.ts';
 import type { OwnerBuckets } from '../../decide/owner-buckets.ts';
 import type { BucketName } from '../../key/durable-usage.ts';
 import type { LimitRule } from '../../policy/plan.ts';
-import type { LeaseReport } from '../protocol/old-lease-messages.ts';
-import type { ReserveRequest } from '../protocol/reserve-messages.ts';
-import {
-  DISCONNECTION_SWEEP_MS,
-  HALF_OF_RATE,
-  IDLE_VALIDITY_MS,
-  MAX_CHARGED_BUCKETS,
-} from '../protocol/safety.ts';
+import { DISCONNECTION_SWEEP_MS, IDLE_VALIDITY_MS, MAX_CHARGED_BUCKETS } from '../protocol/safety.ts';
 import type {
   EqualAllowanceReply,
   EqualAllowanceReport,
@@ -30,10 +23,11 @@ import type {
 import { toFullCall } from '../protocol/shared-call.ts';
 import { isLeasable } from '../protocol/shared-limit.ts';
 import { BucketShares, type Holding } from './bucket-shares.ts';
-import { FreeUnits, NO_EXTERNAL_UNITS } from './free-units.ts';
+import { FreeUnits } from './free-units.ts';
 import { LimitShares } from './limit-shares.ts';
 import type { OwnerContext } from './owner-context.ts';
 import type { ShareRecord, SidecarDeath } from './share-record.ts';
+import { type CallAtOwner, isLevelUnknown, releasedByMs, type SharesOutlook } from './shares-outlook.ts';
 
 /** One sidecar's share of one bucket, for views. `silentMs` is the time since the sidecar was last seen. */
 export type LeasedShare = Holding & {
@@ -44,38 +38,10 @@ export type LeasedShare = Holding & {
   readonly silentMs: number;
 };
 
-/** The fields of a reserve request that shares depend on. */
-export type CallAtOwner = Pick<ReserveRequest, 'rules' | 'cost'> & {
-  readonly sidecar: string;
-  readonly call: Call;
-  /** When the request reached the owner. */
-  readonly sinceMs: number;
-};
-
-/** The expected availability of leased buckets for a reserve request. */
-export type SharesOutlook = {
-  /** Keyed by bucket row: units that the request must leave for other sidecars. */
-  readonly forOthers: ReadonlyMap<BucketIndex, number>;
-  /**
-   * The buckets that have set aside the allowance of the request's own sidecar. That sidecar is only late, so their
-   * rate is expected to recover.
-   */
-  readonly recovering: readonly BucketIndex[];
-  /** The deadline for other sidecars to return the missing units. */
-  readonly comesByMs: number;
-  /**
-   * True if the request comes from a new sidecar and lacks units of a lightly used rate, while a new owner is still
-   * determining how much of that rate remains. A denial at this point could be based on usage that never happened.
-   * Existing sidecars can use their fallback allowances in the meantime.
-   */
-  readonly isUnknown: boolean;
-};
-
 /** The shares of one sidecar, and the replies that are due to it. */
 type SidecarAccount = {
   /** Keyed by the sidecar's number for the share. */
   readonly buckets: Map<number, BucketShares>;
-  readonly oldLeases: Set<BucketShares>;
   readonly dueBuckets: Set<BucketShares>;
   readonly dueLimits: Set<LimitShares>;
   /** The closed shares in the sidecar's last report. */
@@ -186,10 +152,11 @@ export class ShardShares {
       comesByMs = Math.max(
         comesByMs,
         outlook.comesByMs,
-        this.#releasedByMs(bucket, units + outlook.forOthers, nowMs),
+        releasedByMs(bucket, units + outlook.forOthers, this.#returnedMs, nowMs),
       );
       isUnknown ||=
-        bucket.free.level < units + outlook.forOthers && this.#isUnknown(bucket, requested.sidecar, nowMs);
+        bucket.free.level < units + outlook.forOthers &&
+        isLevelUnknown(bucket, requested.sidecar, this.#returnedMs, nowMs);
       for (const other of outlook.recalled) this.#notify(other).dueBuckets.add(bucket);
     }
     return { forOthers, recovering, comesByMs, isUnknown };
@@ -259,19 +226,6 @@ export class ShardShares {
     if (account === undefined) return;
     for (const bucket of account.dueBuckets)
       if (bucket.grantLease(sidecar, nowMs)) account.version = this.#version;
-  }
-
-  /**
-   * Counts the timed leases of a sidecar that runs an older version. An earlier owner granted them, and they count
-   * until they expire.
-   */
-  addOldLeases(sidecar: string, leases: readonly LeaseReport[], nowMs: number): void {
-    for (const { before } of leases) {
-      const bucket = before && this.#find(before.rule, toFullCall(before.call), nowMs);
-      if (before === undefined || bucket === undefined) continue;
-      bucket.addOldLease(sidecar, before.part, nowMs);
-      this.#accountOf(sidecar).oldLeases.add(bucket);
-    }
   }
 
   /** Consumes the replies that are due to this sidecar. Undefined while any of its leases is not saved. */
@@ -373,9 +327,6 @@ export class ShardShares {
     if (account === undefined) return;
     this.#accounts.delete(sidecar);
     for (const bucket of account.buckets.values()) this.#closeShare(sidecar, bucket, death, nowMs);
-    for (const bucket of account.oldLeases)
-      if (this.#buckets.get(bucket.free.row) === bucket)
-        bucket.addOldLease(sidecar, NO_EXTERNAL_UNITS.oldLeases, nowMs);
     for (const limitShares of this.#allLimits)
       this.#chargeAll(limitShares, limitShares.removeSidecar(sidecar, nowMs), nowMs);
   }
@@ -466,43 +417,6 @@ export class ShardShares {
       this.#budgetNames.set(bucket, bucketOfCall(bucket.limitShares.rule, call));
   }
 
-  /**
-   * For a slow limit, returns the time at which a call stops waiting for set-aside units. The units are released when
-   * their sidecars report, which is expected soon.
-   */
-  #releasedByMs({ limitShares, free }: BucketShares, units: number, nowMs: number): number {
-    if (!free.limit.isSlow || free.level >= units || free.level + free.aside < units)
-      return Number.NEGATIVE_INFINITY;
-    // Keep waiting while the whole limit is set aside, because a denial could not give an accurate retry time.
-    if (limitShares.missingEqual === HALF_OF_RATE) return nowMs + DISCONNECTION_SWEEP_MS;
-    return Math.max(
-      this.#returnedMs + this.#owner.tuning.recall.slowWaitMs,
-      this.#owner.takeover.reportedByMs,
-    );
-  }
-
-  #isUnknown(bucket: BucketShares, sidecar: string, nowMs: number): boolean {
-    const { limitShares } = bucket;
-    if (
-      nowMs >= this.#owner.takeover.startedAtMs + this.#owner.tuning.requests.missingTimeoutMs ||
-      !limitShares.isNewAmongOld(sidecar)
-    )
-      return false;
-    // Do not hold under `failureMode: Open`, because a sidecar that times out allows the call itself.
-    if (
-      limitShares.limit.isSlow ||
-      limitShares.rule.shadow ||
-      limitShares.rule.failureMode === 'Open' ||
-      !bucket.granter.isLight(nowMs)
-    )
-      return false;
-    const knownMs = Math.max(
-      this.#returnedMs + this.#owner.tuning.recall.slowWaitMs,
-      bucket.emptyAtMs + limitShares.limit.fillMs,
-    );
-    return limitShares.missingEqual > 0 || nowMs < knownMs;
-  }
-
   /** Charges every bucket of the limit, because it is unknown which bucket the units were spent from. */
   #chargeAll(limitShares: LimitShares, spent: number, nowMs: number): void {
     const units = Math.floor(spent);
@@ -528,7 +442,6 @@ export class ShardShares {
   #accountOf(sidecar: string): SidecarAccount {
     const account: SidecarAccount = this.#accounts.get(sidecar) ?? {
       buckets: new Map(),
-      oldLeases: new Set(),
       dueBuckets: new Set(),
       dueLimits: new Set(),
       closed: [],

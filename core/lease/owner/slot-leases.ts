@@ -12,8 +12,8 @@ import { REPORT_BOUNDS } from '../protocol/reserve-messages.ts';
 import type { SlotReply, SlotReport } from '../protocol/share-messages.ts';
 import { toFullCall } from '../protocol/shared-call.ts';
 import type { OwnerContext } from './owner-context.ts';
-import type { CallAtOwner } from './shard-shares.ts';
 import type { ShareRecord } from './share-record.ts';
+import type { CallAtOwner } from './shares-outlook.ts';
 import { leasedOf, runningOf, type SlotAccount, SlotBucket } from './slot-bucket.ts';
 
 /** The shares of one sidecar, and the replies that are due to it. */

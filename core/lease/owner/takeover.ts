@@ -35,8 +35,6 @@ export type OwnerStart = {
    * in etcd before any owner reads its reports: see operator/sidecars/sidecar-register.ts.
    */
   readonly expected: ReadonlySet<string>;
-  /** Whether the owner may lease shares, because every replica supports them. */
-  readonly supportsShares?: boolean;
   /** How shares of budgets are sized. Default: `by-use`. */
   readonly budgetShares?: BudgetShares | undefined;
   /** Whether slots of concurrency limits are leased too. Default: `on`. */

@@ -7,7 +7,7 @@ export function isOutdatedBy(report: SidecarReport, later: SidecarReport): boole
   const isSameSession = (['shard', 'epoch', 'session'] as const).every(
     (field) => report[field] === later[field],
   );
-  const hasOwnNews = report.leaving || report.decided.length + report.leases.length > 0;
+  const hasOwnNews = report.leaving || report.decided.length > 0;
   if (!isSameSession || hasOwnNews || later.leaving || later.seq <= report.seq) return false;
   // A call that is already running must be charged, even if it has ended since.
   if (report.reserveRequests.some(({ isRunning }) => isRunning)) return false;

@@ -7,7 +7,6 @@ import type { CostVector } from '../../call/unit.ts';
 import type { Sums } from '../../chain/decide-request.ts';
 import type { DenyClass, Reason, WaitCauses } from '../../denial/denial.ts';
 import type { Priorities } from '../../policy/priority.ts';
-import type { LeaseReport } from './old-lease-messages.ts';
 import type { BucketOfCall, ShareReplies, ShareReports } from './share-messages.ts';
 import type { SharedCall } from './shared-call.ts';
 
@@ -125,8 +124,6 @@ export type SidecarReport = ShareReports & {
   readonly reserveRequests: readonly ReserveRequest[];
   readonly ends: readonly ReserveEnd[];
   readonly progress: readonly ReserveProgress[];
-  /** Timed leases, which only older sidecar versions send. */
-  readonly leases: readonly LeaseReport[];
   /**
    * True once the sidecar has reported all running calls that a previous owner granted, and this owner has replied to
    * each. The owner then knows all concurrency slots in use. Reporting those calls may take several reports.
@@ -203,9 +200,7 @@ export type OwnerReply = ShareReplies & {
   readonly shard: number;
   readonly epoch: number;
   readonly session: number;
-  /** True if the owner leases shares. */
-  readonly leasesShares: boolean;
-  /** Set if the owner also leases shares of concurrency limits. The value is the same in all replies of one epoch. */
+  /** Set if the owner leases shares of concurrency limits. The value is the same in all replies of one epoch. */
   readonly leasesSlots?: true;
   /**
    * The newest report that the owner had received. 0 means that the owner rejected the report: the sidecar must adopt

@@ -126,8 +126,3 @@ export const BUDGET_MARGIN_MS = 1_900;
  * CA to them.
  */
 export const RESTORE_MARGIN_MS = 120_000;
-
-// ---- Upgrades ----
-
-/** A sidecar of an earlier version uses a timed lease for 10 s, and then its allowance for 10 minutes. */
-export const LEASE_MEMORY_MS = atOwnerMs(10_000) + atOwnerMs(600_000);

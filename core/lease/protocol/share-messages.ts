@@ -3,13 +3,13 @@
 // sidecar may use while its owner is unavailable. Units are integers.
 // Invariant: amounts are totals since the share began, so lost, duplicated and late messages do no harm.
 
-import type { PreviousLease } from './old-lease-messages.ts';
+import type { SharedCall } from './shared-call.ts';
 
 /** The largest share of a concurrency limit. */
 export const MAX_SLOTS = 4_096;
 
 /** Identifies a bucket by a rule and a call that uses the bucket. */
-export type BucketOfCall = Pick<PreviousLease, 'rule' | 'call'>;
+export type BucketOfCall = { readonly rule: string; readonly call: SharedCall };
 
 /** A sidecar's report of one fallback allowance. */
 export type AllowanceReport = {
@@ -82,7 +82,7 @@ export type ShareReport = AllowanceReport & {
   readonly refundAgeMs: number;
   /**
    * For a budget, `settled + open` is the total charged to calls, both from the share and through grants. Running calls
-   * may still refund the `open` part. Older sidecar versions send neither field.
+   * may still refund the `open` part. A rate has neither field.
    */
   readonly settled?: number | undefined;
   readonly open?: number | undefined;
@@ -97,7 +97,7 @@ export type ShareReport = AllowanceReport & {
   readonly isOver: boolean;
   /**
    * For a budget, in a sidecar's last report: the part of `returned` that the share still held at the shutdown. If it is
-   * set, `settled` includes all calls. Older sidecar versions do not send it.
+   * set, `settled` includes all calls.
    */
   readonly released?: number | undefined;
 };
@@ -172,11 +172,4 @@ export const NO_SHARE_REPLIES: ShareReplies = { equalAllowances: [], shares: [],
 /** The leased units that a sidecar has spent. */
 export function spentOf({ leasedTotal, returned, level }: ShareReport): number {
   return leasedTotal - returned - level;
-}
-
-/**
- * The units used by finished calls. For an older sidecar version, this falls back to the units spent from the share.
- */
-export function settledOf(report: ShareReport): number {
-  return report.settled ?? spentOf(report) - report.refunded;
 }

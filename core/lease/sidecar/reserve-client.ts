@@ -172,7 +172,7 @@ export class ReserveClient {
     // Ignore an earlier owner, because the new one may have granted the same units.
     if (isOlder) return [];
     const sentMs = this.#pace.acknowledged(reply.inReplyTo, nowMs);
-    this.#shares?.setOwnerLeases(reply.leasesShares, nowMs);
+    this.#shares?.ownerReplied();
     if (reply.epoch !== this.#epoch || reply.session !== this.#session) {
       this.#pace.adopted(nowMs);
       this.#adopt(reply, nowMs);
@@ -248,7 +248,6 @@ export class ReserveClient {
       reserveRequests,
       ends,
       progress,
-      leases: [],
       equalAllowances,
       shares,
       ...(slotShares && { slotShares }),

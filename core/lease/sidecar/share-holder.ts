@@ -309,17 +309,10 @@ export class ShareHolder {
     for (const share of this.#shares.values()) share.adopt();
   }
 
-  /**
-   * Records whether the owner leases shares. If it does not, the sidecar drops its shares, because such an owner grants
-   * the entire limit through reserve requests.
-   */
-  setOwnerLeases(supportsShares: boolean, nowMs: number): void {
+  /** Call this for each reply of the current owner. Shares are used from the first one on. */
+  ownerReplied(): void {
     this.#isInDoubt = false;
-    if (this.#isOn && !supportsShares) {
-      this.leave(nowMs);
-      this.#closing.clear();
-    }
-    this.#isOn = supportsShares;
+    this.#isOn = true;
   }
 
   /** Closes all shares. Their units go back with the next report. Every call must have been counted. */

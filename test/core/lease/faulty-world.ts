@@ -119,7 +119,7 @@ export function runFaultySlots(seed: number, options: Pick<WorldOptions, 'transc
   const failureMode = pick(['Share', 'Share', 'Closed'] as const);
   const rule = createSlots(max, { per: ['user'], failureMode, maxWaitMs: pick([0, 2_000]) });
   const world = new SharedWorld({ seed, rule, sidecars, faults: NETWORKS[between(0, 2)], ...options });
-  if (between(0, 3) === 0) world.old.add(0);
+  if (between(0, 3) === 0) world.withoutSlots.add(0);
   const habits = Array.from({ length: sidecars }, () => ({ user: 'ann', percent: 0 }));
   for (const [at, habit] of habits.entries())
     world.keepCalling(at, max / 2, () =>

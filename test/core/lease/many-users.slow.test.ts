@@ -27,7 +27,6 @@ function createOwner(rules: readonly LimitRule[], elsewhere = 0) {
     isFirst: true,
     saved: [],
     expected: new Set<string>(),
-    supportsShares: true,
   };
   const owner = new ShardOwner({ ...start, bucketsElsewhere: () => elsewhere }, { nowMs: 0, wallMs: 0 });
   owner.apply({ revision: 1, rules, tools: [] }, 0);

@@ -82,12 +82,12 @@ function assertAllowancesInUse(table: AllowanceTable): void {
 
 function assertFreeUnits(bucket: BucketShares, buckets: BucketTable, granted: number): void {
   const { row: slot, rule, last } = bucket.free;
-  const { leased, missingHeld, oldLeases, inUse } = last.elsewhere;
+  const { leased, missingHeld, inUse } = last.elsewhere;
   const [allowance, refilled] = [
     inUse.reduce((sum, each) => sum + each.allowance, 0),
     inUse.reduce((sum, each) => sum + each.refilled(last.limit, last.atMs), 0),
   ];
-  const outside = leased + missingHeld + oldLeases.burst + Math.floor(refilled) + granted;
+  const outside = leased + missingHeld + Math.floor(refilled) + granted;
   // The bucket's free space is its capacity, minus its level and what is withheld.
   assertEqual(
     'free-units.ts: burst - level - room = leased + refilled + granted',

@@ -104,8 +104,8 @@ export class SharedWorld {
   /** Sidecars whose outgoing (`mute`) or incoming (`deaf`) messages are dropped. */
   readonly mute = new Set<number>();
   readonly deaf = new Set<number>();
-  /** Sidecars of an earlier version, which do not support leased slots. */
-  readonly old = new Set<number>();
+  /** Sidecars that do not lease slots, and reserve each one at the owner. */
+  readonly withoutSlots = new Set<number>();
   /** The write-offs that owners have recorded. */
   readonly lost: KeyLoss[] = [];
   /** The number of sidecars that have shut down cleanly. */
@@ -400,7 +400,7 @@ export class SharedWorld {
       tuning: this.#tuning?.owner(),
       ...more,
     };
-    const start = { shard: 0, epoch: this.#epoch, isFirst: this.#epoch === 1, supportsShares: true, ...past };
+    const start = { shard: 0, epoch: this.#epoch, isFirst: this.#epoch === 1, ...past };
     const owner = new ShardOwner(start, { nowMs: this.nowMs, wallMs: this.nowMs + this.ownerClockAheadMs });
     this.#owner = owner;
     this.auditor.afterOwner(undefined, this.nowMs);
@@ -518,7 +518,7 @@ export class SharedWorld {
 
   #reply(instance: string, { leasesSlots, ...known }: OwnerReply): void {
     const at = this.#register.get(instance) ?? -1;
-    const reply = leasesSlots && !this.old.has(at) ? { ...known, leasesSlots } : known;
+    const reply = leasesSlots && !this.withoutSlots.has(at) ? { ...known, leasesSlots } : known;
     const sidecar = this.sidecars[at];
     this.#transcript?.addReply(this.nowMs, at, reply);
     if (sidecar?.instance === instance)

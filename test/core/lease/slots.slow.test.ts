@@ -89,9 +89,9 @@ describe('idle slots', () => {
     expect(fill(world, 1, 1)).toBe(0);
   });
 
-  it('also move to a sidecar that runs an earlier version', () => {
+  it('also move to a sidecar that does not lease slots', () => {
     const world = new SharedWorld({ seed: 1, rule: createSlots(10), sidecars: 2 });
-    world.old.add(1);
+    world.withoutSlots.add(1);
     world.call(0);
     world.run(3_000);
     expect(fill(world, 1, 20)).toBe(10);
@@ -154,7 +154,7 @@ describe('the slots of a partitioned sidecar', () => {
   });
 });
 
-describe('an owner that runs an earlier version', () => {
+describe('an owner that leases no slots', () => {
   it('counts calls on leased slots until they end, and reclaims the idle slots', () => {
     const world = connect(createSlots(20));
     for (let call = 0; call < 3; call++) world.call(0, { lastsMs: 20_000 });

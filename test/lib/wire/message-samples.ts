@@ -17,7 +17,6 @@ const anyWhole = fc.integer({ min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE
 const fraction = fc.double({ min: 0, max: 1, noNaN: true });
 const uint32 = fc.integer({ min: 0, max: 2 ** 32 - 1 });
 const amount = fc.integer({ min: 0, max: 1e15 });
-const part = fc.record({ milliPerS: whole, burst: whole });
 const left = fc.double({ min: -1e15, max: 1e15, noNaN: true });
 const id = fc.stringMatching(/^[a-zA-Zäöü0-9 /._-]{1,30}$/);
 const vector = fc.array(amount, { minLength: VECTOR_LENGTH, maxLength: VECTOR_LENGTH });
@@ -87,19 +86,6 @@ export const reports: fc.Arbitrary<SidecarReport> = fc.record({
     {
       maxLength: 4,
     },
-  ),
-  leases: fc.array(
-    fc.record({
-      before: fc.option(fc.record({ rule: id, call, part, floor: part }), { nil: undefined }),
-      bucket: whole,
-      leaseSeq: whole,
-      returned: whole,
-      demandMilliPerS: whole,
-      sureMilliPerS: whole,
-      callSize: whole,
-      level: whole,
-    }),
-    { maxLength: 4 },
   ),
   shares: fc.array(
     fc.record({
@@ -174,7 +160,6 @@ export const replies: fc.Arbitrary<OwnerReply> = fc.record({
   epoch: whole,
   session: uint32,
   inReplyTo: whole,
-  leasesShares: fc.boolean(),
   holdsMs: fc.integer({ min: 1, max: 15_000 }),
   closed: fc.array(whole, { maxLength: 4 }),
   equalAllowances: fc.array(

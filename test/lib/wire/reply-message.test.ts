@@ -15,6 +15,10 @@ describe('a reply', () => {
     );
   });
 
+  it('always sets `spreads`, without which a sidecar of 0.7 drops its shares', () => {
+    fc.assert(fc.property(replies, (reply) => toReplyMessage(reply).spreads));
+  });
+
   it('is decoded as a denial even if its reason is from a newer version', () => {
     const answers = [{ id: 1n, refusedClass: 'THROTTLED', reason: 'NEW_REASON', waitMs: 5n }];
     const read = readReply(create(ShardReplySchema, { answers }));

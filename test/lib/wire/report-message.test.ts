@@ -1,7 +1,7 @@
 import { create, fromBinary, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { createModelCost, createRequestCost, PROMPT } from '../../../core/call/cost.ts';
+import { createModelCost, PROMPT } from '../../../core/call/cost.ts';
 import {
   REPORT_BOUNDS,
   SENT_TOP_UPS,
@@ -23,9 +23,7 @@ function overWire(report: SidecarReport): SidecarReport {
 }
 
 const [sample] = fc.sample(
-  reports.filter(
-    ({ reserveRequests: asks, ends, leases }) => asks.length > 0 && ends.length > 0 && leases.length > 0,
-  ),
+  reports.filter(({ reserveRequests: asks, ends }) => asks.length > 0 && ends.length > 0),
   { numRuns: 1, seed: 1 },
 ) as [SidecarReport];
 
@@ -59,25 +57,6 @@ describe('a report', () => {
     expect(overWire({ ...sample, priorities }).priorities).toEqual(priorities);
     const message = Object.assign(toReportMessage({ ...sample, priorities }), { priority: 'constructor' });
     expect(readReport(message).priorities).toEqual({ namespace: 'Normal', cluster: 'Low' });
-  });
-
-  it('defaults the typical cost to the expected cost if an older sidecar omits it', () => {
-    const [ask] = sample.reserveRequests as [SidecarReport['reserveRequests'][number]];
-    const cost = createRequestCost();
-    const message = toReportMessage({ ...sample, reserveRequests: [{ ...ask, cost }] });
-    const [sent] = message.asks as [(typeof message.asks)[number]];
-    const known = sent.costAt.filter((at) => at < 128);
-    Object.assign(sent, { costAt: known, costAmounts: sent.costAmounts.slice(0, known.length) });
-    expect(readReport(message).reserveRequests[0]?.cost).toEqual(cost);
-  });
-
-  it('falls back to plain token counts if the sidecar omits the cache-inclusive counts', () => {
-    const used = [1, 0, 500, 20, 520, 0, 1, 1, 9];
-    const { ends } = readReport({
-      ...toReportMessage(sample),
-      ends: toReportMessage({ ...sample, ends: [{ id: 1, used }] }).ends,
-    });
-    expect(ends[0]?.used).toEqual([...used, 500, 520]);
   });
 
   it.each([
@@ -127,7 +106,6 @@ describe('a report', () => {
       reserveRequests: Array(most).fill(longest),
       ends: Array(REPORT_BOUNDS.ends).fill({ id: 1e15, used: vector }),
       progress: Array(running).fill({ id: 1e15, usedSoFar: vector, held: vector }),
-      leases: [],
       equalAllowances: Array(REPORT_BOUNDS.equalAllowances).fill({
         rule: of.rule,
         session: 1e15,
@@ -212,9 +190,6 @@ describe('a report', () => {
     ['asks.cost_amounts', { asks: [{ ...ask, costAt: [0], costAmounts: [] }] }],
     ['ends.used', { ends: [{ id: 1n, used: [-1] }] }],
     ['top_ups.used_so_far', { topUps: [{ id: 1n, usedSoFar: [Number.NaN] }] }],
-    ['leases.demand_milli_per_s', { leases: [{ demandMilliPerS: -1n }] }],
-    ['leases.before.call', { leases: [{ before: { part: { burst: 1n } } }] }],
-    ['leases.before.call.user', { leases: [{ before: { call: { ...ask, user: '' } } }] }],
   ])('is rejected if %s is invalid', (field, change) => {
     const wrong = create(ShardReportSchema, { ...good, ...change });
     expect(() => readReport(wrong)).toThrow(new RegExp(`^${field} `));
@@ -237,7 +212,6 @@ describe('a report', () => {
     ).toEqual([
       [0, 1],
       [33, 3],
-      [44, 1],
     ]);
   });
 });

@@ -6,7 +6,9 @@ import { readUsage, toUsageMessageInSteps } from '../../../lib/wire/usage-messag
 import { START_MS, sumOf } from '../../operator/history/sample-sums.ts';
 import { answerOf, BY_TEAM, floodOfTags, sorted } from '../history/sums.ts';
 
-const ROW = [5, 'agent', 'user', 'session', 'tool', 'model', 'upstream', 1, 2, 3, 4, 5, 6, 7, 3];
+const FIRST = [5, 'agent', 'user', 'session', 'tool', 'model', 'upstream', 1, 2, 3, 4, 5, 6, 7, 3];
+const LAST = [4, 1, 2, 6, 18_000_001, 18_000_002, 8];
+const ROW = [...FIRST, '', '', '', ...LAST];
 const toUsageMessage = (...given: Parameters<typeof toUsageMessageInSteps>) =>
   runToCompletion(toUsageMessageInSteps(...given));
 const read = (rows: unknown) => readUsage({ seq: 1n, sums: JSON.stringify(rows) }).sums;
@@ -44,32 +46,14 @@ describe('a usage report', () => {
       client: '',
       policies: '',
     };
-    const row = [...ROW, '', '', '', 4, 1, 2, 6, 18_000_001, 18_000_002, 8];
-    expect(read([[...row, 'later']])).toEqual([sum]);
-    expect(toUsageMessage(1, [sum], 5 * HOUR_MS).sums).toBe(JSON.stringify([row]));
+    expect(read([[...ROW, 'later']])).toEqual([sum]);
+    expect(toUsageMessage(1, [sum], 5 * HOUR_MS).sums).toBe(JSON.stringify([ROW]));
   });
 
   it('never contains the name of a project', () => {
     expect(toUsageMessage(1, [sumOf({ project: 'merger' })], START_MS)).toEqual(
       toUsageMessage(1, [sumOf({})], START_MS),
     );
-  });
-
-  it('has no times if it comes from version 0.4', () => {
-    expect(read([[...ROW, '', '', '', 4, 1, 2]])).toMatchObject([
-      { cacheLostMicros: 2, firstMs: 0, subscriptionMicros: 0 },
-    ]);
-  });
-
-  it('defaults the spend at guessed prices to zero if an older sidecar sent the report', () => {
-    expect(read([ROW.slice(0, -1)])).toMatchObject([{ spendMicros: 7, guessedMicros: 0 }]);
-  });
-
-  it.each([
-    [ROW],
-    [[...ROW, '', '', '']],
-  ])('has no cache data if it comes from an older sidecar (%#)', (row) => {
-    expect(read([row])).toMatchObject([{ inputTokens: 5, cacheReadTokens: 0, cacheUnknownTokens: 5 }]);
   });
 
   it('fits in one message without losing totals, even with a month of maximum-length names', () => {
@@ -87,7 +71,13 @@ describe('a usage report', () => {
   });
 
   it('drops custom key values that are invalid or in the wrong column, but keeps the amounts', () => {
-    const row = [...ROW, '{"label:b":"1","tag:x":"2","label:a":"3","label:c":"\\n"}', '{"claim:', 7];
+    const row = [
+      ...FIRST,
+      '{"label:b":"1","tag:x":"2","label:a":"3","label:c":"\\n"}',
+      '{"claim:',
+      7,
+      ...LAST,
+    ];
     expect(read([row])).toMatchObject([
       { labels: '{"label:a":"3","label:b":"1"}', claims: '', tags: '', calls: 1 },
     ]);
@@ -104,9 +94,10 @@ describe('a usage report', () => {
     [[null], 'the hour must be an integer'],
     [[ROW.with(1, 1)], 'agent must be a string'],
     [[ROW.with(13, -1)], 'spendMicros must be an integer'],
-    [[ROW.slice(0, -2)], 'spendMicros must be an integer'],
+    [[FIRST.slice(0, -2)], 'spendMicros must be an integer'],
     [[ROW.with(14, -1)], 'guessedMicros must be an integer'],
-    [[[...ROW, '', '', '', 4, -1, 2]], 'cacheUnknownTokens must be an integer'],
+    [[ROW.slice(0, -1)], 'cacheWriteTokens must be an integer'],
+    [[ROW.with(19, -1)], 'cacheUnknownTokens must be an integer'],
     [[ROW.with(7, '1')], 'calls must be an integer'],
     [Array(1_001).fill(ROW), 'send at most 1000'],
     [[ROW.with(1, 'x'.repeat(2 ** 18))], 'send smaller messages'],

@@ -4,7 +4,7 @@ import { OutageReadiness, TURN_MS } from '../../../operator/kube/outage-readines
 import type { ReplicaState } from '../../../operator/replica-state.ts';
 import { SILENT } from '../../silent-log.ts';
 
-const MEMBER = { address: '', healthPort: 0, policies: '', lease: '', supportsShares: true, revision: 1 };
+const MEMBER = { address: '', healthPort: 0, policies: '', lease: '', revision: 1 };
 
 const clusterOf = (...names: readonly string[]) => ({
   revision: 1,

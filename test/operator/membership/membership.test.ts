@@ -19,8 +19,6 @@ type Replica = {
   readonly membership: Membership;
   readonly own: Map<ReplicaClaim, number>;
   readonly events: string[];
-  /** Shards that may lease shares. */
-  readonly spreading: Set<ReplicaClaim>;
   cluster(): Cluster | undefined;
 };
 
@@ -36,17 +34,14 @@ afterEach(async () => {
 function join(name: string, store = createMemoryStore(clock, keys)): Replica {
   const own = new Map<ReplicaClaim, number>();
   const events: string[] = [];
-  const spreading = new Set<ReplicaClaim>();
   let cluster: Cluster | undefined;
   const end = (event: string, claim: ReplicaClaim): void => {
     events.push(`${event} ${claim}`);
     own.delete(claim);
-    spreading.delete(claim);
   };
   const user = {
-    won: (claim: ReplicaClaim, epoch: number, supportsShares: boolean) => {
+    won: (claim: ReplicaClaim, epoch: number) => {
       own.set(claim, epoch);
-      if (supportsShares && claim !== 'publisher') spreading.add(claim);
     },
     release: async (claim: ReplicaClaim) => end('released', claim),
     lost: (claim: ReplicaClaim) => end('lost', claim),
@@ -68,7 +63,7 @@ function join(name: string, store = createMemoryStore(clock, keys)): Replica {
     await membership.leave();
     await store.close();
   });
-  return { membership, own, events, spreading, cluster: () => cluster };
+  return { membership, own, events, cluster: () => cluster };
 }
 
 const shardsFor = (name: string, members: readonly string[]): ReplicaClaim[] =>
@@ -103,18 +98,12 @@ describe('a replica', () => {
     expect(a.own.has('publisher')).toBe(true);
   });
 
-  it('leases shares only once all replicas support shares, and hands no shard to a replica without that support', async () => {
-    const old = createMemoryStore(clock, keys);
-    const entry = { address: 'old:1', healthPort: 2, policies: '', lease: 'of an earlier version' };
-    await old.write([], [{ kind: 'put', key: memberKey('old'), value: JSON.stringify(entry) }]);
-    const a = join('a');
+  it('marks its member entry with `spreads`, without which a replica of 0.7 leases no shares', async () => {
+    const store = createMemoryStore(clock, keys);
+    join('a', store);
     await idle();
-    expect(a.own.size).toBe(CLAIMS.length);
-    expect(a.spreading.size).toBe(0);
-    await old.write([], [{ kind: 'delete', key: memberKey('old') }]);
-    await idle();
-    expect(a.spreading.size).toBe(SHARDS);
-    await old.close();
+    const { entries } = await store.read(memberKey('a'));
+    expect(entries.map(({ value }) => JSON.parse(value))).toMatchObject([{ spreads: true }]);
   });
 
   it('releases all its claims when it leaves, and the others take them over immediately', async () => {

@@ -54,23 +54,13 @@ const NOTHING: SidecarReport = {
   reserveRequests: [],
   ends: [],
   progress: [],
-  leases: [],
   shares: [],
   equalAllowances: [],
   hasReportedRunning: true,
   leaving: false,
 };
 
-const NO_PART = { milliPerS: 0, burst: 0 };
-const NO_LEASE = {
-  bucket: 1,
-  leaseSeq: 0,
-  returned: 0,
-  demandMilliPerS: 0,
-  sureMilliPerS: 0,
-  callSize: 1,
-  level: 0,
-} as const;
+const NO_ALLOWANCE = { session: 1, acked: 0, allowance: 0, isIdle: false, silentMs: 0, spentBefore: 0 };
 
 function askOf(id: number, pod: string): SidecarReport['reserveRequests'][number] {
   return {
@@ -185,13 +175,7 @@ describe('a sidecar cannot impersonate another', () => {
 
   it.each([
     ['asks', (rule: string) => ({ reserveRequests: [{ ...askOf(1, 'thief'), rules: [rule] }] })],
-    [
-      'leases',
-      (rule: string) => {
-        const before = { rule, call: askOf(1, 'thief').call, part: NO_PART, floor: NO_PART };
-        return { leases: [{ ...NO_LEASE, before }] };
-      },
-    ],
+    ['fallback allowances', (rule: string) => ({ equalAllowances: [{ ...NO_ALLOWANCE, rule }] })],
   ])("by naming another namespace's limits in the %s of a report", async (_what, report) => {
     const client = await join('thief');
     const said = {

@@ -10,6 +10,8 @@ import type { ScriptedControl } from './scripted-control.ts';
 const clock = useVirtualTime();
 
 const THREE = '{name: all, unit: Requests, rates: [{limit: 3, window: 744h}], onLimit: {action: Deny}}';
+/** A strict window has no fallback allowance. */
+const STRICT = THREE.replace('744h', '744h, strict: true');
 const BUDGET = '{name: money, unit: USD, budget: {limit: 5, period: Month}}';
 
 /** The ways in which an owner can become unavailable. */
@@ -30,7 +32,7 @@ describe.each(LOSSES)('while the owner %s', (_loss, lose) => {
     'Closed',
     'Share',
   ])('failureMode %s denies calls after 2 s with a retry time, and the pod stays ready', async (mode) => {
-    const control = await startScripted(policyOf([THREE], `  failureMode: ${mode}\n`));
+    const control = await startScripted(policyOf([STRICT], `  failureMode: ${mode}\n`));
     const sidecar = await startControlled([control.address]);
     expect((await call(sidecar)).status).toBe(200);
     lose(control);
@@ -66,10 +68,9 @@ describe.each(LOSSES)('while the owner %s', (_loss, lose) => {
 });
 
 describe('without an owner', () => {
-  it("a budget fails closed regardless of the policy's failureMode", async () => {
+  it("a budget without a share fails closed regardless of the policy's failureMode", async () => {
     const control = await startScripted(policyOf([BUDGET], '  failureMode: Open\n'));
     const sidecar = await startControlled([control.address]);
-    expect((await call(sidecar)).status).toBe(200);
     await control.close();
     expect((await call(sidecar)).status).toBe(503);
   });
