@@ -1,21 +1,43 @@
-// Recognizes domains under which anyone can get a host or a mailbox.
+// The well-known domains at which anyone can get an account or a mailbox. For those at which anyone can get a host, see
+// core/policy/public-suffix.ts.
 
 import { wordsIn } from '../action/tool-words.ts';
+import { isInDomain } from './address-patterns.ts';
 
-/** The most used entries of the Public Suffix List's private section, their parents, and public mail providers. */
-const SHARED = new Set(
-  wordsIn(`amazonaws.com s3.amazonaws.com appspot.com azurewebsites.net blob.core.windows.net windows.net blogspot.com
-    cloudfront.net cloudfunctions.net deno.dev duckdns.org firebaseapp.com fly.dev github.io githubusercontent.com
-    gitlab.io googleapis.com herokuapp.com netlify.app ngrok.app ngrok.io ngrok-free.app onrender.com pages.dev
-    readthedocs.io replit.app run.app supabase.co trycloudflare.com vercel.app web.app workers.dev
-    gmail.com hotmail.com icloud.com outlook.com proton.me yahoo.com`),
-);
+/** The hosts whose paths start with an owner, each with a pattern for what precedes the owner. */
+export const OWNER_PREFIXES: ReadonlyMap<string, string> = new Map([
+  ...wordsIn(`github.com gist.github.com raw.githubusercontent.com gist.githubusercontent.com codeload.github.com
+    gitlab.com bitbucket.org codeberg.org gitee.com dev.azure.com ghcr.io docker.io quay.io gcr.io
+    storage.googleapis.com s3.amazonaws.com`).map((host) => [host, ''] as const),
+  ['api.github.com', '(?:repos|orgs|users)/'],
+  ['huggingface.co', '(?:datasets/|spaces/)?'],
+  ['hooks.slack.com', 'services/'],
+]);
 
-/** Matches a top-level domain that is open to the public, or the usual second levels of a country. */
-const REGISTRY =
-  /^(?:com|net|org|io|ai|app|dev|info|biz|xyz|cloud|(?:(?:ac|com?|edu|gov|ne|net|or|org)\.)?[a-z]{2})$/;
+/** Anyone can receive data at the hosts in these domains. */
+const SHARED_SITES =
+  wordsIn(`github.com githubusercontent.com gitlab.com bitbucket.org huggingface.co docker.io docker.com
+  npmjs.org npmjs.com pypi.org crates.io googleapis.com docs.google.com drive.google.com script.google.com
+  sites.google.com forms.gle forms.office.com dropbox.com dropboxapi.com notion.so notion.com airtable.com slack.com
+  discord.com discordapp.com telegram.org t.me x.com twitter.com reddit.com pastebin.com paste.rs dpaste.org
+  hastebin.com transfer.sh file.io 0x0.st webhook.site requestbin.com ntfy.sh zapier.com ifttt.com bit.ly tinyurl.com
+  t.co r.jina.ai web.archive.org`);
 
-/** Whether the domain is a well-known public suffix or mail provider. It does not know the whole Public Suffix List. */
+/** The path-style endpoints of S3, which all buckets of a region share. */
+const S3_REGION = /^s3[.-].*amazonaws\.com$/;
+
+const MAIL_PROVIDERS = wordsIn('gmail.com hotmail.com icloud.com outlook.com proton.me yahoo.com');
+
+/** Public suffixes whose parents users may list. tldts cannot find the suffixes below a domain. */
+const NESTED_SUFFIXES = wordsIn('blob.core.windows.net up.railway.app');
+
+/** Whether anyone can receive data at this host, through an account of their own. */
+export function isSharedHost(host: string): boolean {
+  return S3_REGION.test(host) || SHARED_SITES.some((site) => isInDomain(host, site));
+}
+
+/** Whether anyone can get an address in this domain or in one of its subdomains. */
 export function isSharedDomain(domain: string): boolean {
-  return SHARED.has(domain) || REGISTRY.test(domain);
+  const listed = [...OWNER_PREFIXES.keys(), ...SHARED_SITES, ...MAIL_PROVIDERS, ...NESTED_SUFFIXES];
+  return isSharedHost(domain) || listed.some((host) => isInDomain(host, domain));
 }

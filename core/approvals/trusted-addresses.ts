@@ -1,38 +1,14 @@
 // Converts the unknown addresses of a call into those that a person can trust. On a shared host, an attacker can
 // receive data in an account of their own, so trust covers only one owner there, as in `github.com/acme`.
 
-import { isInDomain } from '../address/address-patterns.ts';
 import { addressesOfCall } from '../address/argument-addresses.ts';
+import { isSharedHost, OWNER_PREFIXES } from '../address/shared-domains.ts';
 import type { Call } from '../call/call.ts';
 import { MAX_ADDRESS_LENGTH, MAX_ADDRESSES } from './approval.ts';
-
-/** The hosts whose paths start with an owner, each with a pattern for what precedes the owner. */
-const OWNER_PREFIXES = new Map([
-  ...`github.com gist.github.com raw.githubusercontent.com gist.githubusercontent.com codeload.github.com gitlab.com
-    bitbucket.org codeberg.org gitee.com dev.azure.com ghcr.io docker.io quay.io gcr.io storage.googleapis.com
-    s3.amazonaws.com`
-    .split(/\s+/)
-    .map((host) => [host, ''] as const),
-  ['api.github.com', '(?:repos|orgs|users)/'],
-  ['huggingface.co', '(?:datasets/|spaces/)?'],
-  ['hooks.slack.com', 'services/'],
-]);
 
 /** Path segments that stand where an owner would, but lead to anybody's content. */
 const NOT_OWNERS =
   /^(?:api|apps|batch|datasets|download|groups|login|orgs|projects|search|settings|snippets|spaces|storage|upload|user-attachments|users|v\d)$/;
-
-/** No host in these domains is trusted, except with an owner. */
-const SHARED_DOMAINS =
-  `github.com githubusercontent.com gitlab.com bitbucket.org huggingface.co docker.io docker.com
-  npmjs.org npmjs.com pypi.org crates.io googleapis.com docs.google.com drive.google.com script.google.com
-  sites.google.com forms.gle forms.office.com dropbox.com dropboxapi.com notion.so notion.com airtable.com slack.com
-  discord.com discordapp.com telegram.org t.me x.com twitter.com reddit.com pastebin.com paste.rs dpaste.org
-  hastebin.com transfer.sh file.io 0x0.st webhook.site requestbin.com ntfy.sh zapier.com ifttt.com bit.ly tinyurl.com
-  t.co r.jina.ai web.archive.org`.split(/\s+/);
-
-/** The path-style endpoints of S3, which all buckets of a region share. */
-const S3_REGION = /^s3[.-].*amazonaws\.com$/;
 
 /** Printable ASCII, so that a person does not trust a look-alike, without the characters of a shell's expansions. */
 const PLAIN = /^[\w.@:+[\]-]+$/;
@@ -60,8 +36,7 @@ function toEntries(address: string, call: Call): string[] {
   const host = address.replace(/^git@/, '');
   const prefix = OWNER_PREFIXES.get(host);
   if (prefix !== undefined) return ownersIn(call, address, prefix).map((owner) => `${host}/${owner}`);
-  const isShared = S3_REGION.test(host) || SHARED_DOMAINS.some((domain) => isInDomain(host, domain));
-  return isShared && !host.includes('@') ? [] : [address];
+  return isSharedHost(host) && !host.includes('@') ? [] : [address];
 }
 
 /** Returns the owners that follow the address, or none if it also occurs without one. */

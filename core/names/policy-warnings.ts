@@ -5,6 +5,7 @@
 import { isSharedDomain } from '../address/shared-domains.ts';
 import { toTimestamp } from '../common/timestamp.ts';
 import type { Policy } from '../policy/policy.ts';
+import { isPublicSuffix } from '../policy/public-suffix.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
 import { PROVIDER_NAMES } from '../providers/names.ts';
 import type { ListedModels } from './listed-models.ts';
@@ -53,7 +54,7 @@ export function warnAboutNames(policy: Policy, findKnown: () => KnownNames): str
 /** Returns one warning for each entry of `knownDomains` that would also make an attacker's address known. */
 export function warnAboutKnownDomains({ knownDomains = [] }: Policy): string[] {
   return knownDomains
-    .filter(isSharedDomain)
+    .filter((domain) => isSharedDomain(domain) || isPublicSuffix(domain))
     .map(
       (domain) =>
         `spec.knownDomains contains "${domain}", where anyone can get an address: list only your own domains`,

@@ -8,6 +8,7 @@ export const LATE_MODULES = {
   cel: '@marcbachmann/cel-js',
   momoa: '@humanwhocodes/momoa',
   pino: 'pino',
+  tldts: 'tldts',
   toml: 'toml-eslint-parser',
   'published-prices': 'core/prices/list/published-data.ts',
   'overlay-prices': 'core/prices/list/overlay-data.ts',
