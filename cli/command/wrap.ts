@@ -1,6 +1,7 @@
 // Breaks text into lines.
 
 import { citesPage } from './page-links.ts';
+import { splitByWidth, textWidth } from './text-width.ts';
 
 /**
  * Wraps items, such as words, into lines of at most `columns`. The first line begins with `first`, the others with
@@ -11,7 +12,8 @@ export function fillLines(items: readonly string[], columns: number, first = '',
   const lines: string[] = [];
   let line = first + (items[0] ?? '');
   for (const item of items.slice(1)) {
-    if (line.length + 1 + item.length <= columns && !citesPage(`${line} ${item}`)) line += ` ${item}`;
+    const longer = `${line} ${item}`;
+    if (textWidth(longer) <= columns && !citesPage(longer)) line = longer;
     else {
       lines.push(line);
       line = indent + item;
@@ -22,9 +24,10 @@ export function fillLines(items: readonly string[], columns: number, first = '',
 
 /** Breaks one line at spaces, and inside a word only if that word alone is too long. */
 export function wrapLine(text: string, columns: number, indent = ''): string[] {
-  if (indent.length + text.length <= columns) return [indent + text];
-  const piece = new RegExp(`\\S{1,${columns - indent.length}}`, 'gu');
-  return fillLines(text.match(piece) ?? [], columns, indent);
+  const room = columns - indent.length;
+  if (textWidth(text) <= room) return [indent + text];
+  const pieces = (text.match(/\S+/g) ?? []).flatMap((word) => splitByWidth(word, room));
+  return fillLines(pieces, columns, indent);
 }
 
 /**
@@ -33,7 +36,7 @@ export function wrapLine(text: string, columns: number, indent = ''): string[] {
  */
 export function wrapMessages(messages: string, columns: number): string {
   return messages.replaceAll(/.+/g, (line) =>
-    line.length <= columns && (!citesPage(line) || columns === Number.POSITIVE_INFINITY)
+    columns === Number.POSITIVE_INFINITY || (textWidth(line) <= columns && !citesPage(line))
       ? line
       : fillLines(line.match(/(?:--[a-z-]+|flyball explain) \S+|\S+/g) ?? [], columns, '', '  ').join('\n'),
   );

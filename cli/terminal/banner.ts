@@ -1,6 +1,7 @@
 // The layout and escape sequences of a banner over a full-screen UI, and of the window title.
 
 import { toPrintable } from '../../lib/runtime/printable.ts';
+import { paddingOf, splitByWidth } from '../command/text-width.ts';
 import { wrapLine } from '../command/wrap.ts';
 
 const MAX_LENGTH = 1_024;
@@ -32,7 +33,9 @@ export function toPinnedRows(lines: readonly string[], columns: number): string[
 
 function truncate(rows: string[], maxRows: number, columns: number): string[] {
   if (rows.length <= maxRows) return rows;
-  return [...rows.slice(0, maxRows - 1), toPrintable(rows.slice(maxRows - 1).join(' '), columns)];
+  const rest = rows.slice(maxRows - 1).join(' ');
+  const [start = ''] = splitByWidth(rest, columns - 1);
+  return [...rows.slice(0, maxRows - 1), `${start}…`];
 }
 
 /**
@@ -40,10 +43,10 @@ function truncate(rows: string[], maxRows: number, columns: number): string[] {
  * attributes are saved and restored. A banner that scrolls away may remain in the terminal's scrollback.
  */
 export function toBanner(rows: readonly string[], columns: number, earlierRows: number): string {
-  const drawn = Array.from(
-    { length: Math.max(rows.length, earlierRows) },
-    (_, at) => `\x1b[${at + 1};1H${rows[at]?.padEnd(columns) ?? '\x1b[0m\x1b[K'}`,
-  );
+  const drawn = Array.from({ length: Math.max(rows.length, earlierRows) }, (_, at) => {
+    const row = rows[at];
+    return `\x1b[${at + 1};1H${row === undefined ? '\x1b[0m\x1b[K' : row + paddingOf(row, columns)}`;
+  });
   return drawn.length === 0 ? '' : `\x1b7\x1b[0;7m${drawn.join('')}\x1b8`;
 }
 

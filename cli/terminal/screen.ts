@@ -3,6 +3,7 @@
 
 import { stripVTControlCharacters } from 'node:util';
 import type { Terminal } from '../command/command.ts';
+import { textWidth } from '../command/text-width.ts';
 import { wrapLine } from '../command/wrap.ts';
 
 const ENTER = '\x1b[?1049h\x1b[?25l';
@@ -39,8 +40,10 @@ export function enterAlternateScreen({ out, size }: Pick<Terminal, 'out' | 'size
  */
 function drawLine(line: string, columns: number): string[] {
   const text = stripVTControlCharacters(line);
-  if (text.length > columns) return wrapLine(text, columns).flatMap((part) => drawLine(part, columns));
-  return [text.length < columns ? line + CLEAR_LINE : line];
+  const parts = textWidth(text) > columns ? wrapLine(text, columns) : [line];
+  return parts.map((part) =>
+    textWidth(stripVTControlCharacters(part)) < columns ? part + CLEAR_LINE : part,
+  );
 }
 
 /** Returns the terminal size or a default. A terminal of unknown size reports 0. */

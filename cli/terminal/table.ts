@@ -3,6 +3,7 @@
 
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { type OutputStyle, PLAIN } from '../command/output-style.ts';
+import { paddingOf, textWidth } from '../command/text-width.ts';
 import { fillLines, wrapLine } from '../command/wrap.ts';
 
 const MAX_CELL = 256;
@@ -61,19 +62,19 @@ export function fitsSideBySide(shape: TableShape, rows: readonly Row[], columns:
 function columnsOf({ head, words, lastWords = 0 }: TableShape, rows: readonly Row[]): Column[] {
   return head.map((title, at) => {
     const kind = at < words ? 'word' : at < head.length - lastWords ? 'number' : 'lastWord';
-    return { at, title, kind, width: Math.max(title.length, widestCell(rows, at)) };
+    return { at, title, kind, width: Math.max(textWidth(title), widestCell(rows, at)) };
   });
 }
 
 function widestCell(rows: readonly Row[], at: number): number {
-  return rows.reduce((widest, row) => Math.max(widest, row[at]?.length ?? 0), 0);
+  return rows.reduce((widest, row) => Math.max(widest, textWidth(row[at] ?? '')), 0);
 }
 
 /** Returns the columns that fit in the grid, with their widths. The first column is always included. */
 function fitColumns(grid: readonly Column[], rows: readonly Row[], columns: number): readonly Column[] {
   if (widthOf(grid) <= columns) return grid;
   const narrow = grid.map((column) => {
-    const titleWords = column.title.split(' ').map(({ length }) => length);
+    const titleWords = column.title.split(' ').map(textWidth);
     return { ...column, width: Math.max(...titleWords, widestCell(rows, column.at)) };
   });
   const [first, ...others] = narrow;
@@ -100,9 +101,11 @@ function widthOf(grid: readonly Column[]): number {
 }
 
 function gridLine(grid: readonly Column[], textOf: (column: Column) => string): string {
-  const cells = grid.map((column) =>
-    column.kind === 'number' ? textOf(column).padStart(column.width) : textOf(column).padEnd(column.width),
-  );
+  const cells = grid.map((column) => {
+    const text = textOf(column);
+    const padding = paddingOf(text, column.width);
+    return column.kind === 'number' ? padding + text : text + padding;
+  });
   return cells.join(GAP).trimEnd();
 }
 
@@ -117,7 +120,7 @@ function headLines(grid: readonly Column[]): string[] {
 
 function rowLines(grid: readonly Column[], row: Row, columns: number): string[] {
   const [name = ''] = row;
-  if (name.length <= (grid[0]?.width ?? 0)) return [gridLine(grid, ({ at }) => row[at] ?? '')];
+  if (textWidth(name) <= (grid[0]?.width ?? 0)) return [gridLine(grid, ({ at }) => row[at] ?? '')];
   const others = gridLine(grid, ({ at }) => (at === 0 ? '' : (row[at] ?? '')));
   return [...wrapLine(name, columns), ...(others === '' ? [] : [others])];
 }

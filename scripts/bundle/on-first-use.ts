@@ -14,6 +14,7 @@ export const LATE_MODULES = {
   'overlay-prices': 'core/prices/list/overlay-data.ts',
   'catalog-prices': 'core/prices/list/catalog-data.ts',
   'listed-price': 'core/prices/list/listed-price.ts',
+  'unicode-width': 'cli/command/unicode-width.ts',
 };
 
 /**

@@ -151,6 +151,16 @@ describe('a sidecar whose installation changes while it runs', () => {
     );
   });
 
+  it('prints a summary that is not ASCII when the installation is replaced', async () => {
+    const { copy, running, url } = await startCopy(['--upstream', `openai=${DEAD_UPSTREAM}`]);
+    const body = JSON.stringify({ model: '経理', messages: [] });
+    await fetch(`${url}/openai/v1/chat/completions`, { method: 'POST', body });
+    copy.write(join('dist/bundle', BUILD_ID_FILE), 'other');
+    running.process.kill();
+    const { err } = await running.finished;
+    expect(err).toContain('経理');
+  });
+
   it('falls back to HTTP for its first WebSocket and keeps running when the installation is replaced', async () => {
     const { copy, url } = await startCopy(['--upstream', `openai=${DEAD_UPSTREAM}`]);
     copy.write(join('dist/bundle', BUILD_ID_FILE), 'other');

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { PLAIN } from '../../../cli/command/output-style.ts';
+import { toBanner, toPinnedRows } from '../../../cli/terminal/banner.ts';
 import { enterAlternateScreen } from '../../../cli/terminal/screen.ts';
 import { tableLines } from '../../../cli/terminal/table.ts';
 
@@ -66,4 +67,34 @@ it('the live view wraps long lines and does not clip full-width ones', () => {
   });
   screen.show(['one two three four']);
   expect(written.at(-1)).toBe('\u001b[Hone two\r\nthree\u001b[K');
+});
+
+describe('text whose width differs from its length', () => {
+  it('stays in its column', () => {
+    const rows = ['経理担当', 'ok✅', 'cafe\u0301', '𝔞'].map((name) => [name, '1']);
+    expect(tableLines({ head: ['agent', 'USD'], words: 1 }, rows)).toEqual([
+      'agent     USD',
+      '--------  ---',
+      '経理担当    1',
+      'ok✅        1',
+      'cafe\u0301        1',
+      '𝔞           1',
+    ]);
+  });
+
+  it.each([
+    [6, '経理担\r\n当 a\x1b[K'],
+    [1, '経\r\n理\r\n担\r\n当\r\na'],
+  ])('is wrapped on a screen of %i columns', (columns, drawn) => {
+    const written: string[] = [];
+    const out = (text: string): void => void written.push(text);
+    enterAlternateScreen({ out, size: () => ({ columns, rows: 9 }) }).show(['経理担当 a']);
+    expect(written.at(-1)).toBe(`\x1b[H${drawn}\r\n\x1b[J`);
+  });
+
+  it('fills a banner without overflowing it', () => {
+    const rows = toPinnedRows(['経理担当の予算を超過'], 7);
+    expect(rows).toEqual(['経理担', '当の予…']);
+    expect(toBanner(rows, 7, 0)).toContain('\x1b[1;1H経理担 \x1b[2;1H当の予…\x1b8');
+  });
 });
