@@ -1,5 +1,6 @@
 // Parses a command line according to the settings table of a command.
 
+import { type ParseArgsOptionsConfig, parseArgs } from 'node:util';
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import { boolean } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsSource, SettingsTable } from '../../lib/runtime/settings.ts';
@@ -16,7 +17,19 @@ export type ParsedArguments =
     }
   | { readonly kind: 'invalid'; readonly problems: readonly string[] };
 
+type Row = SettingsTable[string];
+
 const BOOLEAN_FORM = boolean().form;
+
+/** The flags that ask for help, in order of precedence. */
+const HELP = new Map<string, 'short' | 'all'>([
+  ['--help-all', 'all'],
+  ['--help', 'short'],
+  ['-h', 'short'],
+]);
+
+/** Matches what is a flag rather than a value. A PEM block is a value: the unknown-flag error would print it. */
+const LONG_FLAG = /^--(?!---BEGIN )/;
 
 /**
  * Parses `--flag value`, `--flag=value`, positional arguments, and everything after `--`. If a flag is repeated, its
@@ -28,79 +41,68 @@ export function parseArguments(
   args: readonly string[],
   explainFlag?: Command['explainFlag'],
 ): ParsedArguments {
-  const separator = args.indexOf('--');
-  const own = separator < 0 ? args : args.slice(0, separator);
+  const rows = Object.values(table).filter(({ flag }) => flag !== undefined);
+  const { given, words, rest } = splitArguments(args, rows);
   const flags = new Map<string, string>();
-  const words: string[] = [];
   const problems: string[] = [];
-  for (let i = 0; i < own.length; i++) {
-    const argument = own[i] as string;
-    if (argument === '-' || !argument.startsWith('-')) {
-      words.push(argument);
-      continue;
-    }
-    const flag = readFlag(table, argument, own[i + 1], explainFlag);
-    if (flag.kind === 'invalid') problems.push(flag.problem);
-    else
-      flags.set(
-        flag.name,
-        [flags.get(flag.name) ?? [], flag.value].flat().join(separatorOf(table, flag.name)),
-      );
-    if (flag.tookNext) i++;
+  for (const each of given.filter(({ typed }) => !HELP.has(typed))) {
+    const row = rows.find(({ flag, short }) => flag === each.typed || short === each.typed);
+    const value = row && valueOfFlag(each, row);
+    if (row?.flag === undefined)
+      problems.push(explainFlag?.(each.typed) ?? describeUnknown(each.typed, rows));
+    else if (value === undefined) problems.push(`${row.flag} requires a value: ${row.parser.hint}`);
+    else flags.set(row.flag, [flags.get(row.flag) ?? [], value].flat().join(row.parser.separator ?? ','));
   }
   if (problems.length > 0) return { kind: 'invalid', problems };
-  return {
-    kind: 'parsed',
-    flag: { get: (name) => flags.get(name) },
-    words,
-    rest: separator < 0 ? [] : args.slice(separator + 1),
-    help: helpOf(flags),
-  };
+  const [, help] = [...HELP].find(([name]) => given.some(({ typed }) => typed === name)) ?? [];
+  return { kind: 'parsed', flag: { get: (name) => flags.get(name) }, words, rest, help };
 }
 
-function helpOf(flags: ReadonlyMap<string, string>): 'short' | 'all' | undefined {
-  if (flags.has(HELP_ALL)) return 'all';
-  return flags.has(HELP) ? 'short' : undefined;
+/** A flag as it was typed, with the value after its `=`, or else the next argument if the flag consumes it. */
+type GivenFlag = {
+  readonly typed: string;
+  readonly inline: string | undefined;
+  readonly next: string | undefined;
+};
+
+function splitArguments(
+  all: readonly string[],
+  rows: readonly Row[],
+): { given: GivenFlag[]; words: string[]; rest: string[] } {
+  // Node would take `--` for the value of a flag before it.
+  const args = all.includes('--') ? all.slice(0, all.indexOf('--')) : all;
+  const { tokens, positionals } = parseArgs({ args, options: toOptions(rows), strict: false, tokens: true });
+  const given = tokens.flatMap((token, at) => {
+    // Node reads `-namespace` as `-n amespace`, and `-ab` as two flags. Here each is one flag, which is unknown.
+    if (token.kind !== 'option' || token.index === tokens[at - 1]?.index) return [];
+    const [typed = '', inline] = (args[token.index] ?? '').split(/=(.*)/s);
+    return { typed, inline, next: token.value };
+  });
+  return { given, words: positionals, rest: all.slice(args.length + 1) };
 }
 
-function separatorOf(table: SettingsTable, name: string): string {
-  return Object.values(table).find(({ flag }) => flag === name)?.parser.separator ?? ',';
+/** Tells Node which flags take the next argument as their value. */
+function toOptions(rows: readonly Row[]): ParseArgsOptionsConfig {
+  return Object.fromEntries(
+    rows
+      .filter(({ parser }) => parser.form !== BOOLEAN_FORM)
+      .map(({ flag = '', short }) => [
+        flag.slice(2),
+        { type: 'string', ...(short && { short: short.slice(1) }) },
+      ]),
+  );
 }
 
-type ReadFlag =
-  | { readonly kind: 'read'; readonly name: string; readonly value: string; readonly tookNext: boolean }
-  | { readonly kind: 'invalid'; readonly problem: string; readonly tookNext: boolean };
+/** Returns the value of a flag, or undefined if it is missing. */
+function valueOfFlag({ inline, next }: GivenFlag, { parser }: Row): string | undefined {
+  if (inline !== undefined) return inline;
+  if (parser.form === BOOLEAN_FORM) return 'true';
+  return LONG_FLAG.test(next ?? '') ? undefined : next;
+}
 
-const HELP = '--help';
-const HELP_ALL = '--help-all';
-
-function readFlag(
-  table: SettingsTable,
-  argument: string,
-  next: string | undefined,
-  explainFlag: Command['explainFlag'],
-): ReadFlag {
-  if (argument === HELP || argument === '-h') return { kind: 'read', name: HELP, value: '', tookNext: false };
-  if (argument === HELP_ALL) return { kind: 'read', name: HELP_ALL, value: '', tookNext: false };
-  const [typed, inline] = splitFlag(argument);
-  const rows = Object.values(table).filter((row) => row.flag !== undefined);
-  const row = rows.find(({ flag, short }) => flag === typed || short === typed);
-  const name = row?.flag ?? typed;
-  if (row === undefined) {
-    const names = rows.map(({ flag }) => flag ?? '');
-    const hint = names.length === 0 ? ': this command accepts no flags' : suggestion(name, names);
-    return {
-      kind: 'invalid',
-      problem: explainFlag?.(name) ?? `unknown flag ${name}${hint}`,
-      tookNext: false,
-    };
-  }
-  if (inline !== undefined) return { kind: 'read', name, value: inline, tookNext: false };
-  if (row.parser.form === BOOLEAN_FORM) return { kind: 'read', name, value: 'true', tookNext: false };
-  // Do not treat a PEM block as a flag: the unknown-flag error would print it.
-  if (next === undefined || /^--(?!---BEGIN )/.test(next))
-    return { kind: 'invalid', problem: `${name} requires a value: ${row.parser.hint}`, tookNext: false };
-  return { kind: 'read', name, value: next, tookNext: true };
+function describeUnknown(typed: string, rows: readonly Row[]): string {
+  const names = rows.map(({ flag = '' }) => flag);
+  return `unknown flag ${typed}${names.length === 0 ? ': this command accepts no flags' : suggestion(typed, names)}`;
 }
 
 /** Returns ` (did you mean X?)`, or '' if no candidate is close. */
@@ -117,9 +119,4 @@ function otherEnding(word: string, candidates: readonly string[]): string | unde
   const stem = word.slice(0, -1);
   const alike = stem.length < 5 ? [] : candidates.filter((candidate) => candidate.startsWith(stem));
   return alike.length === 1 ? alike[0] : undefined;
-}
-
-function splitFlag(argument: string): [name: string, value: string | undefined] {
-  const at = argument.indexOf('=');
-  return at < 0 ? [argument, undefined] : [argument.slice(0, at), argument.slice(at + 1)];
 }

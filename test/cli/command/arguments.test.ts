@@ -1,0 +1,48 @@
+import { expect, it } from 'vitest';
+import { parseArguments } from '../../../cli/command/arguments.ts';
+import { boolean, string } from '../../../lib/runtime/setting-parsers.ts';
+
+const TABLE = {
+  namespace: { flag: '--namespace', short: '-n', parser: string('NAME'), doc: '' },
+  all: { flag: '--all', short: '-A', parser: boolean(), doc: '' },
+  policies: { flag: '--policies', parser: string('PATH'), doc: '' },
+};
+
+function parse(...args: string[]): unknown {
+  const parsed = parseArguments(TABLE, args);
+  if (parsed.kind === 'invalid') return parsed.problems;
+  const { flag, words, rest, help } = parsed;
+  return { namespace: flag.get('--namespace'), all: flag.get('--all'), words, rest, help };
+}
+
+it.each([
+  ['--namespace a', { namespace: 'a' }],
+  ['--namespace=a=b', { namespace: 'a=b' }],
+  ['--namespace=', { namespace: '' }],
+  ['--namespace=--all', { namespace: '--all' }],
+  ['--namespace -A', { namespace: '-A' }],
+  ['-n a -n=b --namespace c', { namespace: 'a,b,c' }],
+  ['-A=false a', { all: 'false', words: ['a'] }],
+  ['--all a - b', { all: 'true', words: ['a', '-', 'b'] }],
+  ['a -- -n b -- c', { words: ['a'], rest: ['-n', 'b', '--', 'c'] }],
+  ['-h', { help: 'short' }],
+  ['--help --help-all', { help: 'all' }],
+])('parses %s', (line, parsed) => {
+  expect(parse(...line.split(' '))).toEqual({ words: [], rest: [], ...parsed });
+});
+
+it('accepts a PEM block as a value', () => {
+  expect(parse('-n', '-----BEGIN X-----')).toMatchObject({ namespace: '-----BEGIN X-----' });
+});
+
+it.each([
+  ['--policy=secret', 'unknown flag --policy (did you mean --policies?)'],
+  ['-namespace a', 'unknown flag -namespace (did you mean --namespace?)'],
+  ['-policies a', 'unknown flag -policies (did you mean --policies?)'],
+  ['--constructor', 'unknown flag --constructor'],
+  ['-n', '--namespace requires a value: '],
+  ['--namespace --all', '--namespace requires a value: '],
+  ['--namespace -- a', '--namespace requires a value: '],
+])('rejects %s', (line, problem) => {
+  expect(parse(...line.split(' '))).toEqual([expect.stringContaining(problem)]);
+});
