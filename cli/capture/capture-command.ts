@@ -16,7 +16,7 @@ import {
   tunnelVariables,
 } from '../../lib/agent-env/capture-variables.ts';
 import { withDirectHosts } from '../../lib/agent-env/forward-proxy.ts';
-import { isInNetworks, isInNoProxy } from '../../lib/runtime/outbound/egress.ts';
+import { isInNoProxy } from '../../lib/runtime/outbound/egress.ts';
 import type { Captured } from '../../sidecar/front-ends/capture/captured.ts';
 import {
   type ChildSettings,
@@ -158,12 +158,8 @@ function isReached(
   if (runtime === 'hooked' && agent === undefined) return true;
   if (runtime === 'java' && java?.kind !== 'found') return false;
   return (
-    mode === 'all' && url.protocol === 'https:' && !isDirect(host, port, directHosts(plan, env).no_proxy)
+    mode === 'all' && url.protocol === 'https:' && !isInNoProxy(host, port, directHosts(plan, env).no_proxy)
   );
-}
-
-function isDirect(host: string, port: number, noProxy: string): boolean {
-  return isInNoProxy(host, port, noProxy) || isInNetworks(host, noProxy);
 }
 
 function findHookGaps({ runtime, proxyProblem }: CommandPlan, env: NodeJS.ProcessEnv): readonly string[] {
@@ -183,7 +179,7 @@ function findProxyGaps(plan: CommandPlan, env: NodeJS.ProcessEnv, { names }: Cap
   const { runtime, java } = plan;
   const { no_proxy } = directHosts(plan, env);
   const exempt = names.find(
-    (host) => !isInNoProxy(host, 443, withLoopback('')) && isDirect(host, 443, no_proxy),
+    (host) => !isInNoProxy(host, 443, withLoopback('')) && isInNoProxy(host, 443, no_proxy),
   );
   return [
     ...(exempt

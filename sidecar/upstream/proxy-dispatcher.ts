@@ -1,8 +1,9 @@
-// A dispatcher that reaches an upstream through the proxy in the environment. It uses undici, which supports tunnels,
-// passwords and NO_PROXY. undici uses a lot of memory, so it is loaded only here.
+// A dispatcher that reaches an upstream through the proxy in the environment. It uses undici, which supports tunnels
+// and passwords. undici uses a lot of memory, so it is loaded only here.
 
 import {
-  isInNetworks,
+  hostAndPortOf,
+  isInNoProxy,
   type ProxySettings,
   secureContextOf,
   toProxyUrl,
@@ -17,20 +18,23 @@ import { UndiciTransfer } from './undici-transfer.ts';
  * password.
  */
 export function createProxyDispatcher(
-  { origin, hostname }: URL,
+  url: URL,
   given: ProxySettings,
   { connectMs, maxHeadBytes, ca }: Omit<PoolOptions, 'maxAgeMs'>,
 ): Dispatcher {
+  const { origin } = url;
+  const { host, port } = hostAndPortOf(url);
   const proxy = {
     httpProxy: toProxyUrl(given.httpProxy),
     httpsProxy: toProxyUrl(given.httpsProxy),
-    noProxy: isInNetworks(hostname, given.noProxy) ? '*' : given.noProxy,
+    // Decide here, so that a model call takes the same route as every other connection to its host.
+    noProxy: isInNoProxy(host, port, given.noProxy) ? '*' : '',
   };
   // Pass a prebuilt context, because with `ca` each new connection would parse all certificates again.
   const tls = ca === undefined ? {} : { secureContext: secureContextOf(ca) };
   const settings = { pipelining: 1, connect: { timeout: connectMs, ...tls } };
   // Set `proxyTls` only for an HTTPS proxy, because it would also make undici use TLS with a SOCKS proxy.
-  const atProxy = [proxy.httpProxy, proxy.httpsProxy].some((url) => /^https:/i.test(url)) && {
+  const atProxy = [proxy.httpProxy, proxy.httpsProxy].some((each) => /^https:/i.test(each)) && {
     proxyTls: tls,
   };
   const loading = import('undici').then(({ EnvHttpProxyAgent, Pool }) => {

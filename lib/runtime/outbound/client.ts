@@ -6,7 +6,8 @@
 // always goes direct, because the proxy would see its credentials, and the proxy's error page would look like a
 // response.
 //
-// The client avoids `fetch`, which uses a lot of memory and keeps connecting after its signal has aborted.
+// The client avoids `fetch`, which keeps connecting after its signal has aborted. design/architecture.md says why it
+// does not use undici's agents either.
 
 import type { Agent, IncomingMessage } from 'node:http';
 import { BlockList, connect, isIP, type Socket } from 'node:net';

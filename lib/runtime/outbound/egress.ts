@@ -72,8 +72,7 @@ export function proxyFor(
   { host, port }: HostAndPort,
   isPlainHttp: boolean,
 ): URL | undefined {
-  if (proxy === undefined || isInNoProxy(host, port, proxy.noProxy) || isInNetworks(host, proxy.noProxy))
-    return undefined;
+  if (proxy === undefined || isInNoProxy(host, port, proxy.noProxy)) return undefined;
   const text = isPlainHttp ? proxy.httpProxy : proxy.httpsProxy || proxy.httpProxy;
   return text === '' ? undefined : new URL(toProxyUrl(text));
 }
@@ -101,35 +100,33 @@ export function toProxyUrl(text: string): string {
 }
 
 /**
- * Whether the host is an address in one of the listed networks, such as 10.0.0.0/8. undici matches only names and
- * single addresses.
+ * Whether NO_PROXY matches the host, which is in lower case and without brackets. As in undici, `example.com` and
+ * `.example.com` match the name and its subdomains, `*.example.com` only its subdomains, and `*` every host. Each may
+ * specify a port. An entry may also be a network, such as 10.0.0.0/8.
  */
-export function isInNetworks(hostname: string, noProxy: string): boolean {
+export function isInNoProxy(host: string, port: number, noProxy: string): boolean {
+  const entries = noProxy.toLowerCase().match(/[^,\s]+/g) ?? [];
+  const name = host.replace(/\.$/, '');
+  const covers = (entry: string): boolean => {
+    const [, pattern = entry, onlyPort = port] = /^(\[.+\]|[^:]+):(\d+)$/.exec(entry) ?? [];
+    if (Number(onlyPort) !== port) return false;
+    const domain = pattern.replace(/^\*?\.|\.$|[[\]]/g, '');
+    return domain === '*' || name.endsWith(`.${domain}`) || (name === domain && !pattern.startsWith('*'));
+  };
+  return entries.some(covers) || isInNetworks(host, entries);
+}
+
+function isInNetworks(host: string, entries: readonly string[]): boolean {
   // A run asks about hundreds of names when it starts, and Node's pattern for IPv6 is expensive to compile.
-  if (!/:|\d$/.test(hostname)) return false;
-  const address = hostname.replace(/^\[|\]$/g, '');
-  const version = isIP(address);
+  if (!/:|\d$/.test(host)) return false;
+  const version = isIP(host);
   if (version === 0) return false;
   const [family, maxBits] = version === 4 ? (['ipv4', 32] as const) : (['ipv6', 128] as const);
   const networks = new BlockList();
-  for (const entry of noProxy.split(/[,\s]/)) {
+  for (const entry of entries) {
     const [, network = '', bits] = /^(.+)\/(\d+)$/.exec(entry) ?? [];
     if (isIP(network) === version && Number(bits) <= maxBits)
       networks.addSubnet(network, Number(bits), family);
   }
-  return networks.check(address, family);
-}
-
-/**
- * Whether NO_PROXY matches the host. As in curl, a name also matches its subdomains. An entry may also specify a port.
- */
-export function isInNoProxy(host: string, port: number, noProxy: string): boolean {
-  const covers = (entry: string): boolean => {
-    const name = entry.replace(/^\*?\.|[[\]]/g, '');
-    return entry === '*' || [host, `${host}:${port}`].some((own) => own === name || own.endsWith(`.${name}`));
-  };
-  return noProxy
-    .toLowerCase()
-    .split(/[,\s]+/)
-    .some(covers);
+  return networks.check(host, family);
 }

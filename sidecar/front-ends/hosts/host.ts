@@ -186,7 +186,7 @@ function optionsFor(url: URL, options: UpstreamOptions, isKnown: boolean): Upstr
   return isKnown ? options : { ...options, lookup: createGuardedLookup() };
 }
 
-/** Applies `noProxy` to a guarded host here, because undici might read it differently and bypass the address guard. */
+/** Applies `noProxy` to a guarded host here, because a direct connection of undici would bypass the address guard. */
 function toPoolOptions(url: URL, options: UpstreamOptions): UpstreamOptions {
   const { proxy, lookup } = options;
   if (proxy === undefined || lookup === undefined) return options;

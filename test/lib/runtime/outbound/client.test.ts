@@ -5,6 +5,10 @@ import { once } from 'node:events';
 import { globSync, readFileSync } from 'node:fs';
 import { createServer, type RequestListener } from 'node:http';
 import { createServer as createTlsServer, get as getOverTls } from 'node:https';
+import { createServer as createTcpServer } from 'node:net';
+import { PassThrough } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { inspect } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { findFreePort } from '../../../../examples/processes/free-port.ts';
@@ -17,6 +21,7 @@ import {
   sendRequest,
 } from '../../../../lib/runtime/outbound/client.ts';
 import { type Egress, proxyFromEnv } from '../../../../lib/runtime/outbound/egress.ts';
+import { openTunnel } from '../../../../lib/runtime/outbound/tunnel.ts';
 import { postWebhook } from '../../../../lib/runtime/webhook.ts';
 import { type Authority, createAuthority } from '../../../certificate.ts';
 import { DIRECT } from '../../../direct-egress.ts';
@@ -185,6 +190,31 @@ it.each([
   const egress = behind({ HTTP_PROXY: `socks5h://ann:pw@127.0.0.1:${proxy.port}` });
   expect(await get(egress, `${scheme}://${PUBLIC}:${port}`)).toBe('served');
   expect(proxy.seen).toEqual([`SOCKS ${PUBLIC}:${port} ann:pw`]);
+});
+
+describe('a SOCKS tunnel', () => {
+  /** Opens a tunnel through a proxy that accepts the client, and then sends `reply` and closes. */
+  async function openWith(reply: Buffer) {
+    const proxy = createTcpServer((near) =>
+      near.once('data', () => near.once('data', () => near.end(reply)).write(Buffer.from([5, 0]))),
+    );
+    const url = new URL(`socks5://ann:secret@127.0.0.1:${await listen(proxy)}`);
+    return openTunnel(url, { host: 'db.test', port: 3306 }, DIRECT, AbortSignal.timeout(30_000));
+  }
+
+  it("passes on a server's greeting that arrives with the proxy's reply", async () => {
+    const tunnel = await openWith(Buffer.from([5, 0, 0, 1, 0, 0, 0, 0, 0, 0, ...Buffer.from('hello')]));
+    expect(String(await buffer(tunnel.pipe(new PassThrough())))).toBe('hello');
+  });
+
+  it.each([
+    ['refuses', [5, 2, 0, 1, 0, 0, 0, 0, 0, 0]],
+    ['closes the connection', []],
+  ])('fails without revealing the password if the proxy %s', async (_, reply) => {
+    const error = await openWith(Buffer.from(reply)).catch((thrown: unknown) => thrown);
+    expect(error).toMatchObject({ code: 'ERR_PROXY_TUNNEL', message: expect.stringMatching(/^Proxy /) });
+    expect(inspect(error, { depth: null })).not.toContain('secret');
+  });
 });
 
 it('webhooks and telemetry use the configured CAs and proxy', async () => {
