@@ -1,5 +1,5 @@
 // Generates a CA and the server certificates that it signs. They are DER-encoded by hand, because an X.509 library
-// would add 300 ms and 24 MiB to each run. Python, Go, rustls, Java, Node and curl all accept this certificate profile.
+// would slow down each run (design/architecture.md). Python, Go, rustls, Java, Node and curl all accept this profile.
 
 import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } from 'node:crypto';
 import { isIP } from 'node:net';
