@@ -1,22 +1,13 @@
 // Reads and writes the files for `flyball mcp wrap` and `unwrap`.
 
-import { randomUUID } from 'node:crypto';
-import {
-  chmodSync,
-  chownSync,
-  readFileSync,
-  realpathSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { readFileSync, realpathSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { oddCharacterHint } from '../../lib/runtime/odd-character.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { decodeText, encodeText, encodingOf } from '../../lib/runtime/text-file.ts';
+import { replaceFileSync } from '../../lib/state-file/replace-file.ts';
 import { EXIT } from '../command/command.ts';
 import { describeProblems } from '../policy/load-words.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
@@ -96,13 +87,5 @@ function editFile(file: string, wrapper: Wrapper | undefined): EditedConfig['ser
 /** Replaces the file atomically. Owner and mode are preserved, because these files contain API keys. */
 function replaceBytes(path: string, bytes: Buffer): void {
   const { mode, uid, gid } = statSync(path);
-  const written = `${path}.${randomUUID()}`;
-  try {
-    writeFileSync(written, bytes, { flag: 'wx', mode: 0o600, flush: true });
-    chownSync(written, uid, gid);
-    chmodSync(written, mode);
-    renameSync(written, path);
-  } finally {
-    rmSync(written, { force: true });
-  }
+  replaceFileSync(path, bytes, { flush: true, mode, owner: { uid, gid } });
 }

@@ -1,32 +1,64 @@
-// Replaces a file atomically. After a crash of the process or the machine, the file has either the old or the new text.
+// Replaces a file atomically, by renaming a draft. Processes may replace the same file at once. A link at the path is
+// replaced, not followed. design/architecture.md says why this does not use a library.
 
-import { open, rename, rm } from 'node:fs/promises';
+import { chmodSync, chownSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { makeFolder } from '../runtime/make-folder.ts';
 
+export type ReplaceOptions = {
+  /** Whether the content reaches the disk before the rename, so that a crash of the machine leaves a whole file. */
+  readonly flush?: boolean;
+  /** The permissions, regardless of the umask. By default, only the owner can read the file. */
+  readonly mode?: number;
+  readonly owner?: { readonly uid: number; readonly gid: number };
+};
+
+const DRAFT = { flag: 'wx', mode: 0o600 } as const;
+
 /**
- * Replaces a file, and creates its folder if needed. The new file is readable only by its owner. Concurrent writers are
- * not supported.
+ * Replaces a file, and creates its folder if needed. The new file is flushed, and is readable only by its owner. Wait
+ * for one call before the next with the same path.
  */
 export async function replaceFile(path: string, text: string): Promise<void> {
-  const written = `${path}.new`;
+  const draft = draftOf(path);
   await makeFolder(dirname(path));
   try {
-    // A file left by a dead process may have other permissions.
-    await rm(written, { force: true });
-    const file = await open(written, 'wx', 0o600);
-    try {
-      await file.writeFile(text);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
-    await rename(written, path);
+    await rm(draft, { force: true });
+    await writeFile(draft, text, { ...DRAFT, flush: true });
+    await rename(draft, path);
   } catch (error) {
     // Free the space in case the disk is full. The first error is the one to report.
-    await rm(written, { force: true }).catch(() => undefined);
+    await rm(draft, { force: true }).catch(() => undefined);
     throw error;
   }
+}
+
+/**
+ * Replaces a file in a folder that exists.
+ * @throws Error from the file system. The old file is then unchanged.
+ */
+export function replaceFileSync(
+  path: string,
+  content: string | Buffer,
+  { flush = false, mode, owner }: ReplaceOptions = {},
+): void {
+  const draft = draftOf(path);
+  rmSync(draft, { force: true });
+  try {
+    writeFileSync(draft, content, { ...DRAFT, flush });
+    if (owner !== undefined) chownSync(draft, owner.uid, owner.gid);
+    if (mode !== undefined) chmodSync(draft, mode);
+    renameSync(draft, path);
+  } catch (error) {
+    rmSync(draft, { force: true });
+    throw error;
+  }
+}
+
+/** Remove this path before writing it: what a dead process left there may be a link, or have other permissions. */
+function draftOf(path: string): string {
+  return `${path}.${process.pid}.new`;
 }
 
 /**

@@ -3,22 +3,14 @@
 // record that cannot be written or read is treated as absent.
 
 import { hash } from 'node:crypto';
-import {
-  existsSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  utimesSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, utimesSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { attempt } from '../../core/common/attempt.ts';
 import { FairMap } from '../../core/common/fair-map.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { makeFolderSync } from '../../lib/runtime/make-folder.ts';
+import { replaceFileSync } from '../../lib/state-file/replace-file.ts';
 import { mapOf, parseExactly } from '../protocol/json/json.ts';
 
 const FORMAT = 1;
@@ -133,7 +125,7 @@ export class RecordStore {
     if (folder === undefined) return;
     this.#try(() => {
       makeFolderSync(folder);
-      writeAtomically(fileOf(folder, id), text);
+      replaceFileSync(fileOf(folder, id), text);
       entry.isSaved = true;
       this.#diskBytes += sizeOf(text);
       if (this.#diskBytes > MAX_BYTES) this.#prune(folder);
@@ -276,18 +268,6 @@ function ownerOf(text: string): string {
 function parseRecord(text: string): unknown {
   const { format, record } = mapOf(parseExactly(text));
   return format === FORMAT ? record : undefined;
-}
-
-/** Writes the file atomically. Otherwise each failed write on a full disk would leave an empty file. */
-function writeAtomically(file: string, text: string): void {
-  const draft = `${file}.${process.pid}`;
-  try {
-    writeFileSync(draft, text, { mode: 0o600 });
-    renameSync(draft, file);
-  } catch (error) {
-    rmSync(draft, { force: true });
-    throw error;
-  }
 }
 
 function idOf(key: string): string {

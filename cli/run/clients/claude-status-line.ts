@@ -1,10 +1,11 @@
 // Gives Claude Code a status line for one session with `--settings`, so that the user's files stay unchanged.
 
-import { mkdtempSync, renameSync, rmSync, unlinkSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, unlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { attempt } from '../../../core/common/attempt.ts';
 import { CLAUDE_CODE, clientOfWord } from '../../../lib/agent-env/clients.ts';
+import { replaceFileSync } from '../../../lib/state-file/replace-file.ts';
 import { programAt, withOptions } from '../../capture/started-program.ts';
 import { readText } from '../../command/local-files.ts';
 import { toShellWord } from '../../command/shell-word.ts';
@@ -37,7 +38,7 @@ export function openStatusLine({ words, env }: StartedCommand, cwd = '.'): Claud
     hasOwnStatusLine(env, resolve(cwd)) ? undefined : mkdtempSync(resolve(tmpdir(), 'flyball-status-')),
   );
   if (folder === undefined) return undefined;
-  const [file, draft, receipt] = [join(folder, 'text'), join(folder, 'draft'), join(folder, 'read')];
+  const [file, receipt] = [join(folder, 'text'), join(folder, 'read')];
   const command = `: >${toShellWord(receipt)}; exec cat ${toShellWord(file)}`;
   const settings = { statusLine: { type: 'command', command, refreshInterval: REFRESH_SECONDS } };
   /** Undefined after a failed write, so that messages become banners. */
@@ -47,8 +48,7 @@ export function openStatusLine({ words, env }: StartedCommand, cwd = '.'): Claud
     write: (text) => {
       if (text === written) return;
       written = attempt(() => {
-        writeFileSync(draft, text);
-        renameSync(draft, file);
+        replaceFileSync(file, text);
         return text;
       });
     },

@@ -1,12 +1,12 @@
 // Saves the sidecar's allowances and shares across restarts, so that it can use them if it starts without an owner.
 
-import { closeSync, fsyncSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, fsyncSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { isMap } from '../../../core/common/plain-value.ts';
 import type { SavedShares } from '../../../core/lease/sidecar/share-holder.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { makeFolderSync } from '../../../lib/runtime/make-folder.ts';
-import { isMissing } from '../../../lib/state-file/replace-file.ts';
+import { isMissing, replaceFileSync } from '../../../lib/state-file/replace-file.ts';
 import { fromFormat1, readSavedShares, toSharesRecord } from '../../../lib/wire/shares-record.ts';
 import { OWN_FILES } from './copied-state.ts';
 
@@ -49,8 +49,7 @@ export class SavedShareFile {
     try {
       makeFolderSync(this.#folder);
       const shards = Array.from(this.#shards, ([number, shares]) => [number, toSharesRecord(shares)]);
-      writeFileSync(`${path}.new`, JSON.stringify({ format: FORMAT, shards }), { mode: 0o600, flush });
-      renameSync(`${path}.new`, path);
+      replaceFileSync(path, JSON.stringify({ format: FORMAT, shards }), { flush });
       if (flush) flushFolder(this.#folder);
     } catch (error) {
       this.discard();

@@ -1,9 +1,10 @@
 // Writes the files that the capture environment variables point to (lib/agent-env/capture-variables.ts). None of the
 // files contains a secret.
 
-import { chmodSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { bundleFile, javaStoreFile, type TrustVariable } from '../../../lib/agent-env/capture-variables.ts';
+import { replaceFileSync } from '../../../lib/state-file/replace-file.ts';
 import { toKeyStore } from '../../upstream/key-store.ts';
 import type { Captured } from './captured.ts';
 
@@ -69,16 +70,7 @@ export function writeHookFolder(
     if (name === 'java') files.set(javaStoreFile(folder), toKeyStore(certificates));
     else files.set(bundleFile(folder, name), certificates.join('\n'));
   }
-  for (const [path, content] of files) publish(path, content);
-  return [...files.keys()];
-}
-
-function publish(path: string, content: string | Buffer): void {
-  const written = `${path}.new`;
-  // An existing file at this path may be a link to another file.
-  rmSync(written, { force: true });
-  writeFileSync(written, content, { flag: 'wx' });
   // The agent may run as a different user.
-  chmodSync(written, 0o644);
-  renameSync(written, path);
+  for (const [path, content] of files) replaceFileSync(path, content, { mode: 0o644 });
+  return [...files.keys()];
 }

@@ -1,11 +1,12 @@
 // Saves the learned response lengths for each agent and model to a file in the state folder. The file is optional.
 // Without it, the first calls merely reserve too much or too little.
 
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { attempt } from '../../../core/common/attempt.ts';
 import { isMap } from '../../../core/common/plain-value.ts';
 import type { LearnedResponses } from '../../../core/estimate/estimator.ts';
+import { replaceFileSync } from '../../../lib/state-file/replace-file.ts';
 
 const FILE = 'learned.json';
 const FORMAT = 1;
@@ -40,11 +41,8 @@ export function writeLearned(directory: string, learned: readonly LearnedRespons
     reached: round(reached),
     ended: round(ended),
   }));
-  const file = join(directory, FILE);
-  const written = `${file}.${process.pid}`;
   try {
-    writeFileSync(written, JSON.stringify({ format: FORMAT, answers: kept }), { mode: 0o600 });
-    renameSync(written, file);
+    replaceFileSync(join(directory, FILE), JSON.stringify({ format: FORMAT, answers: kept }));
   } catch {
     // Ignore the error, because the next process can learn the lengths again.
   }
