@@ -66,7 +66,14 @@ async function connect(name: string, controlCa: string): Promise<void> {
   const controlToken = await createPod(name);
   const files = { controlCa, controlToken, controlCert: undefined, controlKey: undefined };
   const access = await readAccess(files, OPERATOR, true);
-  const hello = { instance: randomUUID(), name, namespace, agent: 'crowd', version: '0.0.0' };
+  const hello = {
+    instance: randomUUID(),
+    name,
+    namespace,
+    agent: 'crowd',
+    version: '0.0.0',
+    acknowledgesStops: true,
+  };
   await new Promise<void>((resolve) => {
     const open = (): void => {
       const options = { target: OPERATOR, access, hello, clock: createClock() };

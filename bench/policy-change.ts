@@ -80,7 +80,14 @@ function connect(address: string, i: number, arrivals: Arrivals): ControlLink {
   return new ControlLink({
     addresses: [address],
     access: (to) => readAccess(NO_FILES, to, false),
-    hello: () => ({ instance: name, name, namespace: 'default', agent: name, version: '0.0.0' }),
+    hello: () => ({
+      instance: name,
+      name,
+      namespace: 'default',
+      agent: name,
+      version: '0.0.0',
+      acknowledgesStops: true,
+    }),
     lineage: '',
     keptIn: undefined,
     listener: {

@@ -219,6 +219,7 @@ export class ControlReplica implements ClaimUser {
       isAwaitingSidecars: this.#membership?.isAwaitingSidecars === true,
       sidecars: this.#register.connected,
       missing: this.#register.missing,
+      outdated: this.sidecarServer.outdated,
       delay: this.sidecarServer.delay,
       hub: this.#options.hubLink?.state,
     };

@@ -1,5 +1,6 @@
 // The state of a replica, and the probes and metrics made from it. control-view.ts and shares-view.ts show it to users.
 
+import { abbreviateList } from '../core/common/abbreviate-list.ts';
 import { SHARDS } from '../core/lease/protocol/shard.ts';
 import type { ReadinessCheck } from '../lib/runtime/health-server.ts';
 import type { HubLinkState } from './clusters/hub-link.ts';
@@ -34,6 +35,8 @@ export type ReplicaState = {
   /** The connected sidecars. */
   readonly sidecars: readonly RegisteredSidecar[];
   readonly missing: readonly MissingSidecar[];
+  /** The sidecars that were recently rejected as too old, as NAMESPACE/NAME. */
+  readonly outdated: readonly string[];
   readonly delay: DelayStatus;
   /** The link to the hub, if the cluster has one. An outage does not affect readiness: all other limits still work. */
   readonly hub?: HubLinkState | undefined;
@@ -75,7 +78,15 @@ export function toReadiness(state: ReplicaState): readonly ReadinessCheck[] {
       detail: `${describeRegistry(registry)}; ${SOURCE_DETAILS[source]}`,
     },
     { name: 'shards', ...checkShards(state) },
+    ...checkOutdated(state),
   ];
+}
+
+/** The check exists only while sidecars are rejected. The replica stays ready, because it serves the others. */
+function checkOutdated({ outdated }: ReplicaState): readonly ReadinessCheck[] {
+  if (outdated.length === 0) return [];
+  const detail = `sidecars that are older than version 0.7 are rejected: upgrade ${abbreviateList(outdated, 10)}`;
+  return [{ name: 'sidecars', ok: false, detail, advisory: true }];
 }
 
 function checkShards(state: ReplicaState): Pick<ReadinessCheck, 'ok' | 'detail'> {

@@ -10,7 +10,7 @@ type Sidecar = Pick<RegisteredSidecar, 'namespace' | 'agent' | 'podUid' | 'appli
 
 /**
  * Gives each pod from a warm pool the names that its connected sidecar enforces. They differ from those of its claim
- * if the claim was edited later, or if the sidecar is too old to accept them.
+ * if the claim was edited later.
  */
 export function withActiveNames(pods: readonly RecordedPod[], connected: readonly Sidecar[]): RecordedPod[] {
   const byPod = new Map(connected.map((sidecar) => [sidecar.podUid, sidecar]));

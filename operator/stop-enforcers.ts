@@ -27,8 +27,8 @@ export function listEnforcers({ connected, missing, elsewhere, ...fleet }: Fleet
   // After a restart, a pod's dead sidecar may be registered beside its successor. The best link counts.
   const keyOf = ({ podUid, instance }: RegisteredSidecar): string => podUid || instance;
   for (const sidecar of missing) links.set(keyOf(sidecar), { sidecar, link: 'disconnected' });
-  for (const sidecar of elsewhere) links.set(keyOf(sidecar), { sidecar, link: 'elsewhere' });
-  for (const sidecar of connected) links.set(keyOf(sidecar), { sidecar, link: 'connected' });
+  for (const sidecar of [...elsewhere, ...connected])
+    links.set(keyOf(sidecar), { sidecar, link: 'connected' });
   const sidecars = [...links.values()];
   const pods = withActiveNames(
     fleet.pods,

@@ -19,7 +19,7 @@ export type SelectingPolicy = PodSelection<AgentPod> & {
 };
 
 /** The pods of the cluster in any phase, and the labels of their namespaces. */
-export function selectablePods({ pods, namespaces }: ClusterSnapshot): SelectablePods<AgentPod> {
+function selectablePods({ pods, namespaces }: ClusterSnapshot): SelectablePods<AgentPod> {
   return {
     pods: byNamespace(pods.map(readAgentPod)),
     namespaceLabels: new Map(namespaces.map(({ metadata: { name, labels = {} } }) => [name, labels])),

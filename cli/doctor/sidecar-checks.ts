@@ -3,10 +3,8 @@
 import { toDuration } from '../../core/common/duration.ts';
 import { quoted } from '../../core/stops/target-words.ts';
 import { INJECTION_SETTINGS } from '../../operator/inject/injection-settings.ts';
-import { byNamespace } from '../../operator/kube/pods/agent-pod.ts';
 import { findObstacles } from '../../operator/kube/pods/control-route.ts';
 import { isFinishing, isStarting, readStartupPeriod } from '../../operator/kube/pods/sidecar-phase.ts';
-import { findMisselected, toFixedLag } from '../../operator/kube/status/sidecar-labels.ts';
 import { nameOf } from '../../operator/sidecars/sidecar-hello.ts';
 import { longMissing } from '../top/missing-sidecars.ts';
 import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
@@ -26,7 +24,6 @@ import {
   restartOf,
   variableOf,
 } from './components.ts';
-import { selectablePods, selectingPolicies } from './policy-pods.ts';
 import { type ContainerStatus, type PodResource, PULL_FAILURES, type WorkloadResource } from './resources.ts';
 
 const notPulled: Check = {
@@ -145,40 +142,19 @@ const outdated: Check = {
     return toFindings(
       governedPods(cluster).filter(({ image }) => !images.includes(image)),
       (pods) => `the sidecars of ${countPods(pods)} are not running the image ${images[0]}`,
-      toUpgrade,
-    );
-  },
-};
-
-const labelsNotFollowed: Check = {
-  name: 'labels-not-followed',
-  title:
-    "A pod's labels have changed, but its outdated sidecar still selects policies by the original labels.",
-  severity: 'mistake',
-  find: (cluster) => {
-    const misselected = findMisselectedPods(cluster);
-    return toFindings(
-      governedPods(cluster).filter(({ pod: { metadata } }) =>
-        misselected.has(`${metadata.namespace}/${metadata.name}`),
-      ),
-      (pods) =>
-        `the sidecars of ${countPods(pods)} still select policies by the labels that were set at pod creation`,
-      (group) => ({ ...toUpgrade(group), note: 'if the control plane is also outdated, upgrade it first' }),
+      ({ namespace }) => ({ fix: `kubectl flyball upgrade -n ${namespace}` }),
     );
   },
 };
 
 export const SIDECAR_CHECKS: readonly Check[] = [
-  ...[
-    notPulled,
-    outOfMemory,
-    controlPlaneBlocked,
-    notReady,
-    notConnected,
-    missing,
-    outdated,
-    labelsNotFollowed,
-  ],
+  notPulled,
+  outOfMemory,
+  controlPlaneBlocked,
+  notReady,
+  notConnected,
+  missing,
+  outdated,
 ];
 
 type Fix = Pick<CheckFinding, 'fix' | 'note'>;
@@ -201,30 +177,6 @@ export function unconnectedPods(cluster: ClusterSnapshot): readonly GovernedPod[
   const connected = new Set(views.flatMap(({ sidecars }) => sidecars.map(nameOf)));
   return steadyPods(cluster).filter(
     ({ pod: { metadata } }) => !connected.has(`${metadata.namespace}/${metadata.name}`),
-  );
-}
-
-function toUpgrade({ namespace }: PodGroup): Fix {
-  return { fix: `kubectl flyball upgrade -n ${namespace}` };
-}
-
-/**
- * Finds connected sidecars that enforce the wrong policies because they do not track label changes. Returns their pods
- * as NAMESPACE/NAME.
- */
-function findMisselectedPods(cluster: ClusterSnapshot): ReadonlySet<string> {
-  const sidecars = cluster.replicas.flatMap(({ control }) => control?.sidecars ?? []);
-  // During an upgrade, an older replica reports every sidecar as not tracking labels.
-  const following = new Set(sidecars.filter(({ followsLabels }) => followsLabels).map(nameOf));
-  const fixed = new Set(sidecars.map(nameOf).filter((name) => !following.has(name)));
-  const { pods, namespaceLabels } = selectablePods(cluster);
-  const lagging = [...pods.values()].flat().filter((pod) => fixed.has(nameOf(pod)));
-  const view = {
-    namespaceLabels,
-    pods: byNamespace(lagging.map((pod) => ({ ...pod, labelLag: toFixedLag(pod) }))),
-  };
-  return new Set(
-    selectingPolicies(cluster).flatMap(({ policy }) => findMisselected(policy, view).map(nameOf)),
   );
 }
 

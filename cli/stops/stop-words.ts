@@ -36,6 +36,6 @@ export function describeUnconfirmed(clusters: readonly string[], { kind }: StopA
   const names = toPrintable(clusters.join(', '), MAX_LINE);
   return (
     `warning: these clusters have not confirmed the ${kind}: ${names}\n` +
-    'hint: a cluster applies it once it can reach the hub and runs a version later than 0.5; repeat this command to check\n'
+    'hint: a cluster applies it once it can reach the hub and runs version 0.7 or later; repeat this command to check\n'
   );
 }

@@ -45,7 +45,7 @@ export type AgentActivity = {
   /** Calls in progress, and how many of them are held. */
   readonly openCalls: number;
   readonly heldCalls: number;
-  /** The ids of the approval requests that its calls are waiting for. Sidecars before 0.7 do not report them. */
+  /** The ids of the approval requests that its calls are waiting for. Set only in a sidecar's own report. */
   readonly waitsFor?: readonly string[] | undefined;
   /** Newest first, 50 at most. */
   readonly decisions: readonly LimitedDecision[];

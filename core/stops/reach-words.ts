@@ -18,7 +18,7 @@ export function describeMissed({ unit, missed }: Reach): MissWords[] {
     const { cause, count, names } = each;
     const more = count > names.length ? ` and ${withCommas(String(count - names.length))} more` : '';
     const problem = `${countOf(count, unit)} ${PROBLEMS[cause]}: ${names.join(', ')}${more}`;
-    return { problem, fix: unit === 'pod' ? toPodFix(each) : FIXES[unit](cause) };
+    return { problem, fix: unit === 'pod' ? toPodFix(each) : FIXES[unit] };
   });
 }
 
@@ -26,23 +26,16 @@ const PROBLEMS: Readonly<Record<MissCause, string>> = {
   'no-sidecar': 'without a sidecar can still make calls',
   disconnected: 'without a connection to the control plane may still make calls',
   unresponsive: 'did not confirm the stop in time, and may still make calls',
-  outdated: 'probably applied the stop, but versions up to 0.6 cannot confirm it',
 };
 
 const FIXES = {
-  sidecar: (cause: MissCause): string =>
-    cause === 'outdated'
-      ? 'upgrade these sidecars'
-      : 'a sidecar applies the stop once it is connected; to end its calls now, terminate its process',
-  cluster: (): string =>
-    'a cluster applies the stop once it can reach the hub and runs a version later than 0.5',
+  sidecar: 'a sidecar applies the stop once it is connected; to end its calls now, terminate its process',
+  cluster: 'a cluster applies the stop once it can reach the hub and runs version 0.7 or later',
 } as const;
 
 function toPodFix({ cause, names }: Missed): string {
   const pods = names.map((name) => name.split('/').map(quoted));
   const namespaces = [...Map.groupBy(pods, ([namespace]) => namespace)];
-  if (cause === 'outdated')
-    return `to upgrade the sidecars, run: ${namespaces.map(([each]) => `kubectl flyball upgrade -n ${each}`).join('; ')}`;
   const commands = namespaces.map(
     ([namespace, own]) => `kubectl delete pod -n ${namespace} ${own.map(([, name]) => name).join(' ')}`,
   );

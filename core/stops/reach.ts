@@ -15,9 +15,8 @@ const UNITS = ['pod', 'sidecar', 'cluster'] as const;
  * - `no-sidecar`: the pod has no sidecar.
  * - `disconnected`: the sidecar is not connected.
  * - `unresponsive`: the sidecar or cluster has not confirmed the stop yet.
- * - `outdated`: the sidecar is connected and is sent the stop, but its version confirms none.
  */
-const CAUSES = ['no-sidecar', 'disconnected', 'unresponsive', 'outdated'] as const;
+const CAUSES = ['no-sidecar', 'disconnected', 'unresponsive'] as const;
 
 export type MissCause = (typeof CAUSES)[number];
 
@@ -70,7 +69,7 @@ export function countReached({ total, missed }: Reach): number {
   return missed.reduce((rest, { count }) => rest - count, total);
 }
 
-/** Parses a `Reach` from JSON data; undefined for anything else. A cause of a later version counts as `unresponsive`. */
+/** Parses a `Reach` from JSON data; undefined for anything else. An unknown cause counts as `unresponsive`. */
 export function parseReach(data: unknown): Reach | undefined {
   const { unit: given, total, missed } = mapOf(data);
   const unit = UNITS.find((each) => each === given);

@@ -58,7 +58,7 @@ export type KeeperParts = AdminListener & {
   /** Adds the amount of an approval to its budget. */
   readonly budgets: { act(action: BudgetAction): BudgetResult | Promise<BudgetResult> };
   /** See `Approval.isWaiting`. */
-  readonly isWaiting?: (request: Approval) => boolean | undefined;
+  readonly isWaiting?: (request: Approval) => boolean;
   /** Called for each verdict once it is stored. */
   onVerdict(approval: Approval): void;
 };

@@ -26,7 +26,7 @@ export function followHubStops(link: HubLink, stops: ReplicaStops, options: Opti
     if (ended.signal.aborted) return false;
     const actions = await link.syncStops({ copies, isSaved: !copies.some((copy) => stops.isUnsaved(copy)) });
     for (const { rights: _, ...given } of activeAt(actions, clock.wallMs())) {
-      // The author names the hub, so that denials, events and older sidecars all show where the stop comes from.
+      // The author names the hub, so that denials and events show where the stop comes from.
       const action: StopAction = { ...given, origin: 'hub', by: `${fromAuthor(given.by).who} at the hub` };
       if ((await stops.act(action)) === 'done') announceStop(action, log, options);
     }

@@ -43,6 +43,8 @@ const DENIAL_MESSAGES = {
 const NO_CONNECTION =
   "failed to connect to the hub: check that it is running and reachable at this address, and that each side trusts the other's CA";
 
+const OUTDATED = 'the hub is older than version 0.7: upgrade it';
+
 /** A snapshot of the link. `outage` is undefined while requests succeed. */
 export type HubLinkState = { readonly url: string; readonly outage: HubOutage | undefined };
 
@@ -57,6 +59,8 @@ export class HubLink {
   /** The hub replica that last replied for each shard. */
   readonly #owners = new Map<number, string>();
   readonly #warned = new Set<string>();
+  /** True while the hub lacks `SyncStops`. Nothing is leased from it then, as in an outage. */
+  #isOutdated = false;
 
   private constructor(url: URL, folder: string, log: Log, clock: Clock) {
     this.#address = `${url.hostname}:${url.port || 443}`;
@@ -105,6 +109,7 @@ export class HubLink {
   async draw(draw: Draw): Promise<DrawReply | undefined> {
     let address = this.#owners.get(draw.shard) ?? this.#address;
     try {
+      if (this.#isOutdated) throw new Problem('UNSUPPORTED', OUTDATED);
       const request = {
         message: create(DrawRequestSchema, { ...draw, chunks: draw.chunks.map(toChunkMessage) }),
       };
@@ -142,13 +147,13 @@ export class HubLink {
       isSaved,
     });
     try {
-      return parseActions(parseJsonText((await this.#call(address, SYNC_STOPS, { message })).actions));
+      const { actions } = await this.#call(address, SYNC_STOPS, { message });
+      this.#isOutdated = false;
+      return parseActions(parseJsonText(actions));
     } catch (error) {
       const { code, message, details = message } = error as Error & { code?: unknown; details?: string };
-      const problem =
-        code === status.UNIMPLEMENTED
-          ? 'the hub runs an earlier version: upgrade it'
-          : toConnectionError(details);
+      this.#isOutdated = code === status.UNIMPLEMENTED;
+      const problem = this.#isOutdated ? OUTDATED : toConnectionError(details);
       this.#warn("failed to read the hub's stops: keeping the known ones", { address, problem }, code);
       return [];
     }
@@ -181,9 +186,7 @@ export class HubLink {
         );
       });
     } catch (error) {
-      // An older hub lacks `SyncStops`, but its connection still serves leases.
-      if ((error as { code?: unknown }).code !== status.UNIMPLEMENTED)
-        this.#clock.after(REOPEN_MS, () => this.#drop(address, opening)).unref();
+      this.#clock.after(REOPEN_MS, () => this.#drop(address, opening)).unref();
       throw error;
     }
   }

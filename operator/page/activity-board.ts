@@ -23,7 +23,7 @@ export class ActivityBoard {
   readonly #sizes = new Map<string, number>();
   #size = 0;
   #merged: readonly AgentActivity[] | undefined;
-  /** The agents with a call that waits for approval or, at an older sidecar, may do so. */
+  /** The agents with a call that waits for approval. */
   #waiting: readonly AgentActivity[] | undefined;
 
   constructor(room = ROOM) {
@@ -82,15 +82,12 @@ export class ActivityBoard {
   }
 
   /** See `Approval.isWaiting`. Calls of any namespace may wait for the same cluster-wide budget. */
-  isWaiting({ id, namespace, agent, budget }: Approval): boolean | undefined {
+  isWaiting({ id, namespace, budget }: Approval): boolean {
     this.#waiting ??= [...this.#posted.values()].flatMap(({ agents }) =>
-      agents.filter(({ waitsFor, openCalls }) => (waitsFor?.length ?? openCalls) > 0),
+      agents.filter(({ waitsFor = [] }) => waitsFor.length > 0),
     );
     const near = this.#waiting.filter((each) => budget !== undefined || each.namespace === namespace);
-    if (near.some(({ waitsFor }) => waitsFor?.includes(id))) return true;
-    const isOfOlderSidecar = (each: AgentActivity): boolean =>
-      each.waitsFor === undefined && each.namespace === namespace && each.agent === agent;
-    return near.some(isOfOlderSidecar) ? undefined : false;
+    return near.some(({ waitsFor }) => waitsFor?.includes(id));
   }
 
   #remove(instance: string): void {

@@ -78,7 +78,7 @@ export class PageData {
   }
 
   /** See `Approval.isWaiting`. */
-  isWaiting(request: Approval): boolean | undefined {
+  isWaiting(request: Approval): boolean {
     return this.#board.isWaiting(request);
   }
 

@@ -76,7 +76,7 @@ export function createPageSource(replica: ShownReplica, parts: PageSourceParts):
 }
 
 /**
- * Counts each sidecar as connected or `silent`. A sidecar is silent if it is too old to send reports, or if it is
+ * Counts each sidecar as connected or `silent`. A sidecar is silent if it has not sent a report yet, or if it is
  * disconnected but may still make calls.
  */
 function countSidecars(

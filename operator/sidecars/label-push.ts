@@ -45,7 +45,7 @@ export class LabelPush {
 
   /** Sends the labels on a new stream, and again whenever they may have changed. */
   add(stream: SidecarStream, sidecar: SidecarIdentity): void {
-    if (sidecar.followsLabels !== true) return;
+    if (sidecar.podUid === '') return;
     this.#followers.set(stream, { sidecar });
     this.#streams.getOrInsertComputed(nameOf(sidecar), () => new Set()).add(stream);
     this.send(stream);

@@ -28,7 +28,7 @@ export type SidecarIdentity = {
   readonly podUid: string;
   /** The node of its pod; absent if unknown. */
   readonly node?: string;
-  /** Set if the sidecar runs in a pod and applies label updates. */
+  /** Set for every sidecar in a pod. Only the operators and the doctor of version 0.7 read it. */
   readonly followsLabels?: true;
 };
 
@@ -59,7 +59,7 @@ export function readHello(
     podUid,
     ...(CLEAN_ID.test(pricesDigest) && { pricesDigest }),
     ...(node !== undefined && { node }),
-    ...(podUid !== '' && hello.followsLabels && { followsLabels: true }),
+    ...(podUid !== '' && { followsLabels: true }),
   };
 }
 

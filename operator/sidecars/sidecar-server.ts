@@ -17,7 +17,7 @@ import type { AppliedLabels } from '../../lib/wire/pod-labels.ts';
 import type { PodTraffic } from '../../lib/wire/pod-traffic.ts';
 import { toReplyMessage } from '../../lib/wire/reply-message.ts';
 import type { ApprovalReply, ApprovalRequest } from '../../proto/gen/flyball/v1/approval_pb.ts';
-import type { ConnectResponse, GatewayPeer } from '../../proto/gen/flyball/v1/control_service_pb.ts';
+import type { ConnectResponse, GatewayPeer, Hello } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { GatewayStoreReply, GatewayStoreRequest } from '../../proto/gen/flyball/v1/gateway_store_pb.ts';
 import type { LateStoreReply, LateStoreRequest } from '../../proto/gen/flyball/v1/late_store_pb.ts';
 import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v1/task_store_pb.ts';
@@ -36,6 +36,7 @@ import type { SharedTasks } from '../tasks/shared-tasks.ts';
 import { handleTaskRequest } from '../tasks/task-requests.ts';
 import { KeyPush } from './key-push.ts';
 import { LabelPush, type LabelSource } from './label-push.ts';
+import { OutdatedSidecars } from './outdated-sidecars.ts';
 import { type DelayStatus, OwnerDelay } from './owner-delay.ts';
 import { toOwnersMessage } from './owners-message.ts';
 import { PeerPush } from './peer-push.ts';
@@ -79,7 +80,7 @@ export type SidecarServerOptions = {
   readonly workloadOf?: ((sidecar: SidecarIdentity) => string | undefined) | undefined;
   readonly notices: Pick<ReplicaNotices, 'runaway'>;
   readonly stops: Pick<ReplicaStops, 'acceptReport'>;
-  readonly stopAcknowledgements: Pick<StopAcknowledgements, 'expect' | 'record' | 'setList'>;
+  readonly stopAcknowledgements: Pick<StopAcknowledgements, 'record' | 'setList'>;
   readonly quarantines: Pick<QuarantineRecorder, 'record'>;
   readonly page: UsageReceiver;
   /** The source of pod labels; undefined outside Kubernetes. */
@@ -95,6 +96,15 @@ export type SidecarServerOptions = {
   ownersAcknowledged(sidecar: string, revision: number, requestedShards: ReadonlySet<number>): void;
   /** Called when the sidecar is known to be dead. `successor` is the process that has replaced it, if any. */
   removeSidecar(sidecar: string, death: SidecarDeath, successor: string | undefined): void;
+};
+
+/** A sidecar of version 0.7 turns a feature off if its flag is absent from the `Welcome`. */
+const CAPABILITIES = {
+  storesTasks: true,
+  storesOpenJobs: true,
+  listsGatewayPeers: true,
+  storesGatewayRecords: true,
+  keepsApprovals: true,
 };
 
 /** Debounce interval for messages about owners. It grows with the fleet, because every sidecar acknowledges each one. */
@@ -150,6 +160,7 @@ export class SidecarServer implements SidecarStreamListener {
   sidecarSettings = '';
   readonly #options: SidecarServerOptions;
   readonly #delay: OwnerDelay;
+  readonly #outdated: OutdatedSidecars;
   readonly #workQueue: RoundRobinQueue;
   readonly #push: PolicyPush;
   readonly #labels: LabelPush;
@@ -177,6 +188,7 @@ export class SidecarServer implements SidecarStreamListener {
     this.#keys = new KeyPush(options.gateways.keys);
     this.#push = new PolicyPush(options.clock);
     this.#delay = new OwnerDelay(options.clock, options.log);
+    this.#outdated = new OutdatedSidecars(options.clock, options.log);
     this.#workQueue = new RoundRobinQueue(options.clock, (waitMs) => this.#delay.recordWait(waitMs));
   }
 
@@ -185,7 +197,12 @@ export class SidecarServer implements SidecarStreamListener {
     return this.#delay.status;
   }
 
-  /** Whether a gateway of this namespace that enforces key records is connected. */
+  /** The sidecars that were recently rejected as too old, as NAMESPACE/NAME. */
+  get outdated(): readonly string[] {
+    return this.#outdated.recent;
+  }
+
+  /** Whether a gateway of this namespace is connected. */
   hasGatewayIn(namespace: string): boolean {
     return this.#keys.hasGatewayIn(namespace);
   }
@@ -258,7 +275,12 @@ export class SidecarServer implements SidecarStreamListener {
     }
   }
 
-  greeted(stream: SidecarStream, sidecar: SidecarIdentity, stops: string): void {
+  greeted(stream: SidecarStream, sidecar: SidecarIdentity, hello: Hello): void {
+    // Version 0.7 added this flag. An older sidecar would skip the policies that it cannot parse.
+    if (!hello.acknowledgesStops) {
+      stream.end(this.#outdated.reject(sidecar));
+      return;
+    }
     const { register } = this.#options;
     const { instance } = sidecar;
     if (register.isInstanceIdInUse(sidecar))
@@ -278,8 +300,7 @@ export class SidecarServer implements SidecarStreamListener {
       old.end('superseded by newer streams from the same sidecar');
     if (register.namesakesOf(sidecar).some((other) => this.#connected.has(other)))
       this.#logNamesakes(sidecar);
-    this.#reportedStops.set(stream, stops);
-    if (stream.acknowledgesStops) this.#options.stopAcknowledgements.expect(instance);
+    this.#reportedStops.set(stream, hello.stops);
     this.#welcome(stream, sidecar);
     register.add(sidecar);
   }
@@ -499,12 +520,8 @@ export class SidecarServer implements SidecarStreamListener {
         value: {
           replica: this.#options.replica,
           lineage,
-          storesTasks: true,
-          storesOpenJobs: true,
-          listsGatewayPeers: true,
-          storesGatewayRecords: true,
+          ...CAPABILITIES,
           sidecarSettings: this.sidecarSettings,
-          keepsApprovals: true,
           reportEveryMs: this.#options.page.reportEveryMs,
           ...this.resumeAt,
         },

@@ -72,8 +72,8 @@ export function toSharedResponse(message: ResponseMessage): ConnectResponse {
 
 /** Receives the events of a stream. */
 export interface SidecarStreamListener {
-  /** Called once, after the hello. The stream is not read again before `resume`. `stops` is `Hello.stops`. */
-  greeted(stream: SidecarStream, sidecar: SidecarIdentity, stops: string): void;
+  /** Called once, after the hello. The stream is not read again before `resume`. */
+  greeted(stream: SidecarStream, sidecar: SidecarIdentity, hello: Hello): void;
   applied(sidecar: SidecarIdentity, revision: number, problem: string): void;
   stopsApplied(sidecar: SidecarIdentity, revision: number): void;
   /**
@@ -124,8 +124,6 @@ const MAX_SENTENCES = 512;
 export class SidecarStream implements Worker {
   /** `Hello.is_gateway`. */
   isGateway = false;
-  /** `Hello.acknowledges_stops`. */
-  acknowledgesStops = false;
   readonly #clock: Clock;
   readonly #call: ConnectCall;
   readonly #verified: VerifiedIdentity | 'anybody';
@@ -351,10 +349,9 @@ export class SidecarStream implements Worker {
     checkCertificate(this.#call.getAuthContext().sslPeerCertificate, sidecar);
     this.#sidecar = sidecar;
     this.isGateway = hello.isGateway;
-    this.acknowledgesStops = hello.acknowledgesStops;
     this.#helloTimer.cancel();
     this.#isReading = false;
-    this.#listener.greeted(this, sidecar, hello.stops);
+    this.#listener.greeted(this, sidecar, hello);
   }
 
   /** Ends the stream, and sends the problem to the sidecar. */

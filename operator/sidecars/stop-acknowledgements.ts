@@ -13,12 +13,12 @@ import { nameOf } from './sidecar-hello.ts';
 export const ACKNOWLEDGE_MS = 3_000;
 
 /**
- * `instance` is undefined for a pod whose sidecar is not registered, or that has none. `elsewhere` means that the sidecar
- * is connected only to other replicas, as it is for a moment after this one has started.
+ * `instance` is undefined for a pod whose sidecar is not registered, or that has none. A sidecar also counts as
+ * `connected` if it is connected only to other replicas, as it is for a moment after this one has started.
  */
 export type StopEnforcer = Enforcer & {
   readonly instance: string | undefined;
-  readonly link: 'connected' | 'elsewhere' | 'disconnected' | 'no-sidecar';
+  readonly link: 'connected' | 'disconnected' | 'no-sidecar';
 };
 
 type Options = {
@@ -29,7 +29,7 @@ type Options = {
 
 export class StopAcknowledgements {
   readonly #options: Options;
-  /** The acknowledged revision by instance id. Sidecars that are too old to acknowledge have no entry. */
+  /** The acknowledged revision by instance id. */
   readonly #applied = new Map<string, number>();
   /** Called with the instance after each acknowledgement, and without one after each new list. */
   readonly #listeners = new Set<(instance?: string) => void>();
@@ -46,11 +46,6 @@ export class StopAcknowledgements {
     this.#list = list;
     this.#since = new Map(list.stops.map(keyOf).map((key) => [key, this.#since.get(key) ?? list.revision]));
     for (const listener of this.#listeners) listener();
-  }
-
-  /** Call it when a sidecar connects whose version acknowledges stops. */
-  expect(instance: string): void {
-    this.#applied.getOrInsert(instance, 0);
   }
 
   /** Records the revision of the list that a sidecar enforces. */
@@ -117,8 +112,7 @@ export class StopAcknowledgements {
   /** Why the stop is not confirmed; undefined if it is. A sidecar keeps its stops when it loses its connection. */
   #causeOf({ instance, link }: StopEnforcer, since: number | undefined): MissCause | undefined {
     if (this.#hasApplied(instance, since)) return undefined;
-    if (link === 'disconnected' || link === 'no-sidecar') return link;
-    return link === 'elsewhere' || this.#applied.has(instance ?? '') ? 'unresponsive' : 'outdated';
+    return link === 'connected' ? 'unresponsive' : link;
   }
 
   #hasApplied(instance: string | undefined, since = Number.POSITIVE_INFINITY): boolean {

@@ -17,20 +17,25 @@ export type SavedStart = { readonly file: string; readonly revision: number };
  * is undefined if policies do not persist across restarts.
  */
 export function checkReplicas(
-  { connected, lost, foreign }: ReplicaCounts,
+  { connected, lost, foreign, outdated }: ReplicaCounts,
   revision: number,
   saved: SavedStart | undefined,
 ): ReadinessCheck {
+  const total = connected + lost + foreign + outdated;
+  if (outdated > 0) {
+    const detail = `${outdated} of ${total} control replicas are older than version 0.7 and are ignored: upgrade the control plane.`;
+    return report('control', false, detail);
+  }
   if (foreign > 0) {
     const way =
       saved === undefined
         ? 'restart the sidecar to switch to it'
         : `to switch to it, delete ${saved.file} and restart the sidecar, or replace its pod`;
-    const detail = `${foreign} of ${connected + lost + foreign} control replicas use another registry and are ignored: ${way}.`;
+    const detail = `${foreign} of ${total} control replicas use another registry and are ignored: ${way}.`;
     return report('control', false, detail);
   }
   if (connected > 0)
-    return report('control', true, `${connected} of ${connected + lost} control replicas are connected.`);
+    return report('control', true, `${connected} of ${total} control replicas are connected.`);
   return report('control', false, `No control replica is connected: ${effectOf(revision, saved)}.`);
 }
 

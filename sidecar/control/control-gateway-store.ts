@@ -31,8 +31,7 @@ export class ControlGatewayStore {
   #savedSecret: Uint8Array | undefined;
 
   /**
-   * `streams` returns the streams to the replicas that store the records of gateways. `secretFile` keeps the secret for
-   * a start during an outage.
+   * `streams` returns the streams that are connected now. `secretFile` keeps the secret for a start during an outage.
    */
   constructor(streams: () => readonly ReplicaStream[], clock: Clock, secretFile?: SavedFile) {
     this.#clock = clock;
@@ -42,7 +41,7 @@ export class ControlGatewayStore {
       streams,
       send: (stream, number, operation) =>
         stream.send({ message: { case: 'gatewayRequest', value: { number, operation } } }),
-      noReplica: 'the control plane is unavailable, or older than version 0.7',
+      noReplica: 'the control plane is unavailable',
       noReply: 'the control plane did not reply in time',
     });
   }

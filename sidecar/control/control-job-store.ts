@@ -12,14 +12,13 @@ import type { ReplicaStream } from './link/replica-stream.ts';
 
 type Operation = NonNullable<MessageInitShape<typeof LateStoreRequestSchema>['operation']>;
 
-const NO_REPLICA =
-  'no connected replica stores open jobs; if /readyz shows a connection, upgrade the control plane';
+const NO_REPLICA = 'the control plane, which stores open jobs, is unavailable';
 
 export class ControlJobStore implements JobStore {
   readonly #streams: () => readonly ReplicaStream[];
   readonly #requests: ReplicaRequests<Operation, LateStoreReply>;
 
-  /** `streams` returns the streams to the replicas that store open jobs. */
+  /** `streams` returns the streams that are connected now. */
   constructor(streams: () => readonly ReplicaStream[], clock: Clock) {
     this.#streams = streams;
     this.#requests = new ReplicaRequests({

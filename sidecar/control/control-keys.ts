@@ -40,7 +40,7 @@ export class ControlKeys {
   /** The file in the cache; undefined if nothing is saved. */
   readonly file: SavedFile | undefined;
   readonly #capShard: number;
-  /** The caps that each replica has sent. A replica of version 0.6 sends none. */
+  /** The caps that each replica has sent. */
   readonly #capsAt = new WeakMap<ReplicaStream, KeyIndex>();
   /** The start of the list that each replica is sending. */
   readonly #partial = new WeakMap<ReplicaStream, KeyRecord[]>();
@@ -64,7 +64,7 @@ export class ControlKeys {
       context.store.recordKeys(records, records.some(isCap) ? context.streamOf(this.#capShard) : undefined);
     keys.isKnownToOwner = (cap) => {
       const owner = context.streamOf(this.#capShard);
-      return !owner?.storesGatewayRecords || this.#capsAt.get(owner)?.covers(cap) === true;
+      return owner === undefined || this.#capsAt.get(owner)?.covers(cap) === true;
     };
     keys.areKnown = false;
     keys.onChange(() => this.#save());

@@ -129,16 +129,11 @@ export class ControlPlane {
     this.sent = new SentSettings(folder, options.log);
     this.prices = new ControlPrices(folder, options.log);
     this.labels = new ControlLabels({ ...options, folder, changed: () => this.reapplyPolicies() });
-    this.approvals = new ControlApprovals(
-      () => this.#link?.taskStreams.filter(({ keepsApprovals }) => keepsApprovals) ?? [],
-      options.clock,
-    );
-    this.jobs = new ControlJobStore(
-      () => this.#link?.streams.filter(({ storesOpenJobs }) => storesOpenJobs) ?? [],
-      options.clock,
-    );
+    const streams = () => this.#link?.streams ?? [];
+    this.approvals = new ControlApprovals(streams, options.clock);
+    this.jobs = new ControlJobStore(streams, options.clock);
     this.gatewayStore = new ControlGatewayStore(
-      () => this.#link?.streams.filter(({ storesGatewayRecords }) => storesGatewayRecords) ?? [],
+      streams,
       options.clock,
       folder === undefined
         ? undefined
@@ -156,9 +151,9 @@ export class ControlPlane {
       (part) => part?.file ?? [],
     );
     this.#saved = folder === undefined ? undefined : new SavedPolicies(folder, options.log, companions);
-    this.#tasks = new ControlTaskStore(() => this.#link?.taskStreams ?? [], options.clock);
-    this.peers = new ControlPeers(() => this.#link?.streams ?? [], options.log);
-    this.usage = new UsageReporter(() => this.#link?.streams ?? [], options.clock);
+    this.#tasks = new ControlTaskStore(streams, options.clock);
+    this.peers = new ControlPeers(streams);
+    this.usage = new UsageReporter(streams, options.clock);
     this.#owners = new OwnerClient({
       clock: options.clock,
       // With revision 0, an owner denies the calls under a limit that it lacks, instead of leaving them uncounted.
@@ -302,7 +297,7 @@ export class ControlPlane {
   }
 
   get #replicas(): ReplicaCounts {
-    return this.#link?.counts ?? { connected: 0, lost: 0, foreign: 0 };
+    return this.#link?.counts ?? { connected: 0, lost: 0, foreign: 0, outdated: 0 };
   }
 
   /** The active limits whose owner is unavailable. */
@@ -435,9 +430,10 @@ export class ControlPlane {
       revision,
       place,
       pricesDigest: this.prices.digest,
-      followsLabels: true,
       isGateway: this.#keys !== undefined,
       stops: this.#stops.report,
+      // A replica of version 0.7 turns a feature off if its flag is absent.
+      followsLabels: true,
       acknowledgesStops: true,
     };
   }
@@ -464,9 +460,9 @@ function observe(
   { replicas, ownerless }: { replicas(): ReplicaCounts; ownerless(): readonly OwnerlessLimit[] },
 ): void {
   metrics.controlReplicas.observe((set) => {
-    const { connected, lost, foreign } = replicas();
+    const { connected, lost, foreign, outdated } = replicas();
     set({ state: 'connected' }, connected);
-    set({ state: 'lost' }, lost);
+    set({ state: 'lost' }, lost + outdated);
     set({ state: 'foreign' }, foreign);
   });
   metrics.ownerlessLimits.observe((set) => {

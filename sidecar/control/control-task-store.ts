@@ -17,14 +17,13 @@ import type { ReplicaStream } from './link/replica-stream.ts';
 
 type Operation = NonNullable<MessageInitShape<typeof TaskStoreRequestSchema>['operation']>;
 
-const NO_REPLICA =
-  'the control plane, which stores tasks, is unavailable; try again later. If /readyz shows that it is connected, upgrade older replicas';
+const NO_REPLICA = 'the control plane, which stores tasks, is unavailable; try again later';
 const NO_REPLY = 'the control plane did not reply to a task request in time; try again';
 
 export class ControlTaskStore implements TaskStore {
   readonly #requests: ReplicaRequests<Operation, TaskStoreReply>;
 
-  /** `streams` returns the streams to the replicas that store tasks. */
+  /** `streams` returns the streams that are connected now. */
   constructor(streams: () => readonly ReplicaStream[], clock: Clock) {
     this.#requests = new ReplicaRequests({
       clock,

@@ -5,7 +5,7 @@ import type { ReplicaStream } from './link/replica-stream.ts';
 
 type Stream = Pick<ReplicaStream, 'isFull' | 'send'>;
 
-/** Sends each change in the observed traffic once per stream. Older replicas ignore these reports. */
+/** Sends each change in the observed traffic once per stream. */
 export class TrafficReporter {
   readonly #streams: () => readonly Stream[];
   /** For each stream, `changedAtMs` of the last report sent on it. */

@@ -31,7 +31,7 @@ const REPEAT_MS = 10_000;
  */
 const DECISIONS_INTERVAL_PRODUCT_MS = 150_000;
 
-/** Sends periodic usage reports once `start` is called. Skips replicas whose version does not support them. */
+/** Sends periodic usage reports once `start` is called. */
 export class UsageReporter {
   readonly #streams: () => readonly ReportStream[];
   readonly #clock: Clock;
@@ -46,7 +46,7 @@ export class UsageReporter {
 
   /** `streams` returns the streams that are connected now. */
   constructor(streams: () => readonly ReportStream[], clock: Clock) {
-    this.#streams = () => streams().filter(({ reportEveryMs }) => reportEveryMs > 0);
+    this.#streams = streams;
     this.#clock = clock;
   }
 

@@ -48,7 +48,7 @@ it('keeps the values of two gateways apart, and leaves the number of replicas to
   expect(specsOf('Service').map(({ ports }) => ports[0].port)).toEqual([443, 80]);
   expect(specsOf('Deployment').map(({ replicas }) => replicas)).toEqual([undefined, 2]);
   expect(specsOf('Deployment').map((spec) => readAgentPod(spec.template))).toMatchObject([
-    { isGateway: true, injectedLabels: { labels: { team: 'a' } }, upstreams: { names: ['fast', 'mail'] } },
+    { isGateway: true, upstreams: { names: ['fast', 'mail'] } },
     { isGateway: true, upstreams: { names: [] } },
   ]);
 });

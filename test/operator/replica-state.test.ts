@@ -13,6 +13,7 @@ const STATE: ReplicaState = {
   cluster: undefined,
   shards: new Map(),
   isAwaitingSidecars: false,
+  outdated: [],
   delay: { standingMs: { replica: 0, sidecars: 0 }, overload: undefined },
   sidecars: [],
   missing: [],

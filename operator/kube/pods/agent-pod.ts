@@ -2,8 +2,7 @@
 
 import type { V1Pod } from '@kubernetes/client-node';
 import type { PodUpstreams } from '../../../core/names/policy-warnings.ts';
-import type { Selectable } from '../../../core/policy/plan.ts';
-import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../../core/policy/value/selector.ts';
+import type { LabelSet } from '../../../core/policy/value/selector.ts';
 import { calledGatewayOf } from '../../inject/gateway-caller.ts';
 import { UNGOVERNED } from '../../inject/injection.ts';
 import { namedVariables } from '../../inject/own-variables.ts';
@@ -27,8 +26,6 @@ export type AgentPod = {
   readonly isGateway?: true;
   /** The namespace of the gateway that the pod calls. Set only for the role `gateway-caller`. */
   readonly calledGateway?: string | undefined;
-  /** The labels with which its sidecar starts. Set only for a pod with a sidecar. */
-  readonly injectedLabels?: Selectable;
   /** Set only for a pod with a sidecar. */
   readonly upstreams?: PodUpstreams;
   /** Whether the pod needs a sidecar. Set only for a pod without one. */
@@ -91,10 +88,9 @@ function readInjected(
   pod: Partial<Pod> & Json<Pick<V1Pod, 'status'>>,
   sidecar: Container,
   agent: string | undefined,
-): Pick<AgentPod, 'injectedLabels' | 'startup' | 'claim' | 'upstreams'> {
-  const injectedLabels = readInjectedLabels(sidecar, String(pod.metadata?.namespace));
-  const claim = readPodClaim(pod, { agent, labels: injectedLabels.labels });
-  return { injectedLabels, startup: readStartupPeriod(pod), claim, upstreams: readUpstreams(sidecar) };
+): Pick<AgentPod, 'startup' | 'claim' | 'upstreams'> {
+  const claim = readPodClaim(pod, { agent, labels: readInjectedLabels(sidecar) });
+  return { startup: readStartupPeriod(pod), claim, upstreams: readUpstreams(sidecar) };
 }
 
 /** Reads the sidecar's variables, because an annotation that was changed after injection has no effect. */
@@ -107,17 +103,10 @@ function readUpstreams(sidecar: Container): PodUpstreams {
   };
 }
 
-/** Reads the variables that injection has given to the sidecar's container. */
-function readInjectedLabels({ env }: Container, namespace: string): Selectable {
-  const read = (variable: string): LabelSet => {
-    const value = env?.findLast(({ name }) => name === variable)?.value ?? '';
-    const pairs = value.matchAll(/([^,=]+)=([^,]*)/g);
-    return Object.fromEntries(Array.from(pairs, ([, key, text]) => [key, text]));
-  };
-  return {
-    labels: read('FLYBALL_LABELS'),
-    namespaceLabels: { ...read('FLYBALL_NAMESPACE_LABELS'), [NAMESPACE_NAME_LABEL]: namespace },
-  };
+/** Reads the pod labels that injection has given to the sidecar's container. */
+function readInjectedLabels({ env }: Container): LabelSet {
+  const value = env?.findLast(({ name }) => name === 'FLYBALL_LABELS')?.value ?? '';
+  return Object.fromEntries(Array.from(value.matchAll(/([^,=]+)=([^,]*)/g), ([, key, text]) => [key, text]));
 }
 
 export function byNamespace<Item extends AgentPod>(

@@ -14,7 +14,7 @@ import type { PolicyResource } from '../policies/policy-resource.ts';
 import { type HubView, toHubVerdict } from './hub-verdict.ts';
 import { isAgent, type PodSelection, type SelectablePods, selectPods } from './pod-selection.ts';
 import type { FoundWarnings } from './policy-warnings.ts';
-import { findMisselected, type LabelLag, lacksLabels } from './sidecar-labels.ts';
+import { type LabelLag, lacksLabels } from './sidecar-labels.ts';
 
 /** A running pod. */
 export type RunningPod = AgentPod & {
@@ -174,8 +174,6 @@ function toEnforced(
   if (parsed.kind === 'invalid') return { ...toAccepted(resource), reason: 'NotAccepted' };
   if (revision === undefined)
     return { status: 'Unknown', reason: 'NotPublished', message: 'the policy has not been published yet' };
-  const outdated = toOutdatedVerdict(parsed.policy, late, view);
-  if (outdated !== undefined) return outdated;
   const withoutSidecar = toSidecarVerdict({ pods, ...rest }, view);
   if (withoutSidecar !== undefined) return withoutSidecar;
   if (pods.length === 0)
@@ -194,6 +192,11 @@ function toEnforced(
   if (lacksOwner(parsed.policy, view)) return OWNER_MISSING;
   const withoutHub = toHubVerdict(parsed.policy, view.hub);
   if (withoutHub !== undefined) return withoutHub;
+  const outdated = late.filter(({ isOutdated }) => isOutdated);
+  if (outdated.length > 0) {
+    const message = `these sidecars are too old to read all policies: ${namesOf(outdated)}. Run kubectl flyball upgrade -n NAMESPACE`;
+    return { status: 'False', reason: 'SidecarsOutdated', message };
+  }
   const enforcing = `${pods.length - late.length}/${pods.length} sidecars at revision ${revision}`;
   if (late.length > 0)
     return {
@@ -213,31 +216,6 @@ function toEnforced(
         message: `${enforcing}; Shadow mode records denials but does not enforce them`,
       }
     : { status: 'True', reason: 'Enforced', message: `${enforcing}${toRemarks(rest)}` };
-}
-
-/**
- * Returns the `Enforced` condition for when some sidecars are too old to enforce the policy. Returns undefined if none
- * is.
- */
-function toOutdatedVerdict(
-  policy: Policy,
-  late: readonly RunningPod[],
-  view: ClusterView,
-): Verdict | undefined {
-  const isNew = policy.customParts !== undefined || policy.limits.some(({ overrides }) => overrides);
-  const cause = [
-    {
-      pods: findMisselected(policy, view),
-      what: 'labels have changed, and these sidecars are too old to apply label updates',
-    },
-    {
-      pods: late.filter(({ isOutdated }) => isNew && isOutdated),
-      what: 'these sidecars are too old for custom keys and overrides',
-    },
-  ].find(({ pods }) => pods.length > 0);
-  if (cause === undefined) return undefined;
-  const message = `${cause.what}: ${namesOf(cause.pods)}. Run kubectl flyball upgrade -n NAMESPACE`;
-  return { status: 'False', reason: 'SidecarsOutdated', message };
 }
 
 function isDisconnected(pod: RunningPod): boolean {

@@ -28,6 +28,7 @@ import {
   type LinkContext,
   type LinkVerdict,
   MAX_BACKOFF_MS,
+  type Rejection,
   type ReplicaConnection,
   ReplicaLink,
 } from './replica-link.ts';
@@ -83,8 +84,8 @@ export type ControlLinkOptions = {
   readonly log: Log;
 };
 
-/** The number of replicas in each state. A `foreign` replica uses a different registry. */
-export type ReplicaCounts = { readonly connected: number; readonly lost: number; readonly foreign: number };
+/** The number of replicas in each state. */
+export type ReplicaCounts = Readonly<Record<'connected' | 'lost' | Rejection, number>>;
 
 /** The replicas and shard owners, as last announced. */
 type OwnerTable = {
@@ -98,6 +99,7 @@ type OwnerTable = {
 /** How often a sidecar that is shutting down checks for a connected replica. */
 const LEAVE_POLL_MS = 50;
 
+const OUTDATED = 'control replica is older than version 0.7 and is ignored: upgrade the control plane';
 const FOREIGN = 'control replica uses another registry and is ignored: restart this sidecar to switch to it';
 const FOREIGN_TO_SAVED =
   'control replica uses another registry and is ignored: to switch to it, delete the saved policies file and restart this sidecar, or replace its pod';
@@ -113,7 +115,7 @@ export class ControlLink {
   #wasConnected = false;
   #fleetSize = 0;
   /** The last logged problem of each link, by address. */
-  readonly #loggedProblems = new Map<string, 'lost' | 'foreign'>();
+  readonly #loggedProblems = new Map<string, 'lost' | Rejection>();
   /** The lineage of the registry in use; empty until the first welcome message. */
   #lineage: string;
 
@@ -143,13 +145,6 @@ export class ControlLink {
     return owner === undefined ? undefined : this.#connectionTo(owner)?.stream;
   }
 
-  /** The streams to the replicas that store tasks. */
-  get taskStreams(): readonly ReplicaStream[] {
-    return [...this.#links.values()].flatMap(({ connection }) =>
-      connection?.stream.storesTasks ? connection.stream : [],
-    );
-  }
-
   /** One stream to each connected replica. */
   get streams(): readonly ReplicaStream[] {
     return [...this.#links.values()].flatMap(({ connection }) => connection?.stream ?? []);
@@ -165,8 +160,9 @@ export class ControlLink {
   get counts(): ReplicaCounts {
     const links = [...this.#links.values()].filter(({ spareFor }) => spareFor === undefined);
     const connected = links.filter(({ connection }) => connection !== undefined).length;
-    const foreign = links.filter(({ isForeign }) => isForeign).length;
-    return { connected, foreign, lost: links.length - connected - foreign };
+    const foreign = links.filter(({ rejection }) => rejection === 'foreign').length;
+    const outdated = links.filter(({ rejection }) => rejection === 'outdated').length;
+    return { connected, foreign, outdated, lost: links.length - connected - foreign - outdated };
   }
 
   /** Ends the long delays of a large fleet. Call it if the connected replicas may be unable to announce the others. */
@@ -229,7 +225,9 @@ export class ControlLink {
     return undefined;
   }
 
-  #judge({ replica, lineage }: Welcome): LinkVerdict {
+  #judge({ replica, lineage, storesGatewayRecords }: Welcome): LinkVerdict {
+    // A welcome has no version, but version 0.7 added this flag.
+    if (!storesGatewayRecords) return 'outdated';
     if (this.#lineage !== '' && lineage !== this.#lineage) return 'foreign';
     this.#lineage = lineage;
     return this.#connectionTo(replica) === undefined ? 'taken' : 'spare';
@@ -301,7 +299,7 @@ export class ControlLink {
   }
 
   #applyOwners({ revision, replicas, shards, sidecars }: Owners): void {
-    // A replica up to 0.4 announces no size.
+    // A replica that has just started may not know the size yet.
     this.#fleetSize = sidecars || this.#fleetSize;
     if (revision <= this.#owners.revision) return;
     this.#owners = {
@@ -366,7 +364,7 @@ export class ControlLink {
   #logChange(link: ReplicaLink, problem: Problem | undefined): void {
     const { log, keptIn } = this.#options;
     const { address } = link;
-    const trouble = link.isForeign ? 'foreign' : problem && 'lost';
+    const trouble = link.rejection ?? (problem && 'lost');
     if (trouble === this.#loggedProblems.get(address)) return;
     if (trouble === undefined) {
       this.#loggedProblems.delete(address);
@@ -374,7 +372,9 @@ export class ControlLink {
       return;
     }
     this.#loggedProblems.set(address, trouble);
-    if (trouble === 'foreign' && keptIn !== undefined) log.error(FOREIGN_TO_SAVED, { address, file: keptIn });
+    if (trouble === 'outdated') log.error(OUTDATED, { address });
+    else if (trouble === 'foreign' && keptIn !== undefined)
+      log.error(FOREIGN_TO_SAVED, { address, file: keptIn });
     else if (trouble === 'foreign') log.error(FOREIGN, { address });
     else log.warn('control replica is not connected', { address, ...toFields(problem) });
   }

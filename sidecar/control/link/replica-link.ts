@@ -7,12 +7,19 @@ import type { StreamAccess } from './control-access.ts';
 import { type ControlMessage, type Hello, ReplicaStream } from './replica-stream.ts';
 
 /**
+ * Why a replica's messages are ignored.
+ * - `foreign`: it uses another registry.
+ * - `outdated`: it is older than version 0.7.
+ */
+export type Rejection = 'foreign' | 'outdated';
+
+/**
  * What happens to a link after its replica's welcome.
  * - `taken`: the link is used.
  * - `spare`: another link leads to the same replica, so this one stays idle until `connect` is called again.
- * - `foreign`: the replica uses another registry, so its messages are ignored.
+ * - a `Rejection`: the stream is closed, and the link tries again later.
  */
-export type LinkVerdict = 'taken' | 'spare' | 'foreign';
+export type LinkVerdict = 'taken' | 'spare' | Rejection;
 
 /** State shared by all links of a sidecar. */
 export type LinkContext = {
@@ -33,7 +40,7 @@ type LinkState =
       readonly kind: 'waiting';
       readonly timer: Timer;
       readonly untilMs: number;
-      readonly isForeign: boolean;
+      readonly rejection: Rejection | undefined;
     }
   /** `stream` is undefined while the credentials are read. */
   | { readonly kind: 'connecting'; readonly stream: ReplicaStream | undefined }
@@ -45,11 +52,8 @@ export type ReplicaConnection = { readonly stream: ReplicaStream; readonly repli
 /** A stream that lasted this long was healthy, so its end resets the backoff. */
 const STEADY_MS = 10_000;
 
-/**
- * A replica that uses a different registry is treated as having failed this many times, so that it is retried with the
- * longest backoff.
- */
-const FOREIGN_FAILURES = 10;
+/** A rejected replica is treated as having failed this many times, so that it is retried with the longest backoff. */
+const REJECTED_FAILURES = 10;
 
 const FIRST_MS = 1_000;
 
@@ -79,9 +83,9 @@ export class ReplicaLink {
     return this.#state.kind === 'connected' ? this.#state : undefined;
   }
 
-  /** Whether the replica is known to use another registry. */
-  get isForeign(): boolean {
-    return this.#state.kind === 'waiting' && this.#state.isForeign;
+  /** Why the last attempt rejected the replica; undefined if it did not. */
+  get rejection(): Rejection | undefined {
+    return this.#state.kind === 'waiting' ? this.#state.rejection : undefined;
   }
 
   /**
@@ -93,16 +97,16 @@ export class ReplicaLink {
 
   /** Connects after the delay, and reconnects from then on. Call it only while the link is idle. */
   connect(delayMs: number): void {
-    this.#wait(delayMs, false);
+    this.#wait(delayMs);
   }
 
   /** Shortens the backoff to `delayMs`. Call it when other replicas have announced this link's replica. */
   shortenBackoff(delayMs: number): void {
     const state = this.#state;
-    if (state.kind !== 'waiting' || state.isForeign) return;
+    if (state.kind !== 'waiting' || state.rejection !== undefined) return;
     if (state.untilMs <= this.#context.clock.nowMs() + delayMs) return;
     state.timer.cancel();
-    this.#wait(delayMs, false);
+    this.#wait(delayMs);
   }
 
   /** Closes the stream once the replica has received what was sent, and leaves the link idle. Never rejects. */
@@ -110,9 +114,9 @@ export class ReplicaLink {
     return this.#becomeIdle(undefined);
   }
 
-  #wait(delayMs: number, isForeign: boolean): void {
+  #wait(delayMs: number, rejection?: Rejection): void {
     const timer = this.#context.clock.after(delayMs, () => void this.#open());
-    this.#state = { kind: 'waiting', timer, untilMs: this.#context.clock.nowMs() + delayMs, isForeign };
+    this.#state = { kind: 'waiting', timer, untilMs: this.#context.clock.nowMs() + delayMs, rejection };
   }
 
   async #becomeIdle(replica: string | undefined): Promise<void> {
@@ -150,7 +154,7 @@ export class ReplicaLink {
       this.#state = { kind: 'connected', stream, replica, sinceMs: this.#context.clock.nowMs() };
     } else {
       void this.#becomeIdle(replica);
-      if (verdict === 'foreign') this.#wait(backoffMs(FOREIGN_FAILURES, Math.random(), 'unknown'), true);
+      if (verdict !== 'spare') this.#wait(backoffMs(REJECTED_FAILURES, Math.random(), 'unknown'), verdict);
     }
     this.#context.changed(this);
   }
@@ -161,7 +165,7 @@ export class ReplicaLink {
     this.#failures = wasSteady ? 1 : this.#failures + 1;
     this.#isKnown ||= wasSteady;
     const delayMs = backoffMs(this.#failures, Math.random(), this.#isKnown ? 'known' : 'unknown');
-    this.#wait(delayMs + this.#context.extraBackoffMs(this), false);
+    this.#wait(delayMs + this.#context.extraBackoffMs(this));
     this.#context.changed(this, problem);
   }
 }

@@ -68,13 +68,8 @@ const CONNECT = toDefinition(ControlService.method.connect);
 /** A gRPC stream to one replica. The constructor connects and sends the hello message. */
 export class ReplicaStream {
   /** These fields come from the replica's welcome message. */
-  storesTasks = false;
-  storesOpenJobs = false;
-  listsGatewayPeers = false;
-  storesGatewayRecords = false;
   sidecarSettings = '';
   resumeAt: Pick<Welcome, 'healthPort' | 'isOnCluster'> | undefined;
-  keepsApprovals = false;
   reportEveryMs = 0;
   readonly #clock: Clock;
   readonly #listener: ReplicaStreamListener;
@@ -158,13 +153,8 @@ export class ReplicaStream {
     try {
       if (message.case === 'welcome' && !this.#isWelcome) {
         this.#isWelcome = true;
-        this.storesTasks = message.value.storesTasks;
-        this.storesOpenJobs = message.value.storesOpenJobs;
         this.sidecarSettings = message.value.sidecarSettings;
-        this.listsGatewayPeers = message.value.listsGatewayPeers;
-        this.storesGatewayRecords = message.value.storesGatewayRecords;
         this.resumeAt = message.value;
-        this.keepsApprovals = message.value.keepsApprovals;
         this.reportEveryMs = message.value.reportEveryMs;
         this.#timeout?.cancel();
         this.#listener.welcomed(message.value);

@@ -326,12 +326,6 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
     /kubectl flyball upgrade -n agents/,
   ],
   [
-    'labels-not-followed',
-    // The sidecar was injected without labels.
-    { replicas: [replicaOf({ store: 'well', followsLabels: false })] },
-    /deployment\/review in agents: the sidecars of 1 pod still select.*kubectl flyball upgrade -n agents/,
-  ],
-  [
     'policy-not-accepted',
     policies(
       policyOf(

@@ -19,9 +19,6 @@ const RUN_BY: Readonly<Record<string, string>> = {
   'calls-past-sidecar': 'e2e/default-chart/bypasses.ts',
 };
 
-/** Checks that take their fix from another check, whose test runs it. */
-const SHARED_WITH: Readonly<Record<string, string>> = { 'labels-not-followed': 'sidecar-outdated' };
-
 /** Checks whose fix is prose, because no command can apply it from where the doctor runs. */
 const NO_COMMAND = [
   'clock-off',
@@ -48,7 +45,7 @@ describe("the doctor's fixes", () => {
       read(file).includes(check) ? [check] : [],
     );
     const known = [...run, ...elsewhere, ...NO_COMMAND];
-    const notRun = NAMES.filter((name) => !known.includes(SHARED_WITH[name] ?? name));
+    const notRun = NAMES.filter((name) => !known.includes(name));
     expect(notRun, 'no test runs their fix: use Doctor.fix of e2e/doctor.ts, or add a row to RUN_BY').toEqual(
       [],
     );

@@ -171,7 +171,6 @@ export function replicaOf({
   distrust,
   missing = [],
   traffic,
-  followsLabels = true,
 }: {
   readonly store: ControlView['store'];
   readonly storeProblem?: string;
@@ -181,7 +180,6 @@ export function replicaOf({
   readonly distrust?: string;
   readonly missing?: readonly Pick<ControlView['missing'][number], 'namespace' | 'name' | 'missingMs'>[];
   readonly traffic?: PodTraffic;
-  readonly followsLabels?: boolean;
 }): ClusterSnapshot['replicas'][number] {
   // Only these fields of the view are read.
   return {
@@ -194,7 +192,7 @@ export function replicaOf({
       missing,
       replica: 'flyball-operator',
       replicas: [{ name: 'flyball-operator' }],
-      sidecars: [{ namespace: 'agents', name: 'review-5d8f-x', traffic, followsLabels }],
+      sidecars: [{ namespace: 'agents', name: 'review-5d8f-x', traffic }],
     } as unknown as ControlView,
     certificate: { endsMs, distrust },
   };

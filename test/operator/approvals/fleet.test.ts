@@ -7,9 +7,7 @@ import { ApprovalKeeper } from '../../../lib/admin/approval-keeper.ts';
 import { handleApprovalRequest } from '../../../operator/approvals/approval-requests.ts';
 import { EtcdApprovalStore } from '../../../operator/approvals/etcd-approval-store.ts';
 import { BudgetRegister } from '../../../operator/budgets/budget-register.ts';
-import { ActivityBoard } from '../../../operator/page/activity-board.ts';
 import { ApprovalRequestSchema } from '../../../proto/gen/flyball/v1/approval_pb.ts';
-import { requestOf } from '../../core/page/samples.ts';
 import { startControlled, startScripted } from '../../sidecar/control/controlled.ts';
 import { HASTY, pay, payments, startFleet, untilParked } from '../../sidecar/steps/approvals/world.ts';
 import { advance, idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
@@ -91,16 +89,6 @@ it('every replica says whether a call is waiting for a request, whatever its age
   expect(await waits()).toEqual([true, true]);
   await person.answerNext(true);
   expect(await again).toBe('paid');
-});
-
-it('does not claim to know whether the open call of an older sidecar waits', () => {
-  const board = new ActivityBoard();
-  const report = (openCalls: number) => {
-    const agents = [{ agent: 'coder', lastAllowedMs: 0, openCalls, heldCalls: 0, decisions: [] }];
-    board.post({ instance: 'old', namespace: 'a' }, board, JSON.stringify(agents));
-    return board.isWaiting(requestOf('coder'));
-  };
-  expect([report(1), report(0)]).toEqual([undefined, false]);
 });
 
 it('a sidecar cannot choose the pod that its request names', async () => {

@@ -1,10 +1,20 @@
 // The link between a cluster and the replicas of a hub, over TLS on loopback.
 
+import { readFileSync } from 'node:fs';
+import { promisify } from 'node:util';
+import { create } from '@bufbuild/protobuf';
+import { Server, ServerCredentials, status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { type ChunkReport, type Draw, MAX_CHUNKS } from '../../../core/lease/protocol/chunk-messages.ts';
 import type { LogFields } from '../../../lib/runtime/log.ts';
+import { addService } from '../../../lib/wire/service-definition.ts';
 import { HubLink } from '../../../operator/clusters/hub-link.ts';
 import { HUB_SETTINGS } from '../../../operator/clusters/hub-settings.ts';
+import {
+  ControlService,
+  DrawResponseSchema,
+  SyncStopsResponseSchema,
+} from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import { type Authority, createAuthority } from '../../certificate.ts';
 import { createFolder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
@@ -54,7 +64,7 @@ afterAll(async () => {
   folder.remove();
 });
 
-async function openLink(cluster: string, { address }: WorldReplica, signer = authority) {
+async function openLink(cluster: string, { address }: Pick<WorldReplica, 'address'>, signer = authority) {
   const warnings: string[] = [];
   const warn = (message: string, fields?: LogFields): void =>
     void warnings.push(`${message}: ${fields?.problem ?? fields?.limit}`);
@@ -71,7 +81,7 @@ async function openLink(cluster: string, { address }: WorldReplica, signer = aut
     await draw(changes);
     expect(warnings.join()).toContain(text);
   };
-  return { draw, warnings, expectWarning };
+  return { link, draw, warnings, expectWarning };
 }
 
 it("follows a hub replica's redirect to the shard's owner", async () => {
@@ -129,6 +139,38 @@ it('a renewed certificate is used without a restart', async () => {
   await writeHubTls(folder, 'eu', authority);
   await settled();
   expect(await draw()).toBeDefined();
+});
+
+it('leases nothing from a hub that is too old to send stops, until it is upgraded', async () => {
+  let isOld = true;
+  const server = new Server();
+  onTestFinished(() => server.forceShutdown());
+  addService(server, ControlService, {
+    connect: (call) => call.end(),
+    draw: (_, respond) => respond(null, create(DrawResponseSchema)),
+    syncStops: (_, respond) =>
+      isOld ? respond({ code: status.UNIMPLEMENTED }) : respond(null, create(SyncStopsResponseSchema)),
+  });
+  const { certFile, keyFile } = await authority.issue('hub');
+  const pair = { cert_chain: readFileSync(certFile), private_key: readFileSync(keyFile) };
+  const port = await promisify(server.bindAsync).call(
+    server,
+    '127.0.0.1:0',
+    ServerCredentials.createSsl(null, [pair]),
+  );
+  const { link, draw, warnings } = await openLink('eu', { address: `127.0.0.1:${port}` });
+  const poll = async () => {
+    await link?.syncStops({ copies: [], isSaved: true });
+    return draw();
+  };
+  expect(await poll()).toBeUndefined();
+  await advance(10_000);
+  expect(await poll()).toBeUndefined();
+  const step = expect.stringContaining('older than version 0.7: upgrade it');
+  expect([link?.state.outage?.problem, warnings]).toEqual([step, [step, step]]);
+  isOld = false;
+  expect(await poll()).toBeDefined();
+  expect(link?.state.outage).toBeUndefined();
 });
 
 it('reports when the control plane is not a hub', async () => {

@@ -23,6 +23,7 @@ const HEALTHY: ReplicaState = {
   cluster: clusterOf('a', 'b'),
   shards: new Map(),
   isAwaitingSidecars: false,
+  outdated: [],
   delay: { standingMs: { replica: 0, sidecars: 0 }, overload: undefined },
   sidecars: [],
   missing: [],

@@ -17,7 +17,15 @@ type Heard = ConnectResponse['message'];
 type HeardCase = NonNullable<Heard['case']>;
 type ValueOf<Case extends HeardCase> = Extract<Heard, { case: Case }>['value'];
 
-const HELLO = { instance: 'run-1', name: 'pod-1', namespace: 'default', agent: 'coder', version: '0.0.0' };
+/** The hello of a sidecar that a replica accepts. */
+export const HELLO = {
+  instance: 'run-1',
+  name: 'pod-1',
+  namespace: 'default',
+  agent: 'coder',
+  version: '0.0.0',
+  acknowledgesStops: true,
+};
 
 const PLAIN: ReturnType<typeof createTlsChannel> = { credentials: credentials.createInsecure(), options: {} };
 

@@ -46,7 +46,7 @@ async function startCluster(pods: readonly string[]) {
     metadata.set('pod', name);
     const client = new ControlClient(replica.address, { metadata });
     onTestFinished(() => client.close());
-    client.hello({ instance: name, name, followsLabels: true });
+    client.hello({ instance: name, name });
     await client.hear('policies');
     return client;
   };

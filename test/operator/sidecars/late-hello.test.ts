@@ -8,7 +8,7 @@ import { SILENT } from '../../silent-log.ts';
 import { advance, idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld, type StartOptions } from '../control-world.ts';
 import { createMemoryStore } from '../store/memory-store.ts';
-import { ControlClient } from './control-client.ts';
+import { ControlClient, HELLO } from './control-client.ts';
 
 const clock = useVirtualTime();
 
@@ -57,10 +57,9 @@ it.each([
     for (const deliver of deferred) deliver();
   });
   const access = { credentials: credentials.createInsecure(), metadata: new Metadata(), options: {} };
-  const hello = { instance: 'run-1', name: 'pod-1', namespace: 'default', agent: 'coder', version: '0.0.0' };
   const { promise, resolve } = Promise.withResolvers<string>();
   const stream = new ReplicaStream(
-    { target, access, hello, clock },
+    { target, access, hello: HELLO, clock },
     {
       welcomed: () => resolve('welcomed'),
       ended: ({ message }) => resolve(message),

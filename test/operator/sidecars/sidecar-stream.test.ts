@@ -9,8 +9,7 @@ import {
 } from '../../../operator/sidecars/sidecar-stream.ts';
 import { ConnectRequestSchema } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import { testClock } from '../../time/test-clock.ts';
-
-const HELLO = { instance: 'run-1', name: 'pod-1', namespace: 'default', agent: 'coder', version: '0.0.0' };
+import { HELLO } from './control-client.ts';
 
 /** A stream with a hello and a last report that the replica has not read yet. */
 function createBackloggedStream() {

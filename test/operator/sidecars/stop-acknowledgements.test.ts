@@ -32,7 +32,7 @@ const adminOf = ({ healthPort }: WorldReplica) => adminClient(new URL(`http://12
 async function connect({ address }: WorldReplica, name: string, hello = {}): Promise<ControlClient> {
   const client = new ControlClient(address);
   onTestFinished(() => client.close());
-  client.hello({ instance: name, name, acknowledgesStops: true, ...hello });
+  client.hello({ instance: name, name, ...hello });
   await client.hear('stops');
   await settled();
   return client;
@@ -68,21 +68,19 @@ it('names the sidecars that have not confirmed a stop, until they do', async () 
   const admin = adminOf(replica);
   const slow = await connect(replica, 'slow');
   await acknowledge(slow);
-  await connect(replica, 'old', { acknowledgesStops: false });
   await connect(replica, 'elsewhere', { namespace: 'b' });
   (await connect(replica, 'cut')).close();
   await idle();
   const startMs = clock.nowMs();
   const { reach } = await admin.stop(actionOf({ namespace: 'default' }));
   expect(clock.nowMs() - startMs).toBe(ACKNOWLEDGE_MS);
-  const [cut, late, old] = [
+  const [cut, late] = [
     { cause: 'disconnected', count: 1, names: ['default/cut'] },
     { cause: 'unresponsive', count: 1, names: ['default/slow'] },
-    { cause: 'outdated', count: 1, names: ['default/old'] },
   ];
-  expect(reach).toEqual({ unit: 'sidecar', total: 3, missed: [cut, late, old] });
+  expect(reach).toEqual({ unit: 'sidecar', total: 2, missed: [cut, late] });
   await acknowledge(slow);
-  expect(await admin.stopReach(undefined)).toMatchObject([{ reach: { total: 3, missed: [cut, old] } }]);
+  expect(await admin.stopReach(undefined)).toMatchObject([{ reach: { total: 2, missed: [cut] } }]);
 });
 
 it('a sidecar that disconnects keeps the stops that it has confirmed, and misses later ones', async () => {

@@ -3,8 +3,7 @@ import { Problem } from '../../../lib/runtime/problem.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { putTask, TASKS_PREFIX, toTaskEntry } from '../../../operator/tasks/task-layout.ts';
 import { sampleTask } from '../../core/tasks/sample-task.ts';
-import { startScripted } from '../../sidecar/control/controlled.ts';
-import { startRecorder, startTaskSidecar, startWorld, taskPolicy } from '../../sidecar/tasks/world.ts';
+import { startRecorder, startTaskSidecar, taskPolicy } from '../../sidecar/tasks/world.ts';
 import { until } from '../../sidecar/until.ts';
 import { advance, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld } from '../control-world.ts';
@@ -147,17 +146,6 @@ test('a task cancelled during a control plane outage is reported as ended, not a
   expect((await cancel(task)).status).toBe(503);
   expect((await get(task.links.self)).task.statusMessage).toMatch(/^The call has ended/);
   expect((await get(task.links.result)).body).toContain('the call has ended');
-});
-
-test('a replica of an earlier version is not asked for tasks', async () => {
-  const { address } = await startScripted(POLICIES);
-  const { submit } = await startWorld({
-    settings: { control: { addresses: [address], isEncrypted: false } },
-  });
-  expect(await submit(KEY)).toMatchObject({
-    status: 503,
-    body: expect.stringContaining('upgrade older replicas'),
-  });
 });
 
 test("a sidecar can access only its namespace's tasks and can store only tasks", async () => {

@@ -48,6 +48,8 @@ export class ScriptedControl {
   readonly asks = new Set<string>();
   /** While true, messages are neither read nor sent. */
   isFrozen = false;
+  /** While true, new streams are welcomed as by a version older than 0.7. */
+  isOutdated = false;
   lineage = 'registry';
   sidecarSettings = '';
   readonly #name: string;
@@ -207,8 +209,7 @@ export class ScriptedControl {
         replica: this.#name,
         lineage: this.lineage,
         sidecarSettings: this.sidecarSettings,
-        keepsApprovals: true,
-        storesTasks: true,
+        storesGatewayRecords: !this.isOutdated,
       },
     });
     if (this.#revision > 0) this.#sendPolicies(stream);

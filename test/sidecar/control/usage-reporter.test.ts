@@ -7,11 +7,11 @@ import { advance, idle, useVirtualTime } from '../../time/virtual-time.ts';
 
 type Stream = ReportStream & { readonly heard: string[] };
 
-function streamOf(reportEveryMs = 2_000): Stream {
+function streamOf(): Stream {
   const heard: string[] = [];
   const send: ReportStream['send'] = ({ message }) =>
     void heard.push(message?.case === 'usage' ? `usage ${message.value.seq}` : String(message?.case));
-  return { reportEveryMs, isFull: false, heard, send };
+  return { reportEveryMs: 2_000, isFull: false, heard, send };
 }
 
 const clock = useVirtualTime();
@@ -33,13 +33,12 @@ function connect(stream = streamOf()): Stream {
 }
 
 describe('the usage reporter', () => {
-  it('sends nothing to a replica of an older version, and keeps the totals until it reaches a newer replica', async () => {
-    const old = connect(streamOf(0));
+  it('keeps the totals until it reaches a replica', async () => {
     await advance(60_000);
-    expect([old.heard, sums.length]).toEqual([[], 1]);
-    const newer = connect();
+    expect(sums).toHaveLength(1);
+    const stream = connect();
     await idle();
-    expect(newer.heard).toEqual(['activity', 'usage 1']);
+    expect(stream.heard).toEqual(['activity', 'usage 1']);
   });
 
   it('resends a report after 10 s or on a new stream, and sends the next report only after the first is stored', async () => {

@@ -208,7 +208,7 @@ describe('an operator', () => {
     return String(mapOf(answer.status).token);
   }
 
-  async function connect(token: string, name: string, hello = {}): Promise<ControlClient> {
+  async function connect(token: string, name: string): Promise<ControlClient> {
     const path = '/api/v1/namespaces/agents/configmaps/flyball-ca';
     const { data } = await ask({ method: 'GET', path });
     const ca = Buffer.from(String(mapOf(data)['ca.crt']));
@@ -217,7 +217,7 @@ describe('an operator', () => {
     const channel = createTlsChannel(LOOPBACK, { ca, own: undefined });
     const client = new ControlClient(operator.address, { metadata, channel });
     clients.push(client);
-    client.hello({ instance: `run-of-${name}`, namespace: 'agents', name, ...hello });
+    client.hello({ instance: `run-of-${name}`, namespace: 'agents', name });
     return client;
   }
 
@@ -230,7 +230,7 @@ describe('an operator', () => {
     sidecar.say({ case: 'policiesApplied', value: { revision } });
     await enforced('Enforced');
     sidecar.say({ case: 'policiesApplied', value: { revision, problem: 'it cannot read one' } });
-    await enforced('WaitingForSidecars');
+    await enforced('SidecarsOutdated');
     const refused = [
       await connect(token, 'b'),
       await connect(await tokenOf(pod, 'https://kubernetes.default.svc'), 'a'),
@@ -330,7 +330,7 @@ describe('an operator', () => {
   it("reports a policy as enforced only after the sidecar has applied the label in the policy's selector", async () => {
     const quarantine = await createQuarantine('slow');
     await quarantine('NoPods');
-    const sidecar = await connect(await runForTest('slow'), 'slow', { followsLabels: true });
+    const sidecar = await connect(await runForTest('slow'), 'slow');
     const { revision } = await sidecar.hear('policies', ({ documents }) =>
       documents.some((text) => text.includes('quarantine-slow')),
     );
@@ -349,17 +349,6 @@ describe('an operator', () => {
     expect((await sidecar.ended).code).toBe(status.INVALID_ARGUMENT);
   });
 
-  it('reports a sidecar that is too old to follow label changes, with a fix', async () => {
-    const quarantine = await createQuarantine('old');
-    const sidecar = await connect(await runForTest('old'), 'old');
-    await label(`${PODS}/old`, { quarantine: 'true' });
-    expect(await quarantine('SidecarsOutdated')).toMatchObject({
-      status: 'False',
-      message: expect.stringMatching(/agents\/old\. Run kubectl flyball upgrade/),
-    });
-    expect(sidecar.heard.map((message) => message.case)).not.toContain('labels');
-  });
-
   it('sends a placeholder policy with each policy that uses custom keys, and reports sidecars too old to read custom keys', async () => {
     const teams = await create('ClusterRateLimitPolicy', 'teams', {
       limits: [{ name: 'calls', per: ['label:team'], unit: 'Concurrency', max: 1 }],
@@ -371,7 +360,7 @@ describe('an operator', () => {
     sidecar.say({ case: 'policiesApplied', value: { revision, problem: 'it cannot read one' } });
     expect(await teams('SidecarsOutdated')).toMatchObject({
       status: 'False',
-      message: expect.stringContaining('too old for custom keys and overrides: agents/aged.'),
+      message: expect.stringContaining('too old to read all policies: agents/aged.'),
     });
   });
 

@@ -120,11 +120,11 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
   ],
   [
     'one sidecar cannot read it, and another could not before its upgrade',
-    allow(1, { limits: [{ name: 'calls', per: ['label:team'], unit: 'Concurrency', max: 1 }] }),
+    allow(1),
     viewOf(pod('a', { isOutdated: true }), pod('b', { enforced: 0, isOutdated: true })),
     {
       conditions: ['True Valid', 'True Published', 'False SidecarsOutdated', 'False SidecarsOutdated'],
-      message: /too old for custom keys and overrides: agents\/b\. Run kubectl flyball upgrade/,
+      message: /too old to read all policies: agents\/b\. Run kubectl flyball upgrade/,
     },
   ],
   [

@@ -2,23 +2,13 @@ import { describe, expect, it } from 'vitest';
 import type { LabelSet } from '../../../../core/policy/value/selector.ts';
 import { digestOfLabels } from '../../../../lib/wire/pod-labels.ts';
 import { readAgentPod } from '../../../../operator/kube/pods/agent-pod.ts';
-import {
-  findMisselected,
-  lacksLabels,
-  SidecarLabels,
-} from '../../../../operator/kube/status/sidecar-labels.ts';
+import { lacksLabels, SidecarLabels } from '../../../../operator/kube/status/sidecar-labels.ts';
 import { allow, readPolicy } from '../sample-policies.ts';
 
 const NAMESPACE = { 'kubernetes.io/metadata.name': 'agents', tier: 'free' };
 const NAMESPACES = new Map([['agents', NAMESPACE]]);
 
-const ENV = [
-  { name: 'FLYBALL_LABELS', value: 'app=coder,empty=' },
-  { name: 'FLYBALL_NAMESPACE_LABELS', value: 'tier=free' },
-];
-
-const OLD = { podUid: 'u' };
-const NEW = { ...OLD, followsLabels: true } as const;
+const NEW = { podUid: 'u' };
 
 const reportOf = (labels: LabelSet, changedAtMs = 1) => ({
   ...NEW,
@@ -32,7 +22,7 @@ function podOf(
   known = new SidecarLabels(),
 ) {
   const metadata = { namespace: 'agents', name: 'a', uid: 'u', labels };
-  const pod = readAgentPod({ metadata, spec: { initContainers: [{ name: 'flyball', env: ENV }] } });
+  const pod = readAgentPod({ metadata, spec: { initContainers: [{ name: 'flyball' }] } });
   return { ...pod, labelLag: known.findLags(sidecars, [pod], NAMESPACES).get('u') };
 }
 
@@ -60,22 +50,10 @@ describe('a sidecar that receives label updates', () => {
   });
 
   it('is evaluated by its newest report, ignoring stale reports from other replicas', () => {
-    const sidecars = [reportOf(STOPPED, 1), reportOf(CODER, 2), OLD, NEW];
+    const sidecars = [reportOf(STOPPED, 1), reportOf(CODER, 2), NEW];
     for (const listed of [sidecars, sidecars.toReversed()]) {
       expect(lacksLabels(policyFor(STOPPED), podOf(STOPPED, listed))).toBe(true);
       expect(podOf(CODER, listed).labelLag).toBeUndefined();
     }
-  });
-});
-
-describe('a sidecar that is too old to receive label updates', () => {
-  it.each([
-    ['an added label selects it', STOPPED, STOPPED, 1],
-    ['a removed label selected it', {}, CODER, 1],
-    ['the change does not matter to the policy', STOPPED, CODER, 0],
-    ['a label without a value is unchanged', { empty: '' }, { empty: '' }, 0],
-  ])('is reported only if its labels affect the policy: %s', (_, labels, selector, reported) => {
-    const view = { pods: new Map([['agents', [podOf(labels, [OLD])]]]), namespaceLabels: NAMESPACES };
-    expect(findMisselected(policyFor(selector), view)).toHaveLength(reported);
   });
 });

@@ -4,9 +4,10 @@ import { createChoices } from '../../../../scripts/corpus/random.ts';
 import { backoffMs } from '../../../../sidecar/control/link/replica-link.ts';
 import { controlUrls } from '../../../../sidecar/settings/control-addresses.ts';
 import { ControlWorld } from '../../../operator/control-world.ts';
+import { SILENT } from '../../../silent-log.ts';
 import { advance, idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf } from '../../governed.ts';
-import { readiness, startControlled, startScripted } from '../controlled.ts';
+import { call, readiness, startControlled, startScripted } from '../controlled.ts';
 
 useVirtualTime();
 
@@ -50,6 +51,39 @@ describe('a sidecar', () => {
     expect([control.hellos.length, control.streams]).toEqual([2, 1]);
     const { details } = await readiness(sidecar);
     expect(details.control).toBe('1 of 1 control replicas are connected.');
+  });
+});
+
+describe('a replica that is older than version 0.7', () => {
+  it('gives a new sidecar no policies, and is reported once, until it is upgraded', async () => {
+    const control = await startScripted(POLICY);
+    control.isOutdated = true;
+    const errors: string[] = [];
+    const log = { ...SILENT, error: (message: string) => void errors.push(message) };
+    const sidecar = await startControlled([control.address], { log });
+    await advance(60_000);
+    expect((await call(sidecar)).headers.get('flyball-reason')).toBe('POLICIES_MISSING');
+    expect(await readiness(sidecar)).toMatchObject({
+      status: 503,
+      details: {
+        control: expect.stringMatching(/^1 of 1 .* older than version 0\.7.*upgrade the control plane/),
+      },
+    });
+    expect(await sidecar.metrics()).toContain('flyball_control_replicas{state="lost"} 1');
+    expect(errors.filter((message) => message.includes('older than version 0.7'))).toHaveLength(1);
+    // The sidecar has not adopted the registry of the replica that it rejected.
+    Object.assign(control, { isOutdated: false, lineage: 'another' });
+    await advance(15_000);
+    expect((await call(sidecar)).status).toBe(200);
+  });
+
+  it('does not keep a sidecar from using the other replicas', async () => {
+    const [old, current] = [await startScripted(POLICY, 'a'), await startScripted(POLICY, 'b')];
+    old.isOutdated = true;
+    const sidecar = await startControlled([old.address, current.address]);
+    await idle();
+    expect([(await call(sidecar)).status, old.streams]).toEqual([200, 0]);
+    expect((await readiness(sidecar)).details.control).toMatch(/^1 of 2 .* older than version 0\.7/);
   });
 });
 
