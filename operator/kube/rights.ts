@@ -1,6 +1,5 @@
 // The RBAC permissions of an operator. The chart grants exactly these, and an operator checks them at startup.
 
-import { isDeepStrictEqual } from 'node:util';
 import type { V1ResourceAttributes, V1SelfSubjectAccessReview } from '@kubernetes/client-node';
 import { mapOf } from '../../core/common/plain-value.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -26,49 +25,6 @@ export type Rights = { readonly cluster: readonly Right[]; readonly own: readonl
 
 type Installed = Pick<OperatorSettings, 'namespace' | 'service' | 'ownEtcd'>;
 
-/** An optional permission, because earlier charts do not grant it: see pods/dead-pods.ts. */
-const READ_NODES: Right = { group: '', resources: ['nodes'], verbs: ['get'] };
-
-/**
- * An optional permission. Without it, sidecar resources are sized for the pod but ignore the namespace's constraints.
- */
-const READ_BOUNDS: Right = {
-  group: '',
-  resources: ['limitranges', 'resourcequotas'],
-  verbs: ['list', 'watch'],
-};
-
-/**
- * An optional permission. Without it, events cannot identify the NetworkPolicy that blocks a sidecar from the control
- * plane.
- */
-const LIST_NETWORK_POLICIES: Right = {
-  group: 'networking.k8s.io',
-  resources: ['networkpolicies'],
-  verbs: ['list'],
-};
-
-/** An optional permission. Without it, users cannot sign in to the web UI. */
-const REVIEW_ACCESS: Right = {
-  group: 'authorization.k8s.io',
-  resources: ['subjectaccessreviews'],
-  verbs: ['create'],
-};
-
-/** Returns the optional permissions for AdminRequests. Without them, `kubectl flyball` needs a port-forward. */
-function adminRequestRights(service: string): readonly Right[] {
-  return [
-    { group: 'flyball.dev', resources: [ADMIN_REQUEST_PLURAL], verbs: ['get', 'list', 'delete'] },
-    { group: 'flyball.dev', resources: [`${ADMIN_REQUEST_PLURAL}/status`], verbs: ['update'] },
-    {
-      group: 'admissionregistration.k8s.io',
-      resources: ['validatingwebhookconfigurations'],
-      names: [service],
-      verbs: ['get', 'patch'],
-    },
-  ];
-}
-
 /** The permissions for these settings. Some clusters require `delete` on an object to set its owner references. */
 export function rightsOf({ service, ownEtcd }: Omit<Installed, 'namespace'>): Rights {
   const policies = Object.values(POLICY_PLURALS);
@@ -78,15 +34,22 @@ export function rightsOf({ service, ownEtcd }: Omit<Installed, 'namespace'>): Ri
       { group: 'flyball.dev', resources: policies, verbs: read },
       { group: 'flyball.dev', resources: policies.map((each) => `${each}/status`), verbs: ['patch'] },
       { group: '', resources: ['pods', 'namespaces'], verbs: read },
-      READ_BOUNDS,
-      READ_NODES,
-      LIST_NETWORK_POLICIES,
+      { group: '', resources: ['limitranges', 'resourcequotas'], verbs: ['list', 'watch'] },
+      { group: '', resources: ['nodes'], verbs: ['get'] },
+      { group: 'networking.k8s.io', resources: ['networkpolicies'], verbs: ['list'] },
       { group: '', resources: ['configmaps'], verbs: ['create'] },
       { group: '', resources: ['configmaps'], names: [CA_CONFIG_MAP], verbs: ['patch', 'delete'] },
       { group: '', resources: ['events'], verbs: ['create'] },
       { group: 'authentication.k8s.io', resources: ['tokenreviews'], verbs: ['create'] },
-      REVIEW_ACCESS,
-      ...adminRequestRights(service),
+      { group: 'authorization.k8s.io', resources: ['subjectaccessreviews'], verbs: ['create'] },
+      { group: 'flyball.dev', resources: [ADMIN_REQUEST_PLURAL], verbs: ['get', 'list', 'delete'] },
+      { group: 'flyball.dev', resources: [`${ADMIN_REQUEST_PLURAL}/status`], verbs: ['update'] },
+      {
+        group: 'admissionregistration.k8s.io',
+        resources: ['validatingwebhookconfigurations'],
+        names: [service],
+        verbs: ['get', 'patch'],
+      },
       {
         group: 'admissionregistration.k8s.io',
         resources: ['mutatingwebhookconfigurations'],
@@ -109,27 +72,15 @@ export function rightsOf({ service, ownEtcd }: Omit<Installed, 'namespace'>): Ri
 }
 
 /**
- * Checks that the operator has its required permissions.
+ * Checks that the operator has all its permissions.
  *
  * @throws Problem (FORBIDDEN) that lists all missing permissions, or the API server's error.
  */
 export async function checkRights(client: Pick<ApiClient, 'send'>, installed: Installed): Promise<void> {
   const { cluster, own } = rightsOf(installed);
-  const optional = [
-    READ_BOUNDS,
-    READ_NODES,
-    LIST_NETWORK_POLICIES,
-    REVIEW_ACCESS,
-    ...adminRequestRights(installed.service),
-  ];
   const wanted = [
-    ...cluster
-      .filter((right) => !optional.some((each) => isDeepStrictEqual(each, right)))
-      .flatMap((right) => toQuestions(right)),
-    // Earlier charts have no uninstall hook.
-    ...own
-      .filter(({ names }) => !names?.includes(uninstallHookOf(installed.service)))
-      .flatMap((right) => toQuestions(right, installed.namespace)),
+    ...cluster.flatMap((right) => toQuestions(right)),
+    ...own.flatMap((right) => toQuestions(right, installed.namespace)),
   ];
   const missing: string[] = [];
   for (const question of wanted) if (!(await isAllowed(client, question))) missing.push(describe(question));

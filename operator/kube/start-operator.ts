@@ -1,6 +1,7 @@
 // Starts an operator: a control plane replica for the policies and sidecars of a cluster, plus the admission webhooks.
 // ../policy-flow.ts describes how a policy gets from `kubectl apply` to the sidecars.
 
+import { mapOf } from '../../core/common/plain-value.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { createInstruments } from '../../lib/runtime/instruments.ts';
 import { createLifecycle, type Lifecycle } from '../../lib/runtime/lifecycle.ts';
@@ -28,7 +29,6 @@ import { conditionOf } from './api/resource.ts';
 import { Certificates } from './certificates/certificates.ts';
 import { EtcdCertificates } from './certificates/etcd-certificates.ts';
 import { readOwner } from './certificates/owner-reference.ts';
-import { readInstallation } from './cluster-installation.ts';
 import { OPERATOR_METRICS, type OperatorMetrics } from './metrics.ts';
 import type { OperatorSettings } from './operator-settings.ts';
 import { OUTAGE_CHECK_MS, OutageReadiness } from './outage-readiness.ts';
@@ -212,8 +212,7 @@ function toPage(
 
 function openAdminRequests(watch: ClusterWatch, foundation: Foundation): AdminRequests {
   const requests = new AdminRequests({ ...foundation, namespaces: () => [...watch.namespaceLabels.keys()] });
-  // Log at debug level only: earlier charts have neither the resource nor the permission.
-  const failed = (error: unknown): void => foundation.log.debug('failed to delete admin requests', { error });
+  const failed = (error: unknown): void => foundation.log.warn('failed to delete admin requests', { error });
   const stop = repeat(foundation.clock, ADMIN_SWEEP_MS, () => requests.sweep(), failed);
   foundation.lifecycle.onStop('admin requests', stop, 0);
   return requests;
@@ -277,7 +276,9 @@ async function openStore(
   { client, clock, log }: Foundation,
 ): Promise<Store> {
   if (settings.ownEtcd !== undefined) return createEtcdStore({ address, clock });
-  const installation = await readInstallation(client, settings);
+  // Kubernetes has no cluster id, but the namespace kube-system cannot be deleted, so its uid serves as one.
+  const { metadata } = await client.send({ method: 'GET', path: '/api/v1/namespaces/kube-system' });
+  const installation = `cluster ${mapOf(metadata).uid}`;
   return new InstallationStore(createEtcdStore({ address, clock }), installation, log, clock);
 }
 

@@ -17,26 +17,10 @@ import type {
   WriteCondition,
   Written,
 } from '../store/store.ts';
-import { CLUSTER_PREFIX, INSTALLATION_KEY, readCluster } from './cluster-layout.ts';
+import { INSTALLATION_KEY } from './cluster-layout.ts';
 
-/** Identifies an installation: the set of replicas that may share etcd keys. */
-export type InstallationIdentity = {
-  /**
-   * The installation id, which appears in error messages. It is identical on all replicas, and stable across upgrades
-   * and reinstalls.
-   */
-  readonly id: string;
-  /**
-   * Resolves to true if these running replicas may belong to this installation. This is needed because earlier versions
-   * write no id.
-   */
-  mayInclude(replicas: readonly string[]): Promise<boolean>;
-};
-
-/**
- * The identity of all `flyball control` replicas. They share nothing but their etcd, so they count as one installation.
- */
-export const STANDALONE: InstallationIdentity = { id: 'flyball control', mayInclude: async () => true };
+/** The id of all `flyball control` replicas. They share nothing but their etcd, so they count as one installation. */
+export const STANDALONE = 'flyball control';
 
 /** The check interval. If etcd is emptied, the id is rewritten within this time. */
 const CHECK_MS = 2_000;
@@ -51,7 +35,7 @@ const FIX =
  */
 export class InstallationStore implements Store {
   readonly #store: Store;
-  readonly #installation: InstallationIdentity;
+  readonly #installation: string;
   readonly #log: Log;
   readonly #timer: Timer;
   /** Callbacks that start the deferred watches after the first successful check. */
@@ -61,8 +45,11 @@ export class InstallationStore implements Store {
   #problem: string | undefined;
   #checking: Promise<void> | undefined;
 
-  /** Checks ownership periodically until `close`, which also closes `store`. */
-  constructor(store: Store, installation: InstallationIdentity, log: Log, clock: Clock) {
+  /**
+   * Checks ownership periodically until `close`, which also closes `store`. The id `installation` appears in error
+   * messages. It must be identical on all replicas, and stable across upgrades and reinstalls.
+   */
+  constructor(store: Store, installation: string, log: Log, clock: Clock) {
     this.#store = store;
     this.#installation = installation;
     this.#log = log;
@@ -131,21 +118,16 @@ export class InstallationStore implements Store {
   async #verify(): Promise<void> {
     const [entry] = (await this.#store.read(INSTALLATION_KEY)).entries;
     if (entry === undefined) return this.#claim();
-    if (entry.value === this.#installation.id) return this.#open();
-    this.#reject(entry.value);
+    if (entry.value === this.#installation) return this.#open();
+    this.#problem = `etcd belongs to another installation (${entry.value}): ${FIX}`;
+    this.#log.error('this replica may not use this etcd', { problem: this.#problem });
     await this.close();
   }
 
   async #claim(): Promise<void> {
-    if (this.#state === 'unchecked') {
-      const replicas = [...readCluster(await this.#store.read(CLUSTER_PREFIX)).members.keys()];
-      // Do not give up permanently, because a killed replica of this installation stays listed for several seconds.
-      if (replicas.length > 0 && !(await this.#installation.mayInclude(replicas)))
-        return this.#reject(`replica ${replicas[0]}`);
-    }
     const key = INSTALLATION_KEY;
     const written = await this.#store
-      .write([{ kind: 'absent', key }], [{ kind: 'put', key, value: this.#installation.id }])
+      .write([{ kind: 'absent', key }], [{ kind: 'put', key, value: this.#installation }])
       .catch((error: unknown) => {
         // A full etcd rejects writes, but its policies and stops must still be read. A later check writes the id.
         if (toProblem(error).code !== 'EXHAUSTED') throw error;
@@ -156,14 +138,7 @@ export class InstallationStore implements Store {
   #open(): void {
     if (this.#state !== 'unchecked') return;
     this.#state = 'open';
-    this.#problem = undefined;
     for (const start of this.#waiting) start();
     this.#waiting.clear();
-  }
-
-  #reject(owner: string): void {
-    const problem = `etcd belongs to another installation (${owner}): ${FIX}`;
-    if (problem !== this.#problem) this.#log.error('this replica may not use this etcd', { problem });
-    this.#problem = problem;
   }
 }

@@ -64,19 +64,6 @@ describe("the chart's webhooks under server-side apply", () => {
     expect(await bundles()).toEqual({ 'renamed.flyball.dev': CA_BUNDLE, 'pods.flyball.dev': CA_BUNDLE });
   });
 
-  it('can be removed and renamed once a replica has started, even if an older version applied the caBundle', async () => {
-    await install();
-    const webhooks = today.webhooks.map(({ name }: { name: string }) => ({
-      name,
-      clientConfig: { caBundle: CA_BUNDLE },
-    }));
-    await apply('flyball', { ...today, metadata: { name: 'limits' }, webhooks });
-    expect(await apply('gitops', later)).toMatch(/webhooks\[\d\].sideEffects: Required value/);
-    await trustWebhooks(operator.client, 'limits', 'pem');
-    expect(await apply('gitops', later)).toBe('');
-    expect(await bundles()).toEqual({ 'renamed.flyball.dev': undefined, 'pods.flyball.dev': CA_BUNDLE });
-  });
-
   it('get their caBundle when replicas start concurrently, and are not updated again', async () => {
     await install();
     await Promise.all([1, 2, 3].map(() => trustWebhooks(operator.client, 'limits', 'pem')));

@@ -171,9 +171,7 @@ function distributeTrust(parts: WebhookParts): TrustBundles {
   return bundles;
 }
 
-/**
- * Watches LimitRanges and ResourceQuotas until `close`. Without the RBAC permission, it logs a warning and finds none.
- */
+/** Watches LimitRanges and ResourceQuotas until `close`. */
 export class BoundsWatch {
   readonly #ranges: ResourceWatcher<LimitRange>;
   readonly #quotas: ResourceWatcher<ResourceQuota>;

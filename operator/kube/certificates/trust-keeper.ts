@@ -103,10 +103,7 @@ export class TrustKeeper {
     const isRecent = now.trusted === this.#corrected.trusted && now.atMs < this.#corrected.atMs + CORRECT_MS;
     const hasWebhooks = await trustWebhooks(client, settings.service, now.trusted, isRecent);
     const validating = { kind: 'ValidatingWebhookConfiguration', name: settings.service } as const;
-    await setCaBundle(client, validating, now.trusted, isRecent).catch((error: unknown) => {
-      // Earlier charts do not grant the permission, and have no such webhook.
-      if (toProblem(error).code !== 'FORBIDDEN') throw error;
-    });
+    await setCaBundle(client, validating, now.trusted, isRecent);
     if (!isRecent) this.#corrected = now;
     if (this.#hasWebhooks && !hasWebhooks)
       log.error('webhook configuration not found: new pods will not get a sidecar', {
@@ -122,9 +119,9 @@ export class TrustKeeper {
 // webhook, its name and caBundle would remain. That is an invalid webhook, so the API server would reject the chart.
 
 /**
- * Sets `caBundle` on every webhook in the named configuration. Also drops the field ownership that earlier versions
- * took by server-side apply. Returns false if the configuration is missing, since deleting it is the first thing that
- * users try when pods do not start. With `sparesOthers`, any non-empty `caBundle` is left unchanged.
+ * Sets `caBundle` on every webhook in the named configuration. Returns false if the configuration is missing, since
+ * deleting it is the first thing that users try when pods do not start. With `sparesOthers`, any non-empty `caBundle` is
+ * left unchanged.
  *
  * @throws If an API request fails.
  */
@@ -151,12 +148,10 @@ async function setCaBundle(
   if (found === undefined) return false;
   const webhooks = listOf(found.webhooks).map(mapOf);
   const caBundle = Buffer.from(trusted).toString('base64');
-  const { resourceVersion, managedFields } = mapOf(found.metadata);
-  const managers = listOf(managedFields).map(mapOf);
-  const others = managers.filter(({ manager, operation }) => manager !== MANAGER || operation !== 'Apply');
+  const { resourceVersion } = mapOf(found.metadata);
   const present = webhooks.map(({ clientConfig }) => mapOf(clientConfig).caBundle);
   const isWritten = present.every((each) => each === caBundle || (sparesOthers && Boolean(each)));
-  if (isWritten && others.length === managers.length) return true;
+  if (isWritten) return true;
   try {
     await client.send({
       method: 'PATCH',
@@ -168,7 +163,7 @@ async function setCaBundle(
       body: {
         apiVersion: 'admissionregistration.k8s.io/v1',
         kind,
-        metadata: { resourceVersion, managedFields: others },
+        metadata: { resourceVersion },
         webhooks: webhooks.map((webhook) => ({ name: webhook.name, clientConfig: { caBundle } })),
       },
     });

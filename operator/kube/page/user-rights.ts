@@ -4,7 +4,7 @@
 import { hash } from 'node:crypto';
 import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
-import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import type { NamespaceScope, Viewer } from '../../../web/server/access.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import { ResponseCache } from '../api/response-cache.ts';
@@ -132,18 +132,12 @@ export class UserRights {
         },
       })
       .catch((error: unknown) => {
-        throw new Problem(
-          'UNAVAILABLE',
-          toProblem(error).code === 'FORBIDDEN' ? OLD_CHART : UNAVAILABLE,
-          error,
-        );
+        throw new Problem('UNAVAILABLE', UNAVAILABLE, error);
       });
     return mapOf(status).allowed === true;
   }
 }
 
-const OLD_CHART =
-  'The operator may not create subjectaccessreviews: upgrade the chart to grant this permission.';
 const UNAVAILABLE = 'Failed to check your permissions with the API server. Try again.';
 
 type PermissionCheck = (namespace: string) => Promise<boolean>;

@@ -2,7 +2,6 @@
 // force-deleted pod may still be running. So a deletion counts only if the pod's node is Ready or no longer exists.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
-import { toProblem } from '../../../lib/runtime/problem.ts';
 import { nameOf, type SidecarIdentity } from '../../sidecars/sidecar-hello.ts';
 import { type ApiClient, undefinedIfAbsent } from '../api/api-client.ts';
 import { conditionOf } from '../api/resource.ts';
@@ -60,9 +59,6 @@ async function isGone(client: Pick<ApiClient, 'send'>, sidecar: Sidecar): Promis
 
 /** True if the node exists and is not Ready. Its containers may keep running even after their pods were deleted. */
 async function isLost(client: Pick<ApiClient, 'send'>, name: string): Promise<boolean> {
-  const node = await client.send({ method: 'GET', path: `/api/v1/nodes/${name}` }).catch((error: unknown) =>
-    // Earlier charts do not grant permission to read nodes.
-    toProblem(error).code === 'FORBIDDEN' ? undefined : undefinedIfAbsent(error),
-  );
+  const node = await client.send({ method: 'GET', path: `/api/v1/nodes/${name}` }).catch(undefinedIfAbsent);
   return node !== undefined && conditionOf(mapOf(node.status), 'Ready').status !== 'True';
 }

@@ -114,11 +114,10 @@ export class HiddenControl {
     return (await this.#options.client.send({ method: 'GET', path })) as RoutedPod;
   }
 
-  /** Lists a namespace's NetworkPolicies, or none if the chart is too old to grant the permission. */
   async #listPolicies(namespace: string): Promise<readonly NetworkPolicy[]> {
     const path = `/apis/networking.k8s.io/v1/namespaces/${namespace}/networkpolicies`;
-    const list = await this.#options.client.send({ method: 'GET', path }).catch(() => undefined);
+    const list = await this.#options.client.send({ method: 'GET', path });
     // The cast is safe: the API server validates NetworkPolicies.
-    return listOf(list?.items) as readonly NetworkPolicy[];
+    return listOf(list.items) as readonly NetworkPolicy[];
   }
 }

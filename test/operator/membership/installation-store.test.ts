@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { Problem } from '../../../lib/runtime/problem.ts';
-import { INSTALLATION_KEY, memberKey } from '../../../operator/membership/cluster-layout.ts';
+import { INSTALLATION_KEY } from '../../../operator/membership/cluster-layout.ts';
 import { InstallationStore } from '../../../operator/membership/installation-store.ts';
 import { KEY_PREFIX, type Store } from '../../../operator/store/store.ts';
 import { SILENT } from '../../silent-log.ts';
@@ -18,11 +18,11 @@ beforeEach(() => {
   [keys, logged] = [new MemoryKeys(), []];
 });
 
-/** A replica of the installation `id`, whose other replicas have names that begin with the id. */
+/** A replica of the installation `id`. */
 function open(id: string, change: Partial<Store> = {}): Store {
   const store = new InstallationStore(
     { ...createMemoryStore(clock, keys), ...change },
-    { id, mayInclude: async (replicas) => replicas.some((name) => name.startsWith(id)) },
+    id,
     { ...SILENT, error: (_, fields) => void logged.push(fields?.problem) },
     clock,
   );
@@ -70,22 +70,6 @@ describe('a store that belongs to one installation', () => {
     await put(open('b'), '2');
     await wait();
     await expect(put(store, '3')).rejects.toThrow('another installation (b)');
-  });
-
-  it('remains owned by running replicas of an earlier version that wrote no installation id', async () => {
-    keys.write([], [{ kind: 'put', key: memberKey('a-old'), value: '{"address":"a:1"}' }]);
-    await expect(put(open('b'), '2')).rejects.toThrow('another installation (replica a-old)');
-    await put(open('a'), '1');
-    expect(stored(INSTALLATION_KEY)).toBe('a');
-  });
-
-  it('is claimed once a killed replica of an earlier version is no longer listed', async () => {
-    keys.write([], [{ kind: 'put', key: memberKey('killed'), value: '{"address":"a:1"}' }]);
-    const store = open('a');
-    await wait();
-    remove(memberKey('killed'));
-    await wait();
-    expect([store.health.kind, stored(INSTALLATION_KEY)]).toEqual(['well', 'a']);
   });
 
   it('is readable while etcd is too full to store the id, but not while etcd is unresponsive', async () => {

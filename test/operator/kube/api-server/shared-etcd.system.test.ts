@@ -8,7 +8,6 @@ import { takeBackup } from '../../../../operator/backup/backup.ts';
 import { restore } from '../../../../operator/backup/restore.ts';
 import type { ControlView } from '../../../../operator/control-view.ts';
 import { startOperator } from '../../../../operator/kube/start-operator.ts';
-import { memberKey } from '../../../../operator/membership/cluster-layout.ts';
 import { entriesOf, readAuditLog } from '../../../../operator/registry/audit-log.ts';
 import { createEtcdStore } from '../../../../operator/store/etcd-store.ts';
 import type { Store } from '../../../../operator/store/store.ts';
@@ -30,7 +29,7 @@ let b: ApiServer;
 let etcd: Etcd;
 const open: { close(): unknown }[] = [];
 
-/** A cluster with one policy of this name, and the pods NAME-old and NAME-new for its operators. */
+/** A cluster with one policy of this name. */
 async function startCluster(name: string): Promise<ApiServer> {
   const server = await startApiServer(['--disable-admission-plugins', 'ServiceAccount']);
   server.kubectl('apply', '--server-side', '-f', CRDS);
@@ -39,9 +38,6 @@ async function startCluster(name: string): Promise<ApiServer> {
     expect(await server.call({ method: 'POST', path, body })).toMatchObject({ status: 201 });
   for (const path of ['/api/v1/namespaces', '/apis/rbac.authorization.k8s.io/v1/clusterroles'])
     await post(path, { metadata: { name: 'flyball' } });
-  const spec = { containers: [{ name: 'operator', image: 'flyball' }] };
-  for (const pod of [`${name}-old`, `${name}-new`])
-    await post('/api/v1/namespaces/flyball/pods', { metadata: { name: pod }, spec });
   await post('/apis/flyball.dev/v1alpha1/clusterratelimitpolicies', {
     apiVersion: 'flyball.dev/v1alpha1',
     kind: 'ClusterRateLimitPolicy',
@@ -141,12 +137,5 @@ describe('two clusters on one etcd', () => {
     await start(b, 'b-new', '/moved/');
     await recorded('/moved/', 'a', 'b', 'a');
     expect(await (await start(a, 'a-new', '/moved/')).isReady()).toBe(false);
-  });
-
-  it('cannot take over keys that an earlier version in the other cluster is using', async () => {
-    const member = { kind: 'put', key: memberKey('a-old'), value: '{"address":"a:1"}' } as const;
-    await storeAt('/earlier/').write([], [member]);
-    expect((await start(b, 'b-new', '/earlier/')).logged).toEqual([expect.stringContaining('replica a-old')]);
-    expect(await (await start(a, 'a-new', '/earlier/')).isReady()).toBe(true);
   });
 });

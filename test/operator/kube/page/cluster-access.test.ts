@@ -98,14 +98,14 @@ async function makeLink(more: Partial<LinkRequest> = {}): Promise<string> {
   return reply.token;
 }
 
-it("an operator starts even if the chart does not let it review other users' permissions", async () => {
+it("an operator does not start if it may not review other users' permissions", async () => {
   const client = {
     send: async ({ body }: ApiRequest) => ({
       status: { allowed: mapOf(mapOf(body?.spec).resourceAttributes).resource !== 'subjectaccessreviews' },
     }),
   };
   const installed = { namespace: 'flyball', service: 'flyball', ownEtcd: undefined };
-  await expect(checkRights(client, installed)).resolves.toBeUndefined();
+  await expect(checkRights(client, installed)).rejects.toThrow('may not create subjectaccessreviews');
 });
 
 describe('a user with a token', () => {
@@ -131,16 +131,16 @@ describe('a user with a token', () => {
     expect(await page.access.viewer(request)).toMatchObject({ status: 401 });
   });
 
-  it.each([
-    [new Problem('UNAVAILABLE', 'silent'), 'Failed to check your permissions'],
-    [new Problem('FORBIDDEN', 'no'), 'upgrade the chart'],
-  ])('sees nothing while the API server is unresponsive: %s', async (problem, words) => {
+  it('sees nothing while the API server is unresponsive', async () => {
     const link = await makeLink();
     await see('token-of-ann');
-    failure = problem;
+    failure = new Problem('UNAVAILABLE', 'silent');
     clock.advance(30_000);
     expect(await see('token-of-ann')).toMatchObject({ status: 503 });
-    expect(await see(link)).toEqual({ status: 503, detail: expect.stringContaining(words) });
+    expect(await see(link)).toEqual({
+      status: 503,
+      detail: expect.stringContaining('Failed to check your permissions'),
+    });
     failure = undefined;
     expect(await see('token-of-ann')).toEqual(ANN);
     expect(logged).toContain('sign-in to the web UI is unavailable');

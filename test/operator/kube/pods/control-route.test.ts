@@ -135,8 +135,7 @@ describe('the event about an unreachable control plane', () => {
     const hidden = new HiddenControl({
       settings: { name: 'operator', namespace: 'flyball', service: 'flyball' },
       client: {
-        send: async ({ path }) =>
-          path.endsWith('policies') ? Promise.reject(new Error('forbidden')) : podOf({}, SANDBOX_DNS),
+        send: async ({ path }) => (path.endsWith('policies') ? { items: [] } : podOf({}, SANDBOX_DNS)),
       },
       clock,
       log: SILENT,

@@ -68,11 +68,13 @@ it.each([
   expect(api.requests).toHaveLength(verdict === 'dead' ? 3 : 1);
 });
 
-it("a deleted pod is considered dead when an earlier chart's role cannot read nodes", async () => {
+it('a deleted pod is not considered dead while its node cannot be read', async () => {
   const send = async ({ path }: { readonly path: string }): Promise<never> => {
     throw new Problem(path.includes('/nodes/') ? 'FORBIDDEN' : 'NOT_FOUND', 'no');
   };
-  expect(await findDead({ send }, [{ ...sidecar('a'), node: 'n' }], new Map())).toEqual(['run-of-a']);
+  await expect(findDead({ send }, [{ ...sidecar('a'), node: 'n' }], new Map())).rejects.toMatchObject({
+    code: 'FORBIDDEN',
+  });
 });
 
 it.each([
