@@ -1,5 +1,8 @@
 // `flyball rename OLD NEW`: renames an agent without resetting its budget.
 
+import { existsSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { makeFolderSync } from '../../lib/runtime/make-folder.ts';
 import { NAME } from '../../lib/runtime/name-parsers.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { string } from '../../lib/runtime/setting-parsers.ts';
@@ -7,7 +10,9 @@ import { copyAgentUsage } from '../../sidecar/state/usage/agent-usage.ts';
 import { type Command, EXIT } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { checkHasState, userStateFolder } from '../command/state-folder.ts';
-import { isRecorded, type NameChange, recordChange } from './name-change.ts';
+
+/** In a state folder, this has an empty file for each rename that has been done. */
+const RENAMES = 'agent-names';
 
 const TABLE = {
   state: {
@@ -25,9 +30,8 @@ export const rename: Command<typeof TABLE> = reportingProblems({
   group: 'other',
   usage: ['rename OLD NEW [--state DIR]'],
   description:
-    'Copies the usage of budgets and slow-refilling limits from agent OLD to NEW. If\n' +
-    'OLD is an interpreter and NEW its script, flyball run then uses NEW. Shut down\n' +
-    'the agent first: later usage under OLD is not copied. Policies, stops and\n' +
+    'Copies the usage of budgets and slow-refilling limits from agent OLD to NEW. Shut\n' +
+    'down the agent first: later usage under OLD is not copied. Policies, stops and\n' +
     'past rows in flyball usage keep the name OLD.',
   examples: [['flyball rename python review', 'for python review.py']],
   table: TABLE,
@@ -51,14 +55,15 @@ export const rename: Command<typeof TABLE> = reportingProblems({
   },
 });
 
-function copy(folder: string, change: NameChange): number {
+function copy(folder: string, change: { readonly from: string; readonly to: string }): number {
+  const marker = join(folder, RENAMES, `${change.from}+${change.to}.copied`);
   // If the rename is repeated, take the maximum instead of the sum, because the new name already includes the usage
   // that was copied earlier.
-  const combine = isRecorded(folder, change, 'copied') ? Math.max : (a: number, b: number) => a + b;
+  const combine = existsSync(marker) ? Math.max : (a: number, b: number) => a + b;
   try {
     const count = copyAgentUsage(folder, change, combine);
-    recordChange(folder, change, 'copied');
-    recordChange(folder, change, 'named');
+    makeFolderSync(join(folder, RENAMES));
+    writeFileSync(marker, '', { mode: 0o600 });
     return count;
   } catch (error) {
     if (error instanceof Problem) throw error;

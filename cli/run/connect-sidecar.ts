@@ -13,7 +13,7 @@ import { podName, type StandaloneOptions, startStandalone } from '../local-sidec
 import { usageOf } from '../local-sidecar/output/summary.ts';
 import { publishRunAddress } from '../machine/registry.ts';
 import { SavedDecisions } from '../machine/saved-decisions.ts';
-import { chooseAgentName } from '../naming/agent-name.ts';
+import { commandName, scriptName } from '../naming/script-name.ts';
 import type { CommandSidecar, CommandSidecarOptions } from './command-sidecar.ts';
 import { toFlagRemedy } from './flag-limits/flag-remedy.ts';
 import { LimitNotes } from './output/limit-notes.ts';
@@ -32,20 +32,12 @@ export async function connectSidecar(options: CommandSidecarOptions, agent: stri
   return { ...connected, leave: () => connected.leave().finally(removeAddress) };
 }
 
-/**
- * Like `connectSidecar`, but derives the agent name from the command line. Prints a note if the agent stays named after
- * its interpreter.
- */
-export async function connectSidecarFor(
+/** Like `connectSidecar`. Without --agent, the agent is named after the script or the command in `words`. */
+export function connectSidecarFor(
   options: CommandSidecarOptions,
   words: readonly string[],
 ): Promise<CommandSidecar> {
-  const name = await chooseAgentName(words, options.settings, options.terminal.env);
-  if (name.kind === 'none') return name;
-  const connected = await connectSidecar(options, name.agent);
-  if (connected.kind === 'found' && name.note !== '' && options.settings.summary === 'text')
-    options.terminal.err(name.note);
-  return connected;
+  return connectSidecar(options, options.settings.agent ?? scriptName(words) ?? commandName(words[0] ?? ''));
 }
 
 async function joinOrStart(options: CommandSidecarOptions, agent: string): Promise<CommandSidecar> {

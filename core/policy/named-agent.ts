@@ -17,8 +17,7 @@ export function namesAgent(policy: Policy, agent: string): boolean {
   );
 }
 
-/** Whether a stop targets this agent by name. */
-export function stopsAgent(target: StopTarget, agent: string): boolean {
+function stopsAgent(target: StopTarget, agent: string): boolean {
   return target.agent !== undefined && isGlobFor(target.agent, agent);
 }
 

@@ -1,4 +1,4 @@
-// Finds and copies an agent's saved usage under per-agent limits.
+// Copies an agent's saved usage under per-agent limits.
 
 import { partsOfRule } from '../../../core/budgets/budget-name.ts';
 import type { BucketName, UsageRecord } from '../../../core/key/durable-usage.ts';
@@ -14,14 +14,6 @@ import { findRecord, toRow, UPSERT } from './usage-rows.ts';
 const FIRST_VALUE = 2;
 
 /**
- * Returns the saved records whose key contains this agent.
- * @throws Problem in the same cases as `listUsage`.
- */
-export function listAgentUsage(directory: string, agent: string): UsageRecord[] {
-  return listUsage(directory).filter((record) => record.key[agentAt(record)] === agent);
-}
-
-/**
  * Copies the usage of agent `from` to agent `to` in one transaction. `from` keeps its usage, since other programs may
  * share that name. If both have usage in the same period, `combine` merges it. Returns the number of records.
  */
@@ -30,7 +22,7 @@ export function copyAgentUsage(
   { from, to }: { readonly from: string; readonly to: string },
   combine: (copied: number, own: number) => number,
 ): number {
-  const records = listAgentUsage(directory, from);
+  const records = listUsage(directory).filter((record) => record.key[agentAt(record)] === from);
   const copy = (file: SqliteFile): number => {
     for (const record of records) {
       const renamed = rename(record, from, to);

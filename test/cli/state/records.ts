@@ -289,7 +289,7 @@ export const WITHOUT_PROBE: Readonly<Record<string, string>> = {
   'plans/': "a cache of the provider's readings, which each response replaces",
   'price-list.txt': 'a cache of published prices, without which the built-in ones apply',
   'tool-coverage.json': 'a report for flyball doctor',
-  'agent-names/': "it only records which name a script's agent has",
+  'agent-names/': 'it only records which renames have been done',
   'running/': 'it lists running processes, so nothing in it outlasts them',
   'folders/': 'it lets commands find named folders, and each start adds its folder again',
   'joined/': 'only a run with --join has it, and the server keeps its limits',
