@@ -7,7 +7,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { isMap } from '../../core/common/plain-value.ts';
 import { CACHE_AMOUNTS } from '../../core/history/hour-sum.ts';
-import { supportOf } from '../../lib/admin/join-protocol.ts';
+import { describeTooOld, isJoinable } from '../../lib/admin/join-protocol.ts';
 import { getView } from '../../lib/admin/view-client.ts';
 import { agentUrl, type ProviderAddress, standardProviders } from '../../lib/agent-env/base-urls.ts';
 import { isLoopback } from '../../lib/runtime/loopback.ts';
@@ -74,17 +74,14 @@ export async function join(
     const fix = 'start one with flyball serve --policies PATH or as a service, or use https:// for a gateway';
     return rejected(`failed to reach a sidecar at ${server.origin}: ${fix}`);
   }
-  if (!canJoin(about, needsProxy)) {
+  const tooOld = describeTooOld(about);
+  if (tooOld !== undefined) return rejected(`the sidecar at ${server.origin} ${tooOld}`);
+  if (!isJoinable(about)) {
     const fix = server === base ? 'restart it with this version' : 'install that version';
     return rejected(
       `the sidecar at ${server.origin} runs flyball ${about.flyball}, but this is version ${version}: ${fix}`,
     );
   }
-  // Check that the sidecar supports run ids. Builds before the release of 0.4 report its version, but lack them.
-  if ((await getView(new URL(agentUrl(base.origin, agent, 'any')), '/v1/about')).kind === 'rejected')
-    return rejected(
-      `the sidecar at ${server.origin} runs an older build of flyball: restart it with this build`,
-    );
   if (needsProxy && !about.forwardProxy)
     return rejected(`the sidecar at ${base.origin} is not a forward proxy: restart it with --forward-proxy`);
   const diverted = (provider: ProviderAddress): string[] =>
@@ -96,7 +93,7 @@ export async function join(
   if (problems.length > 0) return rejected(...problems);
   const before = await readUsage(asAgent);
   const isServed = (provider: ProviderAddress): boolean =>
-    diverted(provider).length === 0 && (about.providers?.includes(provider.name) ?? !provider.usedIfSet);
+    diverted(provider).length === 0 && about.providers.includes(provider.name);
   const providers = used.filter(isServed);
   const warnings = used
     .filter((provider) => !isServed(provider))
@@ -112,10 +109,6 @@ function describeRejectedAgent({ origin, protocol }: URL, agent: string): string
   const ofToken =
     protocol === 'https:' ? 'if your token names an agent, pass that name as --agent; otherwise ' : '';
   return `the sidecar at ${origin} does not serve the agent ${agent}: ${ofToken}add the agent to the sidecar's --agents`;
-}
-
-function canJoin(about: AboutView, needsProxy = false): boolean {
-  return needsProxy ? supportOf(about) === 'fully' : supportOf(about) !== 'none';
 }
 
 function describeUnserved(name: string, url: URL | undefined): string {

@@ -2,16 +2,13 @@
 // limits or keys of its own, its own sidecar runs in front of the joined one.
 
 import { randomBytes } from 'node:crypto';
-import { providerAtHost } from '../../core/providers/hosts.ts';
 import { chainPlanRows } from '../../core/subscriptions/plan-rows.ts';
-import { supportOf } from '../../lib/admin/join-protocol.ts';
-import { agentUrl, type NamedUpstreams, providerOf } from '../../lib/agent-env/base-urls.ts';
+import { agentUrl, type NamedUpstreams } from '../../lib/agent-env/base-urls.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
 import type { UpstreamUrl } from '../../lib/runtime/name-parsers.ts';
 import { toProblem } from '../../lib/runtime/problem.ts';
 import type { JoinedAddress } from '../../sidecar/front-ends/join/joined-routes.ts';
 import type { AboutView } from '../../sidecar/observe/views/own-views.ts';
-import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { logOf } from '../local-sidecar/in-process-sidecar.ts';
 import { publishProject } from '../machine/run-projects.ts';
 import type { CommandSidecar, CommandSidecarOptions } from './command-sidecar.ts';
@@ -55,7 +52,6 @@ async function joinOverHttp(base: URL, request: JoinRequest, server?: URL): Prom
     catalog,
     isGateway: server !== undefined,
     isLocal: isHere(server ?? base),
-    lacksRelay: supportOf(about) === 'partly',
   };
   const direct: ConnectedSidecar = {
     kind: 'found',
@@ -112,7 +108,7 @@ async function withOwnSidecar(
   about: AboutView,
   { options, agent, startOwn }: JoinRequest,
 ): Promise<CommandSidecar> {
-  const { upstreams, warnings } = toNamedUpstreams(about);
+  const upstreams = toNamedUpstreams(about);
   // Leave the default ports free, because the joined sidecar may need them after a restart.
   const settings = { ...options.settings, upstreams, port: 0, healthPort: 0 };
   const own = await startOwn({ ...options, settings, joined: address }, agent);
@@ -121,7 +117,7 @@ async function withOwnSidecar(
     ...own,
     url: own.origin + address.url.pathname,
     providers: direct.providers,
-    warnings: direct.warnings + warnings,
+    warnings: direct.warnings,
     heading: direct.heading,
     leave: async () => {
       const [here, there] = [await own.leave(), await direct.leave()];
@@ -133,23 +129,15 @@ async function withOwnSidecar(
   };
 }
 
-/** Returns the joined sidecar's upstreams in the form of `--upstream`, and a warning line for each unknown API. */
-function toNamedUpstreams({ upstreams, providers = [], apis }: AboutView): {
-  readonly upstreams: NamedUpstreams;
-  readonly warnings: string;
-} {
+/** Returns the joined sidecar's upstreams in the form of `--upstream`. */
+function toNamedUpstreams({ upstreams, providers, apis }: AboutView): NamedUpstreams {
   const named = new Map<string, UpstreamUrl>();
-  let warnings = '';
   for (const [name, text] of Object.entries(upstreams)) {
     const url = URL.parse(text);
-    if (url === null) continue;
-    const isModel = providers.includes(name);
-    const api = apis?.[name] ?? providerOf(PROVIDERS, name)?.name ?? providerAtHost(url.hostname)?.name;
-    named.set(name, isModel ? Object.assign(url, { api: api ?? 'openai' }) : url);
-    if (isModel && api === undefined)
-      warnings += `flyball: warning: the joined sidecar does not report the API of its upstream ${name}, so this run assumes OpenAI's: upgrade flyball serve\n`;
+    if (url !== null)
+      named.set(name, providers.includes(name) ? Object.assign(url, { api: apis[name] }) : url);
   }
-  return { upstreams: named, warnings };
+  return named;
 }
 
 async function withCapture(

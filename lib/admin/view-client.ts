@@ -63,10 +63,11 @@ async function fetchJson(
   { timeoutMs = TIMEOUT_MS, ...given }: SendOptions = {},
 ): Promise<ViewResponse> {
   const signal = AbortSignal.timeout(timeoutMs);
-  // Without this header, a sidecar would report an older version: see join-protocol.ts.
-  const sent = { ...given, headers: { 'user-agent': 'flyball', ...given.headers } };
   try {
-    const response = await send(new URL(base.pathname.replace(/\/+$/, '') + path, base), { ...sent, signal });
+    const response = await send(new URL(base.pathname.replace(/\/+$/, '') + path, base), {
+      ...given,
+      signal,
+    });
     const { statusCode: status = 0 } = response;
     if (status === 200) return { kind: 'answered', body: JSON.parse(await text(response), revive) };
     response.destroy();

@@ -2,7 +2,7 @@
 
 import { createServer } from 'node:net';
 import { mapOf } from '../../../core/common/plain-value.ts';
-import { supportOf } from '../../../lib/admin/join-protocol.ts';
+import { isJoinable } from '../../../lib/admin/join-protocol.ts';
 import { getView } from '../../../lib/admin/view-client.ts';
 import { CALL_PORT, HEALTH_PORT } from '../../../lib/agent-env/ports.ts';
 import { sendRequest } from '../../../lib/runtime/outbound/client.ts';
@@ -95,7 +95,7 @@ async function examine({ origin, name, pid }: LocalSidecar, { version }: Laptop)
         fix: `if the process is suspended, run kill -CONT ${pid}`,
       },
     ];
-  if (about.kind === 'rejected' || supportOf(mapOf(about.body)) !== 'none') return [];
+  if (about.kind === 'rejected' || isJoinable(mapOf(about.body))) return [];
   const problem = `the server runs version ${mapOf(about.body).flyball}, so this version (${version}) cannot join it`;
   return [{ where: name, problem, fix: 'restart the server' }];
 }

@@ -2,7 +2,6 @@
 
 import type { Denial } from '../../../core/denial/denial.ts';
 import { nearestProvider } from '../../../core/names/nearest-provider.ts';
-import { LAST_RELEASE_WITHOUT_PROTOCOLS } from '../../../lib/admin/join-protocol.ts';
 import {
   type ProviderAddress,
   providerOf,
@@ -16,7 +15,7 @@ import type { ViewQuery } from '../../observe/views/limits-view.ts';
 import type { OwnRoutes } from '../../observe/views/own-views.ts';
 import { PROVIDERS } from '../../protocol/providers.ts';
 import { sendResponse, toJsonResponse } from '../../protocol/response/send-response.ts';
-import { type Fields, fieldText, fieldValue } from '../../transport/http1/fields.ts';
+import { fieldText } from '../../transport/http1/fields.ts';
 import type { Messages, ResponseWriter } from '../../transport/http1/request-handler.ts';
 import type { OwnTarget } from '../../upstream/target.ts';
 import { UNROUTED_AGENT, UNROUTED_AGENT_PATH, unknownRoute } from './http-denials.ts';
@@ -59,7 +58,7 @@ export function serveOwnRoute(
     });
     return;
   }
-  const view = isRead ? viewOf(own, target, request.fields) : undefined;
+  const view = isRead ? viewOf(own, target) : undefined;
   if (view === undefined) deny(denyUnknownPath(request, target, providers));
   else sendJson(response, 200, view);
 }
@@ -99,12 +98,10 @@ function limitsQuery(
 }
 
 /** Returns the view at this path, or undefined if there is none. */
-function viewOf(own: OwnRoutes, { agent, run, path }: OwnTarget, fields: Fields): unknown {
+function viewOf(own: OwnRoutes, { agent, run, path }: OwnTarget): unknown {
   switch (path) {
     case '/v1/about':
-      return fieldValue(fields, 'user-agent') === undefined
-        ? { ...own.about(agent), flyball: LAST_RELEASE_WITHOUT_PROTOCOLS }
-        : own.about(agent);
+      return own.about(agent);
     case '/v1/usage':
       return own.usage(agent, run);
     case '/v1/top':

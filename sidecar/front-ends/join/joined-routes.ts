@@ -27,8 +27,6 @@ export type JoinedAddress = {
   /** Whether the sidecar runs on this machine. */
   readonly isLocal: boolean;
   readonly isGateway?: boolean;
-  /** Set for version 0.4, which cannot route a request by its real URL. */
-  readonly lacksRelay?: boolean;
 };
 
 type BypassListeners = { readonly log: Pick<Log, 'warn'>; readonly observer?: HostObserver | undefined };
@@ -37,21 +35,18 @@ const MAX_REPORTED_HOSTS = 100;
 
 const NOT_SERVED =
   'calls to this host are not governed, because the joined sidecar has no upstream for it: start flyball serve with --upstream NAME=API+URL';
-const TOO_OLD =
-  'calls to this host are not governed, because the joined sidecar is too old to forward them: upgrade flyball serve';
 
 export class JoinedRoutes {
   /** The name and URL of each upstream that is the same server for both machines. */
   readonly upstreams: readonly (readonly [string, string])[];
   readonly #base: string;
-  readonly #lacksRelay: boolean;
   readonly #isGateway: boolean;
   readonly #urls: ReadonlyMap<string, string>;
   readonly #listeners: BypassListeners;
   readonly #reported = new Set<string>();
 
   constructor(
-    { url, upstreams, catalog, isLocal, isGateway = false, lacksRelay = false }: JoinedAddress,
+    { url, upstreams, catalog, isLocal, isGateway = false }: JoinedAddress,
     listeners: BypassListeners,
   ) {
     this.#base = url.pathname.replace(/\/$/, '');
@@ -61,7 +56,6 @@ export class JoinedRoutes {
       Object.entries({ ...catalog, ...upstreams }).filter(([, text]) => isSameServer(URL.parse(text))),
     );
     this.upstreams = Object.entries(upstreams).filter(([name]) => this.#urls.has(name));
-    this.#lacksRelay = lacksRelay;
     this.#isGateway = isGateway;
     this.#listeners = listeners;
   }
@@ -76,7 +70,7 @@ export class JoinedRoutes {
     const url = this.#urls.get(name);
     const isServed = url === origin + paths.root || url === origin + paths.root + service.version;
     if (isSigned(request, service) || (!isServed && upstream.host !== undefined))
-      return this.#lacksRelay || this.#isPrivate(origin)
+      return this.#isPrivate(origin)
         ? undefined
         : this.relayPathOf(origin + paths[below] + pathAndQuery.replace(/\?.*/s, ''));
     if (!isServed) return undefined;
@@ -106,9 +100,8 @@ export class JoinedRoutes {
     if (this.#reported.has(origin) || this.#reported.size >= MAX_REPORTED_HOSTS) return;
     this.#reported.add(origin);
     const { log, observer } = this.#listeners;
-    const warning = this.#lacksRelay ? TOO_OLD : NOT_SERVED;
-    log.warn(warning, { upstream: name, address: origin });
+    log.warn(NOT_SERVED, { upstream: name, address: origin });
     const url = new URL(origin);
-    observer?.seen({ host: hostOf(url), port: portOf(url), bypass: { upstream: name, warning } });
+    observer?.seen({ host: hostOf(url), port: portOf(url), bypass: { upstream: name, warning: NOT_SERVED } });
   }
 }

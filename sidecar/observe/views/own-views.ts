@@ -39,25 +39,25 @@ import { type TopView, toAgentViews } from './top-view.ts';
 export type AboutView = {
   /** Version of the sidecar. */
   readonly flyball: string;
-  /** The versions of the join protocol that it speaks. Version 0.6 and earlier omit it. */
-  readonly joinProtocols?: readonly number[];
+  /** The versions of the join protocol that it speaks. */
+  readonly joinProtocols: readonly number[];
   readonly agent: string;
   readonly namespace: string;
   /** Identifies the process. Each process has its own buckets and totals. */
   readonly pod: string;
   /** The URL of each upstream, by name, without credentials. */
   readonly upstreams: Readonly<Record<string, string>>;
-  /** The upstreams that speak the API of a model provider. Earlier builds omit it. */
-  readonly providers?: readonly string[];
-  /** The API of each of `providers`, such as `vllm`. Version 0.4 omits it. */
-  readonly apis?: Readonly<Record<string, string>>;
-  /** The origin of each catalog provider, by name. Entries in `upstreams` take precedence. Older builds omit it. */
-  readonly catalog?: Readonly<Record<string, string>>;
+  /** The upstreams that speak the API of a model provider. */
+  readonly providers: readonly string[];
+  /** The API of each of `providers`, such as `vllm`. */
+  readonly apis: Readonly<Record<string, string>>;
+  /** The origin of each catalog provider, by name. Entries in `upstreams` take precedence. */
+  readonly catalog: Readonly<Record<string, string>>;
   /** Absent unless the forward proxy is turned on. */
   readonly forwardProxy?: true;
   /** The lowest enforced plan ceiling, if there is one. */
   readonly planCeilingPercent?: number | undefined;
-  /** Whether any policy names this agent. Omitted if unknown. */
+  /** Whether any policy names this agent. Omitted if unknown. A run of 0.7 then names a script after its interpreter. */
   readonly isNamedByPolicy?: boolean;
 };
 

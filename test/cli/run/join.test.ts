@@ -38,7 +38,7 @@ function joinAs(
 }
 
 /** Joins a stand-in for another build, whose `/v1/about` has these fields. */
-async function joinOther(about: object, { needsProxy = false, hasRuns = true }): Promise<JoinResult> {
+async function joinOther(about: object): Promise<JoinResult> {
   const urls = ownUpstreams({});
   const upstreams = Object.fromEntries(
     Array.from(urls.kind === 'invalid' ? [] : urls.urls, ([name, { href }]) => [
@@ -46,14 +46,12 @@ async function joinOther(about: object, { needsProxy = false, hasRuns = true }):
       href.replace(/\/$/, ''),
     ]),
   );
-  const other = createServer(({ url = '' }, response) =>
-    response
-      .writeHead(hasRuns || !url.startsWith('/run/') ? 200 : 404)
-      .end(JSON.stringify({ ...about, upstreams, forwardProxy: true })),
+  const other = createServer((_, response) =>
+    response.end(JSON.stringify({ ...about, upstreams, providers: [] })),
   );
   onTestFinished(() => void other.close());
   const base = new URL(`http://127.0.0.1:${await listen(other, '127.0.0.1', 0)}`);
-  return join(base, 'coder', { env: {}, version: VERSION, needsProxy });
+  return join(base, 'coder', { env: {}, version: VERSION });
 }
 
 async function spend(agent: string): Promise<void> {
@@ -102,31 +100,20 @@ describe('joining', () => {
     });
   });
 
-  it('a run of 0.6, which sends no User-Agent, is told its own version', async () => {
+  it('a client without a User-Agent is told the real version', async () => {
     const [response] = await once(get(`${governed.url}/@coder/v1/about`, { agent: false }), 'response');
-    expect(await json(response)).toMatchObject({ flyball: '0.6.0' });
+    expect(await json(response)).toMatchObject({ flyball: VERSION });
   });
 
   it.each([
-    [{ flyball: '0.3.0' }, false, 'runs flyball 0.3.0, but this is version 0.0.0'],
-    [{ flyball: '0.4.0' }, false, 'joined'],
-    [{ flyball: '0.4.0' }, true, 'runs flyball 0.4.0'],
-    [{ flyball: '0.5.0' }, true, 'joined'],
-    [{ flyball: '0.6.1' }, true, 'joined'],
-    [{ flyball: '0.60.0' }, false, 'runs flyball 0.60.0'],
-    [{ flyball: '2.0.0', joinProtocols: [1, 2] }, true, 'joined'],
-    [{ flyball: VERSION, joinProtocols: [2] }, false, 'runs flyball 0.0.0'],
-    [{ flyball: '0.6.0', joinProtocols: '1' }, false, 'runs flyball 0.6.0'],
-  ])('a sidecar that reports %j, with a forward proxy: %s, gives "%s"', async (about, needsProxy, text) => {
-    const result = await joinOther(about, { needsProxy });
+    [{ flyball: '0.4.0' }, 'runs flyball 0.4.0, which is no longer supported: upgrade it to 0.7 first'],
+    [{ flyball: '0.6.0' }, 'runs flyball 0.6.0, which is no longer supported: upgrade it to 0.7 first'],
+    [{ flyball: '2.0.0', joinProtocols: [1, 2] }, 'joined'],
+    [{ flyball: '3.0.0', joinProtocols: [2] }, 'runs flyball 3.0.0, but this is version 0.0.0'],
+    [{ flyball: '3.0.0', joinProtocols: '1' }, 'runs flyball 3.0.0, but this is version 0.0.0'],
+  ])('a sidecar that reports %j gives "%s"', async (about, text) => {
+    const result = await joinOther(about);
     expect(result.kind === 'joined' ? 'joined' : result.problems.join()).toContain(text);
-  });
-
-  it('is rejected by an early build of 0.4 that lacks per-run base URLs', async () => {
-    expect(await joinOther({ flyball: '0.4.0' }, { hasRuns: false })).toEqual({
-      kind: 'rejected',
-      problems: [expect.stringMatching(/runs an older build .* restart it/)],
-    });
   });
 
   it('does not count towards the cap on unlisted agents', async () => {

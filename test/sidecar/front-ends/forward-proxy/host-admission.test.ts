@@ -157,11 +157,11 @@ it('a joined run removes the user token from a call that goes directly to its ho
     url: new URL(server.url),
     upstreams: {},
     isLocal: true,
-    lacksRelay: true,
+    isGateway: true,
   });
-  expect(await decide(url, { ...TRAFFIC['a model call through the proxy'], headers: USER_TOKEN })).toBe(
-    'allowed',
-  );
+  // A gateway relays nothing to the host of a provider's customer.
+  const path = 'https://acme.openai.azure.com/openai/v1/chat/completions';
+  expect(await decide(url, { method: 'POST', path, headers: USER_TOKEN })).toBe('allowed');
   const received = internet.requests.at(-1)?.headers;
   expect(received).toMatchObject(KEY);
   expect(received).not.toHaveProperty('flyball-user-token');
