@@ -13,8 +13,8 @@ export type SettingRow<T> = {
   readonly short?: string;
   /** Environment variable: `FLYBALL_HOLD_MAX`. */
   readonly env?: string;
-  /** An earlier name of `env`, which is read if `env` is not set. */
-  readonly formerEnv?: string;
+  /** An earlier name of `env`. Setting it is an error, because ignoring its value could be unsafe. */
+  readonly removedEnv?: string;
   readonly parser: SettingParser<T>;
   /** The default, as a user would type it. If omitted, the setting may be unset. */
   readonly default?: string;
@@ -83,7 +83,11 @@ export function readSettings<const Table extends SettingsTable>(
 ): ReadSettings<Table> {
   const values: Record<string, unknown> = {};
   const inUse: SettingInUse[] = [];
-  const problems: string[] = [];
+  const problems = Object.values(table).flatMap(({ env, removedEnv }) =>
+    removedEnv && source.env.get(removedEnv)
+      ? `${removedEnv} is no longer supported: rename it to ${env}`
+      : [],
+  );
   for (const [name, row] of Object.entries(table)) {
     const given = findText(row, source);
     values[name] = undefined;
@@ -131,9 +135,7 @@ function findText(
 ): { readonly origin: string; readonly text: string } | undefined {
   const flagText = row.flag === undefined ? undefined : source.flag.get(row.flag);
   if (row.flag !== undefined && flagText !== undefined) return { origin: row.flag, text: flagText };
-  for (const name of [row.env, row.formerEnv]) {
-    const text = name && source.env.get(name);
-    if (name && text) return { origin: name, text };
-  }
+  const envText = row.env && source.env.get(row.env);
+  if (row.env && envText) return { origin: row.env, text: envText };
   return row.default === undefined ? undefined : { origin: DEFAULT, text: row.default };
 }

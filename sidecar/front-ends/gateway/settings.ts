@@ -12,7 +12,7 @@ export const GATEWAY_SETTINGS = {
   listen: {
     flag: '--listen',
     env: 'FLYBALL_GATEWAY_LISTEN',
-    formerEnv: 'FLYBALL_TEAM_LISTEN',
+    removedEnv: 'FLYBALL_TEAM_LISTEN',
     parser: hostPort(),
     doc:
       'Serve other machines at this address, such as *:15443. Requires TLS or --plain-http, and one of ' +
@@ -21,21 +21,21 @@ export const GATEWAY_SETTINGS = {
   tlsCert: {
     flag: '--tls-cert',
     env: 'FLYBALL_GATEWAY_TLS_CERT',
-    formerEnv: 'FLYBALL_TEAM_TLS_CERT',
+    removedEnv: 'FLYBALL_TEAM_TLS_CERT',
     parser: string('FILE'),
     doc: 'PEM certificate chain for --listen. Like the other files for --listen, it is reloaded when it changes.',
   },
   tlsKey: {
     flag: '--tls-key',
     env: 'FLYBALL_GATEWAY_TLS_KEY',
-    formerEnv: 'FLYBALL_TEAM_TLS_KEY',
+    removedEnv: 'FLYBALL_TEAM_TLS_KEY',
     parser: string('FILE'),
     doc: 'PEM private key for --tls-cert.',
   },
   plainHttp: {
     flag: '--plain-http',
     env: 'FLYBALL_GATEWAY_PLAIN_HTTP',
-    formerEnv: 'FLYBALL_TEAM_PLAIN_HTTP',
+    removedEnv: 'FLYBALL_TEAM_PLAIN_HTTP',
     parser: boolean(),
     default: 'false',
     doc: 'Serve --listen without TLS. Use it only behind a mesh or proxy that encrypts the traffic, which contains tokens and prompts.',
@@ -43,28 +43,28 @@ export const GATEWAY_SETTINGS = {
   tokenKeys: {
     flag: '--token-keys',
     env: 'FLYBALL_GATEWAY_TOKEN_KEYS',
-    formerEnv: 'FLYBALL_TEAM_TOKEN_KEYS',
+    removedEnv: 'FLYBALL_TEAM_TOKEN_KEYS',
     parser: string('FILE'),
     doc: "Public keys that verify tokens from flyball token, in PEM or as a JSON Web Key Set. You can combine them with an identity provider's --user-keys. The file may be created later.",
   },
   serviceAccounts: {
     flag: '--service-accounts',
     env: 'FLYBALL_GATEWAY_SERVICE_ACCOUNTS',
-    formerEnv: 'FLYBALL_TEAM_SERVICE_ACCOUNTS',
+    removedEnv: 'FLYBALL_TEAM_SERVICE_ACCOUNTS',
     parser: string('DIR'),
     doc: `Accept tokens of the Kubernetes service accounts in --namespace. A token must have the audience ${SERVICE_ACCOUNT_AUDIENCE}. DIR contains the files token and ca.crt, which the gateway uses to call the API server.`,
   },
   clientCa: {
     flag: '--client-ca',
     env: 'FLYBALL_GATEWAY_CLIENT_CA',
-    formerEnv: 'FLYBALL_TEAM_CLIENT_CA',
+    removedEnv: 'FLYBALL_TEAM_CLIENT_CA',
     parser: string('FILE'),
     doc: 'PEM certificates of the CAs whose client certificates --listen accepts. The common name is the user.',
   },
   revoked: {
     flag: '--revoked',
     env: 'FLYBALL_GATEWAY_REVOKED',
-    formerEnv: 'FLYBALL_TEAM_REVOKED',
+    removedEnv: 'FLYBALL_TEAM_REVOKED',
     parser: string('FILE'),
     doc: 'Revocation list for --listen, with one entry per line. An entry is a user name, an email address, a token, a token id, or the serial number of a certificate.',
   },
@@ -114,7 +114,7 @@ export const GATEWAY_SETTINGS = {
   peerListen: {
     flag: '--peer-listen',
     env: 'FLYBALL_GATEWAY_PEER_LISTEN',
-    formerEnv: 'FLYBALL_TEAM_PEER_LISTEN',
+    removedEnv: 'FLYBALL_TEAM_PEER_LISTEN',
     parser: hostPort(),
     doc:
       "With --control, the address at which the gateway's other replicas reach this one. The default is a " +
@@ -123,7 +123,7 @@ export const GATEWAY_SETTINGS = {
   peerGroup: {
     flag: '--peer-group',
     env: 'FLYBALL_GATEWAY_PEER_GROUP',
-    formerEnv: 'FLYBALL_TEAM_PEER_GROUP',
+    removedEnv: 'FLYBALL_TEAM_PEER_GROUP',
     parser: string('NAME'),
     doc:
       'With --control, processes with the same namespace and NAME are replicas of one gateway. Outside ' +

@@ -69,6 +69,14 @@ describe('reading settings', () => {
     expect(readSettings(table, given({}, { FLYBALL_KEY: 'eyJ.alice.token' })).kind).toBe('valid');
   });
 
+  it('rejects a removed variable and names its successor, even if that is set too', () => {
+    const table = { file: { env: 'NEW', removedEnv: 'OLD', parser: string('FILE'), doc: 'A file.' } };
+    const rejected = { kind: 'invalid', problems: ['OLD is no longer supported: rename it to NEW'] };
+    expect(readSettings(table, given({}, { OLD: 'a' }))).toEqual(rejected);
+    expect(readSettings(table, given({}, { OLD: 'a', NEW: 'b' }))).toEqual(rejected);
+    expect(readSettings(table, given({}, { OLD: '', NEW: 'b' }))).toMatchObject({ settings: { file: 'b' } });
+  });
+
   it('treats an empty variable as unset, but not an empty flag', () => {
     expect(readSettings(TABLE, given({}, { FLYBALL_PORT: '' })).kind).toBe('valid');
     expect(readSettings(TABLE, given({ '--port': '' })).kind).toBe('invalid');
