@@ -77,7 +77,7 @@ export async function prepareGateway(
     sidecarTokens.current = sidecar.userTokens;
     const views = createCallerViews(sidecar, totals, settings.agent ?? UNKNOWN);
     const router = new Router(peers, clock, (id) => sidecar.decision(id) !== undefined);
-    const { prepare, ...crossing } = createBoundary(settings, sidecar.objectOwners, { ...watching, peers });
+    const { prepare, ...crossing } = createBoundary(settings, sidecar.objectOwners, watching);
     const own = {
       ...crossing,
       access: crossing.uploads.extend(access),

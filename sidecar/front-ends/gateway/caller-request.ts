@@ -16,7 +16,7 @@ import type { ResolveTarget } from '../http/request-router.ts';
 import type { Caller } from './callers/caller-access.ts';
 import { stripToken } from './callers/caller-token.ts';
 import { NO_BODY_HEADER, opensSocket, TOKEN_HEADER } from './hop.ts';
-import { CALL_HEADERS } from './peers/peer-format.ts';
+import { CALL_HEADERS } from './peers/peer-message.ts';
 import { readCallerWay } from './proxy-headers.ts';
 
 /** A request for the sidecar, which isolates users from each other. It contains no token. */

@@ -35,7 +35,7 @@ import type { PeerCall } from './peers/peer-message.ts';
 import type { Peers } from './peers/peers.ts';
 import type { Router } from './peers/router.ts';
 import type { Pems } from './pem-files.ts';
-import { withoutBuffering } from './proxy-headers.ts';
+import { isFromOldRelay, OLD_RELAY, withoutBuffering } from './proxy-headers.ts';
 
 /** How long slow clients have to finish reading their responses after the sidecar has stopped. */
 const LAST_BYTES_MS = 5_000;
@@ -146,8 +146,7 @@ export class Gateway {
     socket: Socket,
     { certificate, senderId }: PeerCall,
   ): Promise<void> {
-    const isTrusted =
-      certificate === undefined || (certificate.caDigest ?? this.#caDigest) === this.#caDigest;
+    const isTrusted = certificate === undefined || certificate.caDigest === this.#caDigest;
     const caller = isTrusted
       ? await this.#parts.access.authenticate(messages.request, () => certificate)
       : undefined;
@@ -207,6 +206,7 @@ export class Gateway {
     if (this.#isDraining || isOutdated || caller.kind === 'rejected') response.keepsAlive = false;
     if (isOutdated) requestResend(messages);
     else if (caller.kind === 'rejected') denyHop(messages, toRejectionDenial(this.#counted(caller)));
+    else if (isFromOldRelay(request)) denyHop(messages, OLD_RELAY);
     else
       this.#accept(messages, socket, caller, (accepted, open) => {
         const forwarding = router.forward(accepted, caller);

@@ -30,7 +30,7 @@ export const NO_BODY_HEADER = 'flyball-no-body';
 /** Has a digest of each unusual header that the agent sent to the relay, which tells them from those that an ingress adds later. */
 export const AGENT_HEADERS = 'flyball-agent-headers';
 
-/** The Host header that the agent sent to the relay. A proxy on the way may need another, or may replace it. */
+/** The Host header that the agent sent to the relay. The request's own Host header names the gateway. */
 export const RELAY_HOST_HEADER = 'flyball-relay-host';
 
 /** A response header that guarantees that the request was not executed. */

@@ -3,10 +3,11 @@
 // The gateway believes what a request says about its own way, because that affects only the URLs in its own response.
 
 import type { Denial } from '../../../core/denial/denial.ts';
+import { UPGRADE_FIRST } from '../../../lib/admin/join-protocol.ts';
 import { isOwnHost } from '../../../lib/runtime/request-problem.ts';
 import { malformed } from '../../call/denials.ts';
 import { type Fields, fieldValue, selectFields, withoutFields } from '../../transport/http1/fields.ts';
-import type { CallerAddress } from '../../transport/http1/head.ts';
+import type { CallerAddress, RequestHead } from '../../transport/http1/head.ts';
 import type { StrippedRequest } from './callers/caller-token.ts';
 import { RELAY_HOST_HEADER } from './hop.ts';
 
@@ -25,6 +26,24 @@ const HOST = /^(?:[\w.-]+|\[[\da-f:.]+\])(?::\d{1,5})?$/i;
 const PREFIX = /^(?:\/(?!\.\.?(?:\/|$))[\w.~@:%+=-]+)*$/;
 
 const INVALID_HOST = malformed('The Host header must be a host name with an optional port.');
+
+/** The start of each base URL that `flyball run --join` gives its command. */
+const JOINED_RUN = /^\/run\/run-[\da-f]{16}\//;
+
+/** The denial for a request that `isFromOldRelay`. */
+export const OLD_RELAY = malformed(
+  `This flyball run is older than 0.7, and is no longer supported: ${UPGRADE_FIRST}.`,
+);
+
+/** Whether a relay has sent the request without its own address. The URLs in the response would then be wrong. */
+export function isFromOldRelay({ expectation, target, fields }: RequestHead): boolean {
+  return (
+    expectation === '100-continue' &&
+    fieldValue(fields, RELAY_HOST_HEADER) === undefined &&
+    JOINED_RUN.test(target) &&
+    isOwnHost(fieldValue(fields, 'host'))
+  );
+}
 
 /** `address` is undefined if the request came through a relay, whose address is then the Host header in `fields`. */
 export type CallerWay = { readonly address: CallerAddress | undefined; readonly fields: Fields };
@@ -45,8 +64,8 @@ export function readCallerWay(
     HOST.test(forwardedHost) && !received.startsWith(`${forwardedHost}:`) ? forwardedHost : received;
   const prefix = prefixOf(fields);
   const kept = withoutFields(fields, WAY_HEADERS);
-  // Returned URLs must point to a relay's loopback address. A relay of 0.6 sends that only as its Host header.
-  const relayHost = fieldValue(fields, RELAY_HOST_HEADER) ?? (prefix === '' ? host : '');
+  // Returned URLs must point to a relay's loopback address.
+  const relayHost = fieldValue(fields, RELAY_HOST_HEADER) ?? '';
   if (keyPlaces.length === 0 && isOwnHost(relayHost))
     return { address: undefined, fields: ['host', relayHost, ...withoutFields(kept, ['host'])] };
   // The last proxy may report `http` for a hop between proxies, and a token must never be sent to a URL without TLS.

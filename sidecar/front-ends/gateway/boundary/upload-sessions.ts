@@ -5,7 +5,6 @@
 // token is checked again for each chunk. The provider's own id stays hidden, so no chunk can bypass the gateway.
 
 import { KEY_PLACEHOLDER } from '../../../../lib/agent-env/key-placeholder.ts';
-import { isOwnHost } from '../../../../lib/runtime/request-problem.ts';
 import { type Fields, fieldValue, withoutFields } from '../../../transport/http1/fields.ts';
 import type { RequestHead } from '../../../transport/http1/head.ts';
 import type { Messages } from '../../../transport/http1/request-handler.ts';
@@ -30,13 +29,10 @@ type UploadRequest = { readonly path: string; readonly ticket: string | undefine
 
 export class UploadSessions {
   readonly #store: Pick<OwnerStore, 'secret'>;
-  readonly #canPeersOpen: () => boolean;
   #tickets: UploadTickets | undefined;
 
-  /** `canPeersOpen` says whether every replica understands tickets. */
-  constructor(store: Pick<OwnerStore, 'secret'>, canPeersOpen: () => boolean) {
+  constructor(store: Pick<OwnerStore, 'secret'>) {
     this.#store = store;
-    this.#canPeersOpen = canPeersOpen;
   }
 
   /** Fetches the secret early, so that a later outage of the store does not matter. Never rejects. */
@@ -67,10 +63,7 @@ export class UploadSessions {
     proceed: (messages: Messages, hasTickets: boolean) => void,
   ): void {
     const upload = uploadOf(messages.request);
-    if (
-      upload === undefined ||
-      (upload.ticket === undefined && this.#isForOldRelease(messages.request, caller))
-    ) {
+    if (upload === undefined) {
       proceed(messages, false);
       return;
     }
@@ -89,17 +82,6 @@ export class UploadSessions {
     this.#load()
       .then(serveWith, (error: unknown) => denyHop(messages, ownerStoreFailed(error)))
       .catch(() => messages.response.destroy());
-  }
-
-  /**
-   * A replica of Flyball 0.6 would reject the chunks, and a relay of 0.6 cannot capture them. They then go directly to
-   * Google, as they did in that release. A caller cannot get that with the gateway's key by posing as an old relay.
-   */
-  #isForOldRelease(request: RequestHead, caller: Caller): boolean {
-    const { fields } = request;
-    const isOldRelay =
-      isOwnHost(fieldValue(fields, 'host')) && fieldValue(fields, AGENT_HEADERS) === undefined;
-    return !this.#canPeersOpen() || (isOldRelay && !toSession(request, caller, '').borrowsKey);
   }
 
   async #tokenOf(request: RequestHead): Promise<string | undefined> {

@@ -4,11 +4,11 @@ import { hash } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { CLEAN_ID } from '../../../../core/call/call.ts';
 
-/** A verified client certificate. `caDigest` is undefined if a replica of Flyball 0.6 has verified it. */
+/** A verified client certificate. `caDigest` identifies the CAs that verified it. */
 export type ClientCertificate = {
   readonly user: string;
   readonly serialNumber: string;
-  readonly caDigest: string | undefined;
+  readonly caDigest: string;
 };
 
 /** Identifies the CA certificates that verify clients. */

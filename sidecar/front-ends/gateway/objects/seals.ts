@@ -11,8 +11,8 @@ const RETRY_MS = 5_000;
 
 export type SealsParts = {
   readonly clock: Pick<Clock, 'nowMs'>;
-  /** Whether the ids of new objects are sealed now. */
-  maySeal(): boolean;
+  /** Whether the ids of new objects are sealed. */
+  readonly maySeal: boolean;
   /** Receives a line for the operator. */
   say(sentence: string): void;
 };
@@ -42,9 +42,9 @@ export class Seals {
    */
   async idsOf(user: string, hasSealed: boolean): Promise<SealedIds | undefined> {
     try {
-      return new SealedIds(await this.#load(), user, this.#parts.maySeal());
+      return new SealedIds(await this.#load(), user, this.#parts.maySeal);
     } catch (error) {
-      if (!hasSealed && !this.#parts.maySeal()) return undefined;
+      if (!hasSealed && !this.#parts.maySeal) return undefined;
       if (!this.#hasWarned)
         this.#parts.say(
           `warning: failed to load the gateway's secret, so calls that create or use a response or an MCP session are denied: ${toProblem(error).message}`,

@@ -27,7 +27,7 @@ export async function openPeerPort(
   const key = randomBytes(32).toString('base64url');
   const listener: Listener = new Listener({
     tls: { ...PEER_TLS, pskCallback: () => Buffer.from(key) },
-    // A request from a replica of Flyball 0.6 also carries its caller's token and claims.
+    // A forwarded call has the header of this hop in addition to its own.
     maxHeadBytes: 2 * MAX_HOP_HEAD_BYTES,
     onAccepted: (socket) => listener.connections > MAX_CONNECTIONS && socket.destroy(),
     serve: (messages, socket) => void serve(messages, socket).catch(() => messages.response.destroy()),

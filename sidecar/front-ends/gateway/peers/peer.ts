@@ -7,8 +7,13 @@ import { PeerState } from '../../../../proto/gen/flyball/v1/gateway_peer_pb.ts';
 import type { PeerAnnouncement } from '../../../control/control-peers.ts';
 import type { Dispatcher } from '../../../transport/http1/dispatcher.ts';
 import { connectToGateway, fetchReply } from '../hop.ts';
-import { formatOf } from './peer-format.ts';
-import { MAX_MESSAGE_BYTES, type PeerFormat, type PeerReply, type PeerRequest } from './peer-message.ts';
+import {
+  decodeReply,
+  encodeRequest,
+  MAX_MESSAGE_BYTES,
+  type PeerReply,
+  type PeerRequest,
+} from './peer-message.ts';
 
 /**
  * A pre-shared key authenticates both sides, whatever certificate the gateway has, if any. TLS 1.3 is excluded because
@@ -29,7 +34,6 @@ export class Peer {
   readonly address: string;
   readonly dispatcher: Dispatcher;
   group: string;
-  protocolVersion: number;
   state: PeerState = PeerState.STARTING;
   /** The number of consecutive failed heartbeats; undefined before the first contact. */
   failures: number | undefined;
@@ -38,11 +42,10 @@ export class Peer {
   readonly #clock: Clock;
 
   /** @throws TypeError if the address is not HOST:PORT. */
-  constructor({ group, address, key, protocolVersion }: PeerAnnouncement, clock: Clock) {
+  constructor({ group, address, key }: PeerAnnouncement, clock: Clock) {
     this.group = group;
     this.id = toPeerId(key);
     this.address = address;
-    this.protocolVersion = protocolVersion;
     this.#clock = clock;
     this.dispatcher = connectToGateway(new URL(`https://${address}`), {
       secureContext: createSecureContext(PEER_TLS),
@@ -52,21 +55,11 @@ export class Peer {
     });
   }
 
-  /** The format of the messages to this peer. */
-  get format(): PeerFormat {
-    return formatOf(this.protocolVersion);
-  }
-
   /** Resolves to the peer's reply, or to undefined on any failure. */
   request(request: PeerRequest): Promise<PeerReply | undefined> {
-    const { format } = this;
     const limits = { clock: this.#clock, timeoutMs: PEER_TIMEOUT_MS, maxBytes: MAX_MESSAGE_BYTES };
-    return fetchReply(
-      this.dispatcher,
-      { method: 'POST', fields: [], ...format.encodeRequest(request) },
-      limits,
-    )
-      .then(({ status, body }) => (status === 200 ? format.decodeReply(request, body) : undefined))
+    return fetchReply(this.dispatcher, { method: 'POST', fields: [], ...encodeRequest(request) }, limits)
+      .then(({ status, body }) => (status === 200 ? decodeReply(body) : undefined))
       .catch(() => undefined);
   }
 

@@ -2,6 +2,7 @@
 // heartbeats, so routing and draining keep working while it is unavailable.
 
 import { hash } from 'node:crypto';
+import { UPGRADE_FIRST } from '../../../../lib/admin/join-protocol.ts';
 import type { Clock, Timer } from '../../../../lib/runtime/clock.ts';
 import type { ReadinessCheck } from '../../../../lib/runtime/health-server.ts';
 import { sleep, within } from '../../../../lib/runtime/wait.ts';
@@ -10,13 +11,14 @@ import type { ControlPeers, PeerAnnouncement } from '../../../control/control-pe
 import type { Messages } from '../../../transport/http1/request-handler.ts';
 import { readWholeBody } from '../../http/parsed-body.ts';
 import { PEER_TIMEOUT_MS, Peer, toPeerId } from './peer.ts';
-import { FORMATS, PROTOCOL_VERSION } from './peer-format.ts';
 import {
+  decodeRequest,
+  encodeReply,
   type Heartbeat,
   MAX_MESSAGE_BYTES,
   type PeerReply,
   type PeerRequest,
-  STATE_NAMES,
+  PROTOCOL_VERSION,
 } from './peer-message.ts';
 import type { PeerPort } from './peer-port.ts';
 
@@ -24,6 +26,13 @@ const HEARTBEAT_MS = 1_000;
 const POLL_MS = 100;
 /** A peer that the control plane no longer lists is forgotten after this many failed heartbeats. */
 const MAX_FAILURES = 10;
+
+const STATE_NAMES: Readonly<Record<number, string>> = {
+  [PeerState.STARTING]: 'starting',
+  [PeerState.READY]: 'ready',
+  [PeerState.DRAINING]: 'draining',
+  [PeerState.CLOSING]: 'draining',
+};
 
 /** Returns undefined if the request is not for this handler. */
 type Handler = (request: PeerRequest) => PeerReply | Promise<PeerReply> | undefined;
@@ -84,13 +93,6 @@ export class Peers {
     );
   }
 
-  /** The peers that may still serve calls. An unreachable one may come back, unless it was draining. */
-  get possiblyAlive(): readonly Peer[] {
-    return [...this.#peers.values()].filter(
-      ({ failures, state }) => !failures || state !== PeerState.DRAINING,
-    );
-  }
-
   /** The peers that can take new callers. */
   get ready(): readonly Peer[] {
     return this.reachable.filter(({ state }) => state === PeerState.READY);
@@ -137,16 +139,12 @@ export class Peers {
         resolve(read.kind === 'whole' ? read.sent : undefined),
       ),
     );
-    for (const format of FORMATS) {
-      const request = body && format.decodeRequest(messages.request.target, body);
-      const reply = request && (await this.#handlers.map((handler) => handler(request)).find(Boolean));
-      if (request === undefined || reply === undefined) continue;
-      const encoded = format.encodeReply(request, reply);
-      messages.response.begin(200, ['content-length', String(encoded.length)]);
-      messages.response.end(encoded);
-      return;
-    }
-    throw new Error('unknown request from a replica');
+    const request = body && decodeRequest(messages.request.target, body);
+    const reply = request && (await this.#handlers.map((handler) => handler(request)).find(Boolean));
+    if (reply === undefined) throw new Error('unknown request from a replica');
+    const encoded = encodeReply(reply);
+    messages.response.begin(200, ['content-length', String(encoded.length)]);
+    messages.response.end(encoded);
   }
 
   /** Announces this replica and greets its peers. Takes ownership of the port. */
@@ -156,8 +154,14 @@ export class Peers {
     this.#own = { ...this.#own, address, key };
     this.#id = toPeerId(key);
     membership.discovery.onList = (peers) => {
+      for (const peer of peers) {
+        if (peer.protocolVersion > 0) this.#add(peer);
+        else if (!this.#listed.has(peer.key))
+          this.#say(
+            `warning: the gateway replica at ${peer.address} is older than 0.7, and is skipped: ${UPGRADE_FIRST}`,
+          );
+      }
       this.#listed = new Set(peers.map((peer) => peer.key));
-      for (const peer of peers) this.#add(peer);
     };
     await within(this.#clock, PEER_TIMEOUT_MS, this.#announce(membership));
     this.#timer = this.#clock.every(HEARTBEAT_MS, () => {
@@ -227,7 +231,6 @@ export class Peers {
     const peer = announced && this.#add(announced);
     if (announced === undefined || peer === undefined) return undefined;
     peer.group = announced.group;
-    peer.protocolVersion = announced.protocolVersion;
     // Heartbeats may overtake each other, so keep the later state.
     if (state > peer.state) peer.state = state;
     return peer;

@@ -9,7 +9,7 @@ import type { Caller } from '../callers/caller-access.ts';
 import { offer } from '../offer.ts';
 import { OfferedBody } from '../offered-body.ts';
 import type { Peer } from './peer.ts';
-import { CALL_HEADERS } from './peer-format.ts';
+import { CALL_HEADERS, encodeCall } from './peer-message.ts';
 import type { Peers } from './peers.ts';
 
 const ID_IN_PATH =
@@ -73,8 +73,8 @@ export class Router {
     const body = new OfferedBody(given.body);
     for (const replica of replicas) {
       if (replica === 'self' || !given.connection.isOpen) break;
-      const { dispatcher, offers: pending, format } = replica;
-      const fields = format.encodeCall(caller, this.#peers.id);
+      const { dispatcher, offers: pending } = replica;
+      const fields = encodeCall(caller, this.#peers.id);
       const options = { dispatcher, pending, body, clock: this.#clock, fields };
       const outcome = await offer({ ...given, request }, options);
       if (outcome === 'responded' || outcome === 'interrupted') return true;

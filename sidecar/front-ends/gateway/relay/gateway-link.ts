@@ -29,8 +29,8 @@ export type GatewayLink = {
   readonly dispatcher: Dispatcher;
   /** The header with the current token, if there is one. */
   readonly fields: Fields;
-  /** The Host header for the gateway; undefined if the agent's own must be sent. */
-  readonly host: string | undefined;
+  /** The Host header for the gateway. A proxy in front of it may route only this name. */
+  readonly host: string;
   close(): void;
 };
 
@@ -55,7 +55,6 @@ export async function openGatewayLink(
       }),
     watching,
   );
-  let host: string | undefined;
   const link: GatewayLink = {
     origin: url.origin,
     get dispatcher() {
@@ -64,20 +63,12 @@ export async function openGatewayLink(
     get fields() {
       return token.current === undefined ? [] : [TOKEN_HEADER, token.current];
     },
-    get host() {
-      return host;
-    },
+    host: url.host,
     close: () => void pool.current.destroy(),
   };
-  const probeAt = (name: string) =>
-    probe(link, name, watching.clock).catch((error: Error) => ({
-      problem: `is unavailable: ${describeFailure(error)}`,
-      isFromProxy: false,
-    }));
-  // A gateway of 0.6 or earlier recognizes a relay only by its loopback address, but a proxy may route only the real name.
-  const first = await probeAt('127.0.0.1');
-  if (first.isFromProxy) host = url.host;
-  const { problem } = host === undefined ? first : await probeAt(host);
+  const problem = await probe(link, watching.clock).catch(
+    (error: Error) => `is unavailable: ${describeFailure(error)}`,
+  );
   if (problem === undefined) return link;
   link.close();
   throw new Problem('INVALID', `the gateway at ${url.origin} ${problem}`);
@@ -103,10 +94,8 @@ function parseToken(text: string | undefined, file: string | undefined): string 
   throw new Problem('INVALID', `no token found in ${file}: ${fix}`);
 }
 
-/** `problem` is an error message, or undefined if the gateway accepts the caller. */
-type ProbeResult = { readonly problem: string | undefined; readonly isFromProxy: boolean };
-
-async function probe({ dispatcher, fields }: GatewayLink, host: string, clock: Clock): Promise<ProbeResult> {
+/** Resolves to an error message, or to undefined if the gateway accepts the caller. */
+async function probe({ dispatcher, fields, host }: GatewayLink, clock: Clock): Promise<string | undefined> {
   const request = { method: 'GET', target: '/v1/about', host, fields, body: NO_BYTES };
   const reply = await fetchReply(dispatcher, request, {
     clock,
@@ -114,11 +103,8 @@ async function probe({ dispatcher, fields }: GatewayLink, host: string, clock: C
     maxBytes: MAX_PROBE_BYTES,
   });
   const { detail, flyball } = mapOf(parseJsonText(reply.body.toString()));
-  if (reply.status === 200 && flyball !== undefined) return { problem: undefined, isFromProxy: false };
+  if (reply.status === 200 && flyball !== undefined) return undefined;
   return fieldValue(reply.fields, 'flyball-origin') !== undefined && typeof detail === 'string'
-    ? { problem: `rejected this run: ${toPrintable(detail, MAX_DETAIL)}`, isFromProxy: false }
-    : {
-        problem: `returned status ${reply.status} and is not a Flyball gateway: check the address`,
-        isFromProxy: true,
-      };
+    ? `rejected this run: ${toPrintable(detail, MAX_DETAIL)}`
+    : `returned status ${reply.status} and is not a Flyball gateway: check the address`;
 }

@@ -77,8 +77,7 @@ function describeRequest(fields: Fields): Fields {
   return [AGENT_HEADERS, listAgentHeaders(fields), RELAY_HOST_HEADER, fieldValue(fields, 'host') ?? ''];
 }
 
-function withHost(messages: Messages, host: string | undefined): Messages {
-  if (host === undefined) return messages;
+function withHost(messages: Messages, host: string): Messages {
   const fields = ['host', host, ...withoutFields(messages.request.fields, ['host'])];
   return { ...messages, request: { ...messages.request, fields } };
 }

@@ -2,7 +2,6 @@
 
 import { GoogleGenAI } from '@google/genai';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { KEY_PLACEHOLDER } from '../../../../lib/agent-env/key-placeholder.ts';
 import { type SharedAccount, startSharedAccount } from './shared-account.ts';
 
 const FILES = '/gemini/upload/v1beta/files';
@@ -103,22 +102,6 @@ it.each([
   expect(url).not.toContain('upload_id');
   const name = await nameIn(await finish(url));
   expect(await listOf('ann')).toContain(name);
-});
-
-it("an upload through a relay of 0.6 keeps the provider's URL, unless it borrows the key", async () => {
-  const urlWith = async (key: string) => {
-    const headers = {
-      'flyball-user-token': gateway.ann,
-      'x-goog-api-key': key,
-      'x-goog-upload-command': 'start',
-    };
-    const response = await fetch(gateway.url + FILES, { method: 'POST', headers, body: '{}' });
-    return new URL(response.headers.get('x-goog-upload-url') ?? '').origin;
-  };
-  expect([await urlWith('own-key'), await urlWith(KEY_PLACEHOLDER)]).toEqual([
-    gateway.account.url,
-    gateway.url,
-  ]);
 });
 
 describe('the URL of an upload session', () => {

@@ -42,10 +42,11 @@ it('never returns a URL without TLS from a port with TLS', () => {
 });
 
 it.each([
-  [{ host: '127.0.0.1:9', 'x-forwarded-proto': 'https' }, 'http://127.0.0.1:9'],
-  [{ 'x-forwarded-host': '127.0.0.1:9', 'x-forwarded-proto': 'https' }, 'http://127.0.0.1:9'],
+  [{ 'flyball-relay-host': '127.0.0.1:9', 'x-forwarded-proto': 'https' }, 'http://127.0.0.1:9'],
+  [{ host: '127.0.0.1:9', 'flyball-relay-host': '127.0.0.1:9' }, 'http://127.0.0.1:9'],
+  [{ host: 'localhost:15443' }, 'https://localhost:15443'],
   [{ host: '127.0.0.1:15443', 'x-forwarded-host': 'a.test' }, 'https://a.test'],
-])('tells a relay from a proxy on the same machine: %j', (headers, url) => {
+])('tells a relay from a proxy or a client on the same machine: %j', (headers, url) => {
   expect(urlFor(headers, [], true)).toBe(url);
 });
 

@@ -1,7 +1,9 @@
 // An agent behind the relay sees the same behaviour as with a local sidecar.
 
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http';
+import { request as requestTls } from 'node:https';
 import { text } from 'node:stream/consumers';
 import OpenAI from 'openai';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -160,4 +162,21 @@ it('a WebSocket is relayed and charged to the caller, and an unsupported upgrade
   const [error] = await once(open('/upstream/own/socket'), 'error');
   expect(error.message).toContain('426');
   expect((await chat(base)).status).toBe(200);
+});
+
+const RUN = '/run/run-0123456789abcdef';
+const OFFER = { expect: '100-continue' };
+
+it.each([
+  ['a relay of 0.6', RUN, OFFER, 400],
+  ['a relay of 0.7', RUN, { ...OFFER, 'flyball-relay-host': '127.0.0.1:9' }, 200],
+  ['a plain client with a large body', '/run/mine', OFFER, 200],
+  ['a plain client with the base URL of a run', RUN, {}, 200],
+])('only a relay before 0.7 is rejected, with the step to take: %s', async (_, run, more, status) => {
+  const headers = { ...more, host: '127.0.0.1:9', 'flyball-user-token': readFileSync(token, 'utf8') };
+  const options = { method: 'POST', headers, ca: readFileSync(gateway.authority.certFile) };
+  const sent = requestTls(new URL(`${run}/@coder/openai/v1/chat/completions`, gateway.url), options);
+  const [response] = (await once(sent.end(JSON.stringify(CHAT)), 'response')) as [IncomingMessage];
+  const isTold = (await text(response)).includes('upgrade it to 0.7 first');
+  expect([response.statusCode, isTold]).toEqual([status, status === 400]);
 });

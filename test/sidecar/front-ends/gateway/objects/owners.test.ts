@@ -33,7 +33,7 @@ function start() {
     },
   };
   const parts = { clock: testClock(), signal: stopped.signal, say: (line: string) => state.said.push(line) };
-  const seals = new Seals(store, { ...parts, maySeal: () => true });
+  const seals = new Seals(store, { ...parts, maySeal: true });
   return { real, state, seals, a: new Owners(store, parts), b: new Owners(store, parts) };
 }
 

@@ -4,19 +4,30 @@ import { expect, it, onTestFinished } from 'vitest';
 import { createClock } from '../../../../../lib/runtime/clock.ts';
 import { PeerState } from '../../../../../proto/gen/flyball/v1/gateway_peer_pb.ts';
 import type { ControlPeers, PeerAnnouncement } from '../../../../../sidecar/control/control-peers.ts';
+import type { Caller } from '../../../../../sidecar/front-ends/gateway/callers/caller-access.ts';
+import { Listener } from '../../../../../sidecar/front-ends/gateway/listener.ts';
 import { Peer, toPeerId } from '../../../../../sidecar/front-ends/gateway/peers/peer.ts';
-import { PROTOCOL_VERSION } from '../../../../../sidecar/front-ends/gateway/peers/peer-format.ts';
-import type { PeerRequest } from '../../../../../sidecar/front-ends/gateway/peers/peer-message.ts';
+import {
+  findForwardedCall,
+  type PeerRequest,
+} from '../../../../../sidecar/front-ends/gateway/peers/peer-message.ts';
 import { openPeerPort } from '../../../../../sidecar/front-ends/gateway/peers/peer-port.ts';
 import { Peers } from '../../../../../sidecar/front-ends/gateway/peers/peers.ts';
+import { Router } from '../../../../../sidecar/front-ends/gateway/peers/router.ts';
+import { type Fields, fieldValue } from '../../../../../sidecar/transport/http1/fields.ts';
 import { until } from '../../../until.ts';
 
 const USERS = Array.from({ length: 300 }, (_, at) => `user-${at}`);
 
 /** Starts a replica. Only it is told of the others in `listed`. */
 async function start(listed: PeerAnnouncement[], group = 'one', hasPolicies = () => true) {
-  const peers = new Peers(createClock(), () => undefined);
-  const port = await openPeerPort({ host: '127.0.0.1', port: 0 }, (messages) => peers.serve(messages));
+  const said: string[] = [];
+  const peers = new Peers(createClock(), (sentence) => said.push(sentence));
+  const received: Fields[] = [];
+  const port = await openPeerPort({ host: '127.0.0.1', port: 0 }, (messages) => {
+    received.push(messages.request.fields);
+    return peers.serve(messages);
+  });
   onTestFinished(() => peers.close());
   const discovery: Pick<ControlPeers, 'announce' | 'onList'> = {
     onList: undefined,
@@ -31,7 +42,7 @@ async function start(listed: PeerAnnouncement[], group = 'one', hasPolicies = ()
   const id = toPeerId(port.key);
   const homes = () =>
     USERS.map((user) => peers.rank(user)[0]).map((home) => (home === 'self' ? id : home?.id));
-  return { peers, port, discovery, id, homes };
+  return { peers, port, discovery, id, homes, said, received };
 }
 
 it('replicas agree on each user, and only the users of a new or draining replica move', async () => {
@@ -62,26 +73,13 @@ it('keeps a peer that a restarted control plane does not list yet, and ignores o
   expect(a.peers.reachable.map(({ id }) => id)).toEqual([b.id]);
 });
 
-it('an unreachable peer may still be alive, unless it was draining', async () => {
-  const listed: PeerAnnouncement[] = [];
-  const [a, b, c] = [await start(listed), await start(listed), await start(listed)];
-  await c.peers.enter(PeerState.DRAINING);
-  expect(a.peers.possiblyAlive.map(({ id }) => id)).toEqual([b.id, c.id]);
-  await Promise.all([b.peers.close(), c.peers.close()]);
-  await a.peers.enter(PeerState.READY);
-  expect([a.peers.reachable, a.peers.possiblyAlive.map(({ id }) => id)]).toEqual([[], [b.id]]);
-});
-
-it.each([
-  0,
-  PROTOCOL_VERSION,
-])('in version %i, a request fails without the key of the port, or without a handler', async (protocolVersion) => {
+it('a request fails without the key of the port, or without a handler', async () => {
   const { peers, port } = await start([]);
   peers.handle((request) =>
     request.case === 'hasIssued' ? { isConfirmed: request.value === 'own' } : undefined,
   );
   const ask = async (key: string, request: PeerRequest) => {
-    const peer = new Peer({ group: 'one', address: port.address, key, protocolVersion }, createClock());
+    const peer = new Peer({ group: 'one', address: port.address, key, protocolVersion: 1 }, createClock());
     onTestFinished(() => peer.close());
     return (await peer.request(request))?.isConfirmed;
   };
@@ -91,9 +89,29 @@ it.each([
   expect(await ask(port.key, { case: 'awaitCopies', value: 'notes' })).toBeUndefined();
 });
 
-it('replicas change to protobuf even if an older control plane has dropped their versions', async () => {
-  const a = await start([]);
-  const b = await start([{ ...a.port, group: 'one', protocolVersion: 0 }]);
-  const versions = [...a.peers.reachable, ...b.peers.reachable].map(({ protocolVersion }) => protocolVersion);
-  expect(versions).toEqual([PROTOCOL_VERSION, PROTOCOL_VERSION]);
+it('skips a replica that is older than 0.7, and says once what to do', async () => {
+  const old = await start([]);
+  const listed = [{ ...old.port, group: 'one', protocolVersion: 0 }];
+  const { peers, discovery, said } = await start(listed);
+  discovery.onList?.(listed);
+  expect(peers.reachable).toEqual([]);
+  expect(said).toEqual([expect.stringMatching(`${old.port.address} .* upgrade it to 0.7 first`)]);
+});
+
+it('forwards no header in which a caller poses as a replica, including the one that only 0.7 reads', async () => {
+  const listed: PeerAnnouncement[] = [];
+  const [a, b] = [await start(listed), await start(listed)];
+  const router = new Router(a.peers, createClock(), () => false);
+  const caller = { user: USERS[a.homes().indexOf(b.id)] } as Caller;
+  const front = new Listener({
+    serve: (messages) => void router.forward(messages, caller)?.finally(() => messages.response.destroy()),
+  });
+  onTestFinished(() => front.close());
+  const port = await front.listen({ host: '127.0.0.1', port: 0 });
+  const headers = { 'flyball-member': 'e30=', 'flyball-forwarded': 'e30=', 'x-own': 'kept' };
+  void fetch(`http://127.0.0.1:${port}/`, { headers }).catch(() => undefined);
+  const find = () => b.received.find((each) => fieldValue(each, 'x-own') === 'kept') ?? [];
+  const fields = await until(find, ({ length }) => length > 0);
+  expect(fieldValue(fields, 'flyball-member')).toBeUndefined();
+  expect(findForwardedCall(fields)?.senderId).toBe(a.id);
 });
