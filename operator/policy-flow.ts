@@ -142,7 +142,7 @@ export class PolicyFlow {
   #sendToSidecars(policies: PublishedPolicies): void {
     this.#receivers.sidecars.setPolicies({
       ...policies,
-      documents: policies.documents.flatMap(toSidecarDocuments),
+      documents: policies.documents.flatMap((text) => toSidecarDocuments(text)),
     });
   }
 

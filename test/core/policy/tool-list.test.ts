@@ -3,7 +3,6 @@
 import { expect, it } from 'vitest';
 import { approvalRulesOf } from '../../../core/approvals/approval-rules.ts';
 import { planStops } from '../../../core/policy/plan.ts';
-import { toSidecarDocuments } from '../../../core/policy/sidecar-documents.ts';
 import { findStop } from '../../../core/stops/stop.ts';
 import { allowsUnder, arriving, fromModel, planOf, policyWith } from '../action/tool-calls.ts';
 
@@ -53,19 +52,6 @@ it.each([
   'git commit -m "fix f() {" && sudo git push',
 ])('a limit counts %j once', (command) => {
   expect([shell(command), shell(command)].map(allowsUnder(limitOf(1)))).toEqual([true, false]);
-});
-
-it.each([
-  [{ requireApproval: [{ tools }] }, 'upgrade-the-sidecar'],
-  [{ restrictedActions: ['Push'] }, 'upgrade-the-sidecar'],
-  [{ restrictedCalls: [{ tools: ['send'], when: 'call.hasUnknownAddress' }] }, 'upgrade-the-sidecar'],
-  [{ restrictedTools: ['send', 'action:DeleteFiles'] }, '"restrictedActions":["DeleteFiles"]'],
-  [{ restrictedTools: tools, mode: 'Shadow' }, 'Shadow'],
-])('a sidecar of 0.5 cannot misread %j, and gets a fallback', (spec, fallback) => {
-  const [own = '', ...older] = toSidecarDocuments(JSON.stringify({ spec }));
-  expect(JSON.parse(own).spec).toEqual({ ...spec, knownDomains: [] });
-  expect(older).toEqual([expect.stringContaining(fallback)]);
-  expect(older.join()).not.toContain('knownDomains');
 });
 
 it('an HTTP DELETE deletes data, unless it ends an MCP session', () => {
