@@ -118,19 +118,18 @@ sidecar:
   # charge the price of the most expensive model in its family. deny: deny the call. [newest|family|deny]
   unpricedModels: newest
   # What happens to the calls of an agent that no policy selects: see docs/kubernetes/install.md#agents-without-a-policy.
-  # Sidecars of earlier versions allow them. [allow|deny]
+  # [allow|deny]
   withoutPolicy: allow
   # Public keys for verifying user tokens, as a JSON Web Key Set or in PEM: see docs/start/concepts.md#verified-users.
   userKeys: ''
   # HTTPS URL of the identity provider's key set, which each sidecar fetches, as an alternative to userKeys. Requires
-  # userAudience. Sidecars of earlier versions use userKeys instead.
+  # userAudience.
   userKeysUrl: ''
   # Issuer (iss) that user tokens must have; by default any.
   userIssuer: ''
   # Audience (aud) that user tokens must have; by default any.
   userAudience: ''
-  # Claims that user tokens must have, as comma-separated CLAIM=GLOB pairs, such as hd=example.com. Sidecars of
-  # earlier versions do not check them.
+  # Claims that user tokens must have, as comma-separated CLAIM=GLOB pairs, such as hd=example.com.
   userRequiredClaims: ''
   # Claim that identifies the user; by default sub.
   userClaim: ''

@@ -48,10 +48,7 @@ export const CLUSTER_SETTINGS = { prices, userKeys, userKeysUrl: userKeys, ...TE
 type ClusterSettings = SettingsOf<typeof TEXT_SETTINGS> & {
   readonly prices: PriceTable | undefined;
   readonly userKeys: UserKeys | undefined;
-  /**
-   * Takes precedence over `userKeys`. It is a separate value because older versions would reject all settings if
-   * `userKeys` were a URL.
-   */
+  /** Takes precedence over `userKeys`. */
   readonly userKeysUrl: URL | undefined;
   /** The user settings in serialized form, for detecting changes. */
   readonly userText: string;

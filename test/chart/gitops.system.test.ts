@@ -135,18 +135,16 @@ image: {tag: next}`);
     expect(server.kubectl('get', ...CONFIGURATIONS, '-o', optOuts)).toBe('true true');
   }, 120_000);
 
-  it('an upgrade from the default images of 0.5 still admits their sidecars, and keeps an etcd that may not be pulled', () => {
-    const chart =
-      'helm template old helm/flyball -n default --kube-version 1.32.0 -s templates/enforcement.yaml -s templates/etcd.yaml';
+  it("helm rejects an upgrade that would apply etcd's pinned digest to another repository", () => {
+    const pinned = `etcd.image.digest=sha256:${'a'.repeat(64)}`;
+    const kept = `${pinned},etcd.image.repository=flyball.dev/etcd`;
+    const chart = 'helm template old helm/flyball -n default --kube-version 1.32.0 -s templates/etcd.yaml';
     const upgrade = (values: string) => shell(`${chart} --dry-run=server --set ${values}`);
-    expect(upgrade('etcd.image.pullPolicy=Never')).not.toMatch(/flyball\.dev\/(?:flyball|etcd):/);
-    shell(
-      `${chart} --set image.repository=flyball.dev/flyball,etcd.image.repository=flyball.dev/etcd | kubectl create -f -`,
-    );
-    const upgraded = upgrade('etcd.image.pullPolicy=Never');
-    expect(upgraded).toMatch(/'flyball\.invalid\/flyball:'.*'flyball\.dev\/flyball:'/);
-    expect(upgraded).toContain('image: flyball.dev/etcd:3');
-    expect(upgrade('image.repository=example.com/flyball')).not.toMatch(/flyball\.dev\/(?:flyball|etcd):/);
+    expect(upgrade(pinned)).toContain('gcr.io/etcd-development/etcd@');
+    shell(`${chart} --set ${kept} | kubectl create -f -`);
+    expect(() => upgrade(pinned)).toThrow('set etcd.image.repository=flyball.dev/etcd');
+    expect(upgrade(kept)).toContain('flyball.dev/etcd@');
+    expect(upgrade(pinned.replaceAll('aa', 'bb'))).toContain('gcr.io/etcd-development/etcd@');
   }, 120_000);
 
   it('helm rejects an upgrade of a hub that omits hub.clusters', () => {

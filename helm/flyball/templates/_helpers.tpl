@@ -30,14 +30,13 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- $image := .Values.etcd.image -}}
 {{- $isOfficial := has $image.repository (list "gcr.io/etcd-development/etcd" "quay.io/coreos/etcd") -}}
 {{- $prefix := and $isOfficial (regexMatch "^[0-9]" (toString $image.tag)) | ternary "v" "" -}}
-{{- $reference := include "flyball.image" (dict "image" $image "tag" (print $prefix $image.tag)) -}}
-{{- /* A digest, or a ban on pulling, that was set for the default repository of 0.5 holds only for that repository. */ -}}
-{{- if and $isOfficial (or $image.digest (eq $image.pullPolicy "Never")) -}}
-{{- $earlier := include "flyball.image" (dict "image" (dict "repository" "flyball.dev/etcd" "digest" $image.digest) "tag" $image.tag) -}}
+{{- if and $isOfficial $image.digest -}}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-etcd" .Release.Name) -}}
-{{- if contains (quote $earlier) (toJson $running.spec) }}{{ $reference = $earlier }}{{ end -}}
+{{- if contains (printf "\"flyball.dev/etcd@%s\"" $image.digest) (toJson $running.spec) -}}
+{{- fail "etcd.image.digest pins an image of flyball.dev/etcd: set etcd.image.repository=flyball.dev/etcd, or change the digest" -}}
 {{- end -}}
-{{ $reference }}
+{{- end -}}
+{{ include "flyball.image" (dict "image" $image "tag" (print $prefix $image.tag)) }}
 {{- end }}
 
 {{- define "flyball.control" -}}

@@ -44,16 +44,10 @@ spec:
   # rejected.
   # Numbered variables may hold anything, and are not checked further: thousands of them would exceed the cost budget of
   # the expression.
-  {{- /* Sidecars with the default name of 0.5 stay valid in an installation that has accepted them until now. */}}
-  {{- $repositories := list .Values.image.repository }}
-  {{- $installed := lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicy" "" (printf "%s-enforce" .Release.Name) }}
-  {{- if and (hasPrefix "flyball.invalid/" .Values.image.repository) (contains "'flyball.dev/flyball:'" (toJson $installed.spec)) }}
-  {{- $repositories = append $repositories "flyball.dev/flyball" }}
-  {{- end }}
   - name: isGoverned
     expression: >-
       variables.inits.exists(c, c.name == 'flyball' &&
-      ({{ range $i, $name := $repositories }}{{ if $i }} || {{ end }}c.image.startsWith('{{ $name }}:') || c.image.startsWith('{{ $name }}@'){{ end }}) &&
+      (c.image.startsWith('{{ .Values.image.repository }}:') || c.image.startsWith('{{ .Values.image.repository }}@')) &&
       !has(c.command) && c.?args.orValue([]) == ['serve'] && c.?restartPolicy.orValue('') == 'Always' &&
       c.?env.orValue([]).exists(e, e.name == 'FLYBALL_CONTROL' && e.?value.orValue('') == '{{ include "flyball.control" . }}') &&
       !has(c.envFrom) && (!has(c.lifecycle) || !has(c.lifecycle.preStop) &&

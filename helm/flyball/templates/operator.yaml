@@ -87,8 +87,6 @@ spec:
         - {name: FLYBALL_SIDECAR_LATE_CONTAINERS, value: {{ . }}}
         {{- end }}
         {{- $sent := pick .Values.sidecar "prices" "unpricedModels" "userKeys" "userKeysUrl" "userIssuer" "userAudience" "userRequiredClaims" "userClaim" "userTokenHeader" }}
-        {{- /* Sidecars of earlier versions would reject all settings if they saw "newest", so omit it; it is the default. */}}
-        {{- if eq (toString $sent.unpricedModels) "newest" }}{{ $sent = omit $sent "unpricedModels" }}{{ end }}
         {{- if eq (toString .Values.sidecar.withoutPolicy) "deny" }}{{ $_ := set $sent "withoutPolicy" "deny" }}{{ end }}
         {{- $sent = toJson $sent }}
         {{- if gt (len $sent) 130000 }}{{ fail "sidecar.prices and sidecar.userKeys exceed 127 KiB: list only your own prices, with \"extends\": \"built-in\"" }}{{ end }}
