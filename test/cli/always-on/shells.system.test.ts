@@ -58,7 +58,7 @@ function createHome(shell: string, files: Record<string, string> = {}) {
   };
   run('chmod -R +x .');
   const type = (...lines: string[]) =>
-    run(`"$FILES/startup-files" add >&2; ${shell} -i`, `${lines.join('\n')}\n`).lines;
+    run(`"$FLYBALL" always-on on --shell-only >&2; ${shell} -i`, `${lines.join('\n')}\n`).lines;
   return { home, run, type };
 }
 
@@ -120,7 +120,7 @@ describe.each(['bash', 'zsh', 'fish'])('in %s', (shell) => {
 
   it('the base URLs are set, except inside a run', () => {
     const print = `${shell} -ic env | grep _BASE_URL | sort`;
-    const script = `"$FILES/startup-files" add-base-urls >&2; ${print}; FLYBALL_ALWAYS_ON=false FLYBALL_URL=u ${print}`;
+    const script = `"$FLYBALL" always-on on --shell-only --service-urls >&2; ${print}; FLYBALL_ALWAYS_ON=false FLYBALL_URL=u ${print}`;
     expect(createHome(shell).run(script).lines).toEqual(BASE_URLS);
   });
 });
@@ -140,7 +140,7 @@ describe.each(['bash', 'zsh'])('in %s', (shell) => {
 
   it('a login shell that is not interactive is governed', () => {
     const { run } = createHome(shell, { '.profile': SET_PATH, '.zprofile': SET_PATH });
-    const script = `for each in add remove; do "$FILES/startup-files" $each >&2; ${shell} -lc 'claude start'; done`;
+    const script = `for each in on off; do "$FLYBALL" always-on $each --shell-only >&2; ${shell} -lc 'claude start'; done`;
     expect(run(script).lines).toEqual(['governed start', 'bare start']);
   });
 
@@ -164,12 +164,13 @@ it.each<[string, Record<string, string>]>([
 ])('a login shell is governed, and uninstalling restores its files: %s with %j', (shell, files) => {
   const { home, run } = createHome(shell, files);
   const start = `${shell} -lic 'claude start'`;
-  expect(run(`for each in add add; do "$FILES/startup-files" $each; done; ${start}`).lines).toContain(
-    'governed start',
-  );
+  expect(
+    run(`for each in on on; do "$FLYBALL" always-on $each --shell-only; done; ${start}`).lines,
+  ).toContain('governed start');
   expect(run('dash -lec true').stderr).toBe('');
   expect(
-    run(`for each in add-base-urls remove; do "$FILES/startup-files" $each; done; ${start}`).lines,
+    run(`for each in 'on --service-urls' off; do "$FLYBALL" always-on $each --shell-only; done; ${start}`)
+      .lines,
   ).toContain('bare start');
   for (const [name, text] of Object.entries(files))
     expect(readFileSync(home.pathOf(name), 'utf8')).toBe(text);
@@ -183,19 +184,21 @@ it('uninstalling removes the lines of earlier recipes through a link, and report
     '.zshrc': `[ ! -r ${agents} ] || . ${agents}; three\n`,
   });
   symlinkSync('rc', home.pathOf('.bashrc'));
-  expect(run('"$FILES/startup-files" remove').stderr).toMatch(/^[^\n]*\.zshrc still loads Flyball/);
+  expect(run('"$FLYBALL" always-on off --shell-only').stderr).toMatch(/^[^\n]*\.zshrc still loads Flyball/);
   expect(readFileSync(home.pathOf('rc'), 'utf8')).toBe('one\n\ntwo\n');
   expect(lstatSync(home.pathOf('.bashrc')).isSymbolicLink()).toBe(true);
 });
 
 it('uninstalling on a full disk leaves a startup file whole', () => {
   const { home, run } = createHome('bash', { '.bashrc': 'mine\n' });
-  run(`"$FILES/startup-files" add; ulimit -f 0; trap '' XFSZ; "$FILES/startup-files" remove`);
+  run(
+    `"$FLYBALL" always-on on --shell-only; ulimit -f 0; trap '' XFSZ; "$FLYBALL" always-on off --shell-only`,
+  );
   expect(readFileSync(home.pathOf('.bashrc'), 'utf8')).toMatch(/^mine\n.*agents\.sh/s);
 });
 
 it('an unsupported shell is reported', () => {
-  expect(createHome('tcsh').run('"$FILES/startup-files" add').stderr).toContain(
+  expect(createHome('tcsh').run('"$FLYBALL" always-on on --shell-only').stderr).toContain(
     '"/bin/tcsh" is not supported',
   );
 });

@@ -73,9 +73,9 @@ it.each([
   ]);
 });
 
-it('the recipe of 0.6 works in fish, and so does uninstalling', async () => {
+it('a setup with --shell-only works in fish, and so does uninstalling', async () => {
   const recipe = `flyball init ~/.config/flyball/policies --daily-usd 0.04 < /dev/null
-SHELL=fish ~/.local/lib/node_modules/flyball/deploy/user/startup-files add
+SHELL=fish flyball always-on on --shell-only
 source ~/.local/lib/node_modules/flyball/deploy/user/agents.fish
 `;
   const { stdout } = await runOnLaptop(

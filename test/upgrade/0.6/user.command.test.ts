@@ -42,8 +42,7 @@ it('the scripts that startup files load exist, and their lines can be removed', 
   const fish = '.config/fish/conf.d/flyball.fish';
   const home = folderOf({ '.bashrc': `umask 077\n${linesOf('bash')}`, [fish]: linesOf('fish') });
   const env = { HOME: home.path, XDG_CONFIG_HOME: home.pathOf('.config'), ZDOTDIR: home.path };
-  const file = join(PACKAGE, 'deploy/user/startup-files');
-  expect(await flyball(['remove'], { file, env })).toMatchObject({ code: 0 });
+  expect(await flyball(['always-on', 'off', '--shell-only'], { env })).toMatchObject({ code: 0 });
   expect(readFileSync(home.pathOf('.bashrc'), 'utf8')).toBe('umask 077\n');
   expect(existsSync(home.pathOf(fish))).toBe(false);
 });
