@@ -92,8 +92,6 @@ export function addSettlement(attributes: Attributes, settled: SettledCall): voi
   attributes['gen_ai.usage.output_tokens'] = usage.outputTokens;
   set(attributes, 'gen_ai.usage.cache_read.input_tokens', usage.cacheReadTokens || undefined);
   set(attributes, 'gen_ai.usage.cache_write.input_tokens', usage.cacheWriteTokens || undefined);
-  // Existing dashboards query the attribute's former name.
-  set(attributes, 'gen_ai.usage.cache_creation.input_tokens', usage.cacheWriteTokens || undefined);
   set(attributes, 'gen_ai.response.model', known(cleanId(usage.model)));
   set(attributes, 'flyball.usage_estimated', settled.estimated || undefined);
 }

@@ -82,7 +82,6 @@ it("a model call's span is a child of the caller's span and the parent of the up
     'gen_ai.usage.input_tokens': books.inputTokens + 20 + 3,
     'gen_ai.usage.cache_read.input_tokens': 20,
     'gen_ai.usage.cache_write.input_tokens': 3,
-    'gen_ai.usage.cache_creation.input_tokens': 3,
     'gen_ai.usage.output_tokens': books.outputTokens,
     'server.address': '127.0.0.1',
     'server.port': Number(new URL(traced.provider.url).port),
