@@ -87,9 +87,7 @@ function describePods(pods: readonly RecordedPod[], policies: readonly Policy[])
   };
 }
 
-/**
- * Returns the time of each agent's last call. The usage that older sidecars report has only its hour.
- */
+/** Returns the time of each agent's last call. Some stored usage has only its hour. */
 async function readLastCalls(
   { history, activity, clock }: AgentSources,
   only: string | undefined,

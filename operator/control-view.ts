@@ -18,7 +18,7 @@ export type ControlView = {
     | undefined;
   /** Whether etcd is available and accepts writes. */
   readonly store: StoreHealth['kind'];
-  /** How long etcd has been unavailable. Undefined while it is available, and in responses of earlier versions. */
+  /** How long etcd has been unavailable. Undefined while it is available. */
   readonly storeSilentMs: number | undefined;
   /** Why the replica may not use etcd, if `store` is `foreign`. */
   readonly storeProblem?: string;

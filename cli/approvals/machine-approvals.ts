@@ -98,6 +98,7 @@ export function machineApprovals(terminal: Terminal, post = postConfirmed): Appr
     approvals: async () => {
       const replies = await askMachine();
       for (const reply of replies.filter(isUnresponsive)) terminal.err(describeUnresponsive(reply));
+      for (const { tooOld } of replies) if (tooOld !== undefined) terminal.err(`${tooOld}\n`);
       const all = [...readTrusted(terminal), ...replies.flatMap(approvalsIn)];
       return [...new Map(all.map((each) => [each.id, each])).values()];
     },

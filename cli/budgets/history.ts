@@ -82,15 +82,12 @@ function describeKind({ act: action, incident }: HistoryRecord): string {
   return action.kind === 'add' && incident !== undefined ? 'refund' : action.kind;
 }
 
-/** Returns one line for each incident. A replica before 0.5 reports none, so each of its write-offs gets a line. */
+/** Returns one line for each incident. */
 function toRefundLines(open: Iterable<WriteOff<string>>, { namespace, toCommand }: BudgetActor): string[] {
   const commands = new Map<string, string>();
-  for (const writeOff of open) {
-    const { incident, act: action } = writeOff;
-    if (incident === undefined) {
-      const words = toGiveBackWords(writeOff);
-      if (words !== undefined) commands.set(action.id, toPrintable(words, MAX_LINE));
-    } else if (namespace === undefined) commands.set(incident, `refund ${incident}`);
+  for (const { incident, act: action } of open) {
+    if (incident === undefined) continue;
+    if (namespace === undefined) commands.set(incident, `refund ${incident}`);
     else if (namespace === namespaceOfBucket(action.bucket))
       commands.set(incident, `refund ${incident} -n ${quoted(namespace)}`);
   }

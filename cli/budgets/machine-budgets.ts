@@ -15,8 +15,8 @@ import { changeSavedUsage } from '../../sidecar/state/usage/usage-list.ts';
 import type { Terminal } from '../command/command.ts';
 import { knownFolders, userStateFolder } from '../command/state-folder.ts';
 import { type ConfirmedPost, postConfirmed } from '../confirm/confirmed-action.ts';
-import { askAll, checkResponded, savesIn } from '../machine/machine.ts';
-import { findLocalSidecars, type LocalSidecar } from '../machine/registry.ts';
+import { askAll, checkResponded, findMachine, savesIn } from '../machine/machine.ts';
+import type { LocalSidecar } from '../machine/registry.ts';
 import { runOf } from '../machine/run-budgets.ts';
 import { readSavedBudgets } from '../machine/saved-budgets.ts';
 import { type BudgetHolder, hasLimit, isRunOf, prefer, selectBudgets } from './select-budgets.ts';
@@ -56,8 +56,7 @@ export function machineBudgets(
     findBudgets: async (search) => {
       const all = await askForBudgets(terminal, search, state);
       const asked = all.filter(({ sidecar }) => pid === undefined || String(sidecar.pid) === pid);
-      const running = asked.filter(({ place }) => state === undefined || place === placeOf(state));
-      const holders = pid === undefined ? withSaved(running, search, folder) : running;
+      const holders = pid === undefined ? withSaved(asked, search, folder) : asked;
       const found = await selectBudgets(holders, search.limit, folder);
       sharing = all.filter(({ place }) => place === found.place);
       // A suspended run does not matter if a responding process shares the budget with it.
@@ -90,10 +89,9 @@ function placeOf(folder: string): string {
   return `in ${realPathOf(folder)}`;
 }
 
-/** Asks all processes, because those of version 0.4 name their state folder only in the response. */
 async function askForBudgets({ env }: Terminal, search: BudgetSearch, state?: string) {
   const { toPath, parseBody } = ROUTES.findBudgets;
-  const replies = await askAll({ sidecars: findLocalSidecars(env, state) }, toPath(search), getRawView);
+  const replies = await askAll(findMachine(env, state), toPath(search), getRawView);
   return replies.map((reply) => {
     const [{ folder, rules, buckets }, { pid, name }] = [parseBody(reply.body, search), reply.sidecar];
     // A run with a generated name spends from no other key, including the saved keys of runs with --pod.

@@ -153,7 +153,5 @@ export async function storeRecords(
   const result = await admin.recordKeys(change);
   if (result.outcome === 'full') throw new Problem('EXHAUSTED', result.problem);
   if (result.outcome === 'unmatched')
-    err(
-      `warning: no gateway that enforces key records is connected in the namespace "${change.namespace}": check the namespace, and upgrade any gateway of version 0.6\n`,
-    );
+    err(`warning: no gateway is connected in the namespace "${change.namespace}": check the namespace\n`);
 }

@@ -1,17 +1,24 @@
 // The sources of usage history: a state folder, a running sidecar or a control plane.
 
 import { join } from 'node:path';
-import { NO_LOCAL_NAMES, sumAmounts } from '../../core/history/hour-sum.ts';
+import { sumAmounts } from '../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryRow } from '../../core/history/usage-history.ts';
 import type { OpenJob } from '../../core/jobs/open-job.ts';
 import type { PlanRow } from '../../core/subscriptions/plan-rows.ts';
 import { type Admin, ROUTES } from '../../lib/admin/admin.ts';
 import { adminClient, fetchUsage } from '../../lib/admin/client.ts';
 import { HISTORY_FILE, openHistory } from '../../lib/history/sqlite-history.ts';
-import { Problem, toProblem } from '../../lib/runtime/problem.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import { listOpenJobs } from '../../sidecar/jobs/sqlite-job-store.ts';
 import { fetchViews } from '../machine/live-view.ts';
-import { askAll, foldersOf, type Machine, type SidecarReply, savesIn } from '../machine/machine.ts';
+import {
+  askAll,
+  checkSupported,
+  foldersOf,
+  type Machine,
+  type SidecarReply,
+  savesIn,
+} from '../machine/machine.ts';
 import { listPlans } from '../machine/machine-plans.ts';
 
 export type HistorySource = {
@@ -29,7 +36,7 @@ export type HistorySource = {
   /**
    * Lists unfinished jobs.
    *
-   * @throws Problem on failure, for example if the source runs an older version.
+   * @throws Problem on failure.
    */
   openJobs(): Promise<readonly OpenJob[]>;
   /** Lists the current windows of subscription plans. Only a machine has them. Never rejects. */
@@ -56,7 +63,9 @@ export function machineHistory(machine: Machine, timeoutMs?: number, saved = fol
     sidecars: machine.sidecars.filter(({ overlaps }) => !overlaps),
   }).map(saved);
   const findSources = async (): Promise<HistorySource[]> => {
-    const included = (await probeSeparate(machine)).filter((reply) => whyLeftOut(reply) === undefined);
+    const replies = await probeSeparate(machine);
+    checkSupported(replies.filter(({ sidecar }) => sidecar.pid === 0));
+    const included = replies.filter((reply) => whyLeftOut(reply) === undefined);
     return [...inFolder, ...included.map(({ sidecar }) => sidecarHistory(sidecar.origin, timeoutMs))];
   };
   return {
@@ -81,7 +90,9 @@ export async function queryAll(
 /** Returns a sentence for each process that `machineHistory` leaves out. */
 export async function describeLeftOut(machine: Machine): Promise<string[]> {
   const leftOut = (await probeSeparate(machine)).filter(whyLeftOut);
-  return leftOut.map((reply) => `${reply.sidecar.name} is not included, because it ${whyLeftOut(reply)}`);
+  return leftOut.map(
+    (reply) => reply.tooOld ?? `${reply.sidecar.name} is not included, because it ${whyLeftOut(reply)}`,
+  );
 }
 
 function probeSeparate({ sidecars, folder }: Machine): Promise<SidecarReply[]> {
@@ -108,15 +119,7 @@ export function controlHistory(control: URL, timeoutMs?: number): HistorySource 
 
 /** The history of the control plane behind `admin`. */
 export function adminHistory(name: string, { usage, openJobs }: Admin): HistorySource {
-  return { name, lacksProjects: true, query: (query) => withoutLocalColumns(query, usage), openJobs };
-}
-
-/** Queries a source that has no LOCAL_COLUMNS. Version 0.4 would reject a query that names them. */
-async function withoutLocalColumns(query: HistoryQuery, read: HistorySource['query']): Promise<HistoryRow[]> {
-  const isLocal = (name: string): boolean => name in NO_LOCAL_NAMES;
-  const rows = await read({ ...query, by: query.by.filter((name) => !isLocal(name)) });
-  const empty = Object.fromEntries(query.by.filter(isLocal).map((name) => [name, '']));
-  return rows.map((row) => ({ ...row, ...empty }));
+  return { name, lacksProjects: true, query: usage, openJobs };
 }
 
 /** The history of a running `flyball serve` or `flyball run`. */
@@ -133,10 +136,6 @@ export function sidecarHistory(sidecar: URL, timeoutMs?: number): HistorySource 
   return {
     name: `at ${sidecar.origin}`,
     openJobs: adminClient(new URL('/', sidecar)).openJobs,
-    query: (query) =>
-      read(query).catch((error: unknown) => {
-        if (toProblem(error).code !== 'INVALID') throw error;
-        return withoutLocalColumns(query, read);
-      }),
+    query: read,
   };
 }

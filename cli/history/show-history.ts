@@ -4,13 +4,7 @@ import { toDollars, type UsdFormat, usdColumn } from '../../core/call/dollars.ts
 import { toUsd } from '../../core/call/usd.ts';
 import { toTimestamp } from '../../core/common/timestamp.ts';
 import { toCachedShare } from '../../core/history/cache-usage.ts';
-import {
-  CACHE_AMOUNTS,
-  CUSTOM_COLUMNS,
-  NO_AMOUNTS,
-  sumAmounts,
-  type UsageAmounts,
-} from '../../core/history/hour-sum.ts';
+import { CACHE_AMOUNTS, NO_AMOUNTS, sumAmounts, type UsageAmounts } from '../../core/history/hour-sum.ts';
 import { type Now, spanAt } from '../../core/history/time-span.ts';
 import type { HistoryQuery } from '../../core/history/usage-history.ts';
 import { type ReportRow, toHistoryGroups, toReport } from '../../core/history/usage-report.ts';
@@ -66,14 +60,7 @@ export async function showHistory(
   const query = { ...request.span, by: toHistoryGroups(request.groups), where };
   // Read the footnotes first, so that a call that is saved meanwhile cannot make them exceed the table's total.
   const byUpstream = request.form === 'table' ? await source.query({ ...query, by: ['upstream'] }) : [];
-  const found = await source.query(query).catch((error: unknown) => {
-    // Older versions reject these columns. Retry without them, because the charges are still complete.
-    if (request.form !== 'focus' || toProblem(error).code !== 'INVALID') throw error;
-    return source.query({
-      ...query,
-      by: query.by.filter((name) => !CUSTOM_COLUMNS.some((own) => own === name)),
-    });
-  });
+  const found = await source.query(query);
   const rows = toReport(found, request.groups, now.timeZone);
   if (request.form === 'focus') terminal.out(toFocusCsv(rows, now));
   else if (request.form === 'json')

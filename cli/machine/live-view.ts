@@ -6,7 +6,7 @@ import type { KeyView } from '../../core/view/limit-view.ts';
 import { sumUsage } from '../../sidecar/observe/records/usage-totals.ts';
 import type { AgentView, TopView } from '../../sidecar/observe/views/top-view.ts';
 import { realPathOf } from '../../sidecar/state/known-folders.ts';
-import { askAll, foldersOf, type Machine } from './machine.ts';
+import { askAll, foldersOf, type Machine, type SidecarReply } from './machine.ts';
 import { isUsed, toKeyId } from './merge-views.ts';
 import type { LocalSidecar } from './registry.ts';
 import { readSavedBudgets, toLimit, withSavedUsage } from './saved-budgets.ts';
@@ -15,9 +15,17 @@ export type LiveView = { readonly sidecar: LocalSidecar; readonly view: TopView 
 
 /** Returns the view of each process that responds. */
 export async function fetchViews(machine: Machine): Promise<LiveView[]> {
-  return (await askAll(machine, '/v1/top')).flatMap(({ sidecar, body }) =>
-    isTopView(body) ? [{ sidecar, view: body }] : [],
-  );
+  return toLiveViews(await askForViews(machine));
+}
+
+/** Asks each process for its view. */
+export function askForViews(machine: Machine): Promise<SidecarReply[]> {
+  return askAll(machine, '/v1/top');
+}
+
+/** Returns the views among the replies of `askForViews`. */
+export function toLiveViews(replies: readonly SidecarReply[]): LiveView[] {
+  return replies.flatMap(({ sidecar, body }) => (isTopView(body) ? [{ sidecar, view: body }] : []));
 }
 
 /** Prepares views for `mergeViews`. A key that several processes count separately gets the part `pid`. */
@@ -49,10 +57,12 @@ export function reconcileViews(machine: Machine, live: readonly LiveView[]): Top
 }
 
 /** Names the processes for a heading. The start check of deploy/user/flyball.service looks for its pid here. */
-export function describeRunning({ sidecars }: Machine, live: readonly LiveView[]): string[] {
-  const stateOf = (each: LocalSidecar): string =>
-    live.some(({ sidecar }) => sidecar === each) ? `at ${each.origin.origin}` : 'is not responding';
-  return sidecars.filter(({ pid }) => pid !== 0).map((each) => `${each.name} ${stateOf(each)}`);
+export function describeRunning(replies: readonly SidecarReply[]): string[] {
+  return replies
+    .filter(({ sidecar }) => sidecar.pid !== 0)
+    .map(({ sidecar: { name, origin }, body, tooOld }) =>
+      isTopView(body) ? `${name} at ${origin.origin}` : (tooOld ?? `${name} is not responding`),
+    );
 }
 
 /** Keeps only what the outer sidecar cannot see. */

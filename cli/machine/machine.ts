@@ -1,6 +1,8 @@
 // What the user's commands see on this machine: the running processes and the saved state.
 
 import { resolve } from 'node:path';
+import { mapOf } from '../../core/common/plain-value.ts';
+import { describeTooOld } from '../../lib/admin/join-protocol.ts';
 import { getView, type ViewResponse } from '../../lib/admin/view-client.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { url } from '../../lib/runtime/setting-parsers.ts';
@@ -74,16 +76,31 @@ export type SidecarReply = {
   readonly sidecar: LocalSidecar;
   readonly fetched: ViewResponse;
   readonly body: unknown;
+  /** If the process is older than 0.7, a sentence with the step to take. Its response is then discarded. */
+  readonly tooOld?: string;
 };
 
 /** Sends a GET to every process, without waiting for suspended ones. Never rejects. */
 export function askAll({ sidecars }: Machine, path: string, get = getView): Promise<SidecarReply[]> {
-  const late = { kind: 'unavailable', isLate: true } as const;
-  const replies = sidecars.map(async (sidecar) => {
-    const fetched = sidecar.isSuspended ? late : await get(sidecar.origin, path);
-    return { sidecar, fetched, body: fetched.kind === 'answered' ? fetched.body : undefined };
-  });
-  return Promise.all(replies);
+  return Promise.all(sidecars.map((sidecar) => ask(sidecar, path, get)));
+}
+
+async function ask(sidecar: LocalSidecar, path: string, get: typeof getView): Promise<SidecarReply> {
+  if (sidecar.isSuspended)
+    return { sidecar, fetched: { kind: 'unavailable', isLate: true }, body: undefined };
+  const [about, fetched] = await Promise.all([
+    getView(sidecar.origin, '/v1/about'),
+    get(sidecar.origin, path),
+  ]);
+  const problem = about.kind === 'answered' ? describeTooOld(mapOf(about.body)) : undefined;
+  return problem === undefined
+    ? { sidecar, fetched, body: fetched.kind === 'answered' ? fetched.body : undefined }
+    : { sidecar, fetched: { kind: 'unavailable' }, body: undefined, tooOld: `${sidecar.name} ${problem}` };
+}
+
+/** @throws Problem if a process is older than 0.7. */
+export function checkSupported(replies: readonly SidecarReply[]): void {
+  for (const { tooOld } of replies) if (tooOld !== undefined) throw new Problem('UNAVAILABLE', tooOld);
 }
 
 /** Whether the process is suspended, or the request timed out. */
@@ -91,8 +108,12 @@ export function isUnresponsive({ fetched }: SidecarReply): boolean {
   return fetched.kind === 'unavailable' && fetched.isLate === true;
 }
 
-/** @throws Problem if a request timed out. That process may have stops, budgets or decisions that are not on disk. */
+/**
+ * @throws Problem if a request timed out, or its process is too old. That process may have stops, budgets or decisions
+ * that are not on disk.
+ */
 export function checkResponded(replies: readonly SidecarReply[]): void {
+  checkSupported(replies);
   const late = replies.find(isUnresponsive);
   const fix = 'if it is suspended, resume it with fg and try again';
   if (late !== undefined) throw new Problem('UNAVAILABLE', `${late.sidecar.name} is not responding: ${fix}`);

@@ -1,8 +1,8 @@
 // The registry of the user's `run` and `serve` processes. A killed process leaves its entry behind, so an entry counts
 // only while a process with its pid and start time exists.
 //
-// A sidecar's entry is the file PID-PORT with its name. Other fields have their own files, because earlier versions
-// treat that entire file as the name.
+// A sidecar's entry is the file PID-PORT with its name. Other fields have their own files, because version 0.7
+// treats that entire file as the name.
 
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
@@ -29,7 +29,7 @@ export type Registration = {
   /** The absolute path of its state folder, if it has one. */
   readonly folder?: string | undefined;
   readonly isGateway?: boolean | undefined;
-  /** Whether it has loaded the always-on policies. Version 0.4 does not register it. */
+  /** Whether it has loaded the always-on policies. */
   readonly isAlwaysOn?: boolean | undefined;
   /** The sidecars that this one's calls also pass through, directly or not. */
   readonly outerPids: readonly number[];
@@ -44,7 +44,7 @@ export type LocalSidecar = Registration & {
   readonly openApprovals?: readonly Approval[] | undefined;
   /** See `markOverlap`. */
   readonly overlaps?: boolean;
-  /** The address of its web UI, if it serves one. Version 0.4 does not register it. */
+  /** The address of its web UI, if it serves one. */
   readonly pageUrl?: string | undefined;
 };
 
@@ -170,7 +170,7 @@ function readEntry({ path, pid, port, home }: Entry): LocalSidecar | undefined {
   const read = (suffix: string): string => attempt(() => readFileSync(path + suffix, 'utf8')) ?? '';
   const { started, state, isAlwaysOn, isGateway, outerPids } = mapOf(parseJsonText(read('.json')));
   const [now, kind] = [attempt(() => readProcess(pid, 'UTC')), read('.books')];
-  // Version 0.4 registers no start time.
+  // An entry has no start time if its process failed to read that.
   if (now !== undefined && (started ?? now.started) !== now.started) return undefined;
   const pagePort = Number(read('.page'));
   return {
@@ -179,7 +179,7 @@ function readEntry({ path, pid, port, home }: Entry): LocalSidecar | undefined {
     pid,
     ...toStorage(kind, typeof state === 'string' ? state : undefined, home),
     isGateway: isGateway === true,
-    isAlwaysOn: typeof isAlwaysOn === 'boolean' ? isAlwaysOn : undefined,
+    isAlwaysOn: isAlwaysOn === true,
     outerPids: listOf(outerPids).map(Number),
     isSuspended: now?.isStopped === true,
     openApprovals: now?.isStopped

@@ -4,7 +4,7 @@ import type { AgentActivity } from '../../core/page/agent-activity.ts';
 import { toNameKey } from '../../core/page/viewer-context.ts';
 import type { TopView } from '../../sidecar/observe/views/top-view.ts';
 
-/** Lists each agent of these processes once. The agents of version 0.6 and earlier have no decisions. */
+/** Lists each agent of these processes once. */
 export function findRunningAgents(views: readonly TopView[]): AgentActivity[] {
   return mergeAgents(
     views.flatMap(({ namespace, agents, activity }) =>

@@ -62,10 +62,7 @@ export function planAlwaysOn(
   }
   restoreBaseUrls(env, service);
   const joined = settings.join && findSharingSidecar(settings.join, env);
-  if (joined === undefined || joined.isAlwaysOn === false) return { folder, settings: inherited };
-  return joined.isAlwaysOn
-    ? {}
-    : { warning: `${joined.name} is an older version, and may not have the always-on policies: restart it` };
+  return joined?.isAlwaysOn ? {} : { folder, settings: inherited };
 }
 
 /** Returns the sidecar at `url`, if it has the user's state. */

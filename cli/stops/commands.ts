@@ -275,8 +275,7 @@ function describeReach({ reach, unconfirmed }: StopResult, { kind }: Target): st
 }
 
 async function listActive(admin: StopAdmin, namespace: string | undefined): Promise<readonly ListedStop[]> {
-  // A replica of an earlier version lacks this route. Any other failure recurs below.
-  const measured = await admin.stopReach?.(namespace).catch(() => undefined);
+  const measured = await admin.stopReach?.(namespace);
   return measured ?? activeAt(await admin.stops(), Date.now()).map((stop) => ({ stop }));
 }
 

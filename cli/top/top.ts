@@ -9,7 +9,7 @@ import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 import { controlHistory, machineHistory } from '../history/history-source.ts';
 import { fetchSpentToday, type SpentToday, withSpentToday } from '../history/spent-today.ts';
-import { describeRunning, fetchViews, reconcileViews } from '../machine/live-view.ts';
+import { askForViews, describeRunning, reconcileViews, toLiveViews } from '../machine/live-view.ts';
 import { findMachine, type Machine, machineAt, orDefaultPort, URL_FILTER } from '../machine/machine.ts';
 import { listPlans } from '../machine/machine-plans.ts';
 import { mergeViews } from '../machine/merge-views.ts';
@@ -69,7 +69,7 @@ export const top: Command<typeof TABLE> = {
       ? (style) => pollControlPlane(control, json, style, control[0])
       : watchMachine(find, json);
     if (await showTop(watch, settings, terminal)) return EXIT.ok;
-    return fail(control === undefined ? noSidecar(find()) : noReplica(control), EXIT.failed);
+    return fail(control === undefined ? await noSidecar(find()) : noReplica(control), EXIT.failed);
   },
 };
 
@@ -102,7 +102,8 @@ export type TopWatch = (style: OutputStyle) => Promise<readonly string[] | undef
 export function watchMachine(find: () => Machine, asJson: boolean): TopWatch {
   return async (style) => {
     const machine = find();
-    const live = await fetchViews(machine);
+    const replies = await askForViews(machine);
+    const live = toLiveViews(replies);
     if (live[0] === undefined) return undefined;
     const view = {
       ...live[0].view,
@@ -116,7 +117,7 @@ export function watchMachine(find: () => Machine, asJson: boolean): TopWatch {
     const history = machineHistory({ ...machine, sidecars }, TODAY_TIMEOUT_MS);
     const today = sidecars.length > 0 ? await fetchSpentToday(history) : undefined;
     if (asJson) return [JSON.stringify({ ...view, today })];
-    const page = topPage(view, style, 'machine').toSpliced(1, 0, ...describeRunning(machine, live));
+    const page = topPage(view, style, 'machine').toSpliced(1, 0, ...describeRunning(replies));
     return withSpentToday(page, today);
   };
 }
@@ -136,8 +137,10 @@ export async function pollControlPlane(
   return withSpentToday(controlPlanePage(view, control, style), today);
 }
 
-function noSidecar({ sidecars }: Machine): string {
-  return `no sidecar responded at ${sidecars.map(({ name }) => name).join(', ')}; start or resume one, or specify its address with --url`;
+async function noSidecar(machine: Machine): Promise<string> {
+  const tooOld = (await askForViews(machine)).flatMap((reply) => reply.tooOld ?? []);
+  if (tooOld.length > 0) return tooOld.join('; ');
+  return `no sidecar responded at ${machine.sidecars.map(({ name }) => name).join(', ')}; start or resume one, or specify its address with --url`;
 }
 
 function noReplica(addresses: readonly URL[]): string {

@@ -41,7 +41,7 @@ export type WriteOff<Cause extends string = WriteOffCause> = {
     readonly periodEndMs: number;
   };
   readonly result: BudgetDone;
-  /** The id of its incident. It is not stored, and replicas before 0.5 do not report it. */
+  /** The id of its incident. It is not stored. */
   readonly incident?: string | undefined;
 };
 

@@ -51,6 +51,7 @@ import type { PrivateRoutes } from '../runtime/health-server.ts';
 import { toPrintable } from '../runtime/printable.ts';
 import { Problem } from '../runtime/problem.ts';
 import { type AgentRecord, parseAgentRecords } from './agent-record.ts';
+import { UPGRADE_FIRST } from './join-protocol.ts';
 import {
   type KeyChange,
   type KeyQuery,
@@ -144,7 +145,7 @@ export type StopResult = {
   readonly unmatched?: true;
   /** The clusters that have not confirmed the action yet. Only a hub sets it. */
   readonly unconfirmed?: readonly string[];
-  /** Where a stop is confirmed. Only a replica that is not a hub sets it, and earlier versions do not. */
+  /** Where a stop is confirmed. Only a replica that is not a hub sets it. */
   readonly reach?: Reach;
 };
 
@@ -426,27 +427,9 @@ function parseUsageRows(body: unknown, { by, fromMs, toMs }: HistoryQuery, from?
     isMap(row) &&
     MEASURES.every((name) => typeof row[name] === 'number') &&
     by.every((name) => (name === 'hourMs' ? isTime(row[name]) : typeof row[name] === 'string'));
-  if (isMap(body) && body.outcome === 'invalid')
-    throw new Problem(
-      'INVALID',
-      `${from?.origin ?? 'the server'} does not record usage by label, claim or tag: upgrade it`,
-    );
-  // Default the amounts that earlier versions do not send.
-  const absent = {
-    guessedMicros: 0,
-    cacheReadTokens: 0,
-    cacheLostMicros: 0,
-    subscriptionMicros: 0,
-    cacheWriteTokens: 0,
-    firstMs: 0,
-    lastMs: 0,
-  };
-  const rows = Array.isArray(body)
-    ? body.map((row) => ({ ...absent, cacheUnknownTokens: row?.inputTokens, ...row }))
-    : undefined;
-  return rows?.every(isRow)
-    ? rows
-    : fail(`${from?.origin ?? 'the server'} did not return usage data: check that it is a Flyball address`);
+  if (Array.isArray(body) && body.every(isRow)) return body;
+  const fix = `check that it is a Flyball address; if it is older than 0.7, ${UPGRADE_FIRST}`;
+  return fail(`${from?.origin ?? 'the server'} did not return usage data: ${fix}`);
 }
 
 function fail(message: string): never {

@@ -22,7 +22,7 @@ export type AgentRecord = {
    * The time of the agent's last call, allowed or denied, in RFC 3339. Null if there was none in the last RECORD_DAYS.
    */
   readonly lastCall: string | null;
-  /** Whether `lastCall` is exact. If an older sidecar reported it and has exited, it is rounded down to the hour. */
+  /** Whether `lastCall` is exact. If its stored usage has no times, it is rounded down to the hour. */
   readonly isLastCallExact: boolean;
 };
 

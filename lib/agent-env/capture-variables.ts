@@ -25,9 +25,9 @@ export const ROOT_VARIABLES = [
 /** An environment variable that names a certificate file. The hook folder has a separate file for each variable. */
 export type TrustVariable = (typeof ROOT_VARIABLES)[number] | 'NODE_EXTRA_CA_CERTS';
 
-/** Matches the hook option from any run, including the format used by version 0.3. */
+/** Matches the hook option from any run. */
 const NODE_HOOK = new RegExp(
-  ` ?--(?:require|import)=(?:"[^"]*${HOOK_FOLDER_PREFIX}[^"]*"|\\S*${HOOK_FOLDER_PREFIX}\\S*)`,
+  ` ?--require=(?:"[^"]*${HOOK_FOLDER_PREFIX}[^"]*"|\\S*${HOOK_FOLDER_PREFIX}\\S*)`,
   'g',
 );
 

@@ -11,10 +11,7 @@ import { sleep } from '../../lib/runtime/wait.ts';
 import { pack, unpack } from '../history/packed.ts';
 import { isAsRead, KEY_PREFIX, type Store, type StoreEntry } from '../store/store.ts';
 
-/**
- * How long to wait for the other replicas. If a replica is late, its previous response is reused. Older versions never
- * respond.
- */
+/** How long to wait for the other replicas. If a replica is late, its previous response is reused. */
 const WAIT_MS = 1_000;
 const POLL_MS = 50;
 

@@ -23,7 +23,7 @@ export function toSqliteProblem(error: unknown, entry: ManifestEntry): Problem {
   if (code === CODES.corrupt || code === CODES.notADatabase) return new LostFile(entry, 'is corrupt', error);
   if (isFull(error, dirname(entry.path))) return new FullDisk(file, error);
   if (isLocked(error)) {
-    const fix = 'resume it if it is suspended, or restart it if it is an older version';
+    const fix = 'resume it if it is suspended';
     return new Problem('CONFLICT', `${file} is locked by another flyball process; ${fix}`, error);
   }
   const cause = error instanceof Error ? error.message : 'unknown error';

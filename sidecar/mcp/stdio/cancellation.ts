@@ -1,6 +1,6 @@
 // How the wrapper of a stdio server tells a sidecar that a running call was cancelled. See sidecar/mcp/stdio-route.ts.
 
-/** What the wrapper posts before it closes the call's response. A sidecar of version 0.5 ends the call instead. */
+/** What the wrapper posts before it closes the call's response. */
 export const CANCELLED = Buffer.from('{"jsonrpc":"2.0","method":"notifications/cancelled"}');
 
 /** What the sidecar then writes into that response, so that every sidecar on the way learns of it. */

@@ -1,5 +1,5 @@
 // How the wrapper of a stdio server, which has no metrics, tells a sidecar about the calls that it denied with
-// TOO_MANY_CALLS. A report is a notification, so no limit applies to it, and a sidecar of version 0.5 only echoes it.
+// TOO_MANY_CALLS. A report is a notification, so no limit applies to it.
 
 import { mapOf, numberOf, parseJson } from '../../protocol/json/json.ts';
 

@@ -9,7 +9,7 @@ import type { OpenCount } from '../../call/open-calls.ts';
 import type { MinuteUsage } from '../records/last-minute.ts';
 import { sumUsage, type UsageRow, type UsageSum } from '../records/usage-totals.ts';
 
-/** One agent's totals since the sidecar started, and its current activity. Older builds omit the last-minute fields. */
+/** One agent's totals since the sidecar started, and its current activity. */
 export type AgentView = UsageSum &
   Partial<MinuteUsage> & {
     readonly agent: string;
@@ -30,7 +30,7 @@ export type TopView = MostUsed & {
   readonly plans?: readonly PlanRow[];
   /** True if the sidecar serves `GET /v1/history`. Other sidecars count that request as an agent's call and deny it. */
   readonly hasHistory?: boolean;
-  /** These two are for `flyball page`, and are set only with `hasHistory`. Version 0.6 and earlier omit them. */
+  /** These two are for `flyball page`, and are set only with `hasHistory`. */
   readonly activity?: readonly AgentActivity[];
   readonly toolRules?: readonly ToolRuleRow[];
 };

@@ -42,7 +42,7 @@ it('ignores an entry whose pid now belongs to another process', () => {
   expect(findLocalSidecars(env)).toEqual([]);
 });
 
-it('reads an entry of version 0.4', () => {
+it('reads an entry without a start time', () => {
   const { env, pathOf } = createState();
   mkdirSync(pathOf('flyball/running'), { recursive: true });
   writeFileSync(pathOf(`flyball/running/${process.pid}-1`), 'flyball serve');

@@ -87,7 +87,7 @@ describe('while a large fleet connects to the new replica b', () => {
     ['b takes none of them', { self: 'b', owners: new Set(['a']) }, []],
     ['b takes its shards if no member owns any', { self: 'b', owners: new Set(['gone']) }, ofB],
     [
-      'b takes the shards that an older version leaves for it',
+      'b takes the shards that are left vacant',
       { self: 'b', owners: new Set(['a']), vacantSinceMs: NOW_MS - MAX_VACANCY_MS },
       ofB,
     ],
