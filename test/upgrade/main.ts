@@ -1,6 +1,6 @@
 // `make upgrade-test`: the released version is replaced by this one, process by process, while agents want more than
-// their rates allow. Exits with 1 if a limit was exceeded, calls did not resume after a step, or the audit record lost
-// an entry. Its argument is a built checkout of the released version.
+// their rates allow. Exits with 1 if a limit was exceeded, a call failed during the upgrade, calls did not resume after a
+// step, or the audit record lost an entry. Its argument is a built checkout of the released version.
 
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -50,15 +50,15 @@ await step('the released version runs', async () => {
   await addPolicy('before');
 });
 const entriesBefore = await readAuditEntries(RELEASED);
-await step('one replica is upgraded', () => cluster.startReplica(OTHER, CURRENT));
-await step('the owner is upgraded', async () => {
+await upgrade('one replica is upgraded', () => cluster.startReplica(OTHER, CURRENT));
+await upgrade('the owner is upgraded', async () => {
   await untilConnected(OTHER);
   await cluster.startReplica(OWNER, CURRENT);
   await untilServes(OWNER);
 });
-await step('old sidecars get a policy from new replicas', () => addPolicy('during'));
+await upgrade('old sidecars get a policy from new replicas', () => addPolicy('during'));
 for (const name of SIDECARS)
-  await step(`the sidecar ${name} is upgraded`, () => cluster.startSidecar(name, CURRENT));
+  await upgrade(`the sidecar ${name} is upgraded`, () => cluster.startSidecar(name, CURRENT));
 const { limits } = (await cluster.viewsOf(OWNER)).shares;
 checkBudgetLoss(Number(limits.find(({ limit }) => limit === BUDGET.tool)?.remaining ?? 0), AHEAD);
 await step('an old replica comes back while shares are out', async () => {
@@ -120,6 +120,17 @@ async function step(what: string, change: () => Promise<void>): Promise<void> {
     }),
     ({ allowed, areFull }) => allowed.every((count) => count >= 10) && areFull.every(Boolean),
   ).finally(checkLimits);
+}
+
+/** Like `step`, and no call may fail during the change. */
+function upgrade(what: string, change: () => Promise<void>): Promise<void> {
+  const check = () =>
+    assert.deepEqual(
+      callers.flatMap(({ failures }) => failures),
+      [],
+      'calls have failed',
+    );
+  return step(what, () => change().then(check)).then(check);
 }
 
 function checkLimits(): void {

@@ -23,6 +23,11 @@ export class SteadyCaller {
     return this.#answers.get(status) ?? 0;
   }
 
+  /** The statuses of the calls that were neither allowed nor over a limit, since `reset`. */
+  get failures(): number[] {
+    return [...this.#answers.keys()].filter((status) => status !== 200 && status !== 429);
+  }
+
   /** Resets the counts. */
   reset(): void {
     this.#answers.clear();
@@ -34,6 +39,8 @@ export class SteadyCaller {
     this.#open += 1;
     const status = await post(url).catch(() => 0);
     this.#open -= 1;
+    // A sidecar is replaced together with its agent, whose open calls end with it.
+    if (this.#url() !== url) return;
     this.#answers.set(status, this.count(status) + 1);
   }
 }

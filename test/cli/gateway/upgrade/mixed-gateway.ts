@@ -1,10 +1,16 @@
 // A gateway and its control plane as processes of any version, behind a TCP balancer. A `program` is a `bin/flyball`.
 
 import { generateKeyPairSync } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { connect } from 'node:net';
+import { pipeline } from 'node:stream';
+import { createServer } from 'node:tls';
 import { startEtcd } from '../../../../bench/peers/etcd.ts';
 import { findFreePort } from '../../../../examples/processes/free-port.ts';
 import { createProvider } from '../../../../examples/provider/provider.ts';
+import { listen } from '../../../../lib/runtime/listen.ts';
 import type { ControlView } from '../../../../operator/control-view.ts';
+import { createAuthority } from '../../../certificate.ts';
 import { createFolder } from '../../../folder.ts';
 import { until } from '../../../sidecar/until.ts';
 import { flyball, type Running, startFlyball, startServe } from '../../flyball.ts';
@@ -26,6 +32,7 @@ export async function prepareMixedGateway(policy: string) {
   });
   const account = await startAccount();
   const provider = await createProvider({ behaviour: { thinkMs: 200 } });
+  const upstreams = { OPENAI_BASE_URL: `${account.url}/v1`, ANTHROPIC_BASE_URL: provider.anthropicBaseUrl };
   const etcd = await startEtcd(folder.pathOf('etcd'));
   const ports = { 'control-1': await findFreePort(), 'control-2': await findFreePort() };
   const running = new Map<string, Running>();
@@ -33,6 +40,14 @@ export async function prepareMixedGateway(policy: string) {
   /** The replicas that the balancer uses, by name. */
   const replicas = new Map<string, URL>();
   const balancer = await startBalancer(() => [...replicas.values()].map(({ port }) => Number(port)));
+
+  // `flyball run --join` needs TLS, which ends in front of the balancer.
+  const authority = await createAuthority();
+  const { certFile, keyFile } = await authority.issue('server');
+  const ingress = createServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) }, (client) => {
+    pipeline(client, connect(Number(balancer.url.port), '127.0.0.1'), client, () => undefined);
+  });
+  const ingressPort = await listen(ingress, '127.0.0.1', 0);
 
   const stop = async (name: string): Promise<void> => {
     replicas.delete(name);
@@ -46,6 +61,18 @@ export async function prepareMixedGateway(policy: string) {
     replicas,
     url: new URL(`http://${balancer.url.host}`),
     stop,
+    /** Starts a command under `flyball run --join`, with its standard input open. */
+    join: (program: string, user: string, token: string, command: readonly string[]): Running => {
+      folder.write(`${user}.token`, token);
+      const words = ['--token', folder.pathOf(`${user}.token`), '--ca', authority.certFile, '--', ...command];
+      const run = startFlyball(['run', '--join', `https://127.0.0.1:${ingressPort}`, ...words], {
+        file: program,
+        keepsInput: true,
+        env: upstreams,
+      });
+      running.set(user, run);
+      return run;
+    },
     /** Starts or replaces the control replicas, one at a time. */
     startControlPlane: async (program: string): Promise<void> => {
       for (const name of CONTROL_REPLICAS) {
@@ -72,27 +99,30 @@ export async function prepareMixedGateway(policy: string) {
         ...['--listen', '127.0.0.1:0', '--plain-http', '--user-keys', folder.pathOf('keys.pem')],
       ];
       const env = {
-        OPENAI_BASE_URL: `${account.url}/v1`,
-        ANTHROPIC_BASE_URL: provider.anthropicBaseUrl,
+        ...upstreams,
         FLYBALL_PROVIDER_KEYS: `openai=${folder.pathOf('key')},anthropic=${folder.pathOf('key')}`,
       };
       const server = await startServe(words, env, program);
       running.set(name, server);
       replicas.set(name, new URL(/can connect at (\S+)/.exec(await server.said('TOKEN COMMAND'))?.[1] ?? ''));
     },
-    /** Signs a token. `revoke` runs the `stop` command that the program printed with it. */
+    /** Signs a token. The same program revokes it. */
     sign: async (user: string, file: string) => {
-      const { out, err } = await flyball(['token', user, '--key', folder.pathOf('signing.key')], { file });
-      const words = /flyball (stop .*)/.exec(err)?.[1]?.split(' ') ?? [];
-      const revoke = () => flyball([...words, '--control', adminUrls.get('control-1') ?? ''], { file });
-      return { token: out.trim(), revoke };
+      const token = (
+        await flyball(['token', user, '--key', folder.pathOf('signing.key')], { file })
+      ).out.trim();
+      const revoke = () =>
+        flyball(['revoke', token, '--control', adminUrls.get('control-1') ?? ''], { file });
+      return { token, revoke };
     },
     close: async () => {
+      ingress.close();
       balancer.close();
       await Promise.all([...running.values()].map((each) => each.stop('SIGKILL')));
       await Promise.all([etcd.kill(), provider.close()]);
       account.close();
       folder.remove();
+      authority.remove();
     },
   };
 }

@@ -1,11 +1,11 @@
-// A gateway of the real 0.7 is upgraded under load.
+// A gateway of the real 0.7 is upgraded under load, from clients with a base URL and from joined runs.
 
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { sendCall } from '../../../send-call.ts';
 import { policyOf } from '../../../sidecar/governed.ts';
 import { until } from '../../../sidecar/until.ts';
 import { BUILD_MS, buildRelease } from '../../../upgrade/release.ts';
-import { FLYBALL } from '../../flyball.ts';
+import { FLYBALL, nodeCommand } from '../../flyball.ts';
 import { type MixedGateway, prepareMixedGateway } from './mixed-gateway.ts';
 
 const POLICY = policyOf([
@@ -15,6 +15,18 @@ const POLICY = policyOf([
 ]);
 const USERS = ['ann', 'ben', 'cleo', 'dan'];
 const MESSAGE = { model: 'claude-sonnet-4-5', max_tokens: 8, messages: [{ role: 'user', content: 'hello' }] };
+
+/** Calls until its input ends, without retries. Prints each status. */
+const AGENT = `
+  let isOver = false;
+  process.stdin.on('end', () => (isOver = true)).resume();
+  const headers = { 'content-type': 'application/json', 'x-api-key': process.env.ANTHROPIC_API_KEY ?? '' };
+  const body = JSON.stringify(${JSON.stringify({ ...MESSAGE, stream: true })});
+  while (!isOver) {
+    const response = await fetch(process.env.ANTHROPIC_BASE_URL + '/v1/messages', { method: 'POST', headers, body });
+    const text = await response.text();
+    console.log(text.includes('message_stop') ? response.status : text);
+  }`;
 
 let released: string;
 beforeAll(async () => {
@@ -93,6 +105,22 @@ function startConversations({ url }: MixedGateway, tokens: readonly string[]) {
   return { conversations, failures, proceed, end };
 }
 
+/** Starts a joined run of each version. The returned function ends them, and resolves to the results of their calls. */
+async function startRuns(gateway: MixedGateway) {
+  const runs = await Promise.all(
+    Object.entries({ old: released, new: FLYBALL }).map(async ([user, program]) => {
+      const run = gateway.join(program, user, (await gateway.sign(user, released)).token, nodeCommand(AGENT));
+      await run.printed('200');
+      return run;
+    }),
+  );
+  return async () => {
+    for (const run of runs) run.process.stdin?.end();
+    const ends = await Promise.all(runs.map(({ finished }) => finished));
+    return ends.flatMap(({ code, out, err }) => (code === 0 ? out.trim().split('\n') : err));
+  };
+}
+
 it.each([
   { rollout: 'starts each new replica first', steps: ['start c', 'stop a', 'start d', 'stop b'] },
   { rollout: 'restarts each replica in place', steps: ['stop a', 'start a', 'stop b', 'start b'] },
@@ -107,6 +135,7 @@ it.each([
   await expect.poll(() => statusesAtReplicas(gateway, revoked.token)).toBe('401');
   const tokens = signed.map(({ token }) => token);
   const { conversations, failures, proceed, end } = startConversations(gateway, tokens);
+  const endRuns = await startRuns(gateway);
   await proceed();
 
   await gateway.startControlPlane(FLYBALL);
@@ -123,10 +152,15 @@ it.each([
     expect(failures, step).toEqual([]);
   }
   await end();
+  const ofRuns = await endRuns();
+  expect(new Set(ofRuns)).toEqual(new Set(['200']));
 
   const turns = conversations.reduce((sum, { turns }) => sum + turns, 0);
   expect(failures).toEqual([]);
-  expect([gateway.account.received.length, gateway.provider.meter.total().calls]).toEqual([turns, turns]);
+  expect([gateway.account.received.length, gateway.provider.meter.total().calls]).toEqual([
+    turns,
+    turns + ofRuns.length,
+  ]);
   // The ids are still sealed to their creators.
   await expect(respond(gateway.url, tokens[1] ?? '', conversations[0]?.id)).rejects.toThrow('404');
 });
