@@ -1,68 +1,52 @@
 // Sends each gateway the key records of its namespace: all of them first, and then each change.
 
 import { type KeyRecord, toEnforced } from '../../core/gateway/key-record.ts';
+import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { SharedKeys } from '../gateway/shared-keys.ts';
 import { type SidecarStream, toResponse } from './sidecar-stream.ts';
+import { SnapshotSender } from './snapshot-sender.ts';
 
 /** Even this many of the largest records fit into one message. */
 const RECORDS_PER_MESSAGE = 2_000;
 
 export class KeyPush {
-  readonly #keys: Pick<SharedKeys, 'knownIn'>;
-  readonly #namespaces = new Map<SidecarStream, string>();
-  /** The streams that have missed a change, because their write buffer was full. */
-  readonly #behind = new WeakSet<SidecarStream>();
+  /** Both the subscriber and the topic are the gateway's namespace. */
+  readonly #sender: SnapshotSender<string>;
 
   constructor(keys: Pick<SharedKeys, 'knownIn' | 'onChange'>) {
-    this.#keys = keys;
+    this.#sender = new SnapshotSender((namespace) => toMessages(toEnforced(keys.knownIn(namespace)), true));
     keys.onChange((change) => {
-      if (change === undefined) for (const stream of this.#namespaces.keys()) this.#resend(stream);
+      if (change === undefined) this.#sender.changed();
       else this.#sendChange(change.namespace, toEnforced(change.records));
     });
   }
 
   /** Whether a gateway of this namespace is connected. */
   hasGatewayIn(namespace: string): boolean {
-    return [...this.#namespaces.values()].includes(namespace);
+    return this.#sender.subscribersOf(namespace).size > 0;
   }
 
   /** Sends all records at once, so that they precede the policies. */
   add(stream: SidecarStream, namespace: string): void {
-    this.#namespaces.set(stream, namespace);
-    send(stream, toEnforced(this.#keys.knownIn(namespace)), true);
+    this.#sender.start(stream, namespace, namespace);
   }
 
-  remove(stream: SidecarStream): void {
-    this.#namespaces.delete(stream);
-  }
-
-  /** Sends all records if the stream has missed some, and has room in its write buffer. */
-  catchUp(stream: SidecarStream): void {
-    const namespace = this.#namespaces.get(stream);
-    if (namespace !== undefined && !stream.isFull && this.#behind.delete(stream)) this.add(stream, namespace);
-  }
-
-  #resend(stream: SidecarStream): void {
-    this.#behind.add(stream);
-    this.catchUp(stream);
-  }
-
-  #sendChange(changed: string, records: readonly KeyRecord[]): void {
+  /** A stream that has no room for the change gets all records later. */
+  #sendChange(namespace: string, records: readonly KeyRecord[]): void {
     if (records.length === 0) return;
-    for (const [stream, namespace] of this.#namespaces) {
-      if (namespace !== changed) continue;
-      if (stream.isFull) this.#resend(stream);
-      else send(stream, records, false);
+    for (const stream of this.#sender.subscribersOf(namespace).keys()) {
+      if (stream.isFull) this.#sender.update(stream);
+      else for (const message of toMessages(records, false)) stream.send(message);
     }
   }
 }
 
-function send(stream: SidecarStream, records: readonly KeyRecord[], isComplete: boolean): void {
-  let at = 0;
-  do {
-    const part = JSON.stringify(records.slice(at, at + RECORDS_PER_MESSAGE));
-    at += RECORDS_PER_MESSAGE;
-    const value = { records: part, isComplete, continues: at < records.length };
-    stream.send(toResponse({ case: 'keyRecords', value }));
-  } while (at < records.length);
+/** Returns at least one message, so that a gateway also learns that there are no records. */
+function toMessages(records: readonly KeyRecord[], isComplete: boolean): ConnectResponse[] {
+  const length = Math.max(1, Math.ceil(records.length / RECORDS_PER_MESSAGE));
+  return Array.from({ length }, (_, at) => {
+    const part = records.slice(at * RECORDS_PER_MESSAGE, (at + 1) * RECORDS_PER_MESSAGE);
+    const value = { records: JSON.stringify(part), isComplete, continues: at + 1 < length };
+    return toResponse({ case: 'keyRecords', value });
+  });
 }

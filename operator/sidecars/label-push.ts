@@ -3,8 +3,10 @@
 
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { type PodLabels, toLabelsMessage } from '../../lib/wire/pod-labels.ts';
+import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import { nameOf, type SidecarIdentity } from './sidecar-hello.ts';
 import { type SidecarStream, toResponse } from './sidecar-stream.ts';
+import { SnapshotSender } from './snapshot-sender.ts';
 
 /** Receives the `NAMESPACE/NAME` of the pods that have changed, or undefined if any pod's labels may have. */
 export type LabelListener = (pods: ReadonlySet<string> | undefined) => void;
@@ -29,9 +31,8 @@ type Follower = { readonly sidecar: SidecarIdentity; sent?: PodLabels };
 export class LabelPush {
   readonly #clock: Clock;
   readonly #source: LabelSource | undefined;
-  readonly #followers = new Map<SidecarStream, Follower>();
-  /** The streams of each pod, by `NAMESPACE/NAME`. */
-  readonly #streams = new Map<string, Set<SidecarStream>>();
+  /** The topic is the pod's NAMESPACE/NAME. */
+  readonly #sender = new SnapshotSender((follower: Follower) => this.#takeUpdate(follower));
   #isScheduled = false;
 
   constructor(source: LabelSource | undefined, clock: Clock) {
@@ -39,38 +40,25 @@ export class LabelPush {
     this.#source = source;
     source?.onChange((pods) => {
       if (pods === undefined) this.#sendAllSoon();
-      for (const pod of pods ?? []) for (const stream of this.#streams.get(pod) ?? []) this.send(stream);
+      for (const pod of pods ?? []) this.#sender.changed(pod);
     });
   }
 
   /** Sends the labels on a new stream, and again whenever they may have changed. */
   add(stream: SidecarStream, sidecar: SidecarIdentity): void {
-    if (sidecar.podUid === '') return;
-    this.#followers.set(stream, { sidecar });
-    this.#streams.getOrInsertComputed(nameOf(sidecar), () => new Set()).add(stream);
-    this.send(stream);
+    if (sidecar.podUid !== '') this.#sender.start(stream, { sidecar }, nameOf(sidecar));
   }
 
-  remove(stream: SidecarStream): void {
-    const follower = this.#followers.get(stream);
-    if (follower === undefined) return;
-    this.#followers.delete(stream);
-    const pod = nameOf(follower.sidecar);
-    this.#streams.get(pod)?.delete(stream);
-    if (this.#streams.get(pod)?.size === 0) this.#streams.delete(pod);
-  }
-
-  /** Sends the labels if they are due. Skips a stream whose write buffer is full; call this again when it drains. */
-  send(stream: SidecarStream): void {
-    const follower = this.#followers.get(stream);
-    const value = follower && this.#source?.labelsOfPod(follower.sidecar);
-    if (follower === undefined || value === undefined || stream.isFull) return;
+  /** Returns the labels if they are due, and records them as sent. */
+  #takeUpdate(follower: Follower): ConnectResponse[] {
+    const value = this.#source?.labelsOfPod(follower.sidecar);
+    if (value === undefined) return [];
     // Resend labels that were read again, even if they are unchanged. This replica may have missed a change and its
     // reversal, while another replica sent the sidecar only the change.
     const { sent } = follower;
-    if (sent?.pod.labels === value.pod.labels && sent.namespace.labels === value.namespace.labels) return;
+    if (sent?.pod.labels === value.pod.labels && sent.namespace.labels === value.namespace.labels) return [];
     follower.sent = value;
-    stream.send(toResponse({ case: 'labels', value: toLabelsMessage(value) }));
+    return [toResponse({ case: 'labels', value: toLabelsMessage(value) })];
   }
 
   #sendAllSoon(): void {
@@ -79,7 +67,7 @@ export class LabelPush {
     this.#clock
       .after(GAP_MS, () => {
         this.#isScheduled = false;
-        for (const stream of this.#followers.keys()) this.send(stream);
+        this.#sender.changed();
       })
       .unref();
   }

@@ -1,10 +1,11 @@
 // Sends the newest policies to every connected sidecar. Policies may be large and readers slow, so the bytes in flight
-// are bounded. The stream of a sidecar that stops reading is closed.
+// are bounded. The stream of a sidecar that stops reading is closed. Unlike with a `SnapshotSender`, streams wait for
+// each other, and a full one is not skipped.
 
 import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import { type PolicyRevision, toPoliciesMessage } from '../../lib/wire/policies-message.ts';
 import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
-import { type SidecarStream, toSharedResponse } from './sidecar-stream.ts';
+import { type SidecarStream, type StreamObserver, toSharedResponse } from './sidecar-stream.ts';
 
 /** The maximum total bytes of policies in flight to all sidecars. One copy is always allowed, whatever its size. */
 const MAX_IN_FLIGHT_BYTES = 64 * 2 ** 20;
@@ -13,7 +14,7 @@ const MAX_IN_FLIGHT_BYTES = 64 * 2 ** 20;
 const READ_TIMEOUT_MS = 10_000;
 
 /** Tracks which sidecars still need the newest policies. */
-export class PolicyPush {
+export class PolicyPush implements StreamObserver {
   readonly #clock: Clock;
   /** Streams that lack the newest policies, in the order in which they will get them. */
   readonly #behind = new Set<SidecarStream>();
@@ -36,13 +37,13 @@ export class PolicyPush {
 
   /** Adds the stream of a sidecar that has connected. */
   add(stream: SidecarStream, hasNewest: boolean): void {
+    stream.observe(this);
     this.#all.add(stream);
     if (!hasNewest) this.#behind.add(stream);
     this.#push();
   }
 
-  /** Removes a stream that has ended. */
-  remove(stream: SidecarStream): void {
+  unsubscribe(stream: SidecarStream): void {
     this.#all.delete(stream);
     this.#behind.delete(stream);
     this.#arrived(stream);

@@ -6,7 +6,7 @@ import type { SidecarDeath } from '../../core/lease/owner/share-record.ts';
 import type { OwnerReply, SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import type { RunawayReport } from '../../core/notices/runaway-notices.ts';
 import type { Quarantine } from '../../core/runaways/quarantine.ts';
-import type { StopList } from '../../core/stops/stop-list.ts';
+import { formatStopList, type StopList } from '../../core/stops/stop-list.ts';
 import type { ApprovalService } from '../../lib/admin/approval-keeper.ts';
 import { compressPrices, type PriceUpdate } from '../../lib/prices/price-update.ts';
 import type { Clock, Timer } from '../../lib/runtime/clock.ts';
@@ -44,7 +44,7 @@ import { PolicyPush } from './policy-push.ts';
 import { REMEMBERED_MS } from './register-layout.ts';
 import { RoundRobinQueue } from './round-robin-queue.ts';
 import type { VerifiedIdentity } from './sidecar-access.ts';
-import type { SidecarIdentity } from './sidecar-hello.ts';
+import { nameOf, type SidecarIdentity } from './sidecar-hello.ts';
 import type { SidecarRegister } from './sidecar-register.ts';
 import {
   type ConnectCall,
@@ -54,8 +54,8 @@ import {
   toSharedResponse,
   type UsageOrActivity,
 } from './sidecar-stream.ts';
+import { SnapshotSender } from './snapshot-sender.ts';
 import type { StopAcknowledgements } from './stop-acknowledgements.ts';
-import { StopPush } from './stop-push.ts';
 
 /** Receives the usage and activity that sidecars report. */
 export interface UsageReceiver {
@@ -152,6 +152,8 @@ type ConnectedSidecar = {
   readonly leftShards: Set<number>;
 };
 
+type Greeting = { readonly sidecar: SidecarIdentity; readonly hello: Hello };
+
 /** Tracks the connected sidecars, and handles the events of their streams. */
 export class SidecarServer implements SidecarStreamListener {
   /** The location at which users can lift a quarantine. Set before any sidecar connects. */
@@ -162,20 +164,28 @@ export class SidecarServer implements SidecarStreamListener {
   readonly #delay: OwnerDelay;
   readonly #outdated: OutdatedSidecars;
   readonly #workQueue: RoundRobinQueue;
-  readonly #push: PolicyPush;
-  readonly #labels: LabelPush;
-  readonly #peers = new PeerPush();
-  readonly #keys: KeyPush;
   /** The connected sidecars, by instance id. */
   readonly #connected = new Map<string, ConnectedSidecar>();
+  /** The hellos of the streams that have not been sent a `Welcome` yet. */
+  readonly #awaitingWelcome = new Map<SidecarStream, Greeting>();
   readonly #complaints = new Set<string>();
+  readonly #policyPush: PolicyPush;
+  readonly #labelPush: LabelPush;
+  readonly #keyPush: KeyPush;
+  readonly #peerPush = new PeerPush();
+  readonly #stopSender = new SnapshotSender(({ minRevision }: { readonly minRevision: number }) =>
+    this.#stops === undefined || this.#stops.revision < minRevision ? [] : [this.#stops.message],
+  );
+  /** `digest` identifies the prices that the sidecar has. */
+  readonly #priceSender = new SnapshotSender((sidecar: { digest: string }) => {
+    if (this.#prices === undefined || this.#prices.digest === sidecar.digest) return [];
+    sidecar.digest = this.#prices.digest;
+    return [this.#prices.message];
+  });
+  readonly #ownerSender = new SnapshotSender(() => (this.#owners === undefined ? [] : [this.#owners]));
   #policies: PublishedPolicies | undefined;
-  readonly #stops = new StopPush();
-  /** `Hello.stops` of the streams that have not been sent a `Welcome` yet. */
-  readonly #reportedStops = new WeakMap<SidecarStream, string>();
+  #stops: { readonly revision: number; readonly message: ConnectResponse } | undefined;
   #prices: { readonly digest: string; readonly message: ConnectResponse } | undefined;
-  /** The digest of the prices that each stream's sidecar has. */
-  readonly #pricesSent = new WeakMap<SidecarStream, string>();
   #cluster: Cluster | undefined;
   #owners: ConnectResponse | undefined;
   #ownersTimer: Timer | undefined;
@@ -184,9 +194,9 @@ export class SidecarServer implements SidecarStreamListener {
 
   constructor(options: SidecarServerOptions) {
     this.#options = options;
-    this.#labels = new LabelPush(options.podLabels, options.clock);
-    this.#keys = new KeyPush(options.gateways.keys);
-    this.#push = new PolicyPush(options.clock);
+    this.#labelPush = new LabelPush(options.podLabels, options.clock);
+    this.#keyPush = new KeyPush(options.gateways.keys);
+    this.#policyPush = new PolicyPush(options.clock);
     this.#delay = new OwnerDelay(options.clock, options.log);
     this.#outdated = new OutdatedSidecars(options.clock, options.log);
     this.#workQueue = new RoundRobinQueue(options.clock, (waitMs) => this.#delay.recordWait(waitMs));
@@ -204,7 +214,7 @@ export class SidecarServer implements SidecarStreamListener {
 
   /** Whether a gateway of this namespace is connected. */
   hasGatewayIn(namespace: string): boolean {
-    return this.#keys.hasGatewayIn(namespace);
+    return this.#keyPush.hasGatewayIn(namespace);
   }
 
   /** Starts to serve a stream. Its sidecar may use only the identity `verified`. */
@@ -214,25 +224,25 @@ export class SidecarServer implements SidecarStreamListener {
 
   /** Sends the active policies to all sidecars. */
   setPolicies(policies: PublishedPolicies): void {
-    const isFirst = this.#policies === undefined;
     this.#policies = policies;
-    this.#push.set(policies);
-    if (isFirst) this.#welcomeAll();
+    this.#policyPush.set(policies);
+    this.#welcomeAll();
   }
 
   /** Sends the active stops to all sidecars. */
   setStops(list: StopList): void {
-    const isFirst = !this.#stops.isKnown;
     this.#options.stopAcknowledgements.setList(list);
-    this.#stops.set(list);
-    if (isFirst) this.#welcomeAll();
+    const message = toSharedResponse({ case: 'stops', value: { list: formatStopList(list) } });
+    this.#stops = { revision: list.revision, message };
+    this.#stopSender.changed();
+    this.#welcomeAll();
   }
 
   /** Sends new list prices to all sidecars. */
   setPrices(update: PriceUpdate): void {
     const message = toSharedResponse({ case: 'prices', value: { compressed: compressPrices(update) } });
     this.#prices = { digest: update.digest, message };
-    for (const stream of this.#streams()) this.#sendPrices(stream);
+    this.#priceSender.changed();
   }
 
   /** Sends the shard owners to all sidecars. */
@@ -268,7 +278,8 @@ export class SidecarServer implements SidecarStreamListener {
   async close(): Promise<void> {
     this.#ownersTimer?.cancel();
     this.#delay.close();
-    for (const [at, stream] of [...this.#streams()].entries()) {
+    const all = [...this.#connected.values()].flatMap(({ streams }) => [...streams]);
+    for (const [at, stream] of all.entries()) {
       // Ending thousands of streams takes seconds, in which writes to etcd would time out.
       if (at % CLOSE_BATCH === CLOSE_BATCH - 1) await setImmediate();
       stream.end('the replica is shutting down');
@@ -300,8 +311,8 @@ export class SidecarServer implements SidecarStreamListener {
       old.end('superseded by newer streams from the same sidecar');
     if (register.namesakesOf(sidecar).some((other) => this.#connected.has(other)))
       this.#logNamesakes(sidecar);
-    this.#reportedStops.set(stream, hello.stops);
-    this.#welcome(stream, sidecar);
+    this.#awaitingWelcome.set(stream, { sidecar, hello });
+    this.#welcomeAll();
     register.add(sidecar);
   }
 
@@ -323,7 +334,7 @@ export class SidecarServer implements SidecarStreamListener {
     this.#delay.recordReported(instance, report.delayMs ?? 0);
     const isTaken = this.#options.handleReport(instance, { ...report, epoch: report.epoch - this.#offset });
     this.#options.metrics.reports.at({ outcome: isTaken ? 'taken' : 'not-owned' }).add(1);
-    if (!isTaken) this.#sendOwners(stream);
+    if (!isTaken) this.#ownerSender.update(stream);
   }
 
   ownersAcknowledged(
@@ -373,24 +384,11 @@ export class SidecarServer implements SidecarStreamListener {
   }
 
   peerAnnounced(stream: SidecarStream, scope: string, peer: GatewayPeer): void {
-    this.#peers.set(stream, scope, peer);
-  }
-
-  drained(stream: SidecarStream): void {
-    this.#peers.catchUp(stream);
-    this.#keys.catchUp(stream);
-    this.#labels.send(stream);
-    this.#stops.catchUp(stream);
-    this.#sendPrices(stream);
-    this.#sendOwners(stream);
+    this.#peerPush.set(stream, scope, peer);
   }
 
   ended(stream: SidecarStream, sidecar: SidecarIdentity | undefined, problem: Problem | undefined): void {
-    this.#push.remove(stream);
-    this.#labels.remove(stream);
-    this.#peers.remove(stream);
-    this.#keys.remove(stream);
-    this.#stops.remove(stream);
+    this.#awaitingWelcome.delete(stream);
     if (sidecar !== undefined) this.#options.page.ended(stream, sidecar);
     if (problem?.code === 'TIMEOUT') this.#logLateHello();
     else if (problem !== undefined) this.#complain(sidecar, problem);
@@ -443,7 +441,7 @@ export class SidecarServer implements SidecarStreamListener {
         case: 'owners',
         value: toOwnersMessage(cluster, this.#announcedSize),
       });
-      for (const stream of this.#streams()) this.#sendOwners(stream);
+      this.#ownerSender.changed();
     });
   }
 
@@ -498,22 +496,24 @@ export class SidecarServer implements SidecarStreamListener {
     return true;
   }
 
-  *#streams(): Iterable<SidecarStream> {
-    for (const { streams } of this.#connected.values()) yield* streams;
-  }
-
-  #welcomeAll(): void {
-    for (const { sidecar, streams } of this.#connected.values())
-      for (const stream of streams) this.#welcome(stream, sidecar);
-  }
-
   /**
-   * Sends the `Welcome` once both policies and stops are known. With policies alone, a new sidecar would allow calls
-   * that a stop should deny.
+   * Welcomes the waiting streams once both policies and stops are known. With policies alone, a new sidecar would allow
+   * calls that a stop should deny.
    */
-  #welcome(stream: SidecarStream, sidecar: SidecarIdentity): void {
-    if (this.#policies === undefined || !this.#stops.isKnown) return;
-    const { lineage, revision } = this.#policies;
+  #welcomeAll(): void {
+    if (this.#policies === undefined || this.#stops === undefined) return;
+    for (const [stream, greeting] of this.#awaitingWelcome) {
+      this.#awaitingWelcome.delete(stream);
+      this.#welcome(stream, greeting, this.#policies);
+    }
+  }
+
+  /** Sends the first messages. A sidecar allows calls once it has policies, so all that restricts them comes earlier. */
+  #welcome(
+    stream: SidecarStream,
+    { sidecar, hello }: Greeting,
+    { lineage, revision }: PublishedPolicies,
+  ): void {
     stream.send(
       toResponse({
         case: 'welcome',
@@ -527,50 +527,32 @@ export class SidecarServer implements SidecarStreamListener {
         },
       }),
     );
-    this.#stops.add(stream, this.#recoverStops(stream, sidecar));
-    if (stream.isGateway) this.#keys.add(stream, sidecar.namespace);
-    this.#labels.add(stream, sidecar);
-    this.#pricesSent.set(stream, sidecar.pricesDigest ?? '');
-    this.#sendPrices(stream);
-    this.#push.add(stream, sidecar.lineage === lineage && sidecar.revision === revision);
-    this.#sendOwners(stream);
+    this.#startStops(stream, nameOf(sidecar), hello.stops);
+    if (hello.isGateway) this.#keyPush.add(stream, sidecar.namespace);
+    this.#labelPush.add(stream, sidecar);
+    this.#priceSender.start(stream, { digest: sidecar.pricesDigest ?? '' });
+    this.#policyPush.add(stream, sidecar.lineage === lineage && sidecar.revision === revision);
+    this.#ownerSender.start(stream, undefined);
   }
 
   /**
-   * Sends the shard owners, unless the stream's write buffer is full. Each message lists all owners, so none needs to
-   * be queued.
+   * Recovers lost stops from the sidecar's `reported` list, and sends it the active ones. During a recovery it gets no
+   * list until one includes its own.
    */
-  #sendOwners(stream: SidecarStream): void {
-    const isWelcome = this.#policies !== undefined && this.#stops.isKnown;
-    if (isWelcome && this.#owners !== undefined && !stream.isFull) stream.send(this.#owners);
-  }
-
-  /**
-   * Sends the newest prices, unless the stream has not been sent a `Welcome` yet. If its write buffer is full, they are
-   * sent when it drains.
-   */
-  #sendPrices(stream: SidecarStream): void {
-    const sent = this.#pricesSent.get(stream);
-    if (this.#prices === undefined || sent === undefined || sent === this.#prices.digest || stream.isFull)
-      return;
-    this.#pricesSent.set(stream, this.#prices.digest);
-    stream.send(this.#prices.message);
-  }
-
-  /**
-   * Recovers lost stops from the sidecar's list. Resolves to the minimum stop list revision that may be sent on this
-   * stream. Returns undefined if there is no minimum.
-   */
-  #recoverStops(stream: SidecarStream, sidecar: SidecarIdentity): Promise<number> | undefined {
-    const name = `${sidecar.namespace}/${sidecar.name}`;
-    const verdict = this.#options.stops.acceptReport(this.#reportedStops.get(stream) ?? '', name);
-    this.#reportedStops.delete(stream);
+  #startStops(stream: SidecarStream, name: string, reported: string): void {
+    const verdict = this.#options.stops.acceptReport(reported, name);
     if (verdict.kind === 'unverified' && this.#isNew(`${name} stops`))
       this.#options.log.warn(
         'a sidecar has stops that are not in the restored data and cannot be verified: reissue every stop that is newer than the backup',
         { name },
       );
-    return verdict.kind === 'recovering' ? verdict.revision : undefined;
+    const subscriber = { minRevision: verdict.kind === 'recovering' ? Number.POSITIVE_INFINITY : 0 };
+    this.#stopSender.start(stream, subscriber);
+    if (verdict.kind !== 'recovering') return;
+    void verdict.revision.then((revision) => {
+      subscriber.minRevision = revision;
+      this.#stopSender.update(stream);
+    });
   }
 
   #logLateHello(): void {

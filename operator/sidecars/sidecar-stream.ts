@@ -98,10 +98,16 @@ export interface SidecarStreamListener {
   labelsApplied(sidecar: SidecarIdentity, labels: AppliedLabels): void;
   /** `scope` holds the sidecar's namespace and service account. A Problem that it throws ends the stream. */
   peerAnnounced(stream: SidecarStream, scope: string, peer: GatewayPeer): void;
-  /** Called when the stream's write buffer has drained. */
-  drained(stream: SidecarStream): void;
   /** Called once. `problem` is set if the sidecar broke the protocol, or sent no hello in time. */
   ended(stream: SidecarStream, sidecar: SidecarIdentity | undefined, problem: Problem | undefined): void;
+}
+
+/** A sender that follows a stream: see `SidecarStream.observe`. */
+export interface StreamObserver {
+  /** Called when the stream's write buffer has drained. */
+  drained?(stream: SidecarStream): void;
+  /** Called when the stream has ended. */
+  unsubscribe(stream: SidecarStream): void;
 }
 
 /** A message that was read ahead. An invalid one ends the stream only when it is handled. */
@@ -122,13 +128,12 @@ const MAX_SENTENCES = 512;
 
 /** Serves one sidecar stream until either side ends it. */
 export class SidecarStream implements Worker {
-  /** `Hello.is_gateway`. */
-  isGateway = false;
   readonly #clock: Clock;
   readonly #call: ConnectCall;
   readonly #verified: VerifiedIdentity | 'anybody';
   readonly #workQueue: RoundRobinQueue;
   readonly #listener: SidecarStreamListener;
+  readonly #observers = new Set<StreamObserver>();
   readonly #helloTimer: Pick<Timer, 'cancel'>;
   readonly #urgentUntilMs: number;
   #sidecar: SidecarIdentity | undefined;
@@ -155,7 +160,9 @@ export class SidecarStream implements Worker {
       this.#break(new Problem('TIMEOUT', 'timed out waiting for hello')),
     );
     call.on('readable', () => turns.add(this));
-    call.on('drain', () => listener.drained(this));
+    call.on('drain', () => {
+      for (const observer of this.#observers) observer.drained?.(this);
+    });
     const drainAndEnd = (): void => {
       // A sidecar that shuts down does not wait long for a busy replica, and its last report may still be buffered.
       while (this.#sidecar !== undefined && this.work());
@@ -179,6 +186,11 @@ export class SidecarStream implements Worker {
   /** Sends a message, unless the stream has ended. `sent` is called once the message is written. */
   send(response: ConnectResponse, sent?: () => void): void {
     if (!this.#isOver) this.#call.write(response, sent);
+  }
+
+  /** Adds an observer to a stream that has not ended. Observers are called in the order in which they were added. */
+  observe(observer: StreamObserver): void {
+    this.#observers.add(observer);
   }
 
   /** Ends the stream. With a `reason` the status is UNAVAILABLE, so the sidecar retries elsewhere or later. */
@@ -348,7 +360,6 @@ export class SidecarStream implements Worker {
     checkIdentity(sidecar, this.#verified);
     checkCertificate(this.#call.getAuthContext().sslPeerCertificate, sidecar);
     this.#sidecar = sidecar;
-    this.isGateway = hello.isGateway;
     this.#helloTimer.cancel();
     this.#isReading = false;
     this.#listener.greeted(this, sidecar, hello);
@@ -365,6 +376,7 @@ export class SidecarStream implements Worker {
     this.#isOver = true;
     this.#helloTimer.cancel();
     this.#workQueue.remove(this);
+    for (const observer of this.#observers) observer.unsubscribe(this);
     this.#listener.ended(this, this.#sidecar, problem);
   }
 }
