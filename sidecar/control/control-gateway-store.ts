@@ -6,7 +6,7 @@ import { objectKeysProblem, SECRET_BYTES } from '../../core/gateway/owner-bounds
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { sleep } from '../../lib/runtime/wait.ts';
-import type { SavedFile } from '../../lib/state-file/saved-file.ts';
+import type { CachedSnapshot, SnapshotFormat } from '../../lib/state-file/cached-snapshot.ts';
 import type {
   GatewayStoreReply,
   GatewayStoreRequestSchema,
@@ -23,19 +23,28 @@ const LASTING = ['INVALID', 'EXHAUSTED', 'FORBIDDEN'] as const;
 const PATIENCE_MS = 3_000;
 const RETRY_MS = 200;
 
+/** The secret is saved for a start during an outage. */
+export const SAVED_SECRET: SnapshotFormat<Uint8Array> = {
+  file: 'control-secret',
+  what: 'sealing keys',
+  parse: (text) => {
+    const secret = Buffer.from(text, 'hex');
+    if (secret.length !== SECRET_BYTES) throw new Problem('INVALID', 'the file is corrupt');
+    return secret;
+  },
+  format: (secret) => Buffer.from(secret).toString('hex'),
+};
+
 /** Implements a gateway's `OwnerStore`, which documents the methods, and writes key records. */
 export class ControlGatewayStore {
   readonly #requests: ReplicaRequests<Operation, GatewayStoreReply>;
   readonly #clock: Clock;
-  readonly #secretFile: SavedFile | undefined;
-  #savedSecret: Uint8Array | undefined;
+  readonly #secret: CachedSnapshot<Uint8Array>;
 
-  /**
-   * `streams` returns the streams that are connected now. `secretFile` keeps the secret for a start during an outage.
-   */
-  constructor(streams: () => readonly ReplicaStream[], clock: Clock, secretFile?: SavedFile) {
+  /** `streams` returns the streams that are connected now. */
+  constructor(streams: () => readonly ReplicaStream[], clock: Clock, secret: CachedSnapshot<Uint8Array>) {
     this.#clock = clock;
-    this.#secretFile = secretFile;
+    this.#secret = secret;
     this.#requests = new ReplicaRequests({
       clock,
       streams,
@@ -63,26 +72,12 @@ export class ControlGatewayStore {
   async secret(): Promise<Uint8Array> {
     try {
       const { secret } = await this.#retrying(() => this.#requests.request({ case: 'secret', value: true }));
-      this.#secretFile?.keep(Buffer.from(secret).toString('hex'));
+      this.#secret.save(secret);
       return secret;
     } catch (error) {
-      if (this.#savedSecret === undefined) throw error;
-      return this.#savedSecret;
+      if (this.#secret.value === undefined) throw error;
+      return this.#secret.value;
     }
-  }
-
-  /** Reads the secret that an earlier process saved. An unusable file is logged and ignored. Never rejects. */
-  async resume(): Promise<void> {
-    await this.#secretFile?.resume((text) => {
-      const secret = Buffer.from(text, 'hex');
-      if (secret.length !== SECRET_BYTES) throw new Problem('INVALID', 'the file is corrupt');
-      this.#savedSecret = secret;
-    });
-  }
-
-  /** Resolves once all pending writes have finished. Never rejects. */
-  async close(): Promise<void> {
-    await this.#secretFile?.close();
   }
 
   /** Merges records into those of the namespace, through the `preferred` replica if possible. Rejects with a Problem. */

@@ -4,22 +4,27 @@
 // Each replica learns of a cap from its own watch of etcd, so the gateway may know a cap before the owner of the caps'
 // budget does. A replica enforces a cap by the time that it has sent it, or has replied to a request that stores it.
 
-import { join } from 'node:path';
 import { CAP_POLICY } from '../../core/common/cap-names.ts';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
 import { KeyIndex } from '../../core/gateway/key-index.ts';
-import { KEYS_FORMAT, type KeyRecord, obsoleteAtMs, parseKeyRecords } from '../../core/gateway/key-record.ts';
+import {
+  type CapRecord,
+  KEYS_FORMAT,
+  type KeyRecord,
+  obsoleteAtMs,
+  parseKeyRecords,
+} from '../../core/gateway/key-record.ts';
 import { shardOf } from '../../core/lease/protocol/shard.ts';
 import { MAX_RECORDS_PER_WRITE } from '../../lib/admin/key-requests.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { ReadinessCheck } from '../../lib/runtime/health-server.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
-import { SavedFile } from '../../lib/state-file/saved-file.ts';
+import { CachedSnapshot, type SnapshotCache } from '../../lib/state-file/cached-snapshot.ts';
 import { digestOf } from '../../lib/wire/digest.ts';
 import type { KeyRecords } from '../../proto/gen/flyball/v1/gateway_store_pb.ts';
-import type { GatewayKeys } from '../state/gateway-keys.ts';
+import type { GatewayKeys, KeySource } from '../state/gateway-keys.ts';
 import type { ControlGatewayStore } from './control-gateway-store.ts';
 import type { ReplicaStream } from './link/replica-stream.ts';
 
@@ -34,11 +39,11 @@ type Context = {
 /** The pause before another attempt to send back lost records. */
 const RETRY_MS = 30_000;
 
-export class ControlKeys {
+export class ControlKeys implements KeySource {
   readonly #keys: GatewayKeys;
   readonly #context: Context;
-  /** The file in the cache; undefined if nothing is saved. */
-  readonly file: SavedFile | undefined;
+  /** All records. If its file is missing or unusable, they stay unknown until a replica sends them. */
+  readonly snapshot: CachedSnapshot<readonly KeyRecord[]>;
   readonly #capShard: number;
   /** The caps that each replica has sent. */
   readonly #capsAt = new WeakMap<ReplicaStream, KeyIndex>();
@@ -52,27 +57,26 @@ export class ControlKeys {
   #isSending = false;
   #isClosed = false;
 
-  constructor(keys: GatewayKeys, folder: string | undefined, context: Context) {
+  constructor(keys: GatewayKeys, cache: SnapshotCache, context: Context) {
     this.#keys = keys;
     this.#context = context;
-    this.file =
-      folder === undefined
-        ? undefined
-        : new SavedFile(join(folder, 'control-keys.json'), 'key records', context.log);
+    const file = 'control-keys.json';
+    this.snapshot = new CachedSnapshot({ file, what: 'key records', parse, format }, cache);
+    this.snapshot.onChange((saved) => keys.merge(saved));
     this.#capShard = shardOf({ namespace: keys.index.namespace, policy: CAP_POLICY });
-    keys.store = (records) =>
-      context.store.recordKeys(records, records.some(isCap) ? context.streamOf(this.#capShard) : undefined);
-    keys.isKnownToOwner = (cap) => {
-      const owner = context.streamOf(this.#capShard);
-      return owner === undefined || this.#capsAt.get(owner)?.covers(cap) === true;
-    };
-    keys.areKnown = false;
-    keys.onChange(() => this.#save());
+    keys.onChange(() => {
+      // An incomplete copy is never saved, because the next process would take it for all records.
+      if (this.areKnown) this.snapshot.save(keys.index.records);
+    });
+  }
+
+  get areKnown(): boolean {
+    return this.snapshot.value !== undefined;
   }
 
   /** The check for `/readyz`. */
   get readiness(): ReadinessCheck {
-    const ok = this.#keys.areKnown;
+    const ok = this.areKnown;
     const detail = ok
       ? 'The revocations and caps are known.'
       : 'The revocations and caps are unknown: no caller is accepted until a control replica sends them.';
@@ -86,15 +90,15 @@ export class ControlKeys {
     return owner !== undefined && (this.#capsAt.get(owner)?.capPolicies.length ?? 0) === 0;
   }
 
-  /**
-   * Applies the records that an earlier process saved. If the file is missing or unusable, they stay unknown. Never
-   * rejects.
-   */
-  async resume(): Promise<void> {
-    await this.file?.resume((text) => {
-      this.#keys.merge(parseSaved(text));
-      this.#keys.areKnown = true;
-    });
+  /** Caps go to the owner of their budget if possible. */
+  store(records: readonly KeyRecord[]): Promise<void> {
+    const { store, streamOf } = this.#context;
+    return store.recordKeys(records, records.some(isCap) ? streamOf(this.#capShard) : undefined);
+  }
+
+  isKnownToOwner(cap: CapRecord): boolean {
+    const owner = this.#context.streamOf(this.#capShard);
+    return owner === undefined || this.#capsAt.get(owner)?.covers(cap) === true;
   }
 
   /** Applies a replica's message. */
@@ -107,10 +111,7 @@ export class ControlKeys {
     this.#capsAt.get(stream)?.merge(records.filter(isCap));
     this.#keys.merge(records);
     if (!isComplete) return;
-    if (!this.#keys.areKnown) {
-      this.#keys.areKnown = true;
-      this.#save();
-    }
+    if (!this.areKnown) this.snapshot.save(this.#keys.index.records);
     const [stored, wallMs] = [new KeyIndex(namespace, records), this.#context.clock.wallMs()];
     const lost = this.#keys.index.records.filter(
       (each) => !stored.covers(each) && obsoleteAtMs(each) > wallMs,
@@ -119,17 +120,9 @@ export class ControlKeys {
     void this.#sendLost();
   }
 
-  /** Resolves once all pending writes have finished. Never rejects. */
-  async close(): Promise<void> {
+  /** Stops sending back lost records. */
+  close(): void {
     this.#isClosed = true;
-    await this.file?.close();
-  }
-
-  /** An incomplete copy is never saved, because the next process would take it for all records. */
-  #save(): void {
-    if (!this.#keys.areKnown) return;
-    const { records } = this.#keys.index;
-    this.file?.keep(JSON.stringify({ format: KEYS_FORMAT, records, digest: digestOfRecords(records) }));
   }
 
   async #sendLost(): Promise<void> {
@@ -139,7 +132,7 @@ export class ControlKeys {
       const lost = this.#lost.find(({ length }) => length > 0);
       if (lost === undefined) break;
       const part = lost.splice(-MAX_RECORDS_PER_WRITE);
-      const problem = await this.#keys.store(part).then(() => undefined, toProblem);
+      const problem = await this.store(part).then(() => undefined, toProblem);
       if (problem === undefined) continue;
       this.#context.log.warn('failed to store key records that the control plane lacks', {
         problem: problem.message,
@@ -153,10 +146,14 @@ export class ControlKeys {
   }
 }
 
+function format(records: readonly KeyRecord[]): string {
+  return JSON.stringify({ format: KEYS_FORMAT, records, digest: digestOfRecords(records) });
+}
+
 /** Throws a Problem (INVALID) unless every record is intact. A file of version 0.7 has no digest. */
-function parseSaved(text: string): KeyRecord[] {
-  const { format, records: data, digest } = mapOf(parseJsonText(text));
-  if (format !== KEYS_FORMAT)
+function parse(text: string): readonly KeyRecord[] {
+  const { format: version, records: data, digest } = mapOf(parseJsonText(text));
+  if (version !== KEYS_FORMAT)
     throw new Problem('INVALID', `unsupported file format: expected format ${KEYS_FORMAT}`);
   const records = parseKeyRecords(data);
   const isComplete = Array.isArray(data) && data.length === records.length;

@@ -6,15 +6,13 @@
 // Invariant: a pod from a warm pool is named once, by the first claim that the sidecar sees. Like any other pod, it then
 // keeps its agent name for life, so editing the pod or the claim cannot move it out of a limit or a stop.
 
-import { join } from 'node:path';
 import { isMap, mapOf } from '../../core/common/plain-value.ts';
 import type { Selectable } from '../../core/policy/plan.ts';
 import type { LabelSet } from '../../core/policy/value/selector.ts';
 import { isInWarmPool } from '../../lib/agent-env/warm-pool.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
-import type { Log } from '../../lib/runtime/log.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
-import { SavedFile } from '../../lib/state-file/saved-file.ts';
+import { CachedSnapshot, type SnapshotCache } from '../../lib/state-file/cached-snapshot.ts';
 import {
   type AppliedLabels,
   digestOfLabels,
@@ -27,10 +25,7 @@ import type { Workload } from '../identity/identity.ts';
 import { OWN_FILES } from './state/copied-state.ts';
 
 export type ControlLabelsOptions = {
-  /** The state folder; undefined if nothing is persisted. */
-  readonly folder: string | undefined;
   readonly clock: Pick<Clock, 'wallMs'>;
-  readonly log: Log;
   readonly workload: Pick<Workload, 'claim'>;
   /** Called when the labels change. Resolves once the policies selected by the `current` labels are active. */
   changed(): Promise<void>;
@@ -44,32 +39,19 @@ const FORMAT = 1;
 /** Tracks the newest labels that any replica has sent. */
 export class ControlLabels {
   readonly #options: ControlLabelsOptions;
-  /** The file in the cache; undefined if nothing is saved. */
-  readonly file: SavedFile | undefined;
-  #newest: PodLabels | undefined;
+  /** Resume it before applying policies. */
+  readonly snapshot: CachedSnapshot<PodLabels>;
   #change: LabelChange | undefined;
 
-  constructor(options: ControlLabelsOptions) {
-    const { folder, log } = options;
+  constructor(cache: SnapshotCache, options: ControlLabelsOptions) {
     this.#options = options;
-    this.file =
-      folder === undefined ? undefined : new SavedFile(join(folder, OWN_FILES.labels), 'labels', log);
+    this.snapshot = new CachedSnapshot({ file: OWN_FILES.labels, what: 'labels', parse, format }, cache);
+    this.snapshot.onChange((saved) => this.#record(saved, Promise.resolve()));
   }
 
   /** The current labels; undefined until they are received or restored. */
   get current(): Selectable | undefined {
-    return this.#newest && toSelectable(this.#newest);
-  }
-
-  /**
-   * Restores the labels saved by a previous process; call it before applying policies. Logs an unusable file. Never
-   * rejects.
-   */
-  async resume(): Promise<void> {
-    await this.file?.resume((text) => {
-      this.#newest = parse(text);
-      this.#record(this.#newest, Promise.resolve());
-    });
+    return this.snapshot.value && toSelectable(this.snapshot.value);
   }
 
   /**
@@ -80,26 +62,21 @@ export class ControlLabels {
   async apply({ pod, namespace, claimed }: Labels): Promise<AppliedLabels> {
     if (pod === undefined || namespace === undefined)
       throw new Problem('INVALID', 'the pod labels or the namespace labels are missing');
-    const before = this.#newest;
+    const before = this.snapshot.value;
     const names = before?.claimed ?? (this.#options.workload.claim && claimed && readClaimed(claimed));
-    this.#newest = {
+    const newest = {
       pod: newer(before?.pod, pod),
       namespace: newer(before?.namespace, namespace),
       ...(names && { claimed: names }),
     };
-    this.file?.keep(format(this.#newest));
-    const digest = digestOfLabels(toSelectable(this.#newest));
+    this.snapshot.save(newest);
+    const digest = digestOfLabels(toSelectable(newest));
     const { activated, ...applied } =
       this.#change?.digest === digest && this.#change.claimed === names
         ? this.#change
-        : this.#record(this.#newest, this.#options.changed());
-    await Promise.all([activated, this.saved()]);
+        : this.#record(newest, this.#options.changed());
+    await Promise.all([activated, this.snapshot.flush()]);
     return applied;
-  }
-
-  /** Resolves once all pending writes have finished. Never rejects. */
-  async saved(): Promise<void> {
-    await this.file?.close();
   }
 
   #record(labels: PodLabels, activating: Promise<void>): LabelChange {

@@ -1,7 +1,6 @@
 // The sidecar's control plane client, which receives policies and reserves shared limits.
 
 import { randomUUID } from 'node:crypto';
-import { join } from 'node:path';
 import { policyLabel } from '../../core/denial/denial.ts';
 import type { SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import { shardOf } from '../../core/lease/protocol/shard.ts';
@@ -12,11 +11,12 @@ import { isImpliedLog, policyOf } from '../../core/policy/plan.ts';
 import { NORMAL } from '../../core/policy/priority.ts';
 import type { Quarantine } from '../../core/runaways/quarantine.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
+import type { PriceUpdate } from '../../lib/prices/price-update.ts';
 import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import type { ReadinessCheck } from '../../lib/runtime/health-server.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
-import { SavedFile } from '../../lib/state-file/saved-file.ts';
+import { CachedSnapshot } from '../../lib/state-file/cached-snapshot.ts';
 import { digestOf } from '../../lib/wire/digest.ts';
 import { MAX_REPEAT_PAUSE_MS, repeatPauseMs } from '../../lib/wire/fleet-pace.ts';
 import type { PolicyRevision } from '../../lib/wire/policies-message.ts';
@@ -25,20 +25,20 @@ import type { Metrics } from '../call/metrics.ts';
 import type { SharedLimits } from '../call/shared-limits.ts';
 import type { Workload } from '../identity/identity.ts';
 import type { ControlAddresses } from '../settings/control-addresses.ts';
-import { SentSettings } from '../settings/sent-settings.ts';
+import { applyOfferedSettings, SAVED_SETTINGS } from '../settings/sent-settings.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
 import type { GatewayKeys } from '../state/gateway-keys.ts';
 import type { TaskStorage } from '../tasks/store/task-records.ts';
 import { ControlApprovals } from './control-approvals.ts';
 import { checkNewest, checkOwners, checkReplicas, type OwnerlessLimit } from './control-checks.ts';
-import { ControlGatewayStore } from './control-gateway-store.ts';
+import { ControlGatewayStore, SAVED_SECRET } from './control-gateway-store.ts';
 import { ControlJobStore } from './control-job-store.ts';
 import { ControlKeys } from './control-keys.ts';
 import { ControlLabels } from './control-labels.ts';
 import { ControlPeers } from './control-peers.ts';
 import { type AppliedPolicies, ControlPolicies, type PolicyListener } from './control-policies.ts';
-import { ControlPrices } from './control-prices.ts';
-import { ControlStops } from './control-stops.ts';
+import { applyPrices, SAVED_PRICES } from './control-prices.ts';
+import { applyStops, type ReceivedStops, SAVED_STOPS, toStopsReport } from './control-stops.ts';
 import { ControlTaskStore } from './control-task-store.ts';
 import { readAccess } from './link/control-access.ts';
 import { ControlLink, type ReplicaCounts } from './link/control-link.ts';
@@ -96,11 +96,13 @@ export class ControlPlane {
   /** Finds the other replicas of a gateway. */
   readonly peers: ControlPeers;
   /** Prices and user keys from the control plane. Subscribe before `start`. */
-  readonly sent: SentSettings;
+  readonly sent: CachedSnapshot<string>;
   /** New list prices from the control plane. Subscribe before `start`. */
-  readonly prices: ControlPrices;
+  readonly prices: CachedSnapshot<PriceUpdate>;
   /** The pod's labels. When they change, the listener passed to `start` is called again with the active policies. */
   readonly labels: ControlLabels;
+  /** The source of a gateway's key records; undefined unless this is a gateway. */
+  readonly keys: ControlKeys | undefined;
   readonly #options: ControlPlaneOptions;
   readonly #owners: OwnerClient;
   readonly #instance = randomUUID();
@@ -111,8 +113,9 @@ export class ControlPlane {
   /** The saved policies file; undefined if nothing is persisted. */
   readonly #saved: SavedPolicies | undefined;
   readonly #savedShares: SavedShareFile | undefined;
-  readonly #stops: ControlStops;
-  readonly #keys: ControlKeys | undefined;
+  readonly #stops: CachedSnapshot<ReceivedStops>;
+  /** The snapshots that belong to the registry of the saved policies. The labels belong to the pod. */
+  readonly #ofRegistry: readonly Pick<CachedSnapshot<unknown>, 'resume' | 'flush'>[];
   /** The revision of the saved policies that this process started with; 0 for none. */
   #savedRevision = 0;
   #link: ControlLink | undefined;
@@ -123,44 +126,38 @@ export class ControlPlane {
 
   constructor(options: ControlPlaneOptions) {
     this.#options = options;
-    const { folder } = options;
-    this.#savedShares = folder === undefined ? undefined : new SavedShareFile(folder, options.log);
-    this.#stops = new ControlStops(folder, options.log, options.stopsChanged);
-    this.sent = new SentSettings(folder, options.log);
-    this.prices = new ControlPrices(folder, options.log);
-    this.labels = new ControlLabels({ ...options, folder, changed: () => this.reapplyPolicies() });
+    const { folder, clock, log, gatewayKeys } = options;
+    const cache = { folder, log, onSave: () => this.#saved?.listCompanions() };
     const streams = () => this.#link?.streams ?? [];
-    this.approvals = new ControlApprovals(streams, options.clock);
-    this.jobs = new ControlJobStore(streams, options.clock);
-    this.gatewayStore = new ControlGatewayStore(
-      streams,
-      options.clock,
-      folder === undefined
-        ? undefined
-        : new SavedFile(join(folder, 'control-secret'), 'sealing keys', options.log),
-    );
-    this.#keys =
-      options.gatewayKeys &&
-      new ControlKeys(options.gatewayKeys, folder, {
-        clock: options.clock,
-        log: options.log,
-        store: this.gatewayStore,
-        streamOf: (shard) => this.#link?.streamOf(shard),
-      });
-    const companions = [this.#stops, this.#keys, this.labels, this.sent, this.prices].flatMap(
-      (part) => part?.file ?? [],
-    );
-    this.#saved = folder === undefined ? undefined : new SavedPolicies(folder, options.log, companions);
-    this.#tasks = new ControlTaskStore(streams, options.clock);
+    const streamOf = (shard: number) => this.#link?.streamOf(shard);
+    const secret = new CachedSnapshot(SAVED_SECRET, cache);
+    this.#stops = new CachedSnapshot(SAVED_STOPS, cache);
+    this.#stops.onChange(({ stops }) => options.stopsChanged(stops));
+    this.sent = new CachedSnapshot(SAVED_SETTINGS, cache);
+    this.prices = new CachedSnapshot(SAVED_PRICES, cache);
+    this.labels = new ControlLabels(cache, { ...options, changed: () => this.reapplyPolicies() });
+    this.approvals = new ControlApprovals(streams, clock);
+    this.jobs = new ControlJobStore(streams, clock);
+    this.#tasks = new ControlTaskStore(streams, clock);
+    this.gatewayStore = new ControlGatewayStore(streams, clock, secret);
+    this.keys =
+      gatewayKeys && new ControlKeys(gatewayKeys, cache, { clock, log, store: this.gatewayStore, streamOf });
     this.peers = new ControlPeers(streams);
-    this.usage = new UsageReporter(streams, options.clock);
+    this.usage = new UsageReporter(streams, clock);
+    const keys = this.keys === undefined ? [] : [this.keys.snapshot];
+    this.#ofRegistry = [this.#stops, this.sent, this.prices, ...keys, secret];
+    const companions = [this.#stops, ...keys, this.labels.snapshot, this.sent, this.prices].flatMap(
+      ({ file }) => file ?? [],
+    );
+    this.#saved = folder === undefined ? undefined : new SavedPolicies(folder, log, companions);
+    this.#savedShares = folder === undefined ? undefined : new SavedShareFile(folder, log);
     this.#owners = new OwnerClient({
-      clock: options.clock,
+      clock,
       // With revision 0, an owner denies the calls under a limit that it lacks, instead of leaving them uncounted.
-      revision: () => (this.#keys?.ownerLacksCaps ? 0 : this.#fullyAppliedRevision),
+      revision: () => (this.keys?.ownerLacksCaps ? 0 : this.#fullyAppliedRevision),
       priorities: () => this.#governor?.active.policies.priorities ?? NORMAL,
       sharesOf: (shard) => this.#sharesOf(shard),
-      streamOf: (shard) => this.#link?.streamOf(shard),
+      streamOf,
       fleetSize: () => this.#link?.fleetSize ?? 0,
       ended: (outcome, tookMs) => this.#recordOutcome(outcome, tookMs),
     });
@@ -184,7 +181,7 @@ export class ControlPlane {
     const newest = this.#policies?.applied ?? { revision: 0, problem: '' };
     const saved = this.#saved && { file: this.#saved.path, revision: this.#savedRevision };
     const replicas = checkReplicas(this.#replicas, this.#revision, saved);
-    const keys = this.#keys === undefined ? [] : [this.#keys.readiness];
+    const keys = this.keys === undefined ? [] : [this.keys.readiness];
     return [
       ...keys,
       replicas,
@@ -203,19 +200,12 @@ export class ControlPlane {
     const [lock, saved] = await Promise.all([
       lockInstance(`${tenant}/${pod}`, this.#options.folder),
       this.#saved?.read(),
-      this.labels.resume(),
+      this.labels.snapshot.resume(),
     ]);
     this.#lock = lock;
     // Without saved policies, the sidecar may connect to a different registry, so other saved state is not restored. It
     // denies all calls until it has received that registry's stops.
-    if (saved !== undefined)
-      await Promise.all([
-        this.#stops.resume(),
-        this.sent.resume(),
-        this.prices.resume(),
-        this.#keys?.resume(),
-        this.gatewayStore.resume(),
-      ]);
+    if (saved !== undefined) await Promise.all(this.#ofRegistry.map((each) => each.resume()));
     const owners = this.#owners;
     await new Promise<void>((resolve) => {
       const policies = new ControlPolicies(function* (load, revision) {
@@ -284,15 +274,9 @@ export class ControlPlane {
       );
     this.usage.close();
     this.#owners.close();
-    await Promise.all([
-      this.#saved?.close(),
-      this.#stops.close(),
-      this.#keys?.close(),
-      this.gatewayStore.close(),
-      this.sent.close(),
-      this.prices.close(),
-      this.labels.saved(),
-    ]);
+    this.keys?.close();
+    const snapshots = [...this.#ofRegistry, this.labels.snapshot];
+    await Promise.all([this.#saved?.close(), ...snapshots.map((each) => each.flush())]);
     this.#lock?.close();
   }
 
@@ -383,20 +367,20 @@ export class ControlPlane {
       keptIn: this.#saved?.path,
       listener: {
         policies: (received, of) => this.#applyPolicies(policies, received, of),
-        stops: (list) => this.#listed(this.#stops.applyUpdate(list)),
-        labels: (received) => this.#listed(this.labels.apply(received)),
-        prices: (compressed) => this.#listed(this.prices.applyUpdate(compressed)),
+        stops: (list) => applyStops(this.#stops, list),
+        labels: (received) => this.labels.apply(received),
+        prices: (compressed) => applyPrices(this.prices, compressed, log),
         reply: (reply) => this.#owners.handleReply(reply),
         taskReply: (reply) => this.#tasks.handleReply(reply),
         lateReply: (reply) => this.jobs.receive(reply),
         approvalReply: (reply) => this.approvals.handleReply(reply),
         gatewayPeers: (stream, peers) => this.peers.receive(stream, peers),
         gatewayReply: (reply) => this.gatewayStore.receive(reply),
-        keyRecords: (stream, received) => this.#listed(this.#keys?.receive(stream, received)),
+        keyRecords: (stream, received) => this.keys?.receive(stream, received),
         usageStored: (stored) => this.usage.stored(stored),
         changed: () => {
-          this.sent.applyOffered(this.#link?.streams.map(({ sidecarSettings }) => sidecarSettings) ?? []);
-          this.#saved?.listCompanions();
+          const offered = this.#link?.streams.map(({ sidecarSettings }) => sidecarSettings) ?? [];
+          applyOfferedSettings(this.sent, offered, log);
           this.#owners.connect();
           for (const store of [this.#tasks, this.jobs, this.gatewayStore, this.approvals]) store.advance();
           this.usage.connect();
@@ -408,12 +392,6 @@ export class ControlPlane {
       clock,
       log,
     });
-  }
-
-  /** Passes on the result of an update, which may have saved a file for the first time. */
-  #listed<Result>(result: Result): Result {
-    this.#saved?.listCompanions();
-    return result;
   }
 
   #hello(): Hello {
@@ -429,9 +407,9 @@ export class ControlPlane {
       version,
       revision,
       place,
-      pricesDigest: this.prices.digest,
-      isGateway: this.#keys !== undefined,
-      stops: this.#stops.report,
+      pricesDigest: this.prices.value?.digest ?? '',
+      isGateway: this.keys !== undefined,
+      stops: toStopsReport(this.#stops),
       // A replica of version 0.7 turns a feature off if its flag is absent.
       followsLabels: true,
       acknowledgesStops: true,

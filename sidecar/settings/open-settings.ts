@@ -1,16 +1,16 @@
 // Loads a sidecar's prices and user keys. Local settings take precedence over those from the control plane.
 
 import type { PriceUpdate } from '../../lib/prices/price-update.ts';
+import type { CachedSnapshot } from '../../lib/state-file/cached-snapshot.ts';
 import { openUserTokens } from '../identity/open-user-tokens.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
 import { openPrices, type PriceContext, type PriceParts } from '../protocol/meter/open-prices.ts';
 import type { Prices } from '../protocol/meter/prices.ts';
-import type { SentSettings } from './sent-settings.ts';
 import type { SidecarSettings } from './settings.ts';
 
 type SentByControl = {
-  readonly sent: SentSettings;
-  readonly prices: { onChange(activate: (update: PriceUpdate) => void): void };
+  readonly sent: Pick<CachedSnapshot<string>, 'onChange'>;
+  readonly prices: Pick<CachedSnapshot<PriceUpdate>, 'onChange'>;
 };
 
 /**

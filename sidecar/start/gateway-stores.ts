@@ -24,7 +24,7 @@ const POLL_MS = 500;
 type Context = ProcessContext & { readonly log: Log };
 
 /**
- * Returns the store of owners. Without a control plane, this also connects a gateway's keys to their store.
+ * Returns the store of owners. This also connects a gateway's keys to their store.
  * @throws Problem if a gateway has no usable state folder.
  */
 export function openGatewayStores(
@@ -44,6 +44,7 @@ export function openGatewayStores(
         );
     return owners;
   }
+  if (control.keys !== undefined) gateway?.keys.connect(control.keys);
   const file = state.folder && join(state.folder, OWNERS_LAYOUT.name);
   if (gateway !== undefined && file !== undefined && existsSync(file))
     context.log.warn(
@@ -78,7 +79,12 @@ function followOwnKeys(keys: GatewayKeys, state: State, context: Context): void 
     : undefined;
   if (ofUser !== undefined && folder !== undefined && userFolder !== undefined)
     expectKeys(folder, userFolder);
-  keys.store = async (records) => store.record(records, context.clock.wallMs());
+  const source = {
+    areKnown: true,
+    store: async (records: readonly KeyRecord[]) => store.record(records, context.clock.wallMs()),
+    isKnownToOwner: () => true,
+  };
+  keys.connect(source);
   const read = (): void => {
     if (!store.exists) {
       const imported = ofUser?.exists ? ofUser.read() : undefined;
@@ -90,7 +96,7 @@ function followOwnKeys(keys: GatewayKeys, state: State, context: Context): void 
     if (!keys.areKnown) store.record(keys.index.records, context.clock.wallMs());
   };
   const onChange = (problem: Problem | undefined): void => {
-    keys.areKnown = problem === undefined;
+    source.areKnown = problem === undefined;
     if (problem === undefined) context.log.warn('the key records are readable again');
     else context.log.error(`all callers are rejected: ${problem.message}`);
   };

@@ -5,26 +5,51 @@ import { type CapRecord, type KeyRecord, toEnforced } from '../../core/gateway/k
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 
+/** The source of a gateway's key records: its control plane, or its state folder. */
+export interface KeySource {
+  /** False while the copy may lack revocations and caps, because it has been neither restored nor received. */
+  readonly areKnown: boolean;
+  /** Writes records to the store that the replicas share. Rejects with a Problem. */
+  store(records: readonly KeyRecord[]): Promise<void>;
+  /** Whether the owner of the caps' budget knows this cap, or cannot be told of it. */
+  isKnownToOwner(cap: CapRecord): boolean;
+}
+
+const NOT_CONNECTED: KeySource = {
+  areKnown: false,
+  store: () => Promise.reject(new Problem('UNAVAILABLE', 'the gateway has not started yet')),
+  isKnownToOwner: () => false,
+};
+
 export class GatewayKeys {
   /** Change it only through `merge`. */
   readonly index: KeyIndex;
-  /** False while the copy may lack revocations and caps, because it has been neither restored nor received. */
-  areKnown = true;
-  /** Writes records to the store that the replicas share. Rejects with a Problem. Set when the sidecar starts. */
-  store: (records: readonly KeyRecord[]) => Promise<void> = () =>
-    Promise.reject(new Problem('UNAVAILABLE', 'the gateway has not started yet'));
   /** Activates `index.capPolicies`. Set when the sidecar starts. */
   applyCaps: () => Promise<void> = () => Promise.resolve();
-  /** Whether the owner of the caps' budget knows this cap, or cannot be told of it. Set if there is a control plane. */
-  isKnownToOwner: (cap: CapRecord) => boolean = () => true;
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #listeners: (() => void)[] = [];
+  #source = NOT_CONNECTED;
   /** Set while the active policies lack a change of the caps. */
   #applying: Promise<void> | undefined;
 
   constructor(namespace: string, clock: Pick<Clock, 'wallMs'>) {
     this.index = new KeyIndex(namespace);
     this.#clock = clock;
+  }
+
+  /** See `KeySource.areKnown`. False until `connect`. */
+  get areKnown(): boolean {
+    return this.#source.areKnown;
+  }
+
+  /** Call it when the sidecar starts. */
+  connect(source: KeySource): void {
+    this.#source = source;
+  }
+
+  /** See `KeySource.store`. It does not change the copy. */
+  store(records: readonly KeyRecord[]): Promise<void> {
+    return this.#source.store(records);
   }
 
   /** Calls `listener` after each change of the records. */
@@ -50,7 +75,7 @@ export class GatewayKeys {
     const isNew = inToken !== undefined && !this.index.covers(inToken);
     const cap = isNew ? inToken : this.index.capOf(user);
     if (cap === undefined) return inToken && this.#applying;
-    if (!isNew && this.isKnownToOwner(cap)) return this.#applying;
+    if (!isNew && this.#source.isKnownToOwner(cap)) return this.#applying;
     return this.store([cap]).then(() => {
       this.merge([cap]);
       return this.#applying;

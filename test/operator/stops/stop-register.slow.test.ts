@@ -5,10 +5,11 @@ import { applyStop } from '../../../cli/stops/commands.ts';
 import type { StopAction } from '../../../core/stops/stop-action.ts';
 import { adminClient } from '../../../lib/admin/client.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
+import { CachedSnapshot } from '../../../lib/state-file/cached-snapshot.ts';
 import { MAX_OF_NAMESPACE, QuarantineRecorder } from '../../../operator/stops/quarantine-recorder.ts';
 import { MAX_STOPS, StopRegister } from '../../../operator/stops/stop-register.ts';
 import type { Store } from '../../../operator/store/store.ts';
-import { ControlStops } from '../../../sidecar/control/control-stops.ts';
+import { applyStops, SAVED_STOPS } from '../../../sidecar/control/control-stops.ts';
 import { actionOf } from '../../core/stops/actions.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
 import { type Governed, policyOf } from '../../sidecar/governed.ts';
@@ -188,12 +189,11 @@ it("a cluster admin's stop replaces a namespace's stop, even while etcd is full"
 
 it('a sidecar keeps its stops when etcd is emptied, and applies the next action', async () => {
   const seen: string[][] = [];
-  const sidecar = new ControlStops(undefined, SILENT, (stops) =>
-    seen.push(stops.map(({ target }) => target.agent ?? '')),
-  );
+  const sidecar = new CachedSnapshot(SAVED_STOPS, { folder: undefined, log: SILENT });
+  sidecar.onChange(({ stops }) => seen.push(stops.map(({ target }) => target.agent ?? '')));
   const tell = async (keys: MemoryKeys): Promise<void> => {
     const { entries } = await createMemoryStore(clock, keys).read('/flyball/v1/stops/active');
-    sidecar.applyUpdate(entries[0]?.value ?? '{"revision":0,"stops":[]}');
+    applyStops(sidecar, entries[0]?.value ?? '{"revision":0,"stops":[]}');
   };
   const [before, emptied] = [new MemoryKeys(), new MemoryKeys()];
   for (const agent of ['a', 'b']) await createRegister(before).act(actionOf({ agent }));

@@ -14,6 +14,8 @@ import { idle, useVirtualTime } from '../../time/virtual-time.ts';
 
 const clock = useVirtualTime();
 
+const NO_CACHE = { folder: undefined, log: SILENT };
+
 it('a lost revocation is sent back even if the control plane has no room for other lost records', async () => {
   const expiresMs = Math.floor(clock.wallMs());
   const revocation: KeyRecord = { kind: 'revocation', id: 'leaked', by: 'root', atMs: 1, expiresMs };
@@ -26,7 +28,7 @@ it('a lost revocation is sent back even if the control plane has no room for oth
   };
   const context = { clock, log: SILENT, store: { recordKeys }, streamOf: () => undefined };
   const empty = create(KeyRecordsSchema, { records: '[]', isComplete: true });
-  new ControlKeys(keys, undefined, context).receive({} as ReplicaStream, empty);
+  new ControlKeys(keys, NO_CACHE, context).receive({} as ReplicaStream, empty);
   await idle();
   expect(stored).toEqual([revocation]);
 });
@@ -41,7 +43,7 @@ it('a list of records that exceeds one message arrives in parts, and none of it 
   keys.merge(records.slice(0, 1));
   const sentBack: KeyRecord[] = [];
   const store = { recordKeys: async (lost: readonly KeyRecord[]) => void sentBack.push(...lost) };
-  const gateway = new ControlKeys(keys, undefined, { clock, log: SILENT, store, streamOf: () => undefined });
+  const gateway = new ControlKeys(keys, NO_CACHE, { clock, log: SILENT, store, streamOf: () => undefined });
   const replica = {} as ReplicaStream;
   const send: SidecarStream['send'] = ({ message }) => {
     if (message.case !== 'keyRecords') return;
@@ -49,7 +51,7 @@ it('a list of records that exceeds one message arrives in parts, and none of it 
     gateway.receive(replica, message.value);
   };
   new KeyPush({ knownIn: () => records, onChange: () => undefined }).add(
-    { send } as SidecarStream,
+    { send, observe: (_) => undefined } as SidecarStream,
     'default',
   );
   await idle();

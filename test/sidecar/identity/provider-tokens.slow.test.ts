@@ -5,10 +5,11 @@ import type { ServerResponse } from 'node:http';
 import { expect, it, onTestFinished } from 'vitest';
 import { createLifecycle } from '../../../lib/runtime/lifecycle.ts';
 import type { LogFields } from '../../../lib/runtime/log.ts';
+import { CachedSnapshot } from '../../../lib/state-file/cached-snapshot.ts';
 import { ProviderTokens } from '../../../sidecar/identity/provider-tokens.ts';
 import { ownKeysUrl } from '../../../sidecar/identity/user-keys.ts';
 import { openSettings } from '../../../sidecar/settings/open-settings.ts';
-import { SentSettings } from '../../../sidecar/settings/sent-settings.ts';
+import { SAVED_SETTINGS } from '../../../sidecar/settings/sent-settings.ts';
 import { DIRECT } from '../../direct-egress.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { SILENT } from '../../silent-log.ts';
@@ -153,7 +154,10 @@ it('cached keys are kept when a control plane setting other than the audience ch
     requirePolicy: () => undefined,
   };
   onTestFinished(async () => void (await context.lifecycle.stop(5_000)));
-  const control = { sent: new SentSettings(undefined, SILENT), prices: { onChange: () => undefined } };
+  const control = {
+    sent: new CachedSnapshot(SAVED_SETTINGS, { folder: undefined, log: SILENT }),
+    prices: { onChange: () => undefined },
+  };
   const { userTokens } = await openSettings(
     defaultSettings(),
     { log: SILENT, state: { userFolder: undefined } },
@@ -162,9 +166,7 @@ it('cached keys are kept when a control plane setting other than the audience ch
   );
   const token = await first.sign({ aud: 'agents' });
   const checkUnder = async (more: object) => {
-    control.sent.applyOffered([
-      JSON.stringify({ userKeysUrl: provider.url, userAudience: 'agents', ...more }),
-    ]);
+    control.sent.replace(JSON.stringify({ userKeysUrl: provider.url, userAudience: 'agents', ...more }));
     return (await userTokens.check(token)).kind;
   };
   expect(await checkUnder({})).toBe('verified');

@@ -2,8 +2,9 @@
 
 import { existsSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { CachedSnapshot } from '../../../lib/state-file/cached-snapshot.ts';
 import { parseClusterSettings } from '../../../sidecar/settings/cluster-settings.ts';
-import { SentSettings } from '../../../sidecar/settings/sent-settings.ts';
+import { applyOfferedSettings, SAVED_SETTINGS } from '../../../sidecar/settings/sent-settings.ts';
 import { createFolder } from '../../folder.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { dollarsAt } from '../../price-server.ts';
@@ -154,13 +155,14 @@ it('verifies users with the keys, header, claim and issuer from the control plan
 
 it('settings do not flap while replicas differ, and invalid ones are logged once', () => {
   const seen: string[] = [];
-  const sent = new SentSettings(undefined, { ...SILENT, error: (message) => void seen.push(message) });
+  const log = { ...SILENT, error: (message: string) => void seen.push(message) };
+  const sent = new CachedSnapshot(SAVED_SETTINGS, { folder: undefined, log });
   sent.onChange((text) => {
     if (text === 'newer') throw new Error('unknown');
     seen.push(text);
   });
   for (const offered of [['old'], ['new', 'old'], [], ['new'], ['old', 'new'], ['newer'], ['newer'], ['']])
-    sent.applyOffered(offered);
+    applyOfferedSettings(sent, offered, log);
   expect(seen).toEqual(['old', 'new', expect.stringContaining('upgrade this sidecar'), '']);
 });
 

@@ -74,13 +74,13 @@ describe('a token that has no record', () => {
   });
 
   it('is valid while the store is unavailable, unless it has a cap that the gateway does not know', async () => {
-    const { authenticate, callerOf, keys } = await openAccess(old.publicKey);
+    const { authenticate, callerOf, source } = await openAccess(old.publicKey);
     const [known, unknown] = [
       await old.sign({ budget: '5.00' }),
       await old.sign({ user: 'ben', budget: '5.00' }),
     ];
     await callerOf(known.token);
-    keys.store = () => Promise.reject(new Problem('UNAVAILABLE', 'etcd is down'));
+    source.store = () => Promise.reject(new Problem('UNAVAILABLE', 'etcd is down'));
     await callerOf((await old.sign({ user: 'cleo' })).token);
     await callerOf(known.token);
     const rejection = await authenticate(unknown.token);
@@ -99,13 +99,13 @@ describe('a token that has no record', () => {
 });
 
 it("any token of a user waits until the budget's owner knows the user's cap", async () => {
-  const { callerOf, keys, stored } = await openAccess(old.publicKey);
+  const { callerOf, keys, source, stored } = await openAccess(old.publicKey);
   const cap = { kind: 'cap', user: 'ann', micros: 5, atMs: 1 } as const;
   keys.merge([cap]);
   const token = await signAsBefore(old, { iss: 'an identity provider' });
   await callerOf(token);
   expect(stored).toEqual([]);
-  keys.isKnownToOwner = () => false;
+  source.isKnownToOwner = () => false;
   await callerOf(token);
   expect(stored).toEqual([cap]);
 });

@@ -6,7 +6,7 @@ import { signToken, type TokenRequest } from '../../../../cli/gateway/sign-token
 import type { KeyRecord } from '../../../../core/gateway/key-record.ts';
 import { openCallerAccess } from '../../../../sidecar/front-ends/gateway/callers/caller-access.ts';
 import type { GatewaySettings } from '../../../../sidecar/front-ends/gateway/settings.ts';
-import { GatewayKeys } from '../../../../sidecar/state/gateway-keys.ts';
+import { GatewayKeys, type KeySource } from '../../../../sidecar/state/gateway-keys.ts';
 import type { RequestHead } from '../../../../sidecar/transport/http1/head.ts';
 import { createFolder } from '../../../folder.ts';
 import { VirtualClock } from '../../../time/virtual-clock.ts';
@@ -32,7 +32,12 @@ export async function openAccess(
   clock.setWall(Date.now());
   const keys = new GatewayKeys('default', clock);
   const stored: KeyRecord[] = [];
-  keys.store = async (records) => void stored.push(...records);
+  const source: KeySource = {
+    areKnown: true,
+    store: async (records) => void stored.push(...records),
+    isKnownToOwner: () => true,
+  };
+  keys.connect(source);
   // The cast is safe: the other settings of a gateway are optional.
   const own = {
     tokenKeys: folder.pathOf('keys'),
@@ -58,5 +63,5 @@ export async function openAccess(
     if (caller.kind === 'rejected') throw new Error(caller.detail);
     return caller;
   };
-  return { access, keys, stored, clock, authenticate, callerOf };
+  return { access, keys, source, stored, clock, authenticate, callerOf };
 }

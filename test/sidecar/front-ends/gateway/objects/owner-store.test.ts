@@ -2,20 +2,24 @@
 
 import { create } from '@bufbuild/protobuf';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { CachedSnapshot } from '../../../../../lib/state-file/cached-snapshot.ts';
 import { isTransient } from '../../../../../operator/backup/backup.ts';
 import { serveGatewayRequest } from '../../../../../operator/gateway/gateway-requests.ts';
 import { SharedKeys } from '../../../../../operator/gateway/shared-keys.ts';
 import { type GatewayScope, SharedOwners } from '../../../../../operator/gateway/shared-owners.ts';
 import { ConnectRequestSchema } from '../../../../../proto/gen/flyball/v1/control_service_pb.ts';
 import { GatewayStoreReplySchema } from '../../../../../proto/gen/flyball/v1/gateway_store_pb.ts';
-import { ControlGatewayStore } from '../../../../../sidecar/control/control-gateway-store.ts';
+import { ControlGatewayStore, SAVED_SECRET } from '../../../../../sidecar/control/control-gateway-store.ts';
 import type { ReplicaStream } from '../../../../../sidecar/control/link/replica-stream.ts';
 import type { OwnerStore } from '../../../../../sidecar/front-ends/gateway/objects/owner-store.ts';
 import { SqliteOwnerStore } from '../../../../../sidecar/front-ends/gateway/objects/sqlite-owner-store.ts';
 import { createFolder } from '../../../../folder.ts';
 import { createMemoryStore, MemoryKeys } from '../../../../operator/store/memory-store.ts';
+import { SILENT } from '../../../../silent-log.ts';
 import { testClock } from '../../../../time/test-clock.ts';
 import { useVirtualTime } from '../../../../time/virtual-time.ts';
+
+const unsavedSecret = () => new CachedSnapshot(SAVED_SECRET, { folder: undefined, log: SILENT });
 
 const BOUNDS = { user: 2, gateway: 6, all: 48 };
 const SCOPE = { namespace: 'agents', serviceAccount: 'flyball-gateway' };
@@ -43,7 +47,7 @@ function inEtcd(etcd = createMemoryStore(testClock(), new MemoryKeys())) {
         void serveGatewayRequest(stores, scope, message.value).then((reply) => store.receive(reply));
     };
     const streams = [{ isFull: false, send } as ReplicaStream];
-    const store = new ControlGatewayStore(() => streams, testClock());
+    const store = new ControlGatewayStore(() => streams, testClock(), unsavedSecret());
     return store;
   };
 }
@@ -161,13 +165,13 @@ it('records in etcd are in backups, and one of a newer format does not count as 
   await expect(store.ownersOf(['a'])).rejects.toThrow('upgrade the control plane');
 });
 
-describe('without a replica that stores owners', () => {
+describe('without a replica', () => {
   const clock = useVirtualTime();
 
   it('a lookup fails at once', async () => {
     const startMs = clock.nowMs();
-    await expect(new ControlGatewayStore(() => [], clock).ownersOf(['a'])).rejects.toThrow(
-      'older than version 0.7',
+    await expect(new ControlGatewayStore(() => [], clock, unsavedSecret()).ownersOf(['a'])).rejects.toThrow(
+      'is unavailable',
     );
     expect(clock.nowMs()).toBe(startMs);
   });
@@ -180,7 +184,7 @@ describe('without a replica that stores owners', () => {
         queueMicrotask(() => store.receive({ ...reply, number: message.value.number }));
     };
     const streams: ReplicaStream[] = [];
-    const store = new ControlGatewayStore(() => streams, clock);
+    const store = new ControlGatewayStore(() => streams, clock, unsavedSecret());
     await expect(store.claim('a', 'ann')).rejects.toMatchObject({ code: 'UNAVAILABLE' });
     clock.after(2_000, () => streams.push({ isFull: false, send } as ReplicaStream));
     await expect(store.claim('a', 'ann')).resolves.toBeUndefined();
