@@ -70,7 +70,7 @@ export type ConnectRequest = Message<"flyball.v1.ConnectRequest"> & {
     case: "ownersTaken";
   } | {
     /**
-     * Sent to a replica that stores tasks.
+     * Sent to any replica.
      *
      * @generated from field: flyball.v1.TaskStoreRequest task_request = 5;
      */
@@ -94,7 +94,7 @@ export type ConnectRequest = Message<"flyball.v1.ConnectRequest"> & {
     case: "runaway";
   } | {
     /**
-     * Sent to a replica that stores approvals.
+     * Sent to any replica.
      *
      * @generated from field: flyball.v1.ApprovalRequest approval_request = 80;
      */
@@ -102,7 +102,7 @@ export type ConnectRequest = Message<"flyball.v1.ConnectRequest"> & {
     case: "approvalRequest";
   } | {
     /**
-     * Sent to one replica that accepts usage, when there is new usage. At shutdown it is sent to all of them.
+     * Sent to one replica, when there is new usage. At shutdown it is sent to all of them.
      *
      * @generated from field: flyball.v1.UsageReport usage = 120;
      */
@@ -110,7 +110,7 @@ export type ConnectRequest = Message<"flyball.v1.ConnectRequest"> & {
     case: "usage";
   } | {
     /**
-     * Sent to every replica that accepts usage: after `welcome`, and after each change.
+     * Sent to every replica: after `welcome`, and after each change.
      *
      * @generated from field: flyball.v1.Activity activity = 121;
      */
@@ -134,7 +134,7 @@ export type ConnectRequest = Message<"flyball.v1.ConnectRequest"> & {
     case: "labelsApplied";
   } | {
     /**
-     * Sent to a replica that stores open jobs.
+     * Sent to any replica.
      *
      * @generated from field: flyball.v1.LateStoreRequest late_request = 300;
      */
@@ -142,7 +142,7 @@ export type ConnectRequest = Message<"flyball.v1.ConnectRequest"> & {
     case: "lateRequest";
   } | {
     /**
-     * Sent by a gateway to every replica that lists gateway peers: after `welcome`, and after each change.
+     * Sent by a gateway to every replica: after `welcome`, and after each change.
      *
      * @generated from field: flyball.v1.GatewayPeer gateway_peer = 360;
      */
@@ -150,7 +150,7 @@ export type ConnectRequest = Message<"flyball.v1.ConnectRequest"> & {
     case: "gatewayPeer";
   } | {
     /**
-     * Sent to a replica that stores the records of gateways.
+     * Sent by a gateway to any replica.
      *
      * @generated from field: flyball.v1.GatewayStoreRequest gateway_request = 420;
      */
@@ -550,7 +550,7 @@ export type ConnectResponse = Message<"flyball.v1.ConnectResponse"> & {
     case: "prices";
   } | {
     /**
-     * Sent to a sidecar in a pod that `follows_labels`: after `welcome`, and whenever its labels may have changed. The
+     * Sent to a sidecar in a pod: after `welcome`, and whenever its labels may have changed. The
      * first message is sent before `policies`, unless the replica does not know the pod yet.
      *
      * @generated from field: flyball.v1.Labels labels = 240;
@@ -820,7 +820,7 @@ export type Hello = Message<"flyball.v1.Hello"> & {
   pricesDigest: string;
 
   /**
-   * Whether the sidecar applies `labels`. Earlier versions do not.
+   * Always true. Without it, a replica of version 0.7 sends no `labels`.
    *
    * @generated from field: bool follows_labels = 240;
    */
@@ -835,14 +835,14 @@ export type Hello = Message<"flyball.v1.Hello"> & {
   stops: string;
 
   /**
-   * Whether the sidecar is a gateway that applies `key_records`. Earlier versions do not.
+   * Whether the sidecar is a gateway that applies `key_records`.
    *
    * @generated from field: bool is_gateway = 420;
    */
   isGateway: boolean;
 
   /**
-   * Whether the sidecar sends `stops_applied`. Earlier versions do not.
+   * Always true: the sidecar sends `stops_applied`. A replica rejects a sidecar without it as older than version 0.7.
    *
    * @generated from field: bool acknowledges_stops = 480;
    */
@@ -879,7 +879,7 @@ export type Welcome = Message<"flyball.v1.Welcome"> & {
   lineage: string;
 
   /**
-   * Whether the replica serves `task_request`. Earlier versions do not.
+   * Always true. Without it, a sidecar of version 0.7 sends no `task_request`.
    *
    * @generated from field: bool stores_tasks = 3;
    */
@@ -894,14 +894,14 @@ export type Welcome = Message<"flyball.v1.Welcome"> & {
   sidecarSettings: string;
 
   /**
-   * Whether the replica serves `approval_request`. Earlier versions do not.
+   * Always true. Without it, a sidecar of version 0.7 sends no `approval_request`.
    *
    * @generated from field: bool keeps_approvals = 80;
    */
   keepsApprovals: boolean;
 
   /**
-   * The port on which programs on the replica's machine can send stop and resume commands. Earlier versions send 0.
+   * The port on which programs on the replica's machine can send stop and resume commands.
    *
    * @generated from field: uint32 health_port = 110;
    */
@@ -915,28 +915,28 @@ export type Welcome = Message<"flyball.v1.Welcome"> & {
   isOnCluster: boolean;
 
   /**
-   * The approximate interval for `usage` and `activity`, in milliseconds. Earlier versions send 0, and accept neither.
+   * The approximate interval for `usage` and `activity`, in milliseconds.
    *
    * @generated from field: uint32 report_every_ms = 120;
    */
   reportEveryMs: number;
 
   /**
-   * Whether the replica serves `late_request`. Earlier versions do not.
+   * Always true. Without it, a sidecar of version 0.7 sends no `late_request`.
    *
    * @generated from field: bool stores_open_jobs = 300;
    */
   storesOpenJobs: boolean;
 
   /**
-   * Whether the replica serves `gateway_peer`. Earlier versions do not.
+   * Always true. Without it, a sidecar of version 0.7 sends no `gateway_peer`.
    *
    * @generated from field: bool lists_gateway_peers = 360;
    */
   listsGatewayPeers: boolean;
 
   /**
-   * Whether the replica serves `gateway_request`. Earlier versions do not.
+   * Always true: the replica serves `gateway_request`. A sidecar ignores a replica without it as older than version 0.7.
    *
    * @generated from field: bool stores_gateway_records = 420;
    */
@@ -2775,6 +2775,7 @@ export const ControlService: GenService<{
    * - UNAUTHENTICATED: there is no valid token or certificate.
    * - PERMISSION_DENIED: the certificate names a different sidecar from `hello`, or a report is about another sidecar.
    * - INVALID_ARGUMENT: the first message is not `hello`, or a message is invalid. The status names the field.
+   * - UNAVAILABLE: the replica is shutting down, or the sidecar must be upgraded. The status says which.
    *
    * A protocol violation affects only that sidecar. It gets an error, and the violation is counted and logged once.
    *
