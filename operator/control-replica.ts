@@ -338,7 +338,13 @@ export class ControlReplica implements ClaimUser {
         const elsewhere = toRegisters([...this.registers.entries.values()])
           .filter(([replica]) => replica !== name && this.#isMember(replica))
           .flatMap(([, sidecars]) => sidecars.filter(({ lastSeenAtMs }) => lastSeenAtMs === undefined));
-        return listEnforcers({ pods: agentPods?.() ?? [], connected, missing, elsewhere });
+        const rejected = this.sidecarServer.outdated.map((sidecar) => ({ ...sidecar, problem: '' }));
+        return listEnforcers({
+          pods: agentPods?.() ?? [],
+          connected,
+          missing: [...rejected, ...missing],
+          elsewhere,
+        });
       },
     });
   }

@@ -11,6 +11,7 @@ import type { RegistryState } from './registry/registry.ts';
 import type { ShardState } from './shards/owned-shard.ts';
 import type { DelayStatus } from './sidecars/owner-delay.ts';
 import type { RegisteredSidecar } from './sidecars/register-layout.ts';
+import { nameOf, type SidecarIdentity } from './sidecars/sidecar-hello.ts';
 import type { MissingSidecar } from './sidecars/sidecar-register.ts';
 import type { StoreHealth } from './store/store.ts';
 
@@ -35,8 +36,8 @@ export type ReplicaState = {
   /** The connected sidecars. */
   readonly sidecars: readonly RegisteredSidecar[];
   readonly missing: readonly MissingSidecar[];
-  /** The sidecars that were recently rejected as too old, as NAMESPACE/NAME. */
-  readonly outdated: readonly string[];
+  /** The sidecars that were recently rejected as too old. */
+  readonly outdated: readonly SidecarIdentity[];
   readonly delay: DelayStatus;
   /** The link to the hub, if the cluster has one. An outage does not affect readiness: all other limits still work. */
   readonly hub?: HubLinkState | undefined;
@@ -85,7 +86,7 @@ export function toReadiness(state: ReplicaState): readonly ReadinessCheck[] {
 /** The check exists only while sidecars are rejected. The replica stays ready, because it serves the others. */
 function checkOutdated({ outdated }: ReplicaState): readonly ReadinessCheck[] {
   if (outdated.length === 0) return [];
-  const detail = `sidecars that are older than version 0.7 are rejected: upgrade ${abbreviateList(outdated, 10)}`;
+  const detail = `sidecars that are older than version 0.7 are rejected: upgrade ${abbreviateList(outdated.map(nameOf), 10)}`;
   return [{ name: 'sidecars', ok: false, detail, advisory: true }];
 }
 

@@ -207,8 +207,8 @@ export class SidecarServer implements SidecarStreamListener {
     return this.#delay.status;
   }
 
-  /** The sidecars that were recently rejected as too old, as NAMESPACE/NAME. */
-  get outdated(): readonly string[] {
+  /** The sidecars that were recently rejected as too old. */
+  get outdated(): readonly SidecarIdentity[] {
     return this.#outdated.recent;
   }
 
@@ -292,6 +292,7 @@ export class SidecarServer implements SidecarStreamListener {
       stream.end(this.#outdated.reject(sidecar));
       return;
     }
+    this.#outdated.forget(sidecar);
     const { register } = this.#options;
     const { instance } = sidecar;
     if (register.isInstanceIdInUse(sidecar))

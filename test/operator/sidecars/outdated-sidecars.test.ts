@@ -2,9 +2,11 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import type { LogFields } from '../../../lib/runtime/log.ts';
+import { actionOf } from '../../core/stops/actions.ts';
+import { startControlled } from '../../sidecar/control/controlled.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { SILENT } from '../../silent-log.ts';
-import { advance, useVirtualTime } from '../../time/virtual-time.ts';
+import { advance, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld } from '../control-world.ts';
 import { ControlClient } from './control-client.ts';
 
@@ -63,4 +65,14 @@ it('names old sidecars in /readyz while they keep trying, and stays ready', asyn
   });
   await advance(60_000);
   expect((await readiness()).text).not.toContain('default/');
+});
+
+it('a stop names an old sidecar, which may still allow calls under its saved policies, until it is upgraded', async () => {
+  const { replica, connectOld } = await startReplica();
+  await connectOld('old');
+  const { reach } = await replica.admin.stop(actionOf({}));
+  expect(reach?.missed).toEqual([{ cause: 'disconnected', count: 1, names: ['default/old'] }]);
+  await startControlled([replica.address], { workload: { pod: 'old' } });
+  await settled();
+  expect(await replica.admin.stopReach(undefined)).toMatchObject([{ reach: { total: 1, missed: [] } }]);
 });
