@@ -1,6 +1,7 @@
 // `flyball mcp`: governs a stdio MCP server. It can also wrap the servers listed in an MCP client's configuration.
 
 import { isMap } from '../../core/common/plain-value.ts';
+import { describeTooOld } from '../../lib/admin/join-protocol.ts';
 import { getView } from '../../lib/admin/view-client.ts';
 import { withoutNoticeSecrets } from '../../lib/notices/notice-settings.ts';
 import { Relay } from '../../sidecar/mcp/stdio/relay.ts';
@@ -178,8 +179,11 @@ async function connect(address: string): Promise<FoundSidecars> {
   if (base === null || loopbackUrl().parse(base.origin).kind === 'invalid')
     return none(`FLYBALL_URL must be an address on this machine, such as ${DEFAULT_ORIGIN}`);
   const fetched = await getView(base, '/v1/about');
-  if (fetched.kind === 'answered' && isMap(fetched.body) && 'flyball' in fetched.body)
+  if (fetched.kind === 'answered' && isMap(fetched.body) && 'flyball' in fetched.body) {
+    const tooOld = describeTooOld(fetched.body);
+    if (tooOld !== undefined) return none(`the sidecar at ${base.origin} ${tooOld}`);
     return { kind: 'found', bases: [base], leave: () => Promise.resolve() };
+  }
   return fetched.kind === 'rejected' && fetched.status === 401
     ? none(`the sidecar at ${base.origin} does not serve this agent: add the agent to the sidecar's --agents`)
     : none(

@@ -12,7 +12,7 @@ import { reportingProblems } from '../command/problem-command.ts';
 import { checkHasState, userStateFolder } from '../command/state-folder.ts';
 
 /** In a state folder, this has an empty file for each rename that has been done. */
-const RENAMES = 'agent-names';
+const RENAMES_FOLDER = 'agent-names';
 
 const TABLE = {
   state: {
@@ -56,13 +56,13 @@ export const rename: Command<typeof TABLE> = reportingProblems({
 });
 
 function copy(folder: string, change: { readonly from: string; readonly to: string }): number {
-  const marker = join(folder, RENAMES, `${change.from}+${change.to}.copied`);
+  const marker = join(folder, RENAMES_FOLDER, `${change.from}+${change.to}.copied`);
   // If the rename is repeated, take the maximum instead of the sum, because the new name already includes the usage
   // that was copied earlier.
   const combine = existsSync(marker) ? Math.max : (a: number, b: number) => a + b;
   try {
     const count = copyAgentUsage(folder, change, combine);
-    makeFolderSync(join(folder, RENAMES));
+    makeFolderSync(join(folder, RENAMES_FOLDER));
     writeFileSync(marker, '', { mode: 0o600 });
     return count;
   } catch (error) {

@@ -6,7 +6,7 @@ import { describeMissed, reachInWords } from '../../core/stops/reach-words.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
 import { describeTarget } from './stop-words.ts';
 
-/** A stop in a list. `reach` is undefined on a single machine, and with a replica of an earlier version. */
+/** A stop in a list. `reach` is undefined on a single machine. */
 export type ListedStop = { readonly stop: StopAction; readonly reach?: Reach | undefined };
 
 /** Formats a warning and a hint for each cause for which a stop is not confirmed. `subject` precedes each warning. */

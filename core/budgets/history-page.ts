@@ -33,7 +33,7 @@ export function toPage(
   return rest;
 }
 
-/** Reads all pages. Also works with a server of an earlier version, which returns all records for every page. */
+/** Reads all pages. A page that makes no progress ends the loop, whatever the server does. */
 export async function readPages(
   read: (page: HistoryPage) => Promise<readonly HistoryRecord[]>,
 ): Promise<HistoryRecord[]> {

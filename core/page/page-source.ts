@@ -15,7 +15,7 @@ import type { Overview, ToolRuleRow } from './page-api.ts';
  */
 export type SidecarCounts = { readonly connected: number; readonly silent: number; readonly behind: number };
 
-/** One limit for one key. Replicas of earlier versions omit the two optional fields. */
+/** One limit for one key. */
 export type PageLimit = KeyView & {
   /** The limit's key parts. Unlike `key`, they are also set for an unused limit. */
   readonly per?: readonly string[];

@@ -53,8 +53,7 @@ function toUninstall({ installation }: RemovalPlan, kubectl: Kubectl, timeoutMs:
   const words = ['uninstall', installation.release, '--namespace', installation.namespace];
   const run = async (): Promise<void> => {
     await runHelm(kubectl, ...words, '--wait', `--timeout=${timeoutMs}ms`);
-    // Mark the policies again, because an operator with an older version or a skewed clock may have overwritten their
-    // status.
+    // Mark the policies again, because an operator with a skewed clock may have overwritten their status.
     await markPolicies(kubectl);
   };
   return [{ words: `helm ${words.join(' ')}`, run }];

@@ -7,6 +7,7 @@ import { EXIT, type Terminal } from '../../../cli/command/command.ts';
 import { explain } from '../../../cli/explain/explain.ts';
 import { usage } from '../../../cli/history/usage.ts';
 import { registerThisProcess } from '../../../cli/machine/registry.ts';
+import { mcp } from '../../../cli/mcp/command.ts';
 import { top } from '../../../cli/top/top.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
 import { folderOf } from '../../temporary-folder.ts';
@@ -26,12 +27,13 @@ async function startOld() {
   return { env, url: `http://127.0.0.1:${port}` };
 }
 
-it('top, explain and usage --url fail', async () => {
+it('top, explain, usage --url and mcp fail', async () => {
   const { env, url } = await startOld();
   const failed = { code: EXIT.failed, out: '', err: expect.stringMatching(STEP) };
   expect(await invoke(top, ['--once'], env)).toMatchObject(failed);
   expect(await invoke(explain, [], env)).toMatchObject(failed);
   expect(await invoke(usage, ['--by', 'agent', '--url', url], env)).toMatchObject(failed);
+  expect(await invoke(mcp, ['--', 'true'], { ...env, FLYBALL_URL: url })).toMatchObject(failed);
 });
 
 it('usage and approvals list the rest', async () => {

@@ -320,7 +320,7 @@ describe('flyball run --join', () => {
       [
         'another version',
         200,
-        '{"flyball":"9.9.9","upstreams":{}}',
+        '{"flyball":"9.9.9","joinProtocols":[9],"upstreams":{}}',
         'runs flyball 9.9.9, but this is version',
       ],
     ])('is detected, and the command is not started (%s)', async (_name, status, body, text) => {

@@ -76,18 +76,9 @@ it('explain prints the saved denials unchanged', async () => {
     expect(JSON.parse(await readOutput(explain, `${denial.decision.id} --json`, env))).toMatchObject(denial);
 });
 
-it('top and explain show a live run of 0.5, and ignore an entry with another start time', async () => {
+it('top rejects a live run of 0.5 with the step to take, and ignores an entry with another start time', async () => {
   const { state, env } = await copyWithLiveRun();
   const ignoredPaths = await impersonateRun(state, 'earlier');
-  const view = running.answers['/v1/top'] as { agents: object[]; limits: { period?: string }[] };
-  const { agents } = view;
-  // The time until a budget resets comes from the clock, not from the run.
-  const limits = view.limits.map((limit) =>
-    limit.period ? { ...limit, resetSeconds: expect.any(Number) } : limit,
-  );
-  expect(JSON.parse(await readOutput(top, '--once --json', env))).toMatchObject({ agents, limits });
-  expect(JSON.parse(await readOutput(explain, `${running.decision} --json`, env))).toMatchObject(
-    running.answers[`/v1/decisions/${running.decision}`] as object,
-  );
+  await expect(readOutput(top, '--once --json', env)).rejects.toThrow('upgrade it to 0.7 first');
   expect(ignoredPaths).toEqual([]);
 });

@@ -2258,8 +2258,7 @@ export type AskAnswer = Message<"flyball.v1.AskAnswer"> & {
   overflow: boolean;
 
   /**
-   * For a grant: the denial that limits in Shadow mode would have caused. Absent if there is none, and from replicas of
-   * earlier versions.
+   * For a grant: the denial that limits in Shadow mode would have caused. Absent if there is none.
    *
    * @generated from field: flyball.v1.ShadowDenial shadow = 10;
    */

@@ -349,21 +349,6 @@ describe('an operator', () => {
     expect((await sidecar.ended).code).toBe(status.INVALID_ARGUMENT);
   });
 
-  it('sends a placeholder policy with each policy that uses custom keys, and reports sidecars too old to read custom keys', async () => {
-    const teams = await create('ClusterRateLimitPolicy', 'teams', {
-      limits: [{ name: 'calls', per: ['label:team'], unit: 'Concurrency', max: 1 }],
-    });
-    const sidecar = await connect(await runForTest('aged'), 'aged');
-    const { revision } = await sidecar.hear('policies', ({ documents }) =>
-      documents.some((text) => text.includes('upgrade-the-sidecar')),
-    );
-    sidecar.say({ case: 'policiesApplied', value: { revision, problem: 'it cannot read one' } });
-    expect(await teams('SidecarsOutdated')).toMatchObject({
-      status: 'False',
-      message: expect.stringContaining('too old to read all policies: agents/aged.'),
-    });
-  });
-
   it('treats a force-deleted pod as dead only once its node is Ready or gone', async () => {
     const startOn = async (name: string, ready: string): Promise<ControlClient> => {
       const node = { metadata: { name }, status: { conditions: [{ type: 'Ready', status: ready }] } };
