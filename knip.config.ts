@@ -23,6 +23,7 @@ export default {
         'bench/soak/main.ts',
         'bench/turn/provider.ts',
         'scripts/*.ts',
+        'scripts/long-runs/main.ts',
         'test/**/*.test.ts',
         'test/**/main.ts',
         'e2e/**/*.test.ts',
