@@ -14,7 +14,7 @@ const TABLE =
 
 /** A name with the extension of a data file, in a constant for a file or folder, or appended to a folder. */
 const FILE_NAME =
-  /(?<=')\w[\w.-]*\.(?:db|jsonl?|txt|lock)(?=')|(?<=(?:FILE|FOLDER|MANIFEST|JOINED|const LIST) = '|(?:join|resolve)\(\w*(?:[fF]older|directory|state), '|recordsFolder\(.* ')\w[\w.-]*(?=\/?')/g;
+  /(?<=')\w[\w.-]*\.(?:db|jsonl?|txt|lock)(?=')|(?<=(?:FILE|FOLDER|MANIFEST|JOINED|const LIST) = '|file: '(?=control-)|(?:join|resolve)\(\w*(?:[fF]older|directory|state), '|recordsFolder\(.* ')\w[\w.-]*(?=\/?')/g;
 
 /**
  * The state folder itself, and files of other programs, of the package, of policies, of /proc and of a run's

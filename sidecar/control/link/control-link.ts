@@ -28,9 +28,9 @@ import {
   type LinkContext,
   type LinkVerdict,
   MAX_BACKOFF_MS,
-  type Rejection,
   type ReplicaConnection,
   ReplicaLink,
+  type ReplicaRejection,
 } from './replica-link.ts';
 import { CLOSE_TIMEOUT_MS, type ControlMessage, type Hello, type ReplicaStream } from './replica-stream.ts';
 
@@ -85,7 +85,7 @@ export type ControlLinkOptions = {
 };
 
 /** The number of replicas in each state. */
-export type ReplicaCounts = Readonly<Record<'connected' | 'lost' | Rejection, number>>;
+export type ReplicaCounts = Readonly<Record<'connected' | 'lost' | ReplicaRejection, number>>;
 
 /** The replicas and shard owners, as last announced. */
 type OwnerTable = {
@@ -115,7 +115,7 @@ export class ControlLink {
   #wasConnected = false;
   #fleetSize = 0;
   /** The last logged problem of each link, by address. */
-  readonly #loggedProblems = new Map<string, 'lost' | Rejection>();
+  readonly #loggedProblems = new Map<string, 'lost' | ReplicaRejection>();
   /** The lineage of the registry in use; empty until the first welcome message. */
   #lineage: string;
 

@@ -11,15 +11,15 @@ import { type ControlMessage, type Hello, ReplicaStream } from './replica-stream
  * - `foreign`: it uses another registry.
  * - `outdated`: it is older than version 0.7.
  */
-export type Rejection = 'foreign' | 'outdated';
+export type ReplicaRejection = 'foreign' | 'outdated';
 
 /**
  * What happens to a link after its replica's welcome.
  * - `taken`: the link is used.
  * - `spare`: another link leads to the same replica, so this one stays idle until `connect` is called again.
- * - a `Rejection`: the stream is closed, and the link tries again later.
+ * - a `ReplicaRejection`: the stream is closed, and the link tries again later.
  */
-export type LinkVerdict = 'taken' | 'spare' | Rejection;
+export type LinkVerdict = 'taken' | 'spare' | ReplicaRejection;
 
 /** State shared by all links of a sidecar. */
 export type LinkContext = {
@@ -40,7 +40,7 @@ type LinkState =
       readonly kind: 'waiting';
       readonly timer: Timer;
       readonly untilMs: number;
-      readonly rejection: Rejection | undefined;
+      readonly rejection: ReplicaRejection | undefined;
     }
   /** `stream` is undefined while the credentials are read. */
   | { readonly kind: 'connecting'; readonly stream: ReplicaStream | undefined }
@@ -84,7 +84,7 @@ export class ReplicaLink {
   }
 
   /** Why the last attempt rejected the replica; undefined if it did not. */
-  get rejection(): Rejection | undefined {
+  get rejection(): ReplicaRejection | undefined {
     return this.#state.kind === 'waiting' ? this.#state.rejection : undefined;
   }
 
@@ -114,7 +114,7 @@ export class ReplicaLink {
     return this.#becomeIdle(undefined);
   }
 
-  #wait(delayMs: number, rejection?: Rejection): void {
+  #wait(delayMs: number, rejection?: ReplicaRejection): void {
     const timer = this.#context.clock.after(delayMs, () => void this.#open());
     this.#state = { kind: 'waiting', timer, untilMs: this.#context.clock.nowMs() + delayMs, rejection };
   }
