@@ -5,6 +5,7 @@
 //   Suites: make sim, make faults    the suites that could find a fault in this commit
 
 import type { Commit } from '../release/commit.ts';
+import { SUITES } from './suites.ts';
 
 export type SuiteRun = {
   readonly suite: string;
@@ -41,17 +42,17 @@ export function listUnexplained(commits: readonly Commit[]): RecordedRun[] {
   );
 }
 
-/** Whether a commit asks for a suite. `make clients` stands for every table, and `make fuzz` for any duration. */
+/**
+ * Whether a commit asks for a suite. A name stands for all suites of its target, unless its variables select some of
+ * them: `make clients TABLE=notes` is one table, and `make fuzz MINUTES=5` is the suite of any duration.
+ */
 export function namesSuite({ message }: Commit, suite: string): boolean {
   // A long list continues on the following lines, until the paragraph ends.
   const lists = message.match(/(?<=^Suites:)(?:.|\n(?!\n|[\w-]+: ))+/gm) ?? [];
-  return lists
-    .flatMap((list) => list.split(','))
-    .map((name) =>
-      name
-        .trim()
-        .replaceAll(/\s+/g, ' ')
-        .replace(/^make /, ''),
-    )
-    .some((name) => `${suite} `.startsWith(`${name} `));
+  const names = lists.flatMap((list) => list.match(/[\w-]+(?:\s+[A-Z_]+=[\w./-]*\w)*/g) ?? []);
+  return names.some((name) => {
+    const words = name.split(/\s+/);
+    const isSelected = (each: string): boolean => words.every((word) => each.split(' ').includes(word));
+    return SUITES.some(isSelected) ? isSelected(suite) : suite.split(' ')[0] === words[0];
+  });
 }

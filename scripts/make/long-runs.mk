@@ -69,7 +69,7 @@ repeats: node_modules/.installed .cache/clients/.installed ## measure how much o
 	$(NODE) test/cli/capture/namespace.ts $(NODE) test/real-agents/repeats/main.ts
 
 .PHONY: upgrade-test
-upgrade-test: build etcd .cache/released/$(RELEASED)/.built ## upgrade from the last release under load, and check that no limit is exceeded selects another
+upgrade-test: build etcd .cache/released/$(RELEASED)/.built ## upgrade from the last release under load, and check that no limit is exceeded
 	@$(NODE) test/upgrade/main.ts .cache/released/$(RELEASED)
 
 .PHONY: otel-test

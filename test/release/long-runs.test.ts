@@ -29,6 +29,10 @@ it.each([
     ['verify', 'fuzz MINUTES=0.5', 'clients TABLE=notes'],
   ],
   ['Suites: make test-all', PARTS.map((part) => `test-all PART=${part}`)],
+  ['Suites: `make sim` and `make faults`.', ['sim', 'faults']],
+  ['Suites: make fuzz MINUTES=5; make sim SEEDS=100', ['sim', 'fuzz MINUTES=0.5']],
+  ['Suites: make e2e-faults ONLY=upgrade', SUITES.filter((suite) => suite.startsWith('e2e-faults '))],
+  ['Suites: make clients TABLE=terminal.', ['clients TABLE=terminal LATEST=1']],
   ['Suites: make mutate', []],
   ['make sim passed', []],
 ])('a commit with the text %j names its suites', (text, suites) => {
