@@ -22,8 +22,7 @@ export type ShareView = {
   readonly sidecar: string;
   readonly policy: string;
   readonly limit: string;
-  /** The limit's unit and its window or period. Earlier versions omit it. */
-  readonly bound?: ShareBound;
+  readonly bound: ShareBound;
   /** Calls that were granted and are still running. */
   readonly running: number;
   /** Calls that wait for the owner's decision. */
@@ -40,8 +39,7 @@ export type LeaseView = {
   readonly sidecar: string;
   readonly policy: string;
   readonly limit: string;
-  /** The limit's unit and its window or period. Earlier versions omit it. */
-  readonly bound?: ShareBound;
+  readonly bound: ShareBound;
   readonly key: Readonly<Record<string, string>>;
   /**
    * Refill rate and capacity of the share, in the owner's base units, such as millionths of a dollar. Both are 0 if the

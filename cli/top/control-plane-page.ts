@@ -54,12 +54,11 @@ export function controlPlanePage(view: ControlPlaneView, control?: URL, style = 
 /** Returns a warning line if etcd is unavailable. The line is shown first, because it explains all other problems. */
 function etcdLines({ withoutEtcd, ownerless }: ControlPlaneView): string[] {
   if (withoutEtcd.length === 0) return [];
-  const silentMs = Math.min(...withoutEtcd.map((each) => each.silentMs ?? 0));
-  const time = silentMs === 0 ? '' : ` for ${toSeconds(silentMs)}`;
+  const time = toSeconds(Math.min(...withoutEtcd.map(({ silentMs }) => silentMs)));
   if (ownerless === SHARDS)
-    return [`etcd has not responded${time}: shared limits have no owner until it recovers`];
+    return [`etcd has not responded for ${time}: shared limits have no owner until it recovers`];
   const names = withoutEtcd.map(({ replica }) => replica).join(', ');
-  return [`etcd has not responded to ${names}${time}: a replica cannot own shared limits without etcd`];
+  return [`etcd has not responded to ${names} for ${time}: a replica cannot own shared limits without etcd`];
 }
 
 /** The tables of shared limits and of the sidecars' shares, as the owners report them. */
@@ -191,7 +190,7 @@ function nameCells({
   limit,
   bound,
 }: Pick<ShareView, 'sidecar' | 'policy' | 'limit' | 'bound'>): string[] {
-  return [sidecar, limitLabel(policy, limit), bound ? boundOf(bound) : ''];
+  return [sidecar, limitLabel(policy, limit), boundOf(bound)];
 }
 
 function callCells(calls: ShareView | undefined): string[] {
@@ -200,7 +199,7 @@ function callCells(calls: ShareView | undefined): string[] {
 
 /** Converts from the owner's internal steps (such as microdollars) to the limit's unit. */
 function amountCell({ bound }: Pick<LeaseView, 'bound'>, steps: number): string {
-  return String(toAmountOf(UNITS.find((each) => each === bound?.unit) ?? 'Requests', Math.round(steps)));
+  return String(toAmountOf(UNITS.find((each) => each === bound.unit) ?? 'Requests', Math.round(steps)));
 }
 
 function leaseCells(lease: LeaseView): string[] {

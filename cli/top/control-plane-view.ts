@@ -37,8 +37,8 @@ export type ControlPlaneView = Pick<SharesView, 'clusters' | 'omittedClusters' |
   /** The revision of the active policies; 0 before the first one. */
   readonly revision: number;
   readonly replicas: readonly ReplicaRow[];
-  /** The replicas that cannot reach etcd. `silentMs` is the duration of the outage, if the replica reports it. */
-  readonly withoutEtcd: readonly { readonly replica: string; readonly silentMs: number | undefined }[];
+  /** The replicas that cannot reach etcd. `silentMs` is the duration of the outage. */
+  readonly withoutEtcd: readonly { readonly replica: string; readonly silentMs: number }[];
   /** The number of shards that no replica serves. */
   readonly ownerless: number;
   readonly missing: readonly MissingRow[];
@@ -77,9 +77,9 @@ export function toControlPlaneView(responses: readonly ReplicaViews[]): ControlP
   return {
     revision: Math.max(...responses.map(({ control }) => control.policies?.revision ?? 0)),
     replicas,
-    withoutEtcd: controls
-      .filter(({ store }) => store === 'silent')
-      .map(({ replica, storeSilentMs }) => ({ replica, silentMs: storeSilentMs })),
+    withoutEtcd: controls.flatMap(({ replica, storeSilentMs: silentMs }) =>
+      silentMs === undefined ? [] : { replica, silentMs },
+    ),
     ownerless: Math.max(0, SHARDS - replicas.reduce((total, { shards }) => total + shards, 0)),
     // Include sidecars that have been missing for a long time, because an owner reserves a fallback allowance even for
     // a sidecar that it has never seen.

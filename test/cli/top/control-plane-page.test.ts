@@ -20,7 +20,7 @@ const LIMIT: KeyView = {
   resetSeconds: 1,
   usedPerSecond: 87.5,
 };
-const NAMED = { policy: 'default/p', limit: 'calls' };
+const NAMED = { policy: 'default/p', limit: 'calls', bound: { unit: 'Requests', windowSeconds: 1 } } as const;
 const NOTHING: SharesView = {
   limits: [],
   omittedKeys: 0,
@@ -111,10 +111,10 @@ describe('the control plane view of top', () => {
       'p/slow   Requests/1s  -         a       1 %    40     1 s    87.5',
       'and 2 keys with lower usage',
       '',
-      'sidecar      limit    unit  key       open  waiting  leased/s  burst  wanted/s  last seen',
-      '-----------  -------  ----  --------  ----  -------  --------  -----  --------  ---------',
-      'default/two  p/calls        user=ann                     50.0     40      80.3       12 s',
-      'default/one  p/calls        all          3        1                                     -',
+      'sidecar      limit    unit         key       open  waiting  leased/s  burst  wanted/s  last seen',
+      '-----------  -------  -----------  --------  ----  -------  --------  -----  --------  ---------',
+      'default/two  p/calls  Requests/1s  user=ann                     50.0     40      80.3       12 s',
+      'default/one  p/calls  Requests/1s  all          3        1                                     -',
     ]);
   });
 
@@ -172,7 +172,7 @@ describe('the control plane view of top', () => {
       limits: [LIMIT],
       shares: [{ sidecar: 'default/one', ...NAMED, running: 1, waiting: 0, silentMs: 36_000 }],
     };
-    const withoutEtcd = (replica: string, storeSilentMs: number | undefined) => {
+    const withoutEtcd = (replica: string, storeSilentMs: number) => {
       const shards = answer(replica, {}).control.shards.map((shard) => ({ ...shard, state: undefined }));
       return answer(replica, { store: 'silent', storeSilentMs, shards }, STALE);
     };
@@ -203,11 +203,6 @@ describe('the control plane view of top', () => {
         'etcd has not responded to a for 40 s: a replica cannot own shared limits without etcd',
       );
       expect([view.ownerless, view.limits.map(({ owner }) => owner), view.shares]).toEqual([0, ['b'], []]);
-    });
-
-    it('omits the duration if an earlier version does not report it', () => {
-      const view = toControlPlaneView([withoutEtcd('a', undefined), withoutEtcd('b', 40_000)]);
-      expect(controlPlanePage(view)[0]).toMatch(/^etcd has not responded: /);
     });
   });
 
