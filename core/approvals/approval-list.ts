@@ -226,8 +226,7 @@ function amountOf({ budget }: Approval, { isYes, amount }: ApproverVerdict): num
 }
 
 /**
- * Removes expired requests. Returns the same object if none has expired. The scope `always` ignores `untilMs`, which
- * then only bounds the approval in version 0.6, where `remember` is unknown.
+ * Removes expired requests. Returns the same object if none has expired. The scope `always` ignores `untilMs`.
  */
 export function withoutEnded(list: ApprovalList, wallMs: number): ApprovalList {
   const left = list.filter(({ untilMs, remember }) => wallMs < untilMs || remember === 'always');

@@ -5,9 +5,8 @@
 //
 // A `forgotten` key looks like the entry of a replica that has left, and is deleted in the same way.
 //
-// Versions up to 0.4 store many sidecars in each of the entries 00 to 63. They read every entry as a list of sidecars,
-// and continue to use any number that they find in their own register. So an entry is still a list under a number, and
-// replicas of both kinds can run together, or replace each other under one name.
+// An entry is a list of one sidecar, because version 0.7 reads it as a list. One that version 0.4 stored may list
+// several, and its replica splits it.
 
 import { parseJsonText } from '../../core/common/json-text.ts';
 import type { AppliedLabels } from '../../lib/wire/pod-labels.ts';
@@ -31,7 +30,7 @@ export const MISSED_MS = 24 * 60 * 60_000;
 export type RegisteredSidecar = SidecarIdentity & {
   /** Why the sidecar rejected the newest policies; empty if it applied them. */
   readonly problem: string;
-  /** The pod traffic that the sidecar reported. Absent if the sidecar is not in a pod, or is from an older version. */
+  /** The pod traffic that the sidecar reported. Absent if the sidecar is not in a pod, or has not reported yet. */
   readonly traffic?: PodTraffic;
   /** The labels that the sidecar has acknowledged. Absent until it has applied labels that it was sent. */
   readonly appliedLabels?: AppliedLabels;

@@ -24,9 +24,6 @@ import {
 import type { RegisterMirror } from './register-mirror.ts';
 import { nameOf, type SidecarIdentity } from './sidecar-hello.ts';
 
-/** The number of a register's first entry. Versions up to 0.4 add sidecars to the entries 00 to 63. */
-const FIRST_ENTRY = 100;
-
 /** The maximum number of entries in one batch. A new sidecar waits for at most one batch before its own. */
 const BATCH_ENTRIES = 480;
 
@@ -83,7 +80,7 @@ export class SidecarRegister {
   #forgotten: ReadonlySet<string> = new Set();
   /** The callers of `nextWrite`, oldest first. */
   readonly #awaitingWrite: ((revision: number) => void)[] = [];
-  #nextEntry = FIRST_ENTRY;
+  #nextEntry = 0;
   #isResumed = false;
   #isClosed = false;
   #writing: Promise<void> | undefined;

@@ -8,7 +8,6 @@ import type { Arrival, Meter } from '../../examples/provider/meter.ts';
 /** A budget is a bucket that never refills. */
 export type ToolLimit = Allowed & { readonly tool: string };
 
-/** Version 0.1 reserves each call under the first rate at the owner, and leases shares of the second. */
 export const RATES: readonly ToolLimit[] = [
   { tool: 'usual', perSecond: 10, burst: 50 },
   { tool: 'hot', perSecond: 50, burst: 50 },

@@ -28,7 +28,7 @@ export function confirmedMsOf({ lastConfirmedTime }: Resource): number {
 /**
  * Returns the policies whose confirmation is overdue, oldest first. If no policy was confirmed within a minute, all are
  * overdue. Otherwise only those that missed their turn are. Policies that were never confirmed are omitted, because
- * earlier versions do not write confirmations.
+ * they may just have been created.
  */
 export function findUnconfirmed<Policy extends { readonly status: Resource }>(
   policies: readonly Policy[],

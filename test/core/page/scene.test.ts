@@ -256,7 +256,7 @@ describe('a denial refers to the key that denied the call', () => {
     expect(scene.limitsOf('a', 'x')).toMatchObject([row]);
   });
 
-  it('or to no key, if an earlier version did not report the pod', () => {
+  it('or to no key, if the decision does not name the pod', () => {
     const { blocked } = look(denied({}, [overdrawn({ key: { pod: 'vm:pid-2' } })]));
     expect(blocked).toMatchObject([{ limit: null, mayAct: false }]);
   });
