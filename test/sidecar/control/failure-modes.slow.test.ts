@@ -51,6 +51,16 @@ describe.each(LOSSES)('while the owner %s', (_loss, lose) => {
     });
   });
 
+  it('failureMode Closed denies a call that its fallback allowance does not cover', async () => {
+    const control = await startScripted(policyOf([THREE], '  failureMode: Closed\n'));
+    const sidecar = await startControlled([control.address]);
+    expect((await call(sidecar)).status).toBe(200);
+    lose(control);
+    const { status, headers } = await call(sidecar);
+    expect([status, headers.get('flyball-reason')]).toEqual([503, 'OWNER_MISSING']);
+    expect(await ownerless(sidecar)).toEqual([['all', 'part', 1]]);
+  });
+
   it('failureMode Open lets the sidecar enforce the full limit locally', async () => {
     const control = await startScripted(policyOf([THREE], '  failureMode: Open\n'));
     const sidecar = await startControlled([control.address]);
