@@ -70,7 +70,6 @@ export class Membership {
   #known = new Map<string, number>();
   /** Claims of this replica with their epochs. */
   readonly #own = new Map<ReplicaClaim, number>();
-  /** Shards that were acquired while some replica did not support shares. */
   /** Epochs of released claims. A stale read may still show them. */
   readonly #released = new Set<number>();
   #policies = '';
