@@ -50,7 +50,7 @@ export function parseArguments(
     const value = row && valueOfFlag(each, row);
     if (row?.flag === undefined)
       problems.push(explainFlag?.(each.typed) ?? describeUnknown(each.typed, rows));
-    else if (value === undefined) problems.push(`${row.flag} requires a value: ${row.parser.hint}`);
+    else if (value === undefined) problems.push(describeMissing(row.flag, row, each));
     else flags.set(row.flag, [flags.get(row.flag) ?? [], value].flat().join(row.parser.separator ?? ','));
   }
   if (problems.length > 0) return { kind: 'invalid', problems };
@@ -81,13 +81,13 @@ function splitArguments(
   return { given, words: positionals, rest: all.slice(args.length + 1) };
 }
 
-/** Tells Node which flags take the next argument as their value. */
+/** Tells Node which flags take the next argument as their value. A flag such as `-f` has only a short form. */
 function toOptions(rows: readonly Row[]): ParseArgsOptionsConfig {
   return Object.fromEntries(
     rows
       .filter(({ parser }) => parser.form !== BOOLEAN_FORM)
-      .map(({ flag = '', short }) => [
-        flag.slice(2),
+      .map(({ flag = '', short = flag.startsWith('--') ? undefined : flag }) => [
+        flag.replace(/^--?/, ''),
         { type: 'string', ...(short && { short: short.slice(1) }) },
       ]),
   );
@@ -98,6 +98,11 @@ function valueOfFlag({ inline, next }: GivenFlag, { parser }: Row): string | und
   if (inline !== undefined) return inline;
   if (parser.form === BOOLEAN_FORM) return 'true';
   return LONG_FLAG.test(next ?? '') ? undefined : next;
+}
+
+function describeMissing(flag: string, { parser }: Row, { next }: GivenFlag): string {
+  const hint = next?.includes(' ') ? `; if it begins with --, write ${flag}=VALUE` : '';
+  return `${flag} requires a value: ${parser.hint}${hint}`;
 }
 
 function describeUnknown(typed: string, rows: readonly Row[]): string {

@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest';
 import { parseArguments } from '../../../cli/command/arguments.ts';
+import { loadCommands } from '../../../cli/commands.ts';
+import { KUBECTL_FLYBALL } from '../../../cli/kube/commands.ts';
 import { boolean, string } from '../../../lib/runtime/setting-parsers.ts';
 
 const TABLE = {
@@ -29,6 +31,26 @@ it.each([
   ['--help --help-all', { help: 'all' }],
 ])('parses %s', (line, parsed) => {
   expect(parse(...line.split(' '))).toEqual({ words: [], rest: [], ...parsed });
+});
+
+it('every flag of every command takes its value from the next argument', async () => {
+  const tables = [...(await loadCommands(undefined)), ...KUBECTL_FLYBALL.commands].map(({ table }) => table);
+  const unparsed = tables.flatMap((table) =>
+    Object.values(table).flatMap(({ flag, short, parser }) => {
+      if (flag === undefined || parser.form === boolean().form) return [];
+      return [flag, short ?? flag].filter((typed) => {
+        const parsed = parseArguments(table, [typed, '-']);
+        return parsed.kind === 'invalid' || parsed.flag.get(flag) !== '-';
+      });
+    }),
+  );
+  expect(unparsed).toEqual([]);
+});
+
+it('explains how to pass a sentence that begins with two dashes', () => {
+  expect(parse('--namespace', '--force was used')).toEqual([
+    expect.stringContaining('write --namespace=VALUE'),
+  ]);
 });
 
 it('accepts a PEM block as a value', () => {
