@@ -7,9 +7,9 @@ import { formatShard, memberKey } from '../../operator/membership/cluster-layout
 import { SHARE_RECORDS_PREFIX } from '../../operator/shards/share-record-table.ts';
 import { FORGOTTEN_PREFIX, forgottenKey } from '../../operator/sidecars/register-layout.ts';
 import { KEY_PREFIX, type Store } from '../../operator/store/store.ts';
-import { startControlled } from '../sidecar/control/controlled.ts';
+import { call, startControlled } from '../sidecar/control/controlled.ts';
 import { policyOf } from '../sidecar/governed.ts';
-import { advance, idle, useVirtualTime } from '../time/virtual-time.ts';
+import { advance, idle, settled, useVirtualTime } from '../time/virtual-time.ts';
 import { ControlWorld, type WorldReplica } from './control-world.ts';
 import { AskingSidecar } from './sidecars/asking-sidecar.ts';
 import { createMemoryStore } from './store/memory-store.ts';
@@ -118,6 +118,26 @@ describe('shard failover', () => {
     expect(clock.nowMs() - askedMs).toBeGreaterThan(GRANT_MS);
     expect(await refusals(8)).toBe(2);
     expect(sidecar.owner).toBe(other.name);
+  });
+
+  it.each([
+    'unit: Requests, rates: [{limit: 10, window: 1h, strict: true}]',
+    'unit: Concurrency, max: 1',
+  ])('fails no call during a graceful shutdown, under a limit with %s that never holds', async (limit) => {
+    const policy = policyOf([`{name: calls, ${limit}, onLimit: {action: Deny}}`], '  failureMode: Closed\n');
+    const replicas = [await world.start(policy), await world.start(policy)];
+    const preferred = preferredOwner(
+      SHARD,
+      replicas.map(({ name }) => name),
+    );
+    const agent = await startControlled(replicas.map(({ address }) => address));
+    await settled();
+    expect((await call(agent)).status).toBe(200);
+    const closing = replicas.find(({ name }) => name === preferred)?.close();
+    await idle();
+    // The old owner waits for its last grant to expire, and then the new one does. Together they exceed the timeout.
+    expect((await call(agent)).status).toBe(200);
+    await closing;
   });
 
   it('also preserves the usage of per-minute limits on a graceful shutdown', async () => {

@@ -211,8 +211,8 @@ export type OwnerReply = ShareReplies & {
   /** Ids of the call completions that the owner acknowledges. */
   readonly ended: readonly number[];
   /**
-   * How long the owner may hold requests, even if their limits allow no such wait (see `SharesOutlook.isUnknown`).
-   * Omitted if the owner holds no requests.
+   * How long the owner may hold requests, even if their limits allow no such wait (see `SharesOutlook.isUnknown` and
+   * `Takeover.grantsFromMs`). Omitted if the owner holds no requests.
    */
   readonly holdsMs?: number;
 };
