@@ -61,7 +61,7 @@ const PROGRAMS: ByName<readonly Command[]> = {
 };
 
 const UPGRADE_STEPS =
-  /^### Upgrade steps$(.*?)^#/ms.exec(read('CHANGELOG.md').split('\n## 0.7.0')[0] ?? '')?.[1] ?? '';
+  /^### Upgrade steps$(.*?)^### /ms.exec(read('CHANGELOG.md').split('\n## 0.7.0')[0] ?? '')?.[1] ?? '';
 
 /** The released names that are not current, and whose last word no upgrade step mentions. */
 const findMissing = (released: readonly string[], current: readonly string[]): string[] =>
