@@ -100,7 +100,6 @@ function reportNone(id: string | undefined, isHistory: boolean, terminal: Termin
 const ONE_ID = {
   required: 'ID',
   max: 1,
-  includesRest: true,
   hint: () => 'Specify one ID; the approvals command lists them',
 };
 

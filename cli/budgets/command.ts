@@ -67,8 +67,8 @@ export const budget = adminCommand({
       ),
     },
   },
-  run: async ({ settings, words, rest, terminal, program }, at) => {
-    const args = readBudgetArguments([...words, ...rest], settings);
+  run: async ({ settings, words, terminal, program }, at) => {
+    const args = readBudgetArguments(words, settings);
     const { state, pid, namespace: given, allNamespaces }: Place = settings;
     const places = Object.entries({ control: at.control?.origin, state, pid }).flatMap(([flag, value]) =>
       value === undefined ? [] : [` --${flag} ${quoted(value)}`],

@@ -68,7 +68,7 @@ export type Invocation<Table extends SettingsTable> = {
   readonly settings: SettingsOf<Table>;
   /** The positional arguments; see `Positionals`. */
   readonly words: readonly string[];
-  /** Everything after `--`. */
+  /** Everything after `--` if the command has `takesCommandLine`, and otherwise empty. */
   readonly rest: readonly string[];
   readonly terminal: Terminal;
   /** Maps the name of each explicitly set setting to the flag or environment variable that set it. */
@@ -91,8 +91,6 @@ export type Positionals<Table extends SettingsTable = Record<never, never>> = {
   readonly required?: string;
   /** The maximum number of arguments. Unlimited by default. */
   readonly max?: number;
-  /** Whether arguments after `--` are positional too. By default they are only in `rest`. */
-  readonly includesRest?: boolean;
   /** Returns the hint to append to the error. `word` is the first unexpected argument, or '' if one is missing. */
   hint(word: string, invocation: Invocation<Table>): string;
 };
@@ -135,6 +133,8 @@ export type Command<Table extends SettingsTable = SettingsTable> = {
   explainFlag?(flag: string): string | undefined;
   /** Omitted if the command validates its arguments itself, for example by subcommand. */
   readonly positionals?: Positionals<NoInfer<Table>>;
+  /** Set if the arguments after `--` are for another program. By default they are positional arguments. */
+  readonly takesCommandLine?: true;
   /** Resolves to the exit code. */
   run(invocation: Invocation<Table>): Promise<number>;
 };

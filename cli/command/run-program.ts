@@ -38,14 +38,14 @@ export async function runProgram(program: Program, args: readonly string[], host
   const read = readSettings(command.table, { flag: parsed.flag, env, spell: spellSetting });
   if (read.kind === 'invalid') return reportUsageErrors(called, read.problems, terminal);
   const given = new Map(read.inUse.filter(isGiven).map((setting) => [setting.name, setting.origin]));
-  const { positionals } = command;
+  const { positionals, takesCommandLine } = command;
   const invocation: Invocation<typeof command.table> = {
     ...host,
     program: program.name,
     settings: read.settings,
     given,
-    words: positionals?.includesRest ? [...parsed.words, ...parsed.rest] : parsed.words,
-    rest: parsed.rest,
+    words: takesCommandLine ? parsed.words : [...parsed.words, ...parsed.rest],
+    rest: takesCommandLine ? parsed.rest : [],
     fail: (message, exitCode) => {
       terminal.err(`${called}: ${message}\n`);
       return exitCode;

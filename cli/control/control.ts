@@ -77,7 +77,6 @@ export const control: Command<typeof TABLE> = {
   commonFlags: ['--policies', '--etcd', '--listen', '--advertise', '--health'],
   positionals: {
     max: 0,
-    includesRest: true,
     hint: () => 'This command accepts only flags; see flyball control --help',
   },
   run: async (invocation) => {

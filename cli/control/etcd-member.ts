@@ -19,6 +19,8 @@ export const etcdMember: Command<Record<never, never>> = reportingProblems({
     'cluster, and then copies the data from the other members. See docs/kubernetes/backup.md#replace-one-etcd-member.',
   examples: [['helm install flyball helm/flyball --set etcd.replicas=3', 'runs this command']],
   table: {},
+  positionals: { max: 1, hint: () => 'Put the flags of etcd after --' },
+  takesCommandLine: true,
   run: async ({ words: [file], rest }) => {
     if (file === undefined) throw new Problem('INVALID', 'missing argument FILE');
     const flags = readMemberFlags(rest);

@@ -31,6 +31,7 @@ export const operator: Command<typeof TABLE> = {
   ],
   table: TABLE,
   commonFlags: ['--etcd', '--sidecar-image', '--sidecar-control', '--namespace', '--kubeconfig'],
+  positionals: { max: 0, hint: () => 'This command accepts only flags; see flyball operator --help' },
   run: async (invocation) => {
     const { terminal } = invocation;
     try {

@@ -75,7 +75,7 @@ export const clusterPage = clusterCommand({
     ['kubectl flyball page -n team-a --to maria --for 72h', 'read-only, for a team lead'],
   ],
   table: TABLE,
-  positionals: { max: 0, includesRest: true, hint: (word) => `To select a namespace, use -n ${word}` },
+  positionals: { max: 0, hint: (word) => `To select a namespace, use -n ${word}` },
   run: async (invocation) => {
     const kubectl = new Kubectl(invocation.settings);
     return invocation.settings.revokeAll ? revokeAll(kubectl, invocation) : showLink(kubectl, invocation);

@@ -51,6 +51,7 @@ export const mcp: Command<typeof MCP_SETTINGS> = {
     ['flyball mcp unwrap .mcp.json', 'restore the original file'],
   ],
   table: MCP_SETTINGS,
+  takesCommandLine: true,
   run: async (given) => {
     const invocation = withOneSidecar(given);
     const problem = wordsProblem(invocation) ?? flagsProblem(invocation) ?? gatewayProblem(invocation);

@@ -188,6 +188,7 @@ export const run: Command<typeof TABLE> = {
     '--join',
   ],
   positionals: { max: 0, hint: () => 'Put the command to run after --' },
+  takesCommandLine: true,
   run: async (invocation) => {
     const { terminal, settings, given, fail } = invocation;
     // The YAML library is loaded only for a run that has such flags.

@@ -81,7 +81,6 @@ export const serve: Command<typeof TABLE> = {
       : undefined,
   positionals: {
     max: 0,
-    includesRest: true,
     hint: (word) => `To govern one command: flyball run -- ${word}`,
   },
   run: async ({ settings, given, version, terminal }) => {

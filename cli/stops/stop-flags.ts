@@ -67,7 +67,6 @@ export const END_FLAGS = {
 /** Rejects positional arguments, because a target is specified with flags. */
 export const NO_TARGET_ARGUMENT: Positionals<typeof TARGET_FLAGS> = {
   max: 0,
-  includesRest: true,
   hint: (word, { settings }) =>
     settings.agent === undefined && !settings.everything
       ? `To target an agent, use --agent ${word}`
