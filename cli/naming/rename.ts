@@ -9,7 +9,8 @@ import { string } from '../../lib/runtime/setting-parsers.ts';
 import { copyAgentUsage } from '../../sidecar/state/usage/agent-usage.ts';
 import { type Command, EXIT } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
-import { checkHasState, userStateFolder } from '../command/state-folder.ts';
+import { toShellWord } from '../command/shell-word.ts';
+import { checkSavedFolder, userStateFolder } from '../command/state-folder.ts';
 
 /** In a state folder, this has an empty file for each rename that has been done. */
 const RENAMES_FOLDER = 'agent-names';
@@ -28,6 +29,7 @@ export const rename: Command<typeof TABLE> = reportingProblems({
   name: 'rename',
   summary: 'rename an agent and carry over its usage',
   group: 'other',
+  exitCodes: { 1: 'agent OLD has no saved usage' },
   usage: ['rename OLD NEW [--state DIR]'],
   description:
     'Copies the usage of budgets and slow-refilling limits from agent OLD to NEW. Shut\n' +
@@ -35,33 +37,39 @@ export const rename: Command<typeof TABLE> = reportingProblems({
     'past rows in flyball usage keep the name OLD.',
   examples: [['flyball rename python review', 'for python review.py']],
   table: TABLE,
-  run: async ({ settings, words, terminal }) => {
+  run: async ({ settings, words, terminal, fail }) => {
     const [from = '', to = ''] = words;
     if (words.length !== 2 || from === to || !words.every((word) => NAME.test(word)))
       throw new Problem(
         'INVALID',
         'specify two different agent names. For example: flyball rename python review',
       );
-    checkHasState(settings.state, 'set the new agent name with --agent instead');
-    const folder = settings.state ?? userStateFolder(terminal.env);
-    if (folder === undefined)
-      throw new Problem(
-        'INVALID',
-        'failed to locate the state folder: set HOME or XDG_STATE_HOME, or pass --state DIR',
-      );
+    const folder = settings.state ?? userStateFolder(terminal.env) ?? '';
+    checkSavedFolder(folder, settings.state, 'set the new agent name with --agent instead');
     const count = copy(folder, { from, to });
+    if (count === undefined) {
+      const place = settings.state === undefined ? '' : ` --state ${toShellWord(folder)}`;
+      return fail(
+        `no saved usage of agent "${from}" found in ${folder}; only limits that count per agent have usage to copy\n` +
+          `hint: to check the name, run: flyball usage${place}`,
+        EXIT.problems,
+      );
+    }
     terminal.out(`copied the usage of ${from} to ${to}; counters copied in ${folder}: ${count}\n`);
     return EXIT.ok;
   },
 });
 
-function copy(folder: string, change: { readonly from: string; readonly to: string }): number {
+/** Returns the number of counters copied, or undefined if there are none and this rename was never done. */
+function copy(folder: string, change: { readonly from: string; readonly to: string }): number | undefined {
   const marker = join(folder, RENAMES_FOLDER, `${change.from}+${change.to}.copied`);
+  const isRepeated = existsSync(marker);
   // If the rename is repeated, take the maximum instead of the sum, because the new name already includes the usage
   // that was copied earlier.
-  const combine = existsSync(marker) ? Math.max : (a: number, b: number) => a + b;
+  const combine = isRepeated ? Math.max : (a: number, b: number) => a + b;
   try {
     const count = copyAgentUsage(folder, change, combine);
+    if (count === 0 && !isRepeated) return undefined;
     makeFolderSync(join(folder, RENAMES_FOLDER));
     writeFileSync(marker, '', { mode: 0o600 });
     return count;

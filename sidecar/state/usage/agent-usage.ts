@@ -28,12 +28,12 @@ export function copyAgentUsage(
       const renamed = rename(record, from, to);
       file.run(UPSERT, ...toRow(merge(renamed, findRecord(file, renamed), combine)));
     }
-    for (const past of listPast(file))
-      if (past.key[agentAt(past)] === from) raisePast(file, rename(past, from, to));
+    const past = listPast(file).filter((record) => record.key[agentAt(record)] === from);
+    for (const record of past) raisePast(file, rename(record, from, to));
     const rates = file
       .run('SELECT * FROM rate_state')
       .filter((row) => copyRate(file, row, { from, to }, combine));
-    return records.length + rates.length;
+    return records.length + past.length + rates.length;
   };
   return withUsageFile(directory, 'write', (file) =>
     file.exists ? file.inTransaction(() => copy(file)) : 0,

@@ -70,7 +70,7 @@ it('follows an agent that is renamed before its first call under the budget', as
   const { spend, userFolder } = createMachine();
   await spend(3, 'shop', [FAST_RATE], { workload: { agent: 'old' } });
   await spend(0, 'shop', [budgetOf('Day', 'per: [agent], ')]);
-  copyAgentUsage(userFolder, { from: 'old', to: 'new' }, Math.max);
+  expect(copyAgentUsage(userFolder, { from: 'old', to: 'new' }, Math.max)).toBeGreaterThan(0);
   expect(await spend(ALL, 'shop', undefined, { workload: { agent: 'new' } })).toBe(2);
 });
 
