@@ -11,6 +11,7 @@ import {
   type StopAction,
   toActionData,
 } from '../../core/stops/stop-action.ts';
+import { targetAsFlags } from '../../core/stops/target-words.ts';
 import type { StopResult } from '../../lib/admin/admin.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { boolean } from '../../lib/runtime/setting-parsers.ts';
@@ -32,13 +33,7 @@ import {
   readTarget,
   TARGET_FLAGS,
 } from './stop-flags.ts';
-import {
-  describeStop,
-  describeTarget,
-  describeUnconfirmed,
-  toTargetFlags,
-  withoutDefaultNamespace,
-} from './stop-words.ts';
+import { describeStop, describeTarget, describeUnconfirmed, withoutDefaultNamespace } from './stop-words.ts';
 
 const CONTROL = controlFlag(
   'The health address of any control replica. Uses that control plane instead of this machine.',
@@ -304,7 +299,7 @@ async function readSubject(
 function toResume(target: StopTarget, program: string, { kind, control }: Target): string {
   const isEverywhere = kind === 'cluster' && target.namespace === undefined && Object.keys(target).length > 0;
   const place = control === undefined ? '' : ` --control ${control.origin}`;
-  return `${program} resume ${toTargetFlags(target)}${isEverywhere ? ' -A' : place}`;
+  return `${program} resume ${targetAsFlags(target)}${isEverywhere ? ' -A' : place}`;
 }
 
 function placeOf({ kind }: Target): string {

@@ -2,7 +2,7 @@
 
 import type { StopTarget } from '../../core/policy/stop-rule.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
-import { partsOf, targetAsFlags, targetInWords } from '../../core/stops/target-words.ts';
+import { partsOf, targetInWords } from '../../core/stops/target-words.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { toLocalEnd } from '../terminal/local-time.ts';
 
@@ -17,11 +17,6 @@ export function describeTarget(target: StopTarget): string {
 export function withoutDefaultNamespace(stop: StopAction): StopAction {
   const { namespace, ...target } = stop.target;
   return namespace === 'default' && partsOf(target).length > 0 ? { ...stop, target } : stop;
-}
-
-/** Returns the flags that select this target, quoted for a POSIX shell. */
-export function toTargetFlags(target: StopTarget): string {
-  return toPrintable(targetAsFlags(target), MAX_LINE);
 }
 
 /** Formats a stop, such as `agent coder is stopped by ann until 2027-01-31 18:00 UTC+1: it loops`. */

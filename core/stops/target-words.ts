@@ -1,7 +1,10 @@
-// Formats the target of a stop as words or flags. Globs are not escaped, so the caller must make the result printable.
+// Formats the target of a stop as words or flags. Words are not escaped, so the caller must make them printable.
 
 import { quoteForShell } from '../common/shell-quote.ts';
 import { type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
+
+/** Matches a run of the characters that are removed from a message before it is printed. */
+const INVISIBLE = /([\p{Cc}\p{Cf}\p{Zl}\p{Zp}]+)/u;
 
 /** Formats a stop's target, such as `agent coder, tool Bash` or `everything`. */
 export function targetInWords(target: StopTarget): string {
@@ -34,7 +37,21 @@ export function toFlag(name: string, value: string): string {
   return `--${name}${value.startsWith('--') ? '=' : ' '}${quoted(value)}`;
 }
 
-/** Quotes one word for a POSIX shell, if needed. */
+/** Quotes one word for a POSIX shell, if needed. Invisible characters are escaped, so that it can be pasted. */
 export function quoted(word: string): string {
-  return /^[\w.@:/-]+$/.test(word) ? word : quoteForShell(word);
+  if (/^[\w.@:/-]+$/.test(word)) return word;
+  // The separators are at the odd indexes.
+  const parts = word
+    .split(INVISIBLE)
+    .map((part, at) => (at % 2 === 1 ? toEscaped(part) : part && quoteForShell(part)));
+  return parts.join('') || "''";
+}
+
+/** Uses printf, because dash and fish lack `$'...'`. */
+function toEscaped(text: string): string {
+  const bytes = encodeURIComponent(text).replace(
+    /%(..)/g,
+    (_, hex) => `\\${Number.parseInt(hex, 16).toString(8)}`,
+  );
+  return `"$(printf '${bytes}')"`;
 }
