@@ -1,10 +1,13 @@
-// Checks provider connectivity settings: base URLs, proxies and CAs. URLs may contain passwords, so only hosts are
-// printed.
+// Checks the environment: Flyball's own variables, base URLs, proxies and CAs. Base URLs and proxies may contain
+// passwords, so only hosts are printed.
 
 import { X509Certificate } from 'node:crypto';
 import { THIS_MACHINE } from '../../../lib/admin/view-client.ts';
 import { toProxyUrl } from '../../../lib/runtime/outbound/egress.ts';
+import { readSettings } from '../../../lib/runtime/settings.ts';
 import { readTextFileSync } from '../../../lib/runtime/text-file.ts';
+import { GATEWAY_SETTINGS } from '../../../sidecar/front-ends/gateway/settings.ts';
+import { SIDECAR_SETTINGS } from '../../../sidecar/settings/settings.ts';
 import { isSidecarAt } from '../../../sidecar/upstream/forwarding-loop.ts';
 import { CAPTURE, type CaptureMode } from '../../capture/capture-setting.ts';
 import { toShellWord } from '../../command/shell-word.ts';
@@ -27,6 +30,7 @@ const CAS_OF_OTHERS = ['SSL_CERT_FILE', 'REQUESTS_CA_BUNDLE', 'CURL_CA_BUNDLE'];
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 export const ENVIRONMENT_CHECKS: readonly LaptopCheck[] = [
+  { name: 'variable-invalid', severity: 'mistake', find: findInvalidVariables },
   {
     name: 'base-url-invalid',
     severity: 'mistake',
@@ -79,6 +83,16 @@ export function readCertificates(file: string | undefined): X509Certificate[] {
   } catch {
     return [];
   }
+}
+
+/** The doctor accepts only some of the settings of `flyball serve`, so its own start does not validate the others. */
+function findInvalidVariables({ env }: Laptop): CheckFinding[] {
+  const source = { flag: { get: () => undefined }, env: { get: (name: string) => env[name] } };
+  const read = readSettings({ ...SIDECAR_SETTINGS, ...GATEWAY_SETTINGS }, source);
+  const fix = 'correct or unset the variable, because flyball serve does not start with it';
+  return read.kind === 'invalid'
+    ? read.problems.map((problem) => ({ where: 'environment', problem, fix }))
+    : [];
 }
 
 function findDoubtfulUrls(laptop: Laptop): CheckFinding[] {
