@@ -50,6 +50,8 @@ export type StandaloneOptions = {
   /** The name of the process in messages, such as `flyball serve`. */
   readonly name: string;
   readonly workload: Workload;
+  /** Whether the sidecar governs only the command that this process starts. */
+  readonly isForOneCommand?: boolean;
   /** Pairs of ports, tried in order until one is free. */
   readonly ports: readonly Pick<SidecarSettings, 'port' | 'healthPort'>[];
   readonly version: string;

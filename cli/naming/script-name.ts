@@ -101,21 +101,21 @@ export function toAgentName(text: string): string {
   return /^[A-Za-z0-9]/.test(name) ? name : 'agent';
 }
 
-/** Derives an agent name from a program or script path by removing the folder and extension. */
+/** Returns the path of a program or script without its folder and extension. */
 export function commandName(path: string): string {
-  return toAgentName(basename(path).replace(/\.[A-Za-z0-9]+$/, ''));
+  return basename(path).replace(/\.[A-Za-z0-9]+$/, '');
 }
 
 /**
  * Returns the name of the script that an interpreter or runner executes, or undefined for other programs and for inline
- * code.
+ * code. The result may not be a valid agent name.
  */
 export function scriptName([program = '', ...args]: readonly string[]): string | undefined {
   const launcher = launcherOf(program);
   const rest = launcher && skipOptions(launcher, args);
   if (launcher === undefined || rest === undefined) return undefined;
   const [target = '', ...others] = rest.words;
-  if (rest.isModule) return toAgentName(target.replace(/\.__main__$/, ''));
+  if (rest.isModule) return target.replace(/\.__main__$/, '');
   const bare = target.replace(/(?<=[^/:])(?:@|==)[^/]*$/, '');
   return launcher.startsCommand && launcherOf(bare) ? scriptName([bare, ...others]) : nameOfFile(bare);
 }

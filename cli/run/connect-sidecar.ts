@@ -13,7 +13,7 @@ import { podName, type StandaloneOptions, startStandalone } from '../local-sidec
 import { usageOf } from '../local-sidecar/output/summary.ts';
 import { publishRunAddress } from '../machine/registry.ts';
 import { SavedDecisions } from '../machine/saved-decisions.ts';
-import { commandName, scriptName } from '../naming/script-name.ts';
+import { defaultAgentName } from '../naming/default-name.ts';
 import type { CommandSidecar, CommandSidecarOptions } from './command-sidecar.ts';
 import { toFlagRemedy } from './flag-limits/flag-remedy.ts';
 import { LimitNotes } from './output/limit-notes.ts';
@@ -37,7 +37,7 @@ export function connectSidecarFor(
   options: CommandSidecarOptions,
   words: readonly string[],
 ): Promise<CommandSidecar> {
-  return connectSidecar(options, options.settings.agent ?? scriptName(words) ?? commandName(words[0] ?? ''));
+  return connectSidecar(options, options.settings.agent ?? defaultAgentName(words));
 }
 
 async function joinOrStart(options: CommandSidecarOptions, agent: string): Promise<CommandSidecar> {
@@ -63,6 +63,7 @@ async function startOwn(options: CommandSidecarOptions, agent: string): Promise<
     ...describeRun(workload, findProject(terminal.env)),
     ports: portChoices(settings),
     logForm: settings.summary === 'json' ? 'json' : 'text',
+    isForOneCommand: true,
     measuresCacheLoss: true,
     topUps,
     approvals,

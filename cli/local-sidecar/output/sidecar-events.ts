@@ -1,8 +1,10 @@
 // Terminal messages about a sidecar's events.
 
+import { matchesGlob } from '../../../core/policy/value/glob.ts';
 import type { LogLevel } from '../../../lib/runtime/log.ts';
 import type { LimitedCall, SidecarEvent } from '../../../sidecar/call/host-program.ts';
 import type { Confirmation } from '../../../sidecar/identity/confirmation.ts';
+import type { Workload } from '../../../sidecar/identity/identity.ts';
 import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { describeVerdict, describeWaiting, type VerdictRoute } from '../../approvals/approval-lines.ts';
 import { describeChange } from '../../budgets/budget-words.ts';
@@ -26,6 +28,8 @@ export type ApprovalListener = {
 type EventOptions = {
   readonly settings: SidecarSettings;
   readonly terminal: Terminal;
+  readonly workload: Workload;
+  readonly isForOneCommand?: boolean | undefined;
   readonly topUps?: TopUpAdviser | undefined;
   readonly approvals?: ApprovalListener | undefined;
   callLimited?(call: LimitedCall): void;
@@ -34,7 +38,7 @@ type EventOptions = {
 /** Reports a sidecar event on the terminal. */
 export function reportEvent(
   event: Exclude<SidecarEvent, { kind: 'policies-changed' }>,
-  { terminal, settings, callLimited, topUps, approvals }: EventOptions,
+  { terminal, settings, callLimited, topUps, approvals, workload, isForOneCommand }: EventOptions,
   confirmation: Confirmation | undefined,
 ): void {
   const say = (text: string, level?: LogLevel, relevance?: Relevance): void =>
@@ -53,12 +57,9 @@ export function reportEvent(
     case 'plan-warning':
       (terminal.alert ?? terminal.err)(`flyball: ${event.sentence}\n`, 'warn', TRANSIENT);
       return;
-    case 'stop-changed': {
-      const [stop, { isLifted }] = [withoutDefaultNamespace(event.stop), event];
-      const topic = `stop on ${describeTarget(stop.target)}`;
-      say(isLifted ? `lifted the ${topic}` : describeStop(stop), 'warn', { topic, isTransient: isLifted });
+    case 'stop-changed':
+      say(...describeStopChange(event, isForOneCommand ? workload : undefined));
       return;
-    }
     case 'approval-asked':
       approvals?.asked();
       (terminal.flash ?? terminal.err)(
@@ -87,6 +88,20 @@ export function reportEvent(
     case 'runaway':
       say(withLocalEnds(event.sentences), 'warn');
   }
+}
+
+/** `run` is set if the sidecar governs one command, whose user could mistake another agent's stop for its own. */
+function describeStopChange(
+  event: Extract<SidecarEvent, { kind: 'stop-changed' }>,
+  run: Workload | undefined,
+): [text: string, LogLevel, Relevance] {
+  const stop = withoutDefaultNamespace(event.stop);
+  const topic = `stop on ${describeTarget(stop.target)}`;
+  const transient = { ...TRANSIENT, topic };
+  if (event.isLifted) return [`lifted the ${topic}`, 'warn', transient];
+  if (run?.agents && ![...run.agents].some((agent) => matchesGlob(stop.target.agent ?? '*', agent)))
+    return [`the ${topic} does not apply to this agent, which is named ${run.agent}`, 'info', transient];
+  return [describeStop(stop), 'warn', { topic }];
 }
 
 function relevanceOfSaving(isUsageSaved: boolean | undefined): Relevance {

@@ -5,6 +5,7 @@ import type { CaptureMode } from '../../capture/capture-setting.ts';
 import type { Terminal } from '../../command/command.ts';
 import { describeUnclearProviders } from '../../local-sidecar/environment.ts';
 import { describeEscapes } from '../../local-sidecar/outer-sidecars.ts';
+import { describeDefaultName } from '../../naming/default-name.ts';
 import type { AlwaysOnRun } from '../always-on.ts';
 import type { Remarks } from '../command-setup.ts';
 import type { CommandSidecar } from '../command-sidecar.ts';
@@ -14,6 +15,7 @@ type StartingRun = {
   readonly settings: SidecarSettings & {
     readonly join: URL | undefined;
   };
+  readonly rest: readonly string[];
   readonly terminal: Pick<Terminal, 'env'>;
   readonly alwaysOn?: AlwaysOnRun;
   /** If false, only warnings are printed. */
@@ -22,13 +24,16 @@ type StartingRun = {
 
 /** Returns the lines to print. */
 export function describeStart(
-  { settings, terminal: { env }, alwaysOn, hasNotes }: StartingRun,
+  { settings, rest, terminal: { env }, alwaysOn, hasNotes }: StartingRun,
   connected: Extract<CommandSidecar, { kind: 'found' }>,
   capture: CaptureMode,
   remarks: readonly Remarks[],
 ): string {
+  const ofName = settings.agent === undefined ? describeDefaultName(rest, connected.policies) : [];
   return (
-    (hasNotes ? remarks.flatMap(({ notes }) => notes) : []).map((note) => `flyball: ${note}\n`).join('') +
+    (hasNotes ? [...ofName, ...remarks.flatMap(({ notes }) => notes)] : [])
+      .map((note) => `flyball: ${note}\n`)
+      .join('') +
     describeIdleToolRules(connected.policies, settings, connected.providers, env) +
     describeUnclearProviders(env, settings.upstreams, settings.join === undefined ? capture : 'joined') +
     connected.warnings +
