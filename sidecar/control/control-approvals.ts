@@ -12,6 +12,9 @@ import type { ReplicaStream } from './link/replica-stream.ts';
 
 type Operation = Pick<ApprovalRequest, 'question' | 'claim' | 'wholeCall'>;
 
+/** As many as a replica accepts: a lookup for each open request, and as many releases. */
+const MAX_SENT = 2 * MAX_OPEN;
+
 const KINDS: readonly ApprovalVerdict['kind'][] = ['open', 'yes', 'no', 'full'];
 
 export class ControlApprovals implements ApprovalService {
@@ -33,6 +36,7 @@ export class ControlApprovals implements ApprovalService {
         stream.send({ message: { case: 'approvalRequest', value: { number, ...operation } } }),
       noReplica: 'the control plane is unavailable',
       noReply: 'no control replica replied to the approval request',
+      maxSent: MAX_SENT,
     });
   }
 
