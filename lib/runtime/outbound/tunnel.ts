@@ -21,10 +21,7 @@ export function connectToProxy(proxy: URL, egress: Egress): Socket {
   return process.getBuiltinModule('node:tls').connect({ ...address, servername, secureContext });
 }
 
-/**
- * Resolves to a socket connected to the destination. `signal` has no effect after that. Start reading in the same tick,
- * or the greeting of a server that speaks first is lost.
- */
+/** Resolves to a socket connected to the destination. `signal` has no effect after that. */
 export async function openTunnel(
   proxy: URL,
   destination: HostAndPort,
@@ -67,17 +64,40 @@ async function requestHttpTunnel(socket: Socket, proxy: URL, { host, port }: Hos
   if (early.length > 0) socket.unshift(early);
 }
 
-/** Requests a SOCKS5 tunnel. The proxy resolves the host name. */
+const SOCKS_VERSION = 5;
+const NO_LOGIN = 0;
+const WITH_PASSWORD = 2;
+const CONNECT = 1;
+const ADDRESS_TYPE = { ipv4: 1, name: 3, ipv6: 4 } as const;
+
+/** Requests a SOCKS5 tunnel (RFC 1928, and RFC 1929 for the password). The proxy resolves the host name. */
 async function requestSocksTunnel(socket: Socket, proxy: URL, { host, port }: HostAndPort): Promise<void> {
-  const [{ SocksClient }] = await Promise.all([import('socks'), once(socket, 'connect')]);
-  const login = { userId: decode(proxy.username), password: decode(proxy.password) };
-  await SocksClient.createConnection({
-    command: 'connect',
-    proxy: { type: 5, ...hostAndPortOf(proxy), ...login },
-    destination: { host, port },
-    existing_socket: socket,
-  }).catch(({ message }: Error) => {
-    // The library's error has the password as a property.
-    throw new TunnelError(`Proxy failed to connect (${message})`);
-  });
+  const sized = (text: string): number[] => [Buffer.byteLength(text), ...Buffer.from(text)];
+  const methods = proxy.username === '' ? [NO_LOGIN] : [NO_LOGIN, WITH_PASSWORD];
+  socket.write(Buffer.from([SOCKS_VERSION, methods.length, ...methods]));
+  const [, method = -1] = await read(socket, 2);
+  if (!methods.includes(method)) throw new TunnelError('Proxy requires a user name and a password');
+  if (method === WITH_PASSWORD) {
+    socket.write(Buffer.from([1, ...sized(decode(proxy.username)), ...sized(decode(proxy.password))]));
+    if ((await read(socket, 2))[1] !== 0) throw new TunnelError('Proxy rejected the password');
+  }
+  const address = [ADDRESS_TYPE.name, ...sized(host), port >> 8, port & 0xff];
+  socket.write(Buffer.from([SOCKS_VERSION, CONNECT, 0, ...address]));
+  const [, status, , type, first = 0] = await read(socket, 5);
+  if (status !== 0) throw new TunnelError(`Proxy failed to connect (SOCKS status ${status})`);
+  // Skip the rest of the proxy's bound address, and its port.
+  await read(socket, (type === ADDRESS_TYPE.name ? first : type === ADDRESS_TYPE.ipv6 ? 15 : 3) + 2);
+}
+
+async function read(socket: Socket, length: number): Promise<Buffer> {
+  for (;;) {
+    const bytes: Buffer | null = socket.read(length);
+    if (bytes?.length === length) return bytes;
+    if (bytes !== null || socket.readableEnded || socket.destroyed)
+      throw new TunnelError('Proxy closed the connection');
+    const waited = new AbortController();
+    await Promise.race(['readable', 'end'].map((event) => once(socket, event, waited))).finally(() =>
+      waited.abort(),
+    );
+  }
 }

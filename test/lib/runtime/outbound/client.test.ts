@@ -202,9 +202,12 @@ describe('a SOCKS tunnel', () => {
     return openTunnel(url, { host: 'db.test', port: 3306 }, DIRECT, AbortSignal.timeout(30_000));
   }
 
-  it("passes on a server's greeting that arrives with the proxy's reply", async () => {
-    const tunnel = await openWith(Buffer.from([5, 0, 0, 1, 0, 0, 0, 0, 0, 0, ...Buffer.from('hello')]));
-    expect(String(await buffer(tunnel.pipe(new PassThrough())))).toBe('hello');
+  it.each([1, 40_000])("passes on %i lines that begin with the proxy's reply, in order", async (length) => {
+    const text = Array.from({ length }, (_, at) => `line ${at}\n`).join('');
+    const reply = Buffer.from([5, 0, 0, 1, 0, 0, 0, 0, 0, 0]);
+    const tunnel = await openWith(Buffer.concat([reply, Buffer.from(text)]));
+    const received = String(await buffer(tunnel.pipe(new PassThrough())));
+    expect([received.slice(0, 7), received === text]).toEqual(['line 0\n', true]);
   });
 
   it.each([

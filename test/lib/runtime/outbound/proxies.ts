@@ -69,9 +69,7 @@ export async function startSocksProxy(to: number): Promise<TestProxy> {
     const login = await next([5, 2]);
     const asked = await next([1, 0]);
     const userEnd = 2 + (login[1] ?? 0);
-    const isIPv4 = asked[3] === 1;
-    const host = isIPv4 ? asked.subarray(4, -2).join('.') : asked.subarray(5, -2);
-    const target = `${host}:${asked.readUInt16BE(asked.length - 2)}`;
+    const target = `${asked.subarray(5, -2)}:${asked.readUInt16BE(asked.length - 2)}`;
     seen.push(`SOCKS ${target} ${login.subarray(2, userEnd)}:${login.subarray(userEnd + 1)}`);
     join(near, to, Buffer.from([5, 0, 0, 1, 0, 0, 0, 0, 0, 0]));
   });
