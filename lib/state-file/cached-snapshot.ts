@@ -77,6 +77,11 @@ export class CachedSnapshot<T> {
 
   /** Resolves once all pending writes have finished. Never rejects. */
   async flush(): Promise<void> {
+    await this.file?.flush();
+  }
+
+  /** Like `flush`, but a write that fails is no longer retried. */
+  async close(): Promise<void> {
     await this.file?.close();
   }
 }

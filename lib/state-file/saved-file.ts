@@ -5,6 +5,8 @@ import { readFile } from 'node:fs/promises';
 import type { Log } from '../runtime/log.ts';
 import { isMissing, replaceFile } from './replace-file.ts';
 
+const RETRY_MS = 1_000;
+
 /** A state file that is rewritten in the background. Only one process may use the file's folder. */
 export class SavedFile {
   readonly path: string;
@@ -13,7 +15,9 @@ export class SavedFile {
   /** The newest text that is not written yet. */
   #due: string | undefined;
   #writing: Promise<void> | undefined;
+  #retry: NodeJS.Timeout | undefined;
   #isFailing = false;
+  #isClosed = false;
   #content: 'none' | 'unusable' | 'present' = 'none';
 
   /** `what` names the content in log messages, as a plural noun. */
@@ -43,19 +47,29 @@ export class SavedFile {
     }
   }
 
-  /** Replaces the text in the background. A failure is logged once, and the old file stays. */
+  /** Replaces the text in the background. A failure is logged once, and the old file stays until a retry succeeds. */
   keep(text: string): void {
     this.#content = text === '' ? 'none' : 'present';
     this.#due = text;
     this.#writing ??= this.#write();
   }
 
-  /** Resolves once nothing is left to write. Never rejects. */
-  async close(): Promise<void> {
+  /** Resolves once the newest text is written, or another attempt to write it has failed. Never rejects. */
+  async flush(): Promise<void> {
+    await this.#writing;
+    if (this.#due === undefined) return;
+    this.#writing ??= this.#write();
     await this.#writing;
   }
 
+  /** Like `flush`, but also ends the retries, because another process may use the folder next. */
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return this.flush();
+  }
+
   async #write(): Promise<void> {
+    clearTimeout(this.#retry);
     for (let due = this.#due; due !== undefined; due = this.#due) {
       this.#due = undefined;
       try {
@@ -65,6 +79,10 @@ export class SavedFile {
         if (!this.#isFailing)
           this.#log.warn(`failed to save ${this.#what} for the next start`, { file: this.path, error });
         this.#isFailing = true;
+        if (this.#due !== undefined) continue;
+        this.#due = due;
+        if (!this.#isClosed) this.#retry = setTimeout(() => void this.flush(), RETRY_MS).unref();
+        break;
       }
     }
     this.#writing = undefined;

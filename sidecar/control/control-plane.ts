@@ -115,7 +115,7 @@ export class ControlPlane {
   readonly #savedShares: SavedShareFile | undefined;
   readonly #stops: CachedSnapshot<ReceivedStops>;
   /** The snapshots that belong to the registry of the saved policies. The labels belong to the pod. */
-  readonly #ofRegistry: readonly Pick<CachedSnapshot<unknown>, 'resume' | 'flush'>[];
+  readonly #ofRegistry: readonly Pick<CachedSnapshot<unknown>, 'resume' | 'close'>[];
   /** The revision of the saved policies that this process started with; 0 for none. */
   #savedRevision = 0;
   #link: ControlLink | undefined;
@@ -276,7 +276,7 @@ export class ControlPlane {
     this.#owners.close();
     this.keys?.close();
     const snapshots = [...this.#ofRegistry, this.labels.snapshot];
-    await Promise.all([this.#saved?.close(), ...snapshots.map((each) => each.flush())]);
+    await Promise.all([this.#saved?.close(), ...snapshots.map((each) => each.close())]);
     this.#lock?.close();
   }
 

@@ -85,7 +85,7 @@ export class SavedPolicies {
     this.#log.warn('failed to load saved policies: ignoring them', { file: this.path, error });
   }
 
-  /** Replaces the saved policies in the background. A failure is logged once, and the old file stays. */
+  /** Replaces the saved policies in the background. A failure is logged once, and the old file stays until a retry succeeds. */
   save(policies: SavedRevision): void {
     this.#active = { ...policies, files: this.#files };
     this.#file.keep(format(this.#active));
