@@ -338,13 +338,8 @@ export class ControlReplica implements ClaimUser {
         const elsewhere = toRegisters([...this.registers.entries.values()])
           .filter(([replica]) => replica !== name && this.#isMember(replica))
           .flatMap(([, sidecars]) => sidecars.filter(({ lastSeenAtMs }) => lastSeenAtMs === undefined));
-        const rejected = this.sidecarServer.outdated.map((sidecar) => ({ ...sidecar, problem: '' }));
-        return listEnforcers({
-          pods: agentPods?.() ?? [],
-          connected,
-          missing: [...rejected, ...missing],
-          elsewhere,
-        });
+        const outdated = this.sidecarServer.outdated.map((sidecar) => ({ ...sidecar, problem: '' }));
+        return listEnforcers({ pods: agentPods?.() ?? [], connected, missing, elsewhere, outdated });
       },
     });
   }

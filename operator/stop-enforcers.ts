@@ -13,13 +13,15 @@ export type Fleet = {
   readonly missing: readonly RegisteredSidecar[];
   /** The sidecars that are connected to another replica. Most are also in `connected`. */
   readonly elsewhere: readonly RegisteredSidecar[];
+  /** The sidecars that this replica has rejected as too old. They never confirm a stop to it. */
+  readonly outdated: readonly RegisteredSidecar[];
 };
 
 /**
  * Returns every registered sidecar, and every other pod that can make calls. A sidecar that has just started is
  * omitted until it connects, because it receives the stops before it allows a call.
  */
-export function listEnforcers({ connected, missing, elsewhere, ...fleet }: Fleet): StopEnforcer[] {
+export function listEnforcers({ connected, missing, elsewhere, outdated, ...fleet }: Fleet): StopEnforcer[] {
   const links = new Map<
     string,
     { readonly sidecar: RegisteredSidecar; readonly link: StopEnforcer['link'] }
@@ -27,8 +29,10 @@ export function listEnforcers({ connected, missing, elsewhere, ...fleet }: Fleet
   // After a restart, a pod's dead sidecar may be registered beside its successor. The best link counts.
   const keyOf = ({ podUid, instance }: RegisteredSidecar): string => podUid || instance;
   for (const sidecar of missing) links.set(keyOf(sidecar), { sidecar, link: 'disconnected' });
-  for (const sidecar of [...elsewhere, ...connected])
-    links.set(keyOf(sidecar), { sidecar, link: 'connected' });
+  for (const sidecar of elsewhere) links.set(keyOf(sidecar), { sidecar, link: 'connected' });
+  // A replica of 0.7 may have accepted a sidecar that this one rejects.
+  for (const sidecar of outdated) links.set(keyOf(sidecar), { sidecar, link: 'outdated' });
+  for (const sidecar of connected) links.set(keyOf(sidecar), { sidecar, link: 'connected' });
   const sidecars = [...links.values()];
   const pods = withActiveNames(
     fleet.pods,

@@ -18,12 +18,13 @@ export function describeMissed({ unit, missed }: Reach): MissWords[] {
     const { cause, count, names } = each;
     const more = count > names.length ? ` and ${withCommas(String(count - names.length))} more` : '';
     const problem = `${countOf(count, unit)} ${PROBLEMS[cause]}: ${names.join(', ')}${more}`;
-    return { problem, fix: unit === 'pod' ? toPodFix(each) : FIXES[unit] };
+    return { problem, fix: toFix(unit, each) };
   });
 }
 
 const PROBLEMS: Readonly<Record<MissCause, string>> = {
   'no-sidecar': 'without a sidecar can still make calls',
+  outdated: 'with a version older than 0.7 may still make calls',
   disconnected: 'without a connection to the control plane may still make calls',
   unresponsive: 'did not confirm the stop in time, and may still make calls',
 };
@@ -33,12 +34,23 @@ const FIXES = {
   cluster: 'a cluster applies the stop once it can reach the hub and runs version 0.7 or later',
 } as const;
 
+function toFix(unit: Reach['unit'], missed: Missed): string {
+  if (unit === 'pod') return toPodFix(missed);
+  return missed.cause === 'outdated'
+    ? 'upgrade each sidecar to version 0.7 or later; to end its calls now, terminate its process'
+    : FIXES[unit];
+}
+
 function toPodFix({ cause, names }: Missed): string {
   const pods = names.map((name) => name.split('/').map(quoted));
   const namespaces = [...Map.groupBy(pods, ([namespace]) => namespace)];
   const commands = namespaces.map(
     ([namespace, own]) => `kubectl delete pod -n ${namespace} ${own.map(([, name]) => name).join(' ')}`,
   );
+  if (cause === 'outdated') {
+    const upgrades = namespaces.map(([namespace]) => `kubectl flyball upgrade -n ${namespace}`);
+    return `upgrade the sidecars with \`${upgrades.join('; ')}\`; to end these calls now, run: ${commands.join('; ')}`;
+  }
   const condition =
     cause === 'no-sidecar'
       ? 'a new pod gets a sidecar only if it or its namespace has the label flyball.dev/inject=enabled; '

@@ -13,10 +13,11 @@ const UNITS = ['pod', 'sidecar', 'cluster'] as const;
 /**
  * Why a stop is not confirmed, most serious first.
  * - `no-sidecar`: the pod has no sidecar.
+ * - `outdated`: the sidecar was rejected because it is older than 0.7.
  * - `disconnected`: the sidecar is not connected.
  * - `unresponsive`: the sidecar or cluster has not confirmed the stop yet.
  */
-const CAUSES = ['no-sidecar', 'disconnected', 'unresponsive'] as const;
+const CAUSES = ['no-sidecar', 'outdated', 'disconnected', 'unresponsive'] as const;
 
 export type MissCause = (typeof CAUSES)[number];
 

@@ -18,7 +18,7 @@ export const ACKNOWLEDGE_MS = 3_000;
  */
 export type StopEnforcer = Enforcer & {
   readonly instance: string | undefined;
-  readonly link: 'connected' | 'disconnected' | 'no-sidecar';
+  readonly link: 'connected' | Exclude<MissCause, 'unresponsive'>;
 };
 
 type Options = {

@@ -1,6 +1,7 @@
 // A replica and sidecars that are older than version 0.7.
 
 import { expect, it, onTestFinished } from 'vitest';
+import { describeMissed } from '../../../core/stops/reach-words.ts';
 import type { LogFields } from '../../../lib/runtime/log.ts';
 import { actionOf } from '../../core/stops/actions.ts';
 import { startControlled } from '../../sidecar/control/controlled.ts';
@@ -71,7 +72,8 @@ it('a stop names an old sidecar, which may still allow calls under its saved pol
   const { replica, connectOld } = await startReplica();
   await connectOld('old');
   const { reach } = await replica.admin.stop(actionOf({}));
-  expect(reach?.missed).toEqual([{ cause: 'disconnected', count: 1, names: ['default/old'] }]);
+  expect(reach?.missed).toEqual([{ cause: 'outdated', count: 1, names: ['default/old'] }]);
+  expect(reach && describeMissed(reach)[0]?.fix).toMatch(/^upgrade /);
   await startControlled([replica.address], { workload: { pod: 'old' } });
   await settled();
   expect(await replica.admin.stopReach(undefined)).toMatchObject([{ reach: { total: 1, missed: [] } }]);

@@ -129,7 +129,7 @@ it.each<[StopTarget, Partial<RecordedPod>, string | undefined]>([
   expect(reach?.missed).toEqual(cause === undefined ? [] : [{ cause, count: 1, names: ['a/one'] }]);
 });
 
-it('counts a pod once if its dead sidecars are still registered', () => {
+it('counts a pod once if its sidecars are listed more than once', () => {
   const sidecarOf = (instance: string, podUid: string) => ({
     instance,
     podUid,
@@ -146,11 +146,13 @@ it('counts a pod once if its dead sidecars are still registered', () => {
     pods: [podOf('one'), podOf('two')],
     connected: [sidecarOf('new', 'one')],
     missing: [sidecarOf('old', 'one'), sidecarOf('first', 'two'), sidecarOf('second', 'two')],
-    elsewhere: [],
+    elsewhere: [sidecarOf('old-version', 'three')],
+    outdated: [sidecarOf('old-version', 'three')],
   });
   expect(enforcers.map(({ name, link }) => [name, link])).toEqual([
     ['one', 'connected'],
     ['two', 'disconnected'],
+    ['three', 'outdated'],
   ]);
 });
 
@@ -171,6 +173,11 @@ it('gives a command for the pods that a stop has not reached, and names at most 
     'hint: to end these calls now, run: kubectl delete pod -n a 0 1 2 3 4 5 6 7 8 9',
     '',
   ]);
+});
+
+it('gives the upgrade command for a pod whose sidecar is too old', () => {
+  const missed = [{ cause: 'outdated', count: 1, names: ['a/one'] }] as const;
+  expect(toReachWarnings({ unit: 'pod', total: 1, missed })).toContain('kubectl flyball upgrade -n a');
 });
 
 it('the web UI says which pods a stop has not reached', async () => {
