@@ -2,8 +2,8 @@
 // replaced, not followed. design/architecture.md says why this does not use a library.
 
 import { chmodSync, chownSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { rename, rm, writeFile } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { lstat, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { makeFolder } from '../runtime/make-folder.ts';
 
 export type ReplaceOptions = {
@@ -16,6 +16,14 @@ export type ReplaceOptions = {
 
 const DRAFT = { flag: 'wx', mode: 0o600 } as const;
 
+/** The name has the product's, because some drafts are among the user's own files. */
+const DRAFT_NAME = /\.flyball-\d+\.new$/;
+
+/** An older draft was left by a killed process. Its pid does not tell, because containers may share a folder. */
+const STALE_MS = 3_600_000;
+
+const cleanedFolders = new Set<string>();
+
 /**
  * Replaces a file, and creates its folder if needed. The new file is flushed, and is readable only by its owner. Wait
  * for one call before the next with the same path.
@@ -23,6 +31,7 @@ const DRAFT = { flag: 'wx', mode: 0o600 } as const;
 export async function replaceFile(path: string, text: string): Promise<void> {
   const draft = draftOf(path);
   await makeFolder(dirname(path));
+  await removeStaleDrafts(dirname(path));
   try {
     await rm(draft, { force: true });
     await writeFile(draft, text, { ...DRAFT, flush: true });
@@ -44,6 +53,7 @@ export function replaceFileSync(
   { flush = false, mode, owner }: ReplaceOptions = {},
 ): void {
   const draft = draftOf(path);
+  void removeStaleDrafts(dirname(path));
   rmSync(draft, { force: true });
   try {
     writeFileSync(draft, content, { ...DRAFT, flush });
@@ -58,7 +68,20 @@ export function replaceFileSync(
 
 /** Remove this path before writing it: what a dead process left there may be a link, or have other permissions. */
 function draftOf(path: string): string {
-  return `${path}.${process.pid}.new`;
+  return `${path}.flyball-${process.pid}.new`;
+}
+
+/** Acts once for each folder. If a writer is still alive, it fails and the old file stays. Never rejects. */
+async function removeStaleDrafts(folder: string): Promise<void> {
+  if (cleanedFolders.has(folder)) return;
+  cleanedFolders.add(folder);
+  const names = await readdir(folder).catch(() => []);
+  const drafts = names.filter((name) => DRAFT_NAME.test(name)).map((name) => join(folder, name));
+  await Promise.allSettled(
+    drafts.map(async (draft) => {
+      if (Date.now() - (await lstat(draft)).mtimeMs > STALE_MS) await rm(draft);
+    }),
+  );
 }
 
 /**

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { lstatSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { lstatSync, readdirSync, readFileSync, symlinkSync, utimesSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { replaceFile, replaceFileSync } from '../../../lib/state-file/replace-file.ts';
 import { createFolder, type Folder } from '../../folder.ts';
@@ -33,6 +33,14 @@ describe.each(
     await replace(file, 'new');
     expect([readFileSync(file, 'utf8'), lstatSync(file).mode]).toEqual(['new', 0o100_600]);
     expect(readFileSync(folder.pathOf('target'), 'utf8')).toBe('old');
+  });
+
+  it('removes the old drafts of killed processes, but not a recent draft or a file of the user', async () => {
+    const [stale, recent, foreign] = ['other.flyball-1.new', 'file.flyball-2.new', 'file.1.new'] as const;
+    const folder = folderWith({ [stale]: '', [recent]: '', [foreign]: '' });
+    for (const old of [stale, foreign]) utimesSync(folder.pathOf(old), 0, 0);
+    await replace(folder.pathOf('file'), 'new');
+    await expect.poll(() => readdirSync(folder.path).sort()).toEqual(['file', foreign, recent]);
   });
 
   it('fails, keeps the old file and leaves no draft if only a part of the text fits', () => {
