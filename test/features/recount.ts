@@ -1,7 +1,6 @@
 // Recounts tokens and dollars: compares what Flyball has charged and reported with the provider's own bill. Where the
 // manual promises no exact amount, it gives a range.
 
-import { DAY_MS } from '../../core/common/time-units.ts';
 import {
   type Books,
   type Call,
@@ -24,6 +23,7 @@ type Item = Of<'billed'> & { trip: Trip; left: Moment; seen: Moment | undefined 
 
 const NOTHING: Range = [0, 0];
 const TAIL_MS = 2_000;
+const DAY_MS = 86_400_000;
 
 /** A job keeps its reservation for about 15 minutes after the last response about it. */
 const RESERVED_MS: Range = [14 * 60_000, 15 * 60_000];
