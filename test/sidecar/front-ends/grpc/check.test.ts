@@ -39,10 +39,13 @@ describe('Check', () => {
     expect([verdict, limits.length]).toEqual([Verdict.REFUSE, 2]);
     expect(refusal).toMatchObject({ class: 'THROTTLED', reason: 'REQUEST_RATE_EXCEEDED', decisionId: '' });
     const { backpressure } = await refused(client.reserve({ call: TOOL }));
-    expect(Math.abs(Number(waitMs - (backpressure?.retryAfterMs ?? 0n)))).toBeLessThan(1_000);
+    // Only a real denial has jitter, which is less than a tenth of the wait.
+    expect(waitMs).toBe(30_000n);
+    expect(backpressure?.retryAfterMs).toBeGreaterThanOrEqual(30_000n);
+    expect(backpressure?.retryAfterMs).toBeLessThan(33_000n);
     // The denied caller retries and keeps its position in the queue.
     const again = await client.check({ call: TOOL });
-    expect(Math.abs(Number(again.waitMs - waitMs))).toBeLessThan(1_000);
+    expect(again.waitMs).toBe(backpressure?.retryAfterMs);
   });
 
   it('reports how long a call would be held', async () => {
