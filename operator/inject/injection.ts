@@ -6,7 +6,6 @@ import {
   type NamedUpstreams,
   type ProviderAddress,
   providersBeside,
-  suggestProvider,
   upstreamProblem,
 } from '../../lib/agent-env/base-urls.ts';
 import { isInWarmPool } from '../../lib/agent-env/warm-pool.ts';
@@ -17,7 +16,7 @@ import { warnOfGateway } from './gateway-caller.ts';
 import { warnOfIgnoredKeys } from './ignored-keys.ts';
 import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
-import { mountKeys } from './key-custody.ts';
+import { findKeyProblem, mountKeys } from './key-custody.ts';
 import { patchLateContainers } from './late-containers.ts';
 import { type NamespaceBounds, NO_BOUNDS } from './namespace-bounds.ts';
 import type { EnvVariable, Pod } from './pod.ts';
@@ -96,10 +95,7 @@ export function injectSidecar(
     completeInjection(pod, podKeys.values, settings) ??
     findObstacle(pod, place) ??
     findDisguise(pod, podKeys.values.upstreams, settings.providers) ??
-    findUnknownProvider(
-      podKeys.values.providerKeys,
-      providersBeside(settings.providers, podKeys.values.upstreams),
-    ) ??
+    findInvalidKeys(podKeys.values, settings.providers) ??
     inject(pod, place, settings, { ...podKeys, formerNames })
   );
 }
@@ -191,15 +187,9 @@ function findDisguise(
   return { kind: 'refused', problem: `annotation ${key}: invalid value ${value}: ${problem}` };
 }
 
-function findUnknownProvider(
-  keys: ReadonlyMap<string, unknown> = new Map(),
-  providers: readonly ProviderAddress[],
-): Injection | undefined {
-  const names = providers.flatMap(({ name, keyVariable }) => (keyVariable === undefined ? [] : name));
-  const unknown = [...keys.keys()].find((name) => !names.includes(name));
-  if (unknown === undefined) return undefined;
-  const problem = `the annotation ${POD_KEYS.providerKeys.key} names an unknown provider; ${suggestProvider(unknown, names)}`;
-  return { kind: 'refused', problem };
+function findInvalidKeys(podKeys: PodKeyValues, known: readonly ProviderAddress[]): Injection | undefined {
+  const problem = findKeyProblem(podKeys, providersBeside(known, podKeys.upstreams));
+  return problem === undefined ? undefined : { kind: 'refused', problem };
 }
 
 function inject(

@@ -1,9 +1,10 @@
 // Mounts provider keys only into the sidecar. The other containers get a placeholder.
 
-import type { ProviderAddress } from '../../lib/agent-env/base-urls.ts';
+import { type ProviderAddress, suggestProvider } from '../../lib/agent-env/base-urls.ts';
 import { KEY_PLACEHOLDER } from '../../lib/agent-env/key-placeholder.ts';
 import type { EntryReference } from './entry-reference.ts';
 import type { Container, Volume } from './pod.ts';
+import { POD_KEYS, type PodKeyValues } from './pod-keys.ts';
 import { NO_ADDITIONS, type SidecarAdditions } from './sidecar-additions.ts';
 import { freeName } from './sidecar-container.ts';
 
@@ -211,4 +212,15 @@ function containsKey({ secret, projected }: Volume, key: Key): boolean {
     ({ name, items }) =>
       name === key.secret && (!items?.length || items.some((item) => item.key === key.entry)),
   );
+}
+
+/** Explains why the sidecar cannot hold the keys that a pod's annotation lists, and how to fix that. */
+export function findKeyProblem(
+  { providerKeys }: PodKeyValues,
+  providers: readonly ProviderAddress[],
+): string | undefined {
+  const names = providers.flatMap(({ name, keyVariable }) => (keyVariable === undefined ? [] : name));
+  const unknown = [...(providerKeys?.keys() ?? [])].find((name) => !names.includes(name));
+  if (unknown === undefined) return undefined;
+  return `the annotation ${POD_KEYS.providerKeys.key} names an unknown provider; ${suggestProvider(unknown, names)}`;
 }
