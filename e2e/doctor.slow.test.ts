@@ -294,6 +294,7 @@ async function makeMistakes(): Promise<void> {
   await patch('mutatingwebhookconfiguration', 'flyball', path, '/policies');
   await flyball.cluster.run('kubectl', ['apply', '-f', '-'], await certificateLasting(HOUR_MS));
   await flyball.cluster.run('helm', ['install', 'other', OTHER_CHART, '-n', 'other']);
+  await flyball.kubectl('label', 'pod', 'on-host', '-n', 'agents', 'flyball.dev/inject-');
   await flyball.kubectl('label', 'namespace', 'early', 'flyball.dev/inject=enabled');
   const schema = '/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties';
   await patch('crd', 'clusterratelimitpolicies.flyball.dev', `${schema}/failureMode`);

@@ -32,9 +32,10 @@ spec:
   terminationGracePeriodSeconds: 0
   containers: [{name: agent, image: 'example.com/agent:1', command: [node, -e, 'setInterval(() => {}, 1e6)']}]
 ---
+# Injection rejects this pod, so it opts out until it exists.
 apiVersion: v1
 kind: Pod
-metadata: {name: on-host, namespace: agents, labels: {app: on-host}}
+metadata: {name: on-host, namespace: agents, labels: {app: on-host, flyball.dev/inject: disabled}}
 spec:
   hostNetwork: true
   terminationGracePeriodSeconds: 0

@@ -152,12 +152,16 @@ function completeInjection(
   };
 }
 
-/** Finds a reason why the pod cannot get the requested sidecar. */
+/** Finds a reason why the pod cannot get the requested sidecar. Only the cluster's own pods then start without one. */
 function findObstacle({ metadata, spec }: Pod, { namespace }: InjectionPlace): Injection | undefined {
-  const skipped = (reason: string, warnings = [`no sidecar: ${reason}`]): Injection => ({
+  const skipped = (reason: string): Injection => ({
     kind: 'skipped',
     reason,
-    warnings,
+    warnings: [`no sidecar: ${reason}`],
+  });
+  const unsupported = (problem: string): Injection => ({
+    kind: 'refused',
+    problem: `${problem}, or label the pod ${POD_KEYS.injectLabel.key}=disabled to run it without limits`,
   });
   if ([...(spec.initContainers ?? []), ...spec.containers].some(({ name }) => name === SIDECAR))
     return {
@@ -168,8 +172,10 @@ function findObstacle({ metadata, spec }: Pod, { namespace }: InjectionPlace): I
   if (metadata?.annotations?.['kubernetes.io/config.mirror'] !== undefined)
     return skipped('this is the mirror of a static pod, which is managed by its node');
   if (spec.hostNetwork === true)
-    return skipped("with hostNetwork, the sidecar would listen on the node's ports; remove hostNetwork");
-  return spec.os?.name === 'windows' ? skipped('Windows pods are not supported') : undefined;
+    return unsupported("with hostNetwork, the sidecar would listen on the node's ports: remove hostNetwork");
+  return spec.os?.name === 'windows'
+    ? unsupported('the sidecar does not run on Windows: use a Linux pod')
+    : undefined;
 }
 
 /** Rejects, at admission time, upstreams that would keep the sidecar from starting. */

@@ -167,6 +167,7 @@ describe('pod selection for injection', () => {
     [{ namespace: 'false' }, NOT_ASKED],
     [{ namespace: 'true', annotation: 'disabled' }, NOT_ASKED],
     [{ namespace: 'enabled', label: 'false' }, NOT_ASKED],
+    [{ namespace: 'enabled', label: 'disabled', spec: { hostNetwork: true } }, NOT_ASKED],
     [{ label: 'yes' }, `refused: label flyball.dev/inject: the value "yes" ${EXPECTED}`],
     [{ namespace: 'on' }, `refused: namespace agents: label flyball.dev/inject: the value "on" ${EXPECTED}`],
     [{ annotation: 'Enabled' }, `refused: annotation flyball.dev/inject: the value "Enabled" ${EXPECTED}`],
@@ -219,18 +220,18 @@ describe('a pod that requests a sidecar', () => {
       "injected: containers that share the sidecar's process namespace can read its token and stop it; remove shareProcessNamespace and hostPID",
     ],
     [
-      'gets no sidecar with hostNetwork',
+      'is rejected with hostNetwork',
       { spec: { hostNetwork: true } },
-      "skipped: with hostNetwork, the sidecar would listen on the node's ports; remove hostNetwork",
+      "refused: with hostNetwork, the sidecar would listen on the node's ports: remove hostNetwork, or label the pod flyball.dev/inject=disabled to run it without limits",
     ],
     [
-      'gets no sidecar on Windows',
+      'is rejected on Windows',
       { spec: { os: { name: 'windows' } } },
-      'skipped: Windows pods are not supported',
+      'refused: the sidecar does not run on Windows: use a Linux pod, or label the pod flyball.dev/inject=disabled to run it without limits',
     ],
     [
-      'gets no sidecar if it mirrors a static pod',
-      { annotations: { 'kubernetes.io/config.mirror': 'x' } },
+      'gets no sidecar if it mirrors a static pod, even with hostNetwork',
+      { annotations: { 'kubernetes.io/config.mirror': 'x' }, spec: { hostNetwork: true } },
       'skipped: this is the mirror of a static pod, which is managed by its node',
     ],
     [

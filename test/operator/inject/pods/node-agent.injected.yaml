@@ -1,5 +1,5 @@
-# DaemonSet node-agent: skipped
-#   no sidecar: with hostNetwork, the sidecar would listen on the node's ports; remove hostNetwork
+# DaemonSet node-agent: refused
+#   with hostNetwork, the sidecar would listen on the node's ports: remove hostNetwork, or label the pod flyball.dev/inject=disabled to run it without limits
 apiVersion: apps/v1
 kind: DaemonSet
 metadata: {name: node-agent}

@@ -61,7 +61,7 @@ describe('a new pod', () => {
   });
 
   it('triggers an event on its owner if a requested sidecar cannot be injected', async () => {
-    const { patch, warnings = [] } = await admit({ hostNetwork: true });
+    const { patch, warnings = [] } = await admit({}, { namespace: 'kube-system' });
     expect([patch, warnings.length]).toEqual([undefined, 1]);
     expect(api.requests.map(({ body }) => body)).toMatchObject([
       {
