@@ -37,6 +37,34 @@ const RUNNER_RUN = new RegExp(`${RANDOM}-runner${RANDOM}$`);
 /** The Python client of agent-sandbox appends part of a UUID. Other clients append a full UUID. */
 const SANDBOX_RUN = new RegExp(`(?:${RANDOM}|(?:^|-)[0-9a-f]{8}(?:(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})?)$`);
 
+/** For each workflow engine, the pod labels that together name a task in all of its runs. */
+const TASK_LABELS = [
+  ['dag_id', 'task_id'],
+  ['dagster/job', 'dagster/op'],
+  ['dagster/job'],
+  ['prefect.io/deployment-name'],
+  ['prefect.io/flow-name'],
+  ['spark-app-name'],
+] as const;
+
+/** Owners that outlive their pods, so that their pods are not the runs of a task. */
+const LASTING = new Set([
+  'CronJob',
+  'DaemonSet',
+  'Deployment',
+  'ReplicaSet',
+  'ReplicationController',
+  'Rollout',
+  'Sandbox',
+  'StatefulSet',
+]);
+
+/** Matches a UUID, a commit hash or a timestamp. */
+const RUN_ID = /(?:^|[-.])(?=[a-f]*\d)[0-9a-f]{8,}(?:[-.]|$)/;
+
+/** Matches a random suffix anywhere in a name. It must have a digit, so that a word such as `https` does not match. */
+const RANDOM_PART = new RegExp(`(?=-[a-z]*\\d)${RANDOM}(?:-|$)`);
+
 /** The name of the pod's workload, or of the pod itself if it has none. */
 export function agentNamesOf(
   { metadata }: Pick<Pod, 'metadata'>,
@@ -46,9 +74,18 @@ export function agentNamesOf(
   const labels = metadata?.labels ?? {};
   const own = owner === undefined ? (metadata?.name ?? metadata?.generateName) : workloadOf(owner, labels);
   const perRun = toAgentName(own ?? UNKNOWN);
-  const stable = naming === 'stable' ? stableNameOf(owner, labels) : undefined;
+  const stable = naming === 'stable' ? (taskNameOf(owner, labels) ?? stableNameOf(owner, labels)) : undefined;
   const agent = stable ? toAgentName(stable) : perRun;
   return { agent, alias: agent === perRun ? undefined : perRun };
+}
+
+/** Whether `agent`, which was derived from the pod, probably differs in the next run of the same task. */
+export function isRunName({ metadata }: Pick<Pod, 'metadata'>, agent: string): boolean {
+  return !isLasting(ownerOf(metadata)) && (RUN_ID.test(agent) || RANDOM_PART.test(agent));
+}
+
+function isLasting(owner: PodOwner | undefined): boolean {
+  return owner !== undefined && LASTING.has(owner.kind);
 }
 
 /** The pod's controller. A sandbox from a warm pool is renamed after its claim, like one that the claim created. */
@@ -76,14 +113,27 @@ function workloadOf({ kind, name }: PodOwner, labels: LabelSet): string {
   return kind === 'Job' ? name.replace(SCHEDULED_MINUTE, '') : name;
 }
 
+/** Returns the name that a workflow engine gives the pod's task, or undefined if the pod runs no such task. */
+function taskNameOf(owner: PodOwner | undefined, labels: LabelSet): string | undefined {
+  if (isLasting(owner)) return undefined;
+  const keys = TASK_LABELS.find((each) => each.every((key) => labels[key]));
+  return keys?.map((key) => labels[key]).join('-');
+}
+
 /**
- * Returns the name that all runs of a workload share. Applies only to owner kinds that are created anew for each run,
- * and returns undefined for the others.
+ * Returns the name that all runs of a workload share. Applies only to owners that are created anew for each run or
+ * revision, and returns undefined for the others.
  */
 function stableNameOf(owner: PodOwner | undefined, labels: LabelSet): string | undefined {
   switch (owner?.kind) {
     case 'Job':
       return owner.name.replace(SCHEDULED_MINUTE.test(owner.name) ? SCHEDULED_MINUTE : GENERATED, '');
+    case 'ReplicaSet':
+      return labels['serving.knative.dev/configuration'];
+    case 'ReplicationController':
+      return labels.deploymentconfig;
+    case 'TaskRun':
+      return tektonNameOf(owner.name, labels);
     case 'Workflow':
       return owner.name.replace(WORKFLOW_RUN, '');
     case 'RayCluster':
@@ -100,6 +150,15 @@ function stableNameOf(owner: PodOwner | undefined, labels: LabelSet): string | u
     default:
       return undefined;
   }
+}
+
+/** A pipeline or a task that is embedded in its run has no name of its own, and Tekton uses that of the run. */
+function tektonNameOf(taskRun: string, labels: LabelSet): string {
+  const nameOf = (run: string, name = run): string => (name === run ? run.replace(GENERATED, '') : name);
+  const { 'tekton.dev/pipelineRun': pipelineRun, 'tekton.dev/pipelineTask': step } = labels;
+  return pipelineRun && step
+    ? `${nameOf(pipelineRun, labels['tekton.dev/pipeline'])}-${step}`
+    : nameOf(taskRun, labels['tekton.dev/task']);
 }
 
 /**

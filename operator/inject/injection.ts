@@ -9,7 +9,7 @@ import {
   upstreamProblem,
 } from '../../lib/agent-env/base-urls.ts';
 import { isInWarmPool } from '../../lib/agent-env/warm-pool.ts';
-import { agentNamesOf } from './agent-name.ts';
+import { agentNamesOf, isRunName } from './agent-name.ts';
 import { captureAdditions, planCapture } from './capture.ts';
 import { ContainerVariables, type PodChoices, patchContainers, placesOf } from './container-patches.ts';
 import { warnOfGateway } from './gateway-caller.ts';
@@ -31,7 +31,6 @@ import {
   settingVariables,
 } from './pod-keys.ts';
 import { mountCas } from './private-cas.ts';
-import { warnOfRunName } from './run-names.ts';
 import { joinAdditions, NO_ADDITIONS } from './sidecar-additions.ts';
 import {
   findSidecar,
@@ -267,7 +266,9 @@ function chooseNames(
 ): { readonly names: AgentNames; readonly warnings: readonly string[] } {
   if (named !== undefined) return { names: { agent: named }, warnings: [] };
   const names = former ?? agentNamesOf(pod, agentNames);
-  return { names, warnings: agentNames === 'stable' ? warnOfRunName(pod, names.agent) : [] };
+  if (agentNames === 'per-run' || !isRunName(pod, names.agent)) return { names, warnings: [] };
+  const warning = `the agent name ${names.agent} seems to change with each run, so a budget per agent would restart each time; add the annotation ${POD_KEYS.agent.key}: NAME`;
+  return { names, warnings: [warning] };
 }
 
 function warnOfPod(pod: Pod): readonly string[] {

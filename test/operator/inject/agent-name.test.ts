@@ -14,6 +14,13 @@ const TEMPLATE = { 'agents.x-k8s.io/sandbox-template-ref-hash': '9f3a61c2' };
 const SCALE_SET = { 'actions.github.com/scale-set-name': 'ci', 'pod-template-hash': '7d5b' };
 const RUNNER = 'ci-w8mzq-runner-x7k2p';
 const UUID = '0b9d3c1e-52aa-4c6f-9e01-7d2f6a8b4c10';
+const KNATIVE = { 'serving.knative.dev/configuration': 'support' };
+
+const tekton = (pipeline: string, run: string) => ({
+  'tekton.dev/pipeline': pipeline,
+  'tekton.dev/pipelineRun': run,
+  'tekton.dev/pipelineTask': 'ask',
+});
 
 const namesOf = (metadata: Metadata, naming: 'stable' | 'per-run') => agentNamesOf({ metadata }, naming);
 
@@ -29,6 +36,7 @@ it.each<[string, Metadata, string]>([
   ['a Job whose last word has five letters', owned('Job', 'daily-audit'), 'daily-audit'],
   ['a user-named RayCluster', owned('RayCluster', 'research'), 'research'],
   ['a user-named Sandbox', owned('Sandbox', 'ann-helper', TEMPLATE), 'ann-helper'],
+  ['a Deployment that carries the label of a task', owned('ReplicaSet', 'ui', { 'dagster/job': 'a' }), 'ui'],
   ['no workload', { name: 'alone' }, 'alone'],
   ['no workload and no name yet', { generateName: 'alone-' }, 'alone'],
   ['a name that is too long', { name: `${'x'.repeat(62)}.y` }, 'x'.repeat(62)],
@@ -51,6 +59,23 @@ it.each<[string, Metadata, string]>([
   ['a claimed Sandbox', owned('Sandbox', 'sandbox-claim-1234abcd', TEMPLATE), 'sandbox-9f3a61c2'],
   ['a Sandbox named by a UUID', owned('Sandbox', UUID, TEMPLATE), 'sandbox-9f3a61c2'],
   ['a Sandbox without a template', owned('Sandbox', `coder-${UUID}`), 'coder'],
+  ['a Knative revision', owned('ReplicaSet', 'support-00002-deployment', KNATIVE), 'support'],
+  ['a DeploymentConfig', owned('ReplicationController', 'coder-7', { deploymentconfig: 'coder' }), 'coder'],
+  ['a Tekton pipeline', owned('TaskRun', 'run-x7k2p-ask', tekton('review', 'run-x7k2p')), 'review-ask'],
+  ['an embedded pipeline', owned('TaskRun', 'run-x7k2p-ask', tekton('run-x7k2p', 'run-x7k2p')), 'run-ask'],
+  ['a Tekton task', owned('TaskRun', 'run-x7k2p', { 'tekton.dev/task': 'review' }), 'review'],
+  ['an embedded Tekton task', owned('TaskRun', 'review-x7k2p'), 'review'],
+  [
+    'an Airflow task',
+    { name: 'digest-k3f9a0zq', labels: { dag_id: 'digest', task_id: 'ask' } },
+    'digest-ask',
+  ],
+  ['a Dagster job', owned('Job', `dagster-run-${UUID}`, { 'dagster/job': 'digest' }), 'digest'],
+  [
+    'an implicit Dagster job',
+    owned('Job', 'dagster-run-0b5c9e1a', { 'dagster/job': 'ASSET_JOB' }),
+    'ASSET_JOB',
+  ],
 ])('a run of %s gets a stable agent name, with its legacy name as an alias', (_workload, metadata, agent) => {
   const earlier = metadata.ownerReferences?.[0]?.name ?? metadata.name;
   expect(namesOf(metadata, 'stable')).toEqual({ agent, alias: earlier });

@@ -44,19 +44,14 @@ it.each([
   expect(warningsOf({ name: 'a' }, container)).toEqual([]);
 });
 
-it.each<[NonNullable<Pod['metadata']>, string]>([
-  [
-    { name: 'digest-summarize-k3f9a0zq', labels: { dag_id: 'digest', task_id: 'summarize' } },
-    'digest-summarize',
-  ],
-  [{ ...ownedBy('Job', 'dagster-run-0b5c9e1a-7d24'), labels: { 'dagster/job': 'digest' } }, 'digest'],
-  [{ ...ownedBy('TaskRun', 'review-run-x7k2p'), labels: { 'tekton.dev/task': 'review' } }, 'review'],
-  [ownedBy('Job', 'eval-1798222092'), 'NAME'],
-  [{ name: 'worker-e4a7d2c9-31b8-4c56-8f02-6b9d1a3e7c54' }, 'NAME'],
-])('warns that the budget of %j restarts, until the annotation names the agent', (metadata, name) => {
-  expect(warningsOf(metadata)).toEqual([
-    expect.stringMatching(`would restart.* flyball.dev/agent: ${name}$`),
-  ]);
+it.each<NonNullable<Pod['metadata']>>([
+  ownedBy('Job', 'eval-1798222092'),
+  { name: 'worker-e4a7d2c9-31b8-4c56-8f02-6b9d1a3e7c54' },
+  { name: 'driver', labels: { 'spark-app-name': 'digest-1798222092' } },
+  ownedBy('PyTorchJob', 'tune-x7k2p'),
+  ownedBy('Job', 'tune-x7k2p-workers-0'),
+])('warns that the budget of %j restarts, until the annotation names the agent', (metadata) => {
+  expect(warningsOf(metadata)).toEqual([expect.stringMatching('would restart.* flyball.dev/agent: NAME$')]);
   expect(warningsOf({ ...metadata, annotations: { 'flyball.dev/agent': 'digest' } })).toEqual([]);
 });
 
@@ -65,6 +60,7 @@ it.each([
   ownedBy('Job', 'report-29970360'),
   ownedBy('StatefulSet', 'tenant-0b5c9e1a'),
   { name: 'gpt-4o-2024' },
+  { name: 'sync-https' },
 ])('does not warn about the name of %j', (metadata) => {
   expect(warningsOf(metadata)).toEqual([]);
 });
