@@ -159,9 +159,6 @@ export class ReserveHandler {
       isWithheld: false,
     };
     session.requests.open.set(request.id, open);
-    // The previous owner may have kept the request waiting already, so the sidecar would time out before the first grant.
-    const { grantsFromMs } = this.#owner.takeover;
-    if (nowMs < grantsFromMs && !request.isRunning) session.hold(grantsFromMs, nowMs);
     if (this.#canDecide(open, nowMs)) this.#decide(open, nowMs);
     else this.#early.add(open);
   }

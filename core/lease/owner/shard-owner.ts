@@ -217,6 +217,8 @@ export class ShardOwner {
     const session = this.#sessionOf(sidecar, nowMs);
     if (report.epoch !== this.#epoch || report.session !== session.number) {
       session.adopt();
+      // The previous owner may have kept requests waiting already, so they would time out before the first grant.
+      if (nowMs < this.#takeover.grantsFromMs) session.hold(this.#takeover.grantsFromMs, nowMs);
       return;
     }
     // A duplicated or reordered report could repeat a request that has ended.

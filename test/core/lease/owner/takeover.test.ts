@@ -67,6 +67,18 @@ function ask(name: string, rule: LimitRule, calls = 1): number[] {
 }
 
 describe('a new owner', () => {
+  it('announces in its first reply that it holds requests', () => {
+    const rule = slotsOf(1);
+    begin(rule, 1);
+    pass(100);
+    ask('one', rule);
+    begin(rule, 2);
+    report('one', sidecars.get('one') as ReserveClient);
+    expect([...owner.takeReplies(nowMs)]).toMatchObject([
+      ['one', { inReplyTo: 0, holdsMs: Math.ceil(atOwnerMs(GRANT_MS)) }],
+    ]);
+  });
+
   it('grants no slot until all running calls are reported, however many reports that takes', () => {
     const rule = slotsOf(350);
     begin(rule, 1);
