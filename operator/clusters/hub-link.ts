@@ -7,6 +7,7 @@ import { parseJsonText } from '../../core/common/json-text.ts';
 import type { Draw, DrawReply } from '../../core/lease/protocol/chunk-messages.ts';
 import { parseActions, type StopAction, toActionData } from '../../core/stops/stop-action.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
+import { withSocketCleanup } from '../../lib/runtime/grpc-cleanup.ts';
 import { toConnectionError } from '../../lib/runtime/grpc-connection-error.ts';
 import type { Log, LogFields } from '../../lib/runtime/log.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -198,7 +199,7 @@ export class HubLink {
       new URL(`https://${address}`).hostname.replace(/^\[|\]$/g, ''),
       () => `ca.crt, tls.crt and tls.key in ${this.#folder} must be valid certificates and a matching key`,
     );
-    return new Client(address, credentials, { ...CHANNEL_OPTIONS, ...options });
+    return new Client(address, withSocketCleanup(credentials), { ...CHANNEL_OPTIONS, ...options });
   }
 
   #drop(address: string, opening: Promise<Client>): void {

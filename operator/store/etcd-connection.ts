@@ -13,6 +13,7 @@ import {
   WatchClient,
 } from 'etcd3';
 import { Host } from 'etcd3/lib/connection-pool.js';
+import { withSocketCleanup } from '../../lib/runtime/grpc-cleanup.ts';
 import { createTlsChannel, type TlsFiles } from '../../lib/runtime/grpc-tls.ts';
 import type { Secret } from '../../lib/runtime/secret.ts';
 import { type EtcdStatus, readStatus, STATUS_PATH } from './etcd-status.ts';
@@ -72,7 +73,11 @@ export class EtcdConnection implements ICallable<Host> {
     const isSecure = url.protocol === 'https:';
     const secure = isSecure ? createTlsChannel(url.hostname, readTls?.() ?? USUAL) : undefined;
     const options = { ...CHANNEL, ...secure?.options };
-    this.#host = new Host(url.host, secure?.credentials ?? credentials.createInsecure(), options);
+    this.#host = new Host(
+      url.host,
+      withSocketCleanup(secure?.credentials ?? credentials.createInsecure()),
+      options,
+    );
     this.#user = user;
     // With this header, a member without a leader rejects calls and ends watches.
     this.#metadata.set('hasleader', 'true');

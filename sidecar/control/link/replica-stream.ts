@@ -9,6 +9,7 @@ import {
   type StatusObject,
 } from '@grpc/grpc-js';
 import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
+import { withSocketCleanup } from '../../../lib/runtime/grpc-cleanup.ts';
 import { toConnectionError } from '../../../lib/runtime/grpc-connection-error.ts';
 import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
 import { CHANNEL_OPTIONS } from '../../../lib/wire/channel.ts';
@@ -85,7 +86,8 @@ export class ReplicaStream {
 
   constructor({ target, access, hello, clock }: ReplicaStreamOptions, listener: ReplicaStreamListener) {
     this.#clock = clock;
-    const client = new Client(target, access.credentials, { ...CHANNEL_OPTIONS, ...access.options });
+    const credentials = withSocketCleanup(access.credentials);
+    const client = new Client(target, credentials, { ...CHANNEL_OPTIONS, ...access.options });
     const { path, requestSerialize, responseDeserialize } = CONNECT;
     const call = client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, access.metadata);
     this.#listener = listener;

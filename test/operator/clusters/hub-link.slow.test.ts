@@ -17,6 +17,7 @@ import {
 } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import { type Authority, createAuthority } from '../../certificate.ts';
 import { createFolder } from '../../folder.ts';
+import { startSilentServer } from '../../lib/runtime/silent-server.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { SILENT } from '../../silent-log.ts';
 import { advance, idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
@@ -99,6 +100,16 @@ it("follows a hub replica's redirect to the shard's owner", async () => {
   await draw({ shard });
   await settled();
   expect(await draw({ shard })).toMatchObject({ chunks: [] });
+});
+
+it('closing the link closes the connection to a hub that has not responded', async () => {
+  const silent = await startSilentServer();
+  const { link, draw } = await openLink('eu', { address: `127.0.0.1:${silent.port}` });
+  const reply = draw();
+  await silent.received;
+  link?.close();
+  await silent.disconnected;
+  expect(await reply).toBeUndefined();
 });
 
 it('a budget that is unknown to the hub is logged once', async () => {

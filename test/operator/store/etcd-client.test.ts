@@ -2,6 +2,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { sleep } from '../../../lib/runtime/wait.ts';
 import { EtcdClient } from '../../../operator/store/etcd-client.ts';
 import type { EtcdConnection } from '../../../operator/store/etcd-connection.ts';
+import { startSilentServer } from '../../lib/runtime/silent-server.ts';
 import { useVirtualTime } from '../../time/virtual-time.ts';
 
 const clock = useVirtualTime();
@@ -55,4 +56,12 @@ it('a timeout does not replace a connection that has served other calls meanwhil
   const first = await connectionOf(client);
   await expect(lost).rejects.toMatchObject(TIMED_OUT);
   expect(await connectionOf(client)).toBe(first);
+});
+
+it('a timeout closes the connection to a member that is still starting', async () => {
+  const member = await startSilentServer();
+  const client = new EtcdClient({ urls: [new URL(`http://127.0.0.1:${member.port}`)] }, clock);
+  onTestFinished(() => client.close());
+  await expect(client.call(ONCE, (etcd, call) => etcd.status(call))).rejects.toMatchObject(TIMED_OUT);
+  await member.disconnected;
 });
