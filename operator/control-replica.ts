@@ -171,7 +171,7 @@ export class ControlReplica implements ClaimUser {
       startBudgetWorker({ ...working, register: this.budgets }),
       startCorrectionWorker(working),
       this.#lastReports.deliver(working.ownedShard),
-      ...(working.hubLink === undefined ? [] : [followHubStops(working.hubLink, this.stops, working)]),
+      ...(working.hubLink === undefined ? [] : [followHubStops(working.hubLink, this, working)]),
     ];
     this.#sweeper = this.#options.clock.every(SWEEP_MS, () => void this.#sweep());
   }

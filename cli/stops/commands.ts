@@ -62,6 +62,10 @@ export const stop = adminCommand({
   name: 'stop',
   summary: 'stop an agent, user, session, tool or namespace now',
   group: 'intervene',
+  exitCodes: {
+    0: 'the stop is confirmed, or matches no running agent',
+    1: 'the stop is in force, but a process, pod or cluster has not confirmed it',
+  },
   flyball: {
     usage: ['stop TARGET [--for DURATION | --until TIME] [--reason TEXT] [--control URL]'],
     description:
@@ -82,7 +86,7 @@ export const stop = adminCommand({
       'Within a second after the operator receives the stop, open responses are aborted, and held and new calls are denied with the reason.\n' +
       'TARGET is --everything, or one or more of --agent, --user, --session, --tool, --key and -n. Requires the admin role in the\n' +
       'namespace; -A and --everything require cluster-wide permissions. Waits up to 3 s for the sidecars, and names the pods\n' +
-      'that have not confirmed the stop; the exit code is 0 even then. See docs/guides/stops-and-runaways.md.',
+      'that have not confirmed the stop. See docs/guides/stops-and-runaways.md.',
     examples: [
       ['kubectl flyball stop --agent researcher -n team-a --reason "it loops"', 'until it is resumed'],
       [
@@ -113,7 +117,7 @@ export const stop = adminCommand({
         );
         if (result.reach !== undefined) terminal.err(toReachWarnings(result.reach));
         if (result.unmatched) terminal.err(describeUnmatched(at));
-        return EXIT.ok;
+        return isConfirmed(result) ? EXIT.ok : EXIT.problems;
       },
       namespaceOfStop({ target, by }),
     );
@@ -260,13 +264,22 @@ function toShown(stop: StopAction, { kind }: Target): StopAction {
   return kind === 'machine' ? withoutDefaultNamespace(stop) : stop;
 }
 
-function describeReach({ reach, unconfirmed }: StopResult, { kind }: Target): string {
+/** Also true for a stop that matches no running agent, because people stop agents in advance. */
+function isConfirmed({ reach, unconfirmed = [] }: StopResult): boolean {
+  return unconfirmed.length === 0 && (reach === undefined || reach.missed.length === 0);
+}
+
+function describeReach(result: StopResult, { kind }: Target): string {
+  const { reach, unconfirmed } = result;
+  if (reach !== undefined && reach.total > 0)
+    return `The stop reached ${reachInWords(reach)}${isConfirmed(result) ? '' : ', and stays in force'}.`;
   if (kind === 'machine')
     return 'This applies to every flyball run, serve and mcp of this user on this machine.';
-  if (unconfirmed !== undefined) return 'This applies to every cluster of the hub.';
-  return reach === undefined || reach.total === 0
-    ? 'This applies to every sidecar that is connected to the control plane.'
-    : `The stop reached ${reachInWords(reach)}.`;
+  if (unconfirmed === undefined)
+    return 'This applies to every sidecar that is connected to the control plane.';
+  return isConfirmed(result)
+    ? 'This applies to every cluster of the hub.'
+    : 'The stop stays in force, but not every cluster has confirmed it.';
 }
 
 async function listActive(admin: StopAdmin, namespace: string | undefined): Promise<readonly ListedStop[]> {

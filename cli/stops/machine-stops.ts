@@ -1,10 +1,7 @@
 // Manages this user's local stops, in the stop file and in the running processes that enforce them.
 
-import { listOf, mapOf } from '../../core/common/plain-value.ts';
-import { coversAgent } from '../../core/stops/stop.ts';
 import { hasEffect, isSameTarget, parseActions, type StopAction } from '../../core/stops/stop-action.ts';
-import { type Admin, ROUTES } from '../../lib/admin/admin.ts';
-import { getView } from '../../lib/admin/view-client.ts';
+import { type Admin, ROUTES, type StopResult } from '../../lib/admin/admin.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { FullDisk, isOutOfSpace } from '../../lib/state-file/full-disk.ts';
 import { realPathOf } from '../../sidecar/state/known-folders.ts';
@@ -13,10 +10,11 @@ import { replay, StopFile } from '../../sidecar/steps/stops/stop-file.ts';
 import type { Terminal } from '../command/command.ts';
 import { knownFolders, userStateFolder } from '../command/state-folder.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
-import { askAll, checkResponded, findMachine } from '../machine/machine.ts';
-import { findLocalSidecars, type LocalSidecar } from '../machine/registry.ts';
+import { checkResponded, findMachine, type SidecarReply } from '../machine/machine.ts';
+import type { LocalSidecar } from '../machine/registry.ts';
+import { askForStops, measureReach } from './machine-reach.ts';
 
-/** Only a control plane knows the reach of its stops. */
+/** Only a control plane lists its stops with their reach. */
 export type StopAdmin = Pick<Admin, 'stops' | 'stopHistory' | 'stop'> & Partial<Pick<Admin, 'stopReach'>>;
 
 /**
@@ -53,7 +51,9 @@ export function machineStops(terminal: Terminal, post = postConfirmed): StopAdmi
   };
   const stops = async (): Promise<StopAction[]> => replay(await history());
   const resume = async (action: StopAction): Promise<boolean> => {
-    const holders = await findHolders(action, terminal);
+    const replies = await askForStops(terminal.env);
+    checkResponded(replies);
+    const holders = findHolders(action, replies);
     const { answers, problems } = await post(holders, ROUTES.resume.toPath(action), terminal);
     const isLifted = holders.length > 0 ? answers.length > 0 : hasEffect(await stops(), action);
     if (isLifted) await append(action);
@@ -70,17 +70,21 @@ export function machineStops(terminal: Terminal, post = postConfirmed): StopAdmi
     stop: async (action) => {
       if (action.kind === 'resume') return { outcome: (await resume(action)) ? 'done' : 'unchanged' };
       await append(action);
-      const [holders, isMatched] = await Promise.all([
-        findHolders(action, terminal),
-        matchesRunningAgent(action, terminal),
-      ]);
-      for (const { name } of holders)
-        terminal.err(
-          `${name} already has this stop with a later expiry, which still applies unless you run flyball resume\n`,
-        );
-      return { outcome: 'done', ...(!isMatched && { unmatched: true }) };
+      return confirmStop(action, terminal);
     },
   };
+}
+
+/** Asks the running processes to confirm a stop that has been saved. */
+async function confirmStop(action: StopAction, terminal: Terminal): Promise<StopResult> {
+  const replies = await askForStops(terminal.env);
+  for (const { name } of findHolders(action, replies))
+    terminal.err(
+      `${name} already has this stop with a later expiry, which still applies unless you run flyball resume\n`,
+    );
+  const reach = await measureReach(action.target, replies);
+  if (reach.missed.length > 0) return { outcome: 'done', reach };
+  return { outcome: 'done', ...(reach.total === 0 && { unmatched: true }) };
 }
 
 /**
@@ -117,23 +121,8 @@ async function copyToOthers(action: StopAction, terminal: Terminal): Promise<voi
  * Finds the running processes in which this action would lift or shorten a stop. Those processes require the user's
  * confirmation.
  */
-async function findHolders(action: StopAction, { env }: Terminal): Promise<LocalSidecar[]> {
+function findHolders(action: StopAction, replies: readonly SidecarReply[]): LocalSidecar[] {
   const isLoosened = ({ target, untilMs }: StopAction): boolean =>
     isSameTarget(target, action.target) && (action.kind === 'resume' || untilMs > action.untilMs + 1_000);
-  const replies = await askAll(findMachine(env), ROUTES.stops.toPath(undefined));
-  if (action.kind === 'resume') checkResponded(replies);
   return replies.filter(({ body = [] }) => parseActions(body).some(isLoosened)).map(({ sidecar }) => sidecar);
-}
-
-/** Whether a running process has an agent that the stop matches. A process that does not respond is assumed to. */
-async function matchesRunningAgent({ target }: StopAction, { env }: Terminal): Promise<boolean> {
-  const found = findLocalSidecars(env).map(async ({ origin }) => {
-    const [about, top] = await Promise.all([getView(origin, '/v1/about'), getView(origin, '/v1/top')]);
-    if (about.kind !== 'answered' || top.kind !== 'answered') return true;
-    const namespace = String(mapOf(about.body).namespace);
-    return [about.body, ...listOf(mapOf(top.body).agents)].some((view) =>
-      coversAgent(target, { namespace, agent: String(mapOf(view).agent) }),
-    );
-  });
-  return (await Promise.all(found)).includes(true);
 }

@@ -1,6 +1,7 @@
 // Formats stops for messages.
 
 import type { StopTarget } from '../../core/policy/stop-rule.ts';
+import { CLUSTER_FIX } from '../../core/stops/reach-words.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
 import { partsOf, targetInWords } from '../../core/stops/target-words.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
@@ -29,8 +30,9 @@ export function describeStop({ target, by, untilMs, reason }: StopAction): strin
 /** Formats the warning about the clusters that have not confirmed an action at their hub. */
 export function describeUnconfirmed(clusters: readonly string[], { kind }: StopAction): string {
   const names = toPrintable(clusters.join(', '), MAX_LINE);
-  return (
-    `warning: these clusters have not confirmed the ${kind}: ${names}\n` +
-    'hint: a cluster applies it once it can reach the hub and runs version 0.7 or later; repeat this command to check\n'
-  );
+  const fix =
+    kind === 'stop'
+      ? CLUSTER_FIX
+      : 'a cluster applies it once it can reach the hub and runs version 0.7 or later; repeat this command to check';
+  return `warning: these clusters have not confirmed the ${kind}: ${names}\nhint: ${fix}\n`;
 }

@@ -1,6 +1,24 @@
-// Decides how a cluster's copies of its hub's stops must change.
+// A cluster's copies of its hub's stops: how they are reported, and how they must change.
 
-import { activeAt, isSameTarget, type StopAction } from './stop-action.ts';
+import { listOf, mapOf } from '../common/plain-value.ts';
+import { activeAt, isSameTarget, parseActions, type StopAction, toActionData } from './stop-action.ts';
+
+/** `pending` has those of `copies` that a pod or sidecar of the cluster has not confirmed. */
+export type HubCopies = { readonly copies: readonly StopAction[]; readonly pending: readonly StopAction[] };
+
+/** Serializes the copies as a list of actions, in which the pending ones are marked. */
+export function toCopiesData({ copies, pending }: HubCopies): object[] {
+  return copies.map((copy) => ({
+    ...toActionData(copy),
+    ...(pending.some(({ target }) => isSameTarget(target, copy.target)) && { pending: true }),
+  }));
+}
+
+/** The valid entries of what `toCopiesData` returns. A cluster of version 0.7 marks none as pending. */
+export function parseCopies(list: unknown): HubCopies {
+  const marked = listOf(list).filter((data) => mapOf(data).pending === true);
+  return { copies: parseActions(list), pending: parseActions(marked) };
+}
 
 /**
  * Returns the actions that bring a cluster's `copies` up to date, stops first. `hub` has the hub's stops and its history.

@@ -29,9 +29,16 @@ const PROBLEMS: Readonly<Record<MissCause, string>> = {
   unresponsive: 'did not confirm the stop in time, and may still make calls',
 };
 
+/** Why a cluster may not have confirmed a stop of its hub, and where to look. */
+export const CLUSTER_FIX =
+  'a cluster confirms the stop once it can reach the hub, runs version 0.7 or later, and its pods have confirmed it; to list those pods, run `kubectl flyball stops` in that cluster';
+
 const FIXES = {
-  sidecar: 'a sidecar applies the stop once it is connected; to end its calls now, terminate its process',
-  cluster: 'a cluster applies the stop once it can reach the hub and runs version 0.7 or later',
+  sidecar:
+    'a sidecar applies the stop once it is connected; to end its calls now, terminate its process. If it has already exited, run `flyball forget NAMESPACE/NAME --control URL`',
+  cluster: CLUSTER_FIX,
+  process:
+    'a process applies the stop as soon as it runs again, so if it is suspended, resume it with fg; to end its calls now, terminate it',
 } as const;
 
 function toFix(unit: Reach['unit'], missed: Missed): string {
@@ -59,5 +66,6 @@ function toPodFix({ cause, names }: Missed): string {
 }
 
 function countOf(count: number, unit: Reach['unit']): string {
-  return `${withCommas(String(count))} ${unit}${count === 1 ? '' : 's'}`;
+  const plural = unit === 'process' ? 'processes' : `${unit}s`;
+  return `${withCommas(String(count))} ${count === 1 ? unit : plural}`;
 }

@@ -1,4 +1,4 @@
-// The reach of a stop: how many of the pods, sidecars or clusters that must enforce it have confirmed it.
+// The reach of a stop: how many of the pods, sidecars, clusters or local processes that must enforce it have confirmed it.
 
 import type { AgentNames } from '../call/agent-names.ts';
 import { listOf, mapOf } from '../common/plain-value.ts';
@@ -8,14 +8,14 @@ import { coversLabels } from './key-globs.ts';
 import { coversAgent } from './stop.ts';
 import { parseAction, type StopAction, toActionData } from './stop-action.ts';
 
-const UNITS = ['pod', 'sidecar', 'cluster'] as const;
+const UNITS = ['pod', 'sidecar', 'cluster', 'process'] as const;
 
 /**
  * Why a stop is not confirmed, most serious first.
  * - `no-sidecar`: the pod has no sidecar.
  * - `outdated`: the sidecar was rejected because it is older than 0.7.
  * - `disconnected`: the sidecar is not connected.
- * - `unresponsive`: the sidecar or cluster has not confirmed the stop yet.
+ * - `unresponsive`: the sidecar, cluster or process has not confirmed the stop yet.
  */
 const CAUSES = ['no-sidecar', 'outdated', 'disconnected', 'unresponsive'] as const;
 
@@ -65,7 +65,7 @@ export function toReach(
   return { unit, total: all.length, missed };
 }
 
-/** The number of pods, sidecars or clusters that have confirmed the stop. */
+/** The number of those that have confirmed the stop. */
 export function countReached({ total, missed }: Reach): number {
   return missed.reduce((rest, { count }) => rest - count, total);
 }

@@ -143,9 +143,9 @@ export type StopResult = {
   readonly outcome: 'done' | 'unchanged' | 'full';
   readonly unsaved?: true;
   readonly unmatched?: true;
-  /** The clusters that have not confirmed the action yet. Only a hub sets it. */
+  /** The clusters that have not confirmed the action yet, or whose pods have not confirmed a stop. Only a hub sets it. */
   readonly unconfirmed?: readonly string[];
-  /** Where a stop is confirmed. Only a replica that is not a hub sets it. */
+  /** Where a stop is confirmed. A hub never sets it, and a single machine only if a process has not confirmed. */
   readonly reach?: Reach;
 };
 

@@ -5,7 +5,8 @@ import { create } from '@bufbuild/protobuf';
 import type { ServerUnaryCall } from '@grpc/grpc-js';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import type { Draw, DrawReply } from '../../core/lease/protocol/chunk-messages.ts';
-import { parseActions, toActionData } from '../../core/stops/stop-action.ts';
+import { parseCopies } from '../../core/stops/hub-stops.ts';
+import { toActionData } from '../../core/stops/stop-action.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { readDraw, toChunkMessage } from '../../lib/wire/draw-message.ts';
 import type { Handlers } from '../../lib/wire/service-definition.ts';
@@ -59,8 +60,8 @@ export async function serveStops(
     const cluster = identify(server, call);
     const { message } = call.request;
     if (message === undefined) throw new Problem('INVALID', 'the message is not a valid SyncStopsRequest');
-    const copies = parseActions(parseJsonText(message.copies));
-    const actions = await server.stops.sync(cluster, { copies, isSaved: message.isSaved });
+    const copies = parseCopies(parseJsonText(message.copies));
+    const actions = await server.stops.sync(cluster, { ...copies, isSaved: message.isSaved });
     respond(null, create(SyncStopsResponseSchema, { actions: JSON.stringify(actions.map(toActionData)) }));
   } catch (error) {
     const { meaning, message } = toProblem(error);

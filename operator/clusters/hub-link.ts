@@ -5,7 +5,8 @@ import { create } from '@bufbuild/protobuf';
 import { Client, type MethodDefinition, status } from '@grpc/grpc-js';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import type { Draw, DrawReply } from '../../core/lease/protocol/chunk-messages.ts';
-import { parseActions, type StopAction, toActionData } from '../../core/stops/stop-action.ts';
+import { toCopiesData } from '../../core/stops/hub-stops.ts';
+import { parseActions, type StopAction } from '../../core/stops/stop-action.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { withSocketCleanup } from '../../lib/runtime/grpc-cleanup.ts';
 import { toConnectionError } from '../../lib/runtime/grpc-connection-error.ts';
@@ -141,10 +142,10 @@ export class HubLink {
   }
 
   /** Returns the hub's stops and resumes that this cluster lacks. On failure, logs it and returns none. Never rejects. */
-  async syncStops({ copies, isSaved }: StopReport): Promise<StopAction[]> {
+  async syncStops({ isSaved, ...copies }: StopReport): Promise<StopAction[]> {
     const address = this.#address;
     const message = create(SyncStopsRequestSchema, {
-      copies: JSON.stringify(copies.map(toActionData)),
+      copies: JSON.stringify(toCopiesData(copies)),
       isSaved,
     });
     try {

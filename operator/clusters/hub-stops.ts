@@ -1,10 +1,11 @@
 // The hub's side of stops across clusters. Once a cluster is up to date, the hub writes the stop list that the cluster
 // has confirmed to /flyball/v1/clusters/stops/NAME, where every replica of the hub can see it.
 
-import { planHubActions } from '../../core/stops/hub-stops.ts';
+import { parseJsonText } from '../../core/common/json-text.ts';
+import { mapOf } from '../../core/common/plain-value.ts';
+import { type HubCopies, parseCopies, planHubActions, toCopiesData } from '../../core/stops/hub-stops.ts';
 import { type Reach, toReach } from '../../core/stops/reach.ts';
 import { activeAt, hasEffect, isSameTarget, type StopAction } from '../../core/stops/stop-action.ts';
-import { formatStopList, NO_STOPS, parseStopList, type StopList } from '../../core/stops/stop-list.ts';
 import type { StopResult } from '../../lib/admin/admin.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
@@ -18,7 +19,10 @@ const CONFIRMED_PREFIX = `${KEY_PREFIX}v1/clusters/stops/`;
 const CONFIRM_MS = 3_000;
 
 /** A cluster's copies of the hub's stops. `isSaved` is false while its etcd lacks one of them. */
-export type StopReport = { readonly copies: readonly StopAction[]; readonly isSaved: boolean };
+export type StopReport = HubCopies & { readonly isSaved: boolean };
+
+/** The copies that a cluster had when it was up to date with this revision of the hub's stops. */
+type Confirmation = HubCopies & { readonly revision: number };
 
 type Options = { readonly store: Store; readonly clock: Clock; readonly log: Pick<Log, 'warn' | 'debug'> };
 
@@ -48,8 +52,8 @@ export class HubStops {
     // A full etcd cannot store confirmations either.
     if (this.#stops.isUnsaved(action)) return { outcome, unconfirmed: this.#clusters };
     // After a restore, a resume can lift a stop that only the clusters still have.
-    const isEffective = this.#clusters.some((name) => hasEffect(confirmedBy(name, before).stops, action));
-    return { outcome: isEffective ? 'done' : outcome, unconfirmed: await this.#awaitClusters() };
+    const isEffective = this.#clusters.some((name) => hasEffect(confirmedBy(name, before).copies, action));
+    return { outcome: isEffective ? 'done' : outcome, unconfirmed: await this.#awaitClusters(action) };
   }
 
   /**
@@ -57,7 +61,7 @@ export class HubStops {
    *
    * @throws If the stops cannot be read.
    */
-  async sync(cluster: string, { copies, isSaved }: StopReport): Promise<StopAction[]> {
+  async sync(cluster: string, { copies, pending, isSaved }: StopReport): Promise<StopAction[]> {
     const { clock, log } = this.#options;
     const { revision, stops } = await this.#stops.list();
     if (this.#cached?.revision !== revision) {
@@ -70,9 +74,12 @@ export class HubStops {
     }
     const actions = planHubActions({ stops, history: this.#cached.history }, copies, clock.wallMs());
     if (actions.length === 0 && isSaved)
-      await this.#confirm(cluster, { revision, stops: copies.map(({ origin: _, ...stop }) => stop) }).catch(
-        (error: unknown) =>
-          log.debug("failed to save a cluster's confirmation of stops", { name: cluster, error }),
+      await this.#confirm(cluster, {
+        revision,
+        pending,
+        copies: copies.map(({ origin: _, ...stop }) => stop),
+      }).catch((error: unknown) =>
+        log.debug("failed to save a cluster's confirmation of stops", { name: cluster, error }),
       );
     return actions;
   }
@@ -85,36 +92,38 @@ export class HubStops {
    */
   async measure(): Promise<(stop: StopAction) => Reach> {
     const reading = await this.#options.store.read(CONFIRMED_PREFIX);
-    const clusters = this.#clusters.map((name) => ({ name, copies: confirmedBy(name, reading).stops }));
+    const clusters = this.#clusters.map((name) => ({ name, ...confirmedBy(name, reading) }));
     return ({ target, hubRevision }) => {
       if (hubRevision === undefined) return toReach('cluster', []);
       const isCopy = (copy: StopAction): boolean =>
         isSameTarget(copy.target, target) && (copy.hubRevision ?? 0) >= hubRevision;
       return toReach(
         'cluster',
-        clusters.map(({ name, copies }) => ({
+        clusters.map(({ name, copies, pending }) => ({
           name,
-          cause: copies.some(isCopy) ? undefined : 'unresponsive',
+          cause: copies.some(isCopy) && !pending.some(isCopy) ? undefined : 'unresponsive',
         })),
       );
     };
   }
 
-  async #confirm(cluster: string, list: StopList): Promise<void> {
+  async #confirm(cluster: string, confirmation: Confirmation): Promise<void> {
     const { store } = this.#options;
-    const [key, value] = [CONFIRMED_PREFIX + cluster, formatStopList(list)];
-    if (formatStopList(confirmedBy(cluster, await store.read(key))) !== value)
+    const [key, value] = [CONFIRMED_PREFIX + cluster, formatConfirmation(confirmation)];
+    if (formatConfirmation(confirmedBy(cluster, await store.read(key))) !== value)
       await store.write([], [{ kind: 'put', key, value }]);
   }
 
-  /** Resolves to the clusters that have not confirmed the current stops in time. */
-  async #awaitClusters(): Promise<readonly string[]> {
+  /** Resolves to the clusters that have not confirmed the current stops in time, or whose pods have not confirmed this one. */
+  async #awaitClusters({ target }: StopAction): Promise<readonly string[]> {
     const { store, clock } = this.#options;
     const { revision } = await this.#stops.list();
     const confirmed = Promise.withResolvers<void>();
+    const isAwaited = (cluster: Confirmation): boolean =>
+      cluster.revision < revision || cluster.pending.some((copy) => isSameTarget(copy.target, target));
     let awaited = this.#clusters;
     const stopWatching = store.watch(CONFIRMED_PREFIX, (reading) => {
-      awaited = awaited.filter((name) => confirmedBy(name, reading).revision < revision);
+      awaited = awaited.filter((name) => isAwaited(confirmedBy(name, reading)));
       if (awaited.length === 0) confirmed.resolve();
     });
     await within(clock, CONFIRM_MS, confirmed.promise);
@@ -123,8 +132,13 @@ export class HubStops {
   }
 }
 
-function confirmedBy(cluster: string, { entries }: Reading): StopList {
-  return (
-    parseStopList(entries.find(({ key }) => key === CONFIRMED_PREFIX + cluster)?.value ?? '') ?? NO_STOPS
-  );
+function formatConfirmation({ revision, ...copies }: Confirmation): string {
+  return JSON.stringify({ revision, stops: toCopiesData(copies) });
+}
+
+/** The revision is 0 if the reading has no valid confirmation of this cluster. */
+function confirmedBy(cluster: string, { entries }: Reading): Confirmation {
+  const text = entries.find(({ key }) => key === CONFIRMED_PREFIX + cluster)?.value ?? '';
+  const { revision, stops } = mapOf(parseJsonText(text));
+  return { revision: Number.isSafeInteger(revision) ? Number(revision) : 0, ...parseCopies(stops) };
 }

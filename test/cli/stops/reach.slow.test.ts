@@ -1,10 +1,6 @@
 // What `flyball stop` and `stops` print about the reach of a stop at a control plane.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { adminRoutes } from '../../../lib/admin/admin.ts';
-import { createClock } from '../../../lib/runtime/clock.ts';
-import { createHealthServer } from '../../../lib/runtime/health-server.ts';
-import { actionOf } from '../../core/stops/actions.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
 import { ControlClient } from '../../operator/sidecars/control-client.ts';
 import { startControlled } from '../../sidecar/control/controlled.ts';
@@ -18,7 +14,23 @@ const POLICY = policyOf(['{name: calls, per: [pod], unit: Requests, rates: [{lim
 
 const at = (port: number, ...words: string[]) => flyball([...words, '--control', `http://127.0.0.1:${port}`]);
 
-it('names the sidecar that a stop has not reached, succeeds anyway, and lists the same later', async () => {
+it('succeeds if every sidecar confirms the stop, or if it matches none', async () => {
+  const world = new ControlWorld();
+  onTestFinished(() => world.close());
+  const { address, healthPort } = await world.start(POLICY);
+  await startControlled([address]);
+  await settled();
+  expect(await at(healthPort, 'stop', '--everything')).toMatchObject({
+    code: 0,
+    out: expect.stringContaining('\nThe stop reached 1 of 1 sidecar. To undo it: '),
+  });
+  expect(await at(healthPort, 'stop', '--agent', 'later')).toMatchObject({
+    code: 0,
+    err: expect.stringContaining('matches no running agent'),
+  });
+});
+
+it('exits with 1 and names the sidecar that a stop has not reached, and lists the stop as active', async () => {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
   const { address, healthPort } = await world.start(POLICY);
@@ -28,11 +40,11 @@ it('names the sidecar that a stop has not reached, succeeds anyway, and lists th
   await settled();
   cut.close();
   const err = expect.stringMatching(
-    /^warning: .*1 sidecar without a connection .*: default\/cut\nhint: .*\n$/,
+    /^warning: .*1 sidecar without a connection .*: default\/cut\nhint: .*flyball forget .*\n$/,
   );
   expect(await at(healthPort, 'stop', '--everything')).toMatchObject({
-    code: 0,
-    out: expect.stringContaining('\nThe stop reached 1 of 2 sidecars. To undo it: '),
+    code: 1,
+    out: expect.stringContaining('\nThe stop reached 1 of 2 sidecars, and stays in force. To undo it: '),
     err,
   });
   const out = expect.stringMatching(/everything +- +1 of 2 sidecars/);
@@ -41,19 +53,8 @@ it('names the sidecar that a stop has not reached, succeeds anyway, and lists th
     act: 'stop',
     reach: { total: 2, missed: [{ cause: 'disconnected', names: ['default/cut'] }] },
   });
-});
-
-it('lists the stops of a replica that does not know their reach', async () => {
-  const server = await createHealthServer({
-    host: '127.0.0.1',
-    port: 0,
-    clock: createClock(),
-    readiness: () => [],
-    scrape: async () => '',
-    onError: () => undefined,
-    ...adminRoutes({ stops: async () => [actionOf({ agent: 'coder' }, { reason: 'loops' })] }),
-  });
-  onTestFinished(() => server.close(0));
-  const out = expect.stringMatching(/agent coder +- +loops\n$/);
-  expect(await at(server.port, 'stops')).toMatchObject({ code: 0, out, err: '' });
+  expect(await at(healthPort, 'stop', '--namespace', 'elsewhere')).toMatchObject({ code: 0 });
+  expect(await at(healthPort, 'forget', 'default/cut')).toMatchObject({ code: 0 });
+  await settled();
+  expect(await at(healthPort, 'stop', '--everything')).toMatchObject({ code: 0 });
 });

@@ -2,6 +2,7 @@
 
 import { appendFileSync, mkdirSync, readFileSync, statSync } from 'node:fs';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
+import { suspend } from '../../../e2e/suspend.ts';
 import { createProvider } from '../../../examples/provider/provider.ts';
 import { adminClient } from '../../../lib/admin/client.ts';
 import type { Folder } from '../../folder.ts';
@@ -70,6 +71,24 @@ it('warns if a stop matches no running agent, and succeeds anyway', async () => 
     code: 0,
     err: warning,
   });
+});
+
+it('exits with 1 if a process does not confirm the stop, which stays in force', async () => {
+  const serving = await startServe(['--policies', folder.pathOf('p.yaml')], { XDG_STATE_HOME: folder.path });
+  onTestFinished(() => serving.stop('SIGKILL'));
+  suspend(serving.process.pid);
+  expect(await type('stop', '--everything')).toMatchObject({
+    code: 1,
+    out: expect.stringContaining('\nThe stop reached 0 of 1 process, and stays in force. To undo it: '),
+    err: expect.stringMatching(
+      `^warning: 1 process did not confirm .*pid ${serving.process.pid}.*\nhint: .*fg`,
+    ),
+  });
+  serving.process.kill('SIGCONT');
+  await serving.said('everything is stopped by');
+  expect(await type('stop', '--everything')).toMatchObject({ code: 0, err: '' });
+  await serving.stop('SIGKILL');
+  expect((await type('stop', '--everything')).code).toBe(0);
 });
 
 it("a stop on a key affects only that key's calls, even if no policy uses the key", async () => {

@@ -171,7 +171,7 @@ it('leases nothing from a hub that is too old to send stops, until it is upgrade
   );
   const { link, draw, warnings } = await openLink('eu', { address: `127.0.0.1:${port}` });
   const poll = async () => {
-    await link?.syncStops({ copies: [], isSaved: true });
+    await link?.syncStops({ copies: [], pending: [], isSaved: true });
     return draw();
   };
   expect(await poll()).toBeUndefined();

@@ -1,7 +1,7 @@
 // Stops that are made at a hub, with its clusters and their sidecars, over TLS on loopback.
 
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { applyStop } from '../../../cli/stops/commands.ts';
+import { applyStop, stop } from '../../../cli/stops/commands.ts';
 import { toQuarantineAction } from '../../../core/runaways/quarantine.ts';
 import type { StopAction } from '../../../core/stops/stop-action.ts';
 import { findFreePort } from '../../../examples/processes/free-port.ts';
@@ -12,6 +12,7 @@ import { restore } from '../../../operator/backup/restore.ts';
 import { MAX_STOPS, StopRegister } from '../../../operator/stops/stop-register.ts';
 import { type Authority, createAuthority } from '../../certificate.ts';
 import { flyball } from '../../cli/flyball.ts';
+import { invoke } from '../../cli/invoke.ts';
 import { actionOf } from '../../core/stops/actions.ts';
 import { createFolder } from '../../folder.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
@@ -20,6 +21,7 @@ import { createState } from '../../sidecar/tasks/world.ts';
 import { SILENT } from '../../silent-log.ts';
 import { advance, idle, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld, type StartOptions, type WorldReplica } from '../control-world.ts';
+import { ControlClient } from '../sidecars/control-client.ts';
 import { createMemoryStore } from '../store/memory-store.ts';
 import { writeHubTls } from './hub-files.ts';
 
@@ -113,6 +115,42 @@ it('the command names a cluster that has not confirmed, which applies the stop w
   await us.close();
   expect(await command(hub, RESUME)).toContain('have not confirmed the resume: us\n');
   expect(await authorsAt(await start('us', {}, us.world))).toEqual([]);
+});
+
+/** Runs in this process, because virtual time stands still for a child process. */
+const stopAt = ({ healthPort }: WorldReplica, ...target: string[]) =>
+  invoke(stop, [...target, '--control', `http://127.0.0.1:${healthPort}`]);
+
+it('a stop exits with 1 until every cluster has confirmed it', async () => {
+  const hub = await start('hub', { settings: { clusters: ['eu', 'us'] } });
+  await start('eu');
+  expect(await stopAt(hub, '--everything')).toMatchObject({
+    code: 1,
+    out: expect.stringContaining('\nThe stop stays in force, but not every cluster has confirmed it. '),
+  });
+  await start('us');
+  expect(await stopAt(hub, '--everything')).toMatchObject({ code: 0, err: '' });
+});
+
+it('a cluster confirms a stop only once its sidecars have', async () => {
+  const [hub, eu] = [await start('hub'), await start('eu')];
+  await startControlled([eu.address]);
+  const cut = new ControlClient(eu.address);
+  cut.hello({ name: 'cut' });
+  await settled();
+  cut.close();
+  expect(await stopAt(hub, '--everything')).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('have not confirmed the stop: eu\n'),
+  });
+  const missed = async () => (await hub.admin.stopReach(undefined)).map(({ reach }) => reach.missed.length);
+  expect(await missed()).toEqual([1]);
+  // The sidecar does not hold up a stop that cannot match its calls, nor a resume.
+  expect(await stopAt(hub, '--namespace', 'elsewhere')).toMatchObject({ code: 0, err: '' });
+  expect(await hub.admin.stop({ ...RESUME, target: { namespace: 'elsewhere' } })).toEqual(CONFIRMED);
+  await flyball(['forget', 'default/cut', '--control', `http://127.0.0.1:${eu.healthPort}`]);
+  await settled();
+  expect(await missed()).toEqual([0]);
 });
 
 it('any replica of the hub sees confirmations, and the replicas of a cluster record an action once', async () => {
