@@ -318,21 +318,30 @@ it.each([
   'forwarding',
 ])('a stop by %s exits with 1 if a pod has not confirmed it, and stays in force', async (user) => {
   const name = `bare-${user}`;
-  const kubectl = (...words: string[]) => server.kubectl(...words, '-n', 'team-b');
-  const spec = { containers: [{ name: 'agent', image: 'agent' }] };
-  const path = '/api/v1/namespaces/team-b/pods';
-  await server.call({ method: 'POST', path, body: { metadata: { name }, spec } });
-  await kubectl('patch', 'pod', name, '--subresource=status', '-p', '{"status":{"phase":"Running"}}');
-  // A pod that opts in after its creation has no sidecar.
-  await kubectl('label', 'pod', name, 'flyball.dev/inject=enabled');
+  const path = '/api/v1/namespaces/team-a/pods';
+  const patch = (part: string, body: object) =>
+    server.call({
+      method: 'PATCH',
+      path: `${path}/${name}${part}`,
+      body,
+      contentType: 'application/merge-patch+json',
+    });
+  const spec = { serviceAccountName: 'lead', containers: [{ name: 'agent', image: 'agent' }] };
+  const responses = [
+    await server.call({ method: 'POST', path, body: { metadata: { name }, spec } }),
+    await patch('/status', { status: { phase: 'Running' } }),
+    // A pod that opts in after its creation has no sidecar.
+    await patch('', { metadata: { labels: { 'flyball.dev/inject': 'enabled' } } }),
+  ];
+  expect(responses).toMatchObject([{ status: 201 }, { status: 200 }, { status: 200 }]);
   const stopped = await until(
-    () => plugin(user, `stop --agent ${name} -n team-b`),
+    () => plugin(user, `stop --agent ${name} -n team-a`),
     ({ err }) => !err.includes('matches no running agent'),
   );
   expect(stopped).toMatchObject({
     code: 1,
     out: expect.stringContaining('The stop reached 0 of 1 pod, and stays in force.'),
-    err: expect.stringContaining(`without a sidecar can still make calls: team-b/${name}`),
+    err: expect.stringContaining(`without a sidecar can still make calls: team-a/${name}`),
   });
-  expect(await outputOf(user, `resume --agent ${name} -n team-b`)).toContain('lifted the stop on');
+  expect(await outputOf(user, `resume --agent ${name} -n team-a`)).toContain('lifted the stop on');
 });
