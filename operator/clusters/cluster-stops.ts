@@ -2,12 +2,12 @@
 // sidecars, backups and the recovery after a restore like any other stop.
 
 import { fromAuthor } from '../../core/page/sentences.ts';
+import type { Reach } from '../../core/stops/reach.ts';
 import { activeAt, hasEffect, type StopAction, toActionData } from '../../core/stops/stop-action.ts';
 import type { AdminListener } from '../../lib/admin/admin-event.ts';
-import { type Clock, readClock } from '../../lib/runtime/clock.ts';
+import { type Clock, type ClockReading, readClock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { sleep, within } from '../../lib/runtime/wait.ts';
-import type { StopAcknowledgements } from '../sidecars/stop-acknowledgements.ts';
 import type { ReplicaStops } from '../stops/replica-stops.ts';
 import { announceStop } from '../stops/stop-announcement.ts';
 import type { ActionOutcome } from '../stops/stop-register.ts';
@@ -18,10 +18,13 @@ const POLL_MS = 1_000;
 /** How long a new stop waits for the sidecars before it is reported as pending. The next poll reports it again. */
 const SIDECARS_MS = 500;
 
-type Replica = {
-  readonly stops: ReplicaStops;
-  readonly stopAcknowledgements: Pick<StopAcknowledgements, 'confirm' | 'measure'>;
+/** See `StopAcknowledgements`. */
+type Acknowledgements = {
+  confirm(action: StopAction, started: ClockReading): Promise<Reach>;
+  measure(): (stop: StopAction) => Reach;
 };
+
+type Replica = { readonly stops: ReplicaStops; readonly stopAcknowledgements: Acknowledgements };
 
 type Options = AdminListener & { readonly clock: Clock; readonly log: Log };
 
@@ -71,7 +74,7 @@ export function followHubStops(link: HubLink, replica: Replica, options: Options
  * not measured again, because that visits every pod, and a stop can last for months.
  */
 function createPendingFinder(
-  acknowledgements: Replica['stopAcknowledgements'],
+  acknowledgements: Acknowledgements,
 ): (copies: readonly StopAction[]) => StopAction[] {
   const keyOf = (copy: StopAction): string => JSON.stringify(toActionData(copy));
   let confirmed = new Set<string>();
