@@ -40,7 +40,9 @@ function startFleet(
     isCalling = false;
     stopChurn();
     for (const at of world.sidecars.keys()) world.heal(at);
+    world.faults = undefined;
     world.run(45_000);
+    world.faults = faults;
     isCalling = true;
     stopChurn = churn();
     return booksOf(world);

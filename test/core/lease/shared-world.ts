@@ -115,7 +115,8 @@ export class SharedWorld {
   writeMs: number;
   /** How far the wall clock of the owner is ahead. */
   ownerClockAheadMs = 0;
-  readonly #faults: Faults | undefined;
+  /** The faults of the network for messages that are sent from now on. */
+  faults: Faults | undefined;
   /** The write in progress. It takes effect when it completes or its owner stops. */
   #writing: DueUsage | undefined;
   readonly #priorityOf: WorldOptions['priorityOf'];
@@ -155,7 +156,7 @@ export class SharedWorld {
     this.#priorityOf = priorityOf;
     this.choices = createChoices(seed);
     this.#rule = rule;
-    this.#faults = faults;
+    this.faults = faults;
     this.inbox = new OwnerInbox(this.agenda, reportMs);
     this.writeMs = options.writeMs ?? 0;
     this.startOwner(owner);
@@ -547,13 +548,13 @@ export class SharedWorld {
   }
 
   #send(at: number, direction: 'up' | 'down', deliver: () => void): void {
-    const { lost = 0, doubled = 0, late = 0 } = this.#faults ?? {};
+    const { lost = 0, doubled = 0, late = 0 } = this.faults ?? {};
     const [cut, way] = direction === 'up' ? [this.mute, at] : [this.deaf, -1 - at];
     if (cut.has(at) || this.#happens(lost)) return;
     for (let copies = this.#happens(doubled) ? 2 : 1; copies > 0; copies--) {
       const delayMs = this.choices.between(1, this.#happens(late) ? 3_000 : 50);
       const atMs = Math.max(this.nowMs + delayMs, this.#arrivesMs.get(way) ?? 0);
-      if (this.#faults === undefined) this.#arrivesMs.set(way, atMs);
+      if (this.faults === undefined) this.#arrivesMs.set(way, atMs);
       this.agenda.at(atMs, deliver);
     }
   }
