@@ -2713,7 +2713,7 @@ export const ChunkAnswerSchema: GenMessage<ChunkAnswer> = /*@__PURE__*/
  */
 export type SyncStopsRequest = Message<"flyball.v1.SyncStopsRequest"> & {
   /**
-   * A JSON list of stops.
+   * A JSON list of stops. One that a pod or sidecar of the cluster has not confirmed has `"pending": true`.
    *
    * @generated from field: string copies = 1;
    */
