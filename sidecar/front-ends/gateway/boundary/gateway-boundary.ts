@@ -11,11 +11,11 @@ import { type Fields, fieldValue, withoutFields } from '../../../transport/http1
 import type { Messages } from '../../../transport/http1/request-handler.ts';
 import type { Boundary, Crossing } from '../../http/boundary.ts';
 import { unknownRoute } from '../../http/http-denials.ts';
+import { isKeySocket, type KeyRoute, keyRouteOf } from '../../http/key-routes.ts';
 import { describeNearMiss } from '../../http/near-miss.ts';
 import { REDIRECTS_PATH } from '../../http/redirects.ts';
 import { CallerResponse } from '../caller-response.ts';
 import { AGENT_HEADERS } from '../hop.ts';
-import { isKeySocket, type KeyRoute, keyRouteOf } from '../key-routes.ts';
 import type { StoredObjects } from '../objects/stored-objects.ts';
 import type { GatewaySettings } from '../settings.ts';
 import { CallerHeaders } from './caller-headers.ts';

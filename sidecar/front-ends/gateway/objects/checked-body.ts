@@ -11,8 +11,8 @@ import { IncomingBody } from '../../../transport/http1/incoming-body.ts';
 import type { Messages } from '../../../transport/http1/request-handler.ts';
 import type { Crossing } from '../../http/boundary.ts';
 import { BODY_HEADERS } from '../../http/header-pass.ts';
+import type { KeyRoute } from '../../http/key-routes.ts';
 import { readWholeBody } from '../../http/parsed-body.ts';
-import type { KeyRoute } from '../key-routes.ts';
 import { findInForm, findInJson, isStrictlyQuoted, MAX_REFERENCES, type References } from './references.ts';
 
 export const NOT_READABLE = malformed(

@@ -4,7 +4,7 @@ import { SharedCapacity } from '../../../../core/common/caller-share.ts';
 import type { Denial } from '../../../../core/denial/denial.ts';
 import type { JsonObject } from '../../../protocol/json/json.ts';
 import type { Crossing } from '../../http/boundary.ts';
-import type { KeyRouteKind } from '../key-routes.ts';
+import type { KeyRouteKind } from '../../http/key-routes.ts';
 import type { CheckedRequest } from './checked-body.ts';
 import { chosenIdOf, isMiddleOfFile, isPieceOfFile } from './file-pieces.ts';
 import { INPUT_NOT_CHECKED, NOT_OWNED } from './object-denials.ts';

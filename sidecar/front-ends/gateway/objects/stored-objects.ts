@@ -7,8 +7,8 @@
 import type { Denial } from '../../../../core/denial/denial.ts';
 import { inSlices } from '../../../../lib/runtime/slices.ts';
 import type { Crossing } from '../../http/boundary.ts';
+import type { KeyRoute } from '../../http/key-routes.ts';
 import type { SocketEventFilter } from '../../http/socket-front-end.ts';
-import type { KeyRoute } from '../key-routes.ts';
 import { type CheckedRequest, checkBody, NOT_READABLE } from './checked-body.ts';
 import { NOT_OWNED, ownerStoreFailed } from './object-denials.ts';
 import type { OwnedObjects } from './owned-objects.ts';
