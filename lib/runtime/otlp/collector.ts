@@ -78,7 +78,16 @@ export class Collector {
     // The timeout of an exporter begins only once it is connected, so the HTTP agent needs one too.
     const options = { tls, timeoutMs: this.timeoutMs, signal: this.#closing.signal };
     const httpAgentOptions = () => createAgent(this.#egress, this.#endpoint, options);
-    const createExporter = () => new Exporter({ url, timeoutMillis: this.timeoutMs, httpAgentOptions });
+    const withheld = findForeignHeaders(signal, this.#endpoint);
+    if (withheld.length > 0)
+      this.#log.warn(
+        `${signal} are exported without the headers in ${withheld.join(' and ')}, because those are for another collector: to send them, set OTEL_EXPORTER_OTLP_ENDPOINT to the value of --otlp-endpoint`,
+      );
+    const createExporter = () =>
+      withoutVariables(
+        withheld,
+        () => new Exporter({ url, timeoutMillis: this.timeoutMs, httpAgentOptions }),
+      );
     let exporter = createExporter();
     let wasTaken = true;
     return async (data) => {
@@ -118,6 +127,34 @@ export function readMs(variable: string, usualMs: number, maxMs: number): number
   return givenMs > 0 ? Math.min(Math.max(givenMs, MIN_MS), maxMs) : usualMs;
 }
 
+/** Returns the variables with headers that were configured for another origin, such as the agent's own collector. */
+function findForeignHeaders(signal: Signal, { origin }: URL): string[] {
+  const endpoints = ['', 'TRACES_', 'METRICS_', 'LOGS_'].map((each) => `OTEL_EXPORTER_OTLP_${each}ENDPOINT`);
+  const [configured = ''] = variablesOf(signal, 'ENDPOINT').flatMap((name) => getStringFromEnv(name) ?? []);
+  const isOwn = !endpoints.some(isSet) || URL.parse(configured)?.origin === origin;
+  return isOwn ? [] : variablesOf(signal, 'HEADERS').filter(isSet);
+}
+
+function isSet(variable: string): boolean {
+  return getStringFromEnv(variable) !== undefined;
+}
+
+/** The standard variables for one option of a signal, in order of precedence. */
+function variablesOf(signal: Signal, option: string): readonly string[] {
+  return [`OTEL_EXPORTER_OTLP_${signal.toUpperCase()}_${option}`, `OTEL_EXPORTER_OTLP_${option}`];
+}
+
+/** An exporter's constructor reads the headers from the environment, and has no option to ignore them. */
+function withoutVariables<T>(names: readonly string[], create: () => T): T {
+  const hidden = Object.fromEntries(names.map((name) => [name, process.env[name]]));
+  for (const name of names) delete process.env[name];
+  try {
+    return create();
+  } finally {
+    Object.assign(process.env, hidden);
+  }
+}
+
 function toFailure(error: Error): ExportResult {
   return { code: ExportResultCode.FAILED, error };
 }
@@ -136,10 +173,7 @@ function causeOf(error: (Error & { readonly code?: number | string }) | undefine
  * Reads a PEM file from the standard variables, because our agent options replace those that the exporter would build.
  */
 function readPem(signal: Signal, kind: string): Buffer | undefined {
-  for (const variable of [
-    `OTEL_EXPORTER_OTLP_${signal.toUpperCase()}_${kind}`,
-    `OTEL_EXPORTER_OTLP_${kind}`,
-  ]) {
+  for (const variable of variablesOf(signal, kind)) {
     const file = getStringFromEnv(variable);
     try {
       if (file !== undefined) return Buffer.from(readTextFileSync(file));
