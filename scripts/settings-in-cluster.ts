@@ -67,6 +67,7 @@ export const SETTINGS_IN_CLUSTER: Readonly<Record<keyof SidecarSettings, WayInCl
   strictCaps: { annotation: 'strictCaps' },
   longDenials: { annotation: 'longDenials' },
   awsSigning: { annotation: 'awsSigning' },
+  keyRoutes: { annotation: 'keyRoutes' },
   websockets: { annotation: 'websockets' },
   maxBody: { annotation: 'maxBody' },
   upstreamTimeout: { annotation: 'upstreamTimeout' },

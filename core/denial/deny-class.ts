@@ -354,7 +354,7 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
   ROUTE_NOT_ALLOWED: {
     classes: ['FORBIDDEN'],
     byNumbers: false,
-    meaning: "A gateway does not lend the provider's key on this route.",
+    meaning: "A sidecar or a gateway does not lend the provider's key on this route.",
   },
   OBJECT_NOT_OWNED: {
     classes: ['FORBIDDEN'],

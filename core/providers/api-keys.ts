@@ -27,3 +27,18 @@ export function publicPrefixOf(key: string): string {
   const [prefix = ''] = PUBLIC_PREFIX.exec(key) ?? [];
   return key.length - prefix.length >= MIN_SECRET_LENGTH ? prefix : '';
 }
+
+/**
+ * The keys of the providers whose base URL variables are always overridden. An LLM gateway's keys often begin with `sk-`
+ * too, but OpenAI's name their kind or contain its name in Base64.
+ */
+const ISSUED_KEYS: Readonly<Record<string, RegExp>> = {
+  openai: /^sk-(?:proj|svcacct|admin|None)-|T3BlbkFJ/,
+  anthropic: /^sk-ant-/,
+  gemini: /^(?:AIza|AQ\.|ya29\.)/,
+};
+
+/** Whether the key's format shows that this provider did not issue it. False if the provider's format is unknown. */
+export function isForeignKey(provider: string, key: string): boolean {
+  return ISSUED_KEYS[provider]?.test(key) === false;
+}

@@ -1,5 +1,6 @@
 // The sidecar settings that a pod may also choose for itself. None of them lets a call bypass a limit.
 
+import { globs } from '../runtime/name-parsers.ts';
 import { bytes, duration, oneOf } from '../runtime/setting-parsers.ts';
 import type { SettingsTable } from '../runtime/settings.ts';
 
@@ -25,6 +26,14 @@ export const CALL_SETTINGS = {
     parser: oneOf(['verified', 'any']),
     default: 'verified',
     doc: 'The sidecar must sign a Bedrock call again after changing it. verified: sign only if the agent used the same AWS keys as the sidecar. any: sign even if the keys differ. Unsigned calls stay unsigned.',
+  },
+  keyRoutes: {
+    flag: '--key-routes',
+    env: 'FLYBALL_GATEWAY_KEY_ROUTES',
+    parser: globs('PATH', /^[/*][\x21-\x7e]*$/, '/v1/fine_tuning/*'),
+    doc:
+      'Further API paths on which callers may use the provider keys that a sidecar or a gateway holds; `*` allows all. ' +
+      "A gateway's callers share those keys, so they can access each other's data under these paths.",
   },
   websockets: {
     flag: '--websockets',

@@ -1,8 +1,9 @@
-// Mounts provider keys only into the sidecar. The other containers get a placeholder.
+// Mounts the keys of providers and other upstreams only into the sidecar. The other containers get a placeholder.
 
 import { type ProviderAddress, suggestProvider } from '../../lib/agent-env/base-urls.ts';
+import { type KeyForm, parseKeyName, toKeyName } from '../../lib/agent-env/key-name.ts';
 import { KEY_PLACEHOLDER } from '../../lib/agent-env/key-placeholder.ts';
-import type { EntryReference } from './entry-reference.ts';
+import type { KeyEntry } from './key-entries.ts';
 import type { Container, Volume } from './pod.ts';
 import { POD_KEYS, type PodKeyValues } from './pod-keys.ts';
 import { NO_ADDITIONS, type SidecarAdditions } from './sidecar-additions.ts';
@@ -34,9 +35,13 @@ export type KeyCustody = SidecarAdditions & {
 
 /** An API key, and the only address to which it may be sent. */
 type Key = {
-  readonly provider: ProviderAddress;
+  /** The provider, or the upstream that the pod declares. */
+  readonly name: string;
+  /** Undefined for a declared upstream, which has the same address in every container. */
+  readonly provider: ProviderAddress | undefined;
   readonly secret: string;
   readonly entry: string;
+  readonly form: KeyForm | undefined;
   /**
    * The route for the key. It is undefined if no container calls the provider through the sidecar, or if the key's
    * address is ambiguous.
@@ -46,7 +51,7 @@ type Key = {
 
 /** The Secret entries listed in the annotation, and the pod that they apply to. */
 export type KeyRequest = {
-  readonly entries: ReadonlyMap<string, EntryReference>;
+  readonly entries: ReadonlyMap<string, KeyEntry>;
   readonly providers: readonly ProviderAddress[];
   /** The pod's containers, followed by its init containers. */
   readonly containers: readonly RoutedContainer[];
@@ -54,7 +59,7 @@ export type KeyRequest = {
 };
 
 /**
- * Mounts the providers' API keys into the sidecar. The Secrets are optional: the pod starts without them, and the
+ * Mounts the keys into the sidecar. The Secrets are optional: the pod starts without them, and the
  * sidecar gets the keys once they exist.
  */
 export function mountKeys(request: KeyRequest): KeyCustody {
@@ -68,7 +73,9 @@ export function mountKeys(request: KeyRequest): KeyCustody {
   const sources = [...new Map(keys.map((key) => [pathOf(key), key]))].map(([path, { secret, entry }]) => ({
     secret: { name: secret, optional: true, items: [{ key: entry, path }] },
   }));
-  const files = keys.flatMap((key) => (key.route ? [`${key.route.address}=${FOLDER}/${pathOf(key)}`] : []));
+  const files = keys.flatMap((key) =>
+    key.route ? `${toKeyName({ upstream: key.route.address, form: key.form })}=${FOLDER}/${pathOf(key)}` : [],
+  );
   return {
     env: [{ name: 'FLYBALL_PROVIDER_KEYS', value: files.join(',') }],
     mounts: [{ name, mountPath: FOLDER, readOnly: true }],
@@ -84,9 +91,9 @@ export function mountKeys(request: KeyRequest): KeyCustody {
  */
 export function shareKeys(request: KeyRequest, held: string): KeyCustody {
   const { containers } = request;
-  const addresses = held.split(',').map((file) => file.split('=')[0]);
+  const addresses = held.split(',').map((file) => parseKeyName(file.replace(/=.*/, ''))?.upstream);
   const keys = keysOf(request).map((key) => {
-    const routes = containers.flatMap((routed) => routed.routes[key.provider.name] ?? []);
+    const routes = containers.flatMap((routed) => routeIn(routed, key) ?? []);
     return { ...key, route: routes.find(({ address }) => addresses.includes(address)) };
   });
   return {
@@ -97,10 +104,21 @@ export function shareKeys(request: KeyRequest, held: string): KeyCustody {
 }
 
 function keysOf({ entries, providers }: KeyRequest): Omit<Key, 'route'>[] {
-  return providers.flatMap((provider) => {
-    const { name: secret, entry = provider.keyVariable } = entries.get(provider.name) ?? {};
-    return secret === undefined || entry === undefined ? [] : [{ provider, secret, entry }];
+  const keyed = providers.filter(({ name, keyVariable }) => keyVariable !== undefined && entries.has(name));
+  const names = new Set([...keyed.map(({ name }) => name), ...entries.keys()]);
+  return [...names].flatMap((name) => {
+    const provider = keyed.find((each) => each.name === name);
+    const { name: secret, entry = provider?.keyVariable ?? name, form } = entries.get(name) ?? {};
+    return secret === undefined ? [] : { name, provider, secret, entry, form };
   });
+}
+
+/** Returns a container's route to the key's upstream, or undefined if its calls there do not go through the sidecar. */
+function routeIn(
+  { routes }: RoutedContainer,
+  { name, provider }: Omit<Key, 'route'>,
+): ProviderRoute | undefined {
+  return provider === undefined ? { address: name, baseUrl: '' } : routes[name];
 }
 
 /**
@@ -116,6 +134,7 @@ function pathOf({ secret, entry }: Key): string {
  * sent to the provider, or a provider's key to the gateway.
  */
 function routeOf(key: Omit<Key, 'route'>, containers: readonly RoutedContainer[]): ProviderRoute | undefined {
+  if (key.provider === undefined) return { address: key.name, baseUrl: '' };
   const { name, keyVariable } = key.provider;
   const routed = containers.filter(({ routes }) => routes[name] !== undefined);
   const referring = routed.find(({ container }) => variablesOf(key, container).length > 0);
@@ -127,7 +146,7 @@ function routeOf(key: Omit<Key, 'route'>, containers: readonly RoutedContainer[]
   return (referring ?? (isClear ? routed[0] : replaced))?.routes[name];
 }
 
-function describeUnused({ provider: { name }, route }: Key): string[] {
+function describeUnused({ name, route }: Key): string[] {
   if (route !== undefined) return [];
   return [
     `the key for ${name} is not used, because the provider's address is unknown; set its base URL in flyball.dev/upstreams`,
@@ -138,12 +157,12 @@ function describeUnused({ provider: { name }, route }: Key): string[] {
  * Returns the container's variables to replace with a placeholder: all that refer to the Secret entry, or else the
  * provider's key variable. In the latter case, a container that calls a different address keeps its own key.
  */
-function placeholdersOf(key: Key, { container, routes }: RoutedContainer): string[] {
-  const { name, keyVariable } = key.provider;
-  const route = routes[name];
-  if (route === undefined || keyVariable === undefined) return [];
-  const own = variablesOf(key, container);
-  if (own.length > 0) return own;
+function placeholdersOf(key: Key, routed: RoutedContainer): string[] {
+  const route = routeIn(routed, key);
+  if (route === undefined) return [];
+  const own = variablesOf(key, routed.container);
+  const keyVariable = key.provider?.keyVariable;
+  if (own.length > 0 || keyVariable === undefined) return own;
   return route.baseUrl === key.route?.baseUrl ? [keyVariable] : [];
 }
 
@@ -171,6 +190,7 @@ function warningsOf(keys: readonly Key[], { containers, volumes }: KeyRequest): 
  * the base URLs in `env` alone, because containers with different `envFrom` sources usually have the same URL.
  */
 function describeOtherUrls(key: Key, containers: readonly RoutedContainer[]): string[] {
+  if (key.provider === undefined) return [];
   const { name, baseUrlVariables } = key.provider;
   const urlOf = (routed: RoutedContainer | undefined): string | undefined =>
     routed?.container.env?.findLast((each) => baseUrlVariables.includes(each.name))?.value;
@@ -185,12 +205,9 @@ function describeOtherUrls(key: Key, containers: readonly RoutedContainer[]): st
     );
 }
 
-function describeLeak(
-  key: Key,
-  { container, routes }: RoutedContainer,
-  volumes: readonly Volume[],
-): string[] {
-  const { name } = key.provider;
+function describeLeak(key: Key, routed: RoutedContainer, volumes: readonly Volume[]): string[] {
+  const { container } = routed;
+  const { name } = key;
   const keeps = `the container ${container.name} still has the key for ${name}`;
   const mounted = volumes.find(
     (volume) =>
@@ -198,7 +215,7 @@ function describeLeak(
   );
   if (mounted !== undefined)
     return [`${keeps}, in the volume ${mounted.name}; remove the Secret ${key.secret} from that volume`];
-  return routes[name] === undefined && variablesOf(key, container).length > 0
+  return routeIn(routed, key) === undefined && variablesOf(key, container).length > 0
     ? [`${keeps}, because its calls to that provider do not go through the sidecar`]
     : [];
 }
@@ -216,11 +233,15 @@ function containsKey({ secret, projected }: Volume, key: Key): boolean {
 
 /** Explains why the sidecar cannot hold the keys that a pod's annotation lists, and how to fix that. */
 export function findKeyProblem(
-  { providerKeys }: PodKeyValues,
+  { providerKeys, upstreams }: PodKeyValues,
   providers: readonly ProviderAddress[],
 ): string | undefined {
   const names = providers.flatMap(({ name, keyVariable }) => (keyVariable === undefined ? [] : name));
-  const unknown = [...(providerKeys?.keys() ?? [])].find((name) => !names.includes(name));
-  if (unknown === undefined) return undefined;
-  return `the annotation ${POD_KEYS.providerKeys.key} names an unknown provider; ${suggestProvider(unknown, names)}`;
+  const listed = [...(providerKeys?.keys() ?? [])];
+  const unknown = listed.findIndex((name) => !names.includes(name) && !upstreams?.has(name));
+  const written = listed[unknown];
+  if (written === undefined) return undefined;
+  // The name may be a pasted key, so the message gives its position.
+  const fix = suggestProvider(written, [...(upstreams?.keys() ?? []), ...names]);
+  return `entry ${unknown + 1} of the annotation ${POD_KEYS.providerKeys.key} names neither a provider nor an upstream in ${POD_KEYS.upstreams.key}; ${fix}`;
 }

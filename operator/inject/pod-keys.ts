@@ -8,8 +8,9 @@ import { CALL_SETTINGS, STANDARD_OUTPUT } from '../../lib/agent-env/call-setting
 import { name, upstreams } from '../../lib/runtime/name-parsers.ts';
 import { boolean, bytes, oneOf, type SettingParser, urls } from '../../lib/runtime/setting-parsers.ts';
 import { describeFix, type SettingRow, type SettingsOf } from '../../lib/runtime/settings.ts';
-import { configMapEntry, secretEntries } from './entry-reference.ts';
+import { configMapEntry } from './entry-reference.ts';
 import { INJECTION_SETTINGS } from './injection-settings.ts';
+import { keyEntries } from './key-entries.ts';
 import type { EnvVariable, Pod } from './pod.ts';
 import { quantity } from './quantity.ts';
 
@@ -88,9 +89,9 @@ export const POD_KEYS = {
   providerKeys: {
     key: `${PREFIX}provider-keys`,
     kind: 'annotation',
-    parser: secretEntries(),
+    parser: keyEntries(),
     otherwise: 'the agent keeps its own keys',
-    doc: 'The Secrets with [API keys that only the sidecar receives](../kubernetes/security.md#provider-keys). The agent gets a placeholder instead of each key.',
+    doc: 'The Secrets with [API keys that only the sidecar receives](../kubernetes/security.md#provider-keys). `NAME` is a provider, or [an upstream from `flyball.dev/upstreams`](../guides/hide-api-keys.md#hide-the-credential-of-a-tool). The agent gets a placeholder instead of each key.',
   },
   forwardProxy: {
     key: `${PREFIX}forward-proxy`,
@@ -138,6 +139,7 @@ export const POD_KEYS = {
   }),
   strictCaps: toAnnotation(CALL_SETTINGS.strictCaps),
   awsSigning: toAnnotation(CALL_SETTINGS.awsSigning),
+  keyRoutes: toAnnotation(CALL_SETTINGS.keyRoutes),
   websockets: toAnnotation(CALL_SETTINGS.websockets),
   longDenials: toAnnotation(CALL_SETTINGS.longDenials),
   upstreamTimeout: toAnnotation(CALL_SETTINGS.upstreamTimeout),

@@ -221,7 +221,7 @@ export const SIDECAR_SETTINGS = {
   providerKeys: {
     env: 'FLYBALL_PROVIDER_KEYS',
     parser: pairs('NAME=FILE', 'openai=/var/run/flyball-keys/llm-keys/OPENAI_API_KEY'),
-    doc: 'The file with the real API key of each provider or upstream. A caller sends only a placeholder key or a gateway token, and the sidecar replaces that with the real key. Set by injection in a pod. See docs/kubernetes/security.md#provider-keys.',
+    doc: 'The file with the key of each provider or upstream, which the sidecar adds to its calls. To send a key in another header or as a Basic password, write NAME:HEADER=FILE or NAME:basic:USER=FILE. Set by injection in a pod. See docs/guides/hide-api-keys.md.',
   },
   podCas: {
     env: 'FLYBALL_POD_CAS',

@@ -286,7 +286,8 @@ async function start(
  */
 async function openDestinations(settings: SidecarSettings, parts: SidecarParts, lifecycle: Lifecycle) {
   const opened = openUpstreams(settings, parts.providers, parts.upstreams, parts.log);
-  const table = parts.heldKeys === undefined ? opened : withStoredKeys(opened, parts.heldKeys, parts.log);
+  const table =
+    parts.heldKeys === undefined ? opened : withStoredKeys(opened, parts.heldKeys, settings, parts.log);
   lifecycle.onStop('upstreams', table.close, CLOSE_GRACE_MS);
   let relayed: RelayFrontEnd | undefined;
   const relay = async (): Promise<RelayFrontEnd> => {

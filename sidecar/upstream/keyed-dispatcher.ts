@@ -1,9 +1,5 @@
-// A dispatcher for a provider whose API key the sidecar holds. It replaces the client's placeholder with the key, and
-// masks the key in the response.
+// A dispatcher for an upstream whose key the sidecar holds. It adds the key to a request, and masks it in the response.
 
-import { KEY_PLACEHOLDER } from '../../lib/agent-env/key-placeholder.ts';
-import type { Service } from '../protocol/protocol.ts';
-import { OTHER_SERVICE } from '../protocol/providers.ts';
 import { NO_BYTES } from '../transport/http1/body-piece.ts';
 import type {
   Dispatcher,
@@ -14,90 +10,57 @@ import type {
 } from '../transport/http1/dispatcher.ts';
 import { type Fields, fieldValue, withoutFields } from '../transport/http1/fields.ts';
 import type { ResponseHead } from '../transport/http1/head.ts';
+import { fillSlot, findKeySlots, isEchoed, type KeyedHead, type KeyUse } from './key-slot.ts';
 import type { ProviderKey } from './provider-key.ts';
 import { UnsentError } from './upstream-error.ts';
 
-type KeyPlaces = Pick<Service, 'keyHeaders' | 'keyParameter'>;
+/** A key, with the rules for lending it. ../front-ends/http/key-lending.ts applies them before a call is admitted. */
+export type HeldKey = KeyUse & {
+  readonly source: Pick<ProviderKey, 'read'>;
+  /** The globs of --key-routes. */
+  readonly openRoutes: readonly string[];
+  /** Set if nobody named the upstream's address, which is then this provider's default. */
+  readonly assumedProvider?: string | undefined;
+};
 
-const AT_TOOL_SERVER: KeyPlaces = { keyHeaders: ['authorization', 'x-api-key', 'api-key'] };
-
-/** Where a service may get a key of the sidecar's. The first header is the default. */
-export function keyPlacesOf(service: Service): KeyPlaces {
-  return service === OTHER_SERVICE ? AT_TOOL_SERVER : service;
-}
-
-/** The optional authentication scheme before a key in a header. */
-const SCHEME = /^(?:[Bb]earer +)?$/;
-
-/** Replaces the placeholder with the stored API key. A request without the placeholder is forwarded unchanged. */
+/** Adds a key to each request that borrows it. Any other request is forwarded unchanged. */
 export class KeyedDispatcher implements Dispatcher {
   readonly #inner: Dispatcher;
-  readonly #places: KeyPlaces;
-  readonly #key: Pick<ProviderKey, 'read'>;
-  readonly #placeholder: string;
+  readonly #key: HeldKey;
 
-  constructor(
-    inner: Dispatcher,
-    places: KeyPlaces,
-    key: Pick<ProviderKey, 'read'>,
-    placeholder = KEY_PLACEHOLDER,
-  ) {
+  /** `inner` must send only to the origin that the key was configured for. It may add other keys. */
+  constructor(inner: Dispatcher, key: HeldKey) {
     this.#inner = inner;
-    this.#places = places;
     this.#key = key;
-    this.#placeholder = placeholder;
   }
 
-  dispatch(given: OutgoingRequest, handler: ResponseHandler): Transfer {
-    const request = withoutKeyParameter(given, this.#places, this.#placeholder);
-    if (!request.fields.some((_, at) => this.#isPlaceholder(request.fields, at)))
-      return this.#inner.dispatch(given, handler);
-    const read = this.#key.read();
+  /** Lists the keys that this request asks `dispatcher` for. */
+  static keysFor(dispatcher: Dispatcher, request: KeyedHead): HeldKey[] {
+    if (!(dispatcher instanceof KeyedDispatcher)) return [];
+    const inner = KeyedDispatcher.keysFor(dispatcher.#inner, request);
+    return findKeySlots(request, dispatcher.#key) === undefined ? inner : [dispatcher.#key, ...inner];
+  }
+
+  dispatch(request: OutgoingRequest, handler: ResponseHandler): Transfer {
+    const slotted = findKeySlots(request, this.#key);
+    if (slotted === undefined || isEchoed(request)) return this.#inner.dispatch(request, handler);
+    const read = this.#key.source.read();
     if (read.kind === 'missing') return failSoon(handler, new UnsentError(read.problem));
-    const keyed = request.fields.map((text, at) =>
-      this.#isPlaceholder(request.fields, at) ? text.slice(0, -this.#placeholder.length) + read.key : text,
-    );
+    const fields = withoutFields(slotted.fields, ['accept-encoding']);
+    let masked = new MaskedResponse(handler, read.key);
+    for (const slot of slotted.slots) {
+      const { value, secret } = fillSlot(slot, read.key);
+      fields.push(slot.header, value);
+      if (secret !== read.key) masked = new MaskedResponse(masked, secret);
+    }
     // Disable compression, because the key cannot be masked in a compressed response.
-    const fields = [...withoutFields(keyed, ['accept-encoding']), 'accept-encoding', 'identity'];
-    return this.#inner.dispatch({ ...request, fields }, new MaskedResponse(handler, read.key));
+    fields.push('accept-encoding', 'identity');
+    return this.#inner.dispatch({ ...request, target: slotted.target, fields }, masked);
   }
 
   destroy(): Promise<void> {
     return this.#inner.destroy();
   }
-
-  /**
-   * Matches the placeholder only in the provider's API key headers. The key must not go into other headers, because the
-   * provider may store them or show them to a model.
-   */
-  #isPlaceholder(fields: Fields, at: number): boolean {
-    const value = fields[at] ?? '';
-    return (
-      at % 2 === 1 &&
-      value.endsWith(this.#placeholder) &&
-      SCHEME.test(value.slice(0, -this.#placeholder.length)) &&
-      this.#places.keyHeaders.includes(fields[at - 1]?.toLowerCase() ?? '')
-    );
-  }
-}
-
-/** Moves a placeholder from the query to a header, because intermediate servers log queries. */
-function withoutKeyParameter(
-  request: OutgoingRequest,
-  { keyHeaders: [header], keyParameter }: KeyPlaces,
-  placeholder: string,
-): OutgoingRequest {
-  const queryAt = request.target.indexOf('?');
-  if (keyParameter === undefined || header === undefined || queryAt < 0) return request;
-  const all = request.target.slice(queryAt + 1).split('&');
-  const others = all.filter((pair) => pair !== `${keyParameter}=${placeholder}`);
-  if (others.length === all.length) return request;
-  const path = request.target.slice(0, queryAt);
-  return {
-    ...request,
-    target: others.length === 0 ? path : `${path}?${others.join('&')}`,
-    fields: [...withoutFields(request.fields, [header]), header, placeholder],
-  };
 }
 
 /** Fails the transfer asynchronously, because the caller records the call only after dispatching it. */
@@ -116,7 +79,7 @@ export const MIN_UNIQUE_LENGTH = 16;
 
 /**
  * Replaces each character of the key with `*`, so lengths do not change. Buffers only bytes that may be the start of
- * the key.
+ * the key. Removes cookies, because the cookie of a session that the key has opened would work without the sidecar.
  */
 export class MaskedResponse implements ResponseHandler {
   readonly #handler: ResponseHandler;
@@ -158,9 +121,9 @@ export class MaskedResponse implements ResponseHandler {
     this.#handler.onError(error);
   }
 
-  onSwitched({ fields, stream }: Switched): void {
+  onSwitched({ fields, stream, mask: maskOther }: Switched): void {
     if (this.#key.length < MIN_UNIQUE_LENGTH) this.#treatment = 'pass';
-    const mask = (message: Buffer): Buffer => this.#mask(message);
+    const mask = (message: Buffer): Buffer => this.#mask(maskOther?.(message) ?? message);
     this.#handler.onSwitched?.({ fields: this.#maskFields(fields), stream, mask });
   }
 
@@ -169,7 +132,9 @@ export class MaskedResponse implements ResponseHandler {
   }
 
   #maskFields(fields: Fields): Fields {
-    return fields.map((text, at) => (at % 2 === 0 ? text : this.#maskText(text)));
+    return withoutFields(fields, ['set-cookie']).map((text, at) =>
+      at % 2 === 0 ? text : this.#maskText(text),
+    );
   }
 
   /** Returns the buffered bytes and `data`, masked. */

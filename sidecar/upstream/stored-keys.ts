@@ -7,6 +7,7 @@ import { splitUrl } from '../../core/providers/catalog.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
 import type { Dispatcher } from '../transport/http1/dispatcher.ts';
+import { type KeyRuleSettings, keyRulesOf } from './key-rules.ts';
 import { KeyedDispatcher } from './keyed-dispatcher.ts';
 import type { Upstream } from './upstream.ts';
 
@@ -31,6 +32,7 @@ const PLACEHOLDER_FORWARDED =
 
 export class StoredKeys {
   readonly #keys: readonly BoundKey[];
+  readonly #rulesOf: (upstream: Upstream) => ReturnType<typeof keyRulesOf>;
   readonly #log: Pick<Log, 'warn'>;
   readonly #warned = new Set<string>();
 
@@ -40,8 +42,10 @@ export class StoredKeys {
       upstreams,
       providers,
     }: { readonly upstreams: ReadonlyMap<string, Upstream>; readonly providers: readonly Provider[] },
+    settings: KeyRuleSettings,
     log: Pick<Log, 'warn'>,
   ) {
+    this.#rulesOf = (upstream) => keyRulesOf(upstream, providers, settings);
     this.#log = log;
     this.#keys = keys.map((key) => {
       const redirected = key.providers.flatMap((provider) => {
@@ -66,8 +70,16 @@ export class StoredKeys {
     );
     const dispatcher = keys.reduce(
       (inner, { key, placeholder }) =>
-        new KeyedDispatcher(inner, service, { read: () => ({ kind: 'key', key }) }, placeholder),
-      this.#warningOfPlaceholders(upstream),
+        new KeyedDispatcher(inner, {
+          ...this.#rulesOf(upstream),
+          service,
+          placeholder,
+          source: { read: () => ({ kind: 'key', key }) },
+        }),
+      // A key from FLYBALL_PROVIDER_KEYS must stay visible to `KeyedDispatcher.keysFor`.
+      upstream.dispatcher instanceof KeyedDispatcher
+        ? upstream.dispatcher
+        : this.#warningOfPlaceholders(upstream),
     );
     const withKeys = (value: string): string =>
       keys.reduce((text, { key, placeholder }) => text.replace(placeholder, () => key), value);

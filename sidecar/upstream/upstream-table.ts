@@ -3,6 +3,8 @@
 import { defaultOrigin } from '../../core/providers/catalog.ts';
 import { providerOf, providersBeside, upstreamProblem } from '../../lib/agent-env/base-urls.ts';
 import { knownEnvironments, PROXY_VARIABLES } from '../../lib/agent-env/container-variables.ts';
+import { KEY_NAME_FORMS, type KeyName, parseKeyName } from '../../lib/agent-env/key-name.ts';
+import { KEY_PLACEHOLDER } from '../../lib/agent-env/key-placeholder.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import type { UpstreamUrl } from '../../lib/runtime/name-parsers.ts';
 import { type Egress, type ProxySettings, proxyFromEnv } from '../../lib/runtime/outbound/egress.ts';
@@ -18,7 +20,8 @@ import type {
   Transfer,
 } from '../transport/http1/dispatcher.ts';
 import { dispatchWithFallback } from './fallback.ts';
-import { KeyedDispatcher, keyPlacesOf } from './keyed-dispatcher.ts';
+import { type KeyRuleSettings, keyRulesOf } from './key-rules.ts';
+import { KeyedDispatcher } from './keyed-dispatcher.ts';
 import { PodCas } from './pod-cas.ts';
 import { ProviderKey } from './provider-key.ts';
 import { type StoredKey, StoredKeys } from './stored-keys.ts';
@@ -100,26 +103,43 @@ export function openUpstreams(
 type OpeningTable = Pick<UpstreamTable, 'catalog' | 'providers'> &
   Readonly<Record<'upstreams' | 'opened', Map<string, Upstream>>>;
 
-/** @throws Problem (INVALID) if a key names no upstream. */
+/** @throws Problem (INVALID) if a key names no upstream, or an upstream has two keys. */
 function addKeys(
   { upstreams, opened, catalog, providers }: OpeningTable,
-  { providerKeys = new Map() }: SidecarSettings,
+  settings: SidecarSettings,
   log: Pick<Log, 'warn'>,
 ): void {
-  for (const [address, file] of providerKeys) {
+  for (const [address, { form, file }] of readKeyFiles(settings)) {
     const provider = providerOf(providers, address);
     const meant = upstreams.get(address) ?? catalog.get(address);
-    if (meant === undefined)
-      throw new Problem(
-        'INVALID',
-        `FLYBALL_PROVIDER_KEYS: ${address} is not the address of a provider or an upstream`,
-      );
-    const key = new ProviderKey(provider?.name ?? address, file, log);
-    const dispatcher = new KeyedDispatcher(meant.dispatcher, provider ?? keyPlacesOf(meant.service), key);
+    if (meant === undefined) throw invalidKeys(`${address} is not the address of a provider or an upstream`);
+    const dispatcher = new KeyedDispatcher(meant.dispatcher, {
+      ...keyRulesOf(meant, providers, settings),
+      service: provider ?? meant.service,
+      form,
+      placeholder: KEY_PLACEHOLDER,
+      source: new ProviderKey(provider?.name ?? address, file, log),
+    });
     const keyed = { ...meant, dispatcher };
     if (provider === undefined) upstreams.set(address, keyed);
     else for (const each of [upstreams, opened]) shareKey(each, keyed, provider, !upstreams.has(address));
   }
+}
+
+/** Returns each key's file and form, by the address of its upstream. */
+function readKeyFiles({ providerKeys }: SidecarSettings) {
+  const files = new Map<string, Pick<KeyName, 'form'> & { readonly file: string }>();
+  for (const [written, file] of providerKeys ?? []) {
+    const name = parseKeyName(written);
+    if (name === undefined) throw invalidKeys(`${written} must have the form ${KEY_NAME_FORMS}`);
+    if (files.has(name.upstream)) throw invalidKeys(`${name.upstream} has more than one key`);
+    files.set(name.upstream, { form: name.form, file });
+  }
+  return files;
+}
+
+function invalidKeys(problem: string): Problem {
+  return new Problem('INVALID', `FLYBALL_PROVIDER_KEYS: ${problem}`);
 }
 
 function onDemand(opened: Map<string, Upstream>, open: (name: string) => Upstream | undefined) {
@@ -135,9 +155,10 @@ function onDemand(opened: Map<string, Upstream>, open: (name: string) => Upstrea
 export function withStoredKeys(
   table: UpstreamTable,
   keys: readonly StoredKey[],
+  settings: KeyRuleSettings,
   log: Pick<Log, 'warn'>,
 ): UpstreamTable {
-  const heldKeys = new StoredKeys(keys, table, log);
+  const heldKeys = new StoredKeys(keys, table, settings, log);
   const upstreams = new Map([...table.upstreams].map(([name, each]) => [name, heldKeys.attach(each)]));
   const catalog = onDemand(new Map(), (name) => {
     const upstream = table.catalog.get(name);

@@ -24,6 +24,7 @@ const ANNOTATIONS: Partial<Record<keyof typeof POD_KEYS, string>> = {
   providerKeys: 'openai=llm',
   upstreamCa: 'company',
   decisionLog: 'true',
+  keyRoutes: '/v1/fine_tuning/*',
   websockets: 'off',
   awsSigning: 'any',
   longDenials: 'retry',

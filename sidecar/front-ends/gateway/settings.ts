@@ -75,14 +75,6 @@ export const GATEWAY_SETTINGS = {
     default: 'reserved',
     doc: 'Who may use an agent name that was assigned with flyball token --agent. With reserved, only callers whose token was issued for that name may use it. With shared, any caller may.',
   },
-  keyRoutes: {
-    flag: '--key-routes',
-    env: 'FLYBALL_GATEWAY_KEY_ROUTES',
-    parser: globs('PATH', /^[/*][\x21-\x7e]*$/, '/v1/fine_tuning/*'),
-    doc:
-      "Further API paths on which callers may use the gateway's provider keys; * allows " +
-      "all. Because callers share those keys, they can access each other's data under these paths.",
-  },
   forwardHeaders: {
     flag: '--forward-headers',
     env: 'FLYBALL_GATEWAY_FORWARD_HEADERS',

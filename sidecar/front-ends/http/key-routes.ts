@@ -1,5 +1,5 @@
-// The routes on which a gateway lends a provider's key, and what each does with the objects that the provider stores.
-// A test takes every route of the official SDKs, and fails on one that is neither here nor known to be denied.
+// The routes on which a sidecar or a gateway lends a provider's key, and what each does with the objects that the provider
+// stores. A test takes every route of the official SDKs, and fails on one that is neither here nor known to be denied.
 
 import type { Service } from '../../protocol/protocol.ts';
 import { routeOf } from '../../protocol/route.ts';
@@ -47,6 +47,8 @@ const PATTERNS: readonly (readonly [KeyRouteKind, string])[] = [
   ['use', `GET ${MODEL}/operations/ID`],
   ['call', '(?:GET|HEAD) (?:/publishers/NAME)?/models(?:/(?!.*operations).+)?'],
   ['call', '(?:GET|HEAD) /api/(?:hello|ps|tags|version)'],
+  // Without these, Claude Code would run without its organization's managed settings.
+  ['call', 'GET /api/claude_code/(?:settings|policy_limits)'],
   ['call', 'POST /(?:messages/count_tokens|(?:responses|chat/completions)/input_tokens)'],
   ['call', 'POST /(?:tokenize|tokenize-text|detokenize|apply-template|api/show)'],
   ['call', `POST ${MODEL}:(?:countTokens|computeTokens|fetchPredictOperation)`],

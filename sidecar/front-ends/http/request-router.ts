@@ -55,6 +55,7 @@ import {
   type TrackedRequest,
 } from './forward-front-end.ts';
 import { SOCKETS_NOT_LOADED, unknownRoute, upgradeNotForwarded } from './http-denials.ts';
+import { denyBorrowing } from './key-lending.ts';
 import type { NextSidecar } from './next-sidecar.ts';
 import { DECISIONS_PATH, serveOwnRoute } from './own-routes.ts';
 import { ProxiedRequest } from './proxied-request.ts';
@@ -282,9 +283,22 @@ export class RequestRouter implements RequestHandler {
     // Routing comes first, because it removes a user token that only the joined sidecar can verify.
     const route = this.#options.next?.route(given, target, named);
     const upstream = route?.upstream ?? named;
-    this.#admitAtHost({ messages: route?.messages ?? given, target, upstream }, (allowed) =>
-      this.#serveRouted(allowed, target, upstream, filter),
-    );
+    const messages = route?.messages ?? given;
+    const reason = this.#denyBorrowing(messages, target, upstream);
+    if (reason !== undefined)
+      denyRequest(this.#context, new ProxiedRequest(this.#context, messages, target, upstream), reason);
+    else
+      this.#admitAtHost({ messages, target, upstream }, (allowed) =>
+        this.#serveRouted(allowed, target, upstream, filter),
+      );
+  }
+
+  /** A gateway's callers are checked at its boundary instead. */
+  #denyBorrowing(messages: Messages, target: UpstreamTarget, upstream: Upstream): Denial | undefined {
+    const { request } = messages;
+    if (request.authenticated !== undefined && this.#boundary !== undefined) return undefined;
+    const isSocket = this.#socketKindOf(messages, target, upstream) !== undefined;
+    return denyBorrowing({ request, target, upstream, isSocket });
   }
 
   /** Calls `proceed` once the rules on the upstream's host allow the call, or immediately if they do not apply. */

@@ -6,7 +6,7 @@ import { startInternet } from '../capture/internet.ts';
 import { flyball, nodeCommand } from '../flyball.ts';
 
 const KEYS = {
-  OPENAI_API_KEY: 'secret-of-openai-0123',
+  OPENAI_API_KEY: 'sk-proj-secret-of-openai-0123',
   ANTHROPIC_API_KEY: 'secret-of-anthropic-0123',
   ANTHROPIC_AUTH_TOKEN: 'secret-token-of-anthropic',
   GEMINI_API_KEY: 'secret-of-gemini-0123',
@@ -35,20 +35,22 @@ it("each key is sent only to its own provider, by base URL or capture, and none 
     for (const base of ['https://dashscope.aliyuncs.com', env.FLYBALL_URL + '/alibaba-cn'])
       await post(base + '/compatible-mode/v1/chat/completions', bearer('DASHSCOPE_API_KEY'));
     await post('https://api.anthropic.com/v1/messages', { 'x-api-key': env.ANTHROPIC_API_KEY, ...bearer('ANTHROPIC_AUTH_TOKEN') });
-    await post('https://api.anthropic.com/api/claude_code/settings', { 'x-api-key': env.ANTHROPIC_API_KEY });
+    await fetch('https://api.anthropic.com/api/claude_code/settings', { headers: { 'x-api-key': env.ANTHROPIC_API_KEY } });
     await post('https://dashscope.aliyuncs.com/unknown', bearer('DASHSCOPE_API_KEY'));
     await post('https://generativelanguage.googleapis.com/v1beta/models/m:generateContent?key=' + env.GEMINI_API_KEY);
     await post('https://api.groq.com/openai/v1/chat/completions', bearer('OPENAI_API_KEY'));
     await post('https://acme.openai.azure.com/openai/v1/chat/completions', bearer('OPENAI_API_KEY'));`,
     { HTTPS_PROXY: internet.proxyUrl, NODE_EXTRA_CA_CERTS: internet.caFile },
   );
-  const received = internet.requests.map(({ headers }) => JSON.stringify(headers).match(/secret[\w-]+/g));
+  const received = internet.requests.map(({ headers }) =>
+    JSON.stringify(headers).match(/(?:sk-proj-)?secret[\w-]+/g),
+  );
   expect(received).toEqual([
     [KEYS.OPENAI_API_KEY],
     [KEYS.GROQ_API_KEY],
     [KEYS.DASHSCOPE_API_KEY],
     [KEYS.DASHSCOPE_API_KEY],
-    [KEYS.ANTHROPIC_API_KEY, KEYS.ANTHROPIC_AUTH_TOKEN],
+    [KEYS.ANTHROPIC_AUTH_TOKEN, KEYS.ANTHROPIC_API_KEY],
     [KEYS.ANTHROPIC_API_KEY],
     null,
     [KEYS.GEMINI_API_KEY],
@@ -57,6 +59,20 @@ it("each key is sent only to its own provider, by base URL or capture, and none 
   ]);
   expect(Object.values(KEYS).filter((key) => (out + err).includes(key))).toEqual([]);
   expect(err).toMatch(/the sidecar stores OPENAI_API_KEY, .*GROQ_API_KEY/);
+});
+
+it('the key of an LLM gateway whose URL Flyball cannot see is not sent to the provider', async () => {
+  const internet = await startInternet();
+  onTestFinished(internet.close);
+  const script = `await post(env.OPENAI_BASE_URL + '/chat/completions', bearer('OPENAI_API_KEY'));`;
+  const env = {
+    OPENAI_API_KEY: 'sk-ZmFrZS1saXRlbGxtLWtleQ',
+    HTTPS_PROXY: internet.proxyUrl,
+    NODE_EXTRA_CA_CERTS: internet.caFile,
+  };
+  expect((await run(script, env)).out).toMatch(/^403 .*--upstream openai=URL/);
+  expect(internet.requests).toEqual([]);
+  expect((await run(script, env, '--upstream', 'openai=https://gateway.test/v1')).out).toMatch(/^200 /);
 });
 
 it('a call that bypasses the sidecar gets 401, and a response that quotes the key is masked', async () => {
@@ -71,5 +87,5 @@ it('a call that bypasses the sidecar gets 401, and a response that quotes the ke
     '--capture',
     'off',
   );
-  expect(out).toMatch(new RegExp(`^200 Bearer \\*+\n401 Bearer \\w+-${KEY_PLACEHOLDER}\n$`));
+  expect(out).toMatch(new RegExp(`^200 Bearer \\*+\n401 Bearer sk-proj-\\w+-${KEY_PLACEHOLDER}\n$`));
 });

@@ -161,7 +161,10 @@ it.each([
   const own = ownUpstreams(env);
   const urls = own.kind === 'found' ? own.urls : new Map();
   const table = openUpstreams({ ...defaultSettings(), upstreams }, PROVIDERS, urls, SILENT);
-  const hosts = new HostTable(withStoredKeys(table, hold(env, upstreams).keys, SILENT), env);
+  const hosts = new HostTable(
+    withStoredKeys(table, hold(env, upstreams).keys, defaultSettings(), SILENT),
+    env,
+  );
   const keyed = CALLS.filter((call) => {
     const { protocol, host, pathname } = new URL(call);
     const place = hosts
@@ -184,7 +187,9 @@ it('warns once when a placeholder is sent to a provider that the stored key is n
   const { keys, env } = hold({ OPENAI_API_KEY: KEY });
   const warnings: object[] = [];
   const table = openUpstreams(defaultSettings(), PROVIDERS, new Map(), SILENT);
-  const { heldKeys } = withStoredKeys(table, keys, { warn: (_, fields) => warnings.push({ ...fields }) });
+  const { heldKeys } = withStoredKeys(table, keys, defaultSettings(), {
+    warn: (_, fields) => warnings.push({ ...fields }),
+  });
   const sent: OutgoingRequest[] = [];
   const dispatcher = { dispatch: (request: OutgoingRequest) => sent.push(request) } as never;
   const request = { target: '/', fields: ['authorization', `Bearer ${env.OPENAI_API_KEY}`] } as never;

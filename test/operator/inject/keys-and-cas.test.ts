@@ -239,11 +239,58 @@ describe('a provider API key', () => {
     ['openai=sk-proj-PASTED', 'must name one Secret for each provider'],
     ['sk-PASTED', 'must name one Secret for each provider'],
     ['openai=llm/../PASTED', 'must name one Secret for each provider'],
-    ['sk-PASTED=llm', 'names an unknown provider; use openai, anthropic or another name'],
+    [
+      'sk-PASTED=llm',
+      'names neither a provider nor an upstream in flyball.dev/upstreams; use openai, anthropic or another name',
+    ],
   ])('is rejected without being printed: %s', (value, problem) => {
     const { injection } = decide(keys(value), [{}]);
     expect(injection).toEqual({ kind: 'refused', problem: expect.stringContaining(problem) });
     expect(JSON.stringify(injection)).not.toContain('PASTED');
+  });
+});
+
+describe('the key of a declared upstream', () => {
+  const UPSTREAMS = { 'flyball.dev/upstreams': 'kb=http://kb.tools.svc/mcp,github=https://github.com/acme' };
+
+  it.each([
+    ['kb=llm/token', 'kb=/var/run/flyball-keys/llm/token'],
+    ['kb=llm', 'kb=/var/run/flyball-keys/llm/kb'],
+    ['kb:X-Kb-Key=llm/token', 'kb:x-kb-key=/var/run/flyball-keys/llm/token'],
+    ['github:basic:bot=llm/token', 'github:basic:bot=/var/run/flyball-keys/llm/token'],
+  ])('is mounted only in the sidecar: %s', (annotation, files) => {
+    const { told, spec, warnings } = inject({ ...UPSTREAMS, ...keys(annotation) }, [{}]);
+    expect([told.FLYBALL_PROVIDER_KEYS, warnings]).toEqual([files, []]);
+    expect(JSON.stringify(spec.containers)).not.toContain('flyball-keys');
+  });
+
+  it('is replaced with a placeholder in every variable that reads its Secret entry', () => {
+    const { agents } = inject({ ...UPSTREAMS, ...keys('kb=llm/token') }, [
+      { env: [fromSecret('KB_TOKEN', 'token'), fromSecret('OTHER', 'OTHER')] },
+      { envFrom: [{ secretRef: { name: 'llm' } }] },
+    ]);
+    expect(agents).toMatchObject([
+      { KB_TOKEN: KEY_PLACEHOLDER, OTHER: 'kept' },
+      { token: KEY_PLACEHOLDER, OTHER: 'kept' },
+    ]);
+  });
+
+  it('triggers a warning if a container mounts its Secret', () => {
+    const container = { volumeMounts: [{ name: 'files', mountPath: '/keys' }] };
+    const volume = { name: 'files', secret: { secretName: 'llm' } };
+    expect(inject({ ...UPSTREAMS, ...keys('kb=llm/token') }, [container], [volume]).warnings).toEqual([
+      expect.stringContaining('still has the key for kb, in the volume files'),
+    ]);
+  });
+
+  it.each([
+    ['kb=llm,githb=llm', /^entry 2 .* flyball.dev\/upstreams; did you mean "github"/],
+    ['kb:basic=llm', /NAME:basic:USER/],
+    ['kb:host=llm', /NAME:HEADER/],
+    ['kb=llm,kb:x-key=llm', /each provider or upstream once/],
+  ])('is rejected with the fix: %s', (annotation, problem) => {
+    const { injection } = decide({ ...UPSTREAMS, ...keys(annotation) }, [{}]);
+    expect(injection).toEqual({ kind: 'refused', problem: expect.stringMatching(problem) });
   });
 });
 

@@ -1,18 +1,23 @@
 // A provider key that only the sidecar has, tested through a complete sidecar.
 
+import { once } from 'node:events';
 import { mkdirSync, rmSync } from 'node:fs';
+import { request } from 'node:http';
 import Anthropic from '@anthropic-ai/sdk';
 import { GoogleGenAI } from '@google/genai';
 import OpenAI from 'openai';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { WebSocket } from 'ws';
 import { KEY_PLACEHOLDER } from '../../../lib/agent-env/key-placeholder.ts';
+import { PROVIDERS as KNOWN_PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { createFolder } from '../../folder.ts';
 import { sendCall } from '../../send-call.ts';
 import { SILENT } from '../../silent-log.ts';
 import { readRecord, readUsed, untilNothingOpen } from '../front-ends/http/books.ts';
 import { chatBody } from '../front-ends/http/chat.ts';
 import { createScriptedUpstream, everyUpstream } from '../front-ends/http/scripted-upstream.ts';
-import { type GovernedOptions, policyOf, startGoverned } from '../governed.ts';
+import { MockSockets } from '../front-ends/websocket/mock-sockets.ts';
+import { DEAD_UPSTREAM, type GovernedOptions, policyOf, startGoverned } from '../governed.ts';
 
 const POLICIES = policyOf(['{name: tokens, unit: TotalTokens, rates: [{limit: 100000, window: 744h}]}']);
 const PROVIDERS = ['openai', 'anthropic', 'gemini'];
@@ -100,6 +105,71 @@ describe('the API key placeholder', () => {
     ]);
     await call.write('HTTP/1.1 204 No Content\r\n\r\n');
     await answer;
+  });
+});
+
+it("the placeholder in a WebSocket's subprotocols is replaced by the key in a header", async () => {
+  const sockets = new MockSockets();
+  const received: unknown[] = [];
+  const onUpgrade: typeof sockets.onUpgrade = (upgrade) => {
+    const { headers } = upgrade.request;
+    received.push(headers.authorization, headers['sec-websocket-protocol']);
+    sockets.onUpgrade(upgrade);
+  };
+  const { governed } = await start({ provider: { onUpgrade } });
+  const protocols = ['realtime', `openai-insecure-api-key.${KEY_PLACEHOLDER}`];
+  const socket = new WebSocket(`${governed.openaiBaseUrl}/realtime?model=gpt-realtime`, protocols);
+  onTestFinished(() => socket.terminate());
+  await once(socket, 'open');
+  expect(received).toEqual([`Bearer ${keyOf('openai')}`, 'realtime']);
+});
+
+describe("a provider's key", () => {
+  it.each<[string, string, Record<string, string>]>([
+    ['GET', '/openai/v1/organization/admin_api_keys', BEARER],
+    ['POST', '/openai/v1/realtime/client_secrets', BEARER],
+    ['DELETE', '/openai/v1/models/ft-mine', BEARER],
+    ['GET', '/openai/v1/models/ft-mine', { ...BEARER, 'x-http-method-override': 'DELETE' }],
+    ['GET', `/gemini/v1beta/tunedModels?key=${KEY_PLACEHOLDER}`, {}],
+    ['GET', `/gemini/v1beta/models/mine?key=${KEY_PLACEHOLDER}&%24httpMethod=DELETE`, {}],
+  ])('is not lent for %s %s, and the denial names the way out', async (method, path, headers) => {
+    const { governed, accounts } = await start({ policies: '' });
+    const response = await fetch(governed.url + path, { method, headers });
+    expect([response.status, accounts()]).toEqual([403, []]);
+    expect(await response.text()).toMatch(/--key-routes .*flyball.dev\/key-routes/);
+    expect(await readRecord(governed, response)).toMatchObject({ decision: { reason: 'ROUTE_NOT_ALLOWED' } });
+  });
+
+  it('is not lent on a closed route if a header that prevents lending is removed on the way', async () => {
+    const { governed, accounts } = await start({ policies: '' });
+    const headers = { ...BEARER, 'x-method': 'TRACE', connection: 'x-method' };
+    const sent = request(`${governed.openaiBaseUrl}/organization/costs`, { headers }).end();
+    const [response] = await once(sent, 'response');
+    expect([response.resume().statusCode, accounts()]).toEqual([403, []]);
+  });
+
+  it("is lent on the paths of --key-routes, and an agent's own key needs no such path", async () => {
+    const { governed, accounts } = await start({
+      policies: '',
+      settings: { keyRoutes: ['/v1/fine_tuning/*'] },
+    });
+    await fetch(`${governed.openaiBaseUrl}/fine_tuning/jobs`, { headers: BEARER });
+    await fetch(`${governed.openaiBaseUrl}/organization/costs`, { headers: { authorization: 'Bearer own' } });
+    expect(accounts()).toEqual([keyOf('openai'), 'own']);
+  });
+
+  it.each([
+    ['sk-proj-0123456789', false, 502],
+    ['sk-of-an-llm-gateway', false, 403],
+    ['sk-of-an-llm-gateway', true, 502],
+  ])("goes to the provider's default address only if it has the provider's format (%s, address named: %s)", async (key, isNamed, status) => {
+    const providers = KNOWN_PROVIDERS.map((each) =>
+      each.name === 'openai' ? { ...each, url: DEAD_UPSTREAM } : each,
+    );
+    const settings = isNamed ? { upstreams: new Map([['openai', DEAD_UPSTREAM]]) } : {};
+    const { chat, folder } = await start({ providers, settings, parts: { upstreams: new Map() } });
+    folder.write('llm/openai', key);
+    expect((await chat()).status).toBe(status);
   });
 });
 

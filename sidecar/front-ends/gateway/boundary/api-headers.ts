@@ -62,6 +62,7 @@ const OF_CLIENTS = [
   'conversation_id',
   'copilot-integration-id',
   'editor-version',
+  'git-protocol',
   'http-referer',
   'originator',
   'version',

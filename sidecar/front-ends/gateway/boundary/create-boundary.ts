@@ -1,5 +1,6 @@
 // Assembles a gateway's boundary from its settings.
 
+import type { SidecarSettings } from '../../../settings/settings.ts';
 import type { Boundary } from '../../http/boundary.ts';
 import { OwnedObjects } from '../objects/owned-objects.ts';
 import type { OwnerStore } from '../objects/owner-store.ts';
@@ -12,7 +13,7 @@ import { UploadSessions } from './upload-sessions.ts';
 
 /** Call `prepare` once the store can be reached. */
 export function createBoundary(
-  settings: Pick<GatewaySettings, 'forwardHeaders' | 'keyRoutes' | 'shareObjects'>,
+  settings: Pick<GatewaySettings & SidecarSettings, 'forwardHeaders' | 'keyRoutes' | 'shareObjects'>,
   store: OwnerStore,
   parts: OwnersParts,
 ): { readonly boundary: Boundary; readonly uploads: UploadSessions; prepare(): Promise<void> } {

@@ -2,18 +2,15 @@
 // gateway's key, it must also be on a known route, and may use only the stored objects of its caller.
 
 import type { Denial } from '../../../../core/denial/denial.ts';
-import { deniedRouteOf } from '../../../../core/denial/route.ts';
-import { matchesAny } from '../../../../core/policy/value/glob.ts';
 import type { Clock } from '../../../../lib/runtime/clock.ts';
 import { denial, identityInvalid } from '../../../call/denials.ts';
 import { OTHER_SERVICE } from '../../../protocol/providers.ts';
+import type { SidecarSettings } from '../../../settings/settings.ts';
 import { type Fields, fieldValue, withoutFields } from '../../../transport/http1/fields.ts';
 import type { Messages } from '../../../transport/http1/request-handler.ts';
+import { KeyedDispatcher } from '../../../upstream/keyed-dispatcher.ts';
 import type { Boundary, Crossing } from '../../http/boundary.ts';
-import { unknownRoute } from '../../http/http-denials.ts';
-import { isKeySocket, type KeyRoute, keyRouteOf } from '../../http/key-routes.ts';
-import { describeNearMiss } from '../../http/near-miss.ts';
-import { REDIRECTS_PATH } from '../../http/redirects.ts';
+import { lentRouteOf, routeNotAllowed } from '../../http/key-lending.ts';
 import { CallerResponse } from '../caller-response.ts';
 import { AGENT_HEADERS } from '../hop.ts';
 import type { StoredObjects } from '../objects/stored-objects.ts';
@@ -23,7 +20,6 @@ import { borrowsKey, toKeyField, withoutAccountFields, withoutAccountParameters 
 import { KeyCheckedResponse } from './rejected-key.ts';
 
 const WARN_EVERY_MS = 60_000;
-const CALL: KeyRoute = { kind: 'call' };
 
 export type BoundaryParts = {
   readonly clock: Pick<Clock, 'nowMs'>;
@@ -39,18 +35,21 @@ export class GatewayBoundary implements Boundary {
   /** When the operator was last told that an upstream rejects its key, by the upstream's name. */
   readonly #warnedMs = new Map<string, number>();
 
-  constructor(settings: Pick<GatewaySettings, 'forwardHeaders' | 'keyRoutes'>, parts: BoundaryParts) {
+  constructor(
+    settings: Pick<GatewaySettings & SidecarSettings, 'forwardHeaders' | 'keyRoutes'>,
+    parts: BoundaryParts,
+  ) {
     this.#parts = parts;
     this.#headers = new CallerHeaders(settings.forwardHeaders ?? [], parts.say);
     this.#openRoutes = settings.keyRoutes ?? [];
   }
 
   cross(crossing: Crossing): void {
-    const { caller, messages, target, upstream } = crossing;
+    const { caller, messages, upstream } = crossing;
     const own = this.#headers.select(messages.request.fields);
     const key = toKeyField(upstream, own, caller.tokenPlaces);
     if (typeof key === 'string') crossing.deny(messages, identityInvalid(key));
-    else if (borrowsKey([...own, ...key], target.pathAndQuery)) this.#lend(crossing, [...own, ...key]);
+    else if (isBorrowing(crossing, [...own, ...key])) this.#lend(crossing, [...own, ...key]);
     else {
       // A client that cannot send cookies has no use for them.
       const hasCookies = fieldValue(own, AGENT_HEADERS) !== undefined || this.#headers.isAdded('cookie');
@@ -78,29 +77,12 @@ export class GatewayBoundary implements Boundary {
       this.#passOwn({ ...crossing, messages });
       return;
     }
-    const route = this.#routeOf(crossing);
-    const pathAndQuery = withoutAccountParameters(target.pathAndQuery);
-    if (route === undefined) crossing.deny(messages, routeNotAllowed(crossing));
-    else
-      this.#parts.objects.passToProvider(
-        { ...crossing, messages, target: { ...target, pathAndQuery } },
-        route,
-      );
-  }
-
-  #routeOf({ messages: { request }, target, upstream, socket }: Crossing): KeyRoute | undefined {
-    if (socket !== undefined) return isKeySocket(target.path) ? CALL : this.#openRouteAt(target.path);
-    // A stored redirect keeps the path of the first request, and after a 303 its model call is fetched with GET.
-    const isFollowed = target.followed !== undefined && request.method === 'GET';
-    const isRedirect = request.target.startsWith(REDIRECTS_PATH);
-    const path = isRedirect && !isFollowed ? target.pathAndQuery.replace(/\?.*/s, '') : target.path;
-    return (
-      keyRouteOf(upstream.service, isFollowed ? 'POST' : request.method, path) ?? this.#openRouteAt(path)
-    );
-  }
-
-  #openRouteAt(path: string): KeyRoute | undefined {
-    return matchesAny(this.#openRoutes, path) ? { kind: 'opened' } : undefined;
+    const cleaned = { ...target, pathAndQuery: withoutAccountParameters(target.pathAndQuery) };
+    const isSocket = crossing.socket !== undefined;
+    const borrower = { request: messages.request, target: cleaned, upstream, isSocket };
+    const route = lentRouteOf(borrower, this.#openRoutes);
+    if (route === undefined) crossing.deny(messages, routeNotAllowed(borrower, describeClosedRoute));
+    else this.#parts.objects.passToProvider({ ...crossing, messages, target: cleaned }, route);
   }
 
   #warnOfKey(upstream: string): void {
@@ -111,6 +93,12 @@ export class GatewayBoundary implements Boundary {
       `warning: ${upstream} rejects this gateway's key, so its callers' calls fail; replace the key in its file of FLYBALL_PROVIDER_KEYS`,
     );
   }
+}
+
+/** A placeholder counts even if the gateway has no key, because the upstream may be a sidecar that has one. */
+function isBorrowing({ target, upstream }: Crossing, fields: Fields): boolean {
+  const head = { target: target.pathAndQuery, fields };
+  return borrowsKey(fields, head.target) || KeyedDispatcher.keysFor(upstream.dispatcher, head).length > 0;
 }
 
 function withFields(messages: Messages, fields: Fields): Messages {
@@ -129,15 +117,8 @@ function withoutCookies(messages: Messages): Messages {
   };
 }
 
-function routeNotAllowed({ messages: { request }, target, upstream }: Crossing): Denial {
-  const nearMiss = describeNearMiss(request, target, upstream);
-  if (nearMiss !== undefined) return unknownRoute(nearMiss);
-  const route = deniedRouteOf({ method: request.method, path: target.path }, 'ROUTE_NOT_ALLOWED');
-  return denial(
-    'FORBIDDEN',
-    'ROUTE_NOT_ALLOWED',
-    `This gateway does not lend its API key for ${route}: use your own key, or ask its administrator to add the path to --key-routes (FLYBALL_GATEWAY_KEY_ROUTES).`,
-  );
+function describeClosedRoute(route: string): string {
+  return `This gateway does not lend its API key for ${route}: use your own key, or ask its administrator to add the path to --key-routes (FLYBALL_GATEWAY_KEY_ROUTES).`;
 }
 
 function keyRejected(upstream: string): Denial {

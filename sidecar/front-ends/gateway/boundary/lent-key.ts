@@ -3,8 +3,15 @@
 import { unescape as unescapeQuery } from 'node:querystring';
 import { KEY_PLACEHOLDER } from '../../../../lib/agent-env/key-placeholder.ts';
 import { OTHER_SERVICE, PROVIDERS } from '../../../protocol/providers.ts';
-import { type Fields, fieldValue, selectFields, withoutFields } from '../../../transport/http1/fields.ts';
-import { KeyedDispatcher, keyPlacesOf } from '../../../upstream/keyed-dispatcher.ts';
+import { type Fields, fieldValue, selectFields } from '../../../transport/http1/fields.ts';
+import {
+  hasPlaceholder,
+  KEY_PROTOCOL,
+  keyHeadersOf,
+  METHOD_OVERRIDE,
+  selectProtocols,
+} from '../../../upstream/key-slot.ts';
+import { KeyedDispatcher } from '../../../upstream/keyed-dispatcher.ts';
 import type { Upstream } from '../../../upstream/upstream.ts';
 import { TOKEN_HEADER } from '../hop.ts';
 
@@ -23,13 +30,9 @@ const ACCOUNT_HEADERS = new Set([
   'x-goog-user-project',
 ]);
 
-/** These turn a request into one with another method, and so with another route. */
-const METHOD_OVERRIDE = /^x-(?:http-)?method(?:-override)?$/;
-
 /** Google accepts these in the query. */
 const ACCOUNT_PARAMETER = /^\$?(?:key|access_token|oauth_token|userProject|httpMethod)=/i;
 
-const PROTOCOLS = 'sec-websocket-protocol';
 /** Browsers cannot set the headers of a WebSocket, so OpenAI accepts them as subprotocols. */
 const ACCOUNT_PROTOCOL = /^openai-(?:insecure-api-key|organization|project)\./i;
 
@@ -43,10 +46,8 @@ export function toKeyField(
   tokenPlaces: readonly string[],
 ): Fields | string {
   const { name, service, seller, dispatcher } = upstream;
-  // A tool's client has no API key to replace, so a tool server's key is lent however the caller has authenticated.
-  if (tokenPlaces.length === 0 && service !== OTHER_SERVICE) return [];
-  if (dispatcher instanceof KeyedDispatcher)
-    return toPlaceholder(keyPlacesOf(service).keyHeaders, fields, tokenPlaces);
+  if (tokenPlaces.length === 0) return [];
+  if (dispatcher instanceof KeyedDispatcher) return toPlaceholder(keyHeadersOf(service), fields, tokenPlaces);
   // A self-hosted model server usually needs no key.
   return service === OTHER_SERVICE || seller?.billing === 'time'
     ? []
@@ -70,13 +71,13 @@ export function borrowsKey(fields: Fields, pathAndQuery: string): boolean {
 /** Removes the caller's other keys, and its choice of an account unless `isAdded` allows that header. */
 export function withoutAccountFields(fields: Fields, isAdded: (name: string) => boolean): Fields {
   const kept = selectFields(fields, (name, value) => {
-    if (KEY_HEADERS.has(name)) return value.endsWith(KEY_PLACEHOLDER);
+    if (KEY_HEADERS.has(name)) return hasPlaceholder(value, KEY_PLACEHOLDER);
     return ACCOUNT_HEADERS.has(name) ? isAdded(name) : !METHOD_OVERRIDE.test(name);
   });
-  const offered = fieldValue(kept, PROTOCOLS)?.split(/\s*,\s*/);
-  if (offered === undefined) return kept;
-  const protocols = offered.filter((protocol) => !ACCOUNT_PROTOCOL.test(protocol)).join(', ');
-  return [...withoutFields(kept, [PROTOCOLS]), ...(protocols === '' ? [] : [PROTOCOLS, protocols])];
+  return selectProtocols(
+    kept,
+    (protocol) => !ACCOUNT_PROTOCOL.test(protocol) || protocol === KEY_PROTOCOL + KEY_PLACEHOLDER,
+  );
 }
 
 /** Like `withoutAccountFields`, for the query of a request to a provider. */

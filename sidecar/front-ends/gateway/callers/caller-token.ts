@@ -7,6 +7,7 @@ import type { Claims } from '../../../identity/claims.ts';
 import { PROVIDERS } from '../../../protocol/providers.ts';
 import { type Fields, fieldValue } from '../../../transport/http1/fields.ts';
 import type { RequestHead } from '../../../transport/http1/head.ts';
+import { KEY_PROTOCOL, PROTOCOLS_HEADER, protocolsIn } from '../../../upstream/key-slot.ts';
 import { SERVICE_ACCOUNT_AUDIENCE } from '../settings.ts';
 
 /** `authorization` comes last, because it may carry a tool server's own token. */
@@ -14,10 +15,6 @@ const KEY_HEADERS = [...new Set(PROVIDERS.flatMap(({ keyHeaders }) => keyHeaders
   (a, b) => Number(a === 'authorization') - Number(b === 'authorization'),
 );
 const KEY_PARAMETERS = new Set(PROVIDERS.flatMap(({ keyParameter }) => keyParameter ?? []));
-
-/** A standard WebSocket cannot set headers, so OpenAI's client sends its API key as a subprotocol with this prefix. */
-const PROTOCOLS_HEADER = 'sec-websocket-protocol';
-const KEY_PROTOCOL = 'openai-insecure-api-key.';
 
 /** Returns the token that the request sends as its API key, if any. */
 export function findKeyToken({ fields, target }: RequestHead): string | undefined {
@@ -95,10 +92,6 @@ function tokenInPair(pair: string): string | undefined {
 
 function tokenInProtocol(protocol: string): string | undefined {
   return protocol.startsWith(KEY_PROTOCOL) ? tokenIn(protocol.slice(KEY_PROTOCOL.length)) : undefined;
-}
-
-function protocolsIn(header: string): string[] {
-  return header.split(',').map((each) => each.trim());
 }
 
 function pairsOf(url: string): string[] {

@@ -9,7 +9,8 @@ import { ACCOUNT_KEY, startAccount } from './account.ts';
 
 export type SharedAccount = Awaited<ReturnType<typeof startSharedAccount>>;
 
-/** `upstreams` maps each name to its --upstream value, in which `URL` stands for the account. All get the key. */
+/** `upstreams` maps each name to its --upstream value, in which `URL` stands for the account. All get the key,
+ * in the form that a name such as `git:basic:bot` states. */
 export async function startSharedAccount(upstreams: Record<string, string>, flags: readonly string[] = []) {
   const account = await startAccount();
   const { publicKey, privateKey } = generateKeyPairSync('ed25519');
@@ -26,7 +27,7 @@ export async function startSharedAccount(upstreams: Record<string, string>, flag
     ...['--listen', '127.0.0.1:0', '--plain-http', '--state', folder.pathOf('state')],
     ...Object.entries(upstreams).flatMap(([name, value]) => [
       '--upstream',
-      `${name}=${value.replace('URL', account.url)}`,
+      `${name.replace(/:.*/, '')}=${value.replace('URL', account.url)}`,
     ]),
   ];
   const keys = Object.keys(upstreams).map((name) => `${name}=${folder.pathOf('key')}`);

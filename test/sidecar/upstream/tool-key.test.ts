@@ -1,0 +1,106 @@
+// The key of a tool server that only the sidecar has, tested through a complete sidecar.
+
+import { once } from 'node:events';
+import { createServer, type IncomingHttpHeaders, type IncomingMessage, request } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { expect, it, onTestFinished } from 'vitest';
+import { KEY_PLACEHOLDER } from '../../../lib/agent-env/key-placeholder.ts';
+import { listen } from '../../../lib/runtime/listen.ts';
+import { createFolder } from '../../folder.ts';
+import { SILENT } from '../../silent-log.ts';
+import { readRecord } from '../front-ends/http/books.ts';
+import { startGoverned } from '../governed.ts';
+
+const KEY = 'the-secret-of-the-tool';
+const basic = (login: string): string => `Basic ${btoa(login)}`;
+
+type Headers = Record<string, string>;
+
+/** Starts a server that returns each request's headers and opens a session. `/to?URL` redirects instead. */
+async function startEcho() {
+  const received: IncomingHttpHeaders[] = [];
+  const server = createServer(({ url = '', headers }, response) => {
+    received.push(headers);
+    const [, location] = url.split('/to?');
+    response.writeHead(location ? 307 : 200, { 'set-cookie': 'session=1', ...(location && { location }) });
+    response.end(JSON.stringify(headers));
+  });
+  onTestFinished(() => server.close().closeAllConnections());
+  return { received, url: `http://127.0.0.1:${await listen(server, '127.0.0.1', 0)}` };
+}
+
+/** The upstreams `kb` and `other` are on one server. `names` get the key. */
+async function start(...names: string[]) {
+  const echo = await startEcho();
+  const folder = createFolder({ key: `${KEY}\n` });
+  onTestFinished(folder.remove);
+  const logged: unknown[] = [];
+  const governed = await startGoverned({
+    policies: '',
+    log: { ...SILENT, warn: (...line) => void logged.push(line) },
+    settings: {
+      upstreams: new Map(['kb', 'other'].map((name) => [name, new URL(`${echo.url}/${name}`)])),
+      providerKeys: new Map(names.map((name) => [name, folder.pathOf('key')])),
+    },
+  });
+  onTestFinished(() => governed.close());
+  return { ...echo, governed, logged, kb: `${governed.url}/upstream/kb` };
+}
+
+function credentialsIn(headers: IncomingHttpHeaders = {}): object {
+  return Object.fromEntries(Object.entries(headers).filter(([name]) => /^(?:authorization|x-)/.test(name)));
+}
+
+it.each<[string, Headers, Headers]>([
+  ['kb', {}, { authorization: `Bearer ${KEY}` }],
+  ['kb', { authorization: `Bearer ${KEY_PLACEHOLDER}` }, { authorization: `Bearer ${KEY}` }],
+  ['kb', { authorization: `Token ${KEY_PLACEHOLDER}` }, { authorization: `Token ${KEY}` }],
+  ['kb', { 'x-api-key': KEY_PLACEHOLDER }, { 'x-api-key': KEY }],
+  ['kb', { authorization: basic(`ann:${KEY_PLACEHOLDER}`) }, { authorization: basic(`ann:${KEY}`) }],
+  ['kb', { authorization: basic(`${KEY_PLACEHOLDER}:`) }, { authorization: `Bearer ${KEY}` }],
+  ['kb', { 'x-note': KEY_PLACEHOLDER }, { 'x-note': KEY_PLACEHOLDER, authorization: `Bearer ${KEY}` }],
+  ['kb:X-Kb-Key', {}, { 'x-kb-key': KEY }],
+  ['kb:x-kb-key', { 'x-kb-key': KEY_PLACEHOLDER }, { 'x-kb-key': KEY }],
+  ['kb:x-kb-key', { authorization: `Bearer ${KEY_PLACEHOLDER}` }, { 'x-kb-key': KEY }],
+  ['kb:x-kb-key', { authorization: 'Bearer own' }, { authorization: 'Bearer own', 'x-kb-key': KEY }],
+  ['kb:basic:bot', {}, { authorization: basic(`bot:${KEY}`) }],
+  ['kb:basic:bot', { authorization: basic(`${KEY_PLACEHOLDER}:`) }, { authorization: basic(`bot:${KEY}`) }],
+])('the key %s reaches the server but not the agent, if the agent sends %j', async (name, headers, expected) => {
+  const { kb, received, governed, logged } = await start(name);
+  const response = await fetch(`${kb}/search`, { headers });
+  expect(credentialsIn(received[0])).toEqual(expected);
+  expect(response.headers.get('set-cookie')).toBeNull();
+  const seen = JSON.stringify([await response.text(), logged, await readRecord(governed, response)]);
+  for (const secret of [KEY, btoa(`ann:${KEY}`), btoa(`bot:${KEY}`)])
+    expect(seen + (await governed.metrics())).not.toContain(secret);
+});
+
+it.each<[string, string, string, Headers]>([
+  ['a credential of its own', 'GET', 'kb', { authorization: 'Bearer own' }],
+  ['another upstream on the same server', 'GET', 'other', { authorization: `Bearer ${KEY_PLACEHOLDER}` }],
+  ['the method TRACE', 'TRACE', 'kb', { authorization: `Bearer ${KEY_PLACEHOLDER}` }],
+  ['TRACE as a method override', 'POST', 'kb', { 'x-http-method-override': 'trace' }],
+])('a request with %s is forwarded without the key', async (_, method, name, headers) => {
+  const { governed, received } = await start('kb');
+  const sent = request(`${governed.url}/upstream/${name}/search`, { method, headers }).end();
+  const [response] = (await once(sent, 'response')) as [IncomingMessage];
+  await text(response);
+  expect(received.map(credentialsIn)).toEqual([headers]);
+});
+
+it('the key follows a redirect within its origin, but not to another port', async () => {
+  const [{ kb, received }, elsewhere] = [await start('kb:x-kb-key'), await startEcho()];
+  await fetch(`${kb}/to?/kb/moved`);
+  await fetch(`${kb}/to?${elsewhere.url}/kb`);
+  expect(received.map(credentialsIn)).toEqual(Array(3).fill({ 'x-kb-key': KEY }));
+  expect(elsewhere.received.map(credentialsIn)).toEqual([{}]);
+});
+
+it.each([
+  [['kb:basic'], 'kb:basic must have the form NAME, NAME:HEADER or NAME:basic:USER'],
+  [['kb:content-length'], 'must have the form'],
+  [['kb', 'kb:x-key'], 'kb has more than one key'],
+  [['mail:x-key'], 'mail is not the address of a provider or an upstream'],
+])('a sidecar with the keys %j does not start', async (names, problem) => {
+  await expect(start(...names)).rejects.toThrow(problem);
+});
