@@ -47,8 +47,6 @@ const PATTERNS: readonly (readonly [KeyRouteKind, string])[] = [
   ['use', `GET ${MODEL}/operations/ID`],
   ['call', '(?:GET|HEAD) (?:/publishers/NAME)?/models(?:/(?!.*operations).+)?'],
   ['call', '(?:GET|HEAD) /api/(?:hello|ps|tags|version)'],
-  // Without these, Claude Code would run without its organization's managed settings.
-  ['call', 'GET /api/claude_code/(?:settings|policy_limits)'],
   ['call', 'POST /(?:messages/count_tokens|(?:responses|chat/completions)/input_tokens)'],
   ['call', 'POST /(?:tokenize|tokenize-text|detokenize|apply-template|api/show)'],
   ['call', `POST ${MODEL}:(?:countTokens|computeTokens|fetchPredictOperation)`],
