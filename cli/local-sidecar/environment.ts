@@ -12,6 +12,7 @@ import {
   loopbackVariables,
   type NamedUpstreams,
   type ProviderAddress,
+  providerOf,
   providersBeside,
   rootOf,
   usualAddresses,
@@ -19,9 +20,11 @@ import {
 } from '../../lib/agent-env/base-urls.ts';
 import { knownEnvironments } from '../../lib/agent-env/container-variables.ts';
 import { proxyVariables, withDirectHosts } from '../../lib/agent-env/forward-proxy.ts';
+import { CALL_PORT } from '../../lib/agent-env/ports.ts';
 import { withoutNoticeSecrets } from '../../lib/notices/notice-settings.ts';
 import { parseUpstreamUrl } from '../../lib/runtime/name-parsers.ts';
 import { BUILT_IN_PROVIDERS, PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import { isSidecarAt } from '../../sidecar/upstream/forwarding-loop.ts';
 
 const URL_VARIABLES = BUILT_IN_PROVIDERS.flatMap(({ baseUrlVariables, derivedUrl }) => [
   ...baseUrlVariables,
@@ -244,9 +247,15 @@ export function allUpstreams(env: NodeJS.ProcessEnv, containers: number): OwnUps
       problems.push(...own.problems);
       continue;
     }
-    for (const [name, url] of own.urls) urls.set(container === 0 ? name : addressOf(name, container), url);
+    const found = [...own.urls].filter(([name, url]) => container === 0 || !isRoutedByHand(name, url));
+    for (const [name, url] of found) urls.set(container === 0 ? name : addressOf(name, container), url);
   }
   return problems.length > 0 ? { kind: 'invalid', problems } : { kind: 'found', urls };
+}
+
+/** Whether a container's `envFrom` already points an optional provider at the sidecar, which is no upstream. */
+function isRoutedByHand(name: string, url: URL): boolean {
+  return providerOf(BUILT_IN_PROVIDERS, name)?.usedIfSet !== undefined && isSidecarAt(url, CALL_PORT);
 }
 
 /**

@@ -95,6 +95,21 @@ export function trustVariables(env: NodeJS.ProcessEnv): readonly TrustVariable[]
   return [...ROOT_VARIABLES.filter((name) => name === 'SSL_CERT_FILE' || env[name]), 'NODE_EXTRA_CA_CERTS'];
 }
 
+/** The folder with the sidecar's CA, under the name by which OpenSSL looks it up. */
+export const CA_FOLDER = 'certs';
+
+/** The CA folders of Debian, Alpine and Red Hat. Naming any folder in SSL_CERT_DIR would otherwise hide them. */
+const SYSTEM_CA_FOLDERS = ['/etc/ssl/certs', '/etc/pki/tls/certs'];
+
+/**
+ * Returns the variables that make programs in a pod trust the sidecar's CA in addition to their own. Images set
+ * SSL_CERT_FILE and NODE_EXTRA_CA_CERTS instead of these, and keep them. Node and Bun read SSL_CERT_DIR only on request.
+ */
+export function addedTrustVariables(folder: string) {
+  const folders = [posix.join(folder, CA_FOLDER), ...SYSTEM_CA_FOLDERS];
+  return { SSL_CERT_DIR: folders.join(':'), NODE_USE_SYSTEM_CA: '1' } as const;
+}
+
 /** The path of the certificates for a trust variable. */
 export function bundleFile(folder: string, name: TrustVariable): string {
   return pathsOf(folder).join(folder, `${name}.pem`);

@@ -37,10 +37,12 @@ export type Client = {
    */
   readonly lead?: string;
   /**
-   * The weakest capture mode that governs the agent in a pod, if the base URL variables do not. A test compares it with
-   * the results of `make clients TABLE=pods`.
+   * The weaker of `hooks` and `all` that governs the agent in a pod, if the base URL variables do not. A test compares
+   * it with the results of `make clients TABLE=pods`.
    */
   readonly needsCapture?: 'hooks' | 'all';
+  /** The agent's own variable for its CA file, if it ignores SSL_CERT_DIR. */
+  readonly caVariable?: string;
   /** Variables that locate the agent's own files, and so identify a container that runs it. */
   readonly homeVariables?: readonly string[];
   /** Maximum hold time for calls that declare no deadline. If omitted, the default applies. */
@@ -268,6 +270,7 @@ export const CLIENTS: readonly Client[] = [
     name: 'Hermes Agent',
     commands: ['hermes', 'hermes-agent'],
     needsCapture: 'hooks',
+    caVariable: 'HERMES_CA_BUNDLE',
     ownHosts: OWN_HOSTS.hermes,
     instructions: {
       // On a Claude subscription, it replaces "Hermes Agent" with "Claude Code".
@@ -349,6 +352,7 @@ export const CLIENTS: readonly Client[] = [
     name: 'aider',
     commands: ['aider', 'aider-chat'],
     needsCapture: 'hooks',
+    caVariable: 'SSL_VERIFY',
     ownHosts: OWN_HOSTS.aider,
     envFiles: ['.env', '~/.env'],
     baseUrlVariables: { GEMINI_API_BASE: 'gemini' },

@@ -1,8 +1,12 @@
 // Captures calls that ignore the base URLs, and redirects them to the sidecar
 // (docs/guides/agents-and-providers.md#capture-in-a-pod). This uses environment variables in each container, and a
 // volume that the sidecar populates before the containers start.
+//
+// A pod's variable replaces that of its image, which injection cannot see. The default mode, `auto`, therefore changes
+// only the containers of known agents, and leaves them their NODE_OPTIONS, PYTHONPATH and CAs (design/adr/0074-capture.md).
 
 import {
+  addedTrustVariables,
   bundleFile,
   hookVariables,
   javaOptions,
@@ -16,8 +20,9 @@ import type { Environment } from './container-environment.ts';
 import { directHostVariables, findProxyProblem } from './forward-proxy.ts';
 import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
+import { agentsIn } from './known-agents.ts';
 import { namedVariables } from './own-variables.ts';
-import type { Container, EnvVariable, Volume } from './pod.ts';
+import { type Container, containersOf, type EnvVariable, type PodSpec } from './pod.ts';
 import { POD_KEYS } from './pod-keys.ts';
 import { findCaProblem } from './private-cas.ts';
 import type { SidecarAdditions } from './sidecar-additions.ts';
@@ -40,14 +45,31 @@ export type CapturePlan = {
   readonly hasNamedCas: boolean;
 };
 
-/** Returns the pod's capture plan, or undefined if capture is off. */
+/** Returns the pod's capture plan, or undefined if none of its containers is captured. */
 export function planCapture(
   mode: InjectionSettings['capture'],
-  volumes: readonly Volume[],
+  spec: PodSpec,
   hasNamedCas: boolean,
 ): CapturePlan | undefined {
-  const taken = volumes.map(({ name }) => name);
-  return mode === 'off' ? undefined : { mode, volume: freeName('flyball-capture', taken), hasNamedCas };
+  if (mode === 'off' || (mode === 'auto' && !containersOf(spec).some(isCapturedByDefault))) return undefined;
+  const taken = (spec.volumes ?? []).map(({ name }) => name);
+  return { mode, volume: freeName('flyball-capture', taken), hasNamedCas };
+}
+
+/** Returns the pod's plan if it applies to this container. */
+export function captureIn(container: Container, plan: CapturePlan | undefined): CapturePlan | undefined {
+  return plan?.mode === 'auto' && !isCapturedByDefault(container) ? undefined : plan;
+}
+
+/** Whether the container runs a known agent, and `auto` would override none of the settings that the pod gives it. */
+export function isCapturedByDefault(container: Container): boolean {
+  const env = namedVariables(container);
+  const isFree = ([name, value]: [string, string]): boolean => (env[name] ?? value) === value;
+  return (
+    agentsIn(container).length > 0 &&
+    findProxyProblem(container) === undefined &&
+    agentTrustOf(container).every(isFree)
+  );
 }
 
 /**
@@ -74,17 +96,18 @@ export function nativeVariables(
   { mode, hasNamedCas }: CapturePlan,
 ): Environment {
   if (mode === 'hooks') return { variables: new Map(), warnings: [] };
+  const proxy = [...Object.entries(tunnelVariables(CAPTURE_PORT)), ...directHostVariables(governed)];
+  if (mode === 'auto') return { variables: new Map([...proxy, ...agentTrustOf(container)]), warnings: [] };
   const caProblem = hasNamedCas ? undefined : findCaProblem(container);
   const problem =
-    findProxyProblem(container, governed) ??
+    findProxyProblem(container) ??
     (caProblem && `${caProblem}; name a ConfigMap with its CAs in the annotation ${POD_KEYS.upstreamCa.key}`);
   if (problem !== undefined) {
     const warning = `in the container ${container.name} only calls from Node and Python are captured, because ${problem}`;
     return { variables: new Map(), warnings: [warning] };
   }
   const variables = new Map([
-    ...Object.entries(tunnelVariables(CAPTURE_PORT)),
-    ...directHostVariables(governed),
+    ...proxy,
     ...trustVariables(namedVariables(container)).map(
       (name) => [name, bundleFile(POD_HOOK_FOLDER, name)] as const,
     ),
@@ -101,6 +124,17 @@ export function nativeVariables(
   return { variables: variables.set('JDK_JAVA_OPTIONS', options.trim()), warnings: [] };
 }
 
+/** Returns the variables that make the container's known agents trust the sidecar's CA. */
+function agentTrustOf(container: Container): [string, string][] {
+  const bundle = bundleFile(POD_HOOK_FOLDER, 'SSL_CERT_FILE');
+  return [
+    ...Object.entries(addedTrustVariables(POD_HOOK_FOLDER)),
+    ...agentsIn(container).flatMap(({ caVariable }): [string, string][] =>
+      caVariable === undefined ? [] : [[caVariable, bundle]],
+    ),
+  ];
+}
+
 /**
  * Explains why Java cannot be given the sidecar's proxy and trust store, and how to fix that. Returns undefined if
  * there is no problem.
@@ -115,15 +149,16 @@ function findJavaProblem({ env, command, args }: Container): string | undefined 
 }
 
 /**
- * Adds the capture hooks to the container at `path`. `others` is a patch that creates `env` if needed and may shift its
- * indexes. The returned patch includes it.
+ * Adds the capture volume and the hooks to the container at `path`. `others` is a patch that creates `env` if needed and
+ * may shift its indexes. The returned patch includes it.
  */
 export function withHooks(
   path: readonly (string | number)[],
   container: Container,
-  { volume }: CapturePlan,
+  { mode, volume }: CapturePlan,
   others: readonly JsonPatchOperation[],
 ): JsonPatchOperation[] {
+  if (mode === 'auto') return [...others, mountHooks(path, container, volume)];
   const extended = (['NODE_OPTIONS', 'PYTHONPATH'] as const).map((name) => extend(container, name));
   const replaced = extended.flatMap(({ position, variable }): JsonPatchOperation[] =>
     position < 0 ? [] : [{ op: 'replace', path: pointer(...path, 'env', position), value: variable }],

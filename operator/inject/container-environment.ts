@@ -45,12 +45,11 @@ export function governedVariables(
     Object.entries(baseUrls(providers, base, addresses, { env: namedVariables(container), named })),
   );
   variables.set('FLYBALL_GRPC', `127.0.0.1:${GRPC_PORT}`);
-  const hosts = withoutProxy(container);
-  if (hosts === undefined) {
+  if (!canExtendNoProxy(container)) {
     const warning = `the container ${container.name} gets NO_PROXY from an external source: if a proxy is used, NO_PROXY must include 127.0.0.1`;
     return { variables, warnings: [warning] };
   }
-  return { variables: new Map([...variables, ...hosts]), warnings: [] };
+  return { variables: new Map([...variables, ...withoutProxy(container)]), warnings: [] };
 }
 
 /**
@@ -61,14 +60,17 @@ function hasOwnRun(env: Container['env']): boolean {
   return env?.some(({ name }) => name === RUN.name) === true;
 }
 
-/**
- * Adds loopback to NO_PROXY in both spellings, because programs read either. Returns undefined if the list cannot be
- * extended.
- */
-function withoutProxy({ env, envFrom }: Container): [string, string][] | undefined {
+/** Whether injection can add hosts to the container's NO_PROXY, in both spellings. */
+export function canExtendNoProxy({ env }: Container): boolean {
+  return ['NO_PROXY', 'no_proxy'].every(
+    (spelling) => env?.findLast(({ name }) => name === spelling)?.valueFrom === undefined,
+  );
+}
+
+/** Adds loopback to NO_PROXY in both spellings, because programs read either. */
+function withoutProxy({ env, envFrom }: Container): [string, string][] {
   const upper = env?.findLast(({ name }) => name === 'NO_PROXY');
   const lower = env?.findLast(({ name }) => name === 'no_proxy');
-  if (upper?.valueFrom !== undefined || lower?.valueFrom !== undefined) return undefined;
   const own = upper?.value ?? lower?.value;
   if (own === undefined && (envFrom ?? []).length > 0) {
     // Kubelet expands references to variables that `envFrom` defines. Unresolved references stay literal, and match no

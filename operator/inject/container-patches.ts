@@ -13,7 +13,7 @@ import {
 import { containerVariable, keyMarker } from '../../lib/agent-env/container-variables.ts';
 import { KEY_PLACEHOLDER } from '../../lib/agent-env/key-placeholder.ts';
 import { isInNoProxy } from '../../lib/runtime/outbound/egress.ts';
-import { type CapturePlan, nativeVariables, withHooks } from './capture.ts';
+import { type CapturePlan, captureIn, nativeVariables, withHooks } from './capture.ts';
 import {
   governedVariables,
   SIDECAR_ORIGIN,
@@ -23,8 +23,9 @@ import {
 import { forwardProxyVariables } from './forward-proxy.ts';
 import type { JsonPatchOperation } from './json-patch.ts';
 import type { KeyCustody, ProviderRoute, RoutedContainer } from './key-custody.ts';
-import { describeNeededSettings, describeUncapturedAgents } from './known-agents.ts';
+import { describeNeededSettings, describeUncapturedAgents, rejectsBaseUrl } from './known-agents.ts';
 import {
+  inheritedBaseUrls,
   isServerOf,
   namedVariables,
   type OwnVariable,
@@ -35,15 +36,20 @@ import {
 } from './own-variables.ts';
 import type { Container, EnvVariable } from './pod.ts';
 import { POD_KEYS, type PodKeyValues } from './pod-keys.ts';
-import { describeProviderUrls } from './provider-urls.ts';
+import { describeModelServers, describeProviderUrls } from './provider-urls.ts';
 
 const COUNT = 'FLYBALL_CONTAINERS';
+
+/** Optional copies stop at this many, because thousands exceed the cost budget of the chart's admission policy. */
+const MAX_COPIES = 500;
 
 /** The settings from the pod's labels and annotations, with defaults applied. */
 export type PodChoices = Pick<PodKeyValues, 'upstreams' | 'providerKeys' | 'forwardProxy' | 'baseUrls'> & {
   readonly agent: string;
   readonly providers: readonly ProviderAddress[];
   readonly capture: CapturePlan | undefined;
+  /** Whether the user has turned capture off, and so needs no advice to turn it on. */
+  readonly isCaptureOff: boolean;
 };
 
 /** A container with its path in the pod. */
@@ -62,40 +68,40 @@ export type ContainerPatches = {
  */
 export function patchContainers(
   places: readonly ContainerPlace[],
-  podKeys: PodChoices,
+  ofPod: PodChoices,
   originals: ContainerVariables,
   takeKeys: (containers: readonly RoutedContainer[]) => KeyCustody,
 ): ContainerPatches & { readonly keys: KeyCustody } {
-  const { capture, providers } = podKeys;
-  const containers = places.map(({ path, container }) => ({
-    path,
-    container,
-    ...routeProviders(container, usedBy(container, providers, podKeys), podKeys, originals),
-  }));
+  const { providers } = ofPod;
+  const containers = places.map(({ path, container }) => {
+    const podKeys = { ...ofPod, capture: captureIn(container, ofPod.capture) };
+    return { path, container, podKeys, ...routeProviders(container, podKeys, originals) };
+  });
   const keys = takeKeys(containers);
   const led = containers.map((routed) => {
-    const { path, container, addresses, warnings } = routed;
+    const { path, container, podKeys, addresses, warnings } = routed;
+    const { capture } = podKeys;
     const target = { agent: podKeys.agent, addresses, named: podKeys.upstreams };
     const overridden = governedVariables(container, providers, target);
     const native = capture && nativeVariables(container, overridden.variables, capture);
     // A container that cannot be fully proxied still needs its base URLs overridden.
-    const isKept = podKeys.baseUrls === 'keep' && native?.warnings.length === 0;
-    const governed = isKept
-      ? governedVariables(
-          container,
-          providers.filter((each) =>
-            needsBaseUrl(container, each, podKeys, native?.variables.get('NO_PROXY')),
-          ),
-          target,
-        )
-      : overridden;
+    const isCaptured = native?.warnings.length === 0;
+    const isKept = (provider: ProviderAddress): boolean =>
+      isCaptured &&
+      (podKeys.baseUrls === 'keep' || rejectsBaseUrl(container, provider)) &&
+      !needsBaseUrl(container, provider, podKeys, native.variables.get('NO_PROXY'));
+    const governed = governedVariables(
+      container,
+      providers.filter((each) => !isKept(each)),
+      target,
+    );
     const proxied = podKeys.forwardProxy ? forwardProxyVariables(container, governed.variables) : undefined;
     const placeholders = keys.placeholdersOf(routed).map((name) => [name, KEY_PLACEHOLDER] as const);
     const variables = [governed, proxied, native].flatMap((each) => [...(each?.variables ?? [])]);
     const patch = setVariables(path, container, new Map([...variables, ...placeholders]));
     originals.markKeys([...Object.keys(namedVariables(container)), ...keys.placeholdersOf(routed)]);
     const direct = [
-      ...describeUncapturedAgents(container, capture),
+      ...describeUncapturedAgents(container, capture?.mode ?? 'off'),
       ...describeUnnamedAws(container, providers, podKeys),
       ...describeUncapturedProviders(container, podKeys),
     ];
@@ -109,6 +115,8 @@ export function patchContainers(
         ...describeNeededSettings(container, governed.variables),
         ...direct.filter((each) => !bypasses.includes(each)),
         ...(capture ? [] : describeProviderUrls(container, handledIn(container, providers, podKeys))),
+        ...describeModelServers(container, podKeys),
+        ...describeUnreadSources(container, podKeys),
       ],
     };
   });
@@ -163,6 +171,33 @@ function usedBy(
     .filter((provider) => !isServerOf(container, provider));
 }
 
+/**
+ * Returns the providers that `envFrom` may select. Their base URLs cannot be overridden, because that would set a
+ * variable that the container may not have.
+ */
+function unreadBy(container: Container, podKeys: PodChoices): ProviderAddress[] {
+  if (!container.envFrom?.length) return [];
+  const used = usedBy(container, podKeys.providers, podKeys);
+  return podKeys.providers.filter(
+    (each) =>
+      !used.includes(each) && !isServerOf(container, each) && inheritedBaseUrls(container, each).length > 0,
+  );
+}
+
+/** Warns if `envFrom` may select a provider whose calls nothing routes. */
+function describeUnreadSources(container: Container, podKeys: PodChoices): string[] {
+  if (podKeys.capture || podKeys.isCaptureOff) return [];
+  // The annotation already says which provider such a Secret is for.
+  const keySecrets = [...(podKeys.providerKeys?.values() ?? [])].map(({ name }) => name);
+  const envFrom = (container.envFrom ?? []).filter(
+    ({ secretRef }) => !keySecrets.includes(secretRef?.name ?? ''),
+  );
+  if (unreadBy({ ...container, envFrom }, podKeys).length === 0) return [];
+  return [
+    `injection cannot read the envFrom of the container ${container.name}, so if that selects a provider such as Azure or Ollama, its calls are not governed; set the provider's variables in env, or add the annotation ${POD_KEYS.capture.key}: all, or off if there is no such provider`,
+  ];
+}
+
 /** The providers whose base URL variables are overridden, or get a warning from `describeUnnamedAws`. */
 function handledIn(
   container: Container,
@@ -214,11 +249,12 @@ function describeUncapturedProviders(container: Container, podKeys: PodChoices):
 /** Chooses for each provider the sidecar address that forwards to the container's original base URL. */
 function routeProviders(
   container: Container,
-  known: readonly ProviderAddress[],
-  { upstreams, capture }: Pick<PodChoices, 'upstreams' | 'capture'>,
+  podKeys: PodChoices,
   originals: ContainerVariables,
 ): Pick<SidecarTarget, 'addresses'> &
   Pick<RoutedContainer, 'routes'> & { readonly warnings: readonly string[] } {
+  const { upstreams, capture } = podKeys;
+  const known = usedBy(container, podKeys.providers, podKeys);
   const proxy = ownProxy(container);
   if (proxy.kind === 'unknown')
     return {
@@ -235,7 +271,9 @@ function routeProviders(
   });
   const variables = providers.flatMap(({ own }) => (own.kind === 'known' ? own.variables : []));
   const awsKeys = mayCallAws(known, capture) ? ownAwsKeys(container) : [];
-  const all = [...variables, ...proxy.variables, ...awsKeys];
+  // The sidecar captures the addresses in these variables, and reports direct connections to them.
+  const unread = unreadBy(container, podKeys).flatMap((each) => inheritedBaseUrls(container, each));
+  const all = [...variables, ...(originals.hasRoomFor(unread) ? unread : []), ...proxy.variables, ...awsKeys];
   const number = all.length === 0 ? 0 : originals.numberOf(all);
   const addresses: Record<string, string> = {};
   const routes: Record<string, ProviderRoute> = {};
@@ -299,6 +337,12 @@ export class ContainerVariables {
       );
     const known = this.#containers.findIndex((each, at) => isDeepStrictEqual(each, renamed(at + 1)));
     return known < 0 ? this.#containers.push(renamed(this.#containers.length + 1)) : known + 1;
+  }
+
+  /** Whether the sidecar may also get these variables, which it can do without. */
+  hasRoomFor(variables: readonly OwnVariable[]): boolean {
+    const added = variables.flatMap(([, definitions]) => definitions);
+    return this.#containers.flat().length + added.length <= MAX_COPIES;
   }
 
   /** Records the catalog's key variables among `names`, so that the sidecar watches those providers for bypasses. */

@@ -1,7 +1,7 @@
 // The variables that send a container's calls to all other hosts through the sidecar.
 
 import { proxyVariables, withDirectHosts } from '../../lib/agent-env/forward-proxy.ts';
-import { type Environment, SIDECAR_ORIGIN } from './container-environment.ts';
+import { canExtendNoProxy, type Environment, SIDECAR_ORIGIN } from './container-environment.ts';
 import { ownProxy } from './own-variables.ts';
 import type { Container } from './pod.ts';
 
@@ -20,7 +20,7 @@ const API_SERVER = [
  * to the container. If the sidecar cannot take over the container's existing proxy, that proxy is left unchanged.
  */
 export function forwardProxyVariables(container: Container, governed: Environment['variables']): Environment {
-  const problem = findProxyProblem(container, governed);
+  const problem = findProxyProblem(container);
   if (problem !== undefined) {
     const warning = `calls from the container ${container.name} to other hosts are not governed, because ${problem}`;
     return { variables: new Map(), warnings: [warning] };
@@ -41,13 +41,10 @@ export function directHostVariables(governed: Environment['variables']): [string
  * Explains why the sidecar cannot become the container's proxy, and how to fix that. Returns undefined if there is no
  * problem.
  */
-export function findProxyProblem(
-  container: Container,
-  governed: Environment['variables'],
-): string | undefined {
+export function findProxyProblem(container: Container): string | undefined {
   const own = ownProxy(container);
   if (own.kind === 'unknown') return `${own.problem}; read the entire value from a Secret`;
-  if (!governed.has('NO_PROXY')) return 'NO_PROXY cannot be extended; set it to a literal value';
+  if (!canExtendNoProxy(container)) return 'NO_PROXY cannot be extended; set it to a literal value';
   const hasAllProxy = container.env?.some(({ name }) => name.toUpperCase() === 'ALL_PROXY');
   return hasAllProxy ? 'it has ALL_PROXY; use HTTP_PROXY and HTTPS_PROXY' : undefined;
 }

@@ -10,9 +10,13 @@ export function warnOfIgnoredKeys(pod: Pod, sidecar: Container, keys: PodKeyValu
   if (injectedAgentOf(sidecar) === undefined) return [];
   const own = namedVariables(sidecar);
   const upstreams = pod.metadata?.annotations?.[POD_KEYS.upstreams.key];
+  // With `auto`, a pod without a known agent is not captured.
+  const isCaptureIgnored =
+    keys.capture !== undefined &&
+    keys.capture !== (own.FLYBALL_POD_CAPTURE ?? (keys.capture === 'auto' ? 'auto' : 'off'));
   const isIgnored =
     (keys.agent !== undefined && keys.agent !== own.FLYBALL_AGENT) ||
-    (keys.capture !== undefined && keys.capture !== (own.FLYBALL_POD_CAPTURE ?? 'off')) ||
+    isCaptureIgnored ||
     (Boolean(keys.providerKeys?.size) && own.FLYBALL_PROVIDER_KEYS === undefined) ||
     (upstreams !== undefined && upstreams !== own.FLYBALL_UPSTREAMS) ||
     settingVariables(pod).some(({ name, value }) => own[name] !== value);

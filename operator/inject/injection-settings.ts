@@ -64,9 +64,9 @@ export const INJECTION_SETTINGS = {
   capture: {
     flag: '--sidecar-capture',
     env: 'FLYBALL_SIDECAR_CAPTURE',
-    parser: oneOf(['off', 'hooks', 'all'] as const),
-    default: 'off',
-    doc: 'How sidecars intercept the calls of programs that ignore variables such as OPENAI_BASE_URL. The annotation flyball.dev/capture overrides this setting for a pod. See docs/guides/agents-and-providers.md#capture-in-a-pod.',
+    parser: oneOf(['auto', 'off', 'hooks', 'all'] as const),
+    default: 'auto',
+    doc: 'How sidecars intercept the calls of programs that ignore variables such as OPENAI_BASE_URL. With auto, they intercept only in containers that run a known agent. The annotation flyball.dev/capture overrides this setting for a pod. See docs/guides/agents-and-providers.md#capture-in-a-pod.',
   },
   agentNames: {
     flag: '--sidecar-agent-names',

@@ -10,7 +10,7 @@ import {
 } from '../../lib/agent-env/base-urls.ts';
 import { isInWarmPool } from '../../lib/agent-env/warm-pool.ts';
 import { agentNamesOf, isRunName } from './agent-name.ts';
-import { captureAdditions, planCapture } from './capture.ts';
+import { captureAdditions, isCapturedByDefault, planCapture } from './capture.ts';
 import { ContainerVariables, type PodChoices, patchContainers, placesOf } from './container-patches.ts';
 import { warnOfGateway } from './gateway-caller.ts';
 import { warnOfIgnoredKeys } from './ignored-keys.ts';
@@ -19,7 +19,7 @@ import { type JsonPatchOperation, pointer } from './json-patch.ts';
 import { findKeyProblem, mountKeys } from './key-custody.ts';
 import { patchLateContainers } from './late-containers.ts';
 import { type NamespaceBounds, NO_BOUNDS } from './namespace-bounds.ts';
-import type { EnvVariable, Pod } from './pod.ts';
+import { containersOf, type EnvVariable, type Pod } from './pod.ts';
 import {
   annotationKeysOf,
   INJECTED_WITH,
@@ -133,9 +133,7 @@ function completeInjection(
   if (sidecar === undefined) return undefined;
   const ignored = warnOfIgnoredKeys(pod, sidecar, podKeys);
   const late =
-    settings.lateContainers === 'govern'
-      ? patchLateContainers(pod, position, podKeys, settings.providers)
-      : undefined;
+    settings.lateContainers === 'govern' ? patchLateContainers(pod, position, podKeys, settings) : undefined;
   if (late === undefined)
     return ignored.length === 0
       ? { kind: 'skipped', reason: 'the pod already has a sidecar', warnings: [] }
@@ -162,7 +160,7 @@ function findObstacle({ metadata, spec }: Pod, { namespace }: InjectionPlace): I
     kind: 'refused',
     problem: `${problem}, or label the pod ${POD_KEYS.injectLabel.key}=disabled to run it without limits`,
   });
-  if ([...(spec.initContainers ?? []), ...spec.containers].some(({ name }) => name === SIDECAR))
+  if (containersOf(spec).some(({ name }) => name === SIDECAR))
     return {
       kind: 'refused',
       problem: `the container name ${SIDECAR} is reserved for the sidecar: rename the container`,
@@ -206,15 +204,15 @@ function inject(
   const { spec, metadata } = pod;
   const { names, warnings } = chooseNames(pod, podKeys.values.agent, podKeys.formerNames, settings);
   const { baseUrls, cpuLimit = settings.cpuLimit, upstreamCa } = podKeys.values;
-  const mode = podKeys.values.capture ?? defaultCapture(podKeys.values, settings);
+  const mode = podKeys.values.capture ?? defaultCapture(pod, podKeys.values, settings);
   if (mode === 'off' && baseUrls === 'keep') {
     const problem = `annotation ${POD_KEYS.baseUrls.key}: keep cannot be combined with ${POD_KEYS.capture.key}: off, because no call would reach the sidecar: remove one of the two`;
     return { kind: 'refused', problem };
   }
-  const capture = planCapture(mode, spec.volumes ?? [], upstreamCa !== undefined);
+  const capture = planCapture(mode, spec, upstreamCa !== undefined);
   const originals = new ContainerVariables();
   const providers = providersBeside(settings.providers, podKeys.values.upstreams);
-  const choices = { ...podKeys.values, agent: names.agent, capture, providers };
+  const choices = { ...podKeys.values, agent: names.agent, capture, providers, isCaptureOff: mode === 'off' };
   const { ungoverned, additions, ...led } = patchAllContainers(pod, choices, originals);
   const resources = fitSidecar(spec, { ...settings, cpuLimit }, place.bounds ?? NO_BOUNDS);
   if (resources.kind === 'no-room')
@@ -277,12 +275,18 @@ function warnOfPod(pod: Pod): readonly string[] {
 }
 
 /** A catalog provider has no base URL variable, so only a captured call can get the key that the sidecar holds. */
-function defaultCapture({ baseUrls, providerKeys, upstreams }: PodKeyValues, settings: InjectionSettings) {
+function defaultCapture(
+  { spec }: Pod,
+  { baseUrls, providerKeys, upstreams }: PodKeyValues,
+  settings: InjectionSettings,
+) {
   if (baseUrls === 'keep') return 'all';
   const needsHooks = settings.providers.some(
     ({ name, catalog }) => catalog && providerKeys?.has(name) && !upstreams?.has(name),
   );
-  return needsHooks && settings.capture === 'off' ? 'hooks' : settings.capture;
+  const capturesAll =
+    settings.capture === 'auto' ? spec.containers.every(isCapturedByDefault) : settings.capture !== 'off';
+  return needsHooks && !capturesAll ? 'hooks' : settings.capture;
 }
 
 function poolAnnotation({ metadata }: Pod): LabelSet {

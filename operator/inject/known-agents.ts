@@ -1,29 +1,35 @@
 // Recognizes the known agents in a container, and says what each needs before its calls reach the sidecar.
 
+import type { ProviderAddress } from '../../lib/agent-env/base-urls.ts';
 import { CLIENTS, type Client, CODEX, clientsOfCommand, GEMINI_CLI } from '../../lib/agent-env/clients.ts';
-import type { CapturePlan } from './capture.ts';
 import type { Environment } from './container-environment.ts';
+import type { InjectionSettings } from './injection-settings.ts';
 import { type Container, imageNameOf } from './pod.ts';
 import { POD_KEYS } from './pod-keys.ts';
 
-/** Agents' commands that also name unrelated images, folders and arguments. */
-const COMMON_WORDS = ['pi', 'hermes'];
+/** Agents' commands that also name unrelated images, folders and arguments, such as a model. */
+const COMMON_WORDS = ['pi', 'hermes', 'claude', 'gemini', 'qwen'];
 
 /** What precedes a program: the start of a command, a launcher, or a variable assignment. */
-const BEFORE_PROGRAM = String.raw`(?:^|[;&|(\n]|(?:\s-\w*c|\s--|\b(?:exec|env|run|npx|uvx|tini|dumb-init|do|then)|=\S*)\s)`;
+const BEFORE_PROGRAM = String.raw`(?:^|[;&|(\n]|(?:\s-\w*c|\s--|\b(?:exec|env|run|npx|uvx|tini|dumb-init|do|then|timeout \S+)|=\S*)\s)`;
 
-/** Returns a warning for each agent in the container that needs a stronger capture mode than the pod has. */
-export function describeUncapturedAgents(container: Container, capture: CapturePlan | undefined): string[] {
-  if (capture?.mode === 'all') return [];
+/** Returns a warning for each agent in the container that needs a stronger capture mode than it has. */
+export function describeUncapturedAgents(container: Container, mode: InjectionSettings['capture']): string[] {
+  if (mode === 'all' || mode === 'auto') return [];
   const hasBaseUrlArgument = wordsOf(container).some((word) => word.includes('OPENAI_BASE_URL'));
   return agentsIn(container).flatMap((agent) => {
     const { name, needsCapture, lead } = agent;
-    if (needsCapture === undefined || needsCapture === capture?.mode) return [];
+    if (needsCapture === undefined || needsCapture === mode) return [];
     // An agent without a `lead` would still call its other providers directly.
     if (lead !== undefined && hasBaseUrlArgument) return [];
     const alternative = agent === CODEX ? `, or start it with -c ${CODEX.key}=$(OPENAI_BASE_URL)` : '';
     return `the container ${container.name} runs ${name}, which can ignore the base URL variables and call providers directly; add the annotation ${POD_KEYS.capture.key}: ${needsCapture}${alternative}`;
   });
+}
+
+/** Whether the provider's base URL would keep one of the container's agents from starting without a setting. */
+export function rejectsBaseUrl(container: Container, { name }: ProviderAddress): boolean {
+  return name === 'gemini' && agentsIn(container).includes(GEMINI_CLI);
 }
 
 /**
@@ -36,8 +42,11 @@ export function describeNeededSettings(container: Container, governed: Environme
     : [];
 }
 
-/** A pod does not show the entry point of an image, so the image's name and the variables count too. */
-function agentsIn(container: Container): Client[] {
+/**
+ * Returns the known agents that a container runs. A pod does not show the entry point of an image, so the image's name
+ * and the variables count too.
+ */
+export function agentsIn(container: Container): Client[] {
   const started = clientsOfCommand(wordsOf(container)).filter((client) => isStarted(client, container));
   const image = imageNameOf(container);
   return CLIENTS.filter(

@@ -2,10 +2,11 @@
 // Flyball's webhook again. Earlier decisions are read from the injected sidecar, so existing containers keep their
 // addresses and keys.
 
-import { type ProviderAddress, providersBeside } from '../../lib/agent-env/base-urls.ts';
+import { providersBeside } from '../../lib/agent-env/base-urls.ts';
 import { POD_HOOK_FOLDER } from '../../lib/agent-env/capture-variables.ts';
 import type { CapturePlan } from './capture.ts';
 import { type ContainerPatches, ContainerVariables, patchContainers, placesOf } from './container-patches.ts';
+import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
 import { shareKeys } from './key-custody.ts';
 import { namedVariables } from './own-variables.ts';
@@ -28,7 +29,7 @@ export function patchLateContainers(
   { spec }: Pod,
   position: number,
   podKeys: PodKeyValues,
-  known: readonly ProviderAddress[],
+  settings: Pick<InjectionSettings, 'providers' | 'capture'>,
 ): ContainerPatches | undefined {
   // Init containers that precede the sidecar run before it is listening.
   const [sidecar, ...inits] = placesOf('initContainers', spec.initContainers ?? []).slice(position);
@@ -39,7 +40,7 @@ export function patchLateContainers(
   const own = namedVariables(sidecar.container);
   const agent = injectedAgentOf(sidecar.container);
   if (agent === undefined) return undefined;
-  const providers = providersBeside(known, podKeys.upstreams);
+  const providers = providersBeside(settings.providers, podKeys.upstreams);
   const hasNamedCas = podKeys.upstreamCa !== undefined;
   const capture = captureOf(sidecar.container, hasNamedCas);
   const choices = {
@@ -47,6 +48,7 @@ export function patchLateContainers(
     agent,
     providers,
     capture,
+    isCaptureOff: (podKeys.capture ?? settings.capture) === 'off',
     forwardProxy: own.FLYBALL_FORWARD_PROXY === 'true',
   };
   const request = { entries: podKeys.providerKeys ?? new Map(), providers, volumes: spec.volumes ?? [] };
@@ -85,7 +87,7 @@ function isLate({ name, env }: Container): boolean {
 function captureOf(sidecar: Container, hasNamedCas: boolean): CapturePlan | undefined {
   const mode = namedVariables(sidecar).FLYBALL_POD_CAPTURE;
   const volume = sidecar.volumeMounts?.find(({ mountPath }) => mountPath === POD_HOOK_FOLDER)?.name;
-  return volume !== undefined && (mode === 'hooks' || mode === 'all')
+  return volume !== undefined && (mode === 'auto' || mode === 'hooks' || mode === 'all')
     ? { mode, volume, hasNamedCas }
     : undefined;
 }

@@ -89,6 +89,18 @@ function ownBaseUrls(container: Container, provider: ProviderAddress, sidecar: s
   return { kind: 'unknown', problem: `${names} name different addresses` };
 }
 
+/** Returns the provider's base URL variables that `env` does not set, and that `envFrom` may. */
+export function inheritedBaseUrls(
+  container: Container,
+  { baseUrlVariables }: ProviderAddress,
+): OwnVariable[] {
+  const isInEnv = (name: string): boolean => container.env?.some((each) => each.name === name) === true;
+  return variablesOf(
+    container,
+    baseUrlVariables.filter((name) => !isInEnv(name)),
+  );
+}
+
 /** Returns the container's proxy variables, which apply to all providers. */
 export function ownProxy(container: Container): OwnVariables {
   const variables = variablesOf(container, PROXY_VARIABLES);

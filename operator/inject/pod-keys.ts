@@ -104,8 +104,8 @@ export const POD_KEYS = {
     key: `${PREFIX}capture`,
     kind: 'annotation',
     parser: INJECTION_SETTINGS.capture.parser,
-    otherwise: 'the chart value `sidecar.capture`, else off',
-    doc: '[Redirects calls to the sidecar](../guides/agents-and-providers.md#capture-in-a-pod) even if the agent ignores the base URL variables. `hooks` covers Node and Python programs. `all` also covers any program that honors `HTTPS_PROXY`.',
+    otherwise: 'the chart value `sidecar.capture`, else auto',
+    doc: '[Redirects calls to the sidecar](../guides/agents-and-providers.md#capture-in-a-pod) even if the agent ignores the base URL variables. `auto` covers the containers that run a known agent. `hooks` covers Node and Python programs. `all` also covers any program that honors `HTTPS_PROXY`.',
   },
   baseUrls: {
     key: `${PREFIX}base-urls`,

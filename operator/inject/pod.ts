@@ -31,6 +31,11 @@ export type Container = Json<k8s.V1Container, null>;
 export type EnvVariable = Json<k8s.V1EnvVar, null>;
 export type EnvSource = Json<k8s.V1EnvFromSource, null>;
 
+/** A pod's init containers, followed by its containers. */
+export function containersOf({ initContainers, containers }: PodSpec): Container[] {
+  return [...(initContainers ?? []), ...containers];
+}
+
 /** The last path segment of a container's image, without its tag or digest. */
 export function imageNameOf({ image }: Partial<Container>): string {
   return image?.split('/').at(-1)?.split(/[:@]/)[0] ?? '';

@@ -4,6 +4,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { withLoopback } from '../../lib/agent-env/base-urls.ts';
 import {
+  addedTrustVariables,
   HOOK_VARIABLES,
   type HookVariable,
   hookVariables,
@@ -107,14 +108,19 @@ function restoreVariable(
   if (hook !== undefined && value.includes(POD_HOOK_FOLDER)) return restoreHooked(hook, value, container);
   if (name.toUpperCase() === 'NO_PROXY')
     return toVariable(name, restoreNoProxy(variable, container, sidecar));
-  return isProxied(container) ? restoreProxied(variable) : variable;
+  return isProxied(container) ? restoreProxied(variable, container) : variable;
 }
 
-function restoreProxied(variable: EnvVariable): EnvVariable | undefined {
+function restoreProxied(variable: EnvVariable, container: Container): EnvVariable | undefined {
   const { name, value = '' } = variable;
   if (name === 'JDK_JAVA_OPTIONS')
     return toVariable(name, value.replace(javaOptions(POD_HOOK_FOLDER, CAPTURE_PORT), '').trim());
-  const isAdded = value.startsWith(POD_HOOK_FOLDER) || PROXIES.some((each) => each[name] === value);
+  const trust = addedTrustVariables(POD_HOOK_FOLDER);
+  const hasAddedTrust = namedVariables(container).SSL_CERT_DIR === trust.SSL_CERT_DIR;
+  const isAdded =
+    value.startsWith(POD_HOOK_FOLDER) ||
+    PROXIES.some((each) => each[name] === value) ||
+    (hasAddedTrust && name in trust);
   return isAdded ? undefined : variable;
 }
 

@@ -43,8 +43,13 @@ const CAPTURE_SITUATIONS = {
 
 export type CaptureSituation = keyof typeof CAPTURE_SITUATIONS;
 
-/** The capture modes that an agent in a pod is tested in, weakest first, by column name. */
-export const POD_SITUATIONS = { off: '`off` (default)', hooks: '`hooks`', all: '`all`' } as const;
+/** The capture modes that an agent in a pod is tested in, by column name: the default, and then the weakest first. */
+export const POD_SITUATIONS = {
+  auto: '`auto` (default)',
+  off: '`off`',
+  hooks: '`hooks`',
+  all: '`all`',
+} as const;
 
 export type PodSituation = keyof typeof POD_SITUATIONS;
 

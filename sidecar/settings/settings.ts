@@ -245,7 +245,7 @@ export const SIDECAR_SETTINGS = {
   },
   podCapture: {
     env: 'FLYBALL_POD_CAPTURE',
-    parser: oneOf(['hooks', 'all'] as const),
+    parser: oneOf(['auto', 'hooks', 'all'] as const),
     doc: "Set by injection: how a pod's sidecar intercepts the calls of programs that ignore variables such as OPENAI_BASE_URL. See docs/guides/agents-and-providers.md#capture-in-a-pod.",
   },
   taskWebhooks: {

@@ -35,6 +35,7 @@ const NOT_STATE = [
   'tcp',
   'tcp6',
   'capture.json',
+  'certs',
   'hidden-variables',
   'host-reports',
   'java.jks',

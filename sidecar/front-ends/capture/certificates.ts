@@ -1,7 +1,14 @@
 // Generates a CA and the server certificates that it signs. They are DER-encoded by hand, because an X.509 library
 // would slow down each run (design/architecture.md). Python, Go, rustls, Java, Node and curl all accept this profile.
 
-import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } from 'node:crypto';
+import {
+  createHash,
+  generateKeyPairSync,
+  type KeyObject,
+  randomBytes,
+  sign,
+  X509Certificate,
+} from 'node:crypto';
 import { isIP } from 'node:net';
 import { DAY_MS } from '../../../core/common/time-units.ts';
 import type { CaptureCertificates } from './captured.ts';
@@ -67,6 +74,20 @@ export function createCertificates(hosts: readonly string[], wallMs: number): Ca
   };
 }
 
+/**
+ * Returns the file name under which OpenSSL looks up a CA from `createCertificates` in a folder. It is a hash of the
+ * subject's canonical form, as `openssl x509 -hash` prints it.
+ */
+export function toHashedName(ca: string): string {
+  const title = new X509Certificate(ca).subject.replace(/^CN=/, '');
+  const digest = createHash('sha1').update(commonName(title.toLowerCase())).digest();
+  return `${digest.readUInt32LE().toString(16).padStart(8, '0')}.0`;
+}
+
+function commonName(text: string): Buffer {
+  return der(0x31, sequence(oid('commonName'), der(0x0c, Buffer.from(text))));
+}
+
 /** Permits only these hosts (RFC 5280, 4.2.1.10). An IP range is an address followed by its mask. */
 function nameConstraints(names: readonly string[]): Buffer {
   const permitted = names.map((name) => {
@@ -91,8 +112,7 @@ function createParty(title: string): Party {
   const spki = publicKey.export({ type: 'spki', format: 'der' });
   const id = createHash('sha256').update(spki).digest().subarray(0, 20);
   // OpenSSL looks up an issuer by name, so each run's CA needs a unique name in case two end up in one bundle.
-  const text = der(0x0c, Buffer.from(`${title} ${id.toString('hex', 0, 6)}`));
-  return { name: sequence(der(0x31, sequence(oid('commonName'), text))), spki, id, key: privateKey };
+  return { name: sequence(commonName(`${title} ${id.toString('hex', 0, 6)}`)), spki, id, key: privateKey };
 }
 
 /** Builds and signs a certificate (RFC 5280, 4.1). */

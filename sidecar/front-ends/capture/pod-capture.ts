@@ -18,13 +18,15 @@ import type { Log } from '../../../lib/runtime/log.ts';
 import type { Egress } from '../../../lib/runtime/outbound/egress.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { isMissing, replaceFile } from '../../../lib/state-file/replace-file.ts';
+import { writeCaFolders } from './ca-folder.ts';
 import type { CaptureCertificates, Captured, ServerCertificate } from './captured.ts';
 import { createCertificates } from './certificates.ts';
 import { type TrustedRoots, writeHookFolder } from './hook-folder.ts';
 import { type CaptureContext, openCapture } from './open-capture.ts';
 
 export type PodCapture = {
-  readonly mode: Captured['mode'];
+  /** `auto` is `all` for agents that trust the sidecar's CA through SSL_CERT_DIR. */
+  readonly mode: Captured['mode'] | 'auto';
   readonly stateFolder: string;
   /** The port and folder default to the values that are injected into agent containers. */
   readonly port?: number;
@@ -69,12 +71,13 @@ export async function openPodCapture(
     await replaceFile(file, JSON.stringify({ format: 2, ...made }));
     return made;
   };
-  const captured = await openCapture({ mode, certify }, context, port);
+  const captured = await openCapture({ mode: mode === 'auto' ? 'all' : mode, certify }, context, port);
   try {
+    if (mode === 'auto') writeCaFolders(hookFolder, captured.ca);
     const stop = keepHookFolder(
       hookFolder,
       captured,
-      mode === 'all' ? table.options.podCas : undefined,
+      captured.mode === 'all' ? table.options.podCas : undefined,
       context,
     );
     return { ...captured, close: () => captured.close().finally(stop) };

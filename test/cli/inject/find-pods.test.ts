@@ -50,7 +50,11 @@ it.each([
   ['annotations and labels', { metadata: { annotations: null, labels: { team: null } }, spec }],
   [
     'a prefix',
-    { spec: { containers: [{ name: 'a', envFrom: [{ prefix: null, secretRef: { name: 'b' } }] }] } },
+    {
+      spec: {
+        containers: [{ name: 'a', args: ['claude'], envFrom: [{ prefix: null, secretRef: { name: 'b' } }] }],
+      },
+    },
   ],
   [
     'valueFrom',

@@ -2,7 +2,9 @@
 
 import { execFileSync } from 'node:child_process';
 import { expect, it } from 'vitest';
+import { allUpstreams } from '../../../cli/local-sidecar/environment.ts';
 import { hookVariables, POD_HOOK_FOLDER } from '../../../lib/agent-env/capture-variables.ts';
+import { CLIENTS } from '../../../lib/agent-env/clients.ts';
 import { injectSidecar, UNGOVERNED } from '../../../operator/inject/injection.ts';
 import type { Container, Pod } from '../../../operator/inject/pod.ts';
 import { folderOf } from '../../temporary-folder.ts';
@@ -11,7 +13,14 @@ import { injectionSettings, PLACE } from './settings.ts';
 
 const HOOKS = hookVariables({}, POD_HOOK_FOLDER);
 const MOUNT = { name: 'flyball-capture', mountPath: POD_HOOK_FOLDER, readOnly: true };
-const DATA = { 'configMap/own': { NODE_OPTIONS: '--title=own', PYTHONPATH: '/app' } };
+const DATA = {
+  'configMap/own': { NODE_OPTIONS: '--title=own', PYTHONPATH: '/app' },
+  'configMap/providers': {
+    AZURE_OPENAI_ENDPOINT: 'https://llm.corp.example',
+    OLLAMA_HOST: 'ollama:11434',
+    XAI_API_BASE: 'http://127.0.0.1:15580/@coder/xai/v1',
+  },
+};
 const CORPORATE = { name: 'HTTPS_PROXY', value: 'http://proxy.corp:3128' };
 const CA_IN_IMAGE = { name: 'REQUESTS_CA_BUNDLE', value: '/opt/company.pem' };
 
@@ -55,6 +64,50 @@ it("the installation's capture mode is the default for pods", () => {
   expect(inject(unnamed, capturing).spec).toEqual(inject(podOf('hooks')).spec);
   expect(inject(podOf('off'), capturing).spec).toEqual(inject(unnamed).spec);
   expect(JSON.stringify(inject(unnamed).spec)).not.toMatch(/capture/i);
+});
+
+function byDefault(container: Partial<Container>): Pod {
+  return { ...podOf('', container), metadata: { name: 'coder' } };
+}
+
+it.each(
+  CLIENTS.flatMap(({ commands }) => commands.slice(0, 1)),
+)("by default, %s is captured, and keeps its image's options, module path and CAs", (command) => {
+  const { agent, first, sidecar } = inject(byDefault({ command: [command] }));
+  expect(agent?.env).toMatchObject({
+    HTTPS_PROXY: 'http://127.0.0.1:15583',
+    NO_PROXY: expect.stringContaining('$(KUBERNETES_SERVICE_HOST)'),
+    SSL_CERT_DIR: `${POD_HOOK_FOLDER}/certs:/etc/ssl/certs:/etc/pki/tls/certs`,
+  });
+  expect(Object.keys(agent?.env ?? {}).join()).not.toMatch(
+    /_OPTIONS|PYTHONPATH|SSL_CERT_FILE|NODE_EXTRA_CA_CERTS|(?:REQUESTS|CURL|AWS)_CA_BUNDLE/,
+  );
+  expect(agent?.container.volumeMounts).toEqual([MOUNT]);
+  expect(sidecar?.env).toMatchObject({ FLYBALL_POD_CAPTURE: 'auto' });
+  expect(first).toEqual(inject(podOf('off')).first);
+});
+
+it.each([
+  { name: 'SSL_CERT_DIR', value: '/etc/company' },
+  { name: 'ALL_PROXY', value: 'socks5://proxy.corp' },
+])('by default, an agent whose $name would be overridden is reported instead of captured', (variable) => {
+  const { agent, annotations } = inject(byDefault({ command: ['codex'], env: [variable] }));
+  expect(agent?.env).toMatchObject({ [variable.name]: variable.value });
+  expect(agent?.env).not.toHaveProperty('HTTPS_PROXY');
+  expect(annotations?.[UNGOVERNED]).toContain('runs Codex');
+});
+
+it("the sidecar learns the providers' addresses in envFrom, and the container gets no variable that it lacks", () => {
+  const { agent, sidecar } = inject(podOf('all', { envFrom: [{ configMapRef: { name: 'providers' } }] }));
+  const upstreams = allUpstreams(sidecar?.env ?? {}, 1);
+  const origins =
+    upstreams.kind === 'found' ? [...upstreams.urls].map(([name, url]) => `${name}=${url.origin}`) : [];
+  expect(origins).toEqual(
+    expect.arrayContaining(['azure.1=https://llm.corp.example', 'ollama.1=http://ollama:11434']),
+  );
+  expect(origins.join()).not.toContain(':15580');
+  expect(agent?.env).toMatchObject(DATA['configMap/providers']);
+  expect(Object.keys(agent?.env ?? {}).join()).not.toMatch(/AZURE_API_BASE|VLLM|GROQ/);
 });
 
 it('rejects a pod with an unknown mode and lists the valid modes', () => {

@@ -60,9 +60,9 @@ it.each([
   [['sh', '-c', 'npx @google/gemini-cli -p hi'], 1],
   [['python', 'agent.py'], 0],
   [['python', 'agent.py', '--provider', 'gemini', '--url=https://example.com/gemini'], 0],
-])('warns about %s if environment variables cannot point it at the sidecar', (command, warnings) => {
+])('without capture, warns about %s if variables cannot point it at the sidecar', (command, warnings) => {
   const pod: Pod = { metadata: { name: 'coder' }, spec: { containers: [{ name: 'agent', command }] } };
-  const injection = injectSidecar(pod, PLACE, SETTINGS);
+  const injection = injectSidecar(pod, PLACE, { ...SETTINGS, capture: 'off' });
   expect(injection.kind === 'injected' && injection.warnings).toHaveLength(warnings);
 });
 

@@ -55,7 +55,7 @@ it.each<[Record<string, string>, Fields, string | undefined]>([
   [{}, env(DEEPSEEK), 'deepseek'],
   [{}, env({ MOONSHOT_API_KEY: 'REAL' }), 'moonshot'],
   [{}, env({ CLAUDE_CODE_USE_BEDROCK: '1' }), 'bedrock'],
-  [{}, { command: ['codex'] }, 'openai_base_url'],
+  [{ 'flyball.dev/capture': 'off' }, { command: ['codex'] }, 'openai_base_url'],
   [{ 'flyball.dev/capture': 'all' }, env({ NEON_AI_GATEWAY_TOKEN: 'REAL' }), 'neon=neon+URL'],
   [{}, { command: ['gemini'] }, undefined],
   [{ 'flyball.dev/capture': 'all' }, { command: ['codex'] }, undefined],

@@ -1,4 +1,5 @@
-// Injection reports each known agent whose calls would bypass the sidecar. `make clients TABLE=pods` records which do.
+// Injection captures each known agent, or reports it if its calls would bypass the sidecar in the pod's capture mode.
+// `make clients TABLE=pods` records which do.
 
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
@@ -14,7 +15,8 @@ const read = (path: string): string => readFileSync(new URL(path, import.meta.ur
 
 const RESULTS: readonly SeenClient[] = JSON.parse(read('../../real-agents/pods/results.json'));
 const AGENTS = CLIENTS.filter(({ commands }) => commands.length > 0);
-const MODES = Object.keys(POD_SITUATIONS);
+const MODES = Object.keys(POD_SITUATIONS).filter((mode) => mode !== 'auto');
+const OFF = { 'flyball.dev/capture': 'off' };
 
 function inject(container: Partial<Container>, annotations = {}) {
   const pod: Pod = {
@@ -33,6 +35,12 @@ it('the results are those of the installed versions', () => {
   expect(RESULTS, 'run make clients TABLE=pods').toMatchObject(
     POD_PACKAGES.map(({ name, version }) => ({ name, version })),
   );
+});
+
+it.each(AGENTS)('the default capture mode governed the real $name, and so it gets no warning', (agent) => {
+  const cells = RESULTS.filter((row) => agentOfRow(row) === agent).map((row) => row.cells.auto);
+  expect(new Set(cells)).toEqual(new Set(['governed']));
+  expect(inject({ command: agent.commands.slice(0, 1) })).toEqual({ warnings: [], ungoverned: undefined });
 });
 
 it.each(
@@ -65,7 +73,7 @@ it.each<Partial<Container>>([
   { image: 'assistant:1', env: [{ name: 'OPENCLAW_STATE_DIR', value: '/data' }] },
   { command: ['sh', '-c', 'echo $OPENAI_BASE_URL; claude --version; openclaw gateway run'] },
 ])('recognizes OpenClaw in %j', (container) => {
-  const { warnings, ungoverned } = inject(container);
+  const { warnings, ungoverned } = inject(container, OFF);
   expect(ungoverned).toMatch(/runs OpenClaw.*flyball.dev\/capture: hooks/);
   expect(warnings).toEqual([ungoverned]);
 });
@@ -79,25 +87,31 @@ it.each<Partial<Container>>([
   { image: 'ghcr.io/openclaw/exporter:openclaw' },
   { image: 'client:1', env: [{ name: 'OPENCLAW_GATEWAY_TOKEN', value: 'a' }] },
   { command: ['python', 'calc.py', 'pi'] },
+  { command: ['python', 'evaluate.py', 'gemini'] },
   { command: ['sh', '-c', 'cd /home/pi && ./start'] },
   { image: 'example.com/hermes:1' },
 ])('reports nothing for %j', (container) => {
-  expect(inject(container)).toEqual({ warnings: [], ungoverned: undefined });
+  expect(inject(container, OFF)).toEqual({ warnings: [], ungoverned: undefined });
 });
 
 it.each([
   'pi -p task',
   'cd /work && exec /usr/bin/hermes gateway',
   'DEBUG=1 pi',
+  'timeout 10m pi',
   'npx @mariozechner/pi-coding-agent',
 ])('recognizes the agent in the script "%s"', (script) => {
-  expect(inject({ command: ['bash', '-ec', script] }).ungoverned).toContain('flyball.dev/capture: hooks');
+  expect(inject({ command: ['bash', '-ec', script] }, OFF).ungoverned).toContain(
+    'flyball.dev/capture: hooks',
+  );
 });
 
-it('Gemini CLI gets its hint whenever its base URL is overridden, because it then exits under capture too', () => {
+it('Gemini CLI gets its hint only if capture cannot replace its base URL', () => {
   const gemini = { command: ['gemini'] };
-  expect(inject(gemini, { 'flyball.dev/capture': 'all' }).warnings).toEqual([
-    expect.stringContaining('selectedType'),
-  ]);
-  expect(inject(gemini, { 'flyball.dev/base-urls': 'keep' }).warnings).toEqual([]);
+  const hint = [expect.stringContaining('selectedType')];
+  expect(inject(gemini, OFF).warnings).toEqual(hint);
+  expect(inject(gemini, { 'flyball.dev/upstreams': 'gemini=https://gateway.example' }).warnings).toEqual(
+    hint,
+  );
+  expect(inject(gemini, { 'flyball.dev/capture': 'all' }).warnings).toEqual([]);
 });

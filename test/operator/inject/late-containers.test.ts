@@ -52,6 +52,8 @@ it.each<[string, Pod, Partial<Container>]>([
   ['its own CAs', podOf({}, trusting('one')), trusting('two')],
   ["the agent's CAs", podOf({}, trusting('one')), trusting('one')],
   ['capture', podOf({ 'flyball.dev/capture': 'all' }), {}],
+  ['no agent, beside a known agent', podOf({}, { command: ['codex'] }), {}],
+  ['a known agent, beside another', podOf({}, { command: ['codex'] }), { args: ['aider'] }],
   ['the forward proxy', podOf({ 'flyball.dev/forward-proxy': 'true' }), {}],
 ])('a container with %s is injected like the original containers when a later webhook adds it', (_case, pod, change) => {
   const late = { ...DAPRD, ...change };

@@ -22,6 +22,11 @@ const CONTAINERS: Readonly<Record<string, readonly Partial<Container>[]>> = {
   'no variables': [{}],
   'two base URLs': [{ env: [KEY] }, { env: [GATEWAY, { name: 'TOOL', value: '$(FLYBALL_URL)/upstream/a' }] }],
   envFrom: [{ envFrom: [{ secretRef: { name: 'keys' } }] }],
+  'known agents': [
+    { command: ['aider'] },
+    { command: ['gemini'], envFrom: [{ secretRef: { name: 'keys' } }] },
+    {},
+  ],
   'its own options': [
     {
       env: [

@@ -21,8 +21,8 @@ import { agentOfRow } from './agents.ts';
 const DATA = { fields: { 'metadata.name': 'agent', 'metadata.namespace': PLACE.namespace } };
 
 /**
- * Tries the capture modes from the weakest up, until one governs the agent and is at least the one that injection
- * advises. A bypass in such a mode is a failure.
+ * Tries the default mode, which must govern the agent. Then tries the other modes from the weakest up, until one governs
+ * the agent and is at least the one that injection advises. A bypass in such a mode is a failure.
  * Must run in the namespace of test/cli/capture/namespace.ts, one trial at a time.
  */
 export async function* tryInPod(
@@ -34,19 +34,19 @@ export async function* tryInPod(
   const advised = modes.indexOf(agentOfRow(client)?.needsCapture ?? 'off');
   for (const [at, mode] of modes.entries()) {
     const outcome = await tryMode(client, mode, path);
-    const isAdvised = at >= advised;
-    const failures = isAdvised && outcome.cell === 'bypasses' ? ['the advised mode must govern it'] : [];
+    const mustGovern = mode === 'auto' || at >= advised;
+    const failures = mustGovern && outcome.cell === 'bypasses' ? ['this mode must govern it'] : [];
     yield [mode, failures.length > 0 ? toOutcome(outcome.cell, failures, outcome) : outcome];
-    if (outcome.cell === 'governed' && isAdvised) return;
+    if (outcome.cell === 'governed' && at >= advised) return;
   }
 }
 
 async function tryMode(client: CapturedPackage, mode: PodSituation, path: string): Promise<Outcome> {
-  const containers = inject(mode);
+  const containers = inject(client, mode);
   const { surroundings, internet, close } = await startWorld([], path);
   const home = createFolder({
     ...client.files,
-    ...GEMINI_WITH_BASE_URL,
+    ...(mode === 'off' && GEMINI_WITH_BASE_URL),
     'policy.yaml': policyOf([LIMITS.fits]),
   });
   const sidecar = startSidecar(containers.sidecar, home.pathOf('policy.yaml'), internet.caFile);
@@ -68,9 +68,18 @@ async function tryMode(client: CapturedPackage, mode: PodSituation, path: string
   }
 }
 
-function inject(mode: PodSituation): Readonly<Record<'sidecar' | 'agent', Container>> {
-  const annotations = { 'flyball.dev/capture': mode, 'flyball.dev/decision-log': 'true' };
-  const pod: Pod = { metadata: { name: 'agent', annotations }, spec: { containers: [{ name: 'agent' }] } };
+function inject(
+  client: CapturedPackage,
+  mode: PodSituation,
+): Readonly<Record<'sidecar' | 'agent', Container>> {
+  const annotations = {
+    ...(mode !== 'auto' && { 'flyball.dev/capture': mode }),
+    'flyball.dev/decision-log': 'true',
+  };
+  const pod: Pod = {
+    metadata: { name: 'agent', annotations },
+    spec: { containers: [{ name: 'agent', command: client.command }] },
+  };
   const injection = injectSidecar(pod, PLACE, injectionSettings());
   const { spec } = patched(pod, injection.kind === 'injected' ? injection.patch : []);
   const [sidecar, agent] = [spec.initContainers?.[0], spec.containers[0]];

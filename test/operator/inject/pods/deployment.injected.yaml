@@ -1,4 +1,5 @@
 # Deployment coder: injected
+#   injection cannot read the envFrom of the container agent, so if that selects a provider such as Azure or Ollama, its calls are not governed; set the provider's variables in env, or add the annotation flyball.dev/capture: all, or off if there is no such provider
 # A Service and the agent behind it.
 apiVersion: v1
 kind: Service
@@ -108,6 +109,258 @@ spec:
             configMapKeyRef:
               name: coder
               key: GOOGLE_GEMINI_BASE_URL
+              optional: true
+        - name: FLYBALL_1_AWS_ENDPOINT_URL_BEDROCK_RUNTIME
+          valueFrom:
+            secretKeyRef:
+              name: keys
+              key: AWS_ENDPOINT_URL_BEDROCK_RUNTIME
+              optional: true
+        - name: FLYBALL_1_AWS_ENDPOINT_URL_BEDROCK_RUNTIME_2
+          valueFrom:
+            configMapKeyRef:
+              name: coder
+              key: AWS_ENDPOINT_URL_BEDROCK_RUNTIME
+              optional: true
+        - name: FLYBALL_1_ANTHROPIC_BEDROCK_BASE_URL
+          valueFrom:
+            secretKeyRef:
+              name: keys
+              key: ANTHROPIC_BEDROCK_BASE_URL
+              optional: true
+        - name: FLYBALL_1_ANTHROPIC_BEDROCK_BASE_URL_2
+          valueFrom:
+            configMapKeyRef:
+              name: coder
+              key: ANTHROPIC_BEDROCK_BASE_URL
+              optional: true
+        - name: FLYBALL_1_AWS_BEDROCK_BASE_URL
+          valueFrom:
+            secretKeyRef:
+              name: keys
+              key: AWS_BEDROCK_BASE_URL
+              optional: true
+        - name: FLYBALL_1_AWS_BEDROCK_BASE_URL_2
+          valueFrom:
+            configMapKeyRef:
+              name: coder
+              key: AWS_BEDROCK_BASE_URL
+              optional: true
+        - name: FLYBALL_1_ANTHROPIC_BEDROCK_MANTLE_BASE_URL
+          valueFrom:
+            secretKeyRef:
+              name: keys
+              key: ANTHROPIC_BEDROCK_MANTLE_BASE_URL
+              optional: true
+        - name: FLYBALL_1_ANTHROPIC_BEDROCK_MANTLE_BASE_URL_2
+          valueFrom:
+            configMapKeyRef:
+              name: coder
+              key: ANTHROPIC_BEDROCK_MANTLE_BASE_URL
+              optional: true
+        - name: FLYBALL_1_ANTHROPIC_AWS_BASE_URL
+          valueFrom:
+            secretKeyRef:
+              name: keys
+              key: ANTHROPIC_AWS_BASE_URL
+              optional: true
+        - name: FLYBALL_1_ANTHROPIC_AWS_BASE_URL_2
+          valueFrom:
+            configMapKeyRef:
+              name: coder
+              key: ANTHROPIC_AWS_BASE_URL
+              optional: true
+        - name: FLYBALL_1_GOOGLE_VERTEX_BASE_URL
+          valueFrom:
+            secretKeyRef:
+              name: keys
+              key: GOOGLE_VERTEX_BASE_URL
+              optional: true
+        - name: FLYBALL_1_GOOGLE_VERTEX_BASE_URL_2
+          valueFrom:
+            configMapKeyRef:
+              name: coder
+              key: GOOGLE_VERTEX_BASE_URL
+              optional: true
+        - name: FLYBALL_1_ANTHROPIC_VERTEX_BASE_URL
+          valueFrom:
+            secretKeyRef:
+              name: keys
+              key: ANTHROPIC_VERTEX_BASE_URL
+              optional: true
+        - name: FLYBALL_1_ANTHROPIC_VERTEX_BASE_URL_2
+          valueFrom:
+            configMapKeyRef:
+              name: coder
+              key: ANTHROPIC_VERTEX_BASE_URL
+              optional: true
+        - name: FLYBALL_1_AZURE_OPENAI_ENDPOINT
+          valueFrom:
+            secretKeyRef:
+              name: keys
+              key: AZURE_OPENAI_ENDPOINT
+              optional: true
+        - name: FLYBALL_1_AZURE_OPENAI_ENDPOINT_2
+          valueFrom:
+            configMapKeyRef:
+              name: coder
+              key: AZURE_OPENAI_ENDPOINT
+              optional: true
+        - name: FLYBALL_1_AZURE_API_BASE
+          valueFrom:
+            secretKeyRef:
+              name: keys
+              key: AZURE_API_BASE
+              optional: true
+        - name: FLYBALL_1_AZURE_API_BASE_2
+          valueFrom:
+            configMapKeyRef:
+              name: coder
+              key: AZURE_API_BASE
+              optional: true
+        - name: FLYBALL_1_ANTHROPIC_FOUNDRY_BASE_URL
+          valueFrom:
+            secretKeyRef:
+              name: keys
+              key: ANTHROPIC_FOUNDRY_BASE_URL
+              optional: true
+        - name: FLYBALL_1_ANTHROPIC_FOUNDRY_BASE_URL_2
+          valueFrom:
+            configMapKeyRef:
+              name: coder
+              key: ANTHROPIC_FOUNDRY_BASE_URL
+              optional: true
+        - name: FLYBALL_1_GROQ_BASE_URL
+          valueFrom:
+            secretKeyRef:
+              name: keys
+              key: GROQ_BASE_URL
+              optional: true
+        - name: FLYBALL_1_GROQ_BASE_URL_2
+          valueFrom:
+            configMapKeyRef:
+              name: coder
+              key: GROQ_BASE_URL
+              optional: true
+        - name: FLYBALL_1_GROQ_API_BASE
+          valueFrom:
+            secretKeyRef:
+              name: keys
+              key: GROQ_API_BASE
+              optional: true
+        - name: FLYBALL_1_GROQ_API_BASE_2
+          valueFrom:
+            configMapKeyRef:
+              name: coder
+              key: GROQ_API_BASE
+              optional: true
+        - name: FLYBALL_1_MISTRAL_BASE_URL
+          valueFrom:
+            secretKeyRef:
+              name: keys
+              key: MISTRAL_BASE_URL
+              optional: true
+        - name: FLYBALL_1_MISTRAL_BASE_URL_2
+          valueFrom:
+            configMapKeyRef:
+              name: coder
+              key: MISTRAL_BASE_URL
+              optional: true
+        - name: FLYBALL_1_MISTRAL_API_BASE
+          valueFrom:
+            secretKeyRef:
+              name: keys
+              key: MISTRAL_API_BASE
+              optional: true
+        - name: FLYBALL_1_MISTRAL_API_BASE_2
+          valueFrom:
+            configMapKeyRef:
+              name: coder
+              key: MISTRAL_API_BASE
+              optional: true
+        - name: FLYBALL_1_OPENROUTER_API_BASE
+          valueFrom:
+            secretKeyRef:
+              name: keys
+              key: OPENROUTER_API_BASE
+              optional: true
+        - name: FLYBALL_1_OPENROUTER_API_BASE_2
+          valueFrom:
+            configMapKeyRef:
+              name: coder
+              key: OPENROUTER_API_BASE
+              optional: true
+        - name: FLYBALL_1_XAI_API_BASE
+          valueFrom:
+            secretKeyRef:
+              name: keys
+              key: XAI_API_BASE
+              optional: true
+        - name: FLYBALL_1_XAI_API_BASE_2
+          valueFrom:
+            configMapKeyRef:
+              name: coder
+              key: XAI_API_BASE
+              optional: true
+        - name: FLYBALL_1_OLLAMA_HOST
+          valueFrom:
+            secretKeyRef:
+              name: keys
+              key: OLLAMA_HOST
+              optional: true
+        - name: FLYBALL_1_OLLAMA_HOST_2
+          valueFrom:
+            configMapKeyRef:
+              name: coder
+              key: OLLAMA_HOST
+              optional: true
+        - name: FLYBALL_1_OLLAMA_API_BASE
+          valueFrom:
+            secretKeyRef:
+              name: keys
+              key: OLLAMA_API_BASE
+              optional: true
+        - name: FLYBALL_1_OLLAMA_API_BASE_2
+          valueFrom:
+            configMapKeyRef:
+              name: coder
+              key: OLLAMA_API_BASE
+              optional: true
+        - name: FLYBALL_1_OLLAMA_BASE_URL
+          valueFrom:
+            secretKeyRef:
+              name: keys
+              key: OLLAMA_BASE_URL
+              optional: true
+        - name: FLYBALL_1_OLLAMA_BASE_URL_2
+          valueFrom:
+            configMapKeyRef:
+              name: coder
+              key: OLLAMA_BASE_URL
+              optional: true
+        - name: FLYBALL_1_VLLM_BASE_URL
+          valueFrom:
+            secretKeyRef:
+              name: keys
+              key: VLLM_BASE_URL
+              optional: true
+        - name: FLYBALL_1_VLLM_BASE_URL_2
+          valueFrom:
+            configMapKeyRef:
+              name: coder
+              key: VLLM_BASE_URL
+              optional: true
+        - name: FLYBALL_1_HOSTED_VLLM_API_BASE
+          valueFrom:
+            secretKeyRef:
+              name: keys
+              key: HOSTED_VLLM_API_BASE
+              optional: true
+        - name: FLYBALL_1_HOSTED_VLLM_API_BASE_2
+          valueFrom:
+            configMapKeyRef:
+              name: coder
+              key: HOSTED_VLLM_API_BASE
               optional: true
         - name: FLYBALL_1_HTTPS_PROXY
           valueFrom:

@@ -1,12 +1,15 @@
 // The files that a pod's sidecar writes for its agents and for its own next start.
 
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { join } from 'node:path';
 import { connect, rootCertificates } from 'node:tls';
+import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { DAY_MS } from '../../../../core/common/time-units.ts';
+import { addedTrustVariables } from '../../../../lib/agent-env/capture-variables.ts';
 import type { Captured } from '../../../../sidecar/front-ends/capture/captured.ts';
 import { createCertificates } from '../../../../sidecar/front-ends/capture/certificates.ts';
 import type { CaptureContext } from '../../../../sidecar/front-ends/capture/open-capture.ts';
@@ -70,6 +73,23 @@ it("the pod's CA stays valid for a restarted sidecar, but not for another pod's 
   const { ca } = await pod.start();
   expect(await isTrusted((await pod.start({ days: 700 })).port, ca)).toBe(true);
   expect(await isTrusted((await createPod().start()).port, ca)).toBe(false);
+});
+
+// With --use-openssl-ca, Node reads SSL_CERT_DIR as OpenSSL does: as a list of folders with hashed names.
+it.each([
+  ['Node', []],
+  ['OpenSSL', ['--use-openssl-ca']],
+])("in mode `auto`, %s trusts the pod's CA, also after a restart", async (_, flags) => {
+  const { start, hookFolder } = createPod({ mode: 'auto' });
+  await start();
+  const { port } = await start();
+  const { SSL_CERT_DIR, ...forNode } = addedTrustVariables(hookFolder);
+  const env = { SSL_CERT_DIR, ...(flags.length === 0 && forNode) };
+  const script = `tls.connect({ host: '127.0.0.1', port: ${port}, servername: 'api.openai.com' }, () => process.exit())`;
+  expect(await promisify(execFile)(process.execPath, [...flags, '-e', script], { env })).toEqual({
+    stdout: '',
+    stderr: '',
+  });
 });
 
 it('the hook files are world-readable, and the private key is readable only by the sidecar', async () => {
