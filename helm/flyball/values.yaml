@@ -98,9 +98,9 @@ sidecar:
   # User id of the sidecar. Agent containers should not use it. On OpenShift the id comes from the namespace's range.
   # [1..2147483647]
   uid: 15580
-  # Capture mode for pods without the annotation flyball.dev/capture: see docs/guides/agents-and-providers.md#capture-in-a-pod. In a file, write 'off'
-  # in quotes. [off|hooks|all]
-  capture: 'off'
+  # Capture mode for pods without the annotation flyball.dev/capture: see docs/guides/agents-and-providers.md#capture-in-a-pod. auto captures
+  # known agents. In a file, write 'off' in quotes. [auto|off|hooks|all]
+  capture: auto
   # How agents are named. stable: all runs of a workflow, runner, sandbox or generated Job count as one agent. per-run:
   # each run is a separate agent with its own budgets. See docs/reference/pods.md#agent-names. [stable|per-run]
   agentNames: stable

@@ -143,6 +143,7 @@ describe('an enforcing namespace', () => {
     headersTimeout: '1m',
     grace: '1m',
     taskWebhooks: 'http://agent.agents:8080/hooks',
+    keyRoutes: '/v1/fine_tuning/*',
     websockets: 'off',
     forwardProxy: 'true',
     capture: 'all',
