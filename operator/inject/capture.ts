@@ -5,6 +5,7 @@
 // A pod's variable replaces that of its image, which injection cannot see. The default mode, `auto`, therefore changes
 // only the containers of known agents, and leaves them their NODE_OPTIONS, PYTHONPATH and CAs (design/adr/0074-capture.md).
 
+import type { NamedUpstreams } from '../../lib/agent-env/base-urls.ts';
 import {
   addedTrustVariables,
   bundleFile,
@@ -94,10 +95,14 @@ export function nativeVariables(
   container: Container,
   governed: Environment['variables'],
   { mode, hasNamedCas }: CapturePlan,
+  upstreams: NamedUpstreams | undefined,
 ): Environment {
   if (mode === 'hooks') return { variables: new Map(), warnings: [] };
   const proxy = [...Object.entries(tunnelVariables(CAPTURE_PORT)), ...directHostVariables(governed)];
-  if (mode === 'auto') return { variables: new Map([...proxy, ...agentTrustOf(container)]), warnings: [] };
+  if (mode === 'auto') {
+    const trust = [...agentTrustOf(container), ...gitTrustOf(container, upstreams)];
+    return { variables: new Map([...proxy, ...trust]), warnings: [] };
+  }
   const caProblem = hasNamedCas ? undefined : findCaProblem(container);
   const problem =
     findProxyProblem(container) ??
@@ -133,6 +138,17 @@ function agentTrustOf(container: Container): [string, string][] {
       caVariable === undefined ? [] : [[caVariable, bundle]],
     ),
   ];
+}
+
+/**
+ * Debian's git ignores SSL_CERT_DIR. Its own variable overrides an image's CA file for git, so it is set only if git may
+ * call a captured host.
+ */
+function gitTrustOf(container: Container, upstreams: NamedUpstreams = new Map()): [string, string][] {
+  const hasSecureTool = [...upstreams.values()].some(({ protocol, api }) => protocol === 'https:' && !api);
+  return hasSecureTool && !('GIT_SSL_CAINFO' in namedVariables(container))
+    ? [['GIT_SSL_CAINFO', bundleFile(POD_HOOK_FOLDER, 'SSL_CERT_FILE')]]
+    : [];
 }
 
 /**

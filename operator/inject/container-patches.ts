@@ -83,7 +83,7 @@ export function patchContainers(
     const { capture } = podKeys;
     const target = { agent: podKeys.agent, addresses, named: podKeys.upstreams };
     const overridden = governedVariables(container, providers, target);
-    const native = capture && nativeVariables(container, overridden.variables, capture);
+    const native = capture && nativeVariables(container, overridden.variables, capture, podKeys.upstreams);
     // A container that cannot be fully proxied still needs its base URLs overridden.
     const isCaptured = native?.warnings.length === 0;
     const isKept = (provider: ProviderAddress): boolean =>
@@ -273,7 +273,7 @@ function routeProviders(
   const awsKeys = mayCallAws(known, capture) ? ownAwsKeys(container) : [];
   // The sidecar captures the addresses in these variables, and reports direct connections to them.
   const unread = unreadBy(container, podKeys).flatMap((each) => inheritedBaseUrls(container, each));
-  const all = [...variables, ...(originals.hasRoomFor(unread) ? unread : []), ...proxy.variables, ...awsKeys];
+  const all = [...variables, ...originals.ifRoomFor(unread), ...proxy.variables, ...awsKeys];
   const number = all.length === 0 ? 0 : originals.numberOf(all);
   const addresses: Record<string, string> = {};
   const routes: Record<string, ProviderRoute> = {};
@@ -339,10 +339,10 @@ export class ContainerVariables {
     return known < 0 ? this.#containers.push(renamed(this.#containers.length + 1)) : known + 1;
   }
 
-  /** Whether the sidecar may also get these variables, which it can do without. */
-  hasRoomFor(variables: readonly OwnVariable[]): boolean {
+  /** Returns these optional variables, or none if the sidecar would get too many. */
+  ifRoomFor(variables: readonly OwnVariable[]): readonly OwnVariable[] {
     const added = variables.flatMap(([, definitions]) => definitions);
-    return this.#containers.flat().length + added.length <= MAX_COPIES;
+    return this.#containers.flat().length + added.length <= MAX_COPIES ? variables : [];
   }
 
   /** Records the catalog's key variables among `names`, so that the sidecar watches those providers for bypasses. */

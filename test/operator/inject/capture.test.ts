@@ -6,7 +6,7 @@ import { allUpstreams } from '../../../cli/local-sidecar/environment.ts';
 import { hookVariables, POD_HOOK_FOLDER } from '../../../lib/agent-env/capture-variables.ts';
 import { CLIENTS } from '../../../lib/agent-env/clients.ts';
 import { injectSidecar, UNGOVERNED } from '../../../operator/inject/injection.ts';
-import type { Container, Pod } from '../../../operator/inject/pod.ts';
+import type { Container, EnvVariable, Pod } from '../../../operator/inject/pod.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { environmentOf, patched } from './kubelet.ts';
 import { injectionSettings, PLACE } from './settings.ts';
@@ -85,6 +85,15 @@ it.each(
   expect(agent?.container.volumeMounts).toEqual([MOUNT]);
   expect(sidecar?.env).toMatchObject({ FLYBALL_POD_CAPTURE: 'auto' });
   expect(first).toEqual(inject(podOf('off')).first);
+});
+
+it("by default, git gets the sidecar's CA only if it may call a captured tool server", () => {
+  const gitCaWith = (upstreams: string, env: EnvVariable[] = []) =>
+    inject(podOf('auto', { command: ['codex'], env }, { 'flyball.dev/upstreams': upstreams })).agent?.env
+      .GIT_SSL_CAINFO;
+  expect(gitCaWith('code=https://git.example')).toBe(`${POD_HOOK_FOLDER}/SSL_CERT_FILE.pem`);
+  expect(gitCaWith('code=https://git.example', [{ name: 'GIT_SSL_CAINFO', value: '/own' }])).toBe('/own');
+  expect(gitCaWith('mail=http://mail,llm=openai+https://llm.example/v1')).toBeUndefined();
 });
 
 it.each([
