@@ -1,8 +1,15 @@
 // The key of a tool server that only the sidecar has, tested through a complete sidecar.
 
 import { once } from 'node:events';
-import { createServer, type IncomingHttpHeaders, type IncomingMessage, request } from 'node:http';
-import { text } from 'node:stream/consumers';
+import {
+  createServer,
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+  request,
+  type Server,
+} from 'node:http';
+import { json, text } from 'node:stream/consumers';
+import { Client, StreamableHTTPClientTransport } from '@modelcontextprotocol/client';
 import { expect, it, onTestFinished } from 'vitest';
 import { KEY_PLACEHOLDER } from '../../../lib/agent-env/key-placeholder.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
@@ -12,6 +19,7 @@ import { readRecord } from '../front-ends/http/books.ts';
 import { startGoverned } from '../governed.ts';
 
 const KEY = 'the-secret-of-the-tool';
+const NAMED = { name: 'kb', version: '1' };
 const basic = (login: string): string => `Basic ${btoa(login)}`;
 
 type Headers = Record<string, string>;
@@ -25,13 +33,21 @@ async function startEcho() {
     response.writeHead(location ? 307 : 200, { 'set-cookie': 'session=1', ...(location && { location }) });
     response.end(JSON.stringify(headers));
   });
-  onTestFinished(() => server.close().closeAllConnections());
-  return { received, url: `http://127.0.0.1:${await listen(server, '127.0.0.1', 0)}` };
+  return { received, url: await urlOf(server) };
 }
 
-/** The upstreams `kb` and `other` are on one server. `names` get the key. */
+async function urlOf(server: Server): Promise<string> {
+  onTestFinished(() => server.close().closeAllConnections());
+  return `http://127.0.0.1:${await listen(server, '127.0.0.1', 0)}`;
+}
+
 async function start(...names: string[]) {
-  const echo = await startEcho();
+  const { received, url } = await startEcho();
+  return { received, ...(await startKeyed(url, names)) };
+}
+
+/** Starts a sidecar with the upstreams `kb` and `other` on one server. `names` get the key. */
+async function startKeyed(url: string, names: readonly string[]) {
   const folder = createFolder({ key: `${KEY}\n` });
   onTestFinished(folder.remove);
   const logged: unknown[] = [];
@@ -39,12 +55,12 @@ async function start(...names: string[]) {
     policies: '',
     log: { ...SILENT, warn: (...line) => void logged.push(line) },
     settings: {
-      upstreams: new Map(['kb', 'other'].map((name) => [name, new URL(`${echo.url}/${name}`)])),
+      upstreams: new Map(['kb', 'other'].map((name) => [name, new URL(`${url}/${name}`)])),
       providerKeys: new Map(names.map((name) => [name, folder.pathOf('key')])),
     },
   });
   onTestFinished(() => governed.close());
-  return { ...echo, governed, logged, kb: `${governed.url}/upstream/kb` };
+  return { governed, logged, kb: `${governed.url}/upstream/kb` };
 }
 
 function credentialsIn(headers: IncomingHttpHeaders = {}): object {
@@ -86,6 +102,24 @@ it.each<[string, string, string, Headers]>([
   const [response] = (await once(sent, 'response')) as [IncomingMessage];
   await text(response);
   expect(received.map(credentialsIn)).toEqual([headers]);
+});
+
+it('an MCP client without a credential calls a tool of a server that demands the key', async () => {
+  const server = createServer(async (received, response) => {
+    if (received.headers.authorization !== `Bearer ${KEY}`) return void response.writeHead(401).end();
+    if (received.method !== 'POST') return void response.writeHead(405).end();
+    const { id, params } = (await json(received)) as { id?: number; params?: object };
+    if (id === undefined) return void response.writeHead(202).end();
+    const result = { ...params, capabilities: { tools: {} }, serverInfo: NAMED, content: [] };
+    response
+      .writeHead(200, { 'content-type': 'application/json' })
+      .end(JSON.stringify({ jsonrpc: '2.0', id, result }));
+  });
+  const { kb } = await startKeyed(await urlOf(server), ['kb']);
+  const client = new Client(NAMED);
+  await client.connect(new StreamableHTTPClientTransport(new URL(kb)));
+  onTestFinished(() => client.close());
+  expect(await client.callTool({ name: 'search' })).toMatchObject({ content: [] });
 });
 
 it('the key follows a redirect within its origin, but not to another port', async () => {
