@@ -16,6 +16,9 @@ import { Doctor } from './doctor.ts';
 import { Installation } from './installation.ts';
 import { suspendScript } from './suspend.ts';
 
+/** The doctor warns about both values. The tests create pods while the webhook is broken. */
+const FORGIVING = ['etcd.persistence.enabled=false', 'webhook.failurePolicy=Ignore'];
+
 let flyball: Installation;
 let doctor: Doctor;
 
@@ -26,7 +29,7 @@ beforeAll(async () => {
   flyball = await Installation.create('flyball-doctor');
   doctor = new Doctor(flyball.cluster);
   // Without a volume the doctor reports a warning, not an error.
-  await flyball.install('etcd.persistence.enabled=false');
+  await flyball.install(...FORGIVING);
   await flyball.startAgents();
   await flyball.apply('policy.yaml');
   await flyball.waitFor('Enforced=True');
@@ -137,8 +140,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
 
   it('offers a fix that prevents pods from starting without a sidecar', async () => {
     await doctor.fix('webhook-fails-open');
-    // Later tests create pods while the webhook is broken.
-    await flyball.install('etcd.persistence.enabled=false');
+    await flyball.install(...FORGIVING);
   });
 
   // This test runs early, so that the minute passes while other problems are set up.
@@ -202,7 +204,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
 
   it('offers fixes that give sidecars more memory', async () => {
     const little = ['sidecar.memory=24Mi', 'sidecar.memoryLimit=24Mi'];
-    await flyball.install('etcd.persistence.enabled=false', 'replicas=1', ...little);
+    await flyball.install(...FORGIVING, 'replicas=1', ...little);
     // Terminating operators still inject the old limit.
     const operators = () => flyball.kubectl('get', 'pods', '-n', 'flyball', '-l', OPERATOR, '-o', 'name');
     await expect.poll(operators, { timeout: 300_000, interval: 500 }).toMatch(/^\S+\n$/);

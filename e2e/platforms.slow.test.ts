@@ -213,7 +213,7 @@ describe('with an API server that cannot reach pod addresses', { timeout: 600_00
       `type filter hook output priority 10;
       tcp dport 15594 fib daddr type != local reject with tcp reset`,
     );
-    await expect(trySidecar()).rejects.toThrow('accepts only pods with the Flyball sidecar');
+    await expect(trySidecar()).rejects.toThrow('failed calling webhook');
 
     // This cluster may have only one node.
     await flyball.install('etcd.replicas=3', 'hostNetwork=true', 'replicas=1');

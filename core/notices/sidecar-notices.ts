@@ -12,13 +12,10 @@ export type MissedPod = {
   readonly owner: string;
 };
 
-const PREVENTION =
-  'To reject pods that are created while no operator responds, set the chart value webhook.failurePolicy=Fail.';
-
 /** One notice for each pod, or a summary for a namespace with many. */
 export function toSidecarNotices(pods: readonly MissedPod[], toCommand: ToCommand, wallMs: number): Notice[] {
   const toWayOut = (namespace?: string): string =>
-    `Run \`${toCommand('agents', namespace)}\` to list them, and restart their workloads. ${PREVENTION}`;
+    `Run \`${toCommand('agents', namespace)}\` to list them, and restart their workloads.`;
   return summarizeByNamespace(pods.map(toNotice), { words: 'pods run without a sidecar', toWayOut }, wallMs);
 }
 
@@ -32,8 +29,8 @@ function toNotice({ namespace, name, uid, agent, owner }: MissedPod): Notice {
     kind: 'FlyballSidecarMissing',
     labels: { namespace, agent, pod: name },
     occasion: uid,
-    cause: `The pod ${name} of the agent ${agent} in the namespace ${namespace} runs without a sidecar, so no limit or stop applies to its calls. It was created while no operator responded, or before injection was enabled.`,
-    wayOut: `To replace it, run \`${replace}\`. ${PREVENTION}`,
+    cause: `The pod ${name} of the agent ${agent} in the namespace ${namespace} runs without a sidecar, so no limit or stop applies to its calls. It was created before injection was enabled, or while the webhook was missing or had failurePolicy Ignore.`,
+    wayOut: `To replace it, run \`${replace}\`.`,
     untilMs: Number.POSITIVE_INFINITY,
   };
 }

@@ -43,6 +43,15 @@ async function runUnlimited(name: string, labels = ''): Promise<void> {
   await expect.poll(async () => (await flyball.meter()).accounts[name]?.calls, SOON).toBeGreaterThan(30);
 }
 
+/** Resolves once the API server applies the new policy. Call it only while no operator runs. */
+async function setFailurePolicy(failurePolicy: string): Promise<void> {
+  const patch = JSON.stringify({ webhooks: [{ name: 'namespaces.flyball.dev', failurePolicy }] });
+  await flyball.kubectl('patch', 'mutatingwebhookconfiguration/flyball', '-p', patch);
+  const trial = () =>
+    inAgents('run', 'trial', '--image=example.com/agent:1', '--dry-run=server').catch(String);
+  await expect.poll(trial, SOON).toContain(failurePolicy === 'Ignore' ? 'created' : 'failed calling webhook');
+}
+
 /** Requires a cluster that does not have the namespace `agents`, and deletes it afterwards. */
 export function describeStatus(installation: () => Installation): void {
   beforeAll(async () => {
@@ -106,11 +115,14 @@ export function describeStatus(installation: () => Installation): void {
       await waitUntilVerified('code-review', 'free-tier');
     });
 
-    it('when the control plane is down, and a pod starts without its sidecar', async () => {
+    it('when the control plane is down, and the webhook lets a pod start without its sidecar', async () => {
       await flyball.kubectl('scale', 'deployment/flyball', '-n', 'flyball', '--replicas=0');
       await flyball.kubectl('wait', 'pod', ...OPERATORS, '--for=delete', '--timeout=60s');
+      await expect(runUnlimited('late')).rejects.toThrow('failed calling webhook');
+      await setFailurePolicy('Ignore');
       samples.createdInOutage('late');
       await runUnlimited('late');
+      await setFailurePolicy('Fail');
       expect(await doctor.named('status-unconfirmed')).toMatchObject({ cause: 'operator-not-ready' });
       await doctor.runFix('status-unconfirmed');
       await flyball.kubectl('scale', 'deployment/flyball', '-n', 'flyball', '--replicas=2');

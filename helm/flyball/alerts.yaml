@@ -139,7 +139,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: The Flyball admission webhook is failing
-      description: New pods start without a sidecar, or are not created if failurePolicy is Fail. Run kubectl flyball doctor for the cause and the pods to restart.
+      description: New pods that ask for a sidecar are not created, or start without one if failurePolicy is Ignore. Run kubectl flyball doctor for the cause and the pods to restart.
       runbook_url: docs/help/runbook.md#flyballadmissionfailing
   - alert: FlyballSidecarsNotScraped
     expr: max(flyball_control_sidecars) > 0 and absent(flyball_control_replicas)

@@ -152,9 +152,9 @@ otlp:
   traceRatio: 1
 
 webhook:
-  # What happens to new pods while no replica is available. Ignore: they start without a sidecar. Fail: they are not
-  # created. [Ignore|Fail]
-  failurePolicy: Ignore
+  # What happens to a new pod that asks for a sidecar while no replica is available. Fail: it is not created, and its
+  # controller retries. Ignore: it starts without a sidecar. Other pods start in both cases. [Fail|Ignore]
+  failurePolicy: Fail
   # Keep injecting sidecars while etcd is unavailable. If false, replicas without etcd are not ready, and failurePolicy
   # applies.
   injectWithoutEtcd: true

@@ -56,7 +56,7 @@ function inject(resources: readonly object[], ...flags: readonly string[]) {
 // The webhooks have no Service here, so a pod that reaches one is rejected with the webhook's name.
 beforeAll(async () => {
   server = await startApiServer(['--disable-admission-plugins', 'ServiceAccount']);
-  for (const body of render(`image.repository=${IMAGE}`, 'webhook.failurePolicy=Fail')) {
+  for (const body of render(`image.repository=${IMAGE}`)) {
     const plural = `${body.kind.toLowerCase().replace(/y$/, 'ie')}s`;
     if (body.apiVersion.startsWith('admissionregistration'))
       await server.call({ method: 'POST', path: `/apis/${body.apiVersion}/${plural}`, body });
@@ -75,8 +75,32 @@ it.each(
   const keys = { [INJECT]: value };
   await createNamespace(value, keys);
   expect(await create(value, POD)).toContain(readInjectLabel(keys) ? 'namespaces.flyball.dev' : 'created');
-  expect(await create('default', POD, { labels: keys })).toContain('pods.flyball.dev');
-  expect(await create('default', POD, { annotations: keys })).toContain('pods.flyball.dev');
+  for (const metadata of [{ labels: keys }, { annotations: keys }])
+    expect(await create('default', POD, metadata)).toContain(
+      readInjectLabel(keys) ? 'pods.flyball.dev' : 'created',
+    );
+});
+
+it('by default, only the pods that would get a sidecar wait for an operator', async () => {
+  await createNamespace('waiting', { [INJECT]: 'enabled' });
+  const caller = { 'flyball.dev/gateway-caller': 'true' };
+  const gateway = render('gateways.waiting.plainHttp=true').find(
+    ({ metadata, kind }) => kind === 'Deployment' && metadata.namespace === 'waiting',
+  );
+  const starting = [
+    gateway?.spec.template.metadata,
+    { annotations: { [INJECT]: 'false' } },
+    { labels: caller },
+  ];
+  for (const metadata of starting) expect(await create('waiting', POD, metadata)).toBe('created');
+  expect(await create('default', POD)).toBe('created');
+  expect(await create('waiting', inject([POD]))).toBe('created');
+  for (const metadata of [
+    {},
+    { labels: { ...caller, [INJECT]: 'enabled' } },
+    { annotations: { [INJECT]: 'typo' } },
+  ])
+    expect(await create('waiting', POD, metadata)).toContain('namespaces.flyball.dev');
 });
 
 it('an enforcing namespace without the inject label accepts the injected template of a custom workload', async () => {
@@ -97,23 +121,8 @@ it('an enforcing namespace accepts a pod that was injected together with its man
 
 it('the inject label of an enforcing namespace need not be stated', async () => {
   await createNamespace('both', { ...ENFORCE, [INJECT]: 'enabled' });
-  // The webhook has no Service here, so exempt this namespace from it.
-  const exemption = [
-    {
-      op: 'add',
-      path: '/webhooks/0/matchConditions',
-      value: [{ name: 'others', expression: "request.namespace != 'both'" }],
-    },
-  ];
-  server.kubectl(
-    'patch',
-    'mutatingwebhookconfiguration/limits',
-    '--type=json',
-    '-p',
-    JSON.stringify(exemption),
-  );
   const pod = inject([POD], '--namespace-label', 'flyball.dev/enforce=true');
-  await expect.poll(() => create('both', pod)).toBe('created');
+  expect(await create('both', pod)).toBe('created');
 });
 
 it('the rejection of a pod that was injected without the labels of its namespace names the flag that fixes it', async () => {

@@ -6,6 +6,19 @@ timeoutSeconds: {{ .Values.webhook.timeoutSeconds }}
 reinvocationPolicy: IfNeeded
 matchPolicy: Equivalent
 {{- end }}
+{{- define "flyball.hasSidecar" -}}
+object.spec.?initContainers.orValue([]).exists(c, c.name == 'flyball' && c.?restartPolicy.orValue('') == 'Always')
+{{- end }}
+{{- /* Pods that already have a sidecar, or that opt out as Flyball's own do, must start while no replica is available. */}}
+{{- define "flyball.needsSidecar" -}}
+- name: has-no-sidecar
+  expression: "!{{ include "flyball.hasSidecar" . }}"
+- name: has-not-opted-out
+  expression: >-
+    [[object.metadata.?labels[?'flyball.dev/inject'].orValue(''), object.metadata.?annotations[?'flyball.dev/inject'].orValue('')]]
+    .all(choices, !choices.exists(c, c in ['disabled', 'false']) &&
+    (choices != ['', ''] || object.metadata.?labels[?'flyball.dev/gateway-caller'].orValue('') != 'true'))
+{{- end }}
 {{- /* Otherwise AKS edits each namespaceSelector, and the next server-side apply conflicts. Its edit protects system
 namespaces, whose pods are sent to these webhooks only if they opt in. */}}
 {{- define "flyball.webhookAnnotations" -}}
@@ -29,7 +42,8 @@ webhooks:
     matchExpressions:
     - {key: flyball.dev/inject, operator: In, values: [enabled, 'true']}
     - {key: kubernetes.io/metadata.name, operator: NotIn, values: [kube-system, {{ .Release.Namespace }}]}
-# Injects the sidecar into pods that opt in individually, in any namespace.
+  matchConditions: {{- include "flyball.needsSidecar" . | nindent 2 }}
+# Injects the sidecar into pods that opt in individually, in any namespace, and into the pods of fenced namespaces.
 - name: pods.flyball.dev
   {{- include "flyball.webhook" . | nindent 2 }}
   failurePolicy: {{ .Values.webhook.failurePolicy }}
@@ -39,7 +53,7 @@ webhooks:
     matchExpressions:
     - {key: flyball.dev/inject, operator: NotIn, values: [enabled, 'true']}
     - {key: kubernetes.io/metadata.name, operator: NotIn, values: [kube-system, {{ .Release.Namespace }}]}
-  matchConditions:
+  matchConditions: {{- include "flyball.needsSidecar" . | nindent 2 }}
   - name: asks-for-it
     expression: >-
       (has(object.metadata.labels) && 'flyball.dev/inject' in object.metadata.labels) ||
@@ -64,6 +78,19 @@ webhooks:
   clientConfig: {service: {namespace: {{ .Release.Namespace }}, name: {{ .Release.Name }}, path: /uninstall}}
   namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: {{ .Release.Namespace | quote }}}}
   objectSelector: {matchLabels: {app.kubernetes.io/name: flyball, app.kubernetes.io/component: uninstall}}
+# Completes a pod that has a sidecar, from the webhooks above or from `flyball inject`. It governs the containers that other
+# webhooks add, and connects the sidecar to the relay of a fence.
+- name: sidecars.flyball.dev
+  {{- include "flyball.webhook" . | nindent 2 }}
+  failurePolicy: Ignore
+  rules: [{apiGroups: [''], apiVersions: [v1], operations: [CREATE], resources: [pods]}]
+  clientConfig: {service: {namespace: {{ .Release.Namespace }}, name: {{ .Release.Name }}, path: /pods}}
+  namespaceSelector:
+    matchExpressions:
+    - {key: kubernetes.io/metadata.name, operator: NotIn, values: [kube-system, {{ .Release.Namespace }}]}
+  matchConditions:
+  - name: has-sidecar
+    expression: {{ include "flyball.hasSidecar" . }}
 ---
 # Reports the sender of an AdminRequest to an operator. This is a validating webhook, because the object has no uid
 # before that phase.

@@ -490,7 +490,7 @@ it('reports each pod without its sidecar once, with the command that replaces it
   await pass(5);
   expect(slack.texts).toEqual([
     expect.stringMatching(
-      /coder-x of the agent coder in the namespace a .*`kubectl delete pod coder-x -n a`.*webhook.failurePolicy=Fail/s,
+      /coder-x of the agent coder in the namespace a .*`kubectl delete pod coder-x -n a`/s,
     ),
     expect.stringContaining('`kubectl get pod bare -n a -o yaml | kubectl replace --force -f -`'),
   ]);
