@@ -22,13 +22,13 @@ import { parseRequestHead, type RequestHead } from '../../transport/http1/head.t
 import { type OpenSocket, takeOverAfter } from '../../transport/http1/socket-reads.ts';
 import type { UpstreamOptions } from '../../upstream/upstream.ts';
 import { toEstablished } from '../forward-proxy/tunnel-head.ts';
+import { isHelloComplete, offersNoHttp, offersOnlyHttp2 } from '../hosts/client-hello.ts';
 import { parseTunnelTarget } from '../hosts/destination.ts';
+import { INITIAL_BYTES_TIMEOUT_MS, MAX_INITIAL_BYTES } from '../hosts/first-bytes.ts';
 import type { HostTable, ToolServer } from '../hosts/host-table.ts';
 import { dial } from '../hosts/next-hop.ts';
 import type { CaptureCertificates, Captured, CaptureOptions, ToolListener } from './captured.ts';
 import { type CapturedRequests, parseProxyTarget } from './captured-requests.ts';
-import { isHelloComplete, offersNoHttp, offersOnlyHttp2 } from './client-hello.ts';
-import { INITIAL_BYTES_TIMEOUT_MS, MAX_INITIAL_BYTES } from './first-bytes.ts';
 import type { HostObserver } from './host-sighting.ts';
 import { type InitialBytes, type OtherHostHandler, passTunnel, startTls } from './other-hosts.ts';
 import { toServerOptions } from './server-certificates.ts';

@@ -4,8 +4,8 @@
 // cannot be governed. The server's bytes do reach the client, because in protocols such as MySQL's it speaks first.
 
 import type { Socket } from 'node:net';
-import { isHelloComplete } from './client-hello.ts';
-import { detectProtocol, INITIAL_BYTES_TIMEOUT_MS } from './first-bytes.ts';
+import { isHelloComplete } from '../hosts/client-hello.ts';
+import { detectProtocol, INITIAL_BYTES_TIMEOUT_MS } from '../hosts/first-bytes.ts';
 import { join } from './other-hosts.ts';
 
 export type Screening = {

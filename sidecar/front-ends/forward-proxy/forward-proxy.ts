@@ -116,7 +116,15 @@ export class ForwardProxy implements ProxyFrontEnd {
       return isRequest;
     };
     if (!host.isPlain) {
-      port.start(new Tunnel(port.context, { kind: 'connection', messages, handOver, host, caller, isHttp }));
+      const opaque = {
+        messages,
+        handOver,
+        host,
+        caller,
+        isHttp,
+        hostNamed: this.#hostNamed(destination.port),
+      };
+      port.start(new Tunnel(port.context, { kind: 'connection', ...opaque }));
       return;
     }
     // Defer the decision, because clients display the error for a denied request but not for a denied CONNECT.
@@ -128,6 +136,13 @@ export class ForwardProxy implements ProxyFrontEnd {
     };
     response.on('close', () => timer.cancel());
     handOver((first) => isHttp(first) || giveUp()).write(toEstablished(NO_FIELDS), 'latin1');
+  }
+
+  #hostNamed(port: number): (name: string) => Host | undefined {
+    return (name) => {
+      const destination = parseTunnelTarget(`${name}:${port}`);
+      return destination && this.#hosts.at(destination.url);
+    };
   }
 
   #request(messages: Messages, port: ForwardPort, caller: ProxyCaller, url: string): void {
@@ -145,7 +160,15 @@ export class ForwardProxy implements ProxyFrontEnd {
     else if (isSocket && handOver !== undefined) {
       const host = this.#hosts.at(destination.url);
       const ambiguity = ambiguityOf(host, port, pathAndQuery.split('?', 1)[0] ?? '');
-      const socket = { messages, handOver, host, caller, pathAndQuery, isHttp: () => false };
+      const socket = {
+        messages,
+        handOver,
+        host,
+        caller,
+        pathAndQuery,
+        isHttp: () => false,
+        hostNamed: this.#hostNamed(destination.port),
+      };
       if (ambiguity === undefined) port.start(new Tunnel(port.context, { kind: 'connection', ...socket }));
       else port.deny(messages, ambiguity, caller.agent);
     } else port.deny(messages, upgradeNotForwarded(request.upgrade), caller.agent);

@@ -77,6 +77,15 @@ export class HostAdmission {
     this.#admission.abandon();
   }
 
+  /** Whether this caller may have no tunnel to another host. Charges nothing. */
+  forbids(other: Host): boolean {
+    const { name } = other.whole;
+    if (name === this.#traffic.host.whole.name) return false;
+    const call = { ...this.#identifyTunnel(), upstream: name };
+    const isClosed = other.route({ method: 'CONNECT', path: '' }, 'proxy').kind === 'denied';
+    return isClosed || denyHost(this.#context.governor, call, name) !== undefined;
+  }
+
   /** Responds with a denial of the tunnel. */
   sendDenial({ denial, decisionId }: RecordedDenial): void {
     const context = { decisionId, wallClockMs: this.#context.clock.wallMs(), attempt: 1 };

@@ -1,6 +1,6 @@
 // One tunnel: a CONNECT, a WebSocket to a plain HTTP host, a captured request that calls no model, or a model call under
-// the rules that name its host. It counts as a single tool call that lasts until both sides have closed. This class does
-// not inspect its traffic.
+// the rules that name its host. It counts as a single tool call that lasts until both sides have closed. This class reads
+// nothing of its traffic but the server name in a TLS handshake.
 
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -15,12 +15,17 @@ import { uptimeMs } from '../../transport/http1/connection-set.ts';
 import { toFieldLines } from '../../transport/http1/fields.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
 import { upstreamFailed } from '../../upstream/upstream-error.ts';
+import { isFragmented, readServerName } from '../hosts/client-hello.ts';
+import type { Host } from '../hosts/host.ts';
 import { DEFAULT_IDLE_TIMEOUT_MS } from '../http/caller.ts';
 import type { TrackedRequest } from '../http/forward-front-end.ts';
 import { appendLimitHeaders } from '../http/limit-headers.ts';
 import type { ProxyContext } from '../http/proxy-context.ts';
 import { HostAdmission, type HostTraffic } from './host-admission.ts';
-import { toEstablished } from './tunnel-head.ts';
+import { readOpening, toEstablished } from './tunnel-head.ts';
+
+const DISGUISED =
+  'A tunnel was closed, because its TLS handshake names another host, which is forbidden or serves models.';
 
 export type TunnelRequest = HostTraffic & (Connection | ReadRequest);
 
@@ -35,6 +40,8 @@ type Connection = {
    * call is refunded.
    */
   isHttp(first: Buffer): boolean;
+  /** Returns the host that a TLS handshake names, or undefined if the name is invalid. */
+  hostNamed(name: string): Host | undefined;
 };
 
 export class Tunnel implements TrackedRequest {
@@ -100,7 +107,7 @@ export class Tunnel implements TrackedRequest {
     } else forward({ ...messages, response: new SharedResponse(messages.response, end) });
   }
 
-  #join(far: Socket, allowed: AllowedCall, { handOver, isHttp }: Connection): void {
+  #join(far: Socket, allowed: AllowedCall, { handOver, isHttp, hostNamed }: Connection): void {
     const { host, pathAndQuery } = this.#given;
     const near = handOver((first) => {
       if (!isHttp(first)) return false;
@@ -125,7 +132,23 @@ export class Tunnel implements TrackedRequest {
     }
     far.on('error', () => this.#cut('upstream-broken'));
     far.allowHalfOpen = true;
-    near.pipe(far).pipe(near);
+    far.pipe(near);
+    readOpening(near, (bytes, isHello) => {
+      if (isHello && this.#isDisguised(bytes, hostNamed)) this.#cut('client-abort');
+      else if (far.writable) near.pipe(far).write(bytes);
+    });
+  }
+
+  /**
+   * Whether the handshake asks for a host to which no tunnel would be opened. One address often serves many hosts, so an
+   * allowed name or an IP address could otherwise lead to a model provider or a forbidden host.
+   */
+  #isDisguised(hello: Buffer, hostNamed: Connection['hostNamed']): boolean {
+    const name = readServerName(hello);
+    const named = name === undefined ? this.#given.host : hostNamed(name);
+    if (named !== undefined && !isFragmented(hello) && !this.#admission.forbids(named)) return false;
+    this.#context.toolServers.warnOfUnreadModel(this.#given.host.whole.name, DISGUISED);
+    return true;
   }
 
   /** Sends an error response for an allowed call that never connected. */

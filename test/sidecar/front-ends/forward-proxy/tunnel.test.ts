@@ -2,8 +2,10 @@
 
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
+import { Duplex } from 'node:stream';
 import { text } from 'node:stream/consumers';
-import { describe, expect, it } from 'vitest';
+import { connect as connectTls } from 'node:tls';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { advance, idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { startAgent } from '../../a2a/agent.ts';
 import { begin, connect } from '../../a2a/world.ts';
@@ -24,6 +26,14 @@ function remaining({ sidecar }: ProxyWorld, name: string): number {
   return Number(all.limits.find(({ limit }) => limit === name)?.remaining);
 }
 
+function createHello(servername: string): Promise<Buffer> {
+  return new Promise((resolve) => {
+    const socket = new Duplex({ read: () => undefined, write: (hello) => resolve(Buffer.from(hello)) });
+    const client = connectTls({ socket, servername });
+    onTestFinished(() => void client.destroy());
+  });
+}
+
 async function expectClosed({ sidecar, tunnels }: ProxyWorld): Promise<void> {
   await idle();
   expect([sidecar.openCalls, tunnels.size]).toEqual([0, 0]);
@@ -32,11 +42,45 @@ async function expectClosed({ sidecar, tunnels }: ProxyWorld): Promise<void> {
 describe('a tunnel', () => {
   useVirtualTime();
 
+  const FORBIDDEN =
+    '{name: no, unit: Concurrency, max: 0, match: {kinds: [HTTP], upstreams: [forbidden.test]}}';
+
+  it.each([
+    ['a.test', 'a.test', true],
+    ['a.test', 'b.test', true],
+    ['203.0.113.7', '', true],
+    ['a.test', 'forbidden.test', false],
+    ['a.test', 'API.anthropic.com.', false],
+    ['203.0.113.7', 'api.openai.com', false],
+  ])('to %s passes a handshake for "%s" that arrives in pieces: %s', async (host, servername, isPassed) => {
+    const world = await startProxy(policyOf([FORBIDDEN]));
+    const hello = await createHello(servername);
+    const { socket, head } = await world.tunnel(`${host}:443`);
+    socket.resume().write(hello.subarray(0, 1));
+    await idle();
+    socket.write(hello.subarray(1));
+    await idle();
+    expect([socket.bytesRead - head.length, world.sidecar.openCalls]).toEqual(
+      isPassed ? [hello.length, 1] : [0, 0],
+    );
+  });
+
+  it('passes no handshake that hides its server name in a second record', async () => {
+    const world = await startProxy(policyOf([FORBIDDEN]));
+    const hello = await createHello('forbidden.test');
+    const toRecord = (part: Buffer) =>
+      Buffer.from([0x16, 3, 1, part.length >> 8, part.length & 0xff, ...part]);
+    const { socket } = await world.tunnel('a.test:443');
+    socket.write(Buffer.concat([hello.subarray(5, 50), hello.subarray(50)].map(toRecord)));
+    await expectClosed(world);
+  });
+
   it('passes 8 MiB unchanged in both directions, including bytes sent before the CONNECT response', async () => {
     const world = await startProxy(policyOf([CALLS]));
     const { socket, head } = await world.tunnel('a.test:443');
     expect(head).toMatch(/^HTTP\/1.1 200 .*flyball-decision: .*ratelimit: .*r=99/s);
-    const sent = randomBytes(8 * 2 ** 20);
+    // The first byte keeps the rest from looking like a TLS handshake.
+    const sent = randomBytes(8 * 2 ** 20).fill(0, 0, 1);
     const received: Buffer[] = [];
     socket.on('data', (bytes: Buffer) => received.push(bytes)).write(sent);
     await idle();

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { detectProtocol, MAX_INITIAL_BYTES } from '../../../../sidecar/front-ends/capture/first-bytes.ts';
+import { detectProtocol, MAX_INITIAL_BYTES } from '../../../../sidecar/front-ends/hosts/first-bytes.ts';
 
 it.each([
   ['a request', 'POST /delete_user HTTP/1.1\r\n', 'http'],
