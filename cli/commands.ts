@@ -32,6 +32,7 @@ const COMMANDS = {
   forget: async () => (await import('./control/forget.ts')).forget,
   operator: async () => (await import('./control/operator.ts')).operator,
   'etcd-member': async () => (await import('./control/etcd-member.ts')).etcdMember,
+  relay: async () => (await import('./serve/relay.ts')).relay,
   'accept-loss': async () => (await import('./accept-loss/command.ts')).acceptLossCommand,
   rename: async () => (await import('./naming/rename.ts')).rename,
   completion: async (): Promise<Command> =>

@@ -7,15 +7,11 @@ import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { AgentsUnderLimit } from './agents-under-limit.ts';
 import { describeAdministration } from './end-to-end/administration.ts';
+import { describeFenceProof } from './fence/proof.ts';
 import { describeGatewayCallers } from './gateway/callers.ts';
 import { Installation } from './installation.ts';
 
-const VALUES = [
-  'networkPolicy.enabled=true',
-  'etcd.replicas=3',
-  'webhook.failurePolicy=Fail',
-  'page.url=http://flyball.flyball.svc:15598',
-];
+const VALUES = ['networkPolicy.enabled=true', 'etcd.replicas=3', 'page.url=http://flyball.flyball.svc:15598'];
 
 let flyball: Installation;
 
@@ -113,3 +109,5 @@ describe('agents under the documented NetworkPolicy', () => {
 });
 
 describe('a gateway', () => describeGatewayCallers(() => flyball));
+
+describe('a pod in a fenced namespace', () => describeFenceProof(() => flyball));

@@ -302,33 +302,6 @@ describe('an API key stored in the sidecar', () => {
     },
     STEP_MS,
   );
-
-  it(
-    'the documented egress policy allows only the configured provider',
-    async () => {
-      const pod = await reviewer();
-      const script = `
-      require('net').connect(80, 'provider.models.svc').setTimeout(3_000)
-        .on('connect', () => process.exit(console.log('open'))).on('timeout', () => process.exit(console.log('closed')));`;
-      const other = async (): Promise<string> => (await exec(pod, 'node', '-e', script).catch(String)).trim();
-      await expect.poll(other, PATIENCE).toBe('open');
-      const address = await flyball.kubectl(
-        'get',
-        'pod/private',
-        '-n',
-        'models',
-        '-o',
-        'jsonpath={.status.podIP}',
-      );
-      await flyball.follow('docs/kubernetes/security.md#restrict-egress', { PROVIDER_CIDR: `${address}/32` });
-      flyball.cluster.enforceNetworkPolicies();
-      await expect.poll(other, PATIENCE).toBe('closed');
-      expect(await call(pod, 'openai')).toBe('served');
-      // The policy applies to the whole pod, so the call fails only because this container lacks the key.
-      expect(await callPast(pod)).toMatch(/^Error: 401 /);
-    },
-    STEP_MS,
-  );
 });
 
 describe('other sidecar settings', () => {

@@ -1,4 +1,4 @@
-// The log of an operator or a control replica. pino writes it, and gets only the fields that lib/runtime/log.ts lists.
+// The log of an operator, a control replica or a relay. pino writes it, and gets only the fields that lib/runtime/log.ts lists.
 
 import { pino } from 'pino';
 import { createLineWriter, type LineWriter } from '../lib/runtime/line-writer.ts';
@@ -8,7 +8,7 @@ const LOWEST = 'info';
 
 /** Logs one JSON object per line at level `info` and above. `writer` defaults to non-blocking standard error. */
 export function createOperatorLog(
-  process: 'operator' | 'control',
+  process: 'operator' | 'control' | 'relay',
   writer: LineWriter = createLineWriter({ to: 2, bufferBytes: 0, flushMs: 0 }),
 ): Log {
   const logger = pino(

@@ -1,8 +1,8 @@
 // Writes the schema of the chart's values and its README with their table: node scripts/generate-chart-values.ts
 //
 // helm/flyball/values.yaml is the single source: each value has a comment, which ends with the type in brackets where
-// the value itself does not show it, such as [1..15], [Ignore|Fail] or [quantity]. gateway-values.yaml describes each entry of
-// `gateways` in the same way.
+// the value itself does not show it, such as [1..15], [Ignore|Fail] or [quantity]. The files in ENTRY_VALUES describe
+// the entries of `gateways` and `fences` in the same way.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { isMap, isScalar, type Node, type Pair, parseDocument, type YAMLMap } from 'yaml';
@@ -25,6 +25,7 @@ const oneOf = (...words: readonly unknown[]): Schema => ({ enum: words });
 const TEXT = { type: 'string' };
 const INTEGER = { type: 'integer' };
 const ANY_OBJECT = { type: 'object' };
+const BY_NAMESPACE = { ...ANY_OBJECT, propertyNames: { pattern: '^[a-z0-9]([a-z0-9-]*[a-z0-9])?$' } };
 /** The schema of a Kubernetes quantity. A plain number can only be an amount of CPU. */
 const QUANTITY = {
   type: ['string', 'number'],
@@ -55,7 +56,24 @@ const TYPES: Readonly<Record<string, { readonly words: string; readonly schema: 
   },
   gateways: {
     words: 'map of gateways',
-    schema: { ...ANY_OBJECT, propertyNames: { pattern: '^[a-z0-9]([a-z0-9-]*[a-z0-9])?$' } },
+    schema: BY_NAMESPACE,
+  },
+  fences: { words: 'map of fences', schema: BY_NAMESPACE },
+  // A rule without ports could include the port by which sidecars test their fence.
+  egress: {
+    words: 'list of NetworkPolicyEgressRule',
+    schema: list(
+      fields(
+        {
+          to: { ...list(ANY_OBJECT), minItems: 1 },
+          ports: {
+            ...list(fields({ port: INTEGER, protocol: oneOf('TCP', 'UDP', 'SCTP') }, ['port'])),
+            minItems: 1,
+          },
+        },
+        ['to', 'ports'],
+      ),
+    ),
   },
   ports: { words: 'list of ports', schema: list({ ...INTEGER, minimum: 1, maximum: 65_535 }) },
   references: { words: 'list of names', schema: list(fields({ name: TEXT }, ['name'])) },
@@ -151,10 +169,17 @@ function describe(map: YAMLMap, path: string, rows: Row[]): Record<string, Schem
   return properties;
 }
 
-/** Describes the entries of `gateways`. An entry may be null, which is how `--set` removes one. */
+/** For each map of namespaces, the file with the defaults of an entry. */
+const ENTRY_VALUES: Readonly<Record<string, string>> = {
+  gateways: 'gateway-values.yaml',
+  fences: 'fence-values.yaml',
+};
+
+/** Describes the entries of such a map. An entry may be null, which is how `--set` removes one. */
 function describeEntries(place: string, rows: Row[]): Schema {
-  if (place !== 'gateways') return {};
-  const entry = fields(describe(readValues('gateway-values.yaml'), `${place}.NAMESPACE.`, rows));
+  const file = ENTRY_VALUES[place];
+  if (file === undefined) return {};
+  const entry = fields(describe(readValues(file), `${place}.NAMESPACE.`, rows));
   return { additionalProperties: { ...entry, type: ['object', 'null'] } };
 }
 

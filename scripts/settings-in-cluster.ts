@@ -14,6 +14,7 @@ export type WayInCluster =
   | { readonly none: string };
 
 const BY_TOKEN = { none: "a sidecar authenticates with its pod's token instead" };
+const BY_FENCE = { none: 'only a fence uses it; use the chart value `fences`' };
 const NOTICES = { none: 'the control plane sends notices; use the chart values under `notices`' };
 
 export const SETTINGS_IN_CLUSTER: Readonly<Record<keyof SidecarSettings, WayInCluster>> = {
@@ -44,6 +45,8 @@ export const SETTINGS_IN_CLUSTER: Readonly<Record<keyof SidecarSettings, WayInCl
   podCas: { annotation: 'upstreamCa' },
   state: { none: 'the sidecar saves its state in an `emptyDir` instead' },
   podState: { injected: 'an `emptyDir`' },
+  relay: BY_FENCE,
+  relayFiles: BY_FENCE,
   podCapture: { annotation: 'capture' },
   taskWebhooks: { annotation: 'taskWebhooks' },
   taskWebhookKeys: { annotation: 'taskWebhooks' },

@@ -16,10 +16,10 @@ const LAYERS: Readonly<Record<string, string>> = {
     chain queue view budgets decide subscriptions budget-notes jobs lease adaptive approvals simulate page notices gateway`,
   lib: 'runtime wire state-file history|admin agent-env|notices|prices',
   web: 'browser|server',
-  sidecar: `transport protocol identity settings upstream call state jobs tasks control steps observe front-ends mcp a2a start`,
+  sidecar: `transport protocol identity settings upstream call state jobs tasks control steps observe front-ends relay mcp a2a start`,
   operator: `inject store etcd-member membership stops tasks prices registry clusters shards budgets jobs gateway notices approvals
     sidecars history page kube backup`,
-  'operator/kube': 'api policies page certificates pods status admin admission',
+  'operator/kube': 'api policies page certificates pods fence status admin admission',
   cli: `launcher command macos terminal machine confirm policy policy-process completion inject prices simulate suggest stops approvals
     budgets always-on history gateway local-sidecar capture naming accept-loss init import run|serve explain top page mcp control doctor
     always-on-setup kube`,

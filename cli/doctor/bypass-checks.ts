@@ -91,6 +91,16 @@ function toUnusedMs({ unusedSinceMs, past: bypassing }: PodTraffic, wallMs: numb
   return bypassing === undefined && unusedMs >= FIRST_CALL_MS ? unusedMs : undefined;
 }
 
+const keyOf = ({ namespace, name }: { namespace?: string; name: string }): string => `${namespace}/${name}`;
+
+/** Returns the newest report of each sidecar, by `NAMESPACE/NAME` of its pod. */
+export function trafficByPod({ replicas }: ClusterSnapshot): ReadonlyMap<string, PodTraffic> {
+  return newestTraffic(
+    replicas.flatMap(({ control }) => control?.sidecars ?? []),
+    keyOf,
+  );
+}
+
 type WorkloadMatch<Match> = Pick<CheckFinding, 'where'> & {
   readonly pods: string;
   readonly seen: Match;
@@ -105,12 +115,7 @@ function findPods<Match>(
   cluster: ClusterSnapshot,
   see: (traffic: PodTraffic) => Match | undefined,
 ): readonly WorkloadMatch<Match>[] {
-  const keyOf = ({ namespace, name }: { namespace?: string; name: string }): string => `${namespace}/${name}`;
-  const reports = newestTraffic(
-    cluster.replicas.flatMap(({ control }) => control?.sidecars ?? []),
-    keyOf,
-  );
-  const seenIn = new Map([...reports].map(([key, traffic]) => [key, see(traffic)]));
+  const seenIn = new Map([...trafficByPod(cluster)].map(([key, traffic]) => [key, see(traffic)]));
   const found = governedPods(cluster).filter(({ pod }) => seenIn.get(keyOf(pod.metadata)) !== undefined);
   return byWorkload(found.map(({ pod }) => pod)).flatMap(({ namespace, workload, pods }) => {
     const seen = seenIn.get(keyOf(pods[0].metadata));

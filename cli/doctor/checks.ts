@@ -5,6 +5,7 @@ import { causesFirst } from './causes.ts';
 import type { Check, ClusterSnapshot, Diagnosis } from './check.ts';
 import { operatorsOf } from './components.ts';
 import { DEFINITION_CHECKS } from './definition-checks.ts';
+import { FENCE_CHECKS } from './fence-checks.ts';
 import { GATEWAY_CHECKS } from './gateway-checks.ts';
 import { HUB_CHECKS, HUB_NOT_READY, hubsOf } from './hub-checks.ts';
 import { INJECTION_CHECKS } from './injection-checks.ts';
@@ -27,6 +28,7 @@ export const CHECKS: readonly Check[] = [
   ...QUOTA_CHECKS,
   ...SIDECAR_CHECKS,
   ...BYPASS_CHECKS,
+  ...FENCE_CHECKS,
   ...GATEWAY_CHECKS,
   ...POLICY_CHECKS,
 ];

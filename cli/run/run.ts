@@ -4,7 +4,7 @@ import { toProblem } from '../../lib/runtime/problem.ts';
 import { boolean } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import { startCertifier } from '../../sidecar/front-ends/capture/certifier.ts';
-import { RELAY_SETTINGS, relayProblem } from '../../sidecar/front-ends/gateway/settings.ts';
+import { GATEWAY_CLIENT_SETTINGS, relayProblem } from '../../sidecar/front-ends/gateway/settings.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { ALWAYS_ON, findAlwaysOnPolicies, hasWrappers, withoutWrappers } from '../always-on/config.ts';
@@ -55,7 +55,7 @@ const TABLE = {
     parser: joinUrl(),
     doc: 'Use the flyball serve sidecar at this URL, with its policies and settings, instead of starting one. An https:// URL is a gateway: prompts and keys then pass through that machine.',
   },
-  ...RELAY_SETTINGS,
+  ...GATEWAY_CLIENT_SETTINGS,
   capture: CAPTURE,
   baseUrls: BASE_URLS,
   clientLimits: {

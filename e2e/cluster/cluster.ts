@@ -15,6 +15,8 @@ export interface Cluster {
   load(archive: string): Promise<void>;
   /** Enforces NetworkPolicies until the cluster stops. They apply shortly after a pod's address is known. */
   enforceNetworkPolicies(): void;
+  /** Stops enforcing NetworkPolicies, like a network plugin that ignores them. Rejects on kind. */
+  ignoreNetworkPolicies(): Promise<void>;
   /** Deletes the cluster with everything in it. */
   stop(): Promise<void>;
   /** Shell commands that a developer can use to access the cluster with kubectl or helm, and to delete it. */

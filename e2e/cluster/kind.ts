@@ -60,6 +60,7 @@ export async function createKindCluster(name: string, given: NodeJS.ProcessEnv):
     load: (archive) => kind(['load', 'image-archive', archive]),
     // kind's network plugin always enforces NetworkPolicies.
     enforceNetworkPolicies: () => undefined,
+    ignoreNetworkPolicies: () => Promise.reject(new Error('kind cannot ignore NetworkPolicies')),
     command,
     end: `${command} KIND_EXPERIMENTAL_PROVIDER=${engine} kind delete cluster --name ${name}`,
     stop,

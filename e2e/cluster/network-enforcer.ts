@@ -7,7 +7,12 @@ import { createInterface } from 'node:readline';
 import { toNetworkRules } from './network-rules.ts';
 import { runProgram } from './program.ts';
 
-const COLLECTIONS = ['/apis/networking.k8s.io/v1/networkpolicies', '/api/v1/namespaces', '/api/v1/pods'];
+const COLLECTIONS = [
+  '/apis/networking.k8s.io/v1/networkpolicies',
+  '/api/v1/namespaces',
+  '/api/v1/pods',
+  '/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices',
+];
 
 /** By default the API server ends a watch after 30 to 60 minutes. */
 const WATCH_S = 86_400;
@@ -31,11 +36,12 @@ export class NetworkEnforcer {
     this.#watches = COLLECTIONS.map((path) => this.#watch(path));
   }
 
-  /** Rejects if a watch ended early or an update failed, because the tests then ran under outdated rules. */
+  /** Removes the rules. Rejects if a watch ended early or an update failed, because the tests then ran under outdated rules. */
   async stop(): Promise<void> {
     const running = this.#watches.filter((watch) => watch.kill());
     await Promise.all(running.map((watch) => once(watch, 'close')));
     await this.#updated;
+    await runProgram(this.#enter, ['nft', '-f', '-'], { env: this.#env, input: toNetworkRules([]) });
     if (this.#firstFailure !== undefined)
       throw new Error(`failed to enforce NetworkPolicies: ${this.#firstFailure}`);
   }

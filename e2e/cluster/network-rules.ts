@@ -5,7 +5,12 @@
 import { z } from 'zod';
 
 const labels = z.record(z.string(), z.string()).default({});
-const selector = z.strictObject({ matchLabels: labels });
+const expression = z.strictObject({
+  key: z.string(),
+  operator: z.enum(['In', 'NotIn']),
+  values: z.array(z.string()),
+});
+const selector = z.strictObject({ matchLabels: labels, matchExpressions: z.array(expression).default([]) });
 const cidr = z.union([z.cidrv4(), z.cidrv6()]);
 const peers = z
   .array(
@@ -41,13 +46,18 @@ const pod = z.object({
   spec: z.object({ containers: z.array(z.object({ ports: z.array(containerPort).default([]) })) }),
   status: z.object({ phase: z.string(), podIP: z.string().default('') }),
 });
-const resources = z.array(z.discriminatedUnion('kind', [policy, namespace, pod]));
+const slice = z.object({
+  kind: z.literal('EndpointSlice'),
+  metadata: z.object({ name: z.string() }),
+  endpoints: z.array(z.object({ addresses: z.array(z.string()) })).nullable(),
+});
+const resources = z.array(z.discriminatedUnion('kind', [policy, namespace, pod, slice]));
 
 type Labels = z.infer<typeof labels>;
 type Peers = NonNullable<z.infer<typeof peers>>;
 type Policy = z.infer<typeof policy>;
 type Pod = z.infer<typeof pod>;
-type Item = Policy | Pod | z.infer<typeof namespace>;
+type Item = z.infer<typeof resources>[number];
 
 /**
  * Converts all NetworkPolicies, namespaces and pods of a cluster to input for `nft -f` on its single node, replacing
@@ -117,10 +127,26 @@ function arriving({ spec, status }: Pod, policy: Policy, items: readonly Item[])
 
 function leaving({ status }: Pod, policy: Policy, items: readonly Item[]): readonly string[] {
   return policy.spec.egress.flatMap(({ to, ports }) =>
-    matchPeers('daddr', to, policy, items).flatMap((peer) =>
+    matchPeers('daddr', to, policy, [...items, ...toNameServers(items)]).flatMap((peer) =>
       matchPorts(ports).map((port) => `ip saddr ${status.podIP} ${peer} ${port} return`),
     ),
   );
+}
+
+/** The testbed's name server is a process on the node. As a destination, it stands for the pods of a real cluster. */
+function toNameServers(items: readonly Item[]): readonly Pod[] {
+  const metadata = { namespace: 'kube-system', labels: { 'k8s-app': 'kube-dns' } };
+  return items
+    .flatMap(
+      (item) => (item.kind === 'EndpointSlice' && item.metadata.name === 'kube-dns' && item.endpoints) || [],
+    )
+    .flatMap(({ addresses }) => addresses)
+    .map((podIP) => ({
+      kind: 'Pod',
+      metadata,
+      spec: { containers: [] },
+      status: { phase: 'Running', podIP },
+    }));
 }
 
 /** One nftables expression for each port. `numbers` resolves the names of ports. */
@@ -168,6 +194,11 @@ function hasAddress({ status }: Pod): boolean {
   return status.podIP !== '' && /Pending|Running/.test(status.phase);
 }
 
-function holds({ matchLabels }: z.infer<typeof selector>, given: Labels): boolean {
-  return Object.entries(matchLabels).every(([key, value]) => given[key] === value);
+function holds({ matchLabels, matchExpressions }: z.infer<typeof selector>, given: Labels): boolean {
+  return (
+    Object.entries(matchLabels).every(([key, value]) => given[key] === value) &&
+    matchExpressions.every(
+      ({ key, operator, values }) => values.some((value) => given[key] === value) === (operator === 'In'),
+    )
+  );
 }

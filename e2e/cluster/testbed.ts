@@ -32,6 +32,10 @@ export async function createTestbedCluster(name: string, given: NodeJS.ProcessEn
     enforceNetworkPolicies: () => {
       enforcer ??= new NetworkEnforcer(join(SCRIPTS, 'enter'), env);
     },
+    ignoreNetworkPolicies: async () => {
+      await enforcer?.stop();
+      enforcer = undefined;
+    },
     command: `KUBE_NETNS=${name} ${join(SCRIPTS, 'enter')}`,
     end: `KUBE_NETNS=${name} ${join(SCRIPTS, 'down')}`,
     stop: async () => {

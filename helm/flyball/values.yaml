@@ -107,7 +107,7 @@ sidecar:
   # Whether to govern containers that a later webhook, such as Dapr's, adds to a pod. [govern|skip]
   lateContainers: govern
   # How a pod's containers wait for its sidecar. A hook can be faster, but can delay pods under NetworkPolicies, so auto means
-  # probe if networkPolicy.enabled is set, and hook otherwise. See docs/reference/pods.md#startup. [auto|hook|probe]
+  # probe if networkPolicy.enabled or a fence is set, and hook otherwise. See docs/reference/pods.md#startup. [auto|hook|probe]
   startupWait: auto
   # A price table in JSON. Set it with `--set-file sidecar.prices=prices.json`: see docs/reference/files.md#price-table.
   prices: ''
@@ -139,6 +139,10 @@ sidecar:
 # Gateways for agents that cannot have a sidecar, keyed by an existing namespace, such as {agents: {tlsSecret: gateway-tls}}.
 # Each is the Service flyball-gateway there. gateway-values.yaml has the defaults. [gateways]
 gateways: {}
+
+# Fences, keyed by an existing namespace, such as {agents: {enabled: true}}. Pods there can reach other hosts only through their
+# sidecars: see docs/kubernetes/fence.md. fence-values.yaml has the defaults. [fences]
+fences: {}
 
 # Export sidecar traces and metrics, and operator metrics, to an OpenTelemetry collector: see
 # docs/guides/opentelemetry.md.
@@ -254,6 +258,9 @@ networkPolicy:
   enabled: false
   # Ports of the API server: both its Service port and the target port. [ports]
   apiServerPorts: [443, 6443]
+  # Networks of name servers that are not pods of the cluster's DNS, for every NetworkPolicy of the chart. The default covers
+  # NodeLocal DNSCache and its relatives. See docs/kubernetes/fence.md#dns. [texts]
+  dnsNetworks: [169.254.0.0/16]
 
 # Objects for the Prometheus operator and Grafana, if you run them.
 monitoring:

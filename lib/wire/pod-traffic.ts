@@ -28,6 +28,8 @@ export type PodTraffic = {
   readonly mayGoPast?: BypassConnection;
   /** When the sidecar first started in the pod. Omitted once it has received a call. */
   readonly unusedSinceMs?: number;
+  /** Set if the pod can reach a port that its fence forbids. */
+  readonly isFenceOpen?: true;
 };
 
 /** Maximum length of a name or an address. Both are stored in etcd for every sidecar. */
@@ -54,6 +56,7 @@ export function readTraffic(message: PodTrafficMessage): PodTraffic {
     ...(past && { past: readBypassConnection(past) }),
     ...(mayGoPast && { mayGoPast: readBypassConnection(mayGoPast) }),
     ...(unusedSinceMs > 0 && { unusedSinceMs }),
+    ...(message.isFenceOpen && { isFenceOpen: true }),
   };
 }
 

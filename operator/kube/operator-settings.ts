@@ -7,6 +7,7 @@ import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';
 import { WEBHOOK_SETTINGS, type WebhookSettings } from '../approvals/webhook-settings.ts';
 import { CONTROL_SETTINGS } from '../control-settings.ts';
 import type { ReplicaSettings } from '../start-replica.ts';
+import { fences } from './fence-settings.ts';
 import { CLUSTER_PAGE_SETTINGS, type ClusterPageSettings } from './page/page-settings.ts';
 
 const { name, listen, advertise, health, budgetShares, concurrencyShares, hubUrl, hubTls } = CONTROL_SETTINGS;
@@ -48,6 +49,12 @@ export const OPERATOR_SETTINGS = {
     parser: boolean(),
     default: 'true',
     doc: 'Stay ready while etcd is unavailable, so that new pods still get a sidecar.',
+  },
+  fences: {
+    env: 'FLYBALL_FENCES',
+    parser: fences(),
+    default: '{}',
+    doc: "The fenced namespaces, each with the egress rules that the chart's value `fences` gives its pods.",
   },
   sidecarSettings: {
     env: 'FLYBALL_SIDECAR_SETTINGS',

@@ -29,6 +29,7 @@ import { conditionOf } from './api/resource.ts';
 import { Certificates } from './certificates/certificates.ts';
 import { EtcdCertificates } from './certificates/etcd-certificates.ts';
 import { readOwner } from './certificates/owner-reference.ts';
+import { FenceWatch } from './fence/fence-watch.ts';
 import { OPERATOR_METRICS, type OperatorMetrics } from './metrics.ts';
 import type { OperatorSettings } from './operator-settings.ts';
 import { OUTAGE_CHECK_MS, OutageReadiness } from './outage-readiness.ts';
@@ -104,7 +105,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   const { address, etcdCertificates } = await toOwnEtcd(parts.etcd, settings, foundation);
   const certificates = await openCertificates(settings, foundation);
   const store = await openStore(address, settings, foundation);
-  const { deletions, policies, watch } = openWatches(store, certificates, foundation);
+  const { policies, watch, ...watches } = openWatches(settings, store, certificates, foundation);
   const owner = await readOwner(client, settings.service);
   const access = new PodAccess(certificates, new PodIdentities(client), clock);
   const events = new Events(client, clock, log);
@@ -112,7 +113,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   const adminRequests = openAdminRequests(watch, foundation);
   const warnings = new PolicyWarnings(watch, clock);
   // The webhooks start first: a replica must not become ready before it serves them.
-  const known = { certificates, owner, access, watch, policies, warnings, deletions, events, metrics };
+  const known = { ...watches, policies, watch, certificates, owner, access, warnings, events, metrics };
   const webhookParts = { ...parts, ...foundation, ...known, etcdCertificates, adminRequests };
   const stopWebhooks = await serveWebhooks(webhookParts);
   const page = toPage(settings, { ...foundation, store, certificates, watch });
@@ -146,7 +147,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   freeDeadPods(replica, watch, foundation);
   reportHiddenControl({ ...foundation, settings, events, watch, state: () => replica.state }, lifecycle);
   reportIgnoredAnnotations({ clock, events, watch, state: () => replica.state }, lifecycle);
-  startStatus({ client, clock, log, events, policies, warnings, watch, store, replica }, lifecycle);
+  startStatus({ ...foundation, ...known, store, replica }, lifecycle);
   // The webhooks also stop first, because their handlers need the replica, its store and the watches.
   lifecycle.onStop('webhooks', stopWebhooks, WEBHOOKS_STOP_MS);
   return replica.address;
@@ -174,10 +175,11 @@ async function openMetrics(
 }
 
 function openWatches(
+  { fences }: OperatorSettings,
   store: Store,
   certificates: Certificates,
   { client, clock, log, lifecycle }: Foundation,
-): Pick<WebhookParts, 'deletions' | 'policies' | 'watch'> {
+): Pick<WebhookParts, 'deletions' | 'policies' | 'watch'> & { readonly fences: FenceWatch } {
   const deletions = new Deletions(store);
   const policies = new ClusterPolicies(client, deletions, { clock, log }, () => certificates.secrets);
   const watch = new ClusterWatch(client, log, clock);
@@ -185,7 +187,12 @@ function openWatches(
   lifecycle.onStop('store', () => store.close(), CLOSE_GRACE_MS);
   lifecycle.onStop('cluster policies', () => policies.close(), 0);
   lifecycle.onStop('cluster watch', () => watch.close(), 0);
-  return { deletions, policies, watch };
+  return {
+    deletions,
+    policies,
+    watch,
+    fences: new FenceWatch(fences, { client, certificates, clock, log, lifecycle }),
+  };
 }
 
 function toPodLists(

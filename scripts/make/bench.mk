@@ -44,6 +44,10 @@ bench-gateway-crowd: build etcd ## start many callers at once through two gatewa
 bench-saved-budgets: build ## check the CPU time, syncs and start time with a saved budget for each of many users; USERS=50000; needs strace
 	$(NODE) bench/saved-budgets.ts $(USERS)
 
+.PHONY: bench-fence
+bench-fence: build ## check the CPU time and memory that a fence adds to a turn, and measure its relay
+	$(NODE) bench/fence.ts
+
 .PHONY: bench-runaways
 bench-runaways: build-bench ## measure the calls and dollars that each kind of runaway wastes, and the overhead of detection
 	$(NODE) bench/main.ts runaways

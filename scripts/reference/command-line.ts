@@ -13,7 +13,7 @@ import { QUIET } from '../../cli/run/output/run-display.ts';
 import { CONTROL_SETTINGS } from '../../operator/control-settings.ts';
 import { INJECTION_SETTINGS } from '../../operator/inject/injection-settings.ts';
 import { ETCD_SETTINGS } from '../../operator/store/etcd-settings.ts';
-import { GATEWAY_SETTINGS, RELAY_SETTINGS } from '../../sidecar/front-ends/gateway/settings.ts';
+import { GATEWAY_CLIENT_SETTINGS, GATEWAY_SETTINGS } from '../../sidecar/front-ends/gateway/settings.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { code, type Sections, table } from './markdown.ts';
 import { renderSettings } from './settings.ts';
@@ -29,7 +29,7 @@ export const COMMAND_LINE_SECTIONS: Sections = {
     quiet: QUIET,
   }),
   server: renderSettings(GATEWAY_SETTINGS),
-  member: renderSettings(RELAY_SETTINGS),
+  member: renderSettings(GATEWAY_CLIENT_SETTINGS),
   control: renderSettings({ ...CONTROL_SETTINGS, ...CONTROL_PAGE_SETTINGS, ...CONTROL_POD_SETTINGS }),
   etcd: renderSettings(ETCD_SETTINGS),
   injection: renderSettings(INJECTION_SETTINGS),

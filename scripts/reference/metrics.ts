@@ -6,6 +6,7 @@ import { COUNTER_LIMITS } from '../../operator/history/usage-counters.ts';
 import { OPERATOR_METRICS } from '../../operator/kube/metrics.ts';
 import { CONTROL_METRICS, USAGE_METRICS } from '../../operator/metrics.ts';
 import { METRICS } from '../../sidecar/call/metrics.ts';
+import { RELAY_METRICS } from '../../sidecar/relay/relay-metrics.ts';
 import { code, type Sections, table } from './markdown.ts';
 
 export const METRIC_SECTIONS: Sections = {
@@ -22,6 +23,7 @@ export const METRIC_SECTIONS: Sections = {
     `in all, the namespace of new series also becomes ${code(OTHER)}.\n\n` +
     `Long names use up these limits faster: every ${COUNTER_LIMITS.nameBytes} bytes of label values\n` +
     `count as one series. A series may be removed after ${COUNTER_LIMITS.idleMs / HOUR_MS} hours without usage.`,
+  relay: renderMetrics(Object.values(RELAY_METRICS)),
   operator: renderMetrics(Object.values(OPERATOR_METRICS)),
 };
 

@@ -63,9 +63,9 @@ export class ProviderTokens implements UserTokens {
     this.#settings = settings;
     this.#context = context;
     const timer = context.clock.every(REFRESH_MS, () =>
-      context.signal.aborted ? timer.cancel() : this.#refresh(),
+      context.signal.aborted ? timer.cancel() : this.refresh(),
     );
-    void this.#refresh();
+    void this.refresh();
   }
 
   get readiness(): ReadinessCheck {
@@ -94,11 +94,11 @@ export class ProviderTokens implements UserTokens {
     const nowMs = this.#context.clock.nowMs();
     if (this.#fetching !== undefined || nowMs - this.#demandedMs < COOLDOWN_MS) return this.#fetching;
     this.#demandedMs = nowMs;
-    return this.#refresh();
+    return this.refresh();
   }
 
-  /** Fetches the key set again. Never rejects. */
-  #refresh(): Promise<void> {
+  /** Fetches the key set, unless a fetch is in progress. Never rejects. */
+  refresh(): Promise<void> {
     this.#fetching ??= this.#fetch()
       .catch((error: Error) => {
         const message =

@@ -3,6 +3,7 @@
 
 import { NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
 import { CALL_SETTINGS } from '../../lib/agent-env/call-settings.ts';
+import { RELAY_FOLDER } from '../../lib/agent-env/fence.ts';
 import { CALL_PORT, HEALTH_PORT } from '../../lib/agent-env/ports.ts';
 import { NOTICE_SETTINGS } from '../../lib/notices/notice-settings.ts';
 import { PRICE_SETTINGS } from '../../lib/prices/price-settings.ts';
@@ -18,6 +19,7 @@ import {
   type SettingParser,
   secret,
   string,
+  url,
   urls,
 } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';
@@ -242,6 +244,17 @@ export const SIDECAR_SETTINGS = {
     env: 'FLYBALL_POD_STATE',
     parser: string('DIR'),
     doc: 'Set by injection: the --state of a sidecar in a pod.',
+  },
+  relay: {
+    env: 'FLYBALL_RELAY',
+    parser: url('https://flyball-relay.agents.svc:15586'),
+    doc: 'Set by injection in a fenced namespace: the relay through which the sidecar reaches every host outside its pod. See docs/kubernetes/fence.md.',
+  },
+  relayFiles: {
+    env: 'FLYBALL_RELAY_FILES',
+    parser: string('DIR'),
+    default: RELAY_FOLDER,
+    doc: "In a fenced namespace: the folder with the sidecar's `token` for the relay, and the relay's `ca.crt`.",
   },
   podCapture: {
     env: 'FLYBALL_POD_CAPTURE',

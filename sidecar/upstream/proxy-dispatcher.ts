@@ -1,10 +1,12 @@
 // A dispatcher that reaches an upstream through the proxy in the environment. It uses undici, which supports tunnels
 // and passwords. undici uses a lot of memory, so it is loaded only here.
 
+import type { buildConnector as Undici } from 'undici';
 import {
   hostAndPortOf,
   isInNoProxy,
   type ProxySettings,
+  type Relay,
   secureContextOf,
   toProxyUrl,
 } from '../../lib/runtime/outbound/egress.ts';
@@ -20,7 +22,7 @@ import { UndiciTransfer } from './undici-transfer.ts';
 export function createProxyDispatcher(
   url: URL,
   given: ProxySettings,
-  { connectMs, maxHeadBytes, ca }: Omit<PoolOptions, 'maxAgeMs'>,
+  { connectMs, maxHeadBytes, ca, relay }: Omit<PoolOptions, 'maxAgeMs'>,
 ): Dispatcher {
   const { origin } = url;
   const { host, port } = hostAndPortOf(url);
@@ -37,7 +39,7 @@ export function createProxyDispatcher(
   const atProxy = [proxy.httpProxy, proxy.httpsProxy].some((each) => /^https:/i.test(each)) && {
     proxyTls: tls,
   };
-  const loading = import('undici').then(({ EnvHttpProxyAgent, Pool }) => {
+  const loading = import('undici').then(({ buildConnector, EnvHttpProxyAgent, Pool }) => {
     // undici's agent does not pass its options to proxy connections. Two cases still get less than `maxHeadBytes`.
     // Through a SOCKS proxy, undici ignores this factory, so a response's headers may total only 16 KiB. Over HTTP/2,
     // Node's default limits a response to 128 headers.
@@ -45,6 +47,7 @@ export function createProxyDispatcher(
       new Pool(at, { ...options, maxHeaderSize: maxHeadBytes });
     return new EnvHttpProxyAgent({
       ...settings,
+      ...(relay && { connect: throughRelay(relay, url, connectMs, buildConnector(settings.connect)) }),
       ...proxy,
       requestTls: tls,
       ...atProxy,
@@ -63,5 +66,22 @@ export function createProxyDispatcher(
       return transfer;
     },
     destroy: async () => (await loaded)?.destroy(),
+  };
+}
+
+/** Returns a connector that opens each connection to `url` in a tunnel of the relay. */
+function throughRelay(
+  relay: Relay,
+  url: URL,
+  connectMs: number,
+  startTls: Undici.connector,
+): Undici.connector {
+  return (options, done) => {
+    // biome-ignore lint/plugin: this is the timeout of a socket.
+    relay.open(hostAndPortOf(url), AbortSignal.timeout(connectMs)).then(
+      (httpSocket) =>
+        url.protocol === 'https:' ? startTls({ ...options, httpSocket }, done) : done(null, httpSocket),
+      (error: Error) => done(error, null),
+    );
   };
 }

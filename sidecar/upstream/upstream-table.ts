@@ -24,6 +24,7 @@ import { type KeyRuleSettings, keyRulesOf } from './key-rules.ts';
 import { KeyedDispatcher } from './keyed-dispatcher.ts';
 import { PodCas } from './pod-cas.ts';
 import { ProviderKey } from './provider-key.ts';
+import { findRelay } from './relay-client.ts';
 import { type StoredKey, StoredKeys } from './stored-keys.ts';
 import { createUpstream, type Upstream, type UpstreamOptions } from './upstream.ts';
 
@@ -192,14 +193,16 @@ export function toUpstreamOptions(settings: SidecarSettings, log: Pick<Log, 'war
 }
 
 /**
- * Returns the CAs and the proxy of a sidecar.
+ * Returns the CAs, the proxy and the relay of a sidecar.
  * @throws Problem (INVALID) if the certificates cannot be read.
  */
 export function toEgress(settings: SidecarSettings, log: Pick<Log, 'warn'>): Egress {
   return {
     cas: readUpstreamCas(settings),
     podCas: settings.podCas === undefined ? undefined : new PodCas(settings.podCas.split(':'), log),
-    proxy: findProxy(settings),
+    // A proxy of the pod's own choice could connect to the addresses that the relay keeps closed.
+    proxy: settings.relay === undefined ? findProxy(settings) : undefined,
+    relay: findRelay(settings),
   };
 }
 

@@ -3,7 +3,7 @@
 import type { LookupFunction } from 'node:net';
 import { MAX_HEAD_BYTES } from '../../lib/runtime/head-size.ts';
 import { isLoopback } from '../../lib/runtime/loopback.ts';
-import { type Egress, trustedBy } from '../../lib/runtime/outbound/egress.ts';
+import { type Egress, hostAndPortOf, relayFor, trustedBy } from '../../lib/runtime/outbound/egress.ts';
 import type { CallFacts, Seller, Service } from '../protocol/protocol.ts';
 import { OTHER_SERVICE } from '../protocol/providers.ts';
 import { ConnectionPool } from '../transport/http1/connection-pool.ts';
@@ -154,7 +154,8 @@ function createRegional(url: URL, { regions }: Service, options: UpstreamOptions
   );
 }
 
-function createDispatcher(url: URL, { timeouts, cas, podCas, proxy, lookup }: UpstreamOptions): Dispatcher {
+function createDispatcher(url: URL, options: UpstreamOptions): Dispatcher {
+  const { timeouts, cas, podCas, proxy, lookup } = options;
   const open = (more: readonly string[]): Dispatcher => {
     const pool = {
       connectMs: timeouts.connectMs,
@@ -162,6 +163,7 @@ function createDispatcher(url: URL, { timeouts, cas, podCas, proxy, lookup }: Up
       maxHeadBytes: MAX_HEAD_BYTES,
       ca: trustedBy({ cas: [...cas, ...more] }),
       lookup,
+      relay: relayFor(options, hostAndPortOf(url).host),
     };
     return proxy === undefined ? new ConnectionPool(url, pool) : createProxyDispatcher(url, proxy, pool);
   };

@@ -6,7 +6,7 @@ import { createClock } from '../../../lib/runtime/clock.ts';
 import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
 import { boolean } from '../../../lib/runtime/setting-parsers.ts';
 import { startRelay } from '../../../sidecar/front-ends/gateway/relay/relay.ts';
-import { RELAY_SETTINGS, relayProblem } from '../../../sidecar/front-ends/gateway/settings.ts';
+import { GATEWAY_CLIENT_SETTINGS, relayProblem } from '../../../sidecar/front-ends/gateway/settings.ts';
 import { SIDECAR_SETTINGS } from '../../../sidecar/settings/settings.ts';
 import { ALWAYS_ON, findAlwaysOnPolicies, withoutFolder } from '../../always-on/config.ts';
 import type { Command, Invocation } from '../../command/command.ts';
@@ -66,7 +66,7 @@ const TABLE = {
     parser: joinUrl(),
     doc: 'The server that flyball run would join.',
   },
-  ...RELAY_SETTINGS,
+  ...GATEWAY_CLIENT_SETTINGS,
 } as const;
 
 type DoctorInvocation = Invocation<typeof TABLE>;

@@ -101,10 +101,21 @@ from the namespace's range, and rejects any others. */}}
 {{ if include "flyball.isOpenShift" . }}{runAsNonRoot: true}{{ else }}{runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532}{{ end }}
 {{- end }}
 
-{{- /* The egress rule of a NetworkPolicy for DNS. OpenShift's name servers listen on port 5353. */}}
+{{- /* The egress rule of a NetworkPolicy for DNS, in JSON. OpenShift's name servers listen on port 5353. */}}
 {{- define "flyball.dnsEgress" -}}
-{{- $port := include "flyball.isOpenShift" . | empty | ternary 53 5353 -}}
-{ports: [{port: {{ $port }}, protocol: UDP}, {port: {{ $port }}, protocol: TCP}]}
+{{- $isOpenShift := include "flyball.isOpenShift" . | empty | not }}
+{{- $port := $isOpenShift | ternary 5353 53 }}
+{{- $peer := dict "namespaceSelector" (dict "matchLabels" (dict "kubernetes.io/metadata.name" ($isOpenShift | ternary "openshift-dns" "kube-system"))) }}
+{{- $to := list $peer }}
+{{- if not $isOpenShift }}
+{{- $_ := set $peer "podSelector" (dict "matchExpressions" (list (dict "key" "k8s-app" "operator" "In" "values" (list "kube-dns" "coredns" "node-local-dns")))) }}
+{{- range dig "dnsNetworks" (list "169.254.0.0/16") .Values.networkPolicy }}{{ $to = append $to (dict "ipBlock" (dict "cidr" .)) }}{{ end }}
+{{- /* NodeLocal DNSCache also answers on the node at the address of this Service, where no pod selector matches it. */}}
+{{- range (lookup "v1" "Service" "kube-system" "kube-dns" | default dict | dig "spec" "clusterIPs" list) }}
+{{- if ne . "None" }}{{ $to = append $to (dict "ipBlock" (dict "cidr" (print . (contains ":" . | ternary "/128" "/32")))) }}{{ end }}
+{{- end }}
+{{- end }}
+{{- dict "to" $to "ports" (list (dict "port" $port "protocol" "UDP") (dict "port" $port "protocol" "TCP")) | toJson }}
 {{- end }}
 
 {{- /* Labels and annotations for a component's pods. The version label is omitted so that etcd does not restart on upgrades. */}}

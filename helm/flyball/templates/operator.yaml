@@ -81,8 +81,15 @@ spec:
         {{- with .Values.sidecar.agentNames }}
         - {name: FLYBALL_SIDECAR_AGENT_NAMES, value: {{ . }}}
         {{- end }}
+        {{- $fences := dict }}
+        {{- range $namespace, $fence := include "flyball.fences" . | fromYaml }}
+        {{- $_ := set $fences $namespace (include "flyball.fenceEgress" (dict "root" $ "fence" $fence) | fromJsonArray) }}
+        {{- end }}
+        {{- with $fences }}
+        - {name: FLYBALL_FENCES, value: {{ toJson . | quote }}}
+        {{- end }}
         {{- $wait := .Values.sidecar.startupWait | default "auto" }}
-        - {name: FLYBALL_SIDECAR_STARTUP_WAIT, value: {{ eq $wait "auto" | ternary (.Values.networkPolicy.enabled | ternary "probe" "hook") $wait }}}
+        - {name: FLYBALL_SIDECAR_STARTUP_WAIT, value: {{ eq $wait "auto" | ternary (or .Values.networkPolicy.enabled (gt (len $fences) 0) | ternary "probe" "hook") $wait }}}
         {{- with .Values.sidecar.lateContainers }}
         - {name: FLYBALL_SIDECAR_LATE_CONTAINERS, value: {{ . }}}
         {{- end }}

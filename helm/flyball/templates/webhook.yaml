@@ -56,6 +56,9 @@ webhooks:
   matchConditions: {{- include "flyball.needsSidecar" . | nindent 2 }}
   - name: asks-for-it
     expression: >-
+      {{- with include "flyball.fences" . | fromYaml }}
+      request.namespace in {{ keys . | sortAlpha | toJson }} ||
+      {{- end }}
       (has(object.metadata.labels) && 'flyball.dev/inject' in object.metadata.labels) ||
       (has(object.metadata.annotations) && 'flyball.dev/inject' in object.metadata.annotations)
 # Validates policies, and records in each one who changed it.

@@ -1,5 +1,5 @@
 // The HTTP client for every outbound request that is not an agent's call: key sets, prices, webhooks, notices and
-// telemetry. It uses the same CAs and proxy as model calls (egress.ts).
+// telemetry. It uses the same CAs, proxy and relay as model calls (egress.ts).
 //
 // Internal receivers are often missing from NO_PROXY, and a proxy cannot reach them. So a host that resolves to a
 // private address may be reached directly. A TLS request goes direct if the proxy opens no tunnel. A plain HTTP request
@@ -22,6 +22,7 @@ import {
   type HostAndPort,
   hostAndPortOf,
   proxyFor,
+  relayFor,
   secureContextOf,
   trustedBy,
 } from './egress.ts';
@@ -107,7 +108,7 @@ export async function createAgent(
     const opening =
       timeoutMs === undefined ? signal : AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]);
     const socket = await (proxy === undefined
-      ? connectDirectly(to, opening)
+      ? (relayFor(egress, to.host)?.open(to, opening) ?? connectDirectly(to, opening))
       : connectThrough(proxy, to, egress, { ...options, signal: opening }));
     return secureContext === undefined ? socket : startTls(socket, to, secureContext);
   };

@@ -1,8 +1,9 @@
 // The proxy and trusted CAs that a process uses to reach other hosts. Model calls and all other outbound requests share
 // these rules. The connection code is in client.ts, because this file is loaded when a sidecar starts.
 
-import { BlockList, isIP } from 'node:net';
+import { BlockList, isIP, type Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
+import { isLoopback } from '../loopback.ts';
 import { Problem } from '../problem.ts';
 
 /** The proxy for each scheme ('' for none), and the hosts that bypass the proxy. */
@@ -18,7 +19,15 @@ export type Egress = {
   /** The pod's CAs, which are also trusted. They may change. */
   readonly podCas?: { readonly certificates: readonly string[] } | undefined;
   readonly proxy: ProxySettings | undefined;
+  /** Set only in a fenced pod. */
+  readonly relay?: Relay | undefined;
 };
+
+/** The only way out of a fenced pod. */
+export interface Relay {
+  /** Resolves to a socket connected to the destination. `signal` has no effect after that. */
+  open(destination: HostAndPort, signal: AbortSignal): Promise<Socket>;
+}
 
 /** A host, in lower case and without brackets, and its port. */
 export type HostAndPort = { readonly host: string; readonly port: number };
@@ -75,6 +84,11 @@ export function proxyFor(
   if (proxy === undefined || isInNoProxy(host, port, proxy.noProxy)) return undefined;
   const text = isPlainHttp ? proxy.httpProxy : proxy.httpsProxy || proxy.httpProxy;
   return text === '' ? undefined : new URL(toProxyUrl(text));
+}
+
+/** Returns the relay for a host, or undefined to connect directly. A fence does not separate the containers of a pod. */
+export function relayFor({ relay }: Pick<Egress, 'relay'>, host: string): Relay | undefined {
+  return isLoopback(host) ? undefined : relay;
 }
 
 /** Returns the host of a URL, and its port or the default of its scheme. */

@@ -30,14 +30,23 @@ export async function openTunnel(
 ): Promise<Socket> {
   signal.throwIfAborted();
   const socket = connectToProxy(proxy, egress).setNoDelay(true);
+  const requestTunnel = proxy.protocol.startsWith('socks') ? requestSocksTunnel : requestHttpTunnel;
+  await whileOpening(socket, signal, requestTunnel(socket, proxy, destination));
+  return socket;
+}
+
+/** Resolves like `opening`. Destroys the socket and rejects if that fails, the socket fails, or `signal` aborts first. */
+export async function whileOpening<Result>(
+  socket: Socket,
+  signal: AbortSignal,
+  opening: Promise<Result>,
+): Promise<Result> {
   const failed = Promise.withResolvers<never>();
   const abort = (): void => failed.reject(signal.reason);
   signal.addEventListener('abort', abort);
   socket.on('error', failed.reject);
-  const requestTunnel = proxy.protocol.startsWith('socks') ? requestSocksTunnel : requestHttpTunnel;
   try {
-    await Promise.race([requestTunnel(socket, proxy, destination), failed.promise]);
-    return socket;
+    return await Promise.race([opening, failed.promise]);
   } catch (error) {
     socket.destroy();
     throw error;

@@ -12,12 +12,15 @@ import type { UidRange } from '../../inject/sidecar-uid.ts';
 import type { EventObject, Events } from '../api/events.ts';
 import type { Resource } from '../api/resource.ts';
 import type { TrustBundles } from '../certificates/trust-bundles.ts';
+import { injectFenced } from '../fence/fenced-injection.ts';
 import type { OperatorMetrics } from '../metrics.ts';
 import { readAgentPod } from '../pods/agent-pod.ts';
 import type { AdmissionRequest, AdmissionResult } from './admission-server.ts';
 
 export type PodAdmissionOptions = {
   readonly settings: InjectionSettings;
+  /** The fenced namespaces. */
+  readonly fences?: Pick<ReadonlySet<string>, 'has'>;
   readonly bundles: Pick<TrustBundles, 'ensure'>;
   readonly events: Pick<Events, 'record'>;
   readonly clock: Clock;
@@ -44,12 +47,11 @@ export class PodAdmission {
     const place = { namespace, namespaceLabels: await labelsOf(namespace) };
     const bounds = this.#options.boundsOf?.(namespace);
     const uidRange = this.#options.uidRangeOf?.(namespace);
-    const injection = injectSidecar(object as unknown as Pod, { ...place, bounds, uidRange }, settings);
+    const inject = this.#options.fences?.has(namespace) ? injectFenced : injectSidecar;
+    const injection = inject(object as unknown as Pod, { ...place, bounds, uidRange }, settings);
     if (dryRun !== true) {
-      const { isInjected, isGateway } = readAgentPod(object);
-      // Do not wait for the CA bundle. The sidecar can wait for it, whereas a webhook timeout would create the pod
-      // without a sidecar.
-      if (injection.kind === 'injected' || isGateway)
+      // Do not wait for the CA bundle. The sidecar can wait for it, whereas a webhook timeout would fail the pod.
+      if (injection.kind === 'injected')
         void bundles.ensure(namespace, clock.nowMs()).catch((error: unknown) =>
           log.warn('failed to provide the CA bundle for the sidecars in a namespace', {
             name: namespace,
@@ -58,7 +60,7 @@ export class PodAdmission {
         );
       this.#report(injection, namespace, object);
       // Count each pod once. The API server calls the webhook again if another webhook changed the pod after injection.
-      if (!isInjected) metrics.injections.at({ outcome: injection.kind }).add(1);
+      if (!readAgentPod(object).isInjected) metrics.injections.at({ outcome: injection.kind }).add(1);
     }
     return toAdmission(injection);
   }

@@ -38,7 +38,7 @@ import { PolicyAdmission } from './policy-admission.ts';
 import { admitUninstall } from './uninstall-admission.ts';
 
 export type WebhookParts = {
-  readonly settings: Pick<OperatorSettings, 'namespace' | 'service' | 'webhook' | 'ownEtcd'>;
+  readonly settings: Pick<OperatorSettings, 'namespace' | 'service' | 'webhook' | 'ownEtcd' | 'fences'>;
   readonly injection: InjectionSettings;
   readonly client: ApiClient;
   readonly clock: Clock;
@@ -89,6 +89,7 @@ export async function serveWebhooks(parts: WebhookParts): Promise<() => Promise<
   lifecycle.onStop('bounds watch', () => bounds.close(), 0);
   const pods = new PodAdmission({
     settings: injection,
+    fences: settings.fences,
     bundles,
     events,
     clock,

@@ -89,6 +89,11 @@ export function isKeyPair({ cert, key }: KeyPair): boolean {
   return attempt(() => new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))) ?? false;
 }
 
+/** True if this CA has signed the certificate. */
+export function isSigned({ cert }: KeyPair, authority: KeyPair): boolean {
+  return new X509Certificate(cert).verify(new X509Certificate(authority.cert).publicKey);
+}
+
 function toTerm(lastsMs: number, wallMs: number): { readonly notBefore: Date; readonly notAfter: Date } {
   return { notBefore: new Date(wallMs - CLOCK_SKEW_MS), notAfter: new Date(wallMs + lastsMs) };
 }

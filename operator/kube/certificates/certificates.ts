@@ -9,7 +9,16 @@ import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { CertificateSources } from '../../certificate-metrics.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import { type Files, keepSecret, type Renewal } from '../api/shared-secret.ts';
-import { createAuthority, isDue, isKeyPair, issue, type KeyPair, termOf } from './certificate-authority.ts';
+import {
+  type CertificateSubject,
+  createAuthority,
+  isDue,
+  isKeyPair,
+  isSigned,
+  issue,
+  type KeyPair,
+  termOf,
+} from './certificate-authority.ts';
 
 const AUTHORITY_LASTS_MS = 365 * DAY_MS;
 const OWN_LASTS_MS = 7 * DAY_MS;
@@ -89,6 +98,16 @@ export class Certificates {
     const own = await issue(signer, { names, lastsMs: OWN_LASTS_MS }, wallMs);
     this.#own = { ...own, signer: signer.cert };
     return { isRestored };
+  }
+
+  /** Returns `present` while it is valid and trusted, or else a new certificate for another server of Flyball. */
+  async keep(present: KeyPair, subject: CertificateSubject): Promise<KeyPair> {
+    const wallMs = this.#options.clock.wallMs();
+    const isValid =
+      isKeyPair(present) &&
+      !isDue(present, wallMs) &&
+      this.#authorities.some((each) => isSigned(present, each));
+    return isValid ? present : issue(signerOf(this.#authorities, wallMs), subject, wallMs);
   }
 
   /**

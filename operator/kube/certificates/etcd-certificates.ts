@@ -1,11 +1,10 @@
 // Certificates for the chart's etcd. They come from a separate CA, which only the etcd members and the operators know.
 // That CA is valid for ten years, because etcd reloads a renewed certificate but not a new CA.
 
-import { X509Certificate } from 'node:crypto';
 import { DAY_MS } from '../../../core/common/time-units.ts';
 import type { TlsFiles } from '../../../lib/runtime/grpc-tls.ts';
 import { type Files, keepSecret, type Renewal, type SecretPlace } from '../api/shared-secret.ts';
-import { createAuthority, isDue, isKeyPair, issue, type KeyPair } from './certificate-authority.ts';
+import { createAuthority, isDue, isKeyPair, isSigned, issue, type KeyPair } from './certificate-authority.ts';
 
 const AUTHORITY_LASTS_MS = 3_650 * DAY_MS;
 const LASTS_MS = 90 * DAY_MS;
@@ -84,8 +83,4 @@ function toFiles({ cert, key }: KeyPair, name: string): Files {
 function readPair(files: Files, name: string): KeyPair | undefined {
   const pair = { cert: files[`${name}.crt`] ?? '', key: files[`${name}.key`] ?? '' };
   return isKeyPair(pair) ? pair : undefined;
-}
-
-function isSigned({ cert }: KeyPair, authority: KeyPair): boolean {
-  return new X509Certificate(cert).verify(new X509Certificate(authority.cert).publicKey);
 }

@@ -28,6 +28,8 @@ export type AgentPod = {
   readonly calledGateway?: string | undefined;
   /** Set only for a pod with a sidecar. */
   readonly upstreams?: PodUpstreams;
+  /** Set only for a pod whose sidecar reaches other hosts through the relay of a fence. */
+  readonly usesRelay?: true;
   /** Whether the pod needs a sidecar. Set only for a pod without one. */
   readonly role?: PodRole;
   /** The pod's agent and owner. Set only for a pod that has a sidecar, or appears to need one. */
@@ -88,9 +90,19 @@ function readInjected(
   pod: Partial<Pod> & Json<Pick<V1Pod, 'status'>>,
   sidecar: Container,
   agent: string | undefined,
-): Pick<AgentPod, 'startup' | 'claim' | 'upstreams'> {
+): Pick<AgentPod, 'startup' | 'claim' | 'upstreams' | 'usesRelay'> {
   const claim = readPodClaim(pod, { agent, labels: readInjectedLabels(sidecar) });
-  return { startup: readStartupPeriod(pod), claim, upstreams: readUpstreams(sidecar) };
+  return {
+    startup: readStartupPeriod(pod),
+    claim,
+    upstreams: readUpstreams(sidecar),
+    ...(usesRelay(sidecar) && { usesRelay: true }),
+  };
+}
+
+/** Whether this sidecar reaches other hosts through the relay of a fence. */
+export function usesRelay(sidecar: Container): boolean {
+  return namedVariables(sidecar).FLYBALL_RELAY !== undefined;
 }
 
 /** Reads the sidecar's variables, because an annotation that was changed after injection has no effect. */

@@ -185,9 +185,9 @@ function peerIn(namespace: string): object {
  * Returns the NetworkPolicies that isolate the pod. An isolated pod can use only the traffic that one of these policies
  * allows.
  */
-function isolatingPolicies(
+export function isolatingPolicies(
   policies: readonly NetworkPolicy[],
-  { namespace, labels, isOnHost }: Endpoint,
+  { namespace, labels, isOnHost }: Pick<Endpoint, 'namespace' | 'labels' | 'isOnHost'>,
   type: 'Ingress' | 'Egress',
 ): NetworkPolicy[] {
   if (isOnHost) return [];

@@ -8,6 +8,7 @@ import { toPrintable } from '../../../lib/runtime/printable.ts';
 import type { BypassConnection } from '../../../lib/wire/pod-traffic.ts';
 import { readInjectLabel } from '../../inject/pod-keys.ts';
 import { conditionOf } from '../api/resource.ts';
+import type { FenceGap } from '../fence/fence-gaps.ts';
 import type { AgentPod } from '../pods/agent-pod.ts';
 import { toBypassVerdict } from '../pods/bypassing-calls.ts';
 import type { PolicyResource } from '../policies/policy-resource.ts';
@@ -28,6 +29,8 @@ export type RunningPod = AgentPod & {
   readonly isDisconnected?: boolean;
   /** Set if the pod is known to bypass its sidecar. */
   readonly past?: BypassConnection | undefined;
+  /** Set if the pod should be fenced and is not, or the reverse. */
+  readonly fenceGap?: FenceGap | undefined;
   /** Set if the sidecar's labels may differ from the pod's current labels. */
   readonly labelLag?: LabelLag | undefined;
 };
@@ -182,13 +185,8 @@ function toEnforced(
       reason: 'NoPods',
       message: `the policy selects no running pods${toRemarks(rest)}`,
     };
-  const leaking = pods.filter(({ ungoverned }) => ungoverned !== undefined);
-  if (leaking[0]?.ungoverned !== undefined) {
-    const message = `${leaking.length} of ${pods.length} pods: ${namesOf(leaking)}: ${leaking[0].ungoverned}`;
-    return { status: 'False', reason: 'UpstreamUnknown', message };
-  }
-  const past = toBypassVerdict(pods, namesOf);
-  if (past !== undefined) return past;
+  const leak = toFenceVerdict(pods) ?? toUngovernedVerdict(pods) ?? toBypassVerdict(pods, namesOf);
+  if (leak !== undefined) return leak;
   if (lacksOwner(parsed.policy, view)) return OWNER_MISSING;
   const withoutHub = toHubVerdict(parsed.policy, view.hub);
   if (withoutHub !== undefined) return withoutHub;
@@ -215,7 +213,29 @@ function toEnforced(
         reason: 'Shadow',
         message: `${enforcing}; Shadow mode records denials but does not enforce them`,
       }
-    : { status: 'True', reason: 'Enforced', message: `${enforcing}${toRemarks(rest)}` };
+    : { status: 'True', reason: 'Enforced', message: enforcing + describeFenced(pods) + toRemarks(rest) };
+}
+
+/** Returns the `Enforced` condition for the first gap in the fence of a pod, or undefined if there is none. */
+function toFenceVerdict(pods: readonly RunningPod[]): Verdict | undefined {
+  const gap = pods.find(({ fenceGap }) => fenceGap !== undefined)?.fenceGap;
+  if (gap === undefined) return undefined;
+  const alike = pods.filter(({ fenceGap }) => fenceGap?.problem === gap.problem);
+  const message = `${alike.length} of ${pods.length} pods: ${namesOf(alike)}: ${gap.problem}. ${gap.fix}`;
+  return { status: 'False', reason: gap.reason, message };
+}
+
+function toUngovernedVerdict(pods: readonly RunningPod[]): Verdict | undefined {
+  const leaking = pods.filter(({ ungoverned }) => ungoverned !== undefined);
+  if (leaking[0] === undefined) return undefined;
+  const message = `${leaking.length} of ${pods.length} pods: ${namesOf(leaking)}: ${leaking[0].ungoverned}`;
+  return { status: 'False', reason: 'UpstreamUnknown', message };
+}
+
+/** Says how many pods are fenced, or returns '' if none is. Call it only if no pod has a gap in its fence. */
+function describeFenced(pods: readonly RunningPod[]): string {
+  const fenced = pods.filter(({ usesRelay }) => usesRelay).length;
+  return fenced === 0 ? '' : `; ${fenced}/${pods.length} pods are fenced`;
 }
 
 function isDisconnected(pod: RunningPod): boolean {

@@ -11,6 +11,8 @@ import { toRegisters } from '../../sidecars/register-layout.ts';
 import type { RunningReplica } from '../../start-replica.ts';
 import type { Store } from '../../store/store.ts';
 import { repeat } from '../api/repeat.ts';
+import { type FenceGap, findFenceGap } from '../fence/fence-gaps.ts';
+import type { FenceWatch } from '../fence/fence-watch.ts';
 import { type AgentPod, byNamespace } from '../pods/agent-pod.ts';
 import { newestTraffic } from '../pods/bypassing-calls.ts';
 import type { ClusterWatch } from '../pods/cluster-watch.ts';
@@ -87,6 +89,7 @@ type ClusterViewerOptions = {
   readonly hub?: (() => HubView) | undefined;
   readonly policies: Pick<ClusterPolicies, 'isSynced' | 'isWatching' | 'resources' | 'version'>;
   readonly watch: Pick<ClusterWatch, 'isSynced' | 'isWatching' | 'namespaceLabels' | 'pods' | 'version'>;
+  readonly fences: Pick<FenceWatch, 'isSynced' | 'isWatching' | 'version' | 'viewOf'>;
   readonly warnings: Pick<PolicyWarnings, 'find' | 'version'>;
   readonly registers: RunningReplica['registers'];
   readonly clock: Pick<Clock, 'wallMs'>;
@@ -114,10 +117,10 @@ export class ClusterViewer {
    * synced yet.
    */
   get view(): ClusterView | undefined {
-    const { policies, watch, warnings, registers, state } = this.#options;
+    const { policies, watch, fences, warnings, registers, state } = this.#options;
     const { isPublisher, registry, ...ownerships } = state();
     const ownerless = this.#ownerless.find(ownerships);
-    const isKnown = policies.isSynced && watch.isSynced;
+    const isKnown = policies.isSynced && watch.isSynced && fences.isSynced;
     if (!isPublisher || !isKnown || registry === undefined || registers.revision === 0) return undefined;
     this.#revisions.record(registry);
     const hub = this.#options.hub?.();
@@ -125,6 +128,7 @@ export class ClusterViewer {
     const version = [
       policies.version,
       watch.version,
+      fences.version,
       warnings.version,
       registers.revision,
       this.#revisions.newest,
@@ -142,12 +146,14 @@ export class ClusterViewer {
 
   /** Like `view`, but undefined while changes may be missing from it: a watch is broken, or etcd is unavailable. */
   get currentView(): ClusterView | undefined {
-    const { policies, watch, state } = this.#options;
-    return policies.isWatching && watch.isWatching && state().isMember ? this.view : undefined;
+    const { policies, watch, fences, state } = this.#options;
+    return policies.isWatching && watch.isWatching && fences.isWatching && state().isMember
+      ? this.view
+      : undefined;
   }
 
   #build(ownerless: ReadonlySet<number>, members: ReadonlySet<string>): ClusterView {
-    const { policies, watch, warnings, registers } = this.#options;
+    const { policies, watch, fences, warnings, registers } = this.#options;
     const enforced = new Map<string, number>();
     const listings = toRegisters([...registers.entries.values()]);
     const sidecars = listings.flatMap(([, listed]) => listed);
@@ -167,6 +173,11 @@ export class ClusterViewer {
         outdated.has(uid) || (Boolean(enforced.get(name)) && (lag === undefined || lag.labels !== undefined))
       );
     };
+    const gapOf = (pod: AgentPod): FenceGap | undefined => {
+      const isFenceOpen = traffic.get(pod.uid)?.isFenceOpen === true;
+      if (!pod.isInjected || pod.isGateway) return undefined;
+      return findFenceGap({ ...pod, isFenceOpen }, fences.viewOf(pod.namespace));
+    };
     const pods = [...watch.pods]
       .filter(([, { isRunning }]) => isRunning)
       .map(
@@ -178,6 +189,7 @@ export class ClusterViewer {
           isDisconnected: disconnected.podUids.has(pod.uid),
           past: traffic.get(pod.uid)?.past,
           labelLag: lags.get(pod.uid),
+          fenceGap: gapOf(pod),
         }),
       );
     this.#starting = pods.filter((pod) => pod.isStarting);

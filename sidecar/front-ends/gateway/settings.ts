@@ -123,7 +123,7 @@ export const GATEWAY_SETTINGS = {
   },
 } as const satisfies SettingsTable;
 
-export const RELAY_SETTINGS = {
+export const GATEWAY_CLIENT_SETTINGS = {
   token: {
     flag: '--token',
     env: 'FLYBALL_JOIN_TOKEN',
@@ -151,7 +151,7 @@ export const RELAY_SETTINGS = {
 } as const satisfies SettingsTable;
 
 export type GatewaySettings = SettingsOf<typeof GATEWAY_SETTINGS>;
-export type RelaySettings = SettingsOf<typeof RELAY_SETTINGS>;
+export type RelaySettings = SettingsOf<typeof GATEWAY_CLIENT_SETTINGS>;
 
 /** The flag or environment variable through which the user specified each setting. */
 type SettingSources = ReadonlyMap<string, string>;
@@ -187,7 +187,7 @@ export function gatewayProblem(
 export function relayProblem(given: SettingSources, isGateway: boolean): string | undefined {
   // Ignore environment variables, which may be set for other runs that do join a gateway.
   const flags = new Map([...given].filter(([, origin]) => origin.startsWith('--')));
-  if (!isGateway) return withoutEffect(flags, RELAY_SETTINGS, '--join https://HOST');
+  if (!isGateway) return withoutEffect(flags, GATEWAY_CLIENT_SETTINGS, '--join https://HOST');
   if (given.has('cert') !== given.has('key')) return '--cert and --key must be used together';
   return given.has('token') || given.has('cert')
     ? undefined

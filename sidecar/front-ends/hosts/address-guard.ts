@@ -12,8 +12,9 @@ CLOSED.addSubnet('127.0.0.0', 8);
 CLOSED.addSubnet('169.254.0.0', 16);
 CLOSED.addSubnet('::', 127, 'ipv6');
 CLOSED.addSubnet('fe80::', 10, 'ipv6');
-// Metadata services outside the link-local networks: Alibaba Cloud, AWS and Google Cloud.
+// Metadata services outside the link-local networks: Alibaba Cloud, Azure, AWS and Google Cloud.
 CLOSED.addAddress('100.100.100.200');
+CLOSED.addAddress('168.63.129.16');
 CLOSED.addSubnet('fd00:ec2::', 32, 'ipv6');
 CLOSED.addAddress('fd20:ce::254', 'ipv6');
 
@@ -32,11 +33,14 @@ export function isClosedHost(host: string): boolean {
  * A `lookup` for sockets that fails if a name resolves to a blocked address. The socket connects to the addresses that
  * were checked, which prevents DNS rebinding.
  */
-export function createGuardedLookup(resolve: LookupFunction = lookup): LookupFunction {
+export function createGuardedLookup(
+  resolve: LookupFunction = lookup,
+  isClosed = isClosedHost,
+): LookupFunction {
   return (name, options, done) =>
     resolve(name, options, (error, found, family) => {
       const addresses = typeof found === 'string' ? [found] : (found ?? []).map(({ address }) => address);
-      if (addresses.some(isClosedHost)) done(new UnsentError(CLOSED_HOST), []);
+      if (addresses.some((address) => isClosed(address))) done(new UnsentError(CLOSED_HOST), []);
       else done(error, found, family);
     });
 }

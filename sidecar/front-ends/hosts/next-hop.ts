@@ -1,7 +1,7 @@
-// Opens the upstream side of a tunnel, either directly or through the agent's original proxy.
+// Opens the upstream side of a tunnel, directly, through the agent's original proxy, or through a fence's relay.
 
 import { connect, type Socket } from 'node:net';
-import { type ProxySettings, proxyFor } from '../../../lib/runtime/outbound/egress.ts';
+import { type ProxySettings, proxyFor, relayFor } from '../../../lib/runtime/outbound/egress.ts';
 import { openTunnel } from '../../../lib/runtime/outbound/tunnel.ts';
 import { TransferError } from '../../transport/http1/transfer-error.ts';
 import type { UpstreamOptions } from '../../upstream/upstream.ts';
@@ -33,7 +33,8 @@ export async function dial(
   given.addEventListener('abort', abort);
   try {
     return await (hop === undefined
-      ? dialDirectly(destination, options, dialling.signal)
+      ? (relayFor(options, destination.host)?.open(destination, dialling.signal) ??
+        dialDirectly(destination, options, dialling.signal))
       : openTunnel(hop, destination, options, dialling.signal));
   } catch (error) {
     throw dialling.signal.aborted ? new TransferError('CONNECT_TIMEOUT') : error;

@@ -3,7 +3,9 @@
 
 import { CLIENTS } from '../../../lib/agent-env/clients.ts';
 import { keyMarker } from '../../../lib/agent-env/container-variables.ts';
+import { HEALTH_PORT } from '../../../lib/agent-env/ports.ts';
 import { CLOSE_GRACE_MS, type ProcessContext } from '../../../lib/runtime/lifecycle.ts';
+import { hostAndPortOf } from '../../../lib/runtime/outbound/egress.ts';
 import type { HostProgram } from '../../call/host-program.ts';
 import type { Metrics } from '../../call/metrics.ts';
 import type { ControlPlane } from '../../control/control-plane.ts';
@@ -25,6 +27,7 @@ type Listening = Pick<BypassWatchOptions, 'ownPort'> & {
 export type OpenedBypassWatch = {
   /** Records the `User-Agent` of a request. */
   readonly clientSeen: (userAgent: string | undefined) => void;
+  /** In a fenced pod, resolves only once the fence has had time to close. */
   start(listening: Listening): Promise<void>;
 };
 
@@ -34,11 +37,11 @@ const CONNECTING = CLIENTS.flatMap(({ userAgent, alsoConnectsTo }) =>
 
 /** Sets up bypass detection, or returns undefined outside a pod. Call it before the process opens any connection. */
 export function openBypassWatch(
-  settings: Pick<SidecarSettings, 'podState' | 'containers'>,
+  settings: Pick<SidecarSettings, 'podState' | 'containers' | 'relay'>,
   { providers, log }: Pick<HostProgram, 'providers' | 'log'>,
   { clock, lifecycle, metrics }: ProcessContext & { readonly metrics: Metrics },
 ): OpenedBypassWatch | undefined {
-  const { podState } = settings;
+  const { podState, relay } = settings;
   if (podState === undefined) return undefined;
   const own = new OwnConnections(clock);
   lifecycle.onStop('own connections', () => own.close(), 0);
@@ -52,6 +55,7 @@ export function openBypassWatch(
     const { BypassWatch } = await import('./bypass-watch.ts');
     const { TrafficRecord } = await import('./traffic-record.ts');
     const hasKey = (name: string): boolean => keyMarker(name) in process.env;
+    const record = await TrafficRecord.open(podState, clock, log);
     const watch = new BypassWatch({
       ownPort,
       folder: '/proc/net',
@@ -60,11 +64,25 @@ export function openBypassWatch(
       log,
       metrics,
       routes: toPodRoutes([...upstreams.values()], providers, findProxy(settings), hasKey),
-      record: await TrafficRecord.open(podState, clock, log),
+      record,
       callers: () => ({ hasCalled: hasCalled(), excused: [...excused] }),
       report: (traffic) => control?.traffic.report(traffic),
     });
     lifecycle.onStop('past watch', () => watch.close(), CLOSE_GRACE_MS);
+    if (relay !== undefined) {
+      const { Canary, probeHealthPort } = await import('./canary.ts');
+      const canary = new Canary({
+        probe: (silenceMs) => probeHealthPort({ ...hostAndPortOf(relay), port: HEALTH_PORT }, silenceMs),
+        clock,
+        log,
+        onChange: (isOpen) => {
+          record.setFenceOpen(isOpen);
+          control?.traffic.report(record.traffic);
+        },
+      });
+      lifecycle.onStop('fence canary', () => canary.close(), 0);
+      await canary.start();
+    }
     watch.start();
   };
   return { clientSeen, start };

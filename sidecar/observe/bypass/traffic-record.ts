@@ -54,6 +54,7 @@ export class TrafficRecord {
   readonly #clock: Clock;
   readonly #log: Log;
   #saved: SavedTraffic;
+  #isFenceOpen = false;
 
   /** Loads the record from the folder, or starts empty if the file is missing or damaged. */
   static async open(folder: string, clock: Clock, log: Log): Promise<TrafficRecord> {
@@ -88,7 +89,17 @@ export class TrafficRecord {
 
   /** The summary for the control plane. */
   get traffic(): PodTraffic {
-    return toTraffic(this.#saved);
+    return { ...toTraffic(this.#saved), ...(this.#isFenceOpen && { isFenceOpen: true }) };
+  }
+
+  /** Records a new result of the fence's canary. It is not saved, because each process probes when it starts. */
+  setFenceOpen(isOpen: boolean): void {
+    this.#isFenceOpen = isOpen;
+    this.#saved = {
+      ...this.#saved,
+      changedAtMs: Math.max(this.#clock.wallMs(), this.#saved.changedAtMs + 1),
+    };
+    this.#file.keep(JSON.stringify(this.#saved));
   }
 
   /** Adds the current sightings, and forgets those that have not been seen for BYPASS_MEMORY_MS. */

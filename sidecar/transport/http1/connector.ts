@@ -2,7 +2,7 @@
 
 import { connect, isIP, type LookupFunction, type OnReadOpts, type Socket } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
-import { secureContextOf } from '../../../lib/runtime/outbound/egress.ts';
+import { type Relay, secureContextOf } from '../../../lib/runtime/outbound/egress.ts';
 import { createOnReadOptions } from './socket-reads.ts';
 
 /**
@@ -18,9 +18,13 @@ export type ConnectorOptions = {
   readonly tls?: ConnectionOptions;
   /** The DNS resolver. Defaults to the system resolver. */
   readonly lookup?: LookupFunction | undefined;
+  /** If set, each socket runs in a tunnel of this relay. */
+  readonly relay?: Relay | undefined;
 };
 
 export class Connector {
+  /** Opens the tunnel that `open` needs. Undefined if sockets connect directly. */
+  readonly openTunnel: ((signal: AbortSignal) => Promise<Socket>) | undefined;
   readonly #address: {
     readonly host: string;
     readonly port: number;
@@ -31,7 +35,7 @@ export class Connector {
   #tls: ConnectionOptions | undefined;
   #session: Buffer | undefined;
 
-  constructor({ protocol, hostname, port }: URL, { ca, tls, lookup }: ConnectorOptions) {
+  constructor({ protocol, hostname, port }: URL, { ca, tls, lookup, relay }: ConnectorOptions) {
     this.#isTls = protocol === 'https:';
     const usualPort = this.#isTls ? 443 : 80;
     this.#address = {
@@ -39,6 +43,7 @@ export class Connector {
       port: port === '' ? usualPort : Number(port),
       lookup,
     };
+    this.openTunnel = relay && ((signal) => relay.open(this.#address, signal));
     this.#ca = ca;
     this.#tls = tls;
   }
@@ -46,20 +51,30 @@ export class Connector {
   /**
    * Calls `ready` when the socket is connected and, with TLS, verified. A failure is an `error` event on the socket.
    */
-  open(ready: () => void, onBytes: (bytes: Buffer) => void): Socket {
+  open(ready: () => void, onBytes: (bytes: Buffer) => void, tunnel?: Socket): Socket {
+    if (tunnel !== undefined) {
+      if (!this.#isTls) queueMicrotask(ready);
+      // Node ignores `onread` for a socket that is already open.
+      return (this.#isTls ? this.#openTls(ready, { socket: tunnel }) : tunnel).on('data', onBytes).resume();
+    }
     const onread = createOnReadOptions(onBytes);
-    const socket = this.#isTls ? this.#openTls(ready, onread) : connect({ ...this.#address, onread }, ready);
+    const socket = this.#isTls
+      ? this.#openTls(ready, { onread })
+      : connect({ ...this.#address, onread }, ready);
     return socket.setNoDelay(true).setKeepAlive(true, PROBE_AFTER_MS);
   }
 
-  #openTls(ready: () => void, onread: OnReadOpts): Socket {
+  #openTls(
+    ready: () => void,
+    transport: { readonly onread: OnReadOpts } | { readonly socket: Socket },
+  ): Socket {
     // Load `node:tls` without `import`, which would read all root certificates into the heap.
     const tls = process.getBuiltinModule('node:tls');
     const { host } = this.#address;
     this.#tls ??= { secureContext: secureContextOf(this.#ca) };
     const options = {
       ...this.#address,
-      onread,
+      ...transport,
       session: this.#session,
       ALPNProtocols: ['http/1.1'],
       // An IP address is not a valid server name (RFC 6066, 3).

@@ -1,7 +1,7 @@
 // One connection to an upstream. Socket events are forwarded to the transfer that is using the connection. Any event on
 // an idle connection closes it.
 
-import type { Socket } from 'node:net';
+import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { NO_DEADLINE, type TimedConnection, uptimeMs } from './connection-set.ts';
 import type { Connector } from './connector.ts';
@@ -24,7 +24,11 @@ export interface ConnectionUser {
 }
 
 export class PooledConnection implements TimedConnection {
-  readonly socket: Socket;
+  /**
+   * While a relay opens the tunnel, this is an unconnected stand-in. Destroying that abandons the tunnel. It closes with
+   * the socket that replaces it, so its `close` event marks the end of the connection.
+   */
+  socket: Socket;
   /** When the connection was opened, on the `uptimeMs()` clock. */
   readonly openedMs = uptimeMs();
   deadlineMs: number;
@@ -34,16 +38,33 @@ export class PooledConnection implements TimedConnection {
 
   /** Begins to connect. */
   constructor(connector: Connector, connectMs: number) {
-    const socket = connector.open(
-      () => this.user?.onReady(),
-      (bytes) => this.#userOrClose()?.onBytes(bytes),
-    );
+    this.deadlineMs = this.openedMs + connectMs;
+    const open = (tunnel?: Socket): Socket =>
+      connector.open(
+        () => this.user?.onReady(),
+        (bytes) => this.#userOrClose()?.onBytes(bytes),
+        tunnel,
+      );
+    const { openTunnel } = connector;
+    this.socket = this.#watch(openTunnel === undefined ? open() : new Socket());
+    if (openTunnel === undefined) return;
+    const standIn = this.socket;
+    const abandoned = new AbortController();
+    standIn.once('close', () => abandoned.abort());
+    openTunnel(abandoned.signal)
+      .then((tunnel) => {
+        if (standIn.destroyed) tunnel.destroy();
+        else this.socket = this.#watch(open(tunnel)).once('close', () => standIn.destroy());
+      })
+      .catch((error: Error) => standIn.destroy(error));
+  }
+
+  #watch(socket: Socket): Socket {
     socket.on('end', () => this.#onEnd());
     socket.on('error', (error) => this.user?.onError(error));
     socket.on('drain', () => this.user?.onDrain());
-    this.socket = socket;
-    this.deadlineMs = this.openedMs + connectMs;
-    this.#readPastResets();
+    this.#readPastResets(socket);
+    return socket;
   }
 
   onDeadline(): void {
@@ -70,8 +91,7 @@ export class PooledConnection implements TimedConnection {
    * An upstream may respond (401, 413) and close while the body is still being written. Node destroys a socket whose
    * write fails, and the response would be lost. So the write error is deferred until everything is read.
    */
-  #readPastResets(): void {
-    const { socket } = this;
+  #readPastResets(socket: Socket): void {
     const { _write: write, _writev: writev } = socket;
     const deferring =
       (done: Written): Written =>

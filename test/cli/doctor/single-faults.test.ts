@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { BYPASS_CHECKS } from '../../../cli/doctor/bypass-checks.ts';
 import type { ClusterSnapshot } from '../../../cli/doctor/check.ts';
 import { CHECKS, diagnose } from '../../../cli/doctor/checks.ts';
+import { FENCE_CHECKS } from '../../../cli/doctor/fence-checks.ts';
 import { GATEWAY_CHECKS } from '../../../cli/doctor/gateway-checks.ts';
 import type { PodResource } from '../../../cli/doctor/resources.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
@@ -408,8 +409,8 @@ describe('the doctor', () => {
       'not-on-pod-template',
       // This check is covered in overload-check.test.ts.
       'operator-overloaded',
-      // These checks are covered in bypass-checks.test.ts.
-      ...[...BYPASS_CHECKS, ...GATEWAY_CHECKS].map(({ name }) => name),
+      // These checks are covered in the files of their names.
+      ...[...BYPASS_CHECKS, ...FENCE_CHECKS, ...GATEWAY_CHECKS].map(({ name }) => name),
     ]);
     expect(CHECKS.map(({ name }) => name).filter((name) => !covered.has(name))).toEqual([]);
   });

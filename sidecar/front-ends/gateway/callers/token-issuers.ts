@@ -1,11 +1,7 @@
 // Verifies a caller's token with the keys of its issuer: Flyball, the cluster, or an identity provider.
 
-import { join } from 'node:path';
 import { AGENT_CLAIM, OWN_ISSUER } from '../../../../core/gateway/own-token.ts';
-import { Problem } from '../../../../lib/runtime/problem.ts';
-import { writeHostPort } from '../../../../lib/runtime/setting-parsers.ts';
 import { findClaim } from '../../../identity/claims.ts';
-import { ProviderTokens } from '../../../identity/provider-tokens.ts';
 import { ownKeysUrl, parseUserKeys } from '../../../identity/user-keys.ts';
 import {
   createUserTokens,
@@ -18,6 +14,7 @@ import { TOKEN_HEADER } from '../hop.ts';
 import { type GatewaySettings, SERVICE_ACCOUNT_AUDIENCE } from '../settings.ts';
 import { type Watched, type WatchOptions, watchFiles } from '../watched-files.ts';
 import { peekClaims } from './caller-token.ts';
+import { openServiceAccountTokens } from './service-account-tokens.ts';
 
 /** `agent` is the claim that names the token's agent, which is not validated yet. */
 export type IssuerCheck = TokenCheck & { readonly agent?: unknown };
@@ -99,33 +96,16 @@ function watchKeys(
   );
 }
 
-/** Every service account may read the cluster's keys. A TokenReview would need permissions and a request per token. */
 async function openServiceAccounts(
   { serviceAccounts: folder, namespace }: SidecarSettings & GatewaySettings,
   watching: WatchOptions,
 ): Promise<UserTokens | undefined> {
   if (folder === undefined) return undefined;
-  const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = '443' } = process.env;
-  const url = host && URL.parse(`https://${writeHostPort({ host, port: Number(port) })}/openid/v1/jwks`);
-  if (!url)
-    throw new Problem(
-      'INVALID',
-      '--service-accounts requires KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT, which are set in a pod',
-    );
-  const credentials = await watchFiles(
-    [join(folder, 'token'), join(folder, 'ca.crt')],
-    ([token = '', ca]) => ({ headers: { authorization: `Bearer ${token.trim()}` }, tls: { ca } }),
+  return openServiceAccountTokens(
+    { folder, namespace, audience: SERVICE_ACCOUNT_AUDIENCE, env: process.env },
     watching,
-  );
-  const userRequiredClaims = new Map([['kubernetes.io.namespace', [namespace]]]);
-  return new ProviderTokens(
-    url,
-    { ...PLAIN_TOKENS, userAudience: SERVICE_ACCOUNT_AUDIENCE, userRequiredClaims },
     {
-      ...watching,
-      credentials,
-      egress: { cas: [], proxy: undefined },
-      log: { warn: (_, fields) => watching.say(`warning: --service-accounts: ${fields?.problem}`) },
+      warn: (_, fields) => watching.say(`warning: --service-accounts: ${fields?.problem}`),
     },
   );
 }

@@ -85,6 +85,7 @@ export async function installOperator({ server, etcd, folder, objects, settings 
       service: 'limits',
       ownEtcd: undefined,
       injectWithoutEtcd: true,
+      fences: new Map(),
       listen: at(0),
       advertise: at(0),
       health: at(healthPort),

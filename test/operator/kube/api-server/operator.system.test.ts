@@ -89,6 +89,7 @@ describe('an operator', () => {
         service: 'flyball',
         ownEtcd: undefined,
         injectWithoutEtcd: true,
+        fences: new Map(),
         listen: EVERYWHERE,
         advertise: { host: LOOPBACK, port: 0 },
         health: EVERYWHERE,

@@ -135,6 +135,7 @@ esac`;
         service: 'limits',
         ownEtcd: undefined,
         injectWithoutEtcd: true,
+        fences: new Map(),
         listen: at(0),
         advertise: at(0),
         health: at(health),

@@ -66,6 +66,7 @@ async function start(server: ApiServer, name: string, prefix: string) {
       service: 'flyball',
       ownEtcd: undefined,
       injectWithoutEtcd: true,
+      fences: new Map(),
       listen: FREE,
       advertise: FREE,
       webhook: FREE,

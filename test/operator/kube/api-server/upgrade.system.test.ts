@@ -101,6 +101,7 @@ async function upgrade(server: ApiServer) {
       webhook: { host, port },
       ownEtcd: undefined,
       injectWithoutEtcd: true,
+      fences: new Map(),
       service: 'flyball',
       namespace: 'flyball',
       name: 'upgraded',

@@ -12,6 +12,7 @@ import { call, startControlled } from '../../../sidecar/control/controlled.ts';
 import { policyOf } from '../../../sidecar/governed.ts';
 import { advance, settled, useVirtualTime } from '../../../time/virtual-time.ts';
 import { ControlWorld, type WorldReplica } from '../../control-world.ts';
+import { NO_FENCES } from '../no-fences.ts';
 import { allow, readPolicy } from '../sample-policies.ts';
 
 const clock = useVirtualTime();
@@ -46,6 +47,7 @@ function watchCondition(replica: WorldReplica, uid = ''): () => string {
     status: { initContainerStatuses: [{ name: 'flyball', state: { running: {} } }] },
   });
   const viewer = new ClusterViewer({
+    fences: NO_FENCES,
     clock,
     warnings: { version: '', find: () => ({ names: [], expired: [] }) },
     policies: { isSynced: true, isWatching: true, resources: [], version: '1' },

@@ -18,6 +18,7 @@ import { advance, idle, settled, useVirtualTime } from '../../../time/virtual-ti
 import { sidecarOf } from '../../sidecars/sample-sidecar.ts';
 import { createMemoryStore } from '../../store/memory-store.ts';
 import { FakeApi } from '../fake-api.ts';
+import { NO_FENCES } from '../no-fences.ts';
 import { ownedBut } from '../sample-ownerships.ts';
 import { allow, policyAt } from '../sample-policies.ts';
 
@@ -44,6 +45,7 @@ beforeEach(() => {
   isPublisher = true;
   isMember = true;
   viewer = new ClusterViewer({
+    fences: NO_FENCES,
     warnings: { version: '', find: () => ({ names: [], expired: [] }) },
     policies,
     watch,
@@ -281,6 +283,7 @@ describe('the cluster view used to confirm statuses', () => {
     const pods = new ClusterWatch(broken, SILENT, clock);
     const state = () => ({ ...ownedBut(), isPublisher, registry: active() });
     const other = new ClusterViewer({
+      fences: NO_FENCES,
       warnings: { version: '', find: () => ({ names: [], expired: [] }) },
       policies,
       watch: pods,
