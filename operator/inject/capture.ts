@@ -116,6 +116,7 @@ export function nativeVariables(
     ...trustVariables(namedVariables(container)).map(
       (name) => [name, bundleFile(POD_HOOK_FOLDER, name)] as const,
     ),
+    ...gitTrustOf(container, upstreams),
   ]);
   const javaProblem = findJavaProblem(container);
   if (javaProblem !== undefined)
@@ -141,8 +142,8 @@ function agentTrustOf(container: Container): [string, string][] {
 }
 
 /**
- * Debian's git ignores SSL_CERT_DIR. Its own variable overrides an image's CA file for git, so it is set only if git may
- * call a captured host.
+ * Debian's git ignores SSL_CERT_FILE and SSL_CERT_DIR. Its own variable overrides an image's CA file for git, so it is set
+ * only if git may call a captured host.
  */
 function gitTrustOf(container: Container, upstreams: NamedUpstreams = new Map()): [string, string][] {
   const hasSecureTool = [...upstreams.values()].some(({ protocol, api }) => protocol === 'https:' && !api);

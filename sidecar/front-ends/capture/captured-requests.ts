@@ -11,6 +11,7 @@ import type { Host, TunnelRoute } from '../hosts/host.ts';
 import type { HostTable } from '../hosts/host-table.ts';
 import type { ForwardFrontEnd, ForwardPort } from '../http/forward-front-end.ts';
 import { unknownRoute } from '../http/http-denials.ts';
+import { denyUnreadBorrowing } from '../http/key-lending.ts';
 import type { HostObserver } from './host-sighting.ts';
 import { type PassingPort, passOn } from './passed-request.ts';
 
@@ -89,7 +90,8 @@ export function routeCaptured(host: Host, messages: Messages) {
   const url = target.replace(/^[^?]*/, (written) => written.replaceAll(/\/+/g, '/'));
   const [path = ''] = url.split('?', 1);
   const route = host.route({ method, path, opensSocket: upgrade?.toLowerCase() === 'websocket' }, 'capture');
-  return { host, messages, url, path, route };
+  const denial = route.kind === 'tunnel' && denyUnreadBorrowing(messages.request, route.upstream);
+  return { host, messages, url, path, route: denial ? ({ kind: 'denied', denial } as const) : route };
 }
 
 /** Denies, forwards or submits a request, as its route says. */

@@ -19,6 +19,17 @@ import { REDIRECTS_PATH, type RedirectTarget } from './redirects.ts';
 /** Google accepts another method in the query. */
 const METHOD_PARAMETER = /^\$?httpMethod$/i;
 
+/**
+ * The settings and telemetry that Claude Code, OpenAI's Agents SDK and Mistral's clients exchange with their provider's own
+ * host. Without its key, Claude Code would run without its organization's managed settings.
+ */
+const CLIENT_ROUTES = [
+  /^GET \/api\/claude_code\/(?:settings|policy_limits|organizations\/metrics_enabled)$/,
+  /^GET \/api\/(?:claude_cli\/bootstrap|claude_code_penguin_mode)$/,
+  /^POST \/api\/(?:eval\/[\w-]+|event_logging(?:\/v\d)?\/batch|claude_code\/metrics)$/,
+  /^POST \/(?:v1\/traces\/ingest|v1\/datalake\/events|telemetry\/v1\/traces)$/,
+];
+
 /** A request on its way to an upstream. `isSocket` is true if it opens a WebSocket that the sidecar supports. */
 export type KeyRequest = {
   readonly request: RequestHead;
@@ -77,6 +88,24 @@ export function denyBorrowing(borrower: KeyRequest): Denial | undefined {
     'ROUTE_NOT_ALLOWED',
     `The sidecar's key does not look like one from ${provider}, so it may be an LLM gateway's: name its server with --upstream ${provider}=URL (in a pod, flyball.dev/upstreams).`,
   );
+}
+
+/** Like `denyBorrowing`, for a captured request in origin form that is forwarded unread. CLIENT_ROUTES are allowed too. */
+export function denyUnreadBorrowing(request: RequestHead, upstream: Upstream): Denial | undefined {
+  const path = request.target.replace(/\?.*/s, '');
+  const target: RedirectTarget = {
+    kind: 'upstream',
+    agent: undefined,
+    upstream: upstream.name,
+    address: upstream.name,
+    path,
+    below: 'origin',
+    pathAndQuery: request.target,
+    isAbsolute: true,
+  };
+  const isClientRoute = CLIENT_ROUTES.some((route) => route.test(`${request.method} ${path}`));
+  if (isClientRoute && !overridesMethod(request, target)) return undefined;
+  return denyBorrowing({ request, target, upstream, isSocket: false });
 }
 
 function isMisdirected({ assumedProvider, source }: HeldKey): boolean {

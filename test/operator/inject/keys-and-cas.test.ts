@@ -275,6 +275,11 @@ describe('the key of a declared upstream', () => {
     ]);
   });
 
+  it("reaches git at the server's own URL with capture set to all, because git trusts the sidecar", () => {
+    const annotations = { ...UPSTREAMS, ...keys('github:basic:bot=llm'), 'flyball.dev/capture': 'all' };
+    expect(inject(annotations, [{}]).agents[0]?.GIT_SSL_CAINFO).toMatch(/\/SSL_CERT_FILE\.pem$/);
+  });
+
   it('triggers a warning if a container mounts its Secret', () => {
     const container = { volumeMounts: [{ name: 'files', mountPath: '/keys' }] };
     const volume = { name: 'files', secret: { secretName: 'llm' } };

@@ -1,6 +1,9 @@
 import { expect, it } from 'vitest';
+import { KEY_PLACEHOLDER } from '../../../../lib/agent-env/key-placeholder.ts';
+import { routeCaptured } from '../../../../sidecar/front-ends/capture/captured-requests.ts';
 import { HostTable } from '../../../../sidecar/front-ends/hosts/host-table.ts';
 import { PROVIDERS } from '../../../../sidecar/protocol/providers.ts';
+import type { Messages } from '../../../../sidecar/transport/http1/request-handler.ts';
 import { KeyedDispatcher } from '../../../../sidecar/upstream/keyed-dispatcher.ts';
 import { openUpstreams } from '../../../../sidecar/upstream/upstream-table.ts';
 import { SILENT } from '../../../silent-log.ts';
@@ -31,4 +34,18 @@ it.each([
     return place?.kind !== 'denied' && place?.upstream.dispatcher instanceof KeyedDispatcher;
   });
   expect(keyed).toEqual([meant]);
+});
+
+it.each([
+  ['/models', 'tunnel'],
+  ['/user/balance', 'denied'],
+])('a captured request that is forwarded unread borrows the key only on a known route (GET %s: %s)', (target, kind) => {
+  const settings = { ...defaultSettings(), providerKeys: new Map([['deepseek', '/keys/deepseek']]) };
+  const hosts = new HostTable(openUpstreams(settings, PROVIDERS, new Map(), SILENT), {});
+  const request = { method: 'GET', target, fields: ['authorization', `Bearer ${KEY_PLACEHOLDER}`] };
+  // Routing reads only the head of the request.
+  const { route } = routeCaptured(hosts.at(new URL('https://api.deepseek.com')), {
+    request,
+  } as unknown as Messages);
+  expect(route.kind).toBe(kind);
 });
