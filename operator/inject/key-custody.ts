@@ -3,7 +3,7 @@
 import { type ProviderAddress, suggestProvider } from '../../lib/agent-env/base-urls.ts';
 import { type KeyForm, parseKeyName, toKeyName } from '../../lib/agent-env/key-name.ts';
 import { KEY_PLACEHOLDER } from '../../lib/agent-env/key-placeholder.ts';
-import type { KeyEntry } from './key-entries.ts';
+import type { AnnotatedKey } from './key-entries.ts';
 import type { Container, Volume } from './pod.ts';
 import { POD_KEYS, type PodKeyValues } from './pod-keys.ts';
 import { NO_ADDITIONS, type SidecarAdditions } from './sidecar-additions.ts';
@@ -51,7 +51,7 @@ type Key = {
 
 /** The Secret entries listed in the annotation, and the pod that they apply to. */
 export type KeyRequest = {
-  readonly entries: ReadonlyMap<string, KeyEntry>;
+  readonly entries: ReadonlyMap<string, AnnotatedKey>;
   readonly providers: readonly ProviderAddress[];
   /** The pod's containers, followed by its init containers. */
   readonly containers: readonly RoutedContainer[];

@@ -5,10 +5,10 @@ import type { SettingParser } from '../../lib/runtime/setting-parsers.ts';
 import { type EntryReference, secretEntries } from './entry-reference.ts';
 
 /** Where a key is stored, and how its upstream expects it. */
-export type KeyEntry = EntryReference & { readonly form: KeyForm | undefined };
+export type AnnotatedKey = EntryReference & { readonly form: KeyForm | undefined };
 
 /** Parses the entries by upstream. A user may paste the key itself, so no error quotes the value. */
-export function keyEntries(): SettingParser<ReadonlyMap<string, KeyEntry>> {
+export function keyEntries(): SettingParser<ReadonlyMap<string, AnnotatedKey>> {
   const inner = secretEntries();
   const invalid = {
     kind: 'invalid',
@@ -21,7 +21,7 @@ export function keyEntries(): SettingParser<ReadonlyMap<string, KeyEntry>> {
     parse: (text) => {
       const parsed = inner.parse(text);
       if (parsed.kind === 'invalid') return parsed;
-      const value = new Map<string, KeyEntry>();
+      const value = new Map<string, AnnotatedKey>();
       for (const [written, reference] of parsed.value) {
         const name = parseKeyName(written);
         if (name === undefined || value.has(name.upstream)) return invalid;

@@ -31,7 +31,7 @@ const CLIENT_ROUTES = [
 ];
 
 /** A request on its way to an upstream. `isSocket` is true if it opens a WebSocket that the sidecar supports. */
-export type KeyRequest = {
+export type Borrower = {
   readonly request: RequestHead;
   readonly target: RedirectTarget;
   readonly upstream: Upstream;
@@ -40,7 +40,7 @@ export type KeyRequest = {
 
 /** Classifies a request to a provider. Returns undefined if the key is not lent. `openRoutes` are those of --key-routes. */
 export function lentRouteOf(
-  { request, target, upstream, isSocket }: KeyRequest,
+  { request, target, upstream, isSocket }: Borrower,
   openRoutes: readonly string[],
 ): KeyRoute | undefined {
   const openedAt = (path: string): KeyRoute | undefined =>
@@ -56,7 +56,7 @@ export function lentRouteOf(
 
 /** The denial for a request that `lentRouteOf` rejects. `describe` gets the route, and returns a sentence with the fix. */
 export function routeNotAllowed(
-  { request, target, upstream }: KeyRequest,
+  { request, target, upstream }: Borrower,
   describe: (route: string) => string,
 ): Denial {
   const nearMiss = describeNearMiss(request, target, upstream);
@@ -66,7 +66,7 @@ export function routeNotAllowed(
 }
 
 /** Returns a denial if an agent's request would borrow a provider's key that its sidecar may not lend to it. */
-export function denyBorrowing(borrower: KeyRequest): Denial | undefined {
+export function denyBorrowing(borrower: Borrower): Denial | undefined {
   const { request, target, upstream } = borrower;
   if (upstream.service === OTHER_SERVICE || !(upstream.dispatcher instanceof KeyedDispatcher))
     return undefined;
