@@ -30,6 +30,7 @@ export const KINDS = {
     operator: 'e2e/end-to-end.test.ts',
     page: 'test/cli/page/command.slow.test.ts',
     prices: 'test/cli/prices/update.command.test.ts',
+    relay: 'e2e/end-to-end.test.ts',
     rename: 'test/cli/naming/agent-name.slow.test.ts',
     resume: 'test/cli/stops/stop.slow.test.ts',
     revoke: 'test/cli/gateway/keys.slow.test.ts',

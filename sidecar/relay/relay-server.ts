@@ -24,7 +24,7 @@ import { ERROR_HEADER, RELAY_STATUS } from '../upstream/relay-protocol.ts';
 import { UnsentError } from '../upstream/upstream-error.ts';
 import type { RelayRule } from './relay-rule.ts';
 
-export type RelayOptions = {
+export type RelayServerOptions = {
   readonly tokens: Pick<UserTokens, 'check'>;
   readonly rule: RelayRule;
   /** The proxy through which the relay itself reaches hosts, if any. */
@@ -53,13 +53,13 @@ const TICKET_KEY_BYTES = 48;
 const WARNING_GAP_MS = 1_000;
 
 export class RelayServer {
-  readonly #options: RelayOptions;
+  readonly #options: RelayServerOptions;
   readonly #server: Server;
   /** The open connections, by the address of their pod. */
   readonly #connections = new Map<string, Set<Socket>>();
   readonly #warnedMs = new Map<string, number>();
 
-  constructor(options: RelayOptions) {
+  constructor(options: RelayServerOptions) {
     this.#options = options;
     this.#server = createServer(
       {

@@ -17,18 +17,22 @@ import { watchFiles } from '../front-ends/gateway/watched-files.ts';
 import { RELAY_METRICS } from './relay-metrics.ts';
 import { RelayRule } from './relay-rule.ts';
 import { RelayServer } from './relay-server.ts';
-import type { RelaySettings } from './relay-settings.ts';
+import type { FenceRelaySettings } from './relay-settings.ts';
 
-export type RunningRelay = { readonly port: number; readonly healthPort: number; close(): Promise<void> };
+export type RunningFenceRelay = {
+  readonly port: number;
+  readonly healthPort: number;
+  close(): Promise<void>;
+};
 
 /**
  * Resolves once the relay accepts tunnels. It needs the API server for that, but never an operator.
  * @throws Problem if it cannot read its certificate or the cluster's keys, or cannot listen.
  */
 export async function startRelay(
-  settings: RelaySettings,
+  settings: FenceRelaySettings,
   { env, clock, log }: { readonly env: NodeJS.ProcessEnv; readonly clock: Clock; readonly log: Log },
-): Promise<RunningRelay> {
+): Promise<RunningFenceRelay> {
   const closed = new AbortController();
   const watching = { clock, signal: closed.signal, say: (sentence: string) => log.info(sentence) };
   const { namespace, serviceAccount: folder, hosts = '' } = settings;

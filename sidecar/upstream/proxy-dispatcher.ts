@@ -3,10 +3,10 @@
 
 import type { buildConnector as Undici } from 'undici';
 import {
+  type FenceRelay,
   hostAndPortOf,
   isInNoProxy,
   type ProxySettings,
-  type Relay,
   secureContextOf,
   toProxyUrl,
 } from '../../lib/runtime/outbound/egress.ts';
@@ -71,7 +71,7 @@ export function createProxyDispatcher(
 
 /** Returns a connector that opens each connection to `url` in a tunnel of the relay. */
 function throughRelay(
-  relay: Relay,
+  relay: FenceRelay,
   url: URL,
   connectMs: number,
   startTls: Undici.connector,

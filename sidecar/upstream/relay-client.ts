@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import type { SecureContext } from 'node:tls';
-import { type HostAndPort, hostAndPortOf, type Relay } from '../../lib/runtime/outbound/egress.ts';
+import { type FenceRelay, type HostAndPort, hostAndPortOf } from '../../lib/runtime/outbound/egress.ts';
 import { whileOpening } from '../../lib/runtime/outbound/tunnel.ts';
 import { writeHostPort } from '../../lib/runtime/setting-parsers.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
@@ -37,11 +37,11 @@ const DECLINED: Readonly<Record<number, string>> = {
 export function findRelay({
   relay,
   relayFiles,
-}: Pick<SidecarSettings, 'relay' | 'relayFiles'>): Relay | undefined {
+}: Pick<SidecarSettings, 'relay' | 'relayFiles'>): FenceRelay | undefined {
   return relay && new RelayClient(hostAndPortOf(relay), relayFiles);
 }
 
-class RelayClient implements Relay {
+class RelayClient implements FenceRelay {
   readonly #address: HostAndPort;
   readonly #folder: string;
   /** The TLS state for the current CAs. */

@@ -20,11 +20,11 @@ export type Egress = {
   readonly podCas?: { readonly certificates: readonly string[] } | undefined;
   readonly proxy: ProxySettings | undefined;
   /** Set only in a fenced pod. */
-  readonly relay?: Relay | undefined;
+  readonly relay?: FenceRelay | undefined;
 };
 
 /** The only way out of a fenced pod. */
-export interface Relay {
+export interface FenceRelay {
   /** Resolves to a socket connected to the destination. `signal` has no effect after that. */
   open(destination: HostAndPort, signal: AbortSignal): Promise<Socket>;
 }
@@ -87,7 +87,7 @@ export function proxyFor(
 }
 
 /** Returns the relay for a host, or undefined to connect directly. A fence does not separate the containers of a pod. */
-export function relayFor({ relay }: Pick<Egress, 'relay'>, host: string): Relay | undefined {
+export function relayFor({ relay }: Pick<Egress, 'relay'>, host: string): FenceRelay | undefined {
   return isLoopback(host) ? undefined : relay;
 }
 

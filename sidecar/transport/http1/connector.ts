@@ -2,7 +2,7 @@
 
 import { connect, isIP, type LookupFunction, type OnReadOpts, type Socket } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
-import { type Relay, secureContextOf } from '../../../lib/runtime/outbound/egress.ts';
+import { type FenceRelay, secureContextOf } from '../../../lib/runtime/outbound/egress.ts';
 import { createOnReadOptions } from './socket-reads.ts';
 
 /**
@@ -19,7 +19,7 @@ export type ConnectorOptions = {
   /** The DNS resolver. Defaults to the system resolver. */
   readonly lookup?: LookupFunction | undefined;
   /** If set, each socket runs in a tunnel of this relay. */
-  readonly relay?: Relay | undefined;
+  readonly relay?: FenceRelay | undefined;
 };
 
 export class Connector {

@@ -93,6 +93,13 @@ const describeFlag = (command: string, flag: string, facts: readonly (string | u
   ...facts.flatMap((fact) => (fact === undefined ? [] : `${command} ${flag} ${fact}`)),
 ];
 
+/** Describes each chart value as its content, followed by its path. */
+function describeValues(value: unknown, path = ''): string[] {
+  if (value === null || typeof value !== 'object' || Array.isArray(value))
+    return [`${JSON.stringify(value)} ${path.slice(1)}`];
+  return Object.entries(value).flatMap(([key, inner]) => describeValues(inner, `${path}.${key}`));
+}
+
 it.each(
   Object.entries(PROGRAMS),
 )('%s keeps its commands and flags, with their variables and defaults', (program, commands) => {
@@ -143,10 +150,15 @@ it('the chart keeps its values and their defaults', () => {
   expect(findMissingPaths(gatewayPaths, schema.properties?.gateways?.additionalProperties as Schema)).toEqual(
     [],
   );
-  const files = ['values', 'gateway-values', 'values-ha'].map((name) =>
+  const [values, gateway, production] = ['values', 'gateway-values', 'values-ha'].map((name) =>
     parse(read(`helm/flyball/${name}.yaml`)),
   );
-  expect(files).toMatchObject([defaults, gatewayDefaults, highAvailability]);
+  expect(findMissing(describeValues(defaults), describeValues(values))).toEqual([]);
+  expect(gateway).toMatchObject(gatewayDefaults ?? expect.unreachable());
+  // A production value may have become the default.
+  expect([...describeValues(values), ...describeValues(production)]).toEqual(
+    expect.arrayContaining(describeValues(highAvailability)),
+  );
 });
 
 it.each([
