@@ -9,9 +9,10 @@ const WITHIN_30_S = { timeout: 30_000, interval: 500 };
 const CHAT = `{ method: 'POST', headers: { authorization: 'Bearer key-of-coder', 'content-type': 'application/json' },
   body: JSON.stringify({ model: 'gpt-5-mini', messages: [{ role: 'user', content: crypto.randomUUID() }] }) }`;
 
-/** Defines `reaches`, which resolves to whether a direct connection opens. */
+/** Defines `reaches`, which resolves to whether a connection opens. It runs without the variables that capture sets. */
 const REACHES = `const reaches = (host, port) => new Promise((resolve) => {
-  net.connect({ host, port, timeout: 3000 }, () => resolve(true)).on('error', () => resolve(false)).on('timeout', () => resolve(false));
+  const connect = 'net.connect({ host: process.argv[1], port: process.argv[2], timeout: 3000 }).on("connect", () => process.exit(0)).on("timeout", () => process.exit(1))';
+  child_process.execFile(process.execPath, ['-e', connect, host, port], { env: {} }, (error) => resolve(error === null));
 });`;
 
 const WIDER = {
@@ -56,8 +57,9 @@ export function describeFenceProof(installation: () => Installation): void {
         agent: new https.Agent(),
       }).on('connect', ({ statusCode }) => resolve(statusCode)).end());
       const direct = await Promise.all([reaches('provider.models.svc', 80), reaches('${pod}', 8080), reaches('kubernetes.default', 443)]);
-      return { governed: [governed.status, governed.headers.has('flyball-decision')], relay, direct };`);
-    expect(seen).toEqual({ governed: [200, true], relay: 407, direct: [false, false, false] });
+      const allowed = await reaches('flyball-relay', 15586);
+      return { governed: [governed.status, governed.headers.has('flyball-decision')], relay, direct, allowed };`);
+    expect(seen).toEqual({ governed: [200, true], relay: 407, direct: [false, false, false], allowed: true });
     expect((await flyball.meter()).accounts['key-of-coder']?.calls).toBe(1);
   });
 
