@@ -215,6 +215,7 @@ export const BEFORE_INSTALL_CHECKS: readonly Check<InstallSnapshot>[] = [
 
 /** The names of the cluster-scoped resources that the chart creates, by kind. */
 export function clusterNamesOf(release: string): Readonly<Record<string, readonly string[]>> {
+  const policies = ['enforce', 'missing-sidecar', 'pod-template'].map((name) => `${release}-${name}`);
   return {
     CustomResourceDefinition: [
       'adminrequests.flyball.dev',
@@ -225,8 +226,8 @@ export function clusterNamesOf(release: string): Readonly<Record<string, readonl
     ClusterRoleBinding: [release, `${release}-admin-requests`],
     MutatingWebhookConfiguration: [release],
     ValidatingWebhookConfiguration: [release],
-    ValidatingAdmissionPolicy: [`${release}-enforce`, `${release}-pod-template`],
-    ValidatingAdmissionPolicyBinding: [`${release}-enforce`, `${release}-pod-template`],
+    ValidatingAdmissionPolicy: policies,
+    ValidatingAdmissionPolicyBinding: policies,
   };
 }
 

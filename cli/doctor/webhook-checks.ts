@@ -41,15 +41,16 @@ const unreachable: Check = {
         endpoints?.some(({ conditions }) => conditions?.ready !== false),
       );
       if (isReached) return [];
+      const release = configuration.metadata.name;
       const operator = operatorsOf(cluster).find(({ metadata }) => metadata.namespace === namespace);
       return [
         {
-          where: `mutatingwebhookconfiguration ${configuration.metadata.name}`,
+          where: `mutatingwebhookconfiguration ${release}`,
           problem: `the webhook's Service ${namespace}/${name} has no ready endpoints`,
           ...(operator === undefined
             ? {
                 note: 'the webhook is left over from a removed installation',
-                fix: `kubectl delete mutatingwebhookconfiguration ${configuration.metadata.name}`,
+                fix: `kubectl delete --ignore-not-found mutatingwebhookconfiguration/${release} validatingadmissionpolicybinding/${release}-missing-sidecar`,
               }
             : { note: 'helm restores the Service and its selector', fix: helmUpgrade(operator) }),
         },

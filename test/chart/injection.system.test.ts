@@ -2,12 +2,18 @@
 // `flyball inject`.
 
 import { execFileSync } from 'node:child_process';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { once } from 'node:events';
+import { createServer } from 'node:https';
+import { text } from 'node:stream/consumers';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { parseAllDocuments, stringify } from 'yaml';
+import { HOUR_MS } from '../../core/common/time-units.ts';
 import type { LabelSet } from '../../core/policy/value/selector.ts';
 import { POD_KEYS, readInjectLabel } from '../../operator/inject/pod-keys.ts';
+import { createAuthority, issue } from '../../operator/kube/certificates/certificate-authority.ts';
 import { FLYBALL } from '../cli/flyball.ts';
 import { type ApiServer, startApiServer } from '../operator/kube/api-server/api-server.ts';
+import { WEBHOOKS } from '../operator/kube/api-server/webhooks.ts';
 import { until } from '../sidecar/until.ts';
 import { render } from './chart.ts';
 
@@ -101,6 +107,57 @@ it('by default, only the pods that would get a sidecar wait for an operator', as
     { annotations: { [INJECT]: 'typo' } },
   ])
     expect(await create('waiting', POD, metadata)).toContain('namespaces.flyball.dev');
+});
+
+/** Registers a webhook that runs after the chart's, and copies the label `later` to the label that opts in. */
+async function startLaterWebhook() {
+  const authority = await createAuthority(HOUR_MS, Date.now());
+  const certificate = await issue(authority, { names: ['127.0.0.1'], lastsMs: HOUR_MS }, Date.now());
+  const webhook = createServer(certificate, async (incoming, outgoing) => {
+    const { apiVersion, kind, request } = JSON.parse(await text(incoming));
+    const copy = [
+      { op: 'copy', from: '/metadata/labels/later', path: '/metadata/labels/flyball.dev~1inject' },
+    ];
+    const response = {
+      uid: request.uid,
+      allowed: true,
+      patchType: 'JSONPatch',
+      patch: btoa(JSON.stringify(copy)),
+    };
+    outgoing
+      .setHeader('content-type', 'application/json')
+      .end(JSON.stringify({ apiVersion, kind, response }));
+  }).listen(0, '127.0.0.1');
+  onTestFinished(() => void webhook.close());
+  await once(webhook, 'listening');
+  const { port } = webhook.address() as { port: number };
+  const later = {
+    name: 'later.example.com',
+    admissionReviewVersions: ['v1'],
+    sideEffects: 'None',
+    clientConfig: { url: `https://127.0.0.1:${port}`, caBundle: btoa(authority.cert) },
+    objectSelector: { matchExpressions: [{ key: 'later', operator: 'Exists' }] },
+    rules: [{ apiGroups: [''], apiVersions: ['v1'], operations: ['CREATE'], resources: ['pods'] }],
+  };
+  await server.call({
+    method: 'POST',
+    path: WEBHOOKS,
+    body: { metadata: { name: 'zz' }, webhooks: [later] },
+  });
+}
+
+it('rejects a pod that a later webhook opts in, because it can no longer get its sidecar', async () => {
+  await startLaterWebhook();
+  const optedIn = await until(
+    () => create('default', POD, { labels: { later: 'enabled' } }),
+    (outcome) => outcome !== 'created',
+  );
+  expect(optedIn).toContain('asks for the Flyball sidecar, and did not get it');
+  expect(await create('default', POD, { labels: { later: 'disabled' } })).toBe('created');
+  const mirror = { labels: { later: 'enabled' }, annotations: { 'kubernetes.io/config.mirror': '1' } };
+  expect(
+    await create('default', { spec: { containers: TEMPLATE.spec.containers, nodeName: 'a' } }, mirror),
+  ).toBe('created');
 });
 
 it('an enforcing namespace without the inject label accepts the injected template of a custom workload', async () => {
