@@ -211,3 +211,21 @@ it('a new agent waits for the operators, and other pods do not', async () => {
   expect(await create('--annotations=flyball.dev/inject=enabled')).toContain('pods.flyball.dev');
   expect(await create()).toContain('created');
 });
+
+it('an uninstall lifts the fence before it restarts the agents', async () => {
+  await flyball.kubectl('scale', 'deployment/flyball', '-n', 'flyball', '--replicas=2');
+  await flyball.kubectl('rollout', 'status', 'deployment/flyball', '-n', 'flyball', '--timeout=2m');
+  await fenced.startAgent((manifest) => {
+    const [deployment] = parseAllDocuments(manifest).map((each) => each.toJS());
+    const call = `fetch('http://outside.outside.svc/meter').then(({ ok }) => process.exit(ok ? 0 : 1))`;
+    const readinessProbe = { exec: { command: ['node', '-e', call] }, periodSeconds: 2, timeoutSeconds: 10 };
+    Object.assign(deployment.spec.template.spec.containers[0], { readinessProbe });
+    return JSON.stringify(deployment);
+  });
+  expect(await flyball.kubectl('flyball', 'uninstall', '--yes', '--timeout=2m')).toContain(
+    'restart deployment/coder in fenced',
+  );
+  await expect
+    .poll(() => fenced.kubectl('get', 'pods', '--no-headers'), { timeout: 120_000, interval: 1_000 })
+    .toMatch(/^coder\S+ +1\/1 .*\n$/);
+}, 600_000);

@@ -19,8 +19,8 @@ export const clusterUninstall = clusterCommand({
   group: 'operate',
   usage: ['uninstall [--dry-run] [--yes] [--timeout DURATION]'],
   description:
-    'Prints a plan and asks for confirmation. It then removes namespace labels, restarts each workload that has sidecars, sets\n' +
-    'ENFORCED to Unknown on every policy, and runs helm uninstall. It lists pods that it cannot restart. Policies and etcd volumes\n' +
+    'Prints a plan and asks for confirmation. It then removes namespace labels and fences, restarts each workload that has sidecars,\n' +
+    'sets ENFORCED to Unknown on every policy, and runs helm uninstall. It lists pods that it cannot restart. Policies and etcd volumes\n' +
     'are kept. Run it again to continue after a failure, or after another tool has removed the control plane.',
   examples: [
     ['kubectl flyball uninstall --dry-run', 'print the plan'],

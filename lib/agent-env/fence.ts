@@ -1,5 +1,8 @@
 // The names by which a fenced pod finds its relay. helm/flyball/templates/fences.yaml uses the same ones.
 
+/** The name of the NetworkPolicy for the pods of agents. */
+export const FENCE_POLICY = 'flyball-fence';
+
 /** The name of a relay's Deployment, Service and certificate Secret. */
 export const RELAY = 'flyball-relay';
 

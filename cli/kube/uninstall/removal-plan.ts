@@ -2,6 +2,7 @@
 
 import type { V1DeploymentSpec, V1StatefulSetSpec } from '@kubernetes/client-node';
 import type { LabelSet } from '../../../core/policy/value/selector.ts';
+import { FENCE_POLICY } from '../../../lib/agent-env/fence.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import type { Json, PodMetadata } from '../../../operator/inject/pod.ts';
 import { POD_KEYS, readInjectLabel } from '../../../operator/inject/pod-keys.ts';
@@ -26,6 +27,9 @@ export type RemovalSurvey = {
   readonly pods: readonly PodResource[];
   readonly controllers: readonly Controller[];
   readonly webhookConfigurations: readonly WebhookConfiguration[];
+  /** The bindings of admission policies. */
+  readonly bindings: readonly LabelledResource[];
+  readonly networkPolicies: readonly LabelledResource[];
   readonly policies: readonly Resource[];
 };
 
@@ -43,6 +47,10 @@ export type RemovalPlan = {
    * injection label does not get a sidecar again.
    */
   readonly webhookConfigurations: readonly string[];
+  /** The names of the bindings of Flyball's admission policies, which would reject the restarted pods. */
+  readonly bindings: readonly string[];
+  /** The fenced namespaces, in which a pod without a sidecar would reach nothing. */
+  readonly fences: readonly string[];
   readonly restarts: readonly Restart[];
   /** Pods that keep their sidecar. `why` gives the cause and the fix. */
   readonly kept: readonly (PodGroup & { readonly why: string })[];
@@ -80,7 +88,7 @@ type RemovalAction = Pick<Restart, 'way'> | { readonly why: string };
  * @throws Problem (CONFLICT) if there are several installations.
  */
 export function planRemoval(survey: RemovalSurvey): RemovalPlan {
-  const { namespaces, controllers, webhookConfigurations, policies } = survey;
+  const { namespaces, controllers, webhookConfigurations, bindings, networkPolicies, policies } = survey;
   const byName = new Map(
     controllers.map((each) => [
       `${each.metadata.namespace}/${each.kind?.toLowerCase()}/${each.metadata.name}`,
@@ -99,6 +107,12 @@ export function planRemoval(survey: RemovalSurvey): RemovalPlan {
       }))
       .filter(({ labels }) => labels.length > 0),
     webhookConfigurations: webhookConfigurations.filter(isOurs).map(({ metadata }) => metadata.name),
+    bindings: bindings
+      .filter(({ metadata }) => metadata.labels?.['app.kubernetes.io/name'] === 'flyball')
+      .map(({ metadata }) => metadata.name),
+    fences: networkPolicies.flatMap(({ metadata: { name, namespace = '' } }) =>
+      name === FENCE_POLICY ? namespace : [],
+    ),
     restarts: groups.filter((group) => 'way' in group),
     kept: groups.filter((group) => 'why' in group),
     policies,

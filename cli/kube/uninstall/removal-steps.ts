@@ -3,6 +3,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { mapOf } from '../../../core/common/plain-value.ts';
+import { FENCE_POLICY } from '../../../lib/agent-env/fence.ts';
 import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
 import type { Resource } from '../../../operator/kube/api/resource.ts';
 import { workloadOf } from '../../../operator/kube/pods/pod-workload.ts';
@@ -13,7 +14,7 @@ import type { PodResource } from '../../doctor/resources.ts';
 import type { Kubectl } from '../kubectl.ts';
 import { runHelm } from './helm.ts';
 import type { RemovalPlan, Restart } from './removal-plan.ts';
-import { findStalePolicies, WEBHOOK_TYPE } from './removal-survey.ts';
+import { BINDING_TYPE, findStalePolicies, NETWORK_POLICY_TYPE, WEBHOOK_TYPE } from './removal-survey.ts';
 
 /** One step of a removal. `run` rejects with a Problem on failure. A completed step does not appear in later plans. */
 export type RemovalStep = { readonly words: string; run(): Promise<unknown> };
@@ -25,15 +26,25 @@ const POLL_MS = 500;
 
 /** The steps in order. The control plane is removed last, because sidecars need it until their pods are replaced. */
 export function toSteps(plan: RemovalPlan, kubectl: Kubectl, timeoutMs: number): readonly RemovalStep[] {
-  const { namespaces, webhookConfigurations, restarts, policies } = plan;
+  const { namespaces, bindings, fences, webhookConfigurations, restarts, policies } = plan;
   const status = {
     words: `set ENFORCED to Unknown on ${policies.length === 1 ? '1 policy' : `${policies.length} policies`}`,
     run: () => markPolicies(kubectl),
+  };
+  const admission = {
+    words: "turn off Flyball's admission policies, so that pods can start without a sidecar",
+    run: () => kubectl.run('delete', BINDING_TYPE, ...bindings, '--ignore-not-found'),
   };
   return [
     ...namespaces.map(({ name, labels }) => ({
       words: `remove ${labels.join(' and ')} from the namespace ${name}`,
       run: () => kubectl.run('label', 'namespace', name, ...labels.map((key) => `${key}-`)),
+    })),
+    ...(bindings.length === 0 ? [] : [admission]),
+    ...fences.map((namespace) => ({
+      words: `lift the fence of the namespace ${namespace}`,
+      run: () =>
+        kubectl.run('delete', NETWORK_POLICY_TYPE, FENCE_POLICY, '-n', namespace, '--ignore-not-found'),
     })),
     ...webhookConfigurations.map((name) => ({
       words: `delete the webhook configuration ${name}, so that no new pod gets a sidecar`,

@@ -9,6 +9,8 @@ import type { Kubectl } from '../kubectl.ts';
 import type { Controller, RemovalSurvey } from './removal-plan.ts';
 
 export const WEBHOOK_TYPE = 'mutatingwebhookconfigurations.admissionregistration.k8s.io';
+export const BINDING_TYPE = 'validatingadmissionpolicybindings.admissionregistration.k8s.io';
+export const NETWORK_POLICY_TYPE = 'networkpolicies.networking.k8s.io';
 
 const CONTROLLERS = [
   'deployments.apps',
@@ -24,14 +26,17 @@ const CONTROLLERS = [
  * @throws Problem if kubectl fails.
  */
 export async function surveyCluster(kubectl: Kubectl): Promise<RemovalSurvey> {
-  const [namespaces, pods, controllers, webhookConfigurations, policies] = await Promise.all([
-    kubectl.list<LabelledResource>(['namespaces']),
-    kubectl.list<PodResource>(['pods']),
-    kubectl.list<Controller>(CONTROLLERS),
-    kubectl.list<WebhookConfiguration>([WEBHOOK_TYPE]),
-    findStalePolicies(kubectl),
-  ]);
-  return { namespaces, pods, controllers, webhookConfigurations, policies };
+  const [namespaces, pods, controllers, webhookConfigurations, bindings, networkPolicies, policies] =
+    await Promise.all([
+      kubectl.list<LabelledResource>(['namespaces']),
+      kubectl.list<PodResource>(['pods']),
+      kubectl.list<Controller>(CONTROLLERS),
+      kubectl.list<WebhookConfiguration>([WEBHOOK_TYPE]),
+      kubectl.list<LabelledResource>([BINDING_TYPE]),
+      kubectl.list<LabelledResource>([NETWORK_POLICY_TYPE]),
+      findStalePolicies(kubectl),
+    ]);
+  return { namespaces, pods, controllers, webhookConfigurations, bindings, networkPolicies, policies };
 }
 
 /**

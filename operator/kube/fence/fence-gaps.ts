@@ -2,12 +2,9 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { LabelSet } from '../../../core/policy/value/selector.ts';
-import { RELAY } from '../../../lib/agent-env/fence.ts';
+import { FENCE_POLICY, RELAY } from '../../../lib/agent-env/fence.ts';
 import type { EgressRule } from '../fence-settings.ts';
 import { isolatingPolicies, type NetworkPolicy } from '../pods/control-route.ts';
-
-/** The name of the chart's NetworkPolicy for the pods of agents. */
-const FENCE_POLICY = 'flyball-fence';
 
 /** A pod with a sidecar. */
 export type FencedPod = {

@@ -13,6 +13,8 @@ const EMPTY: RemovalSurvey = {
   pods: [],
   controllers: [],
   webhookConfigurations: [],
+  bindings: [],
+  networkPolicies: [],
   policies: [],
 };
 const TEMPLATE = { spec: { containers: [] } };
@@ -88,6 +90,16 @@ it.each([
   });
   expect(plan).toMatchObject({ restarts: [], kept: [], webhookConfigurations: ['flyball'] });
   expect(plan.namespaces).toEqual([{ name: 'agents', labels: ['flyball.dev/inject'] }]);
+});
+
+it('lifts each fence and turns off the admission policies, but leaves those of others', () => {
+  const named = (name: string, more = {}) => ({ metadata: { name, ...more } });
+  const plan = planRemoval({
+    ...EMPTY,
+    bindings: [named('mesh'), named('limits-fence', { labels: { 'app.kubernetes.io/name': 'flyball' } })],
+    networkPolicies: [named('deny', { namespace: 'shop' }), named('flyball-fence', { namespace: 'agents' })],
+  });
+  expect(plan).toMatchObject({ bindings: ['limits-fence'], fences: ['agents'] });
 });
 
 function installed(namespace: string, annotations = {}, labels = {}): Controller {
