@@ -106,11 +106,13 @@ beforeAll(async () => {
   // Some clusters require extra rights for setting owner references.
   const strict = ['--enable-admission-plugins', 'OwnerReferencesPermissionEnforcement'];
   server = await startApiServer(['--disable-admission-plugins', 'ServiceAccount', ...strict]);
-  folder = createFolder({ 'chart.yaml': template('--no-hooks') });
+  folder = createFolder({ 'chart.yaml': template('--no-hooks', '--set=webhook.failurePolicy=Ignore') });
   server.kubectl('create', 'namespace', 'governance');
   server.kubectl('create', 'namespace', 'agents');
   server.kubectl('label', 'namespace', 'agents', ...Object.entries(LABELS).map((pair) => pair.join('=')));
   server.kubectl('apply', '--namespace', 'governance', '--filename', folder.pathOf('chart.yaml'));
+  // No operator runs here. Without its Service, the API server gives up on a webhook before it connects anywhere.
+  server.kubectl('delete', 'service', 'limits', '--namespace', 'governance');
 });
 afterAll(async () => {
   await server?.stop();
