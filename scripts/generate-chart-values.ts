@@ -34,6 +34,29 @@ const QUANTITY = {
   pattern: '^[0-9]+(\\.[0-9]+)?(m|k|[MGT]|[KMGT]i)?$',
 };
 
+/** An empty list or map is rejected, because the API server would drop it, and the stored rule would then differ. */
+const SELECTOR = fields({
+  matchLabels: { ...mapOf(TEXT), minProperties: 1 },
+  matchExpressions: {
+    ...list(
+      fields({ key: TEXT, operator: TEXT, values: { ...list(TEXT), minItems: 1 } }, ['key', 'operator']),
+    ),
+    minItems: 1,
+  },
+});
+/** The API server ignores a misspelled field, which would make a peer match more. */
+const PEER = fields({
+  podSelector: SELECTOR,
+  namespaceSelector: SELECTOR,
+  ipBlock: fields({ cidr: TEXT, except: { ...list(TEXT), minItems: 1 } }, ['cidr']),
+});
+const HOST_FORMS = [
+  '(\\*?\\.)?[A-Za-z0-9_][A-Za-z0-9_.-]*(:[0-9]+)?',
+  '[0-9.]+/([12]?[0-9]|3[0-2])',
+  '[0-9A-Fa-f]*:[0-9A-Fa-f:.]+(/([1-9]?[0-9]|1[01][0-9]|12[0-8]))?',
+  '\\[[0-9A-Fa-f:.]+\\](:[0-9]+)?',
+];
+
 /**
  * The bracketed type markers and their human-readable names. Kubernetes types are validated only enough to catch typos.
  */
@@ -49,6 +72,10 @@ const TYPES: Readonly<Record<string, { readonly words: string; readonly schema: 
     schema: { type: ['number', 'string'], minimum: 0, maximum: 1, pattern: '^(0(\\.[0-9]+)?|1(\\.0+)?)$' },
   },
   texts: { words: 'list of strings', schema: list(TEXT) },
+  hosts: {
+    words: 'list of hosts and networks',
+    schema: list({ ...TEXT, pattern: `^(${HOST_FORMS.join('|')})$` }),
+  },
   strings: { words: 'map of strings', schema: mapOf(TEXT) },
   entries: {
     words: 'map of SECRET/ENTRY',
@@ -65,7 +92,7 @@ const TYPES: Readonly<Record<string, { readonly words: string; readonly schema: 
     schema: list(
       fields(
         {
-          to: { ...list(ANY_OBJECT), minItems: 1 },
+          to: { ...list(PEER), minItems: 1 },
           ports: {
             ...list(fields({ port: INTEGER, protocol: oneOf('TCP', 'UDP', 'SCTP') }, ['port'])),
             minItems: 1,

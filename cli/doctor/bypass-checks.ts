@@ -38,7 +38,7 @@ const mayBypass: Check = {
       ({ where, pods, seen, orCapture }) => ({
         where,
         problem: `calls from ${pods} may bypass the sidecar: ${seen.address} is an address of ${seen.upstream}, but other sites may share it`,
-        fix: `if the calls go to ${seen.upstream}, ${toFix(seen, orCapture)}`,
+        fix: `if the calls go to ${seen.upstream}: ${toFix(seen, orCapture)}`,
       }),
     ),
 };
@@ -53,6 +53,7 @@ const unused: Check = {
         where,
         problem: `${pods} made no calls through the sidecar in ${toDuration(seen)}`,
         fix: `if the workload calls models, configure it to read its base URL from ${BASE_URLS}${orCapture}: docs/kubernetes/security.md#fix-a-bypass`,
+        note: 'if it is not an agent, label its pods flyball.dev/inject=disabled',
       }),
     ),
 };

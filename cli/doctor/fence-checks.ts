@@ -74,7 +74,10 @@ function fencesOf(cluster: ClusterSnapshot): Fences {
 function toFinding({ reason, problem, fix }: FenceGap, group: PodGroup, upgrade: string): CheckFinding {
   const commands: Partial<Record<FenceGap['reason'], string>> = {
     FenceMissing: upgrade,
-    FenceChanged: restartOf(group),
+    // A copy of the running pod would keep its sidecar.
+    FenceChanged: group.workload.startsWith('pod/')
+      ? 'delete the pod, and create it again from its manifest'
+      : restartOf(group),
   };
   const instruction = `${fix.replace(/^./, (letter) => letter.toLowerCase())}: ${PAGE}`;
   return { where: `${group.workload} in ${group.namespace}`, problem, fix: commands[reason] ?? instruction };

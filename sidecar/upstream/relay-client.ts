@@ -26,30 +26,29 @@ const MAX_HEAD_BYTES = 1_024;
 /** The cheapest choices in TLS 1.3. The tunnel protects only the token, because calls have TLS of their own. */
 const ALGORITHMS = { ecdhCurve: 'X25519', ciphers: 'TLS_AES_128_GCM_SHA256' };
 
-const DECLINED: Readonly<Record<number, string>> = {
-  [RELAY_STATUS.closedAddress]:
-    "The fence's relay connects only to public host names: ask an administrator to list this host in the chart value fences.NAMESPACE.hosts.",
-  [RELAY_STATUS.badToken]:
-    "The fence's relay rejected the sidecar's token: see the log of the Deployment flyball-relay.",
-};
+const BAD_TOKEN =
+  "The fence's relay rejected the sidecar's token: see the log of the Deployment flyball-relay.";
 
 /** Returns the relay of a fenced pod, or undefined elsewhere. */
 export function findRelay({
   relay,
   relayFiles,
-}: Pick<SidecarSettings, 'relay' | 'relayFiles'>): FenceRelay | undefined {
-  return relay && new RelayClient(hostAndPortOf(relay), relayFiles);
+  namespace,
+}: Pick<SidecarSettings, 'relay' | 'relayFiles' | 'namespace'>): FenceRelay | undefined {
+  return relay && new RelayClient(hostAndPortOf(relay), relayFiles, namespace);
 }
 
 class RelayClient implements FenceRelay {
   readonly #address: HostAndPort;
   readonly #folder: string;
+  readonly #namespace: string;
   /** The TLS state for the current CAs. */
   #trust: { readonly ca: string; readonly secureContext: SecureContext; session?: Buffer } | undefined;
 
-  constructor(address: HostAndPort, folder: string) {
+  constructor(address: HostAndPort, folder: string, namespace: string) {
     this.#address = address;
     this.#folder = folder;
+    this.#namespace = namespace;
   }
 
   async open(destination: HostAndPort, signal: AbortSignal): Promise<Socket> {
@@ -62,8 +61,11 @@ class RelayClient implements FenceRelay {
     );
     if (head.status === 200) return socket;
     socket.destroy();
-    const declined = DECLINED[head.status];
-    if (declined !== undefined) throw new UnsentError(declined);
+    if (head.status === RELAY_STATUS.badToken) throw new UnsentError(BAD_TOKEN);
+    if (head.status === RELAY_STATUS.closedAddress)
+      throw new UnsentError(
+        `The fence closes internal hosts: ask an administrator to add ${destination.host} to the chart value fences.${this.#namespace}.hosts.`,
+      );
     throw Object.assign(new Error('the relay failed to connect'), {
       code: fieldValue(head.fields, ERROR_HEADER),
     });

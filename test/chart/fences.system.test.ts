@@ -59,10 +59,20 @@ describe('the chart', () => {
   it.each([
     ['fences.agents.egress[0].to[0].ipBlock.cidr=10.0.0.0/8', /ports/],
     ['fences.agents.egress[0].ports[0].port=53', /to/],
+    [`${FENCED.join()},fences.agents.egress[0].to[0].podSelector.matchlabels.app=db`, /matchlabels/],
+    ...['http://vllm.models.svc', 'vllm.models.svc/v1', '10.0.0.0/33', '*'].map((host): [string, RegExp] => [
+      `fences.agents.hosts={${host}}`,
+      /hosts.*pattern/s,
+    ]),
     ['fences.governance.enabled=true', /fences.governance: pods in this namespace get no sidecar/],
     ['fences.agents.enabled=true,hostNetwork=true', /add a rule for port 15590/],
   ])('rejects %s', (values, says) => {
     expect(() => render(values)).toThrow(says);
+  });
+
+  it('accepts names, addresses and networks as hosts', () => {
+    const hosts = 'tools.svc,*.corp.example,git:8443,10.1.2.3,10.20.0.0/16,fd00::1,fd00::/64,[fd00::2]:443';
+    expect(template('--set', `fences.agents.hosts={${hosts}}`)).toContain(hosts);
   });
 
   it('has no trace of a fence that is turned off', () => {

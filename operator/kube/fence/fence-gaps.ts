@@ -50,6 +50,12 @@ export function findFenceGap(pod: FencedPod, { rules, policies }: FenceView): Fe
       fix: 'Apply the chart again with helm upgrade, which restores the policy',
     };
   const wider = isolating.find(({ spec }) => spec?.egress?.some((rule) => !isListed(rule, rules)));
+  if (wider?.metadata.name === FENCE_POLICY)
+    return {
+      reason: 'FenceWidened',
+      problem: `the NetworkPolicy ${FENCE_POLICY} has rules that the operators' chart values do not list`,
+      fix: 'If the values have just changed, wait until the operators have restarted. Otherwise restore the policy with helm upgrade',
+    };
   if (wider !== undefined)
     return {
       reason: 'FenceWidened',

@@ -66,12 +66,18 @@ it.each([
   expect(lines(beside('more', [rule]))).toEqual([
     expect.stringMatching(/NetworkPolicy more allows.*fences.agents.egress/),
   ]);
-  expect(lines({ networkPolicies: [policyOf('flyball-fence', [...RULES, rule])] })).toHaveLength(1);
+  expect(lines({ networkPolicies: [policyOf('flyball-fence', [...RULES, rule])] })).toEqual([
+    expect.stringMatching(/values have just changed.*helm upgrade/),
+  ]);
 });
 
 it.each<[Partial<ClusterSnapshot>, RegExp]>([
   [{ networkPolicies: [] }, /flyball-fence is missing.*helm upgrade flyball /],
   [{ pods: [agentPod()] }, /started before the fence.*kubectl rollout restart deployment\/review -n agents$/],
+  [
+    { pods: [{ ...agentPod(), metadata: { name: 'alone', namespace: 'agents' } }] },
+    /^pod\/alone in agents: .*create it again from its manifest$/,
+  ],
   [{ deployments: HEALTHY.deployments }, /the fence was removed.*kubectl rollout restart/],
   [
     { replicas: [replicaOf({ store: 'well', traffic: { changedAtMs: 1, isFenceOpen: true } })] },

@@ -65,6 +65,7 @@ async function startRelay(signer = authority) {
   const folder = createFolder({ 'ca.crt': read(authority).cert, token: await issuer.sign({ aud: 'relay' }) });
   onTestFinished(() => server.close(0).then(folder.remove));
   const settings = {
+    namespace: 'default',
     relay: new URL(`https://127.0.0.1:${port}`),
     relayFiles: folder.pathOf(''),
   };
@@ -141,7 +142,7 @@ describe('a fenced sidecar', () => {
   });
 
   it.each([
-    ['unlisted', /^502 .*list this host in the chart value fences.NAMESPACE.hosts/],
+    ['unlisted', /^502 .*add unlisted\S* to the chart value fences.default.hosts/],
     ['dead', /^502 .*refused the connection/],
   ])('says why the upstream %s cannot be reached', async (name, says) => {
     const { call, provider } = await startFenced();
