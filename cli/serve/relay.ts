@@ -12,7 +12,7 @@ export const relay: Command<typeof RELAY_SETTINGS> = reportingProblems({
   name: 'relay',
   summary: 'open tunnels for the sidecars of a fenced namespace (started by the Helm chart)',
   group: 'internal',
-  usage: ['relay'],
+  usage: ['relay [settings]'],
   description:
     'Accepts CONNECT requests with the token of a sidecar in its namespace, and connects them to public hosts. It\n' +
     'decrypts nothing inside a tunnel, and keeps no state. See docs/kubernetes/fence.md.',

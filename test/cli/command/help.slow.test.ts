@@ -29,7 +29,11 @@ describe('help', () => {
 
   it("omits the Helm chart's commands when no command is given", async () => {
     const { out } = await flyball([]);
-    expect(COMMANDS.filter((name) => !out.includes(`\n  ${name} `))).toEqual(['operator', 'etcd-member']);
+    expect(COMMANDS.filter((name) => !out.includes(`\n  ${name} `))).toEqual([
+      'operator',
+      'etcd-member',
+      'relay',
+    ]);
   });
 
   it('lists the settings that have only an environment variable', async () => {
