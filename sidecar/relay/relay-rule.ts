@@ -4,6 +4,7 @@
 import { BlockList, isIP } from 'node:net';
 import { type HostAndPort, isInNoProxy } from '../../lib/runtime/outbound/egress.ts';
 import { isClosedHost } from '../front-ends/hosts/address-guard.ts';
+import { withoutClusterDomain } from '../front-ends/hosts/service-names.ts';
 
 /** The private and reserved networks that clusters use for pods, Services and nodes, and multicast. */
 const INTERNAL_NETWORKS = [
@@ -38,7 +39,7 @@ export class RelayRule {
    * alone, as it must if a proxy resolves the name.
    */
   allows({ host, port }: HostAndPort, address?: string): boolean {
-    const name = host.replace(/\.svc\.cluster\.local$/, '.svc');
+    const name = withoutClusterDomain(host);
     if ([name, address ?? name].some((each) => isInNoProxy(each, port, this.#listed))) return true;
     // Rules on hosts cannot tell whose an IP address is, and it may be a model provider's.
     if (isIP(host) !== 0 || CLUSTER_NAME.test(name)) return false;

@@ -30,6 +30,7 @@ import { unknownRoute } from '../http/http-denials.ts';
 import { CLOSED_HOST, createGuardedLookup, isClosedHost } from './address-guard.ts';
 import { destinationOf, hostOf, portOf } from './destination.ts';
 import { dial } from './next-hop.ts';
+import { findDeclaredName } from './service-names.ts';
 
 export const OWN_MACHINE = ['localhost', '127.0.0.1', '::1'];
 export const USUAL_OLLAMA = new URL('http://127.0.0.1:11434');
@@ -71,6 +72,8 @@ export class Host {
   isPlain: boolean;
   /** Whether traffic that the forward proxy cannot read might hide model calls. */
   readonly #servesModels: boolean;
+  /** Set if an upstream declares this Service under another name. Its limits would not apply to this one. */
+  readonly #declaredName: string | undefined;
   readonly #isShared: boolean;
   readonly #otherPaths: RegExp | undefined;
   readonly #options: UpstreamOptions;
@@ -97,6 +100,8 @@ export class Host {
     // The user may declare a provider's entire host a tool server. A data warehouse is one unless a variable selects it.
     const isToolServer = named[0]?.paths.base === '' || (this.#isShared && !isListed);
     this.#servesModels = hasNamedModel || (known !== undefined && !isToolServer);
+    const declared = Array.from(sources.upstreams.values(), ({ origin }) => hostOf(new URL(origin)));
+    this.#declaredName = findDeclaredName(host, declared);
     this.#options = optionsFor(url, sources.options, this.isNamed || served !== undefined);
     this.isProxied = sources.isForwardProxy && !hasNamedModel && !OWN_MACHINE.includes(host);
     const name = named[0]?.name ?? host;
@@ -110,6 +115,10 @@ export class Host {
   route(request: CapturedRequest, via: 'capture' | 'proxy'): HostRoute {
     if (via === 'proxy' && !this.isNamed && isClosedHost(hostOf(this.url)))
       return { kind: 'denied', denial: unknownRoute(CLOSED_HOST) };
+    if (via === 'proxy' && this.#declaredName !== undefined) {
+      const detail = `This Service is an upstream under another name: call it as ${this.#declaredName}.`;
+      return { kind: 'denied', denial: denial('FORBIDDEN', 'ROUTE_NOT_METERED', detail) };
+    }
     if (request.method === 'CONNECT' && via === 'proxy')
       return this.#servesModels ? this.#denyUnread() : { kind: 'tunnel', upstream: this.whole };
     const route = this.#find(request);

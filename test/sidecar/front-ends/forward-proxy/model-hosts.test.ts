@@ -68,6 +68,30 @@ describe('a host that serves models', () => {
   });
 });
 
+describe.each([
+  ['vllm.models.svc', 'vllm.models.svc.cluster.local'],
+  ['vllm.models.svc.cluster.local', 'vllm.models.svc'],
+])('a Service that is declared as %s', (declared, other) => {
+  const start = () =>
+    startProxy(policyOf([TOKENS]), {
+      settings: { upstreams: new Map([['own', new URL(`http://${declared}/v1`)]]) },
+    });
+
+  it.each([other, `${other}.`, `10-1-2-3.${other}:8000`])('cannot be called as %s', async (host) => {
+    const { ask, tunnel, seen } = await start();
+    const { status, body } = await ask(`http://${host}/v1/chat/completions`, { method: 'POST', body: '{}' });
+    expect([status, body]).toEqual([403, expect.stringContaining(`call it as ${declared}`)]);
+    expect((await tunnel(`${host.replace(/:.*/, '')}:443`)).head).toContain('ROUTE_NOT_METERED');
+    expect(seen).toEqual([]);
+  });
+
+  it('leaves other Services open', async () => {
+    const { ask } = await start();
+    for (const host of ['my-vllm.models.svc', 'vllm.models.svc.example.com'])
+      expect((await ask(`http://${host}/`)).status).toBe(200);
+  });
+});
+
 it("allows a cloud provider's non-model services under a token limit", async () => {
   const { tunnel } = await startProxy(policyOf([TOKENS]));
   for (const host of [
