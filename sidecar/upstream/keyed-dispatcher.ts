@@ -47,12 +47,14 @@ export class KeyedDispatcher implements Dispatcher {
     const read = this.#key.source.read();
     if (read.kind === 'missing') return failSoon(handler, new UnsentError(read.problem));
     const fields = withoutFields(slotted.fields, ['accept-encoding']);
-    let masked = new MaskedResponse(handler, read.key);
+    const secrets = new Set(spellingsOf(read.key));
     for (const slot of slotted.slots) {
       const { value, secret } = fillSlot(slot, read.key);
       fields.push(slot.header, value);
-      if (secret !== read.key) masked = new MaskedResponse(masked, secret);
+      if (secret !== read.key) for (const spelling of spellingsOf(secret)) secrets.add(spelling);
     }
+    let masked = handler;
+    for (const secret of secrets) masked = new MaskedResponse(masked, secret);
     // Disable compression, because the key cannot be masked in a compressed response.
     fields.push('accept-encoding', 'identity');
     return this.#inner.dispatch({ ...request, target: slotted.target, fields }, masked);
@@ -61,6 +63,11 @@ export class KeyedDispatcher implements Dispatcher {
   destroy(): Promise<void> {
     return this.#inner.destroy();
   }
+}
+
+/** Returns a secret as servers echo it: unchanged, in a URL, and in JSON with escaped slashes, as PHP writes it. */
+function spellingsOf(secret: string): string[] {
+  return [secret, encodeURIComponent(secret), secret.replaceAll('/', '\\/')];
 }
 
 /** Fails the transfer asynchronously, because the caller records the call only after dispatching it. */
