@@ -54,6 +54,7 @@ class RelayClient implements FenceRelay {
   async open(destination: HostAndPort, signal: AbortSignal): Promise<Socket> {
     const { socket, head } = await this.#request(destination, signal).catch(
       (error: NodeJS.ErrnoException) => {
+        if (error instanceof UnsentError) throw error;
         throw new UnsentError(
           `The sidecar cannot reach the fence's relay (${error.code ?? error.name}): check the Deployment flyball-relay in this namespace.`,
         );
@@ -102,7 +103,13 @@ class RelayClient implements FenceRelay {
 
   /** Kubelet replaces these files while the pod runs. It keeps them in memory, so reading does not block. */
   #read(name: 'token' | 'ca.crt'): string {
-    return readFileSync(join(this.#folder, name), 'utf8');
+    try {
+      return readFileSync(join(this.#folder, name), 'utf8');
+    } catch {
+      throw new UnsentError(
+        `The sidecar cannot read ${name} in its volume flyball-relay. Kubelet may need a minute to deliver it; otherwise run kubectl flyball doctor.`,
+      );
+    }
   }
 }
 

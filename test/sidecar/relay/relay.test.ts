@@ -1,7 +1,7 @@
 // A sidecar behind a real relay. The relay resolves every name to this machine, and lists only `listed.test`.
 
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
 import { createServer, request } from 'node:https';
 import { type AddressInfo, connect, type LookupFunction } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -156,6 +156,12 @@ describe('a fenced sidecar', () => {
     expect(await call('/upstream/secure/a')).toMatch(/^502 .*rejected the sidecar's token/);
     folder.write('token', await issuer.sign({ aud: 'relay' }));
     expect(await call('/upstream/secure/a')).toBe('200 secure');
+  });
+
+  it('names a missing file, instead of blaming the relay', async () => {
+    const { call, folder } = await startFenced();
+    rmSync(folder.pathOf('ca.crt'));
+    expect(await call('/upstream/secure/a')).toMatch(/^502 .*cannot read ca.crt/);
   });
 
   it('shows its token to no relay that the control plane has not certified', async () => {
