@@ -10,6 +10,7 @@ import type {
 } from '../transport/http1/dispatcher.ts';
 import { type Fields, fieldValue, withoutFields } from '../transport/http1/fields.ts';
 import type { ResponseHead } from '../transport/http1/head.ts';
+import { DecompressingTransfer } from './decompressing-transfer.ts';
 import { fillSlot, findKeySlots, isEchoed, type KeyedHead, type KeyUse } from './key-slot.ts';
 import type { ProviderKey } from './provider-key.ts';
 import { UnsentError } from './upstream-error.ts';
@@ -55,9 +56,9 @@ export class KeyedDispatcher implements Dispatcher {
     }
     let masked = handler;
     for (const secret of secrets) masked = new MaskedResponse(masked, secret);
-    // Disable compression, because the key cannot be masked in a compressed response.
+    // Masking needs the plain response, and this spares the sidecar from decompressing it.
     fields.push('accept-encoding', 'identity');
-    return this.#inner.dispatch({ ...request, target: slotted.target, fields }, masked);
+    return new DecompressingTransfer(this.#inner, { ...request, target: slotted.target, fields }, masked);
   }
 
   destroy(): Promise<void> {

@@ -9,6 +9,7 @@ import {
   type Server,
 } from 'node:http';
 import { json, text } from 'node:stream/consumers';
+import { brotliCompressSync, gzipSync } from 'node:zlib';
 import { Client, StreamableHTTPClientTransport } from '@modelcontextprotocol/client';
 import { expect, it, onTestFinished } from 'vitest';
 import { KEY_PLACEHOLDER } from '../../../lib/agent-env/key-placeholder.ts';
@@ -137,4 +138,28 @@ it.each([
   [['mail:x-key'], 'mail is not the address of a provider or an upstream'],
 ])('a sidecar with the keys %j does not start', async (names, problem) => {
   await expect(start(...names)).rejects.toThrow(problem);
+});
+
+/** Resolves to the response of a server that compresses although it was asked not to. */
+async function fetchCompressed(coding: string, body: Buffer, method = 'GET') {
+  const server = createServer((_, response) =>
+    response.writeHead(200, { 'content-encoding': coding, 'content-length': body.length }).end(body),
+  );
+  const { kb } = await startKeyed(await urlOf(server), ['kb']);
+  return fetch(`${kb}/me`, { method });
+}
+
+it.each([
+  ['gzip', gzipSync],
+  ['br', brotliCompressSync],
+])('masks the key in a large response that is compressed with %s', async (coding, compress) => {
+  const filler = Array.from({ length: 100_000 }, (_, at) => at).join();
+  const response = await fetchCompressed(coding, compress(`${filler}${KEY}${filler}`));
+  expect((await response.text()).replaceAll(filler, '|')).toBe(`|${'*'.repeat(KEY.length)}|`);
+});
+
+it('ends a compressed response that has no body, and fails one that is corrupt', async () => {
+  expect((await fetchCompressed('gzip', gzipSync(KEY), 'HEAD')).status).toBe(200);
+  const corrupt = fetchCompressed('gzip', Buffer.from(KEY)).then((response) => response.json());
+  await expect(corrupt.catch(String)).resolves.toMatch(/terminated|fetch failed/);
 });
