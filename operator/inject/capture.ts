@@ -9,6 +9,7 @@ import type { NamedUpstreams } from '../../lib/agent-env/base-urls.ts';
 import {
   addedTrustVariables,
   bundleFile,
+  CA_FOLDER,
   hookVariables,
   javaOptions,
   OWN_JAVA_OPTION,
@@ -37,6 +38,10 @@ const FOLDER_SIZE = '64Mi';
 
 /** The variables that load the hooks, each with its list separator. */
 const SEPARATORS = { NODE_OPTIONS: ' ', PYTHONPATH: ':' } as const;
+
+/** The file replaces git's own CAs, whereas the folder adds to them. Only the mode `auto` writes the folder. */
+const GIT_CA_FILE: [string, string] = ['GIT_SSL_CAINFO', bundleFile(POD_HOOK_FOLDER, 'SSL_CERT_FILE')];
+const GIT_CA_FOLDER: [string, string] = ['GIT_SSL_CAPATH', `${POD_HOOK_FOLDER}/${CA_FOLDER}`];
 
 /** The capture configuration for one pod. */
 export type CapturePlan = {
@@ -100,7 +105,7 @@ export function nativeVariables(
   if (mode === 'hooks') return { variables: new Map(), warnings: [] };
   const proxy = [...Object.entries(tunnelVariables(CAPTURE_PORT)), ...directHostVariables(governed)];
   if (mode === 'auto') {
-    const trust = [...agentTrustOf(container), ...gitTrustOf(container, upstreams)];
+    const trust = [...agentTrustOf(container), ...gitTrustOf(container, upstreams, GIT_CA_FOLDER)];
     return { variables: new Map([...proxy, ...trust]), warnings: [] };
   }
   const caProblem = hasNamedCas ? undefined : findCaProblem(container);
@@ -116,7 +121,7 @@ export function nativeVariables(
     ...trustVariables(namedVariables(container)).map(
       (name) => [name, bundleFile(POD_HOOK_FOLDER, name)] as const,
     ),
-    ...gitTrustOf(container, upstreams),
+    ...gitTrustOf(container, upstreams, GIT_CA_FILE),
   ]);
   const javaProblem = findJavaProblem(container);
   if (javaProblem !== undefined)
@@ -141,15 +146,16 @@ function agentTrustOf(container: Container): [string, string][] {
   ];
 }
 
-/**
- * Debian's git ignores SSL_CERT_FILE and SSL_CERT_DIR. Its own variable overrides an image's CA file for git, so it is set
- * only if git may call a captured host.
- */
-function gitTrustOf(container: Container, upstreams: NamedUpstreams = new Map()): [string, string][] {
-  const hasSecureTool = [...upstreams.values()].some(({ protocol, api }) => protocol === 'https:' && !api);
-  return hasSecureTool && !('GIT_SSL_CAINFO' in namedVariables(container))
-    ? [['GIT_SSL_CAINFO', bundleFile(POD_HOOK_FOLDER, 'SSL_CERT_FILE')]]
-    : [];
+/** Debian's git ignores SSL_CERT_FILE and SSL_CERT_DIR, so it gets `variable` if it may call a captured host. */
+function gitTrustOf(
+  container: Container,
+  upstreams: NamedUpstreams | undefined,
+  variable: [string, string],
+): [string, string][] {
+  const hasSecureTool = [...(upstreams?.values() ?? [])].some(
+    ({ protocol, api }) => protocol === 'https:' && !api,
+  );
+  return hasSecureTool && !(variable[0] in namedVariables(container)) ? [variable] : [];
 }
 
 /**

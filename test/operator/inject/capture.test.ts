@@ -90,9 +90,9 @@ it.each(
 it("by default, git gets the sidecar's CA only if it may call a captured tool server", () => {
   const gitCaWith = (upstreams: string, env: EnvVariable[] = []) =>
     inject(podOf('auto', { command: ['codex'], env }, { 'flyball.dev/upstreams': upstreams })).agent?.env
-      .GIT_SSL_CAINFO;
-  expect(gitCaWith('code=https://git.example')).toBe(`${POD_HOOK_FOLDER}/SSL_CERT_FILE.pem`);
-  expect(gitCaWith('code=https://git.example', [{ name: 'GIT_SSL_CAINFO', value: '/own' }])).toBe('/own');
+      .GIT_SSL_CAPATH;
+  expect(gitCaWith('code=https://git.example')).toBe(`${POD_HOOK_FOLDER}/certs`);
+  expect(gitCaWith('code=https://git.example', [{ name: 'GIT_SSL_CAPATH', value: '/own' }])).toBe('/own');
   expect(gitCaWith('mail=http://mail,llm=openai+https://llm.example/v1')).toBeUndefined();
 });
 

@@ -5,8 +5,10 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:https';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { CA_FOLDER } from '../../../lib/agent-env/capture-variables.ts';
 import { KEY_PLACEHOLDER } from '../../../lib/agent-env/key-placeholder.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
+import { writeCaFolders } from '../../../sidecar/front-ends/capture/ca-folder.ts';
 import { createCertificates } from '../../../sidecar/front-ends/capture/certificates.ts';
 import { createAuthority } from '../../certificate.ts';
 import { createFolder } from '../../folder.ts';
@@ -40,8 +42,14 @@ async function start(name = 'git:basic:bot') {
   });
   onTestFinished(() => governed.close().then(folder.remove).then(authority.remove));
   const { port, ca } = governed.sidecar.captured ?? {};
-  folder.write('ca.pem', `${ca}\n${readFileSync(authority.certFile)}`);
-  const env = { HTTPS_PROXY: `http://127.0.0.1:${port}`, GIT_SSL_CAINFO: folder.pathOf('ca.pem') };
+  // As in a pod, the image names its own CA file, and injection adds the folder with the sidecar's CA.
+  const hooks = temporaryFolder();
+  writeCaFolders(hooks, ca ?? '');
+  const env = {
+    HTTPS_PROXY: `http://127.0.0.1:${port}`,
+    GIT_SSL_CAINFO: authority.certFile,
+    GIT_SSL_CAPATH: join(hooks, CA_FOLDER),
+  };
   return { server, governed, host, otherHost, env, logins };
 }
 
