@@ -53,7 +53,10 @@ export class DecompressingTransfer implements Transfer, ResponseHandler {
   }
 
   onHead(head: ResponseHead): void {
-    const coding = toCoding(fieldValue(head.fields, 'content-encoding') ?? '');
+    const codings = fieldValue(head.fields, 'content-encoding') ?? '';
+    // A client could undo several codings, and then read the key. MaskedResponse drops such a body of an error.
+    if (codings.includes(',') && head.status < 300) throw new TransferError('MALFORMED_RESPONSE');
+    const coding = toCoding(codings);
     this.#coding = coding === 'unknown' ? 'identity' : coding;
     if (this.#coding === 'identity') this.#handler.onHead(head);
     else

@@ -64,7 +64,9 @@ export function findKeySlots(given: KeyedHead, use: KeyUse): SlottedRequest | un
     return slot === undefined;
   });
   const usual = configured ?? toDefaultSlot(service);
-  const isImplied = service === OTHER_SERVICE && fieldValue(others, usual.header) === undefined;
+  const ownHeaders = configured ? [configured.header] : headers;
+  const isImplied =
+    service === OTHER_SERVICE && ownHeaders.every((header) => fieldValue(others, header) === undefined);
   if (asked.length === 0 && !isImplied) return undefined;
   const slots = configured !== undefined || asked.length === 0 ? [usual] : asked;
   const taken = slots.map(({ header }) => header);

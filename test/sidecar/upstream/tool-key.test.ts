@@ -94,6 +94,7 @@ it.each<[string, Headers, Headers]>([
 
 it.each<[string, string, string, Headers]>([
   ['a credential of its own', 'GET', 'kb', { authorization: 'Bearer own' }],
+  ['an API key of its own', 'GET', 'kb', { 'x-api-key': 'own' }],
   ['another upstream on the same server', 'GET', 'other', { authorization: `Bearer ${KEY_PLACEHOLDER}` }],
   ['the method TRACE', 'TRACE', 'kb', { authorization: `Bearer ${KEY_PLACEHOLDER}` }],
   ['TRACE as a method override', 'POST', 'kb', { 'x-http-method-override': 'trace' }],
@@ -162,4 +163,9 @@ it('ends a compressed response that has no body, and fails one that is corrupt',
   expect((await fetchCompressed('gzip', gzipSync(KEY), 'HEAD')).status).toBe(200);
   const corrupt = fetchCompressed('gzip', Buffer.from(KEY)).then((response) => response.json());
   await expect(corrupt.catch(String)).resolves.toMatch(/terminated|fetch failed/);
+});
+
+it('fails a response that is compressed twice, because its key cannot be masked', async () => {
+  const response = await fetchCompressed('gzip, br', brotliCompressSync(gzipSync(KEY)));
+  expect([response.status, await response.text()]).toEqual([502, expect.not.stringContaining(KEY)]);
 });
