@@ -1,5 +1,7 @@
 // Finds Flyball's components and the governed pods in a cluster, and builds commands that change them.
 
+import type { Fences } from '../../operator/kube/fence-settings.ts';
+import { OPERATOR_SETTINGS } from '../../operator/kube/operator-settings.ts';
 import { enforcerOf, enforcerStatusOf, isGateway } from '../../operator/kube/pods/gateway-pod.ts';
 import { workloadOf } from '../../operator/kube/pods/pod-workload.ts';
 import type { ClusterSnapshot } from './check.ts';
@@ -181,4 +183,12 @@ export function countPods({ length }: readonly unknown[]): string {
 export function clusterTimeOf({ nodeLeases, wallMs }: ClusterSnapshot): number {
   const times = nodeLeases.flatMap(({ metadata }) => metadata.managedFields ?? []);
   return times.reduce((newest, { time = '' }) => Math.max(newest, Date.parse(time) || 0), 0) || wallMs;
+}
+
+/** The fenced namespaces, as the chart has told them to the operators. */
+export function fencesOf(cluster: ClusterSnapshot): Fences {
+  const { env, parser } = OPERATOR_SETTINGS.fences;
+  const [operator] = operatorsOf(cluster);
+  const parsed = parser.parse((operator && variableOf(operator, env)) ?? '{}');
+  return parsed.kind === 'valid' ? parsed.value : new Map();
 }

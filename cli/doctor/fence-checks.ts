@@ -2,19 +2,17 @@
 
 import { RELAY } from '../../lib/agent-env/fence.ts';
 import { type FenceGap, findFenceGap } from '../../operator/kube/fence/fence-gaps.ts';
-import type { Fences } from '../../operator/kube/fence-settings.ts';
-import { OPERATOR_SETTINGS } from '../../operator/kube/operator-settings.ts';
 import { readAgentPod } from '../../operator/kube/pods/agent-pod.ts';
 import { trafficByPod } from './bypass-checks.ts';
-import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
+import type { Check, CheckFinding } from './check.ts';
 import {
   byWorkload,
+  fencesOf,
   governedPods,
   helmUpgrade,
   operatorsOf,
   type PodGroup,
   restartOf,
-  variableOf,
 } from './components.ts';
 import type { PodResource } from './resources.ts';
 
@@ -63,13 +61,6 @@ const relayDown: Check = {
 };
 
 export const FENCE_CHECKS: readonly Check[] = [gaps, relayDown];
-
-function fencesOf(cluster: ClusterSnapshot): Fences {
-  const { env, parser } = OPERATOR_SETTINGS.fences;
-  const [operator] = operatorsOf(cluster);
-  const parsed = parser.parse((operator && variableOf(operator, env)) ?? '{}');
-  return parsed.kind === 'valid' ? parsed.value : new Map();
-}
 
 function toFinding({ reason, problem, fix }: FenceGap, group: PodGroup, upgrade: string): CheckFinding {
   const commands: Partial<Record<FenceGap['reason'], string>> = {

@@ -15,6 +15,7 @@ import {
   byWorkload,
   countPods,
   enforcingPods,
+  fencesOf,
   livePods,
   operatorsOf,
   orNetworkPolicy,
@@ -215,7 +216,12 @@ function ungoverned(cluster: ClusterSnapshot): readonly PodResource[] {
  */
 export function decide(cluster: ClusterSnapshot, pod: Pod): Injection {
   const namespace = pod.metadata?.namespace ?? '';
-  return injectSidecar(pod, { namespace, namespaceLabels: labelsOf(cluster, namespace) }, SETTINGS);
+  const injectsByDefault = fencesOf(cluster).has(namespace);
+  return injectSidecar(
+    pod,
+    { namespace, namespaceLabels: labelsOf(cluster, namespace), injectsByDefault },
+    SETTINGS,
+  );
 }
 
 function labelsOf({ namespaces }: ClusterSnapshot, namespace: string | undefined): LabelSet {

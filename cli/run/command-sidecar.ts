@@ -5,7 +5,7 @@ import type { ProviderAddress } from '../../lib/agent-env/base-urls.ts';
 import type { Client } from '../../lib/agent-env/clients.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import type { Captured } from '../../sidecar/front-ends/capture/captured.ts';
-import type { RelaySettings } from '../../sidecar/front-ends/gateway/settings.ts';
+import type { GatewayClientSettings } from '../../sidecar/front-ends/gateway/settings.ts';
 import type { ConfiguredUpstream } from '../../sidecar/observe/bypass/destinations.ts';
 import type { Sidecar } from '../../sidecar/start/sidecar.ts';
 import type { Terminal } from '../command/command.ts';
@@ -63,7 +63,7 @@ export type CommandSidecarOptions = Pick<
   | 'showsCodeOnDemand'
 > & {
   readonly settings: StandaloneOptions['settings'] &
-    Partial<RelaySettings & SettingsOf<typeof LIMIT_FLAGS>> & {
+    Partial<GatewayClientSettings & SettingsOf<typeof LIMIT_FLAGS>> & {
       readonly join: URL | undefined;
       readonly summary: SummaryForm;
     };

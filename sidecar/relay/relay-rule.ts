@@ -41,7 +41,7 @@ export class RelayRule {
   allows({ host, port }: HostAndPort, address?: string): boolean {
     const name = withoutClusterDomain(host);
     if ([name, address ?? name].some((each) => isInNoProxy(each, port, this.#listed))) return true;
-    // Rules on hosts cannot tell whose an IP address is, and it may be a model provider's.
+    // Rules on hosts cannot tell who owns an IP address, and it may be a model provider's.
     if (isIP(host) !== 0 || CLUSTER_NAME.test(name)) return false;
     return address === undefined || !this.#isInternal(withoutNat64(address));
   }

@@ -49,4 +49,4 @@ export const RELAY_SETTINGS = {
   },
 } as const satisfies SettingsTable;
 
-export type FenceRelaySettings = SettingsOf<typeof RELAY_SETTINGS>;
+export type RelaySettings = SettingsOf<typeof RELAY_SETTINGS>;

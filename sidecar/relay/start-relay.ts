@@ -17,7 +17,7 @@ import { watchFiles } from '../front-ends/gateway/watched-files.ts';
 import { RELAY_METRICS } from './relay-metrics.ts';
 import { RelayRule } from './relay-rule.ts';
 import { RelayServer } from './relay-server.ts';
-import type { FenceRelaySettings } from './relay-settings.ts';
+import type { RelaySettings } from './relay-settings.ts';
 
 export type RunningFenceRelay = {
   readonly port: number;
@@ -30,7 +30,7 @@ export type RunningFenceRelay = {
  * @throws Problem if it cannot read its certificate or the cluster's keys, or cannot listen.
  */
 export async function startRelay(
-  settings: FenceRelaySettings,
+  settings: RelaySettings,
   { env, clock, log }: { readonly env: NodeJS.ProcessEnv; readonly clock: Clock; readonly log: Log },
 ): Promise<RunningFenceRelay> {
   const closed = new AbortController();

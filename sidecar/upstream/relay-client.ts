@@ -65,7 +65,7 @@ class RelayClient implements FenceRelay {
     if (head.status === RELAY_STATUS.badToken) throw new UnsentError(BAD_TOKEN);
     if (head.status === RELAY_STATUS.closedAddress)
       throw new UnsentError(
-        `The fence closes internal hosts: ask an administrator to add ${destination.host} to the chart value fences.${this.#namespace}.hosts.`,
+        `The relay does not connect to internal hosts or IP addresses: ask an administrator to add ${destination.host} to the chart value fences.${this.#namespace}.hosts.`,
       );
     throw Object.assign(new Error('the relay failed to connect'), {
       code: fieldValue(head.fields, ERROR_HEADER),

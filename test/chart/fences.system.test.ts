@@ -49,8 +49,11 @@ describe('the chart', () => {
     ).toEqual(
       new Set([
         JSON.stringify({
-          ports: ['UDP', 'TCP'].map((protocol) => ({ port: 5353, protocol })),
-          to: [{ namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': 'openshift-dns' } } }],
+          ports: [53, 5353].flatMap((port) => ['UDP', 'TCP'].map((protocol) => ({ port, protocol }))),
+          to: [
+            { namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': 'openshift-dns' } } },
+            { ipBlock: { cidr: '169.254.0.0/16' } },
+          ],
         }),
       ]),
     );

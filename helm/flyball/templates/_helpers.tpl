@@ -104,18 +104,21 @@ from the namespace's range, and rejects any others. */}}
 {{- /* The egress rule of a NetworkPolicy for DNS, in JSON. OpenShift's name servers listen on port 5353. */}}
 {{- define "flyball.dnsEgress" -}}
 {{- $isOpenShift := include "flyball.isOpenShift" . | empty | not }}
-{{- $port := $isOpenShift | ternary 5353 53 }}
+{{- $ports := list }}
+{{- range $isOpenShift | ternary (list 53 5353) (list 53) }}
+{{- $ports = concat $ports (list (dict "port" . "protocol" "UDP") (dict "port" . "protocol" "TCP")) }}
+{{- end }}
 {{- $peer := dict "namespaceSelector" (dict "matchLabels" (dict "kubernetes.io/metadata.name" ($isOpenShift | ternary "openshift-dns" "kube-system"))) }}
 {{- $to := list $peer }}
+{{- range dig "dnsNetworks" (list "169.254.0.0/16") .Values.networkPolicy }}{{ $to = append $to (dict "ipBlock" (dict "cidr" .)) }}{{ end }}
 {{- if not $isOpenShift }}
 {{- $_ := set $peer "podSelector" (dict "matchExpressions" (list (dict "key" "k8s-app" "operator" "In" "values" (list "kube-dns" "coredns" "node-local-dns")))) }}
-{{- range dig "dnsNetworks" (list "169.254.0.0/16") .Values.networkPolicy }}{{ $to = append $to (dict "ipBlock" (dict "cidr" .)) }}{{ end }}
 {{- /* NodeLocal DNSCache also answers on the node at the address of this Service, where no pod selector matches it. */}}
 {{- range (lookup "v1" "Service" "kube-system" "kube-dns" | default dict | dig "spec" "clusterIPs" list) }}
 {{- if ne . "None" }}{{ $to = append $to (dict "ipBlock" (dict "cidr" (print . (contains ":" . | ternary "/128" "/32")))) }}{{ end }}
 {{- end }}
 {{- end }}
-{{- dict "to" $to "ports" (list (dict "port" $port "protocol" "UDP") (dict "port" $port "protocol" "TCP")) | toJson }}
+{{- dict "to" $to "ports" $ports | toJson }}
 {{- end }}
 
 {{- /* Labels and annotations for a component's pods. The version label is omitted so that etcd does not restart on upgrades. */}}

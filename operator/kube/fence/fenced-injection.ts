@@ -5,6 +5,7 @@ import { RELAY_AUDIENCE, RELAY_FOLDER, RELAY_PORT, relayHostOf } from '../../../
 import { type Injection, type InjectionPlace, injectSidecar } from '../../inject/injection.ts';
 import type { InjectionSettings } from '../../inject/injection-settings.ts';
 import { applyPatch, type JsonPatchOperation, pointer } from '../../inject/json-patch.ts';
+import { namedVariables } from '../../inject/own-variables.ts';
 import type { Pod } from '../../inject/pod.ts';
 import { POD_KEYS } from '../../inject/pod-keys.ts';
 import { CA_CONFIG_MAP, findSidecar, freeName } from '../../inject/sidecar-container.ts';
@@ -23,9 +24,10 @@ export function injectFenced(pod: Pod, place: InjectionPlace, settings: Injectio
   const injection = injectSidecar(annotated, { ...place, injectsByDefault: true }, settings);
   if (injection.kind === 'refused') return injection;
   const patch = injection.kind === 'injected' ? injection.patch : [];
-  const relay = connectToRelay(applyPatch(annotated, patch), place.namespace);
+  const injected = applyPatch(annotated, patch);
+  const relay = connectToRelay(injected, place.namespace);
   if (relay.length === 0) return injection;
-  const warnings = [...injection.warnings, ...warnOfProxies(pod)];
+  const warnings = [...injection.warnings, ...warnOfProxies(pod), ...warnOfNoForwardProxy(injected)];
   return { kind: 'injected', patch: [...defaults, ...patch, ...relay], warnings };
 }
 
@@ -67,10 +69,20 @@ function connectToRelay(pod: Pod, namespace: string): JsonPatchOperation[] {
 /** A proxy of the pod's own choice could connect to the addresses that the relay keeps closed. */
 function warnOfProxies(pod: Pod): string[] {
   if (findSidecar(pod) >= 0) return [];
-  return pod.spec.containers
-    .filter(({ env }) => env?.some(({ name }) => /^https?_proxy$/i.test(name)))
-    .map(
-      ({ name }) =>
-        `the proxy of the container ${name} is not used in a fenced namespace; if calls need it, set HTTPS_PROXY in the chart value fences.NAMESPACE.extraEnv`,
-    );
+  return pod.spec.containers.flatMap(({ name, env }) => {
+    const has = (pattern: RegExp): boolean => env?.some((variable) => pattern.test(variable.name)) === true;
+    const proxy = `the proxy of the container ${name} is not used in a fenced namespace; if calls need it, set HTTPS_PROXY in the chart value fences.NAMESPACE.extraEnv`;
+    const direct = `the fence blocks direct calls to the hosts in NO_PROXY of the container ${name}; keep only those that the chart value fences.NAMESPACE.egress allows`;
+    return [...(has(/^https?_proxy$/i) ? [proxy] : []), ...(has(/^no_proxy$/i) ? [direct] : [])];
+  });
+}
+
+/** A manifest that was injected beforehand does not get the fence's annotations. */
+function warnOfNoForwardProxy(pod: Pod): string[] {
+  const sidecar = pod.spec.initContainers?.[findSidecar(pod)];
+  return sidecar === undefined || namedVariables(sidecar).FLYBALL_FORWARD_PROXY === 'true'
+    ? []
+    : [
+        `this namespace is fenced, so programs such as git reach no host unless the pod is injected with the annotation ${POD_KEYS.forwardProxy.key}: "true"`,
+      ];
 }

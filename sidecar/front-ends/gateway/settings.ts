@@ -151,7 +151,7 @@ export const GATEWAY_CLIENT_SETTINGS = {
 } as const satisfies SettingsTable;
 
 export type GatewaySettings = SettingsOf<typeof GATEWAY_SETTINGS>;
-export type RelaySettings = SettingsOf<typeof GATEWAY_CLIENT_SETTINGS>;
+export type GatewayClientSettings = SettingsOf<typeof GATEWAY_CLIENT_SETTINGS>;
 
 /** The flag or environment variable through which the user specified each setting. */
 type SettingSources = ReadonlyMap<string, string>;

@@ -4,7 +4,8 @@ import { expect, it } from 'vitest';
 import type { ClusterSnapshot } from '../../../cli/doctor/check.ts';
 import { runChecks } from '../../../cli/doctor/checks.ts';
 import { FENCE_CHECKS } from '../../../cli/doctor/fence-checks.ts';
-import { agentPod, HEALTHY, operatorOf, replicaOf } from './healthy-cluster.ts';
+import { decide } from '../../../cli/doctor/injection-checks.ts';
+import { agentPod, barePod, HEALTHY, operatorOf, replicaOf } from './healthy-cluster.ts';
 
 const DATABASE = { podSelector: { matchLabels: { app: 'postgres' } } };
 const CACHE = { podSelector: { matchLabels: { app: 'redis' } } };
@@ -69,6 +70,12 @@ it.each([
   expect(lines({ networkPolicies: [policyOf('flyball-fence', [...RULES, rule])] })).toEqual([
     expect.stringMatching(/values have just changed.*helm upgrade/),
   ]);
+});
+
+it('a pod from before the fence would get a sidecar now, although nothing opts it in', () => {
+  const unlabelled = { ...FENCED, namespaces: [] };
+  expect(decide(unlabelled, barePod()).kind).toBe('injected');
+  expect(decide({ ...unlabelled, deployments: HEALTHY.deployments }, barePod()).kind).toBe('skipped');
 });
 
 it.each<[Partial<ClusterSnapshot>, RegExp]>([

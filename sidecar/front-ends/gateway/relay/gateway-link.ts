@@ -12,7 +12,7 @@ import type { Dispatcher } from '../../../transport/http1/dispatcher.ts';
 import { type Fields, fieldValue } from '../../../transport/http1/fields.ts';
 import { connectToGateway, fetchReply, JWT, TOKEN_HEADER } from '../hop.ts';
 import { toPems } from '../pem-files.ts';
-import type { RelaySettings } from '../settings.ts';
+import type { GatewayClientSettings } from '../settings.ts';
 import { type WatchOptions, watchFiles } from '../watched-files.ts';
 import { keepRenewed } from './actions-token.ts';
 
@@ -21,7 +21,7 @@ const MAX_PROBE_BYTES = 2 ** 20;
 const MAX_DETAIL = 300;
 
 /** `env` is the run's environment, with which a CI job's token is renewed. */
-export type LinkSettings = Partial<RelaySettings> & { readonly env?: NodeJS.ProcessEnv };
+export type LinkSettings = Partial<GatewayClientSettings> & { readonly env?: NodeJS.ProcessEnv };
 
 export type GatewayLink = {
   readonly origin: string;

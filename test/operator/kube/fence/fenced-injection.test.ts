@@ -64,3 +64,23 @@ it('a pod keeps its own capture mode, and is told that its proxy is not used', (
     ]),
   });
 });
+
+const warningsOf = (pod: Pod) => {
+  const injection = injectFenced(pod, UNLABELLED, injectionSettings());
+  return injection.kind === 'refused' ? [] : injection.warnings;
+};
+
+it('a pod is told that the hosts in its NO_PROXY are closed', () => {
+  const containers = [{ name: 'agent', env: [{ name: 'NO_PROXY', value: '.svc' }] }];
+  expect(warningsOf(POD)).toEqual([]);
+  expect(warningsOf({ ...POD, spec: { containers } })).toEqual([
+    expect.stringContaining('NO_PROXY of the container agent'),
+  ]);
+});
+
+it.each([
+  ['was injected beforehand', inject(POD, injectSidecar, PLACE)],
+  ['turns it off', { ...POD, metadata: { annotations: { 'flyball.dev/forward-proxy': 'false' } } }],
+])('a pod is told that it lacks the forward proxy if it %s', (_, pod) => {
+  expect(warningsOf(pod)).toEqual([expect.stringContaining('flyball.dev/forward-proxy')]);
+});
