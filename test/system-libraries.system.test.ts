@@ -1,16 +1,25 @@
 // Tests how the image's SBOM lists system libraries. Requires ldd and dpkg.
 
+import { spawnSync } from 'node:child_process';
 import { expect, it } from 'vitest';
 import { describeSystemLibraries, findSystemLibraries } from '../scripts/image/system-libraries.ts';
 import { folderOf } from './temporary-folder.ts';
 
 it('lists the Linux distribution and, for each library that Node uses, its package, licence and hash', () => {
   const libraries = findSystemLibraries();
-  const paths = libraries.map(({ path }) => path);
-  expect(paths).toContainEqual(expect.stringContaining('/libc.so'));
+  // A machine may have a compiler's runtime that is not from a package.
+  const isPackaged = (file: string) =>
+    spawnSync('dpkg-query', ['--search', `*${file.replace(/^\/usr/, '')}`]).status === 0;
+  expect(libraries.filter(({ file }) => isPackaged(file)).map(({ path }) => path)).toContainEqual(
+    expect.stringContaining('/libc.so'),
+  );
   expect(describeSystemLibraries(libraries)).toMatchObject([
-    ...paths.map((value) => ({
-      purl: expect.stringMatching(/^pkg:deb\/\w+\/lib\S+@\d\S+\?arch=\w+&distro=\S+&upstream=\S+$/),
+    ...libraries.map(({ path: value, file }) => ({
+      purl: expect.stringMatching(
+        !isPackaged(file)
+          ? /^pkg:generic\/lib/
+          : /^pkg:deb\/\w+\/lib\S+@\d\S+\?arch=\w+&distro=\S+&upstream=\S+$/,
+      ),
       licenses: [{ expression: expect.stringContaining('GPL-') }],
       hashes: [{ content: expect.stringMatching(/^[\da-f]{64}$/) }],
       properties: [{ value }],

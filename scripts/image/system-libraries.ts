@@ -3,7 +3,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readFileSync, realpathSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { parseEnv } from 'node:util';
 import type { Component } from '../bundle/sbom.ts';
 
@@ -21,7 +21,7 @@ type DebianPackage = Release & {
 };
 
 export type SystemLibrary = {
-  /** The path from which Node loads the library. */
+  /** The path from which Node loads the library in the image. */
   readonly path: string;
   /** The library's path on the build machine. */
   readonly file: string;
@@ -54,7 +54,7 @@ export function toOwner(shown: string, root: string): NonNullable<SystemLibrary[
 }
 
 /**
- * The libraries of the Node that runs this script, where the loader finds them by default.
+ * The libraries of the Node that runs this script.
  *
  * @throws Error if a library is not installed on the system.
  */
@@ -70,8 +70,11 @@ export function findSystemLibraries(): SystemLibrary[] {
       `Node finds ${missing} only through LD_LIBRARY_PATH, which the image does not have\nhint: install the system's package of that library`,
     );
   const paths = listed.match(/\/\S+/g) ?? [];
-  return paths.map((path) => {
-    const file = realpathSync(path);
+  // The image has no ld.so.conf either, so a library from a folder such as /opt/gcc/lib must go beside the C library.
+  const folder = dirname(paths.find((path) => basename(path).startsWith('libc.')) ?? '/lib/libc.so');
+  return paths.map((found) => {
+    const path = basename(found).startsWith('ld-') ? found : join(folder, basename(found));
+    const file = realpathSync(found);
     // Where /lib is a link to /usr/lib, dpkg may know the file under either path.
     const [name] = /^\S+(?=: \/)/m.exec(askDpkg('--search', file, file.replace(/^\/usr/, ''))) ?? [];
     return {

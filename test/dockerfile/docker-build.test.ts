@@ -17,7 +17,7 @@ const ROOT = join(import.meta.dirname, '../..');
 const CREATE_BASE = `mkdir -p base/usr/bin base/usr/lib base/root base/tmp; ln -s usr/bin usr/lib base
 programs="/usr/bin/sh /usr/bin/bash /usr/bin/env /usr/bin/chmod /usr/bin/dpkg-query"
 libraries=$(ldd $programs "$NODE" ${ROOT}/node_modules/@rolldown/binding-linux-*-gnu/*.node | sed -n 's,^\t[^/]*\\(/[^ ]*\\).*,\\1,p' | sort -u)
-cp -rL --parents $programs /usr/bin/ldd $libraries /etc/os-release /etc/passwd /var/lib/dpkg /usr/share/common-licenses \\
+cp -rL --parents $programs /usr/bin/ldd $libraries /etc/ld.so.cache /etc/os-release /etc/passwd /var/lib/dpkg /usr/share/common-licenses \\
   /usr/share/doc/libc6 /usr/share/doc/libatomic1 /usr/share/doc/libgcc-s1 /usr/share/doc/libstdc++6 base
 cp "$NODE" base/usr/bin/node
 cp -r "$(dirname "$(readlink -f "$(command -v npm)")")/.." base/usr/lib/npm; ln -s ../lib/npm/bin/npm-cli.js base/usr/bin/npm

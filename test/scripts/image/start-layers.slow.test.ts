@@ -14,9 +14,10 @@ it.runIf(process.platform === 'linux')(
     const folder = createFolder();
     onTestFinished(() => folder.remove());
     const [conda, layer] = [folder.pathOf('conda'), folder.pathOf('layer')];
-    const { path = '' } = findSystemLibraries().find(({ path }) => path.includes('libstdc++')) ?? {};
+    const { path = '', file = '' } =
+      findSystemLibraries().find(({ path }) => path.includes('libstdc++')) ?? {};
     mkdirSync(conda);
-    copyFileSync(path, join(conda, basename(path)));
+    copyFileSync(file, join(conda, basename(path)));
     vi.stubEnv('LD_LIBRARY_PATH', conda);
     createNodeLayer(layer);
     const image = { name: 'node', layers: [layer], command: [NODE_PROGRAM] };
