@@ -47,26 +47,11 @@ export default {
   ignoreDependencies: [
     '@biomejs/biome',
     '@bufbuild/buf',
-    '@bufbuild/protoc-gen-es',
     'openai-6',
     'openai-6.25',
     // test/shipped.test.ts compares these with the bundle.
     ...Object.keys(bundled.dependencies),
   ],
-  ignoreBinaries: [
-    'flyball',
-    'make',
-    'kubectl',
-    'helm',
-    'taskset',
-    'setsid',
-    'unshare',
-    'mount',
-    'openssl',
-    'ip',
-    'ldd',
-    'dpkg-query',
-    'mkfifo',
-  ],
+  ignoreBinaries: ['flyball', 'helm', 'taskset', 'setsid', 'unshare', 'mount', 'ip', 'dpkg-query'],
   ignoreExportsUsedInFile: true,
 };

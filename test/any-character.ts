@@ -1,6 +1,6 @@
 // A unit for `fc.string`. It has the same characters as fast-check's `binary`, which spends seconds on a table of them.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 const FIRST_SURROGATE = 0xd800;
 const SURROGATES = 0x800;

@@ -1,6 +1,6 @@
 // Slightly corrupted input for parser tests.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 const PIECES = [...'{}[]",:\\\'#=. \r\n\0é', '', '//', '/*', '"""', 'null', '\\u00'];
 

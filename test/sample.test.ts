@@ -1,13 +1,13 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { pairwise } from './sample.ts';
 
 const FIELDS = ['a', 'b', 'c', 'd'] as const;
 const value = fc.integer({ min: 0, max: 2 });
 
-it('a pairwise sample has every pair of values that any case has', () => {
+it('a pairwise sample has every pair of values that any case has', async () => {
   const anyCase = fc.record({ a: value, b: value, c: value, d: value }, { requiredKeys: ['a', 'b'] });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyCase, { maxLength: 40, size: 'max' }), (cases) => {
       const chosen = pairwise(cases);
       const isCovered = (each: (typeof cases)[number]) =>

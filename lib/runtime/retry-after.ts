@@ -5,5 +5,5 @@ export function parseRetryAfterMs(value: string | undefined, wallMs: number): nu
   if (value === undefined) return 0;
   if (/^\d{1,15}(\.\d+)?$/.test(value)) return 1_000 * Number(value);
   const ms = value.endsWith(' GMT') ? Date.parse(value) - wallMs : 0;
-  return ms > 0 ? ms : 0;
+  return Number.isNaN(ms) ? 0 : Math.max(ms, 0);
 }

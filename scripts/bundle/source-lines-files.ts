@@ -34,5 +34,5 @@ function sourceLinesOf({ code, map }: OutputChunk): SourceLines {
       ? [payload.sources.indexOf(entry.originalSource), entry.originalLine + 1, entry.originalColumn + 1]
       : [-1, 0, 0];
   });
-  return { sources: payload.sources, places };
+  return { sources: payload.sources.map((source) => source ?? ''), places };
 }

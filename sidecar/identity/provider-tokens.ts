@@ -62,9 +62,10 @@ export class ProviderTokens implements UserTokens {
     this.#url = url;
     this.#settings = settings;
     this.#context = context;
-    const timer = context.clock.every(REFRESH_MS, () =>
-      context.signal.aborted ? timer.cancel() : this.refresh(),
-    );
+    const timer = context.clock.every(REFRESH_MS, () => {
+      if (context.signal.aborted) timer.cancel();
+      else void this.refresh();
+    });
     void this.refresh();
   }
 

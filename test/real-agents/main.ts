@@ -90,11 +90,12 @@ for (const client of select('limits', PACKAGES)) {
     const provider = await createProvider({ onUpgrade: sockets.onUpgrade });
     const bedrock = client.name.startsWith('Bedrock') ? await startBedrock() : undefined;
     const surroundings = { provider, path: PROGRAMS, bedrockUrl: bedrock?.url };
-    const outcome = await tryClient(client, situation, surroundings).finally(() =>
-      Promise.all([provider.close(), bedrock?.close()]),
-    );
-    const cell = report(outcome);
-    return sockets.handshakes.length > 0 ? `${cell}, WebSocket` : cell;
+    try {
+      const cell = report(await tryClient(client, situation, surroundings));
+      return sockets.handshakes.length > 0 ? `${cell}, WebSocket` : cell;
+    } finally {
+      await Promise.all([provider.close(), bedrock?.close()]);
+    }
   });
   await saveRow('results.json', PACKAGES, client, cells);
 }

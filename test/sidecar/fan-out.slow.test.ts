@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { request } from 'node:http';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { toFlagPolicy } from '../../cli/run/flag-limits/flag-policy.ts';
 import { sleep } from '../../lib/runtime/wait.ts';
@@ -217,7 +217,7 @@ it('under --budget, no fan-out overspends by more than one call, and on average 
     );
   const spentShares: number[] = [];
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(call, { minLength: 1, maxLength: 80, size: 'max' }),
       fc.integer({ min: 20, max: 40 }),
       async (calls, size) => {

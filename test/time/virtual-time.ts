@@ -81,7 +81,11 @@ export async function inVirtualTime(
 ): Promise<void> {
   const clock = new VirtualClock(wallMs);
   start(clock);
-  await run(clock).finally(stop);
+  try {
+    await run(clock);
+  } finally {
+    await stop();
+  }
 }
 
 /** Resolves when every message has been handled and every file operation has ended. No time passes. */

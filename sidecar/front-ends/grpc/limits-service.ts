@@ -261,7 +261,7 @@ function denyEarly(
 /** Returns how many times the gRPC library has already sent this call in its automatic retries (gRPC A6). */
 function retriesOf(metadata: Metadata): number {
   const attempts = Number.parseInt(String(metadata.get('grpc-previous-rpc-attempts')[0] ?? ''), 10);
-  return attempts >= 0 ? attempts : 0;
+  return Number.isNaN(attempts) ? 0 : Math.max(attempts, 0);
 }
 
 // The errors for requests that cannot be parsed or carried out. None of them is a decision.

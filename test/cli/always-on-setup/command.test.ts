@@ -1,5 +1,5 @@
 import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { findAlwaysOnPolicies } from '../../../cli/always-on/config.ts';
 import { scriptOf } from '../../../cli/always-on/shell-scripts.ts';
@@ -136,11 +136,11 @@ it('keeps later lines apart from a last line that had no newline', () => {
   expect(read('.bashrc')).toBe('one\ntwo\n');
 });
 
-it('removing the lines restores any file byte for byte', () => {
+it('removing the lines restores any file byte for byte', async () => {
   const { home, env } = createHome();
   const file = home.pathOf('.bashrc');
   const pieces = fc.array(fc.constantFrom('\n', '\r\n', '[ a ]', '\xff', ' '), { maxLength: 5 });
-  fc.assert(
+  await fc.assert(
     fc.property(pieces, fc.array(fc.boolean(), { minLength: 1, maxLength: 3 }), (texts, additions) => {
       const before = Buffer.from(texts.join(''), 'latin1');
       writeFileSync(file, before);

@@ -83,7 +83,7 @@ export type InternetOptions = Pick<ProviderOptions, 'script' | 'checksPrefix' | 
   /** If true, every other host name also resolves inside the namespace, and returns 404. */
   readonly hasEveryHost?: boolean;
   /** The handler for `tools.test`. Replaces the default echo. */
-  readonly tools?: (request: IncomingMessage, response: ServerResponse) => void;
+  readonly tools?: (request: IncomingMessage, response: ServerResponse) => void | Promise<void>;
 };
 
 export async function startInternet({
@@ -121,7 +121,7 @@ export async function startInternet({
     seen.push(`${request.method} ${host}${request.url}`);
     requests.push(record(request));
     if (host === BEDROCK) bedrock.serve(request, response);
-    else if (host === 'tools.test') tools(request, response);
+    else if (host === 'tools.test') void tools(request, response);
     else if (document)
       response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(document));
     else if (isAtProvider(host, path)) void relay(provider.url + path, request, response);

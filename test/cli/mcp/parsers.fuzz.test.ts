@@ -1,7 +1,7 @@
 // The readers of client configurations and of stdio lines.
 
 import { Readable } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { unwrapConfig, wrapConfig } from '../../../cli/mcp/config-wrap.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
@@ -15,9 +15,9 @@ const WRAPPER = { command: '/bin/flyball', flags: [] };
 describe('a configuration', () => {
   it.each(
     Object.entries(CONFIGS),
-  )('mutated from %s is either rejected or round-trips unchanged', (file, sample) => {
+  )('mutated from %s is either rejected or round-trips unchanged', async (file, sample) => {
     const format = file.endsWith('toml') ? 'toml' : 'json';
-    fc.assert(
+    await fc.assert(
       fc.property(damaged(fc.constant(sample)), (text) => {
         let wrapped: string;
         try {
@@ -31,8 +31,8 @@ describe('a configuration', () => {
     );
   });
 
-  it('keeps its other settings, even if the client rewrites the file while its servers are wrapped', () => {
-    fc.assert(
+  it('keeps its other settings, even if the client rewrites the file while its servers are wrapped', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.string()), fc.jsonValue({ maxDepth: 4 }), fc.nat(2), (args, env, indent) => {
         const text = JSON.stringify({ mcpServers: { 'a b': { env, args, command: 'npx' } } });
         const wrapped = JSON.parse(wrapConfig(text, 'json', WRAPPER).text);
@@ -49,7 +49,7 @@ describe('readLines', () => {
   it('returns the same lines for any chunking and drops oversized lines', async () => {
     const texts = fc.string({ unit: fc.constantFrom('a', 'é', '\r', '\n'), size: 'medium' });
     await fc.assert(
-      fc.asyncProperty(texts, fc.integer({ min: 1, max: 20 }), fc.nat(20), async (text, bytes, bound) => {
+      fc.property(texts, fc.integer({ min: 1, max: 20 }), fc.nat(20), async (text, bytes, bound) => {
         const lines: unknown[] = [];
         for await (const line of readLines(Readable.from(inPieces(Buffer.from(text), bytes)), bound))
           lines.push(line?.toString());
@@ -61,9 +61,9 @@ describe('readLines', () => {
 });
 
 describe('withoutInnerReturns', () => {
-  it('replaces carriage returns inside a line with spaces and changes no other bytes', () => {
+  it('replaces carriage returns inside a line with spaces and changes no other bytes', async () => {
     const bytes = fc.array(fc.constantFrom(0x0d, 0x20, 0x61, 0x85, 0xc3, 0xff));
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, fc.constantFrom('a\n', '\r\n', ''), (inner, end) => {
         const toLine = (start: number[]): Buffer => Buffer.concat([Buffer.from(start), Buffer.from(end)]);
         const expected = toLine(inner.map((byte) => (byte === 0x0d ? 0x20 : byte)));

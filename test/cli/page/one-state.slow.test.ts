@@ -2,7 +2,7 @@
 
 import { createServer } from 'node:http';
 import { json } from 'node:stream/consumers';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
 import { periodAt } from '../../../core/common/calendar.ts';
 import type { LimitsReply } from '../../../core/page/page-api.ts';
@@ -131,7 +131,7 @@ function expectDenial(explained: string, response: string, { midnightMs, endMs }
 
 it.each([
   ...Object.entries(NAMED),
-  ...fc.sample(STATE, 3).map((state) => [JSON.stringify(state), state] as const),
+  ...(await fc.sample(STATE, { numRuns: 3 })).map((state) => [JSON.stringify(state), state] as const),
 ])('all screens agree on a budget that is %s', async (_, state) => {
   const { machine, claude, page, ownPage, lastResponse, truth } = await reach(state);
   const { spent, used, quota } = truth;

@@ -5,7 +5,7 @@
 // prompts have four bytes per token, and tools are called over MCP.
 
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { SDK_TIMEOUT_MS } from '../../../cli/simulate/client-holds.ts';
 import { toReplayJson, toReplayReport } from '../../../cli/simulate/replay-report.ts';
@@ -203,7 +203,7 @@ it('a replay holds, denies and modifies the same calls as a sidecar', async () =
     [REPEATED_TOOL],
   ];
   await fc.assert(
-    fc.asyncProperty(SCENARIO, async (scenario) => {
+    fc.property(SCENARIO, async (scenario) => {
       const limits = scenario.limits.map((limit, at) => `{name: l${at}, ${limit}}`);
       const policies = policyOf(limits, scenario.rest.map((field) => `  ${field}\n`).join(''));
       const real = await outcomesAtSidecar(policies, scenario);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { PLAIN } from '../../../cli/command/output-style.ts';
 import { toBanner, toPinnedRows } from '../../../cli/terminal/banner.ts';
@@ -43,12 +43,12 @@ describe('a table that is too wide', () => {
     ).toEqual(['m'.repeat(29), '1.00'.padStart(30), `short${'2.00'.padStart(25)}`]);
   });
 
-  it('fits any width without dropping cells', () => {
+  it('fits any width without dropping cells', async () => {
     const row = fc.array(fc.stringMatching(/^[a-z0-9 ]{0,120}$/, { size: 'max' }), {
       minLength: 5,
       maxLength: 5,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(row, { maxLength: 4 }), fc.integer({ min: 20, max: 200 }), (rows, columns) => {
         const lines = tableLines(SHAPE, rows, { ...PLAIN, columns });
         expect(lines.filter(({ length }) => length > columns)).toEqual([]);

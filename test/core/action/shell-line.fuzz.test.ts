@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { actionsOfRuns } from '../../../core/action/shell-actions.ts';
 import { readShellLine } from '../../../core/action/shell-line.ts';
@@ -22,8 +22,8 @@ const text = fc.string({
 });
 
 describe('shell command parsing', () => {
-  it('finds the first command regardless of what follows', () => {
-    fc.assert(
+  it('finds the first command regardless of what follows', async () => {
+    await fc.assert(
       fc.property(text, (rest) => actionsOfRuns(programsOfLine(`rm a;${rest}`)).includes('DeleteFiles')),
     );
   });
@@ -31,8 +31,8 @@ describe('shell command parsing', () => {
   it.each([
     ['single', (word: string) => `'${word.replaceAll("'", "'\\''")}'`],
     ['double', (word: string) => `"${word.replaceAll(/["$`\\]/g, '\\$&')}"`],
-  ])('round-trips any word in %s quotes without treating it as a command', (_name, quote) => {
-    fc.assert(
+  ])('round-trips any word in %s quotes without treating it as a command', async (_name, quote) => {
+    await fc.assert(
       fc.property(fc.array(text, { minLength: 1 }), (words) => {
         expect(readShellLine(words.map(quote).join(' '))).toMatchObject([{ words, inputs: [] }]);
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { findActionParameters } from '../../../core/action/tool-schema.ts';
 import { actionsBySchema } from './tool-calls.ts';
@@ -103,7 +103,7 @@ it('reads the top-level parameters of a schema with many self-references', () =>
   expect(found.length).toBeLessThanOrEqual(16);
 });
 
-it('accepts any JSON as a schema and as arguments', () => {
+it('accepts any JSON as a schema and as arguments', async () => {
   const key = fc.constantFrom(
     'properties',
     'items',
@@ -117,7 +117,7 @@ it('accepts any JSON as a schema and as arguments', () => {
     'op',
   );
   const value = fc.dictionary(key, fc.anything({ key, maxDepth: 5 }));
-  fc.assert(fc.property(value, value, (schema, args) => Array.isArray(actionsOf('shell', schema, args))));
+  await fc.assert(fc.property(value, value, (schema, args) => Array.isArray(actionsOf('shell', schema, args))));
 });
 
 it('reads a schema definition once, however many parameters refer to it', () => {

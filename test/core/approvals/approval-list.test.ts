@@ -1,6 +1,6 @@
 // Invariants of approval requests.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { type Question, REQUEST_MS, type RememberScope } from '../../../core/approvals/approval.ts';
 import {
@@ -63,9 +63,9 @@ it('identical approval requests are merged, and only one call gets the approval,
   expect(['b', 'a', 'b'].map((claim) => keeper.consult(claim))).toEqual(['yes 1', 'open 2', 'yes 1']);
 });
 
-it('never allows more calls than were approved, in any order of events', () => {
+it('never allows more calls than were approved, in any order of events', async () => {
   const event = fc.tuple(fc.constantFrom('consult', 'giveBack', 'yes', 'no'), fc.integer({ min: 1, max: 4 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(event, { size: 'large' }), (events) => {
       const keeper = new Keeper();
       const holders = new Map<string, string>();

@@ -1,6 +1,6 @@
 // How a tool call is displayed to an approver.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { MAX_SHOWN } from '../../../core/approvals/approval.ts';
 import { showCall } from '../../../core/approvals/shown-call.ts';
@@ -41,11 +41,11 @@ it('escapes invisible and control characters', () => {
   expect(showCall('', { to: 'ann\u3164\u{e0100}' })).toBe('{"to":"ann\\u{3164}\\u{e0100}"}');
 });
 
-it('bounds the output size for any call', () => {
+it('bounds the output size for any call', async () => {
   const text = fc
     .tuple(fc.constantFrom('x', '\u{1f600}', '\u202e'), fc.nat(600))
     .map(([unit, count]) => unit.repeat(count));
-  fc.assert(
+  await fc.assert(
     fc.property(text, fc.dictionary(text, text), (line, args) => {
       expect(showCall(line, args)?.length).toBeLessThanOrEqual(MAX_SHOWN);
     }),

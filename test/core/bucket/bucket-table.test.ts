@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { allocateBucket, isForgettable, reshapeBucket } from '../../../core/bucket/bucket-lifecycle.ts';
 import type { BucketShape } from '../../../core/bucket/bucket-shape.ts';
@@ -142,8 +142,8 @@ function play(shape: BucketShape, steps: readonly Step[], check: (pair: Pair) =>
 }
 
 describe('a token bucket', () => {
-  it('matches a full replay of its charges, refunds, debt and limit changes', () => {
-    fc.assert(
+  it('matches a full replay of its charges, refunds, debt and limit changes', async () => {
+    await fc.assert(
       fc.property(anyShape, fc.array(anyStep, { maxLength: 60 }), (shape, steps) => {
         play(shape, steps, ({ level, reference, nowMs }) => expect(level).toBe(reference.level(nowMs)));
       }),
@@ -183,13 +183,13 @@ describe('a token bucket', () => {
     expect(table.levelOf(slot)).toBe(5);
   });
 
-  it('never allows more than its largest capacity plus refill, however often its limit changes', () => {
+  it('never allows more than its largest capacity plus refill, however often its limit changes', async () => {
     const sizes = fc.array(
       fc.record({ capacity: fc.integer({ min: 1, max: 50 }), limit: fc.integer({ min: 0, max: 5 }) }),
       { minLength: 2, maxLength: 4 },
     );
     const gaps = fc.array(fc.integer({ min: 0, max: 30 }), { minLength: 1, maxLength: 60 });
-    fc.assert(
+    await fc.assert(
       fc.property(sizes, gaps, (shapes, gapsMs) => {
         const table = new BucketTable();
         const largest = Math.max(...shapes.map(({ capacity }) => capacity));
@@ -225,8 +225,8 @@ describe('a token bucket', () => {
     expect(table.levelOf(slot)).toBe(1_000);
   });
 
-  it('refills by the same amount however often it is read', () => {
-    fc.assert(
+  it('refills by the same amount however often it is read', async () => {
+    await fc.assert(
       fc.property(
         anyShape,
         fc.array(fc.integer({ min: 0, max: 50 }), { minLength: 1, maxLength: 100 }),
@@ -247,8 +247,8 @@ describe('a token bucket', () => {
     );
   });
 
-  it('returns the minimum sufficient wait, to the millisecond', () => {
-    fc.assert(
+  it('returns the minimum sufficient wait, to the millisecond', async () => {
+    await fc.assert(
       fc.property(
         anyShape,
         fc.array(anyStep, { maxLength: 20 }),
@@ -319,8 +319,8 @@ describe('a gauge', () => {
 });
 
 describe('a bucket table', () => {
-  it('keeps bucket states separate as it grows and reuses rows', () => {
-    fc.assert(
+  it('keeps bucket states separate as it grows and reuses rows', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 1, max: 1_000 }), { minLength: 300, maxLength: 700 }),
         (capacities) => {

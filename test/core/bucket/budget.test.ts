@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { allocateBucket } from '../../../core/bucket/bucket-lifecycle.ts';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
@@ -55,8 +55,8 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
 );
 
 describe('a budget', () => {
-  it('matches its reference model for any order of call completion', () => {
-    fc.assert(
+  it('matches its reference model for any order of call completion', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 30 }), fc.array(steps, { maxLength: 60 }), (limit, list) => {
         const world = new BudgetWorld(limit);
         for (const step of list) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
 import { createModelCost, IS_UNCERTAIN, maxCostOf, STRICT } from '../../../core/call/cost.ts';
@@ -78,13 +78,13 @@ describe('assumeMaxCost: Always', () => {
     expect([...decider.statusesByKey(rule, 0)]).toMatchObject([{ status: { remaining: 170 } }]);
   });
 
-  it('allows exactly the calls that fit beside the maximum costs, in any order of starts, progress and ends', () => {
+  it('allows exactly the calls that fit beside the maximum costs, in any order of starts, progress and ends', async () => {
     const step = fc.record({
       kind: fc.constantFrom('progress', 'end'),
       size: fc.nat(80),
       at: fc.nat(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
         const { decide, decider, end } = createBudget('Always');
         const running: { id: number; max: number }[] = [];

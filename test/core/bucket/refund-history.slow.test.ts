@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { allocateBucket } from '../../../core/bucket/bucket-lifecycle.ts';
 import type { BucketShape } from '../../../core/bucket/bucket-shape.ts';
@@ -71,8 +71,8 @@ function play({ shape, calls, ends }: Schedule, check: (level: number, truth: nu
 }
 
 describe('a refund', () => {
-  it('leaves the same level as charging the actual cost up front', () => {
-    fc.assert(
+  it('leaves the same level as charging the actual cost up front', async () => {
+    await fc.assert(
       fc.property(scheduleOf({ minLength: 1, maxLength: MAX_CLASSES }), (schedule) => {
         play(schedule, (level, truth) => expect(level).toBe(truth));
       }),
@@ -80,8 +80,8 @@ describe('a refund', () => {
     );
   });
 
-  it('never exceeds the exact refund, however many calls are open', () => {
-    fc.assert(
+  it('never exceeds the exact refund, however many calls are open', async () => {
+    await fc.assert(
       fc.property(scheduleOf({ minLength: 3 * MAX_CLASSES, maxLength: 400 }), (schedule) => {
         play(schedule, (level, truth) => expect(level).toBeLessThanOrEqual(truth));
       }),
@@ -89,8 +89,8 @@ describe('a refund', () => {
     );
   });
 
-  it('falls short by at most 1/16 of the bucket, and is never too large, when the history overflows', () => {
-    fc.assert(
+  it('falls short by at most 1/16 of the bucket, and is never too large, when the history overflows', async () => {
+    await fc.assert(
       fc.property(
         fc.record({
           shape: fc.record({

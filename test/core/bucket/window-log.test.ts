@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { allocateBucket, isForgettable, reshapeBucket } from '../../../core/bucket/bucket-lifecycle.ts';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
@@ -111,8 +111,8 @@ const play = (steps: readonly Step[], check: (pair: Pair) => void): void => {
 describe('a sliding-window log bucket', () => {
   const anySteps = fc.array(anyStep, { minLength: 30, maxLength: 80 });
 
-  it("always reports the last window's charges as usage, accounting for refunds", () => {
-    fc.assert(
+  it("always reports the last window's charges as usage, accounting for refunds", async () => {
+    await fc.assert(
       fc.property(anySteps, (steps) => {
         play(steps, ({ level, capacity, reference, nowMs }) =>
           expect(level).toBe(capacity - reference.used(nowMs)),
@@ -122,8 +122,8 @@ describe('a sliding-window log bucket', () => {
     );
   });
 
-  it('returns the minimum sufficient wait, to the millisecond', () => {
-    fc.assert(
+  it('returns the minimum sufficient wait, to the millisecond', async () => {
+    await fc.assert(
       fc.property(anySteps, fc.integer({ min: 1, max: 9 }), (steps, most) => {
         play(steps, ({ table, slot, capacity, reference, nowMs }) => {
           const amount = Math.min(most, capacity);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { allocateBucket } from '../../../core/bucket/bucket-lifecycle.ts';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
@@ -91,8 +91,8 @@ function play(given: readonly Step[], isLeasing: boolean): number {
 }
 
 describe('a reservation set aside for a sidecar', () => {
-  it('has no lasting effect if the sidecar never uses it, regardless of concurrent calls', () => {
-    fc.assert(
+  it('has no lasting effect if the sidecar never uses it, regardless of concurrent calls', async () => {
+    await fc.assert(
       fc.property(steps, (given) => {
         expect(play(given, true)).toBe(play(given, false));
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseUsd, toUsd } from '../../../core/call/usd.ts';
 
@@ -40,10 +40,10 @@ describe('parseUsd', () => {
     expect(parseUsd(text)).toBeUndefined();
   });
 
-  it('converts to micro-dollars exactly up to 2^53, and returns at least 2^53 for larger values', () => {
+  it('converts to micro-dollars exactly up to 2^53, and returns at least 2^53 for larger values', async () => {
     const dollars = fc.bigInt({ min: 0n, max: 999_999_999_999n });
     const decimals = fc.string({ unit: fc.constantFrom(...'0123456789'), minLength: 1, maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(dollars, fc.option(decimals), (whole, fraction) => {
         const expected = BigInt(`${whole}${(fraction ?? '').padEnd(6, '0')}`);
         const parsed = parseUsd(fraction === null ? `${whole}` : `${whole}.${fraction}`) ?? -1;
@@ -65,8 +65,8 @@ describe('toUsd', () => {
     expect(toUsd(micros)).toBe(text);
   });
 
-  it('round-trips through parseUsd', () => {
-    fc.assert(
+  it('round-trips through parseUsd', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 2 ** 50 }), (micros) => {
         expect(parseUsd(toUsd(micros))).toBe(micros);
       }),

@@ -1,6 +1,6 @@
 // Which limits with expressions apply to a call.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Call, UNREADABLE_MODEL } from '../../../core/call/call.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -70,9 +70,9 @@ function countingCall(given: Partial<Call>): { call: Call; reads: () => number }
 }
 
 describe('a limit with an expression', () => {
-  it('applies only to the calls that satisfy the expression, regardless of cached bucket chains', () => {
+  it('applies only to the calls that satisfy the expression, regardless of cached bucket chains', async () => {
     const rules = MEANT.map(([rule]) => rule);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(calls, { minLength: 1, maxLength: 60 }), (made) => {
         const { chains } = createChains(rules);
         for (const call of made) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Call, KEY_PARTS, UNREADABLE_MODEL } from '../../../core/call/call.ts';
 import { valueOfPart } from '../../../core/call/custom-parts.ts';
@@ -81,8 +81,8 @@ function expectFresh(steps: readonly Step[], bounds: { maxBuckets: number; maxKe
 }
 
 describe('the chain cache', () => {
-  it('never returns a freed bucket and stays bounded', () => {
-    fc.assert(
+  it('never returns a freed bucket and stays bounded', async () => {
+    await fc.assert(
       fc.property(
         fc.array(anyStep, { maxLength: 100 }),
         fc.record({

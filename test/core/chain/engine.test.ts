@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { allocateBucket, isForgettable } from '../../../core/bucket/bucket-lifecycle.ts';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
@@ -269,12 +269,12 @@ function expectNoInfluence(
 }
 
 describe('a reservation', () => {
-  it('succeeds only if its cost fits every enforced bucket, and charges them atomically', () => {
-    fc.assert(fc.property(fourRules(fc.boolean()), stepsOf(150), expectReferences), { numRuns: 500 });
+  it('succeeds only if its cost fits every enforced bucket, and charges them atomically', async () => {
+    await fc.assert(fc.property(fourRules(fc.boolean()), stepsOf(150), expectReferences), { numRuns: 500 });
   });
 
-  it('never lets any interval cost more than burst + limit * t / window, in any settlement order', () => {
-    fc.assert(fc.property(fourRules(fc.constant(false)), stepsOf(100), fc.array(fc.nat()), expectBounded), {
+  it('never lets any interval cost more than burst + limit * t / window, in any settlement order', async () => {
+    await fc.assert(fc.property(fourRules(fc.constant(false)), stepsOf(100), fc.array(fc.nat()), expectBounded), {
       numRuns: 400,
     });
   });
@@ -324,10 +324,10 @@ describe('a reservation', () => {
 });
 
 describe('a Shadow rule', () => {
-  it('never denies, is charged only if it would have allowed the call, and does not affect other rules', () => {
+  it('never denies, is charged only if it would have allowed the call, and does not affect other rules', async () => {
     const twoRules = (shadow: boolean) =>
       fc.array(anyRule(fc.constant(shadow)), { minLength: 2, maxLength: 2 });
-    fc.assert(fc.property(twoRules(false), twoRules(true), stepsOf(150), expectNoInfluence), {
+    await fc.assert(fc.property(twoRules(false), twoRules(true), stepsOf(150), expectNoInfluence), {
       numRuns: 300,
     });
   });
@@ -364,8 +364,8 @@ describe('a Shadow rule', () => {
 });
 
 describe('settling a reservation', () => {
-  it('ends the reservation exactly once, and ignores a stale id', () => {
-    fc.assert(fc.property(stepsOf(150), fc.array(fc.nat(), { minLength: 1 }), expectEndedOnce), {
+  it('ends the reservation exactly once, and ignores a stale id', async () => {
+    await fc.assert(fc.property(stepsOf(150), fc.array(fc.nat(), { minLength: 1 }), expectEndedOnce), {
       numRuns: 300,
     });
   });
@@ -407,8 +407,8 @@ describe('settling a reservation', () => {
     expect(world.levels()).toEqual([10 - charged]);
   });
 
-  it('releases concurrency slots regardless of usage, so slots in use never exceed the maximum and return to zero', () => {
-    fc.assert(fc.property(fc.integer({ min: 1, max: 5 }), fc.array(fc.nat()), expectGauge));
+  it('releases concurrency slots regardless of usage, so slots in use never exceed the maximum and return to zero', async () => {
+    await fc.assert(fc.property(fc.integer({ min: 1, max: 5 }), fc.array(fc.nat()), expectGauge));
   });
 });
 
@@ -429,12 +429,12 @@ describe('increasing the reservation of a running call', () => {
     expect(world.levels()).toEqual([-3]);
   });
 
-  it('records when the increase was charged, and computes its refund from that time', () => {
-    fc.assert(fc.property(fourRules(fc.boolean()), flowingSteps, expectToppedUpReferences), { numRuns: 500 });
+  it('records when the increase was charged, and computes its refund from that time', async () => {
+    await fc.assert(fc.property(fourRules(fc.boolean()), flowingSteps, expectToppedUpReferences), { numRuns: 500 });
   });
 
-  it('never leaves more in a bucket than the reference model does, however often it is repeated', () => {
-    fc.assert(fc.property(fourRules(fc.constant(false)), flowingSteps, expectNeverAbove), { numRuns: 400 });
+  it('never leaves more in a bucket than the reference model does, however often it is repeated', async () => {
+    await fc.assert(fc.property(fourRules(fc.constant(false)), flowingSteps, expectNeverAbove), { numRuns: 400 });
   });
 
   it('extends the deadline after which a call is overdue', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   isTimeZone,
@@ -64,9 +64,9 @@ describe('a calendar period', () => {
     expect((found.endMs - found.startMs) / HOUR_MS).toBe(hours);
   });
 
-  it('contains its timestamp and ends where the next one begins', () => {
+  it('contains its timestamp and ends where the next one begins', async () => {
     const moments = fc.integer({ min: Date.UTC(2000, 0), max: Date.UTC(2060, 0) });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(...PERIODS),
         fc.constantFrom(...ZONES),
@@ -94,9 +94,9 @@ describe('a calendar period', () => {
     expect([startMs, endMs]).toEqual([Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY]);
   });
 
-  it('uses its maximum possible length as its duration', () => {
+  it('uses its maximum possible length as its duration', async () => {
     const spans = fc.integer({ min: 0, max: 400 * 24 * HOUR_MS });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.record({
           period: fc.constantFrom(...PERIODS.filter((period) => period !== 'Total')),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { hashString } from '../../../core/common/hash-string.ts';
 
@@ -19,9 +19,9 @@ describe('hashString', () => {
     expect(hashString(text)).toBe(hash);
   });
 
-  it('matches a BigInt implementation for any byte string', () => {
+  it('matches a BigInt implementation for any byte string', async () => {
     const bytes = fc.array(fc.nat({ max: 255 })).map((codes) => String.fromCharCode(...codes));
-    fc.assert(fc.property(bytes, (text) => hashString(text) === dumbHash(text)));
+    await fc.assert(fc.property(bytes, (text) => hashString(text) === dumbHash(text)));
   });
 
   it('distinguishes characters that differ only in their high byte', () => {

@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { rememberLast } from '../../../core/common/remember-last.ts';
 
-it('a memoized function returns the same results and reruns only when an argument changes', () => {
+it('a memoized function returns the same results and reruns only when an argument changes', async () => {
   const argumentLists = fc.array(fc.array(fc.constantFrom('a', 'b', undefined), { maxLength: 2 }));
-  fc.assert(
+  await fc.assert(
     fc.property(argumentLists, (lists) => {
       let runs = 0;
       const remembered = rememberLast((...given: unknown[]) => {

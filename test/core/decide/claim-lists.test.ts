@@ -1,6 +1,6 @@
 // Limits on claims that are lists, in one process.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { toBudgetQuestion } from '../../../core/approvals/budget-question.ts';
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
@@ -64,8 +64,8 @@ describe('list claims with random policies and calls', () => {
       .map((group) => [group, override?.[0] === group ? override[1] : amount]);
   }
 
-  it('a call is charged to the buckets of all selected list members or to none of them', () => {
-    fc.assert(
+  it('a call is charged to the buckets of all selected list members or to none of them', async () => {
+    await fc.assert(
       fc.property(limits, history, (written, calls) => {
         const decider = createDecider(written.map(toRule));
         const used = new Map<string, number>();
@@ -82,7 +82,7 @@ describe('list claims with random policies and calls', () => {
     );
   });
 
-  it('joining more groups never turns a denial into an allow, even if the token omits the groups claim', () => {
+  it('joining more groups never turns a denial into an allow, even if the token omits the groups claim', async () => {
     const joined = fc.oneof(
       members.map((more) => (own: string[]) => callOf([...own, ...more])),
       fc
@@ -92,7 +92,7 @@ describe('list claims with random policies and calls', () => {
       fc.constant(() => callOf([], 'omitted')),
     );
     let denials = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(limits, history, members, joined, (written, calls, own, join) => {
         const decider = createDecider(written.map(toRule));
         for (const groups of calls) allows(decider, ...groups);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createRequestCost, createToolCost } from '../../../core/call/cost.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
@@ -163,8 +163,8 @@ describe('a limit on compute time', () => {
     expect(createDecider([strict]).decide(toolRequest({ cost: slow }), 0).kind).toBe('allow');
   });
 
-  it('charges exactly the total run time, in any completion order and between ticks', () => {
-    fc.assert(
+  it('charges exactly the total run time, in any completion order and between ticks', async () => {
+    await fc.assert(
       fc.property(fc.array(anyStep, { maxLength: 60 }), (steps) => {
         const world = new World();
         for (const step of steps) world.do(step);

@@ -1,6 +1,6 @@
 // Checking a request predicts the decision and has no side effects.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { RESERVATION_DEADLINE_MS } from '../../../core/chain/engine.ts';
 import { Decider } from '../../../core/decide/decider.ts';
@@ -133,8 +133,8 @@ function takeBoth(
 }
 
 describe('a dry-run check', () => {
-  it('matches the real decision and has no side effects', () => {
-    fc.assert(
+  it('matches the real decision and has no side effects', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), fc.array(call, { maxLength: 5 }), (steps, looks) => {
         const [looking, reference] = [new Conversation(), new Conversation()];
         for (const next of steps) takeBoth(looking, reference, { next, looks });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Metering } from '../../../core/call/cost.ts';
 import type { Decider } from '../../../core/decide/decider.ts';
@@ -192,8 +192,8 @@ function expectDeadlines(
 }
 
 describe('held calls', () => {
-  it('are served in fair order, ahead of new calls, as soon as capacity allows and never after their deadline', () => {
-    fc.assert(
+  it('are served in fair order, ahead of new calls, as soon as capacity allows and never after their deadline', async () => {
+    await fc.assert(
       fc.property(
         fc.record({ capacity: fc.integer({ min: 20, max: 40 }), limit: fc.integer({ min: 1, max: 60 }) }),
         fc.array(anyStep, { maxLength: 80 }),
@@ -313,8 +313,8 @@ describe('a call is held', () => {
     expect([1, 2, 3].map(() => decider.decide(request(1), 0).kind)).toEqual(['hold', 'hold', 'deny']);
   });
 
-  it('only if it can be served in time, even when queued behind other calls of its session', () => {
-    fc.assert(
+  it('only if it can be served in time, even when queued behind other calls of its session', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 1, max: 10 }), { minLength: 2, maxLength: 30 }),
         fc.record({
@@ -468,7 +468,7 @@ describe('a held call under new policies', () => {
     expect(kinds(decider, 0)).toEqual(['deny']);
   });
 
-  it('never waits beyond its deadline, however the policies change', () => {
+  it('never waits beyond its deadline, however the policies change', async () => {
     const shapes = fc.record({
       capacity: fc.integer({ min: 0, max: 30 }),
       limit: fc.integer({ min: 0, max: 30 }),
@@ -483,7 +483,7 @@ describe('a held call under new policies', () => {
       }),
       { maxLength: 3 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(
           fc.record({ rules: anyRules, elapsedMs: fc.nat({ max: 700 }), amount: fc.nat({ max: 20 }) }),

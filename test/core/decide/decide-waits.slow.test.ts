@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Decider } from '../../../core/decide/decider.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -102,8 +102,8 @@ describe('callers that are denied at the same time', () => {
     left: crowd.left % Math.min(...crowd.amounts),
   }));
 
-  it('are all allowed within 1.25 * N * cost / rate if they retry on time, with no second denial', () => {
-    fc.assert(
+  it('are all allowed within 1.25 * N * cost / rate if they retry on time, with no second denial', async () => {
+    await fc.assert(
       fc.property(allDenied, (crowd) => {
         const journeys = send(crowd, (waitMs) => waitMs);
         expect(mostDenials(journeys)).toBe(1);
@@ -113,8 +113,8 @@ describe('callers that are denied at the same time', () => {
     );
   });
 
-  it('are allowed on time with waits rounded up to seconds if the burst covers one second of refill plus the largest call', () => {
-    fc.assert(
+  it('are allowed on time with waits rounded up to seconds if the burst covers one second of refill plus the largest call', async () => {
+    await fc.assert(
       fc.property(allDenied, (given) => {
         const { shape } = given.rule;
         // The largest call with its spacing and jitter, and one second of refill.
@@ -130,8 +130,8 @@ describe('callers that are denied at the same time', () => {
     );
   });
 
-  it('are allowed on time if they retry up to a tenth of the shortest interval late, for any burst', () => {
-    fc.assert(
+  it('are allowed on time if they retry up to a tenth of the shortest interval late, for any burst', async () => {
+    await fc.assert(
       fc.property(allDenied, (crowd) => {
         const placeMs = msOf(crowd.rule, Math.min(...crowd.amounts));
         const lateMs = Math.min(placeMs / 10 - 1, PROMISE_EXPIRY_MS);
@@ -148,8 +148,8 @@ describe('callers that are denied at the same time', () => {
     );
   });
 
-  it('are allowed on time when calls are briefly held first', () => {
-    fc.assert(
+  it('are allowed on time when calls are briefly held first', async () => {
+    await fc.assert(
       fc.property(allDenied, fc.constantFrom(100, 2_000, 60_000), (given, maxWaitMs) => {
         const crowd = { ...given, rule: withRoomForAll({ ...given.rule, maxWaitMs }, given.amounts) };
         const journeys = send(crowd, (waitMs) => waitMs);
@@ -160,8 +160,8 @@ describe('callers that are denied at the same time', () => {
     );
   });
 
-  it('are denied at most once more, and finish in the same time, if smaller calls use the remaining capacity', () => {
-    fc.assert(
+  it('are denied at most once more, and finish in the same time, if smaller calls use the remaining capacity', async () => {
+    await fc.assert(
       fc.property(anyCrowd, (crowd) => {
         const journeys = send(crowd, (waitMs) => waitMs);
         expect(mostDenials(journeys)).toBeLessThanOrEqual(2);
@@ -179,8 +179,8 @@ describe('callers that are denied at the same time', () => {
     expect(send(crowd, (waitMs) => waitMs).map(({ announcedMs }) => announcedMs)).toEqual([[1, 3], [], [2]]);
   });
 
-  it('keep their retry time if they retry early, without delaying others', () => {
-    fc.assert(
+  it('keep their retry time if they retry early, without delaying others', async () => {
+    await fc.assert(
       fc.property(anyCrowd, fc.array(fc.nat(), { maxLength: 50 }), (crowd, early) => {
         const decider = createDecider([crowd.rule]);
         decider.decide(tokenRequest(crowd.rule.shape.capacity, 1), 0);
@@ -218,8 +218,8 @@ describe('the retry delay in a denial', () => {
     { minLength: 1, maxLength: 3 },
   );
 
-  it('is sufficient when there are no other callers', () => {
-    fc.assert(
+  it('is sufficient when there are no other callers', async () => {
+    await fc.assert(
       fc.property(
         anyRules,
         fc.array(

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Call } from '../../../core/call/call.ts';
 import { RESERVATION_DEADLINE_MS } from '../../../core/chain/engine.ts';
@@ -433,7 +433,7 @@ function expectNothingLeft(moments: readonly Moment[]): void {
 }
 
 describe('a decider', () => {
-  it('decides every call once, keeps reservations until settled, and leaks nothing', () => {
-    fc.assert(fc.property(fc.array(anyMoment, { maxLength: 100 }), expectNothingLeft), { numRuns: 300 });
+  it('decides every call once, keeps reservations until settled, and leaks nothing', async () => {
+    await fc.assert(fc.property(fc.array(anyMoment, { maxLength: 100 }), expectNothingLeft), { numRuns: 300 });
   });
 });

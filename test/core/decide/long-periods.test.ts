@@ -1,6 +1,6 @@
 // Quarterly and yearly budgets, checked against a reference model that uses only period names.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
 import { bucketOfCall } from '../../../core/budgets/budget-name.ts';
@@ -88,7 +88,7 @@ function play(calendar: Calendar, steps: readonly Step[]): void {
 }
 
 describe('a quarterly or yearly budget', () => {
-  it('keeps spending and top-ups across restarts until its period ends', () => {
+  it('keeps spending and top-ups across restarts until its period ends', async () => {
     const calendars = fc.record({
       period: fc.constantFrom('Quarter', 'Year'),
       timeZone: fc.constantFrom('UTC', 'America/New_York', 'Asia/Kathmandu', 'Pacific/Auckland'),
@@ -98,7 +98,7 @@ describe('a quarterly or yearly budget', () => {
       kind: fc.constantFrom('spend', 'spend', 'spend', 'add', 'restart'),
       units: fc.integer({ min: 1, max: LIMIT }),
     });
-    fc.assert(fc.property(calendars, fc.array(steps, { minLength: 20, maxLength: 40 }), play), {
+    await fc.assert(fc.property(calendars, fc.array(steps, { minLength: 20, maxLength: 40 }), play), {
       numRuns: 40,
     });
   });

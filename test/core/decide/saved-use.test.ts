@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { Decider } from '../../../core/decide/decider.ts';
@@ -84,8 +84,8 @@ function checkStop(world: CrashingProcess): void {
 }
 
 describe('persisted usage', () => {
-  it('never exceeds a budget in any period, despite crashes or a full disk', () => {
-    fc.assert(
+  it('never exceeds a budget in any period, despite crashes or a full disk', async () => {
+    await fc.assert(
       fc.property(fc.array(steps, { maxLength: 80 }), (list) => {
         const world = new CrashingProcess([ruleOf('budget', budgetOf(200))]);
         for (const step of list) step(world);
@@ -96,8 +96,8 @@ describe('persisted usage', () => {
     );
   });
 
-  it('survives a crash for a slow-refilling bucket, with an error of at most one save step', () => {
-    fc.assert(
+  it('survives a crash for a slow-refilling bucket, with an error of at most one save step', async () => {
+    await fc.assert(
       fc.property(fc.array(steps, { maxLength: 80 }), (list) => {
         const world = new CrashingProcess([ruleOf('slow', { capacity: 300, limit: 200, windowMs: HOUR_MS })]);
         world.disk.isFull = false;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
 import { Decider } from '../../../core/decide/decider.ts';
@@ -100,8 +100,8 @@ class World {
 }
 
 describe('a limit on sessions', () => {
-  it('allows all calls of active sessions, and new sessions only up to the limit in any window', () => {
-    fc.assert(
+  it('allows all calls of active sessions, and new sessions only up to the limit in any window', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 5 }), anyCalls, (limit, calls) => {
         const world = new World(limit);
         for (const call of calls) world.call(call);

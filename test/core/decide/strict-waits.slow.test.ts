@@ -1,6 +1,6 @@
 // The waits announced by a strict limit that tracks individual calls. Each call's unit is freed one window later.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Decider } from '../../../core/decide/decider.ts';
 import { strictRule } from '../policy/planned-rules.ts';
@@ -60,8 +60,8 @@ describe('callers that a strict limit denies at the same time', () => {
   const mostDenials = (journeys: ReturnType<typeof send>) =>
     Math.max(...journeys.map(({ refusals }) => refusals));
 
-  it('are all allowed at their retry time, with no second denial and no unnecessary delay', () => {
-    fc.assert(
+  it('are all allowed at their retry time, with no second denial and no unnecessary delay', async () => {
+    await fc.assert(
       fc.property(anyCrowd, (crowd) => {
         const journeys = send(crowd, (waitMs) => waitMs);
         expect(mostDenials(journeys)).toBeLessThanOrEqual(1);
@@ -75,8 +75,8 @@ describe('callers that a strict limit denies at the same time', () => {
     );
   });
 
-  it('are all allowed if they retry up to a tenth of an interval late', () => {
-    fc.assert(
+  it('are all allowed if they retry up to a tenth of an interval late', async () => {
+    await fc.assert(
       fc.property(anyCrowd, fc.array(fc.nat({ max: 1_000 }), { minLength: 1 }), (crowd, latePermille) => {
         const lateMs = (0.1 * WINDOW_MS) / crowd.limit;
         const late = (at: number) =>
@@ -103,8 +103,8 @@ function expectToPass(
 }
 
 describe('the retry delay from a strict limit', () => {
-  it('is sufficient for a single caller, even when unsent calls are refunded', () => {
-    fc.assert(
+  it('is sufficient for a single caller, even when unsent calls are refunded', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 10 }),
         fc.array(

@@ -1,6 +1,6 @@
 // Strict limits, from policy to decider: no sliding window is ever charged more than the limit.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LEARNED, STRICT } from '../../../core/call/cost.ts';
 import { UNIT_INDEX } from '../../../core/call/unit.ts';
@@ -166,8 +166,8 @@ function play(rule: LimitRule, steps: readonly Step[], traffic: Traffic): World 
 }
 
 describe('a strict limit', () => {
-  it.each(['Requests', 'ToolCalls'])('is enforced in every window for up to 100 %s', (unit) => {
-    fc.assert(
+  it.each(['Requests', 'ToolCalls'])('is enforced in every window for up to 100 %s', async (unit) => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 100 }), anySteps, (limit, steps) => {
         const { calls, nowMs } = playCounts(strictRule(unit, limit), steps);
         expect(fullestWindow(calls)).toBeLessThanOrEqual(limit);
@@ -177,8 +177,8 @@ describe('a strict limit', () => {
     );
   });
 
-  it('is enforced in every window when it is too large to track requests individually', () => {
-    fc.assert(
+  it('is enforced in every window when it is too large to track requests individually', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 101, max: 130 }), anySteps, (limit, steps) => {
         const { calls, nowMs } = playCounts(strictRule('Requests', limit), steps);
         expect(fullestOfAllWindows(calls, nowMs)).toBeLessThanOrEqual(limit);
@@ -187,8 +187,8 @@ describe('a strict limit', () => {
     );
   });
 
-  it('is enforced in every window for tokens, however much of each reservation is used', () => {
-    fc.assert(
+  it('is enforced in every window for tokens, however much of each reservation is used', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 2, max: 300 }),
         fc.option(fc.integer({ min: 20, max: 99 }), { nil: undefined }),

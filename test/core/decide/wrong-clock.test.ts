@@ -1,6 +1,6 @@
 // Budgets under a wall clock that jumps: in one process, across restarts, and at the owner of shares.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { DAY_MS, HOUR_MS } from '../../../core/common/time-units.ts';
 import { Decider } from '../../../core/decide/decider.ts';
@@ -93,8 +93,8 @@ describe.each([
     expect(spentOn(days)).toEqual(spent);
   });
 
-  it('resets at most two extra times, however the clock jumps', () => {
-    fc.assert(
+  it('resets at most two extra times, however the clock jumps', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 2, max: 30 }), { maxLength: 12 }), (jumps) => {
         const spent = spentOn([0, ...jumps.flatMap((day) => [day, 0])]);
         expect(spent.reduce((sum, units) => sum + units)).toBeLessThanOrEqual(15);

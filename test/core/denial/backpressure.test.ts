@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { KeyPart } from '../../../core/call/call.ts';
 import { MAX_SIGNAL_BYTES, scopeOf, toBackpressure } from '../../../core/denial/backpressure.ts';
@@ -93,8 +93,8 @@ describe('toBackpressure', () => {
     expect(toBackpressure(sampleDenial({ violations }), CONTEXT).policy?.limit).toBe(`${'l'.repeat(252)}~`);
   });
 
-  it('is ASCII JSON of at most 2 KiB whatever the names and numbers are', () => {
-    fc.assert(
+  it('is ASCII JSON of at most 2 KiB whatever the names and numbers are', async () => {
+    await fc.assert(
       fc.property(anyDenial, (denial) => {
         const json = JSON.stringify(toBackpressure(denial, CONTEXT));
         expect(json).toMatch(/^[\x20-\x7e]*$/);
@@ -104,8 +104,8 @@ describe('toBackpressure', () => {
     );
   });
 
-  it('contains only integers', () => {
-    fc.assert(
+  it('contains only integers', async () => {
+    await fc.assert(
       fc.property(anyDenial, (denial) => {
         const { limit, retryAfterMs, attempt } = toBackpressure(denial, { ...CONTEXT, attempt: Number.NaN });
         const { unit: _, ...numbers } = limit ?? { unit: '', none: 0 };

@@ -1,6 +1,6 @@
 // Denials for the tests of signals: one of every kind, and arbitrary ones.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { KEY_PARTS } from '../../../core/call/call.ts';
 import { UNITS, type Unit } from '../../../core/call/unit.ts';
 import { PERIODS } from '../../../core/common/calendar.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Unit } from '../../../core/call/unit.ts';
 import type { DenyClass, Reason, Violation } from '../../../core/denial/denial.ts';
@@ -132,8 +132,8 @@ describe('toMessage', () => {
     }
   });
 
-  it('words a THROTTLED message so that clients that parse it wait long enough and keep retrying', () => {
-    fc.assert(
+  it('words a THROTTLED message so that clients that parse it wait long enough and keep retrying', async () => {
+    await fc.assert(
       fc.property(anyDenial, ({ waitMs, violations }) => {
         const denial = sampleDenial({ waitMs, violations });
         const text = toMessage(denial);

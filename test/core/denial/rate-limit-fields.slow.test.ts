@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseList } from 'structured-headers';
 import { describe, expect, it } from 'vitest';
 import { UNITS } from '../../../core/call/unit.ts';
@@ -70,8 +70,8 @@ describe('toRateLimitFields', () => {
     expect(toRateLimitFields([state]).rateLimit).toBe('"code-review/output";r=0;t=4');
   });
 
-  it('is well-formed for any input and lists limits in the same order in both fields', () => {
-    fc.assert(
+  it('is well-formed for any input and lists limits in the same order in both fields', async () => {
+    await fc.assert(
       fc.property(fc.array(anyLimit, { minLength: 1, maxLength: 8 }), (limits) => {
         const fields = toRateLimitFields(limits.map(({ state }) => state));
         const names = limits.map(({ name }) => name.replace(/[^\x20-\x7e]/g, '?'));

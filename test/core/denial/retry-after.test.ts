@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { announcedWait, classOfWait, toRetryAfter } from '../../../core/denial/retry-after.ts';
 import { anyWaitMs } from './denials.ts';
@@ -20,8 +20,8 @@ describe('toRetryAfter', () => {
     expect(toRetryAfter(waitMs)).toEqual({ seconds, ms });
   });
 
-  it('returns positive integers, and never rounds the wait in seconds down', () => {
-    fc.assert(
+  it('returns positive integers, and never rounds the wait in seconds down', async () => {
+    await fc.assert(
       fc.property(anyWaitMs, (waitMs) => {
         const { seconds, ms } = toRetryAfter(waitMs);
         expect(Number.isSafeInteger(seconds) && seconds >= 1).toBe(true);
@@ -48,8 +48,8 @@ describe('classOfWait', () => {
 });
 
 describe('announcedWait', () => {
-  it('stays within 1 to 5 s for UNAVAILABLE', () => {
-    fc.assert(
+  it('stays within 1 to 5 s for UNAVAILABLE', async () => {
+    await fc.assert(
       fc.property(anyWaitMs, (waitMs) => {
         const wait = announcedWait({ class: 'UNAVAILABLE', waitMs });
         expect(wait?.ms).toBeGreaterThanOrEqual(1000);
@@ -58,8 +58,8 @@ describe('announcedWait', () => {
     );
   });
 
-  it('is never shorter than the wait of a THROTTLED or DEFERRED denial', () => {
-    fc.assert(
+  it('is never shorter than the wait of a THROTTLED or DEFERRED denial', async () => {
+    await fc.assert(
       fc.property(fc.constantFrom('THROTTLED' as const, 'DEFERRED'), anyWaitMs, (denyClass, waitMs) => {
         fc.pre(waitMs < 2e12);
         expect(announcedWait({ class: denyClass, waitMs })?.ms).toBeGreaterThanOrEqual(waitMs);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { TokenEstimate } from '../../../core/call/token-estimate.ts';
 import type { Usage } from '../../../core/call/usage.ts';
@@ -72,8 +72,8 @@ function learnTimes(estimator: Estimator, times: number, call: EstimateInput, us
 }
 
 describe('an estimate, for any training history', () => {
-  test('has finite integer amounts with known <= learned <= strict', () => {
-    fc.assert(
+  test('has finite integer amounts with known <= learned <= strict', async () => {
+    await fc.assert(
       fc.property(histories, calls, (history, call) => {
         const estimate = taught(history).estimate(call);
         for (const amount of amountsOf(estimate)) {
@@ -87,11 +87,11 @@ describe('an estimate, for any training history', () => {
     );
   });
 
-  test('is monotonic in every feature of the body', () => {
+  test('is monotonic in every feature of the body', async () => {
     // PROSE has every feature and nothing else.
     const keys = Object.keys(PROSE) as (keyof InputFeatures)[];
     const more = fc.record(Object.fromEntries(keys.map((key) => [key, fc.nat(5_000)])));
-    fc.assert(
+    await fc.assert(
       fc.property(histories, features, more, (history, small, added) => {
         const estimator = taught(history);
         const large = { ...small };
@@ -107,8 +107,8 @@ describe('an estimate, for any training history', () => {
     );
   });
 
-  test('stays within the documented bound of one token per byte times the largest ratio', () => {
-    fc.assert(
+  test('stays within the documented bound of one token per byte times the largest ratio', async () => {
+    await fc.assert(
       fc.property(histories, features, (history, body) => {
         const call = toCall(body);
         const estimator = taught(history);
@@ -125,8 +125,8 @@ describe('an estimate, for any training history', () => {
     );
   });
 
-  test('depends only on the calls that it learned from', () => {
-    fc.assert(
+  test('depends only on the calls that it learned from', async () => {
+    await fc.assert(
       fc.property(histories, calls, (history, call) => {
         const [one, other] = [taught(history), taught(history)];
         for (let i = 0; i < 5; i++) other.estimate({ ...call, agent: `asked-${i}`, model: `asked-${i}` });
@@ -454,8 +454,8 @@ describe('the estimate for input that a request references but does not contain'
     expect(estimator.estimate(other).learned.input).toBeLessThan(10_000);
   });
 
-  test('can only increase the total estimate', () => {
-    fc.assert(
+  test('can only increase the total estimate', async () => {
+    await fc.assert(
       fc.property(histories, features, fc.nat(3), (history, body, references) => {
         const estimator = taught(
           history.map(([call, used]) => [

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { modelFamily, modelName } from '../../../core/estimate/model-family.ts';
 
@@ -57,9 +57,9 @@ describe('modelFamily', () => {
     expect(modelFamily(model)).toBe(family);
   });
 
-  test('is never empty and never longer than 40 characters', () => {
+  test('is never empty and never longer than 40 characters', async () => {
     const names = fc.oneof(fc.string(), fc.stringMatching(/^[a-z0-9.:@/_-]{0,60}$/));
-    fc.assert(
+    await fc.assert(
       fc.property(names, (model) => {
         expect(modelFamily(model)).toMatch(/^.{1,40}$/su);
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { QuantileSketch, type SketchShape } from '../../../core/estimate/quantile-sketch.ts';
 
@@ -31,8 +31,8 @@ const observations = fc.array(
 );
 
 describe('a quantile', () => {
-  test('matches a decaying reference list, to at most one bucket above', () => {
-    fc.assert(
+  test('matches a decaying reference list, to at most one bucket above', async () => {
+    await fc.assert(
       fc.property(observations, fc.constantFrom(0.5, 0.9, 0.95, 0.99), (list, share) => {
         const sketch = new QuantileSketch(SHAPE);
         for (const { value, weight } of list) sketch.add(value, weight);
@@ -47,12 +47,12 @@ describe('a quantile', () => {
     );
   });
 
-  test('is monotonic and stays within bounds for any input', () => {
+  test('is monotonic and stays within bounds for any input', async () => {
     const hostile = fc.oneof(
       fc.double({ noNaN: true }),
       fc.constantFrom(0, -1, 1e300, Number.POSITIVE_INFINITY),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(hostile, { maxLength: 40 }), (values) => {
         const sketch = new QuantileSketch(SHAPE);
         for (const value of values) sketch.add(value, 1);

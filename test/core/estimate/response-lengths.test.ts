@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MAX_RESPONSE_TOKENS, ResponseLengths } from '../../../core/estimate/response-lengths.ts';
 
@@ -45,8 +45,8 @@ function taught(answers: readonly number[]): ResponseLengths {
 }
 
 describe('the expected response length', () => {
-  it('matches its reference formula for any number of tokens generated so far', () => {
-    fc.assert(
+  it('matches its reference formula for any number of tokens generated so far', async () => {
+    await fc.assert(
       fc.property(fc.array(lengths, { maxLength: 60 }), lengths, (answers, seen) => {
         const plain = new PlainLengths();
         for (const tokens of answers) plain.learn(tokens);
@@ -103,8 +103,8 @@ describe('a quantile', () => {
     }
   });
 
-  it('stays bounded for any training data', () => {
-    fc.assert(
+  it('stays bounded for any training data', async () => {
+    await fc.assert(
       fc.property(
         fc.array(lengths, { maxLength: 60 }),
         fc.double({ min: 0, max: 0.99, noNaN: true }),

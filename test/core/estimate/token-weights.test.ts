@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   createFeatureVector,
@@ -34,8 +34,8 @@ function actualOf(vector: FeatureVector): number {
 }
 
 describe('token weights', () => {
-  test("converge to within 10 % of a linear tokenizer's weights after 200 calls of any mix", () => {
-    fc.assert(
+  test("converge to within 10 % of a linear tokenizer's weights after 200 calls of any mix", async () => {
+    await fc.assert(
       fc.property(fc.array(vectors, { minLength: 200, maxLength: 200 }), (calls) => {
         const weights = new TokenWeights();
         for (const vector of calls) weights.learn(vector, actualOf(vector));
@@ -84,12 +84,12 @@ describe('token weights', () => {
     expect(Math.abs(dot(weights.values, json) / 2_500 - 1)).toBeLessThan(0.03);
   });
 
-  test('stay within their documented bounds, whatever an upstream reports', () => {
+  test('stay within their documented bounds, whatever an upstream reports', async () => {
     const counts = fc.constantFrom(1, 2, 1e6, 1e15, Number.MAX_SAFE_INTEGER);
     const anyVector = fc
       .array(fc.nat(1e9), { minLength: WEIGHT_RULES.length, maxLength: WEIGHT_RULES.length })
       .map((values) => Float64Array.from(values, (value, i) => (i === 4 ? 1 : value)));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(anyVector, counts), { maxLength: 60 }), (calls) => {
         const weights = new TokenWeights();
         for (const [vector, actual] of calls) weights.learn(vector, actual);

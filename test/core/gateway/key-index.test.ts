@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { DAY_MS } from '../../../core/common/time-units.ts';
 import { KeyIndex } from '../../../core/gateway/key-index.ts';
@@ -30,7 +30,7 @@ const NEWEST: readonly KeyRecord[] = [
   { kind: 'agent', agent: 'x', expiresMs: 9 },
 ];
 
-it('the result of merging does not depend on the order', () => {
+it('the result of merging does not depend on the order', async () => {
   const older: KeyRecord[] = [
     { ...TOKEN, issuer: undefined },
     { ...OF_USER, atMs: 50 },
@@ -38,7 +38,7 @@ it('the result of merging does not depend on the order', () => {
   ];
   const all = [...NEWEST, ...older];
   const byName = (records: readonly KeyRecord[]) => new Map(records.map((each) => [nameOf(each), each]));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.shuffledSubarray(all, { minLength: all.length }), (records) => {
       expect(byName(new KeyIndex('default', records).records)).toEqual(byName(NEWEST));
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { coarsenInSteps, weightOf } from '../../../core/history/coarse-sums.ts';
@@ -27,8 +27,8 @@ const many = (count: number, make: (at: number) => Partial<HourSum>): HourSum[] 
   Array.from({ length: count }, (_, at) => sumOf(make(at)));
 
 describe('coarsened totals', () => {
-  it('fit the size limit and preserve hourly totals', () => {
-    fc.assert(
+  it('fit the size limit and preserve hourly totals', async () => {
+    await fc.assert(
       fc.property(sums, fc.integer({ min: 2, max: 100 }), (all, rows) => {
         const kept = coarsen(all, { rows, joinsHours: false });
         expect(weightOf(kept)).toBeLessThanOrEqual(rows);
@@ -37,8 +37,8 @@ describe('coarsened totals', () => {
     );
   });
 
-  it('preserve namespace totals if there is room for one row per namespace', () => {
-    fc.assert(
+  it('preserve namespace totals if there is room for one row per namespace', async () => {
+    await fc.assert(
       fc.property(sums, fc.integer({ min: 3, max: 100 }), (all, rows) => {
         const kept = coarsen(all, { rows, joinsHours: true });
         expect(grouped(kept, ['namespace'])).toEqual(grouped(all, ['namespace']));

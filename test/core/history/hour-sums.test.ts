@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { DIMENSIONS, OTHERS, sumAmounts } from '../../../core/history/hour-sum.ts';
@@ -14,8 +14,8 @@ import {
   sumOf,
 } from '../../lib/history/sums.ts';
 
-it('below the row limit, each hour and combination of names has one row with its total', () => {
-  fc.assert(
+it('below the row limit, each hour and combination of names has one row with its total', async () => {
+  await fc.assert(
     fc.property(fc.array(anySum), (all) => {
       const sums = new HourSums();
       for (const sum of [...all, ...all]) sums.add(sum);
@@ -26,8 +26,8 @@ it('below the row limit, each hour and combination of names has one row with its
   );
 });
 
-it('at the row limit, no amount is lost or moved to another hour, namespace or label', () => {
-  fc.assert(
+it('at the row limit, no amount is lost or moved to another hour, namespace or label', async () => {
+  await fc.assert(
     fc.property(fc.array(anySum, { minLength: 30, maxLength: 200 }), (all) => {
       const sums = new HourSums(4);
       for (const sum of all) sums.add(sum);

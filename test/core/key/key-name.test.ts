@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import { KEY_PARTS } from '../../../core/call/call.ts';
@@ -32,9 +32,9 @@ const anyCall = fc
   .map(createCall);
 
 describe('bucket names', () => {
-  it('map to the same buckets in a later run, so no key is reset', () => {
+  it('map to the same buckets in a later run, so no key is reset', async () => {
     const anyPer = fc.subarray(KEY_PARTS.filter((part) => part !== 'tool'));
-    fc.assert(
+    await fc.assert(
       fc.property(anyPer, fc.array(anyCall, { minLength: 1, maxLength: 30 }), (per, calls) => {
         const rule = createRule({ shape: SHAPE, per });
         const before = createTable([]);

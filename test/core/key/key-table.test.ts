@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { BucketIndex } from '../../../core/bucket/bucket-shape.ts';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
@@ -219,8 +219,8 @@ function expectSwept(world: KeyWorld, rule: LimitRule, open: ReadonlySet<BucketI
 }
 
 describe('a key table', () => {
-  it.each(RULES)("never loosens a key's limit when the key moves to another bucket: $limit", (rule) => {
-    fc.assert(
+  it.each(RULES)("never loosens a key's limit when the key moves to another bucket: $limit", async (rule) => {
+    await fc.assert(
       fc.property(anyBounds, fc.array(anyStep, { maxLength: 120 }), (bounds, steps) =>
         expectNoKeyLaxer(rule, bounds, steps),
       ),
@@ -228,8 +228,8 @@ describe('a key table', () => {
     );
   });
 
-  it('evicts exactly the full buckets that have no open reservation and are not pinned', () => {
-    fc.assert(
+  it('evicts exactly the full buckets that have no open reservation and are not pinned', async () => {
+    await fc.assert(
       fc.property(
         anyBounds,
         fc.array(anyStep, { maxLength: 60 }),

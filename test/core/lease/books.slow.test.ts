@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { HOUR_MS, MINUTE_MS } from '../../../core/common/time-units.ts';
 import { createChoices } from '../../../scripts/corpus/random.ts';
@@ -93,7 +93,7 @@ const DEATHS: Faults = {
 };
 
 /** Injects one to three faults at a time, and reconciles usage after each series. `checkEnd` gets the world at rest. */
-function assertBooks(
+async function assertBooks(
   faults: Faults,
   check: (books: ReturnType<typeof booksOf>[number], story: string) => void,
   checkEnd?: (world: SharedWorld) => void,
@@ -123,7 +123,7 @@ function assertBooks(
     expect(excessOf(rule, world.calls)).toBe(0);
     checkEnd?.(world);
   });
-  fc.assert(property, { numRuns: 8 });
+  await fc.assert(property, { numRuns: 8 });
 }
 
 function assertEquation(world: SharedWorld): void {
@@ -134,24 +134,24 @@ function assertEquation(world: SharedWorld): void {
 }
 
 describe('the invariant used = calls + write-offs', () => {
-  it('is satisfied with no write-offs after handovers and disconnections', () => {
-    assertBooks(
+  it('is satisfied with no write-offs after handovers and disconnections', async () => {
+    await assertBooks(
       GRACEFUL,
       (books, story) => expect(books, story).toMatchObject({ unexplained: 0, writtenOff: 0 }),
       assertEquation,
     );
   });
 
-  it('is satisfied exactly after owner crashes', () => {
-    assertBooks(
+  it('is satisfied exactly after owner crashes', async () => {
+    await assertBooks(
       { ...GRACEFUL, ...CRASHES },
       (books, story) => expect(books, story).toMatchObject({ unexplained: 0 }),
       assertEquation,
     );
   });
 
-  it('is an upper bound after sidecars die, since they may have spent the written-off units', () => {
-    assertBooks({ ...GRACEFUL, ...CRASHES, ...DEATHS }, ({ used, metered, unexplained }, story) => {
+  it('is an upper bound after sidecars die, since they may have spent the written-off units', async () => {
+    await assertBooks({ ...GRACEFUL, ...CRASHES, ...DEATHS }, ({ used, metered, unexplained }, story) => {
       expect(unexplained, story).toBeLessThanOrEqual(0);
       expect(used, story).toBeGreaterThanOrEqual(metered);
     });

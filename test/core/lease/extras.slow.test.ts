@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { type BudgetAction, type BudgetChange, isDone } from '../../../core/budgets/budget-action.ts';
 import { bucketOfCall } from '../../../core/budgets/budget-name.ts';
@@ -62,8 +62,8 @@ class Person {
   }
 }
 
-it('a topped-up budget is never exceeded despite lost messages, crashes and repeated actions', () => {
-  fc.assert(
+it('a topped-up budget is never exceeded despite lost messages, crashes and repeated actions', async () => {
+  await fc.assert(
     fc.property(fc.noShrink(fc.nat()), (seed) => {
       const person = new Person(seed);
       person.expectWithin(runFaultyWorld(RULE, seed, { meddle: (world) => person.meddle(world) }).world);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MINUTE_MS } from '../../../core/common/time-units.ts';
 import { OWNER_TUNING } from '../../../core/lease/owner/tuning.ts';
@@ -20,8 +20,8 @@ const REGRESSION_SEEDS: [number][] = [[62], [314], [366], [815], [895], [1_054],
 
 it.each(
   Object.entries(FAULTY_LIMITS),
-)('%s is never exceeded under message loss, delays, partitions or crashes, and recovers', (_, limit) => {
-  fc.assert(
+)('%s is never exceeded under message loss, delays, partitions or crashes, and recovers', async (_, limit) => {
+  await fc.assert(
     fc.property(fc.noShrink(fc.nat()), (seed) => {
       const isRegression = REGRESSION_SEEDS.some(([each]) => each === seed);
       const { world, rule, story, endCalls } = runFaultyWorld(limit, seed, {

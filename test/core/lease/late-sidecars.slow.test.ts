@@ -1,7 +1,7 @@
 // Lightly used sidecars report late to a new owner. The limit is full at first and drained just before they report, so
 // no spare capacity hides a unit that is released twice. The auditor checks every step.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { HOUR_MS, MINUTE_MS } from '../../../core/common/time-units.ts';
 import { createRate } from './figures.ts';
@@ -45,10 +45,10 @@ it.each([
   [100, 10_000],
   [300, MINUTE_MS],
   [300, 2 * MINUTE_MS],
-])('a rate of %i in %i ms is never exceeded when missing sidecars report late', (limit, windowMs) => {
+])('a rate of %i in %i ms is never exceeded when missing sidecars report late', async (limit, windowMs) => {
   // Under `Closed`, the owner never guesses what missing sidecars have.
   const rule = createRate(limit, windowMs, { failureMode: 'Closed' });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.noShrink(fc.nat()), (seed) => {
       const world = new SharedWorld({ seed, rule, sidecars: ALL.length, faults: NETWORKS[seed % 3] });
       for (const at of ALL) world.keepCalling(at, world.choices.pick([0.05, 0.2, 1]));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
 import { saveStepOf } from '../../../core/key/durable-usage.ts';
@@ -57,7 +57,7 @@ function excessOf(
 }
 
 /** Four seeds that `make fuzz` varies, and three regression seeds. */
-const seeds = [...fc.sample(fc.integer({ min: 100, max: 1e6 }), 4), 15, 21, 27];
+const seeds = [...(await fc.sample(fc.integer({ min: 100, max: 1e6 }), { numRuns: 4 })), 15, 21, 27];
 
 describe('a shared rate enforced through reserve requests', () => {
   it.each(seeds)('is well utilized and never exceeded under network faults (seed %i)', (seed) => {

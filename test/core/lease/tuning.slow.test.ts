@@ -1,7 +1,7 @@
 // Limits must hold for any tuning values. Each owner and each sidecar of a run gets values of its own, as after an
 // upgrade, and the simulation asserts its equations after every step.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { OWNER_TUNING } from '../../../core/lease/owner/tuning.ts';
@@ -27,10 +27,10 @@ function varied<Values extends object>(values: Values, choices: Choices): Values
 }
 
 /** Runs `check` with a few seeds, each with random tuning. `make fuzz` tries others. */
-function forRandomTunings(
+async function forRandomTunings(
   check: (seed: number, tuning: WorldOptions['tuning']) => void,
   regressionSeeds: readonly number[] = [],
-): void {
+): Promise<void> {
   const property = fc.property(fc.noShrink(fc.nat()), (seed) => {
     const choices = createChoices(seed + 1);
     check(seed, {
@@ -38,7 +38,7 @@ function forRandomTunings(
       sidecar: () => varied(SIDECAR_TUNING, choices),
     });
   });
-  fc.assert(property, {
+  await fc.assert(property, {
     numRuns: Number(process.env.TUNINGS ?? 3) + regressionSeeds.length,
     examples: regressionSeeds.map((seed): [number] => [seed]),
   });
@@ -48,8 +48,8 @@ function forRandomTunings(
 const WHOLE_RATE_ON_FAST_CLOCK = 3;
 
 describe('with random tuning parameters and faults', () => {
-  it.each(Object.entries(FAULTY_LIMITS))('%s is not exceeded', (_, limit) => {
-    forRandomTunings(
+  it.each(Object.entries(FAULTY_LIMITS))('%s is not exceeded', async (_, limit) => {
+    await forRandomTunings(
       (seed, tuning) => {
         const { world, rule, story } = runFaultyWorld(limit, seed, { tuning });
         expect(allowedOf(world.calls).length).toBeGreaterThan(0);
@@ -59,15 +59,15 @@ describe('with random tuning parameters and faults', () => {
     );
   });
 
-  it('a concurrency limit is not exceeded', () => {
-    forRandomTunings((seed, tuning) => {
+  it('a concurrency limit is not exceeded', async () => {
+    await forRandomTunings((seed, tuning) => {
       const { world, max, deaths } = runFaultySlots(seed, { tuning });
       expect(mostAtOnce(world.calls, deaths)).toBeLessThanOrEqual(max);
     });
   });
 
-  it('a multi-cluster budget is not exceeded in any period', () => {
-    forRandomTunings((seed, tuning) => {
+  it('a multi-cluster budget is not exceeded in any period', async () => {
+    await forRandomTunings((seed, tuning) => {
       const { world, rule } = runFaultyClusters(seed, { tuning });
       // A grant that is in transit when a period ends belongs to that period.
       const periods = Map.groupBy(
@@ -78,8 +78,8 @@ describe('with random tuning parameters and faults', () => {
     });
   });
 
-  it('a contended rate, which is served in rounds, is not exceeded', () => {
-    forRandomTunings((seed, tuning) => {
+  it('a contended rate, which is served in rounds, is not exceeded', async () => {
+    await forRandomTunings((seed, tuning) => {
       const rule = createRate(300, 1_000, { failureMode: 'Closed' });
       const world = new SharedWorld({
         seed,

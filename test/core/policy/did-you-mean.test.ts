@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { UNITS } from '../../../core/call/unit.ts';
 import { didYouMean, editDistance } from '../../../core/policy/did-you-mean.ts';
@@ -19,11 +19,11 @@ function referenceDistance(a: string, b: string): number {
 }
 
 describe('editDistance', () => {
-  it('matches the recursive definition for every pair of words', () => {
+  it('matches the recursive definition for every pair of words', async () => {
     const word = fc
       .array(fc.constantFrom('a', 'b', 'c'), { maxLength: 5 })
       .map((letters) => letters.join(''));
-    fc.assert(fc.property(word, word, (a, b) => editDistance(a, b) === referenceDistance(a, b)));
+    await fc.assert(fc.property(word, word, (a, b) => editDistance(a, b) === referenceDistance(a, b)));
   });
 });
 

@@ -1,6 +1,6 @@
 // Randomly mutated policies: roughly the right shape, but mostly invalid.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { writtenPolicies } from './written-policies.ts';
 
 /** Drops undefined fields, as JSON does. */

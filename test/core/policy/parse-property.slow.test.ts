@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { renderJsonSchema } from '../../../core/policy/json-schema.ts';
 import { parsePolicies, parsePolicy } from '../../../core/policy/parse.ts';
@@ -24,8 +24,8 @@ function isExplained({ path, value, message }: PolicyProblem): boolean {
 }
 
 describe('parsePolicy', () => {
-  it('returns the same result for equivalent spellings of a valid policy', () => {
-    fc.assert(
+  it('returns the same result for equivalent spellings of a valid policy', async () => {
+    await fc.assert(
       fc.property(writtenPolicies, fc.boolean(), ({ raw, meant }, asJson) => {
         const parsed = parsePolicy(asJson ? toJson(raw) : raw);
         expect(parsed.kind === 'valid' ? parsed.policy : parsed).toStrictEqual(meant);
@@ -34,8 +34,8 @@ describe('parsePolicy', () => {
     );
   });
 
-  it('rejects a match only when no call can satisfy it', () => {
-    fc.assert(
+  it('rejects a match only when no call can satisfy it', async () => {
+    await fc.assert(
       fc.property(units, matches, (unit, match) => {
         const bound = unit === 'Concurrency' ? { rates: undefined, max: 5 } : {};
         const parsed = parsePolicy(withLimit({ unit, match, ...bound }));
@@ -45,9 +45,9 @@ describe('parsePolicy', () => {
     );
   });
 
-  it('either accepts a mutated policy or explains every error that it reports', () => {
+  it('either accepts a mutated policy or explains every error that it reports', async () => {
     let invalid = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(mutants, (document) => {
         const parsed = parsePolicy(document);
         if (parsed.kind === 'valid') return;
@@ -60,9 +60,9 @@ describe('parsePolicy', () => {
     expect(invalid).toBeGreaterThan(100);
   });
 
-  it('accepts nothing that the published JSON Schema rejects', () => {
+  it('accepts nothing that the published JSON Schema rejects', async () => {
     let rejectedBySchema = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(
           mutants,
@@ -79,8 +79,8 @@ describe('parsePolicy', () => {
     expect(rejectedBySchema).toBeGreaterThan(100);
   });
 
-  it('reports an unknown field once, at its exact path', () => {
-    fc.assert(
+  it('reports an unknown field once, at its exact path', async () => {
+    await fc.assert(
       fc.property(writtenPolicies, fc.nat(), ({ raw }, at) => {
         const document = toJson(raw);
         const maps = placesIn(document)
@@ -102,7 +102,7 @@ describe('parsePolicy', () => {
     );
   });
 
-  it('never throws, whatever it is given', () => {
+  it('never throws, whatever it is given', async () => {
     const anything = fc.anything({
       withBigInt: true,
       withDate: true,
@@ -113,7 +113,7 @@ describe('parsePolicy', () => {
       withSparseArray: true,
       withTypedArray: true,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(
           anything,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { invalid } from '../../../core/policy/finding.ts';
 import { formatPath, shortJson, toProblems } from '../../../core/policy/problem.ts';
@@ -18,17 +18,17 @@ describe('formatPath', () => {
 });
 
 describe('shortJson', () => {
-  it('returns the full JSON if it fits', () => {
+  it('returns the full JSON if it fits', async () => {
     const fits = fc.jsonValue().filter((value) => JSON.stringify(value).length <= 80);
-    fc.assert(fc.property(fits, (value) => shortJson(value) === JSON.stringify(value)));
+    await fc.assert(fc.property(fits, (value) => shortJson(value) === JSON.stringify(value)));
   });
 
-  it('truncates longer JSON to 80 characters, including an ellipsis', () => {
+  it('truncates longer JSON to 80 characters, including an ellipsis', async () => {
     const pair = fc.tuple(
       fc.jsonValue(),
       fc.string({ unit: fc.constantFrom('a', '"', 'é'), minLength: 80, maxLength: 200 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(pair, (value) => {
         const whole = JSON.stringify(value);
         expect(shortJson(value)).toBe(`${whole.slice(0, 79)}…`);

@@ -1,6 +1,6 @@
 // Generates valid policy documents, each with its expected parsed policy.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { KEY_PARTS } from '../../../core/call/call.ts';
 import type { Unit } from '../../../core/call/unit.ts';
 import type { Bound, FailureMode, Limit, Mode, Policy, Rate } from '../../../core/policy/policy.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Usage } from '../../../core/call/usage.ts';
 import { billMicros, costMicros } from '../../../core/prices/bill.ts';
@@ -55,9 +55,9 @@ function exactMicros(rates: Price, used: Usage): bigint {
 }
 
 describe('costMicros', () => {
-  test('is exact for every count and price, and saturates at the maximum safe integer', () => {
+  test('is exact for every count and price, and saturates at the maximum safe integer', async () => {
     const most = BigInt(Number.MAX_SAFE_INTEGER);
-    fc.assert(
+    await fc.assert(
       fc.property(price, usage, (rates, used) => {
         const exact = exactMicros(rates, used);
         expect(BigInt(costMicros(rates, used))).toBe(exact > most ? most : exact);
@@ -125,10 +125,10 @@ describe('costMicros', () => {
     expect(costMicros(DEAR, { ...NONE, ...part })).toBe(micros);
   });
 
-  test('rounds up by at most one micro-dollar per call, and never rounds down', () => {
+  test('rounds up by at most one micro-dollar per call, and never rounds down', async () => {
     const rates = { ...PLAIN_PRICE, inputMicrosPerMTok: 150_000 };
     const cost = (inputTokens: number): number => costMicros(rates, { ...NONE, inputTokens });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.nat(100_000), { minLength: 1, maxLength: 20 }), (inputs) => {
         const apart = inputs.reduce((sum, input) => sum + cost(input), 0);
         const together = cost(inputs.reduce((sum, input) => sum + input, 0));

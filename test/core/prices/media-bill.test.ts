@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Usage } from '../../../core/call/usage.ts';
 import { billMicros, costMicros } from '../../../core/prices/bill.ts';
@@ -41,7 +41,7 @@ describe('audio and image tokens', () => {
     );
   });
 
-  test('never cost more than a strict limit reserved', () => {
+  test('never cost more than a strict limit reserved', async () => {
     const count = fc.nat(100_000);
     const models = fc.constantFrom(
       ...LIST.names()
@@ -63,7 +63,7 @@ describe('audio and image tokens', () => {
         spendOf(price, estimate, { hasMediaInput: true }).strict,
       );
     };
-    fc.assert(fc.property(models, media, count, count, holds));
+    await fc.assert(fc.property(models, media, count, count, holds));
   });
 });
 

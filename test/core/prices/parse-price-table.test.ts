@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { parsePriceTable as parse } from '../../../core/prices/parse-price-table.ts';
 import type { Price } from '../../../core/prices/price.ts';
@@ -108,8 +108,8 @@ describe('a valid price table', () => {
     expect(parsePriceTable({ date: DATE, models: {} }).kind).toBe('valid');
   });
 
-  test('reads every price with up to six decimals exactly', () => {
-    fc.assert(
+  test('reads every price with up to six decimals exactly', async () => {
+    await fc.assert(
       fc.property(
         fc.nat(999_999),
         fc.integer({ min: 0, max: 6 }),
@@ -199,8 +199,8 @@ describe('validation of an invalid price table', () => {
     ]);
   });
 
-  test('never throws, and truncates long values', () => {
-    fc.assert(
+  test('never throws, and truncates long values', async () => {
+    await fc.assert(
       fc.property(fc.anything(), (raw) => {
         const parsed = parsePriceTable(raw);
         if (parsed.kind === 'valid') return;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { FairnessSubject } from '../../../core/call/subject.ts';
 import { FairQueue, MAX_RESTING, type QueuePosition } from '../../../core/queue/fair-queue.ts';
@@ -102,12 +102,12 @@ describe('a fair queue', () => {
     expect(served / 3_000 / share).toBeLessThan(1.2);
   });
 
-  it('estimates the cost queued ahead of a new call to within one call per party', () => {
+  it('estimates the cost queued ahead of a new call to within one call per party', async () => {
     const anyCaller = fc.nat({ max: 4 }).map((at) => caller(`p${at}`, { weight: 2 ** at }));
     const anyBatches = fc.array(fc.tuple(anyCaller, fc.integer({ min: 1, max: 40 }), fc.nat({ max: 20 })), {
       maxLength: 8,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(anyBatches, anyCaller, (batches, by) => {
         const line = new Line();
         for (const [each, count, served] of batches) {
@@ -145,13 +145,13 @@ describe('a fair queue', () => {
 });
 
 describe('TagTree', () => {
-  it('matches a reference list for the minimum, prefix queries and suffix sums', () => {
+  it('matches a reference list for the minimum, prefix queries and suffix sums', async () => {
     const small = fc.nat({ max: 20 });
     const anyTags = fc.array(fc.record({ at: small, weight: small, extra: small, stays: fc.boolean() }), {
       maxLength: 50,
       size: 'max',
     });
-    fc.assert(
+    await fc.assert(
       fc.property(anyTags, small, (given, point) => {
         const tree = new TagTree<number>();
         const all = given.map((each, order) => ({

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type HeldCall, HoldQueue } from '../../../core/queue/hold-queue.ts';
 import { costOf, createCall } from '../sample-rules.ts';
@@ -86,8 +86,8 @@ describe('a queue of held calls', () => {
     expect(served).toEqual([modest, returning, ...greedy]);
   });
 
-  it('orders calls by start-time fair queueing', () => {
-    fc.assert(fc.property(fc.array(anyStep, { maxLength: 60 }), expectFairOrder), { numRuns: 500 });
+  it('orders calls by start-time fair queueing', async () => {
+    await fc.assert(fc.property(fc.array(anyStep, { maxLength: 60 }), expectFairOrder), { numRuns: 500 });
   });
 
   it('alternates between a subject with many calls and one with a single call', () => {
@@ -167,8 +167,8 @@ describe('a queue of held calls', () => {
     expect([queue.rows(), queue.nextWakeMs()]).toEqual([[], Number.POSITIVE_INFINITY]);
   });
 
-  it('returns exactly the expired calls and schedules a wake-up by the next deadline', () => {
-    fc.assert(
+  it('returns exactly the expired calls and schedules a wake-up by the next deadline', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.record({ deadlineMs: fc.nat({ max: 100 }), leaves: fc.boolean() }), { maxLength: 30 }),
         (calls) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { WindowRoom } from '../../../core/bucket/window-room.ts';
 import {
@@ -162,7 +162,7 @@ describe('a flood of denied callers', () => {
   /** Caller numbers of 0 and below get no jitter. Each number is a distinct caller. */
   const newCall = (n: number, amount: number, emptyAtMs: number) => want(-n * 2 ** 32, amount, emptyAtMs);
 
-  it('is scheduled after all existing retries, however often those callers retry', () => {
+  it('is scheduled after all existing retries, however often those callers retry', async () => {
     // A bucket that refills one unit a millisecond and holds ten: all promises become due during the flood.
     const SMALL_MS = 10;
     const smallWant = (n: number, amount: number, emptyAtMs: number) => {
@@ -181,7 +181,7 @@ describe('a flood of denied callers', () => {
       emptyAtMs: fc.constantFrom(0, 7, 2_000),
       amount: fc.integer({ min: 1, max: 5 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(anyAsk, { minLength: 2, maxLength: 10 }), (asks) => {
         const line = new RetryQueue();
         const promised = Array.from({ length: MAX_PROMISES }, (_, n) => {

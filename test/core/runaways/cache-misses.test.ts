@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Usage } from '../../../core/call/usage.ts';
 import { FREE, type Price } from '../../../core/prices/price.ts';
@@ -121,12 +121,12 @@ it('the larger of two similar conversations does not cause false cache misses in
   expect(losses.filter(Boolean)).toEqual([]);
 });
 
-it('the reported loss never exceeds the price difference between uncached input and cache reads', () => {
+it('the reported loss never exceeds the price difference between uncached input and cache reads', async () => {
   const turn = fc.tuple(fc.nat(200_000), fc.nat(100)).map(([tokens, percent]) => ({
     tokens,
     read: Math.floor((tokens * percent) / 100),
   }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(turn, { maxLength: 40, size: 'max' }), (turns) => {
       const most = turns.reduce((sum, { tokens, read }) => sum + Math.ceil(2.7 * (tokens - read)), 0);
       expect(lost(turns)).toBeLessThanOrEqual(most);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { toMessage } from '../../../core/denial/message.ts';
 import { parsePolicy } from '../../../core/policy/parse.ts';
@@ -76,8 +76,8 @@ describe('stop actions', () => {
     lastsMs: fc.constantFrom(1_000, 4_000, Number.POSITIVE_INFINITY),
   });
 
-  it("keep each target's latest stop unless it was lifted or has expired", () => {
-    fc.assert(
+  it("keep each target's latest stop unless it was lifted or has expired", async () => {
+    await fc.assert(
       fc.property(fc.array(drawn), (all) => {
         const last = new Map<StopTarget, StopAction>();
         let stops: StopAction[] = [];

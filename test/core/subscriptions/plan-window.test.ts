@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import {
   isPlausible,
@@ -28,8 +28,8 @@ it.each([
   expect(windowName({ lengthMs: minutes * 60_000 })).toBe(name);
 });
 
-it('parallel calls leave the highest reading, in whatever order their responses arrive', () => {
-  fc.assert(
+it('parallel calls leave the highest reading, in whatever order their responses arrive', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(100), { minLength: 1 }), (percents) => {
       const merged = percents.reduce<ReadWindow[]>(
         (known, each, at) => mergeReading(known, [windowOf(each)], { sentMs: 0, wallMs: at }),

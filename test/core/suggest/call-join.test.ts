@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CallJoin, type JoinBounds, type JoinedCall } from '../../../core/suggest/call-join.ts';
 import { observed } from './observed.ts';
@@ -77,13 +77,13 @@ describe('logged calls', () => {
     ]);
   });
 
-  it('have the same concurrency as a brute-force interval count', () => {
+  it('have the same concurrency as a brute-force interval count', async () => {
     const span = fc.record({
       from: fc.nat(40),
       length: fc.integer({ min: 1, max: 20 }),
       user: fc.constantFrom('ann', 'bob'),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(span, { maxLength: 40 }), (spans) => {
         const sorted = spans.toSorted((a, b) => a.from - b.from);
         const expected = sorted.map((call, at) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { VECTOR_UNITS } from '../../../core/call/unit.ts';
 import { parseAmount } from '../../../core/policy/value/amount.ts';
@@ -19,8 +19,8 @@ describe('a readable amount', () => {
     expect(roundUp(amount)).toBe(readable);
   });
 
-  it('rounds up by at most a tenth and is idempotent', () => {
-    fc.assert(
+  it('rounds up by at most a tenth and is idempotent', async () => {
+    await fc.assert(
       fc.property(fc.double({ min: 1, max: 1e14, noNaN: true }), (amount) => {
         const readable = roundUp(amount);
         expect(readable).toBeGreaterThanOrEqual(amount);
@@ -30,9 +30,9 @@ describe('a readable amount', () => {
     );
   });
 
-  it('round-trips through the policy parser', () => {
+  it('round-trips through the policy parser', async () => {
     const units = VECTOR_UNITS.filter((unit) => unit !== 'ComputeSeconds');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...units), fc.integer({ min: 0, max: 1e15 }), (unit, steps) => {
         // A policy has at most twelve digits before the k, M or G.
         fc.pre(unit === 'USD' || steps < 1e12 || steps % 1_000 === 0);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { UNIT_INDEX } from '../../../core/call/unit.ts';
 import { WindowSums, type WindowUsage } from '../../../core/suggest/usage-profile.ts';
@@ -15,7 +15,7 @@ function createSums(windowMs: number, maxKeys = 1_000): { sums: WindowSums; take
 }
 
 describe('sums over windows', () => {
-  it('match a brute-force sum per window, or the maximum for concurrency', () => {
+  it('match a brute-force sum per window, or the maximum for concurrency', async () => {
     const calls = fc.array(
       fc.record({
         atMs: fc.nat(100),
@@ -24,7 +24,7 @@ describe('sums over windows', () => {
         atOnce: fc.nat(5),
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(calls, (unsorted) => {
         const sorted = unsorted.toSorted((a, b) => a.atMs - b.atMs);
         const { sums, taken } = createSums(10);

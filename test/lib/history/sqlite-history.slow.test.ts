@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
 import { DAY_MS, HOUR_MS } from '../../../core/common/time-units.ts';
 import { DIMENSIONS, type HourSum, MEASURES, OTHERS, sumAmounts } from '../../../core/history/hour-sum.ts';
@@ -31,7 +31,7 @@ it('every query matches the reference model', async () => {
   const history = open();
   const added: HourSum[] = [];
   await fc.assert(
-    fc.asyncProperty(fc.array(anySum), anyQuery, async (sums, query) => {
+    fc.property(fc.array(anySum), anyQuery, async (sums, query) => {
       await history.add(sums);
       added.push(...sums);
       expect(sorted(await history.query(query))).toEqual(sorted(answerOf(added, query)));
@@ -111,9 +111,7 @@ it('compacts older days before dropping the hourly detail of the last two days',
 
 it("bounds the row count however many distinct names are recorded, and preserves each namespace's total", async () => {
   const history = open(undefined, 50);
-  const sums = fc
-    .sample(anySum, { numRuns: 2_000, seed: 1 })
-    .map((sum) => ({ ...sum, model: 'm', upstream: 'u', labels: '' }));
+  const sums = (await fc.sample(anySum, { numRuns: 2_000, seed: 1 })).map((sum) => ({ ...sum, model: 'm', upstream: 'u', labels: '' }));
   for (let at = 0; at < sums.length; at += 200) await history.add(sums.slice(at, at + 200));
   const query = { ...EVER, by: ['namespace'] } as const;
   expect((await history.query(ALL)).length).toBeLessThanOrEqual(50);

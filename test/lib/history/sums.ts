@@ -1,6 +1,6 @@
 // Sample hourly totals for the usage history tests, and a reference model for history queries.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { DAY_MS, HOUR_MS } from '../../../core/common/time-units.ts';
 import { toColumns } from '../../../core/history/custom-columns.ts';
 import { DIMENSIONS, type HourSum, NO_AMOUNTS, sumAmounts } from '../../../core/history/hour-sum.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
 
@@ -19,11 +19,11 @@ describe('toPrintable', () => {
     expect(toPrintable(text, max)).toBe(becomes);
   });
 
-  it('returns a well-formed, bounded, single-line string for any input', () => {
+  it('returns a well-formed, bounded, single-line string for any input', async () => {
     const anyText = fc
       .array(fc.integer({ min: 0, max: 0xffff }), { maxLength: 200, size: 'max' })
       .map((units) => String.fromCharCode(...units));
-    fc.assert(
+    await fc.assert(
       fc.property(anyText, fc.integer({ min: 1, max: 40 }), (text, max) => {
         const printable = toPrintable(text, max);
         expect(printable.length).toBeLessThanOrEqual(max);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SeriesTable } from '../../../lib/runtime/telemetry.ts';
 
@@ -47,14 +47,14 @@ describe('the metric series table', () => {
     expect(table.entries()[0]?.labels.limit).toHaveLength(128);
   });
 
-  it('matches a reference map for any input', () => {
+  it('matches a reference map for any input', async () => {
     const value = fc.integer({ min: 0, max: 7 }).map((n) => `v${n}`);
     const record = fc.record({
       policy: value,
       outcome: fc.constantFrom('allow' as const, 'deny' as const),
       limit: value,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(record, { maxLength: 80, size: 'max' }),
         fc.integer({ min: 0, max: 20 }),

@@ -1,5 +1,5 @@
 import { inspect } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Secret } from '../../../lib/runtime/secret.ts';
 import * as parsers from '../../../lib/runtime/setting-parsers.ts';
@@ -78,10 +78,10 @@ describe('a setting parser', () => {
     if (parsed.kind === 'invalid') expect(parsed.problem).toMatch(/^(is|must be|contains) /);
   });
 
-  it('never throws on any input', () => {
+  it('never throws on any input', async () => {
     const anyText = fc.array(fc.integer({ min: 0, max: 0xff })).map((units) => String.fromCharCode(...units));
     const all = [...new Set([...VALID, ...INVALID].map(({ parser }) => parser))];
-    fc.assert(
+    await fc.assert(
       fc.property(anyText, (text) => {
         return all.every((parser) => ['valid', 'invalid'].includes(parser.parse(text).kind));
       }),

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { HistogramSeries } from '../../../lib/runtime/metric-snapshot.ts';
 import { createTelemetry } from '../../../lib/runtime/telemetry.ts';
@@ -193,10 +193,10 @@ describe('metric instruments', () => {
     expect(series.sum).toBe(0);
   });
 
-  it('a histogram counts each value in the lowest bucket that contains it', () => {
+  it('a histogram counts each value in the lowest bucket that contains it', async () => {
     const bounds = fc.uniqueArray(fc.integer({ min: -100, max: 100 }), { minLength: 1, maxLength: 12 });
     const values = fc.array(fc.integer({ min: -120, max: 120 }), { maxLength: 50 });
-    fc.assert(
+    await fc.assert(
       fc.property(bounds, values, (unsorted, recorded) => {
         const sorted = unsorted.toSorted((a, b) => a - b);
         const series = new HistogramSeries(sorted);

@@ -1,6 +1,6 @@
 // Generators for the core messages that sidecars and owners send.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { createModelCost, createRequestCost } from '../../../core/call/cost.ts';
 import { VECTOR_LENGTH } from '../../../core/call/unit.ts';
 import { DENY_CLASSES, REASONS } from '../../../core/denial/denial.ts';

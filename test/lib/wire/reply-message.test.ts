@@ -1,13 +1,13 @@
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { readReply, toReplyMessage } from '../../../lib/wire/reply-message.ts';
 import { ShardReplySchema } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import { replies } from './message-samples.ts';
 
 describe('a reply', () => {
-  it('round-trips through encoding', () => {
-    fc.assert(
+  it('round-trips through encoding', async () => {
+    await fc.assert(
       fc.property(replies, (reply) => {
         const bytes = toBinary(ShardReplySchema, toReplyMessage(reply));
         expect(readReply(fromBinary(ShardReplySchema, bytes))).toEqual(reply);
@@ -15,8 +15,8 @@ describe('a reply', () => {
     );
   });
 
-  it('always sets `spreads`, without which a sidecar of 0.7 drops its shares', () => {
-    fc.assert(fc.property(replies, (reply) => toReplyMessage(reply).spreads));
+  it('always sets `spreads`, without which a sidecar of 0.7 drops its shares', async () => {
+    await fc.assert(fc.property(replies, (reply) => toReplyMessage(reply).spreads));
   });
 
   it('is decoded as a denial even if its reason is from a newer version', () => {

@@ -1,5 +1,5 @@
 import { create, fromBinary, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createModelCost, PROMPT } from '../../../core/call/cost.ts';
 import {
@@ -22,14 +22,14 @@ function overWire(report: SidecarReport): SidecarReport {
   return readReport(fromBinary(ShardReportSchema, toBinary(ShardReportSchema, toReportMessage(report))));
 }
 
-const [sample] = fc.sample(
+const [sample] = (await fc.sample(
   reports.filter(({ reserveRequests: asks, ends }) => asks.length > 0 && ends.length > 0),
   { numRuns: 1, seed: 1 },
-) as [SidecarReport];
+)) as [SidecarReport];
 
 describe('a report', () => {
-  it('round-trips through encoding', () => {
-    fc.assert(
+  it('round-trips through encoding', async () => {
+    await fc.assert(
       fc.property(reports, (report) => {
         expect(overWire(report)).toEqual(report);
       }),

@@ -1,6 +1,6 @@
 // Injection properties that hold for any pod.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { allUpstreams } from '../../../cli/local-sidecar/environment.ts';
 import { injectSidecar, UNGOVERNED } from '../../../operator/inject/injection.ts';
@@ -113,16 +113,16 @@ function destination(env: Record<string, string>, variable: string): string {
 }
 
 describe('for every pod', () => {
-  it('a second injection changes nothing', () => {
-    fc.assert(
+  it('a second injection changes nothing', async () => {
+    await fc.assert(
       fc.property(pods, (pod) => {
         expect(injectSidecar(injected(pod), PLACE, SETTINGS).kind).toBe('skipped');
       }),
     );
   });
 
-  it('only the documented variables and annotations change', () => {
-    fc.assert(
+  it('only the documented variables and annotations change', async () => {
+    await fc.assert(
       fc.property(pods, (pod) => {
         const after = injected(pod);
         const theirs = (list: readonly EnvVariable[] | null | undefined): EnvVariable[] =>
@@ -152,9 +152,9 @@ describe('for every pod', () => {
   it.each([
     ['an injection', injected],
     ['an update', updated],
-  ])('after %s, calls reach their original upstream, regardless of ConfigMaps and Secrets', (_, change) => {
+  ])('after %s, calls reach their original upstream, regardless of ConfigMaps and Secrets', async (_, change) => {
     let led = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(pods, data, (pod, cluster) => {
         const after = change(pod);
         const sidecar = environmentOf(after.spec.initContainers?.[0] as Container, cluster);

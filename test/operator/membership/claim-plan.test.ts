@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { preferredOwner, SHARDS } from '../../../core/lease/protocol/shard.ts';
 import {
@@ -107,8 +107,8 @@ describe('replicas that follow their plans', () => {
     { maxLength: 60 },
   );
 
-  it('converge on one owner per shard once membership is stable, despite stale reads', () => {
-    fc.assert(
+  it('converge on one owner per shard once membership is stable, despite stale reads', async () => {
+    await fc.assert(
       fc.property(steps, (history) => {
         const world = new ClaimWorld();
         for (const { who, does } of history) world.step(who, does);

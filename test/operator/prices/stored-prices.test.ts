@@ -26,7 +26,7 @@ async function startFetching(body: string | number) {
   onTestFinished(() => store.close());
   const logged: string[] = [];
   const note = (message: string, fields?: LogFields) =>
-    void logged.push(`${message} ${fields?.name ?? (fields?.error as Error).message}`);
+    void logged.push(`${message} ${fields?.name ?? (fields?.error as Error | undefined)?.message}`);
   const log = { ...SILENT, info: note, warn: note };
   const keeper = new StoredPrices({ store, clock, log });
   return {

@@ -1,6 +1,6 @@
 // Any tampering with the registry's audit log is detected.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { readAuditLog, verifyAuditLog } from '../../../operator/registry/audit-log.ts';
 import { readDocuments } from '../../../operator/registry/policy-document.ts';
@@ -94,7 +94,7 @@ describe('the registry audit log', () => {
       selector: ([name]) => name,
     });
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(limits, { minLength: 1, maxLength: 6 }),
         fc.nat(),
         fc.nat(),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CLEAN_ID } from '../../../core/call/call.ts';
 import { routeCard } from '../../../sidecar/a2a/card.ts';
@@ -20,13 +20,13 @@ const or = <T>(usual: fc.Arbitrary<T>) =>
   fc.oneof({ arbitrary: usual, weight: 4 }, fc.jsonValue({ maxDepth: 2 }));
 const some = (fields: Record<string, fc.Arbitrary<unknown>>) => or(fc.record(fields, { requiredKeys: [] }));
 
-test('the denial of any A2A JSON-RPC request is valid JSON of at most 2 KiB', () => {
+test('the denial of any A2A JSON-RPC request is valid JSON of at most 2 KiB', async () => {
   const body = some({
     id: or(anyText),
     method: or(fc.constantFrom('SendMessage', 'tasks/get', 'constructor')),
     params: some({ tenant: or(anyText), message: some({ contextId: or(anyText) }) }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(body, (value) => {
       const head = { method: 'POST', path: '/', query: '', version: undefined };
       const json = readJson(Buffer.from(JSON.stringify(value)));
@@ -40,11 +40,11 @@ test('the denial of any A2A JSON-RPC request is valid JSON of at most 2 KiB', ()
   );
 });
 
-test('a path that ends in a message method is never treated as a read request', () => {
+test('a path that ends in a message method is never treated as a read request', async () => {
   const path = fc.string({
     unit: fc.constantFrom('/tasks', '/a', ':cancel', '/message:send', '/MESSAGE%3Astream', '/'),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(path, (text) => {
       const request = readRestRequest({ method: 'POST', path: text, query: '', version: '1.0' });
       expect(request?.operation === 'send').toBe(/(send|stream)\/?$/.test(text));
@@ -53,7 +53,7 @@ test('a path that ends in a message method is never treated as a read request', 
   );
 });
 
-test('a stream yields the same task updates however it is chunked, and the ids are URL-safe', () => {
+test('a stream yields the same task updates however it is chunked, and the ids are URL-safe', async () => {
   const task = some({
     id: or(anyText),
     status: some({ state: or(fc.constantFrom('working', 'TASK_STATE_CANCELLED')) }),
@@ -63,7 +63,7 @@ test('a stream yields the same task updates however it is chunked, and the ids a
     some({ task }),
     some({ result: some({ statusUpdate: task }), error: some({}) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(event), fc.integer({ min: 1, max: 50 }), (events, size) => {
       const seen: A2aUpdate[] = [];
       const head = { status: 200, reason: '', fields: ['content-type', 'text/event-stream'] };
@@ -77,7 +77,7 @@ test('a stream yields the same task updates however it is chunked, and the ids a
   );
 });
 
-test('no interface in a rewritten agent card bypasses the sidecar', () => {
+test('no interface in a rewritten agent card bypasses the sidecar', async () => {
   const url = or(fc.constantFrom('http://near', 'http://far'));
   const binding = or(fc.constantFrom('JSONRPC', 'HTTP+JSON', 'GRPC'));
   const list = or(fc.array(some({ url, protocolBinding: binding, transport: binding, tenant: or(anyText) })));
@@ -91,7 +91,7 @@ test('no interface in a rewritten agent card bypasses the sidecar', () => {
     },
     { requiredKeys: ['capabilities'] },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(card, (value) => {
       const routed = routeCard(toBytes(value), (text) =>
         text === 'http://near' ? 'http://sidecar' : undefined,
@@ -103,10 +103,10 @@ test('no interface in a rewritten agent card bypasses the sidecar', () => {
   );
 });
 
-test('parsing a stored delegation either fails or yields only valid payer keys', () => {
+test('parsing a stored delegation either fails or yields only valid payer keys', async () => {
   const id = or(fc.oneof(fc.constant('a'), anyText));
   const payer = or(fc.record({ agent: id, user: id, session: id, policies: or(fc.array(id)) }));
-  fc.assert(
+  await fc.assert(
     fc.property(some({ payers: or(fc.array(payer, { maxLength: 2 })), depth: or(fc.nat(3)) }), (value) => {
       const { payers = [], depth = 1 } = parseDelegation(JSON.stringify(value)) ?? {};
       expect(depth).toBeGreaterThan(0);

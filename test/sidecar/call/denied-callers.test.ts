@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { DeniedCallers } from '../../../sidecar/call/denied-callers.ts';
 
@@ -102,14 +102,14 @@ describe('the table of denied callers', () => {
     }
   });
 
-  it('matches a reference list for any order of denials and retries', () => {
+  it('matches a reference list for any order of denials and retries', async () => {
     const step = fc.record({
       digest: fc.nat(2),
       repeats: fc.constantFrom(0, 1),
       waitMs: fc.nat(8_000),
       passedMs: fc.nat(3_000),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const callers = new DeniedCallers();
         const list = new PlainList();

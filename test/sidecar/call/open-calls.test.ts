@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type OpenCall, OpenCalls } from '../../../sidecar/call/open-calls.ts';
 
 describe('the set of open calls', () => {
-  it('contains exactly the calls that were added and not removed, for any order of operations', () => {
-    fc.assert(
+  it('contains exactly the calls that were added and not removed, for any order of operations', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.option(fc.nat(), { nil: undefined })), (removals) => {
         const calls = new OpenCalls<OpenCall>();
         const reference = new Set<OpenCall>();

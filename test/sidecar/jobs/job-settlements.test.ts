@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { VirtualTime } from '../../../cli/simulate/virtual-time.ts';
 import { JOB_LIFETIME_MS, MAX_OPEN_JOBS } from '../../../core/jobs/job.ts';
@@ -60,7 +60,7 @@ const script = fc.record({
 
 it("charges and reports a job's actual cost exactly once, even across processes and with lost messages", () =>
   fc.assert(
-    fc.asyncProperty(script, async ({ faults: drawn, steps, actual }) => {
+    fc.property(script, async ({ faults: drawn, steps, actual }) => {
       const { time, reports, start } = createWorld();
       const { store, corrections } = controlWorld(time);
       const [faults, open] = [[...drawn], { calls: 0 }];

@@ -1,6 +1,6 @@
 // Fuzzes the parsers for tool bodies and MCP messages against JSON.parse.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runToCompletion } from '../../../lib/runtime/slices.ts';
 import { contradictsBody, findToolCall, readMcp } from '../../../sidecar/mcp/message.ts';
@@ -26,8 +26,8 @@ function pass(stream: MessageStream, text: string, bytes: number): string {
 }
 
 describe('readJson', () => {
-  it('accepts exactly what JSON.parse accepts', () => {
-    fc.assert(
+  it('accepts exactly what JSON.parse accepts', async () => {
+    await fc.assert(
       fc.property(damaged(fc.json({ maxDepth: 5 })), (text) => {
         expect(readJson(Buffer.from(text))?.value).toEqual(parseJson(Buffer.from(text)));
       }),
@@ -40,8 +40,8 @@ describe('readJson', () => {
     expect(readJson(withKeys(MAX_KEYS + 1))).toBeUndefined();
   });
 
-  it('detects a duplicate key at any depth and in any spelling', () => {
-    fc.assert(
+  it('detects a duplicate key at any depth and in any spelling', async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom('ks', 'KS', '\\u006bs', '\u212a\u017f'),
         anyValue,
@@ -56,9 +56,9 @@ describe('readJson', () => {
 });
 
 describe('readMcp', () => {
-  it('finds the tool that a server would call, or reports the body as unreadable', () => {
+  it('finds the tool that a server would call, or reports the body as unreadable', async () => {
     const calls = fc.tuple(fc.string(), anyValue).map(([name, value]) => toolCall(name, { value }));
-    fc.assert(
+    await fc.assert(
       fc.property(damaged(fc.oneof(calls, fc.json())), (text) => {
         const read = readMcp(readJson(Buffer.from(text)));
         if (read.kind === 'unreadable' || JSON.parse(text)?.method !== 'tools/call') return;
@@ -69,7 +69,7 @@ describe('readMcp', () => {
 });
 
 describe('findToolCall', () => {
-  it('finds the method in any letter case, escape and encoding', () => {
+  it('finds the method in any letter case, escape and encoding', async () => {
     const spellingsOf = (letter: string) =>
       fc.constantFrom(
         ...[letter, letter.toUpperCase()].flatMap((each) => [
@@ -78,7 +78,7 @@ describe('findToolCall', () => {
         ]),
       );
     const methods = fc.tuple(...[...'tools/call'].map(spellingsOf)).map((letters) => letters.join(''));
-    fc.assert(
+    await fc.assert(
       fc.property(methods, fc.constantFrom('utf8', 'utf16le'), fc.string(), (method, encoding, before) => {
         expect(runToCompletion(findToolCall(Buffer.from(`${before}"${method}"`, encoding)))).toBe(true);
       }),
@@ -87,9 +87,9 @@ describe('findToolCall', () => {
 });
 
 describe('contradictsBody', () => {
-  it('decodes any base64-encoded tool name', () => {
+  it('decodes any base64-encoded tool name', async () => {
     const names = fc.oneof(fc.string({ unit: ANY_CHARACTER }), fc.constantFrom('a', '$&', '=?base64?YQ==?='));
-    fc.assert(
+    await fc.assert(
       fc.property(names, names, (inHeader, tool) => {
         const fields = ['mcp-name', `=?base64?${Buffer.from(inHeader).toString('base64')}?=`];
         const message = { id: 1, method: 'tools/call', params: {}, tool, args: {} };
@@ -100,11 +100,11 @@ describe('contradictsBody', () => {
 });
 
 describe('editLists', () => {
-  it('leaves JSON valid', () => {
+  it('leaves JSON valid', async () => {
     const lists = fc
       .tuple(fc.constantFrom('tools', 'resources'), toolLists)
       .map(([key, items]) => `[${rpcResult({ [key]: items })}]`);
-    fc.assert(
+    await fc.assert(
       fc.property(damaged(lists), (text) => {
         const edited = hide(Buffer.from(text));
         if (parseJson(Buffer.from(text)) !== undefined) expect(parseJson(edited)).toBeDefined();
@@ -112,8 +112,8 @@ describe('editLists', () => {
     );
   });
 
-  it('hides the tools in each message of a batch', () => {
-    fc.assert(
+  it('hides the tools in each message of a batch', async () => {
+    await fc.assert(
       fc.property(fc.array(toolLists), fc.nat(1), (lists, indent) => {
         const toText = (all: typeof lists): string =>
           JSON.stringify(
@@ -136,12 +136,12 @@ describe('editLists', () => {
 });
 
 describe('MessageStream', () => {
-  it('passes unedited bytes through for any chunking and buffer limit', () => {
+  it('passes unedited bytes through for any chunking and buffer limit', async () => {
     const texts = fc.string({
       unit: fc.constantFrom('data:', 'id: 1', ':', '\r', '\n', '{}', 'é', '\ufeff'),
       size: 'medium',
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom('json', 'events', 'text'),
         texts,
@@ -154,8 +154,8 @@ describe('MessageStream', () => {
     );
   });
 
-  it('removes only hidden tools from events of any form, and never buffers a complete event', () => {
-    fc.assert(
+  it('removes only hidden tools from events of any form, and never buffers a complete event', async () => {
+    await fc.assert(
       fc.property(
         toolLists,
         fc.constantFrom('\n', '\r', '\r\n'),

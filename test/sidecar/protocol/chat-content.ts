@@ -1,6 +1,6 @@
 // Messages for property tests: what agents send to either API, and unknown fields.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 /** Text that JSON.stringify leaves unescaped, except for quotes, backslashes and line breaks. */
 export const text = fc.string({ unit: fc.constantFrom(...'ab 1{}[]":,\\\né蒸🚂'), maxLength: 40 });

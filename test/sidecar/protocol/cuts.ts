@@ -1,6 +1,6 @@
 // Splits bytes into chunks as a network might.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 /** Splits the bytes at the given offsets. */
 export function cutAt(bytes: Buffer, offsets: readonly number[]): readonly Buffer[] {

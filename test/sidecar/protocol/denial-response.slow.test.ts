@@ -1,5 +1,5 @@
 import { validateHeaderName, validateHeaderValue } from 'node:http';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseList } from 'structured-headers';
 import { describe, expect, it } from 'vitest';
 import { DENY_CLASSES, type Denial, type DenyClass, type Reason } from '../../../core/denial/denial.ts';
@@ -110,8 +110,8 @@ describe.each(NAMES)('the %s denial response', (name) => {
     expectGolden(import.meta.url, `answers-${name}.txt`, toTranscript(name));
   });
 
-  it('has valid headers and a JSON body of at most 2 KiB for any denial', () => {
-    fc.assert(
+  it('has valid headers and a JSON body of at most 2 KiB for any denial', async () => {
+    await fc.assert(
       fc.property(anyDenial, (denial) => {
         const answer = toDenialResponse(denial, CONTEXT);
         for (const [header, value] of answer.headers) {
@@ -214,8 +214,8 @@ describe('the headers of every denial', () => {
     }
   });
 
-  it('report the retry delay for each denial class as a positive integer, with seconds rounded up', () => {
-    fc.assert(
+  it('report the retry delay for each denial class as a positive integer, with seconds rounded up', async () => {
+    await fc.assert(
       fc.property(anyDenial, anyDialect, (denial, name) => {
         const headers = headersOf(DIALECTS[name].toDenialResponse(denial, CONTEXT));
         const rule = DENY_CLASS_RULES[denial.class];
@@ -232,8 +232,8 @@ describe('the headers of every denial', () => {
     );
   });
 
-  it('describe the violated limits in well-formed RateLimit fields, with reset times no later than Retry-After', () => {
-    fc.assert(
+  it('describe the violated limits in well-formed RateLimit fields, with reset times no later than Retry-After', async () => {
+    await fc.assert(
       fc.property(anyDenial, anyDialect, (denial, name) => {
         const headers = headersOf(DIALECTS[name].toDenialResponse(denial, CONTEXT));
         const policies = parseList(headers['ratelimit-policy'] ?? '');

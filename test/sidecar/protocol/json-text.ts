@@ -1,6 +1,6 @@
 // JSON documents for property tests: any value, with arbitrary equivalent whitespace and escapes.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ANY_CHARACTER } from '../../any-character.ts';
 
 const SPACES = ['', '', '', ' ', '\n', '\t \r\n'];
@@ -23,7 +23,8 @@ export function jsonText({ plainStrings = false } = {}): fc.Arbitrary<string> {
       fc.dictionary(string, tie('value'), { maxKeys: 4 }),
     ),
   }));
-  return fc.tuple(value, fc.infiniteStream(fc.constantFrom(...SPACES))).map(([document, spaces]) => {
+  const anySpaces = fc.iterator(fc.constantFrom(...SPACES), { minLength: Number.POSITIVE_INFINITY });
+  return fc.tuple(value, anySpaces).map(([document, spaces]) => {
     const space = () => spaces.next().value ?? '';
     return space() + write(document, space) + space();
   });

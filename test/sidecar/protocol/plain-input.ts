@@ -1,6 +1,6 @@
 // The reference model of the input's features: JSON.parse, then a walk over the values.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { InputFeatures } from '../../../core/estimate/features.ts';
 
 /** The input features that can be counted without sampling. All text is counted in bytes, regardless of its class. */

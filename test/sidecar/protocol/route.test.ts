@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { messages } from '../../../sidecar/protocol/anthropic/messages/endpoint.ts';
 import { chat } from '../../../sidecar/protocol/openai/chat/endpoint.ts';
@@ -173,9 +173,9 @@ describe.each<Provider>(DISTINCT)('a $name route', (provider) => {
     expect(isKept(routeOf(provider, 'POST', path))).toBe(true);
   });
 
-  it('is paid for any other POST, PUT or PATCH', () => {
+  it('is paid for any other POST, PUT or PATCH', async () => {
     const known = new Set(table.filter(([, , route]) => route !== PAID).map(([, path]) => path));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom('POST', 'PUT', 'PATCH'), fc.webPath(), (method, path) => {
         fc.pre(!known.has(path));
         expect(isKept(routeOf(provider, method, path))).toBe(true);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { turns as anthropic } from '../../../sidecar/protocol/anthropic/messages/endpoint.ts';
 import { turns as gemini } from '../../../sidecar/protocol/gemini/generate/endpoint.ts';
@@ -65,7 +65,7 @@ describe.each([
     expect(readTurn(body, DIALECTS[api])?.news).toEqual([]);
   });
 
-  it('handles a history of any shape', () => {
+  it('handles a history of any shape', async () => {
     const keys = fc.constantFrom(
       'role',
       'type',
@@ -91,7 +91,7 @@ describe.each([
     );
     const items = fc.array(fc.anything({ key: keys, values: [words], maxDepth: 3 }));
     const [field = ''] = Object.keys(historyOf(api, []));
-    fc.assert(
+    await fc.assert(
       fc.property(
         items,
         (list) => void withLastNote(readTurn(toBody({ [field]: list }), DIALECTS[api]), 'x'),

@@ -1,6 +1,6 @@
 // Fuzzes the parsers for Ollama's native API, Vertex AI embeddings and reported costs against JSON.parse.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { applySplices } from '../../../sidecar/protocol/json/body-splice.ts';
 import { chat, generate } from '../../../sidecar/protocol/ollama/native/endpoint.ts';
@@ -58,8 +58,8 @@ const answers = fc
     return { ...answer, text: lines.map((line) => `${JSON.stringify(line)}\n`).join('') };
   });
 
-it("reads Ollama's usage from the last line, for any chunking", () => {
-  fc.assert(
+it("reads Ollama's usage from the last line, for any chunking", async () => {
+  await fc.assert(
     fc.property(withCuts(answers), ({ chunks, text, input, output }) => {
       const reader = read(chat, chunks);
       expect(reader.usage()).toMatchObject({ inputTokens: input, outputTokens: output });
@@ -81,8 +81,8 @@ it.each([
   expect(read(generate, [Buffer.from(text)]).usage()).toBeUndefined();
 });
 
-it('finds every tool call in an Ollama response and forwards every byte', () => {
-  fc.assert(
+it('finds every tool call in an Ollama response and forwards every byte', async () => {
+  await fc.assert(
     fc.property(withCuts(answers), ({ chunks, text, messages }) => {
       const incoming = new IncomingResponse(tools, 2 ** 20);
       const passages = [
@@ -107,8 +107,8 @@ const predictions = fc.array(fc.nat(9_999), { minLength: 1, maxLength: 5 }).map(
   return { sum: counts.reduce((a, b) => a + b), text: JSON.stringify({ predictions: items }) };
 });
 
-it('the usage of a predict response is the sum over its embeddings, for any chunking', () => {
-  fc.assert(
+it('the usage of a predict response is the sum over its embeddings, for any chunking', async () => {
+  await fc.assert(
     fc.property(withCuts(predictions), ({ chunks, sum }) => {
       expect(read(predictEmbeddings('m'), chunks).usage()?.inputTokens).toBe(sum);
     }),
@@ -121,17 +121,17 @@ const costs = fc.record({ micros: fc.nat(), upstream: fc.nat(), is_byok: fc.bool
   return { ...cost, text: JSON.stringify({ data: [], usage }) };
 });
 
-it("a reported cost is parsed exactly, and includes the amount billed to the user's own key", () => {
-  fc.assert(
+it("a reported cost is parsed exactly, and includes the amount billed to the user's own key", async () => {
+  await fc.assert(
     fc.property(withCuts(costs), ({ chunks, micros, upstream, is_byok }) => {
       expect(read(embeddings, chunks).usage()?.reportedMicros).toBe(micros + (is_byok ? upstream : 0));
     }),
   );
 });
 
-it('a corrupt response reports integer counts or none', () => {
+it('a corrupt response reports integer counts or none', async () => {
   const texts = damaged(fc.oneof(answers, predictions, costs).map(({ text }) => text));
-  fc.assert(
+  await fc.assert(
     fc.property(withCuts(texts.map((text) => ({ text }))), ({ chunks }) => {
       for (const endpoint of [chat, predictEmbeddings('m'), embeddings]) {
         const {
@@ -163,8 +163,8 @@ const requests = fc.record(
   { requiredKeys: ['model'] },
 );
 
-it('setting the output cap of an Ollama request preserves its other fields', () => {
-  fc.assert(
+it('setting the output cap of an Ollama request preserves its other fields', async () => {
+  await fc.assert(
     fc.property(requests, (request) => {
       const body = Buffer.from(JSON.stringify(request));
       const parsed = generate.parseRequest(body);
@@ -182,8 +182,8 @@ it('setting the output cap of an Ollama request preserves its other fields', () 
   );
 });
 
-it('never throws on a corrupt Ollama request', () => {
-  fc.assert(
+it('never throws on a corrupt Ollama request', async () => {
+  await fc.assert(
     fc.property(damaged(requests.map((request) => JSON.stringify(request))), (text) => {
       expect(chat.parseRequest(Buffer.from(text)).kind).toMatch(/^(?:parsed|invalid)$/);
     }),

@@ -1,7 +1,7 @@
 // Saved rates and concurrency limits, shared by several governors through one file.
 
 import { DatabaseSync } from 'node:sqlite';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { BucketShape } from '../../../core/bucket/bucket-shape.ts';
 import { DAY_MS } from '../../../core/common/time-units.ts';
@@ -93,7 +93,7 @@ it.each([
   ['a token bucket', [BUCKET]],
   ['a window log', [LOG]],
   ['a concurrency limit and a rate', [slotsOf(2), BUCKET]],
-])('under %s, processes that take turns decide as one process does', (_, rules) => {
+])('under %s, processes that take turns decide as one process does', async (_, rules) => {
   const { start, endAll, query } = createMachine();
   const property = fc.property(fc.array(STEP, { maxLength: 80, size: 'max' }), (steps) => {
     const single = start(rules, { isShared: false });
@@ -113,7 +113,7 @@ it.each([
       else open.splice(at % open.length, 1)[0]?.();
     }
   });
-  fc.assert(property.afterEach(endAll), { numRuns: 15 });
+  await fc.assert(property, { numRuns: 15, plugins: [fc.afterEach(endAll)] });
 });
 
 describe.each([

@@ -1,5 +1,5 @@
 import { DatabaseSync } from 'node:sqlite';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { bucketOfCall } from '../../../core/budgets/budget-name.ts';
 import { TYPICAL } from '../../../core/call/cost.ts';
@@ -223,9 +223,9 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
 );
 
 describe('a budget shared by several processes', () => {
-  it('is never overspent, and loses only the open reservations of killed processes', () => {
+  it('is never overspent, and loses only the open reservations of killed processes', async () => {
     let run = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(steps, { maxLength: 60 }), (list) => {
         run += 1;
         const world = new World([ruleOf(`budget-${run}`, budgetOf(LIMIT))]);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseTask } from '../../../core/tasks/parse-task.ts';
 import { toStatusMessage } from '../../../core/tasks/task-text.ts';
@@ -10,14 +10,14 @@ import { sampleTask } from '../../core/tasks/sample-task.ts';
 const textOf = (...pieces: string[]) =>
   fc.string({ unit: fc.oneof(fc.constantFrom(...pieces), fc.string({ maxLength: 1 })) });
 
-test('a task with arbitrary field values is either rejected or displayable', () => {
+test('a task with arbitrary field values is either rejected or displayable', async () => {
   const sample = sampleTask(1, 0, {
     state: 'failed',
     reason: 'X',
     result: { status: 200, fields: [], bytes: 0 },
   });
   expect(parseTask(JSON.stringify(sample))).toEqual(sample);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...Object.keys(sample), '__proto__'), fc.jsonValue(), (name, value) => {
       const task = parseTask(JSON.stringify({ ...sample, [name]: value }));
       if (task === undefined) return;
@@ -28,8 +28,8 @@ test('a task with arbitrary field values is either rejected or displayable', () 
   );
 });
 
-test('any Prefer header yields a bounded wait, and task preferences are not forwarded', () => {
-  fc.assert(
+test('any Prefer header yields a bounded wait, and task preferences are not forwarded', async () => {
+  await fc.assert(
     fc.property(textOf('respond-async', 'wait=', 'wait=99999', '1', ',', ';', '"', '\\', ' '), (header) => {
       const { waitMs = 0, others } = parsePrefer(header);
       expect(waitMs).toBeLessThanOrEqual(3_600_000);
@@ -38,8 +38,8 @@ test('any Prefer header yields a bounded wait, and task preferences are not forw
   );
 });
 
-test('quoted text is not parsed as a preference', () => {
-  fc.assert(
+test('quoted text is not parsed as a preference', async () => {
+  await fc.assert(
     fc.property(textOf(',', 'respond-async', ',wait=1,', '"'), fc.nat(3_600), (text, seconds) => {
       const others = `note=${JSON.stringify(text)}`;
       expect(parsePrefer(`${others}, Wait=${seconds}`)).toEqual({
@@ -51,8 +51,8 @@ test('quoted text is not parsed as a preference', () => {
   );
 });
 
-test('removing the task field from a call preserves its arguments and numbers exactly', () => {
-  fc.assert(
+test('removing the task field from a call preserves its arguments and numbers exactly', async () => {
+  await fc.assert(
     fc.property(fc.json(), fc.bigInt(), (json, number) => {
       const args = `"arguments":{"a":${json},"n":${number}.10}`;
       expect(String(withoutTask(Buffer.from(`{"params":{"task":{},${args}}}`)))).toBe(`{"params":{${args}}}`);
@@ -60,8 +60,8 @@ test('removing the task field from a call preserves its arguments and numbers ex
   );
 });
 
-test("finds a call's result after any number of other events", () => {
-  fc.assert(
+test("finds a call's result after any number of other events", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.json()), fc.constantFrom('\n\n', '\r\n\r\n'), fc.json(), (others, gap, json) => {
       const answer = `{"id":"ours","result":{"content":${json}}}`;
       const body = Buffer.from([...others, answer].map((data) => `data: ${data}${gap}`).join(''));
@@ -71,10 +71,10 @@ test("finds a call's result after any number of other events", () => {
   );
 });
 
-test('reads each complete event once and skips a partial one, for any chunking', () => {
+test('reads each complete event once and skips a partial one, for any chunking', async () => {
   const kinds = fc.array(fc.constantFrom('"method":"ping"', '"result":{}', '"other":1'));
   const cuts = fc.array(fc.nat(300));
-  fc.assert(
+  await fc.assert(
     fc.property(kinds, fc.constantFrom('\n', '\r\n', '\r'), cuts, (fields, end, lengths) => {
       const events = fields.map((field, at) => `id: ${at}${end}data: {"id":${at},${field}}${end}${end}`);
       const body = Buffer.from(`${events.join('')}id: partial${end}data: {"id":0,"result":{}}${end}`);
@@ -90,10 +90,10 @@ test('reads each complete event once and skips a partial one, for any chunking',
   );
 });
 
-test('the readers never throw on any server response', () => {
+test('the readers never throw on any server response', async () => {
   const key = fc.constantFrom('result', 'error', 'capabilities', 'extensions', 'tools', 'name', 'execution');
   const message = fc.object({ key }).map((result) => JSON.stringify({ id: 1, result }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(message, fc.json(), fc.uint8Array()), (text) => {
       const body = Buffer.from(text);
       new EventCursor(1, () => undefined).advance(

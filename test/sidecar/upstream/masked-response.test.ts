@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Fields } from '../../../sidecar/transport/http1/fields.ts';
 import { MaskedResponse } from '../../../sidecar/upstream/keyed-dispatcher.ts';
@@ -26,9 +26,9 @@ function pass(pieces: readonly string[], { status = 200, key = KEY, fields = [] 
   return got;
 }
 
-it('masks the API key in a body for any chunking', () => {
+it('masks the API key in a body for any chunking', async () => {
   const parts = fc.array(fc.constantFrom(KEY, KEY.slice(0, -1), KEY.slice(2), 'sk-', 's', '\xff', '\n'));
-  fc.assert(
+  await fc.assert(
     fc.property(parts, fc.array(fc.nat(100)), (chosen, cuts) => {
       const body = chosen.join('');
       const ends = [0, ...cuts.toSorted((a, b) => a - b), body.length + 100];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { AllowanceTable } from '../../../../core/lease/owner/allowance-table.ts';
 import { DISCONNECTED_AFTER, DISCONNECTION_STEP_MS } from '../../../../core/lease/protocol/safety.ts';
@@ -45,7 +45,7 @@ function check(table: AllowanceTable, sent: Sent, nowMs: number): void {
   }
 }
 
-it('a sweep finds every sidecar whose first possible reply is about to expire, at most one step late', () => {
+it('a sweep finds every sidecar whose first possible reply is about to expire, at most one step late', async () => {
   const property = fc.property(fc.array(step, { minLength: 40 }), (steps) => {
     const table = new AllowanceTable(1_000);
     const sent: Sent = new Map();
@@ -57,5 +57,5 @@ it('a sweep finds every sidecar whose first possible reply is about to expire, a
       check(table, sent, nowMs);
     }
   });
-  fc.assert(property);
+  await fc.assert(property);
 });

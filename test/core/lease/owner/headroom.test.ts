@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { Headroom } from '../../../../core/lease/owner/headroom.ts';
 
@@ -21,8 +21,8 @@ const steps = fc.array(
   { minLength: 1, maxLength: 30 },
 );
 
-it('a refund never leaves more in the bucket than charging the lower cost up front would have left', () => {
-  fc.assert(
+it('a refund never leaves more in the bucket than charging the lower cost up front would have left', async () => {
+  await fc.assert(
     fc.property(steps, (calls) => {
       const [charged, true_] = [new Bucket(), new Bucket()];
       const headroom = new Headroom(60_000, 64, 0);

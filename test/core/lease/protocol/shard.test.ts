@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { preferredOwner, SHARDS } from '../../../../core/lease/protocol/shard.ts';
 
@@ -14,16 +14,16 @@ describe('the preferred owner of a shard', () => {
     expect(preferredOwner(0, [])).toBeUndefined();
   });
 
-  it('does not depend on the order of the members', () => {
-    fc.assert(
+  it('does not depend on the order of the members', async () => {
+    await fc.assert(
       fc.property(names, (members) => {
         expect(ownersOf([...members].reverse())).toEqual(ownersOf(members));
       }),
     );
   });
 
-  it('changes only when a newly joined member takes over the shard', () => {
-    fc.assert(
+  it('changes only when a newly joined member takes over the shard', async () => {
+    await fc.assert(
       fc.property(names, fc.stringMatching(/^[A-Z]{1,20}$/), (members, newcomer) => {
         const before = ownersOf(members);
         ownersOf([...members, newcomer]).forEach((owner, shard) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseDuration } from '../../../../core/policy/value/duration.ts';
 
@@ -44,10 +44,10 @@ describe('parseDuration', () => {
     expect(parseDuration(text)).toBeUndefined();
   });
 
-  it('sums its parts exactly, matching BigInt arithmetic', () => {
+  it('sums its parts exactly, matching BigInt arithmetic', async () => {
     const part = fc.tuple(fc.nat({ max: 99_999 }), fc.constantFrom(...units));
     const parts = fc.array(part, { minLength: 1, maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(parts, (written) => {
         const sum = written.reduce((total, [count, unit]) => total + BigInt(count) * MS[unit], 0n);
         expect(parseDuration(written.map(([count, unit]) => `${count}${unit}`).join(''))).toBe(Number(sum));

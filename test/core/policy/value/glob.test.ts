@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { matchesGlob } from '../../../../core/policy/value/glob.ts';
 
@@ -44,12 +44,12 @@ describe('matchesGlob', () => {
     expect(matchesGlob(glob, text)).toBe(false);
   });
 
-  it('matches a reference implementation for any glob and string', () => {
+  it('matches a reference implementation for any glob and string', async () => {
     const glob = fc
       .array(fc.constantFrom('a', 'b', '*', '?'), { maxLength: 8 })
       .map((parts) => parts.join(''));
     const text = fc.array(fc.constantFrom('a', 'b', '*'), { maxLength: 10 }).map((parts) => parts.join(''));
-    fc.assert(
+    await fc.assert(
       fc.property(
         glob,
         text,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseQuantity } from '../../../../core/policy/value/quantity.ts';
 
@@ -44,9 +44,9 @@ describe('parseQuantity', () => {
     expect(parseQuantity(text)).toBeUndefined();
   });
 
-  it('expands suffixes exactly up to 2^53, and returns at least 2^53 for larger values', () => {
+  it('expands suffixes exactly up to 2^53, and returns at least 2^53 for larger values', async () => {
     const digits = fc.bigInt({ min: 0n, max: 999_999_999_999n });
-    fc.assert(
+    await fc.assert(
       fc.property(digits, fc.constantFrom(...suffixes), (number, suffix) => {
         const expected = BigInt(`${number}${ZEROS[suffix]}`);
         const parsed = parseQuantity(`${number}${suffix}`) ?? -1;

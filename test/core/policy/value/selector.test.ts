@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   type LabelSet,
@@ -41,8 +41,8 @@ function allowed(requirement: Requirement): ReadonlySet<string | undefined> {
 }
 
 describe('a selector', () => {
-  it('matches only when all of its requirements do', () => {
-    fc.assert(
+  it('matches only when all of its requirements do', async () => {
+    await fc.assert(
       fc.property(anySelector, anyLabels, (selector, labels) => {
         const entries = new Map(Object.entries(labels));
         const expected = selector.every((one) => allowed(one).has(entries.get(one.key)));

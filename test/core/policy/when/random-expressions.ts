@@ -1,6 +1,6 @@
 // Generates realistic, well-typed expressions, and calls for which they may be true or false.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CALL_KINDS, type Call, UNKNOWN, UNREADABLE_MODEL } from '../../../../core/call/call.ts';
 import { createCall } from '../../sample-rules.ts';
 

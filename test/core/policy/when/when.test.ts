@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../../../core/call/call.ts';
 import { containsText, MAX_ELEMENTS, USUAL_ELEMENTS } from '../../../../core/policy/when/json.ts';
@@ -183,10 +183,10 @@ it('a macro reads a list of several hundred elements', () => {
   ]);
 });
 
-it('the search for a long pattern agrees with String.includes', () => {
+it('the search for a long pattern agrees with String.includes', async () => {
   const run = fc.tuple(fc.constantFrom('a', 'ab', 'b'), fc.integer({ min: 1, max: 200 }));
   const texts = fc.array(run, { minLength: 3 }).map((runs) => runs.map(([s, n]) => s.repeat(n)).join(''));
-  fc.assert(
+  await fc.assert(
     fc.property(texts, fc.nat(300), fc.constantFrom('', 'a', 'b'), (text, from, end) => {
       const part = text.slice(from, from + 300) + end;
       expect(containsText(text, part)).toBe(text.includes(part));
@@ -382,10 +382,10 @@ describe('the complexity of an expression', () => {
     }
   });
 
-  it('bounds the amount of argument data that is read, and evaluation never throws', () => {
+  it('bounds the amount of argument data that is read, and evaluation never throws', async () => {
     const answers = { true: 0, false: 0 };
     const list = Array.from({ length: 100_000 }, () => 'a');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.gen(), fc.nat({ max: 5 }), calls, (gen, depth, call) => {
         const source = writeExpression(gen, depth);
         const read = readWhen(source);

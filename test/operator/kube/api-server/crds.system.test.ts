@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { isMap, mapOf } from '../../../../core/common/plain-value.ts';
@@ -269,7 +269,7 @@ describe('an API server', () => {
 
     it('accepts every valid policy and preserves its meaning', async () => {
       await fc.assert(
-        fc.asyncProperty(writtenPolicies, async ({ raw }) => {
+        fc.property(writtenPolicies, async ({ raw }) => {
           const document = inAgents(toJson(raw));
           const { status, body } = await submit(document);
           expect({ status, message: body.message }).toEqual({ status: 201 });

@@ -1,6 +1,6 @@
 // A real API server validates sidecar resources: any pod admitted without a sidecar is also admitted with one.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { mapOf } from '../../../../core/common/plain-value.ts';
 import { injectSidecar } from '../../../../operator/inject/injection.ts';
@@ -144,7 +144,7 @@ describe('any pod that is admitted without a sidecar', () => {
       (known) => known.length === (namespace === 'default' ? 0 : 1),
     );
     let admitted = 0;
-    const holds = fc.asyncProperty(specs, async (spec) => {
+    const holds = fc.property(specs, async (spec) => {
       const written = { metadata: { name: 'agent' }, spec };
       const { status, body } = await tryPod(namespace, written);
       fc.pre(status === 201);

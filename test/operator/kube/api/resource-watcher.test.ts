@@ -1,5 +1,5 @@
 import { setImmediate as turn } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { mapOf } from '../../../../core/common/plain-value.ts';
 import { Problem } from '../../../../lib/runtime/problem.ts';
@@ -56,7 +56,7 @@ const changes = fc.array(fc.integer({ min: -20, max: 20 }), { minLength: 1, maxL
 describe('a resource watcher', () => {
   it('converges to the actual state despite broken watches and lists', async () => {
     await fc.assert(
-      fc.asyncProperty(ends, failures, changes, async (watchEnds, answers, places) => {
+      fc.property(ends, failures, changes, async (watchEnds, answers, places) => {
         const api = new FakeApi();
         api.watchEnds.push(...watchEnds);
         api.before = () => {

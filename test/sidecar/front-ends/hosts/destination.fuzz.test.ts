@@ -1,6 +1,6 @@
 // Fuzzes the forward proxy's parsers.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { CLEAN_ID } from '../../../../core/call/call.ts';
 import { NAME } from '../../../../lib/runtime/name-parsers.ts';
@@ -19,9 +19,9 @@ const AUTHORITIES = fc.constantFrom(
   'a_b:65535',
 );
 
-it('a target is either rejected or normalized to the destination that a URL parser finds', () => {
+it('a target is either rejected or normalized to the destination that a URL parser finds', async () => {
   const urls = AUTHORITIES.map((authority) => `http://${authority}/a?b`);
-  fc.assert(
+  await fc.assert(
     fc.property(damaged(fc.oneof(AUTHORITIES, urls)), (target) => {
       const absolute = parseAbsoluteTarget(target);
       const destination = absolute?.destination ?? parseTunnelTarget(target);
@@ -37,8 +37,8 @@ it('a target is either rejected or normalized to the destination that a URL pars
   );
 });
 
-it('proxy credentials are either rejected or yield a valid agent name', () => {
-  fc.assert(
+it('proxy credentials are either rejected or yield a valid agent name', async () => {
+  await fc.assert(
     fc.property(damaged(fc.constant('coder:run-1')), (login) => {
       expect(parseCaller(`Basic ${Buffer.from(login).toString('base64')}`)?.agent ?? 'none').toMatch(NAME);
     }),

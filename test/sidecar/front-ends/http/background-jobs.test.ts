@@ -1,7 +1,7 @@
 // Tests how the reservation of a background response ends. The stored job is tested in test/sidecar/jobs/.
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { VirtualTime } from '../../../../cli/simulate/virtual-time.ts';
 import type { Usage } from '../../../../core/call/usage.ts';
@@ -168,10 +168,10 @@ describe('the reservation of a background response', () => {
     expect(calls.flatMap(({ ends }, index) => (ends.length > 0 ? [index] : []))).toEqual([1]);
   });
 
-  it('ends exactly once for any order of events', () => {
+  it('ends exactly once for any order of events', async () => {
     const id = fc.constantFrom('r', 's');
     const step = fc.oneof(id, fc.record({ id, isOver: fc.boolean() }), fc.nat(RESERVATION_DEADLINE_MS));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
         reset();
         const calls = [keep('r')];

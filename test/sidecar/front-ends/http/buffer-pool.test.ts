@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { BodyMemory } from '../../../../sidecar/front-ends/http/body-memory.ts';
 import { BufferPool, MAX_IDLE_SECONDS } from '../../../../sidecar/front-ends/http/buffer-pool.ts';
@@ -16,12 +16,12 @@ it('reuses the memory of a released buffer, and detaches its earlier views', () 
   ]);
 });
 
-it('never shares memory between open buffers, and wastes at most half of each buffer', () => {
+it('never shares memory between open buffers, and wastes at most half of each buffer', async () => {
   const step = fc.oneof(
     fc.record({ acquire: fc.integer({ min: 65_537, max: 300_000 }) }),
     fc.record({ release: fc.nat() }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
       const pool = new BufferPool();
       const open: { buffer: Buffer<ArrayBuffer>; owner: number }[] = [];

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { listen } from '../../../../lib/runtime/listen.ts';
 import { BufferPool } from '../../../../sidecar/front-ends/http/buffer-pool.ts';
@@ -140,7 +140,7 @@ it.each<[string, string, Record<string, Script>]>([
   const names = fc.array(fc.constantFrom(...Object.keys(scripts)), { minLength: 3, maxLength: 6 });
   const sizes = fc.constantFrom(100_000, 100_000, 250_000, 600_000, 600_000, HUGE_BYTES);
   await fc.assert(
-    fc.asyncProperty(names, sizes, fc.array(fc.nat(), { minLength: 18 }), async (chosen, bytes, order) => {
+    fc.property(names, sizes, fc.array(fc.nat(), { minLength: 18 }), async (chosen, bytes, order) => {
       // Later bodies are shorter, so that a reused buffer still contains the tail of an earlier body.
       const running = chosen.map((name, at) => play(name, bytes - 1_000 * at));
       for (let step = 0; running.length > 0; step++) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LimitStatus } from '../../../../core/view/limit-status.ts';
 import { appendLimitHeaders } from '../../../../sidecar/front-ends/http/limit-headers.ts';
@@ -74,13 +74,13 @@ describe('limit header generation', () => {
     ]);
   });
 
-  it('lists the four tightest limits in order, and reports the tightest window of each', () => {
+  it('lists the four tightest limits in order, and reports the tightest window of each', async () => {
     const given = fc.record({
       limit: fc.constantFrom('a', 'b', 'c', 'd', 'e', 'f'),
       usedPercent: fc.nat({ max: 12 }),
       windowMs: fc.constantFrom(1_000, 60_000),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(given, { minLength: 1, maxLength: 12 }), (limits) => {
         const headers = headersOf(limits);
         expect(namesIn(headers, 'ratelimit')).toEqual(reference(limits));

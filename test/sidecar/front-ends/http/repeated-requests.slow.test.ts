@@ -1,6 +1,6 @@
 // Conversations that resend their history, tested through a complete sidecar.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { KnownRuns } from '../../../../sidecar/protocol/json/known-runs.ts';
 import { sendCall } from '../../../send-call.ts';
@@ -180,7 +180,7 @@ describe('a cached conversation', () => {
   ] as const)('gets the same decisions, estimates and forwarded bytes as an uncached one: %s', async (api) => {
     const cache = watchCache();
     const all: Awaited<ReturnType<typeof play>> = [];
-    const property = fc.asyncProperty(fc.array(turn, { minLength: 10, maxLength: 12 }), async (turns) => {
+    const property = fc.property(fc.array(turn, { minLength: 10, maxLength: 12 }), async (turns) => {
       cache.forgets = true;
       const unknown = await play(api, turns);
       cache.forgets = false;

@@ -1,6 +1,6 @@
 // Fuzzes valid and corrupted client reports.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { it } from 'vitest';
 import { parseToolReport, toReportedCharge } from '../../../../sidecar/front-ends/http/tool-report.ts';
 import { damaged } from '../../../damaged-text.ts';
@@ -21,12 +21,12 @@ const reportsOf = (amount: fc.Arbitrary<unknown>): fc.Arbitrary<string> =>
 
 const valid = reportsOf(fc.double({ min: 0, max: 1e9, noNaN: true }));
 
-it('a valid usage report round-trips', () => {
-  fc.assert(fc.property(valid, (text) => JSON.stringify(parseToolReport(text)) === text));
+it('a valid usage report round-trips', async () => {
+  await fc.assert(fc.property(valid, (text) => JSON.stringify(parseToolReport(text)) === text));
 });
 
-it('arbitrary input is either rejected or yields finite, non-negative amounts', () => {
-  fc.assert(
+it('arbitrary input is either rejected or yields finite, non-negative amounts', async () => {
+  await fc.assert(
     fc.property(
       fc.oneof(damaged(valid), reportsOf(fc.oneof(fc.double(), fc.jsonValue())), fc.json()),
       (text) => {

@@ -1,6 +1,6 @@
 // Valid and corrupted random events. JSON.parse is the reference model.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import * as ws from 'ws';
 import { EventFields, typeOf } from '../../../../sidecar/front-ends/websocket/event-fields.ts';
@@ -23,12 +23,12 @@ const toBytes = (data: unknown, space?: number | string): Buffer =>
   Buffer.from(JSON.stringify(data, null, space));
 const plain = (data: unknown): unknown => JSON.parse(JSON.stringify(data));
 
-it('event fields match JSON.parse, and corrupt input never throws', () => {
+it('event fields match JSON.parse, and corrupt input never throws', async () => {
   const event = fc.dictionary(
     fc.constantFrom('type', 'stream_id', 'input', 'a"b'),
     fc.oneof(value, fc.string()),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(event, indent, fc.nat(), fc.nat(255), (fields, space, at, byte) => {
       const bytes = toBytes(fields, space);
       for (const [name, given] of Object.entries(fields))
@@ -41,9 +41,9 @@ it('event fields match JSON.parse, and corrupt input never throws', () => {
   );
 });
 
-it('messages round-trip through frames', () => {
+it('messages round-trip through frames', async () => {
   const message = fc.string({ unit: fc.constantFrom(...'data: \n{}ü'), minLength: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(message, { minLength: 1, maxLength: 4 }), (messages) => {
       const frames = toFrames(messages.map((text) => Buffer.from(text)));
       expect(messagesOf(frames).map(String)).toEqual(messages);
@@ -51,10 +51,10 @@ it('messages round-trip through frames', () => {
   );
 });
 
-it('batched frames match those that the ws library writes', () => {
+it('batched frames match those that the ws library writes', async () => {
   const length = fc.oneof(fc.constantFrom(0, 125, 126, 127), fc.nat(MAX_BATCH_BYTES / 4 - MAX_HEAD_BYTES));
   const message = fc.tuple(length, fc.nat(255), fc.boolean());
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(message, { maxLength: 4 }), (given) => {
       const batch = given.map(([bytes, byte, isBinary]) => ({ data: Buffer.alloc(bytes, byte), isBinary }));
       const expected = batch.flatMap(({ data, isBinary }) =>
@@ -65,10 +65,10 @@ it('batched frames match those that the ws library writes', () => {
   );
 });
 
-it('a create event is expanded with the conversation history, and the history is removed again before the edited event is sent', () => {
+it('a create event is expanded with the conversation history, and the history is removed again before the edited event is sent', async () => {
   const items = fc.array(fc.record({ content: value }), { maxLength: 3 });
   const input = fc.option(fc.oneof(items, fc.string()), { nil: undefined });
-  fc.assert(
+  await fc.assert(
     fc.property(items, input, indent, fc.boolean(), (earlier, given, space, isInputFirst) => {
       const rest = { model: 'm', previous_response_id: 'r' };
       const bytes = toBytes(isInputFirst ? { input: given, ...rest } : { ...rest, input: given }, space);
@@ -86,12 +86,12 @@ it('a create event is expanded with the conversation history, and the history is
   );
 });
 
-it('any realtime usage report yields either non-negative integer counts or no counts', () => {
+it('any realtime usage report yields either non-negative integer counts or no counts', async () => {
   const count = fc.oneof(value, fc.double());
   const details = fc.record({ audio_tokens: count, cached_tokens: count, cached_tokens_details: value });
   const total = fc.oneof(count, fc.nat(), fc.nat());
   const usage = fc.record({ input_tokens: total, output_tokens: total, input_token_details: details });
-  fc.assert(
+  await fc.assert(
     fc.property(usage, (given) => {
       const reader = new RealtimeUsage();
       reader.finish({ usage: plain(given) });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LineIndex, LineRing } from '../../../../sidecar/observe/records/decision-log.ts';
 
@@ -40,12 +40,12 @@ describe('the line ring buffer', () => {
     expect([ring.get(0, places), ring.get(1, places)]).toEqual(['short', '']);
   });
 
-  it('never returns a partial line, and always returns the newest line', () => {
+  it('never returns a partial line, and always returns the newest line', async () => {
     const text = fc
       .array(fc.constantFrom('a', 'é', '東', '😀'), { maxLength: 12 })
       .map((parts) => parts.join(''));
     const put = fc.record({ kind: fc.nat({ max: 1 }), text, step: fc.integer({ min: -1, max: 2 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(put, { minLength: 40, maxLength: 120, size: 'max' }), (puts) => {
         const ring = new LineRing(200);
         const kinds = [createTwin(), createTwin()];

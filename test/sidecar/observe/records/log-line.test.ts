@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createDecisionIds } from '../../../../sidecar/call/decision-id.ts';
 import { LogFormat } from '../../../../sidecar/observe/records/log-format.ts';
@@ -163,11 +163,11 @@ describe('reading a line', () => {
   const decision = new LogFormat().decision(decisionOf(ID));
   const settlement = new LogFormat().settlement(settlementOf(ID));
 
-  it('round-trips any strings', () => {
+  it('round-trips any strings', async () => {
     const anyText = fc
       .array(fc.integer({ min: 0, max: 0xffff }))
       .map((units) => String.fromCharCode(...units));
-    fc.assert(
+    await fc.assert(
       fc.property(anyText, anyText, (user, model) => {
         const line = new LogFormat().decision(decisionOf(ID, { call: { ...CALL, user, model } }));
         // JSON.parse is the reference model.
@@ -203,8 +203,8 @@ describe('reading a line', () => {
     expect(parseLogLine(edited)).toEqual({ ...JSON.parse(decision), agent: '[2Jreviewer' });
   });
 
-  it('never throws', () => {
-    fc.assert(fc.property(fc.string(), (text) => parseLogLine(text) === undefined));
-    fc.assert(fc.property(fc.json(), (text) => parseLogLine(text) === undefined));
+  it('never throws', async () => {
+    await fc.assert(fc.property(fc.string(), (text) => parseLogLine(text) === undefined));
+    await fc.assert(fc.property(fc.json(), (text) => parseLogLine(text) === undefined));
   });
 });

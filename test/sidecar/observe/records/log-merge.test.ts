@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createDecisionIds } from '../../../../sidecar/call/decision-id.ts';
 import { LogFormat } from '../../../../sidecar/observe/records/log-format.ts';
@@ -23,7 +23,7 @@ describe('several decision log files', () => {
     const format = new LogFormat();
     const ids = createDecisionIds(0, 1);
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.array(fc.nat(50), { maxLength: 12 }), { maxLength: 4 }), async (files) => {
+      fc.property(fc.array(fc.array(fc.nat(50), { maxLength: 12 }), { maxLength: 4 }), async (files) => {
         const written = files.map((times) =>
           times.toSorted((a, b) => a - b).map((wallMs) => ({ wallMs, id: ids.next() })),
         );

@@ -1,6 +1,6 @@
 // Tests the batch results parser on files that are split or corrupted at any offset.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { anthropicBatches } from '../../../../sidecar/protocol/anthropic/batches.ts';
 import type { BatchApi } from '../../../../sidecar/protocol/batch/batch-api.ts';
@@ -52,8 +52,8 @@ const FILES = [
   ['OpenAI', openaiBatches, OPENAI],
 ] as const;
 
-it.each(FILES)('reads the same %s results for any chunking', (_, api, file) => {
-  fc.assert(
+it.each(FILES)('reads the same %s results for any chunking', async (_, api, file) => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(), { maxLength: 60 }), (cuts) => {
       expect(read(api, file, cuts)).toEqual({ results: 4, outputTokens: 14 });
     }),

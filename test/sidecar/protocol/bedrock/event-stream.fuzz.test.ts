@@ -1,6 +1,6 @@
 // Fuzzes Bedrock streams, split and corrupted at any offset, and arbitrary requests and paths.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { endpointOf } from '../../../../sidecar/protocol/bedrock/endpoints.ts';
 import { eventTypeOf, toFrame } from '../../../../sidecar/protocol/bedrock/event-stream/frame.ts';
@@ -189,13 +189,13 @@ it("AWS's codec reads the sidecar's frames, and the sidecar reads every header t
     ),
   ));
 
-it('parses a request of any shape, and reads back the same output cap after lowering it', () => {
+it('parses a request of any shape, and reads back the same output cap after lowering it', async () => {
   type Fields = Record<string, unknown>;
   const names =
     'messages system toolConfig tools inferenceConfig maxTokens additionalModelRequestFields thinking budget_tokens serviceTier type prompt';
   const key = fc.constantFrom(...names.split(' '));
   const config = fc.dictionary(key, fc.oneof(fc.nat(), fc.anything({ key, maxDepth: 2 })));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.dictionary(key, fc.anything({ key, maxDepth: 3 })),
       fc.option(config, { nil: undefined }),

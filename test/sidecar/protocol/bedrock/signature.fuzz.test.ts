@@ -2,7 +2,7 @@
 
 import { createHash, createHmac, hash } from 'node:crypto';
 import { SignatureV4 } from '@smithy/signature-v4';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { readSignature, sign, toSigningTime } from '../../../../sidecar/upstream/aws/signature.ts';
 import { AGENT_KEYS, ROLE_KEYS } from './mock/signature.ts';
@@ -43,7 +43,7 @@ function toLists(pairs: readonly (readonly [string, string])[]): Record<string, 
 
 it("every signature matches the library's and can be parsed back", () =>
   fc.assert(
-    fc.asyncProperty(requests, async ({ method, path, query, headers, body, keys, region, wallMs }) => {
+    fc.property(requests, async ({ method, path, query, headers, body, keys, region, wallMs }) => {
       const covered = toLists(headers.map(([name, value]) => [name.toLowerCase(), value.trim()]));
       delete covered.unsigned;
       const library = new SignatureV4({

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { JsonKeyTable, LOOK_ALIKE, NO_KEY } from '../../../../sidecar/protocol/json/json-keys.ts';
 
@@ -18,9 +18,9 @@ function escaped(character: string, upperCase: boolean): string {
 }
 
 describe('a key', () => {
-  it('is found however its letters are escaped', () => {
+  it('is found however its letters are escaped', async () => {
     const ways = fc.array(fc.constantFrom('plain', 'lower', 'upper'), { minLength: 10, maxLength: 10 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(NAMES.length - 1), ways, (index, way) => {
         const letters = [...(NAMES[index] ?? '')];
         const written = letters.map((letter, place) =>
@@ -31,7 +31,7 @@ describe('a key', () => {
     );
   });
 
-  it('matches only if its decoded form matches', () => {
+  it('matches only if its decoded form matches', async () => {
     const near = fc
       .constantFrom(...NAMES)
       .chain((name) =>
@@ -39,7 +39,7 @@ describe('a key', () => {
           .tuple(fc.nat(name.length), fc.nat(2), fc.string({ maxLength: 2 }))
           .map(([at, removed, inserted]) => name.slice(0, at) + inserted + name.slice(at + removed)),
       );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.string(), near), (key) => {
         const reference = NAMES.indexOf(key as (typeof NAMES)[number]); // indexOf accepts any string.
         const found = find(JSON.stringify(key).slice(1, -1));

@@ -1,6 +1,6 @@
 // Compares incremental parsing with an outline against single-pass parsing without one.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runToCompletion } from '../../../../lib/runtime/slices.ts';
 import { readJson, readJsonInSteps } from '../../../../sidecar/protocol/http/json-body.ts';
@@ -60,8 +60,8 @@ function plain(parsed: ParsedRequest): unknown {
 }
 
 describe('incremental parsing with any step size', () => {
-  it('yields the same request fields, conversation turn or error as a single pass', () => {
-    fc.assert(
+  it('yields the same request fields, conversation turn or error as a single pass', async () => {
+    await fc.assert(
       fc.property(fc.oneof(requests, damaged(requests)), stepBytes, (request, bytes) => {
         const body = Buffer.from(request);
         for (const endpoint of Object.values(ENDPOINTS)) {
@@ -85,7 +85,7 @@ describe('incremental parsing with any step size', () => {
     );
   });
 
-  it('ends at the same offset and value count as a single pass', () => {
+  it('ends at the same offset and value count as a single pass', async () => {
     const examples: [string, number][] = [
       '[-0.125e+100,01]',
       '[1000.]',
@@ -93,7 +93,7 @@ describe('incremental parsing with any step size', () => {
       '[    \0]',
       '[[1}]',
     ].map((each) => [each, 2]);
-    fc.assert(
+    await fc.assert(
       fc.property(damaged(jsonText()), stepBytes, (document, bytes) => {
         const body = Buffer.from(document);
         const [sliced, whole] = [outlined(body, bytes), outlined(body, undefined)].map((scan) => [
@@ -105,7 +105,7 @@ describe('incremental parsing with any step size', () => {
     );
   });
 
-  it('parses a tool call body exactly as JSON.parse does', () => {
+  it('parses a tool call body exactly as JSON.parse does', async () => {
     const units = fc.constantFrom(
       'a',
       'é',
@@ -121,7 +121,7 @@ describe('incremental parsing with any step size', () => {
     const strings = fc
       .string({ unit: units, size: 'medium' })
       .map((each) => `{"__proto__":["${each}"],"a":1,"a":2}`);
-    fc.assert(
+    await fc.assert(
       fc.property(damaged(fc.oneof(jsonText(), strings)), stepBytes, (document, bytes) => {
         const body = Buffer.from(document);
         const read = runToCompletion(readJsonInSteps(outlined(body, bytes)));

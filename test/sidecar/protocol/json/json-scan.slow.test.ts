@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { JsonKeyTable } from '../../../../sidecar/protocol/json/json-keys.ts';
 import { JsonScan, MAX_DEPTH } from '../../../../sidecar/protocol/json/json-scan.ts';
@@ -22,15 +22,15 @@ function parses(text: string): boolean {
 const nested = (depth: number) => `${'['.repeat(depth)}${']'.repeat(depth)}`;
 
 describe('skipping a JSON document', () => {
-  it('accepts everything that JSON.parse accepts, with any whitespace', () => {
-    fc.assert(
+  it('accepts everything that JSON.parse accepts, with any whitespace', async () => {
+    await fc.assert(
       fc.property(jsonText(), (text) => {
         expect(isWellFormed(Buffer.from(text))).toBe(true);
       }),
     );
   });
 
-  it('rejects whatever JSON.parse rejects, except for string contents', () => {
+  it('rejects whatever JSON.parse rejects, except for string contents', async () => {
     const edit = fc.record({
       at: fc.nat(),
       removed: fc.nat(2),
@@ -53,7 +53,7 @@ describe('skipping a JSON document', () => {
         ' ',
       ),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(jsonText({ plainStrings: true }), edit, (text, { at, removed, inserted }) => {
         const from = at % (text.length + 1);
         const edited = text.slice(0, from) + inserted + text.slice(from + removed);
@@ -63,9 +63,9 @@ describe('skipping a JSON document', () => {
     );
   });
 
-  it('ignores bytes outside the document', () => {
+  it('ignores bytes outside the document', async () => {
     const around = fc.stringMatching(/^[[\]{}",:0-9tfn\\ -]{0,12}$/);
-    fc.assert(
+    await fc.assert(
       fc.property(around, jsonText(), fc.nat(), around, (before, text, cut, behind) => {
         const part = text.slice(0, text.length - (cut % (text.length + 1)));
         const bytes = Buffer.from(before + part + behind);
@@ -174,7 +174,7 @@ describe('reading fields', () => {
     return { fields, problem: scan.problem };
   }
 
-  it('gives the values that JSON.parse gives', () => {
+  it('gives the values that JSON.parse gives', async () => {
     const document = fc.record(
       {
         text: fc.string({ unit: 'grapheme', maxLength: 3 }),
@@ -184,7 +184,7 @@ describe('reading fields', () => {
       },
       { requiredKeys: [] },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(document, (value) => {
         const { fields, problem } = read(Buffer.from(JSON.stringify(value)).toString('latin1'));
         const { other: _other, ...expected } = JSON.parse(JSON.stringify(value));
@@ -211,8 +211,8 @@ describe('reading fields', () => {
     expect(read(text).fields.text).toBe(expected);
   });
 
-  it('parses an integer of any length as Number does', () => {
-    fc.assert(
+  it('parses an integer of any length as Number does', async () => {
+    await fc.assert(
       fc.property(fc.bigInt({ min: 0n, max: 10n ** 30n }), fc.nat(29), (number, digits) => {
         const text = BigInt(String(number).slice(0, digits + 1)).toString();
         expect(read(`{"count":${text}}`).fields.count).toBe(Number(text));

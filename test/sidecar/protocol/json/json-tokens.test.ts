@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decodeString, MALFORMED, stringEnd } from '../../../../sidecar/protocol/json/json-tokens.ts';
 
@@ -9,7 +9,7 @@ function plainStringEnd(text: string, start: number, end: number): number {
 }
 
 describe('a string', () => {
-  it('ends at its first unescaped quote, at any distance', () => {
+  it('ends at its first unescaped quote, at any distance', async () => {
     const piece = fc.oneof(
       fc.constantFrom('\\"', '\\"', '\\\\', '\\', '"'),
       fc.oneof(fc.nat(40), fc.nat(140)).map((count) => 'a'.repeat(count)),
@@ -24,7 +24,7 @@ describe('a string', () => {
         expect(stringEnd(Buffer.from(text), start, end)).toBe(plainStringEnd(text, start, end));
       },
     );
-    fc.assert(property, { numRuns: 20_000 });
+    await fc.assert(property, { numRuns: 20_000 });
   });
 
   it('decodes correctly after other strings of the same length', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { KeySearch } from '../../../../sidecar/protocol/json/key-search.ts';
 
@@ -18,8 +18,8 @@ const eventText = fc
 describe('key search', () => {
   const search = new KeySearch('usage');
 
-  it('finds the same first match as a naive search, and nothing past the end', () => {
-    fc.assert(
+  it('finds the same first match as a naive search, and nothing past the end', async () => {
+    await fc.assert(
       fc.property(eventText, eventText, eventText, (before, text, behind) => {
         const bytes = Buffer.from(before + text + behind);
         const [start, end] = [before.length, before.length + text.length];

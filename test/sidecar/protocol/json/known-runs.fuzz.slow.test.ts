@@ -1,6 +1,6 @@
 // Growing and edited conversations, parsed with and without the cache of earlier requests.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runToCompletion } from '../../../../lib/runtime/slices.ts';
 import { runsOf, scanOf } from '../../../../sidecar/protocol/json/json-outline.ts';
@@ -117,9 +117,9 @@ function read(body: Buffer, { parseInSteps, turns, tools }: Endpoint, known?: Kn
 }
 
 describe('with cached byte ranges', () => {
-  it('a request yields the same parsed fields, conversation turn, edits or error as without the cache', () => {
+  it('a request yields the same parsed fields, conversation turn, edits or error as without the cache', async () => {
     let [bytes, foundBytes] = [0, 0];
-    fc.assert(
+    await fc.assert(
       fc.property(conversations, (conversation) => {
         const { endpoint } = conversation.api;
         const known = new KnownRuns(32, conversation.maxWeight);

@@ -1,6 +1,6 @@
 // Fuzzes the parsers for forms, recordings, and image, audio and video requests and responses.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { runToCompletion } from '../../../../lib/runtime/slices.ts';
 import { interactions } from '../../../../sidecar/protocol/gemini/interactions/endpoint.ts';
@@ -35,7 +35,7 @@ const parts = fc.array(fc.tuple(fc.constantFrom('model', 'n', 'image[]'), bytes)
 
 it("multipart parsing agrees with Node's parser, and accepts every form that Node writes", async () => {
   await fc.assert(
-    fc.asyncProperty(parts, edits, async (fields, changes) => {
+    fc.property(parts, edits, async (fields, changes) => {
       const form = new FormData();
       for (const [name, value] of fields) form.append(name, new Blob([value]), 'a b.png');
       const written = new Response(form);
@@ -60,8 +60,8 @@ it("multipart parsing agrees with Node's parser, and accepts every form that Nod
   );
 });
 
-it("reads an audio recording's duration, and returns a finite duration or none if the recording is corrupt", () => {
-  fc.assert(
+it("reads an audio recording's duration, and returns a finite duration or none if the recording is corrupt", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 50 }), edits, bytes, (count, changes, noise) => {
       expect(audioMsOf(wavOf(count / 10))).toBeCloseTo(100 * count);
       const tagged = Buffer.concat([Buffer.from('ID3\x04\0\0\0\0\x01\0'), Buffer.alloc(128), mp3Of(count)]);
@@ -116,8 +116,8 @@ function numbersIn(value: unknown): number[] {
   return typeof value === 'object' && value !== null ? Object.values(value).flatMap(numbersIn) : [];
 }
 
-it('any request or response yields integer amounts and is forwarded unchanged', () => {
-  fc.assert(
+it('any request or response yields integer amounts and is forwarded unchanged', async () => {
+  await fc.assert(
     fc.property(endpoints, bodies, fc.boolean(), fc.nat(), (endpoint, body, stream, cut) => {
       const parsed = endpoint.parseRequest(body);
       const contentType = stream ? 'text/event-stream' : 'application/json';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { TextTally } from '../../../../sidecar/protocol/read-request/text-tally.ts';
 
@@ -21,12 +21,12 @@ function shares({ proseBytes, codeBytes, nonAsciiBytes }: TextTally): readonly n
 }
 
 describe('the text tally', () => {
-  it('counts each byte of a string once', () => {
+  it('counts each byte of a string once', async () => {
     const text = fc.oneof(
       fc.string({ unit: fc.constantFrom(...'abc 1{"}é蒸🚂'), maxLength: 3_000 }),
       fc.tuple(fc.constantFrom(PROSE, CODE, CJK), fc.nat(300)).map(([unit, times]) => unit.repeat(times)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(text, fc.boolean(), (string, isCode) => {
         const { proseBytes, codeBytes, nonAsciiBytes } = tally(string, isCode);
         expect(proseBytes + codeBytes + nonAsciiBytes).toBe(Buffer.byteLength(string));
@@ -35,8 +35,8 @@ describe('the text tally', () => {
     );
   });
 
-  it('counts digits and non-ASCII bytes exactly in strings of up to 256 bytes', () => {
-    fc.assert(
+  it('counts digits and non-ASCII bytes exactly in strings of up to 256 bytes', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: fc.constantFrom(...'ab 12{é蒸'), maxLength: 80 }), (string) => {
         const reference = Buffer.from(string);
         const { digitBytes, nonAsciiBytes } = tally(string);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { messages } from '../../../../sidecar/protocol/anthropic/messages/endpoint.ts';
 import { chat } from '../../../../sidecar/protocol/openai/chat/endpoint.ts';
@@ -74,14 +74,14 @@ describe('a non-streamed response', () => {
     fc.nat(3),
   );
 
-  it('reports its top-level usage, for any content and chunking', () => {
+  it('reports its top-level usage, for any content and chunking', async () => {
     const cutDocument = document.chain(([usage, members, at]) => {
       const written = members.map(([key, value]) => `${key}:${value}`);
       written.splice(at, 0, `"usage":${JSON.stringify(usage)}`);
       const bytes = Buffer.from(`{${written.join(',')}}`);
       return cutsOf(bytes).map((chunks) => ({ usage, bytes, chunks }));
     });
-    fc.assert(
+    await fc.assert(
       fc.property(cutDocument, ({ usage, bytes, chunks }) => {
         const whole = readThrough(openaiReader(), [bytes]);
         const { prompt_tokens: prompt, completion_tokens: completion } = usage;
@@ -190,12 +190,12 @@ describe('a non-streamed response', () => {
     }
   });
 
-  it('may contain arbitrary bytes', () => {
+  it('may contain arbitrary bytes', async () => {
     const hostile = fc.array(
       fc.constantFrom('{', '}', '[', ']', '"', '\\', ':', ',', '"usage"', '"choices"', '1', '\xff', '\n'),
       { maxLength: 40 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(hostile, (pieces) => {
         const bytes = Buffer.from(pieces.join(''), 'latin1');
         expect(readThrough(openaiReader(), bytewise(bytes)).out).toBe(bytes.toString('latin1'));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MAX_EVENT_BYTES, SseEvents } from '../../../../sidecar/protocol/read-response/sse-events.ts';
 import { bytewise, cutAt, cutsOf } from '../cuts.ts';
@@ -58,9 +58,9 @@ const streamText = fc
   .map((pieces) => Buffer.from(pieces.join('')));
 
 describe('the events of a stream', () => {
-  it('are the same for any chunking', () => {
+  it('are the same for any chunking', async () => {
     const cutStream = streamText.chain((bytes) => cutsOf(bytes).map((chunks) => ({ bytes, chunks })));
-    fc.assert(
+    await fc.assert(
       fc.property(cutStream, ({ bytes, chunks }) => {
         const expected = modelOf(bytes);
         expect(eventsOf([bytes])).toEqual(expected);

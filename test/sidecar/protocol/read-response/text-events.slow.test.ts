@@ -1,6 +1,6 @@
 // Compares events that are counted or forwarded unparsed with the results of a full parse.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import * as anthropic from '../../../../sidecar/protocol/anthropic/messages/endpoint.ts';
 import type { JsonObject } from '../../../../sidecar/protocol/json/json.ts';
@@ -146,8 +146,8 @@ describe.each(APIS)('a $name stream', ({ endpoint, texts, forms, members }) => {
     .tuple(textEvent, fc.array(change, { maxLength: 3 }))
     .map(([{ data }, changes]) => changes.reduce((json, each) => each(json), data));
 
-  it('has every text event counted without full parsing, whatever the text contains', () => {
-    fc.assert(
+  it('has every text event counted without full parsing, whatever the text contains', async () => {
+    await fc.assert(
       fc.property(fc.array(textEvent, { maxLength: 4 }), (events) => {
         const piece = events.map(({ data }) => toFrame(data)).join('');
         const written = events.map((each) => JSON.stringify(each.text).slice(1, -1)).join('');
@@ -157,8 +157,8 @@ describe.each(APIS)('a $name stream', ({ endpoint, texts, forms, members }) => {
     );
   });
 
-  it('never has a tool call fragment counted as text or forwarded without a tool rule check', () => {
-    const events = fc.sample(anyEvent, { ...SEED, numRuns: 3_000 });
+  it('never has a tool call fragment counted as text or forwarded without a tool rule check', async () => {
+    const events = await fc.sample(anyEvent, { ...SEED, numRuns: 3_000 });
     const isCounted = (data: string): boolean => texts.count(toFrame(data), 0) > 0;
     const lastHead = {};
     const isCountedAfter = (form: string, data: string): boolean => {
@@ -185,12 +185,12 @@ describe.each(APIS)('a $name stream', ({ endpoint, texts, forms, members }) => {
   });
 
   // No pattern matches a single byte, so reading byte by byte bypasses the patterns.
-  it('yields the same counts, usage and output as a byte-by-byte read', () => {
+  it('yields the same counts, usage and output as a byte-by-byte read', async () => {
     const valid = anyEvent.filter((data) => toEvent(data.replaceAll('\ndata:', '')) !== undefined);
     const chunks = fc
       .array(valid, { minLength: 2, maxLength: 6 })
       .chain((events) => cutsOf(Buffer.from(events.map(toFrame).join(''), 'latin1')));
-    fc.assert(
+    await fc.assert(
       fc.property(chunks, fc.boolean(), (cut, usageSpliced) => {
         const whole = Buffer.concat(cut);
         const expected = read(endpoint, bytewise(whole), usageSpliced);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { windowName } from '../../../../core/subscriptions/plan-window.ts';
 import { readPlanEvent, readPlanHeaders } from '../../../../sidecar/protocol/subscriptions/readings.ts';
@@ -6,9 +6,9 @@ import { claudeWindow, codexWindow } from './headers.ts';
 
 const readEvent = (event: unknown) => readPlanEvent(Buffer.from(JSON.stringify(event)));
 
-it('reads the same window from every format, in any order and case of the headers', () => {
+it('reads the same window from every format, in any order and case of the headers', async () => {
   const positive = (max: number) => fc.integer({ min: 1, max });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.nat(1_000),
       positive(200),
@@ -39,7 +39,7 @@ it('reads the same window from every format, in any order and case of the header
   );
 });
 
-it('never throws, and gives windows only names that are safe in a header and a terminal', () => {
+it('never throws, and gives windows only names that are safe in a header and a terminal', async () => {
   const any = fc.jsonValue({ maxDepth: 1 });
   const text = fc.string({ unit: 'binary-ascii' }).map((end) => `gpt-5${end}`);
   const limit = fc.oneof(
@@ -55,7 +55,7 @@ it('never throws, and gives windows only names that are safe in a header and a t
     },
     { requiredKeys: [] },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(event, text, (fields, name) => {
       const headers = {
         ...claudeWindow(`7d_${name}`, name, 1),

@@ -2,7 +2,7 @@
 
 import { inspect } from 'node:util';
 import { Script } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { callsOfProgram } from '../../../../sidecar/protocol/tool-calls/program-calls.ts';
 import { ANY_CHARACTER } from '../../../any-character.ts';
@@ -39,8 +39,8 @@ const writer = fc.constantFrom(JSON.stringify, (args: unknown) =>
   inspect(args, { breakLength: Number.POSITIVE_INFINITY }),
 );
 
-it('finds all calls regardless of the code between them', () => {
-  fc.assert(
+it('finds all calls regardless of the code between them', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(other, call), { maxLength: 4 }), writer, (steps, write) => {
       const source = steps.map(
         ([before, { name, args }]) => `${before} await tools.${name}(${write(args)});`,
@@ -50,8 +50,8 @@ it('finds all calls regardless of the code between them', () => {
   );
 });
 
-it('finds a call whatever follows it', () => {
-  fc.assert(
+it('finds a call whatever follows it', async () => {
+  await fc.assert(
     fc.property(text, (rest) => {
       expect(callsOfProgram(`tools.first(${rest}`).calls[0]?.name).toBe('first');
     }),
@@ -127,10 +127,10 @@ function runForRepeats(source: string): ReadonlySet<unknown> {
   return new Set(called.filter((name, at) => called.indexOf(name) < at));
 }
 
-it('marks every call that repeats when the program is run', () => {
+it('marks every call that repeats when the program is run', async () => {
   let repeats = 0;
   const programs = fc.array(fc.noBias(fc.nat()), { minLength: 300, maxLength: 300 }).map(toProgram);
-  fc.assert(
+  await fc.assert(
     fc.property(programs, (source) => {
       const repeated = runForRepeats(source);
       const marked = callsOfProgram(source).calls.flatMap(({ name, mayRepeat }) => (mayRepeat ? name : []));

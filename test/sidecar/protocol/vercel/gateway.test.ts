@@ -105,6 +105,20 @@ it('does not estimate an image by the length of its data', async () => {
   expect(requests).toHaveLength(1);
 });
 
+it.each([
+  ['anthropic.wait_20261101', {}, 'kept'],
+  ['openai.video_read', { execution: 'client' }, 'kept'],
+  ['openai.video_read', { execution: 'server' }, 'removed'],
+  ['openai.video_read', {}, 'removed'],
+])('removes a restricted tool only if the provider runs it: %s with %j is %s', async (id, args, expected) => {
+  const { baseURL, requests } = await start(policyOf([DOLLARS], '  restrictedTools: [restricted]\n'));
+  const allowed = { type: 'function', name: 'allowed', inputSchema: { type: 'object' } };
+  const tools = [allowed, { type: 'provider', id, name: 'restricted', args }];
+  const headers = { 'content-type': 'application/json', 'ai-language-model-id': MODEL };
+  await sendCall(`${baseURL}/language-model`, JSON.stringify({ prompt: [], tools }), headers);
+  expect(requests[0]?.tools).toEqual(expected === 'kept' ? tools : [allowed]);
+});
+
 it('never lets the SDK run a restricted tool, and tells the model why', async () => {
   const call = { type: 'tool-call', toolCallId: 'c1', toolName: 'delete_file', input: '{}' };
   const { ask, requests } = await start(policyOf([DOLLARS], '  restrictedTools: ["delete_*"]\n'), {

@@ -1,6 +1,6 @@
 // Fuzzes mock responses, split and corrupted at any offset, and arbitrary requests.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { call, inTurn, say, think } from '../../../../examples/provider/script/script.ts';
 import { tools as anthropic } from '../../../../sidecar/protocol/anthropic/messages/tools/dialect.ts';
@@ -110,8 +110,8 @@ function piecesIn(body: string): number {
 }
 
 describe('a response', () => {
-  it('has only its restricted call removed, for any chunking and line endings', () => {
-    fc.assert(
+  it('has only its restricted call removed, for any chunking and line endings', async () => {
+    await fc.assert(
       fc.property(forms, cuts, fc.constantFrom('\n', '\r\n', '\r'), (form, sizes, lineEnd) => {
         const body = (bodies.get(form) ?? '').replaceAll(/\r?\n/g, lineEnd);
         const { output } = filter(form, body, sizes, 'restricts');
@@ -121,8 +121,8 @@ describe('a response', () => {
     );
   });
 
-  it('has its restricted call removed if the call before it is passed on undecided', () => {
-    fc.assert(
+  it('has its restricted call removed if the call before it is passed on undecided', async () => {
+    await fc.assert(
       fc.property(forms, cuts, (form, sizes) => {
         const { output, failures } = filter(form, bodies.get(form) ?? '', sizes, 'passes');
         expect([output.includes('§'), output.includes('¶'), failures]).toEqual([false, true, []]);
@@ -130,8 +130,8 @@ describe('a response', () => {
     );
   });
 
-  it('is either forwarded unchanged or rejected as invalid JSON when it is corrupt and no call is withheld', () => {
-    fc.assert(
+  it('is either forwarded unchanged or rejected as invalid JSON when it is corrupt and no call is withheld', async () => {
+    await fc.assert(
       fc.property(forms, cuts, edits, fc.boolean(), (form, sizes, damages, isRestricted) => {
         const body = damages.reduce(damage, bodies.get(form) ?? '');
         const { output, failures } = filter(form, body, sizes, isRestricted ? 'restricts' : 'allows');
@@ -157,8 +157,8 @@ describe('a request of any shape', () => {
   const requests = fc.dictionary(names, fc.oneof(value, history));
   const withheld = { part: { type: 'tool_use', function: {}, functionCall: {} }, result: {}, callsBefore: 1 };
 
-  it('stays valid JSON after any edit', () => {
-    fc.assert(
+  it('stays valid JSON after any edit', async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(...Object.values(DIALECTS)),
         requests,

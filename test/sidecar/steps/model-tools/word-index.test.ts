@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { runToCompletion } from '../../../../lib/runtime/slices.ts';
 import {
@@ -21,8 +21,8 @@ const normalize = (text: string): string => ` ${text.match(/[\p{L}\p{N}]+/gu)?.j
 const toAscii = (json: string): string =>
   json.replaceAll(/[^ -~]/g, (each) => `\\u${each.charCodeAt(0).toString(16).padStart(4, '0')}`);
 
-it('finds a phrase exactly if the words of the text contain it, however often the text was escaped', () => {
-  fc.assert(
+it('finds a phrase exactly if the words of the text contain it, however often the text was escaped', async () => {
+  await fc.assert(
     fc.property(texts, phrases, (text, phrase) => {
       const isThere = normalize(text).includes(normalize(phrase));
       for (const written of [text, JSON.stringify(text), JSON.stringify(toAscii(JSON.stringify(text)))]) {

@@ -3,7 +3,7 @@
 import { createServer, get, type IncomingMessage } from 'node:http';
 import { Duplex } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { createBodyDecoder } from '../../../../sidecar/transport/http1/body-decoder.ts';
 import type { Fields } from '../../../../sidecar/transport/http1/fields.ts';
 import {

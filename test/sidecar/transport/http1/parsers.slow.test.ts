@@ -1,7 +1,7 @@
 // Node's parser is the reference model: we may reject more than it does, but never accept more, and never parse
 // differently.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ChunkDecoder } from '../../../../sidecar/transport/http1/chunk-decoder.ts';
 import { toFieldLines } from '../../../../sidecar/transport/http1/fields.ts';
@@ -41,7 +41,7 @@ describe.each([
 
   it('is either rejected or parsed as Node parses it if it is corrupt', async () => {
     let accepted = 0;
-    const property = fc.asyncProperty(damaged(texts).filter(isComparableWithNode), async (text) => {
+    const property = fc.property(damaged(texts).filter(isComparableWithNode), async (text) => {
       const reading = ours(text);
       if (reading === undefined) return;
       accepted += 1;
@@ -51,11 +51,11 @@ describe.each([
     expect(accepted).toBeGreaterThan(RUNS / 20);
   });
 
-  it('parses the same for any chunking', () => {
+  it('parses the same for any chunking', async () => {
     const property = fc.property(damaged(texts), fc.integer({ min: 1, max: 60 }), (text, pieceBytes) => {
       expect(ours(text, pieceBytes)).toEqual(ours(text));
     });
-    fc.assert(property, { numRuns: RUNS });
+    await fc.assert(property, { numRuns: RUNS });
   });
 });
 

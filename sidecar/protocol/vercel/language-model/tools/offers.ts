@@ -24,7 +24,9 @@ function toOffer({ type, id, name, args, inputSchema, description }: JsonObject)
   if (type === 'function')
     return { names: ownNames, isRunByProvider: false, schema: inputSchema, description };
   const [kind, runner] = [kindOf(id), runnerOfTool(id)];
-  if (runner === 'agent' || runner === 'either')
+  // OpenAI reads a video itself, unless the agent asks to do so.
+  const isHosted = kind === 'video_read' && mapOf(args).execution !== 'client';
+  if (runner === 'agent' || (runner === 'either' && !isHosted))
     return { names: ownNames, isRunByProvider: false, schema: kind === 'bash' ? BASH_SCHEMA : undefined };
   const offer =
     kind === 'mcp'

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { IdSeal, isSealed } from '../../../../../sidecar/front-ends/gateway/objects/id-seal.ts';
 
@@ -6,10 +6,10 @@ const seal = new IdSeal(Buffer.alloc(32, 1));
 const RESPONSE = `resp_${'0123456789'.repeat(5)}`;
 
 describe('a sealed id', () => {
-  it('opens only for its user, and only with its secret', () => {
+  it('opens only for its user, and only with its secret', async () => {
     const other = new IdSeal(Buffer.alloc(32, 2));
     const ids = fc.oneof(fc.stringMatching(/^[!-~]{1,80}$/), fc.stringMatching(/^[a-z]{1,5}_[\da-f]{0,50}$/));
-    fc.assert(
+    await fc.assert(
       fc.property(ids, (id) => {
         const sealed = seal.seal(id, 'ann');
         expect(isSealed(sealed)).toBe(true);

@@ -1,7 +1,7 @@
 // Fuzzes the parser for Envoy's descriptors.
 
 import { create } from '@bufbuild/protobuf';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { RateLimitRequestSchema } from '../../../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
 import { ActiveRules } from '../../../../../sidecar/call/active-rules.ts';
@@ -45,8 +45,8 @@ const descriptor = fc.record(
   { requiredKeys: ['entries'] },
 );
 
-it('arbitrary descriptors yield either a denial or integer amounts, and duplicates do not change the amounts', () => {
-  fc.assert(
+it('arbitrary descriptors yield either a denial or integer amounts, and duplicates do not change the amounts', async () => {
+  await fc.assert(
     fc.property(fc.array(descriptor, { maxLength: 4 }), fc.nat(), (descriptors, hitsAddend) => {
       const read = (given: typeof descriptors) =>
         readEnvoyCall(create(RateLimitRequestSchema, { descriptors: given, hitsAddend }), CONTEXT);

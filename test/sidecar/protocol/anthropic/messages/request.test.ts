@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { messages as messagesEndpoint } from '../../../../../sidecar/protocol/anthropic/messages/endpoint.ts';
 import { message, text, tool } from '../../chat-content.ts';
@@ -67,8 +67,8 @@ describe('a messages request', () => {
     expect([call?.previousResponseId, call?.features?.references]).toEqual([previousResponseId, references]);
   });
 
-  it('is scanned with the same result as a full parse, and forwarded unchanged', () => {
-    fc.assert(
+  it('is scanned with the same result as a full parse, and forwarded unchanged', async () => {
+    await fc.assert(
       fc.property(reorder(messagesRequest), (request) => {
         const bytes = Buffer.from(JSON.stringify(request));
         const { model, stream, maxOutputTokens, user, session, features, body, usageSplice } = factsOf(

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { chat as chatEndpoint } from '../../../../../sidecar/protocol/openai/chat/endpoint.ts';
 import { message, text, tool } from '../../chat-content.ts';
@@ -76,8 +76,8 @@ function referenceOf(request: ChatRequest) {
 }
 
 describe('a chat completions request', () => {
-  it('is scanned with the same result as a full parse', () => {
-    fc.assert(
+  it('is scanned with the same result as a full parse', async () => {
+    await fc.assert(
       fc.property(reorder(chatRequest), (request) => {
         const { model, stream, maxOutputTokens, user, session, features } = parse(JSON.stringify(request));
         expect({ model, stream, maxOutputTokens, user, session, input: toPlainInput(features) }).toEqual(

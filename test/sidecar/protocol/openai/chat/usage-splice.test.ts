@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { applySplices } from '../../../../../sidecar/protocol/json/body-splice.ts';
 import { chat } from '../../../../../sidecar/protocol/openai/chat/endpoint.ts';
@@ -70,7 +70,7 @@ describe('include_usage', () => {
     expect(send(body)).toEqual({ sent: body, spliced: false, isSame: true });
   });
 
-  it('is added without changing the rest of the body', () => {
+  it('is added without changing the rest of the body', async () => {
     const others = fc.array(fc.tuple(fc.stringMatching(/^[a-d]{1,3}$/), jsonText()), { maxLength: 4 });
     const options = fc.constantFrom(
       '',
@@ -78,7 +78,7 @@ describe('include_usage', () => {
       '"stream_options":{"x":[{}]},',
       '"stream_options":{"include_usage":false},',
     );
-    fc.assert(
+    await fc.assert(
       fc.property(others, options, fc.nat(), (members, streamOptions, at) => {
         const written = members.map(([key, value]) => `"${key}":${value}`);
         written.splice(at % (written.length + 1), 0, `${streamOptions}"stream":true`);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Usage } from '../../../../../core/call/usage.ts';
 import { chat } from '../../../../../sidecar/protocol/openai/chat/endpoint.ts';
@@ -96,7 +96,7 @@ const EXTRA = 'data: {"id":"x","choices":[],"usage":{"prompt_tokens":2,"completi
 const CONTENT = 'data: {"id":"x","choices":[{"index":0,"delta":{"content":"hi"}}],"usage":null}\n\n';
 
 describe('the usage event that the sidecar requested', () => {
-  it('is identified as accurately as by a full parse, for any chunking', () => {
+  it('is identified as accurately as by a full parse, for any chunking', async () => {
     const choices = fc.constantFrom(
       '[]',
       '[ ]',
@@ -132,7 +132,7 @@ describe('the usage event that the sidecar requested', () => {
       const bytes = Buffer.from(events.join(''));
       return cutsOf(bytes).map((chunks) => ({ bytes, chunks }));
     });
-    fc.assert(
+    await fc.assert(
       fc.property(cutStream, ({ bytes, chunks }) => {
         const text = bytes.toString('latin1');
         const { out } = referenceOf(text.replaceAll('data: broken', 'ignored: '));
@@ -298,7 +298,7 @@ describe('a hostile stream', () => {
     expect(usage).toEqual(usageOf(2, 0, 0, 1));
   });
 
-  it('reaches the caller unchanged even if it contains arbitrary bytes', () => {
+  it('reaches the caller unchanged even if it contains arbitrary bytes', async () => {
     const pieces = fc.constantFrom(
       'data:',
       ' ',
@@ -318,7 +318,7 @@ describe('a hostile stream', () => {
       '\xe2\x82',
       ':',
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(pieces, { maxLength: 60 }), (each) => {
         const bytes = Buffer.from(each.join(''), 'latin1');
         expect(readThrough(reader(false), bytewise(bytes)).out).toBe(bytes.toString('latin1'));

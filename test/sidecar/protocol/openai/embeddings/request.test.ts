@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { embeddings as embeddingsEndpoint } from '../../../../../sidecar/protocol/openai/embeddings/endpoint.ts';
 import { text } from '../../chat-content.ts';
@@ -24,8 +24,8 @@ function referenceOf(given: string | readonly (string | number | readonly number
 }
 
 describe('an embeddings request', () => {
-  it('counts its input strings and token ids, and has no output', () => {
-    fc.assert(
+  it('counts its input strings and token ids, and has no output', async () => {
+    await fc.assert(
       fc.property(input, (given) => {
         const { features, maxOutputTokens, stream, background } = parse({ input: given, model: 'm' });
         const { textBytes, messages } = toPlainInput(features);

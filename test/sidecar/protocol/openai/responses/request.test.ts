@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { responses as responsesEndpoint } from '../../../../../sidecar/protocol/openai/responses/endpoint.ts';
 import { item, message, text, tool } from '../../chat-content.ts';
@@ -82,8 +82,8 @@ function referenceOf(request: ResponsesRequest) {
 }
 
 describe('a Responses API request', () => {
-  it('is scanned with the same result as a full parse', () => {
-    fc.assert(
+  it('is scanned with the same result as a full parse', async () => {
+    await fc.assert(
       fc.property(reorder(responsesRequest), (request) => {
         const { model, stream, background, maxOutputTokens, user, session, features } = parse(
           JSON.stringify(request),

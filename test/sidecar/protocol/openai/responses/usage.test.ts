@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { responses } from '../../../../../sidecar/protocol/openai/responses/endpoint.ts';
 import type { UsageReader } from '../../../../../sidecar/protocol/protocol.ts';
@@ -185,14 +185,14 @@ describe('a non-streamed response', () => {
     }
   });
 
-  it('yields an id of bounded length for any content', () => {
+  it('yields an id of bounded length for any content', async () => {
     const id = fc.oneof(
       fc.string(),
       fc.constantFrom('a'.repeat(2_048), 'a'.repeat(2_049)),
       fc.integer(),
       fc.constant(null),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         id.chain((value) => {
           const bytes = Buffer.from(JSON.stringify({ id: value, status: 'completed' }));

@@ -1,7 +1,7 @@
 // Generates API-neutral conversations: the model's responses, how the server serializes them, and the agent's
 // behaviour.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Fields } from '../../../../../examples/provider/fields.ts';
 
 /**

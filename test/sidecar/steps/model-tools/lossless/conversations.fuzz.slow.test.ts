@@ -5,7 +5,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { setImmediate } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Fields } from '../../../../../examples/provider/fields.ts';
 import { sendCall } from '../../../../send-call.ts';
@@ -277,7 +277,7 @@ function toOne(answers: readonly GivenAnswer[]): GivenAnswer {
 describe('a conversation under tool rules', () => {
   it.each(ROWS)('loses its denied calls, gains its notes, and is otherwise unchanged: $name', async (row) => {
     await fc.assert(
-      fc.asyncProperty(conversations(row.quirks), (conversation) => new Dialogue(row, conversation).run()),
+      fc.property(conversations(row.quirks), (conversation) => new Dialogue(row, conversation).run()),
       { numRuns: RUNS, examples: [[TEXT_AFTER_CALL], [BOTH_NOTES]] },
     );
   });
