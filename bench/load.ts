@@ -33,7 +33,7 @@ export async function load(
   const beforeMicros = readCpuMicros();
   const startedMs = performance.now();
   const repeat = async (client: RawClient): Promise<void> => {
-    for (let nowMs = performance.now(); nowMs < startedMs + seconds * 1_000; ) {
+    for (let nowMs = performance.now(); nowMs < startedMs + seconds * 1_000;) {
       await client.call();
       const thenMs = performance.now();
       micros.push((thenMs - nowMs) * 1_000);

@@ -27,11 +27,12 @@ const IN_SOURCE: Record<keyof typeof KINDS, string[]> = {
   programs: listPrograms(),
 };
 
-it.each(
-  Object.keys(KINDS) as (keyof typeof KINDS)[],
-)('test/ci-selection.ts names a test for all %s', (kind) => {
-  expect(Object.keys(KINDS[kind])).toEqual([...new Set(IN_SOURCE[kind])].sort());
-});
+it.each(Object.keys(KINDS) as (keyof typeof KINDS)[])(
+  'test/ci-selection.ts names a test for all %s',
+  (kind) => {
+    expect(Object.keys(KINDS[kind])).toEqual([...new Set(IN_SOURCE[kind])].sort());
+  },
+);
 
 it('every selected file exists, and is in a tier that CI can run', () => {
   const onlyInLongSuites = /^test\/(?:faults|identity-provider|dockerfile)\/|^e2e\/(?:.*\/|.*\.slow\.)/;

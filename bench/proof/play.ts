@@ -69,7 +69,7 @@ class Run {
   /** Makes one agent's calls sequentially until the scenario ends. */
   async work(agent: number): Promise<void> {
     const target = this.#stage.gateway.targetOf(agent, this.#scenario.name);
-    for (let turn = 0; !this.end.signal.aborted; ) {
+    for (let turn = 0; !this.end.signal.aborted;) {
       const call = drawCall(this.#stage.seed, this.#scenario, agent, turn);
       const { kind } = await send(call, target, this.end.signal);
       if (kind === 'served') {

@@ -16,13 +16,7 @@ import { packageScriptOf, withoutWrappers } from './started-program.ts';
  *   built-in roots.
  */
 export type Runtime =
-  | 'hooked'
-  | 'unknown'
-  | 'unhooked-node'
-  | 'unhooked-python'
-  | 'java'
-  | 'native'
-  | 'builtin-roots';
+  'hooked' | 'unknown' | 'unhooked-node' | 'unhooked-python' | 'java' | 'native' | 'builtin-roots';
 
 const NODE = /^(?:node|nodejs|npm|npx|pnpm|pnpx|yarn)$/;
 const PYTHON = /^(?:(?:python|pypy)[\d.]*t?|uv|uvx)$/;

@@ -41,7 +41,7 @@ export async function postConfirmed(
   const isDone = (): boolean =>
     [...results.values()].filter(({ kind }) => kind === 'answered').length >= needed;
   let open = sidecars;
-  for (let code = NO_CODE; code !== ''; ) {
+  for (let code = NO_CODE; code !== '';) {
     const before = open.length;
     for (const sidecar of open) if (!isDone()) results.set(sidecar, await postWithCode(sidecar, path, code));
     open = open.filter((sidecar) => statusOf(results.get(sidecar)) === 401);

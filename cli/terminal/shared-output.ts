@@ -48,7 +48,7 @@ export function queueMessage(text: string): boolean {
 }
 
 async function writeAll(bytes: Buffer): Promise<void> {
-  for (let offset = 0; offset < bytes.length; ) {
+  for (let offset = 0; offset < bytes.length;) {
     try {
       offset += (await promisify(write)(2, bytes, offset)).bytesWritten;
     } catch (error) {

@@ -36,14 +36,7 @@ export type AnnouncedBudget = { readonly id: string; readonly left: number };
  * - no-room: a budget denied the call before the model was told.
  */
 export type NoteOutcome =
-  | 'told'
-  | 'resumed'
-  | 'shadow'
-  | 'no-history'
-  | 'too-long'
-  | 'not-accepted'
-  | 'signed'
-  | 'no-room';
+  'told' | 'resumed' | 'shadow' | 'no-history' | 'too-long' | 'not-accepted' | 'signed' | 'no-room';
 
 /** Stands for the name and the id of a budget in a note about a plan ceiling. No limit can have this name. */
 export const PLAN_CEILING = 'planCeilingPercent';

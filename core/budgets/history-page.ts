@@ -38,7 +38,7 @@ export async function readPages(
   read: (page: HistoryPage) => Promise<readonly HistoryRecord[]>,
 ): Promise<HistoryRecord[]> {
   const records = new Map<string, HistoryRecord>();
-  for (let after = ''; ; ) {
+  for (let after = ''; ;) {
     const page = await read({ after });
     for (const record of page) records.set(cursorOf(record), record);
     const last = page.length < MIN_RECORDS ? undefined : page.at(-1);

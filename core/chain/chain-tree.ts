@@ -8,14 +8,7 @@ import type { CallCondition } from '../policy/when/when.ts';
 
 /** An attribute that distinguishes calls. `verifiedUser` is the user if verified, and otherwise empty. */
 export type ChainPart =
-  | KeyPart
-  | 'actions'
-  | 'agentAlias'
-  | 'kind'
-  | 'isTool'
-  | 'isNamedInBody'
-  | 'verifiedUser'
-  | 'toolNames';
+  KeyPart | 'actions' | 'agentAlias' | 'kind' | 'isTool' | 'isNamedInBody' | 'verifiedUser' | 'toolNames';
 
 /**
  * The conditions to evaluate for a call. They are grouped so that each group's results fit into one integer bitmask.

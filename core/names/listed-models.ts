@@ -10,8 +10,7 @@ import { nearestGlob } from './nearest-glob.ts';
  * The result of looking up a glob in the price list. `meant` is a similar glob that matches a model, if there is one.
  */
 export type ModelLookup =
-  | { readonly kind: 'listed' }
-  | { readonly kind: 'unlisted'; readonly meant: string | undefined };
+  { readonly kind: 'listed' } | { readonly kind: 'unlisted'; readonly meant: string | undefined };
 
 /** The cache is bounded because the globs come from user policies. */
 const MAX_REMEMBERED = 4_096;

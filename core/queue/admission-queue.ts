@@ -31,8 +31,7 @@ export type Waiting =
 
 /** The result of a dry run of `wait`. */
 export type WaitPreview =
-  | { readonly kind: 'hold'; readonly waitMs: number }
-  | Extract<Waiting, { kind: 'retry' }>;
+  { readonly kind: 'hold'; readonly waitMs: number } | Extract<Waiting, { kind: 'retry' }>;
 
 /** The buckets that a call would wait for. The binding bucket is the one with the longest wait. */
 type WaitPlan = {
@@ -68,9 +67,7 @@ export type Attempt<Final> =
  * so the call is denied.
  */
 export type HeldAttempt<Final> =
-  | StillShort
-  | Extract<Attempt<Final>, { kind: 'final' }>
-  | { readonly kind: 'unholdable' };
+  StillShort | Extract<Attempt<Final>, { kind: 'final' }> | { readonly kind: 'unholdable' };
 
 /** The result for a held call that still does not fit. `shortages` lists the buckets in its chain that lack units. */
 type StillShort = { readonly kind: 'short'; readonly shortages: readonly Demand[]; readonly chain: Chain };

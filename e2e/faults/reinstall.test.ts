@@ -82,25 +82,29 @@ async function listRemainingObjects(release: string, namespace: string): Promise
 
 describe('reinstalling the chart denies no calls on old or new sidecars', () => {
   const reported = new Set<string>();
-  it.each(ROUNDS)('round %i', async (round) => {
-    await helm('governance', 'uninstall', 'limits', ...WAIT);
-    await install();
-    await startAgents('new', 1);
-    // Kubelet delivers new certificates to a pod within 90 s, or when the pod changes. Every tenth round waits for it.
-    if (round % 10 !== 0) await inAgents('annotate', 'pods', '--all', '--overwrite', `round=${round}`);
-    await waitUntilEnforced(round, 240_000);
-    await expect.poll(async () => (await callsOf('new')).length, { timeout: 60_000 }).toBeGreaterThan(5);
-    const isDenied = (line: string): boolean => line !== '200';
-    const old = (await callsOf('old')).filter(isDenied).filter((line) => !reported.has(line));
-    const denied = { old, new: (await callsOf('new')).filter(isDenied) };
-    for (const line of old) reported.add(line);
-    await inAgents('delete', 'deployment/new', '--cascade=foreground');
-    const first = [...old, ...denied.new][0];
-    expect(denied, `${old.length} old and ${denied.new.length} new calls failed, first: ${first}`).toEqual({
-      old: [],
-      new: [],
-    });
-  }, 900_000);
+  it.each(ROUNDS)(
+    'round %i',
+    async (round) => {
+      await helm('governance', 'uninstall', 'limits', ...WAIT);
+      await install();
+      await startAgents('new', 1);
+      // Kubelet delivers new certificates to a pod within 90 s, or when the pod changes. Every tenth round waits for it.
+      if (round % 10 !== 0) await inAgents('annotate', 'pods', '--all', '--overwrite', `round=${round}`);
+      await waitUntilEnforced(round, 240_000);
+      await expect.poll(async () => (await callsOf('new')).length, { timeout: 60_000 }).toBeGreaterThan(5);
+      const isDenied = (line: string): boolean => line !== '200';
+      const old = (await callsOf('old')).filter(isDenied).filter((line) => !reported.has(line));
+      const denied = { old, new: (await callsOf('new')).filter(isDenied) };
+      for (const line of old) reported.add(line);
+      await inAgents('delete', 'deployment/new', '--cascade=foreground');
+      const first = [...old, ...denied.new][0];
+      expect(denied, `${old.length} old and ${denied.new.length} new calls failed, first: ${first}`).toEqual({
+        old: [],
+        new: [],
+      });
+    },
+    900_000,
+  );
 });
 
 describe('the chart', () => {

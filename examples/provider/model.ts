@@ -6,8 +6,7 @@ import type { Api } from './script/script.ts';
 
 /** A route's result for a request: why it is invalid, or the fixed text and a function that renders a response. */
 export type Plan =
-  | { readonly problem: string }
-  | { readonly generation: Generation; toReply(generation: Generation): Reply };
+  { readonly problem: string } | { readonly generation: Generation; toReply(generation: Generation): Reply };
 
 export type ModelRequest = {
   readonly api: Api;

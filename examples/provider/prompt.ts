@@ -40,8 +40,7 @@ export type EmbeddingPrompt = {
 
 /** The result of parsing a request. `problem` is a sentence that names the invalid field. */
 export type Parsed<T> =
-  | { readonly kind: 'parsed'; readonly value: T }
-  | { readonly kind: 'invalid'; readonly problem: string };
+  { readonly kind: 'parsed'; readonly value: T } | { readonly kind: 'invalid'; readonly problem: string };
 
 const TOKENS_PER_REQUEST = 3;
 const TOKENS_PER_MESSAGE = 4;

@@ -14,8 +14,7 @@ export type KeyChange = { readonly namespace: string; readonly records: readonly
 
 /** `unmatched` means that the records were stored, but no gateway that enforces them is connected. */
 export type KeyResult =
-  | { readonly outcome: 'done' | 'unmatched' }
-  | { readonly outcome: 'full'; readonly problem: string };
+  { readonly outcome: 'done' | 'unmatched' } | { readonly outcome: 'full'; readonly problem: string };
 
 /** Undefined if the data is not a valid query. */
 export function parseKeyQuery(data: unknown): KeyQuery | undefined {

@@ -2,8 +2,7 @@
 
 /** How an upstream expects its key. A header's name is in lower case. */
 export type KeyForm =
-  | { readonly kind: 'header'; readonly header: string }
-  | { readonly kind: 'basic'; readonly user: string };
+  { readonly kind: 'header'; readonly header: string } | { readonly kind: 'basic'; readonly user: string };
 
 /** Without a `form`, the key goes where the client puts the placeholder. */
 export type KeyName = { readonly upstream: string; readonly form: KeyForm | undefined };

@@ -72,12 +72,7 @@ export const OPERATOR_SETTINGS = {
 } as const satisfies SettingsTable;
 
 type ReplicaKeys =
-  | 'sidecarSettings'
-  | 'pricesUrl'
-  | 'budgetShares'
-  | 'concurrencyShares'
-  | 'hubUrl'
-  | 'hubTls';
+  'sidecarSettings' | 'pricesUrl' | 'budgetShares' | 'concurrencyShares' | 'hubUrl' | 'hubTls';
 
 export type OperatorSettings = Omit<
   SettingsOf<typeof OPERATOR_SETTINGS>,

@@ -31,8 +31,7 @@ export type ChangeSet = {
 
 /** `conflict`: another replica published first, or a condition does not hold. */
 export type Published =
-  | { readonly kind: 'published' | 'unchanged'; readonly revision: number }
-  | { readonly kind: 'conflict' };
+  { readonly kind: 'published' | 'unchanged'; readonly revision: number } | { readonly kind: 'conflict' };
 
 /** Retry interval after a failed read or a failed verification. */
 const RETRY_MS = 1_000;

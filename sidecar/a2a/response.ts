@@ -99,7 +99,7 @@ export class UpdateReader {
   push(data: Buffer): void {
     const events = this.#events;
     if (events === undefined) this.#bufferPiece(data);
-    else for (events.push(data); events.next(); ) this.#readEvent(events);
+    else for (events.push(data); events.next();) this.#readEvent(events);
   }
 
   end(data: Buffer): void {

@@ -158,7 +158,7 @@ export class UsagePersistence {
     this.#restoreTimer?.cancel();
     if (this.#unrestored.length === 0) return;
     this.locked(() => {
-      for (let rows = 0; rows < RESTORED_ROWS && this.#unrestored.length > 0; ) {
+      for (let rows = 0; rows < RESTORED_ROWS && this.#unrestored.length > 0;) {
         const page = this.#unrestored[0]?.next();
         if (page?.done !== false) this.#unrestored.shift();
         const buckets = page?.value ?? [];

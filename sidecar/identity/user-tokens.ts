@@ -21,8 +21,7 @@ export type VerifiedUser = { readonly kind: 'verified'; readonly user: string; r
  * other keys might verify it.
  */
 export type TokenCheck =
-  | VerifiedUser
-  | { readonly kind: 'refused'; readonly detail: string; readonly lacksKey?: true };
+  VerifiedUser | { readonly kind: 'refused'; readonly detail: string; readonly lacksKey?: true };
 
 export interface UserTokens {
   /** The header that carries a token, in lower case. */

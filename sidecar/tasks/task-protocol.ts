@@ -34,8 +34,7 @@ export type ServedIntent = { toProblemResponse(problem: Problem): HttpResponse }
  * support. For `mends`, see `EditedResponse`.
  */
 export type TaskIntent =
-  | ServedIntent
-  | { readonly kind: 'edit'; readonly edit: MessageEdit; readonly mends?: number };
+  ServedIntent | { readonly kind: 'edit'; readonly edit: MessageEdit; readonly mends?: number };
 
 /**
  * Recognises a task request in two steps, so that the body is read only if the head is not enough. Either step returns

@@ -27,7 +27,7 @@ export function toKeyStore(certificates: readonly string[]): Buffer {
  */
 export function fromKeyStore(store: Buffer): string[] {
   const found: string[] = [];
-  for (let at = store.indexOf(SEQUENCE); at >= 0; ) {
+  for (let at = store.indexOf(SEQUENCE); at >= 0;) {
     const length = certificateLengthAt(store, at);
     if (length > 0) {
       const lines = store.toString('base64', at, at + length).replaceAll(/.{1,64}/g, '$&\n');

@@ -8,8 +8,7 @@ import { readTextFileSync } from '../../lib/runtime/text-file.ts';
 
 /** The key, or a message that explains why it is missing. The message never quotes the file's content. */
 export type ReadKey =
-  | { readonly kind: 'key'; readonly key: string }
-  | { readonly kind: 'missing'; readonly problem: string };
+  { readonly kind: 'key'; readonly key: string } | { readonly kind: 'missing'; readonly problem: string };
 
 /** Whether the value is one word of ASCII, and so is safe to send in a header. */
 export function isKey(value: string): boolean {

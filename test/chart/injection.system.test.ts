@@ -75,17 +75,18 @@ beforeAll(async () => {
 });
 afterAll(() => server?.stop());
 
-it.each(
-  POD_KEYS.injectLabel.parser.form.split('|'),
-)('the webhook selectors read the value %s as the operator does', async (value) => {
-  const keys = { [INJECT]: value };
-  await createNamespace(value, keys);
-  expect(await create(value, POD)).toContain(readInjectLabel(keys) ? 'namespaces.flyball.dev' : 'created');
-  for (const metadata of [{ labels: keys }, { annotations: keys }])
-    expect(await create('default', POD, metadata)).toContain(
-      readInjectLabel(keys) ? 'pods.flyball.dev' : 'created',
-    );
-});
+it.each(POD_KEYS.injectLabel.parser.form.split('|'))(
+  'the webhook selectors read the value %s as the operator does',
+  async (value) => {
+    const keys = { [INJECT]: value };
+    await createNamespace(value, keys);
+    expect(await create(value, POD)).toContain(readInjectLabel(keys) ? 'namespaces.flyball.dev' : 'created');
+    for (const metadata of [{ labels: keys }, { annotations: keys }])
+      expect(await create('default', POD, metadata)).toContain(
+        readInjectLabel(keys) ? 'pods.flyball.dev' : 'created',
+      );
+  },
+);
 
 it('by default, only the pods that would get a sidecar wait for an operator', async () => {
   await createNamespace('waiting', { [INJECT]: 'enabled' });

@@ -142,14 +142,17 @@ describe('a sidecar whose installation changes while it runs', () => {
   it.each([
     ['removed', (bundle: string) => rmSync(bundle, { recursive: true })],
     ['replaced by another version', (bundle: string) => writeFileSync(join(bundle, BUILD_ID_FILE), 'other')],
-  ])('keeps its active policies after a policy edit and asks for a restart when the installation is %s', async (_, change) => {
-    const { copy, running } = await startCopy();
-    change(copy.pathOf('dist/bundle'));
-    copy.write('policy.yaml', limitOf('models: [b]'));
-    expect(await running.said('revision 1 remains')).toMatch(
-      /^flyball: .* process started: restart the process$/m,
-    );
-  });
+  ])(
+    'keeps its active policies after a policy edit and asks for a restart when the installation is %s',
+    async (_, change) => {
+      const { copy, running } = await startCopy();
+      change(copy.pathOf('dist/bundle'));
+      copy.write('policy.yaml', limitOf('models: [b]'));
+      expect(await running.said('revision 1 remains')).toMatch(
+        /^flyball: .* process started: restart the process$/m,
+      );
+    },
+  );
 
   it('prints a summary that is not ASCII when the installation is replaced', async () => {
     const { copy, running, url } = await startCopy(['--upstream', `openai=${DEAD_UPSTREAM}`]);

@@ -49,14 +49,14 @@ it('does not overwrite files or follow symlinks', async () => {
   expect(existsSync(folder.pathOf('elsewhere'))).toBe(false);
 });
 
-it.each([
-  'limits.json',
-  'limits.YAML',
-])('rejects the file name %s instead of treating it as a folder', async (name) => {
-  const path = folderOf().pathOf(name);
-  expect(await invoke(init, [path])).toMatchObject({ code: 2, err: expect.stringContaining('.yaml') });
-  expect(existsSync(path)).toBe(false);
-});
+it.each(['limits.json', 'limits.YAML'])(
+  'rejects the file name %s instead of treating it as a folder',
+  async (name) => {
+    const path = folderOf().pathOf(name);
+    expect(await invoke(init, [path])).toMatchObject({ code: 2, err: expect.stringContaining('.yaml') });
+    expect(existsSync(path)).toBe(false);
+  },
+);
 
 it('reports an invalid flag and writes nothing', async () => {
   const folder = folderOf();
@@ -111,17 +111,17 @@ it('warns if a flag denies a tool named ask', async () => {
   expect((await invoke(init, [temporaryFolder(), '--deny-tools', 'ask'])).err).toContain('use --ask');
 });
 
-it.each([
-  [[['--ask']]],
-  [[[], ['--ask']]],
-])('adds the rules against prompt injection once: %j', async (runs) => {
-  const path = temporaryFolder();
-  for (const flags of runs) expect((await invoke(init, [path, ...flags])).code).toBe(0);
-  expect(await invoke(init, [path, '--ask'])).toMatchObject({
-    code: 1,
-    err: expect.stringContaining('already has'),
-  });
-  expect(await readPolicyFiles(path)).toMatchObject({
-    policies: [{ name: 'limits' }, { name: 'limits-risky-tools' }],
-  });
-});
+it.each([[[['--ask']]], [[[], ['--ask']]]])(
+  'adds the rules against prompt injection once: %j',
+  async (runs) => {
+    const path = temporaryFolder();
+    for (const flags of runs) expect((await invoke(init, [path, ...flags])).code).toBe(0);
+    expect(await invoke(init, [path, '--ask'])).toMatchObject({
+      code: 1,
+      err: expect.stringContaining('already has'),
+    });
+    expect(await readPolicyFiles(path)).toMatchObject({
+      policies: [{ name: 'limits' }, { name: 'limits-risky-tools' }],
+    });
+  },
+);

@@ -202,28 +202,28 @@ describe.each(CLIENTS)('%s', (client) => {
   });
 });
 
-it.each([
-  'TypeScript',
-  'async Python',
-] as const)(`%s: ${ABORTS} failed or cancelled calls run at most once each, and leave every gauge at zero`, async (client) => {
-  const sidecar = await startSidecarProcess(policyOf([SLOT.replace('max: 1', 'max: 8')]), {});
-  onTestFinished(() => sidecar.kill());
-  // Keep the driver alive, because exiting would close any leaked connections.
-  const calls = [
-    { tool: 'work', count: ABORTS },
-    { tool: 'last', does: 'block' },
-  ] as const;
-  const running = project.start(client, calls, { FLYBALL_URL: sidecar.url });
-  onTestFinished(() => running.stop('SIGKILL'));
-  await running.printed('running');
-  await until(
-    () => readGauges(sidecar),
-    (gauges) => gauges.join() === '1,0,0',
-  );
-  running.process.stdin?.write('x');
-  expect(await resultsOf(running)).toEqual([{ result: ABORTS, runs: 1 }, DONE]);
-  await untilNothingOpen(sidecar);
-});
+it.each(['TypeScript', 'async Python'] as const)(
+  `%s: ${ABORTS} failed or cancelled calls run at most once each, and leave every gauge at zero`,
+  async (client) => {
+    const sidecar = await startSidecarProcess(policyOf([SLOT.replace('max: 1', 'max: 8')]), {});
+    onTestFinished(() => sidecar.kill());
+    // Keep the driver alive, because exiting would close any leaked connections.
+    const calls = [
+      { tool: 'work', count: ABORTS },
+      { tool: 'last', does: 'block' },
+    ] as const;
+    const running = project.start(client, calls, { FLYBALL_URL: sidecar.url });
+    onTestFinished(() => running.stop('SIGKILL'));
+    await running.printed('running');
+    await until(
+      () => readGauges(sidecar),
+      (gauges) => gauges.join() === '1,0,0',
+    );
+    running.process.stdin?.write('x');
+    expect(await resultsOf(running)).toEqual([{ result: ABORTS, runs: 1 }, DONE]);
+    await untilNothingOpen(sidecar);
+  },
+);
 
 it('each client throws UNAVAILABLE with the retry delay if the delay exceeds its timeout', async () => {
   const control = { addresses: [DEAD_UPSTREAM.host], isEncrypted: false };

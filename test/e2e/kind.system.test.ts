@@ -15,11 +15,14 @@ const KUBE_APISERVER_ARGS = '--feature-gates=A=true --runtime-config=a.k8s.io/v1
 it.each([
   ['docker', { docker: running('Docker version 28.0.0') }],
   ['podman', { docker: STOPPED_DOCKER, podman: running('podman version 5.4.2') }],
-])('kind accepts the configuration, and asks %s for the node on which tests run commands', async (engine, scripts) => {
-  const { env, calls } = createStandIns({ ...scripts, kubectl: '', helm: '' });
-  const starting = startCluster('real', { ...env, KUBE: 'v1.35.0', KUBE_APISERVER_ARGS });
-  await expect(starting).rejects.toThrow('starts no container');
-  expect(calls().filter((call) => call.includes(`${engine} run`))).toEqual([
-    expect.stringMatching(/ --name real-control-plane .*kindest\/node:v1\.35\.0$/),
-  ]);
-});
+])(
+  'kind accepts the configuration, and asks %s for the node on which tests run commands',
+  async (engine, scripts) => {
+    const { env, calls } = createStandIns({ ...scripts, kubectl: '', helm: '' });
+    const starting = startCluster('real', { ...env, KUBE: 'v1.35.0', KUBE_APISERVER_ARGS });
+    await expect(starting).rejects.toThrow('starts no container');
+    expect(calls().filter((call) => call.includes(`${engine} run`))).toEqual([
+      expect.stringMatching(/ --name real-control-plane .*kindest\/node:v1\.35\.0$/),
+    ]);
+  },
+);

@@ -73,18 +73,19 @@ test.each([
   expect(many.inputTokens).toBeGreaterThan(few.inputTokens + 3 * 1000);
 });
 
-test.each(
-  AGENTS,
-)('%s counts denials separately from failures and still exits successfully', async (agent) => {
-  provider = await createProvider({
-    behaviour: ({ arrival }) => ({
-      status: { 2: 429, 3: 500 }[arrival.number] ?? 200,
-      headers: { 'x-should-retry': 'false' },
-    }),
-  });
-  const belief = await run(agent, { AGENT_STEPS: '4', AGENT_CALLS: '4', AGENT_LOOPS: '1' });
-  expect(belief).toMatchObject({ ok: 2, refused: 1, failed: 1 });
-});
+test.each(AGENTS)(
+  '%s counts denials separately from failures and still exits successfully',
+  async (agent) => {
+    provider = await createProvider({
+      behaviour: ({ arrival }) => ({
+        status: { 2: 429, 3: 500 }[arrival.number] ?? 200,
+        headers: { 'x-should-retry': 'false' },
+      }),
+    });
+    const belief = await run(agent, { AGENT_STEPS: '4', AGENT_CALLS: '4', AGENT_LOOPS: '1' });
+    expect(belief).toMatchObject({ ok: 2, refused: 1, failed: 1 });
+  },
+);
 
 test('the runaway agent makes concurrent calls and aborts held calls at its deadline', async () => {
   const allArrived = Promise.withResolvers<void>();

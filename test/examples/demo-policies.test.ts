@@ -20,12 +20,12 @@ function planOf(file: string) {
   );
 }
 
-it.each([
-  'kubernetes/policy.yaml',
-  'crowd/policies.yaml',
-])('examples/%s is valid, without a warning', (file) => {
-  expect(parse(file)).toMatchObject([{ kind: 'valid', warnings: [] }]);
-});
+it.each(['kubernetes/policy.yaml', 'crowd/policies.yaml'])(
+  'examples/%s is valid, without a warning',
+  (file) => {
+    expect(parse(file)).toMatchObject([{ kind: 'valid', warnings: [] }]);
+  },
+);
 
 it("the rate and concurrency limits of demo-crowd together match its model's capacity", () => {
   const [rate, atOnce] = planOf('crowd/policies.yaml').rules;

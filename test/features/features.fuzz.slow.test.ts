@@ -43,7 +43,7 @@ async function run(scenario: Scenario): Promise<Run> {
 /** Removes parts of the scenario as long as it still produces this kind of violation. */
 async function shrink(scenario: Scenario, kind: string): Promise<Scenario> {
   let least = scenario;
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const less = smaller(least)[at];
     if (!less) return least;
     // A shrunk policy may be invalid.

@@ -289,7 +289,7 @@ class World {
   async #runCaller(call: Call, caller: number): Promise<void> {
     const { port, grpcTarget = '' } = this.#governed.sidecar;
     const record = (fact: Fact) => this.#record(fact);
-    for (let retries = 0, answers = 0; this.#closed === undefined; ) {
+    for (let retries = 0, answers = 0; this.#closed === undefined;) {
       const turns = call.habit === 'loops' ? answers : 0;
       const own = turns === 0 ? call : { ...call, uses: [], thinkMs: 0, restMs: 0 };
       const id = this.#upstream.calls.push(own) - 1;

@@ -120,25 +120,28 @@ describe('shard failover', () => {
     expect(sidecar.owner).toBe(other.name);
   });
 
-  it.each([
-    'unit: Requests, rates: [{limit: 10, window: 1h, strict: true}]',
-    'unit: Concurrency, max: 1',
-  ])('fails no call during a graceful shutdown, under a limit with %s that never holds', async (limit) => {
-    const policy = policyOf([`{name: calls, ${limit}, onLimit: {action: Deny}}`], '  failureMode: Closed\n');
-    const replicas = [await world.start(policy), await world.start(policy)];
-    const preferred = preferredOwner(
-      SHARD,
-      replicas.map(({ name }) => name),
-    );
-    const agent = await startControlled(replicas.map(({ address }) => address));
-    await settled();
-    expect((await call(agent)).status).toBe(200);
-    const closing = replicas.find(({ name }) => name === preferred)?.close();
-    await idle();
-    // The old owner waits for its last grant to expire, and then the new one does. Together they exceed the timeout.
-    expect((await call(agent)).status).toBe(200);
-    await closing;
-  });
+  it.each(['unit: Requests, rates: [{limit: 10, window: 1h, strict: true}]', 'unit: Concurrency, max: 1'])(
+    'fails no call during a graceful shutdown, under a limit with %s that never holds',
+    async (limit) => {
+      const policy = policyOf(
+        [`{name: calls, ${limit}, onLimit: {action: Deny}}`],
+        '  failureMode: Closed\n',
+      );
+      const replicas = [await world.start(policy), await world.start(policy)];
+      const preferred = preferredOwner(
+        SHARD,
+        replicas.map(({ name }) => name),
+      );
+      const agent = await startControlled(replicas.map(({ address }) => address));
+      await settled();
+      expect((await call(agent)).status).toBe(200);
+      const closing = replicas.find(({ name }) => name === preferred)?.close();
+      await idle();
+      // The old owner waits for its last grant to expire, and then the new one does. Together they exceed the timeout.
+      expect((await call(agent)).status).toBe(200);
+      await closing;
+    },
+  );
 
   it('also preserves the usage of per-minute limits on a graceful shutdown', async () => {
     const { owner } = await startBoth(

@@ -47,13 +47,16 @@ it.each([
 it.each([
   [{}, 1, ['serving'], undefined],
   [{ store: { kind: 'silent', sinceMs: 2_000 }, isMember: false }, 0, [undefined], 10_000],
-] as const)('a replica keeps its shards only as long as its lease is valid: %j', (given, kept, states, silentMs) => {
-  const holders = new Map([[7, { replica: 'a', lease: '1', epoch: 1 }]]);
-  const cluster = { revision: 1, members: new Map(), holders };
-  const state: ReplicaState = { ...STATE, cluster, shards: new Map([[7, 'serving']]), ...given };
-  expect(toReadiness(state).find(({ name }) => name === 'shards')?.detail).toBe(
-    `this replica owns ${kept} of 64 shards of shared limits`,
-  );
-  const { shards, storeSilentMs } = toControlView(state);
-  expect([shards.map((shard) => shard.state), storeSilentMs]).toEqual([states, silentMs]);
-});
+] as const)(
+  'a replica keeps its shards only as long as its lease is valid: %j',
+  (given, kept, states, silentMs) => {
+    const holders = new Map([[7, { replica: 'a', lease: '1', epoch: 1 }]]);
+    const cluster = { revision: 1, members: new Map(), holders };
+    const state: ReplicaState = { ...STATE, cluster, shards: new Map([[7, 'serving']]), ...given };
+    expect(toReadiness(state).find(({ name }) => name === 'shards')?.detail).toBe(
+      `this replica owns ${kept} of 64 shards of shared limits`,
+    );
+    const { shards, storeSilentMs } = toControlView(state);
+    expect([shards.map((shard) => shard.state), storeSilentMs]).toEqual([states, silentMs]);
+  },
+);

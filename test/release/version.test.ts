@@ -21,15 +21,12 @@ it.each([
   expect(readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8')).toContain(text);
 });
 
-it.each([
-  'example.com',
-  'localhost',
-  'registry:5000',
-  '127.0.0.1:5000/a/b-c',
-  'eu.example.com/my_team',
-])('a release can be built for %s', (registry) => {
-  expect(findProblems(registry, 'https://example.com/v1/')).toEqual([]);
-});
+it.each(['example.com', 'localhost', 'registry:5000', '127.0.0.1:5000/a/b-c', 'eu.example.com/my_team'])(
+  'a release can be built for %s',
+  (registry) => {
+    expect(findProblems(registry, 'https://example.com/v1/')).toEqual([]);
+  },
+);
 
 it.each([
   '',

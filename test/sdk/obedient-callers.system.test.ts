@@ -73,28 +73,32 @@ describe('20 callers that are denied at the same time', () => {
     ['plain', CALLERS],
     ['stream', CALLERS],
     ['plain', 1],
-  ] as const)('are all allowed within 1.25 times the minimum time (%s, bucket size %i)', async (mode, burst) => {
-    const sdk = sdks.find(({ name }) => name === 'openai-node');
-    if (sdk === undefined) throw new Error('openai-node is not among the SDKs');
-    const serveRetries = await startUsedUp(burst);
-    const outcomes = Promise.all(
-      Array.from({ length: CALLERS }, (_, caller) => callAs(sdk, mode, `caller-${caller}`)),
-    );
-    expect(Math.max(...(await serveRetries(CALLERS)))).toBeLessThanOrEqual(1.25 * CALLERS * PLACE_MS);
-    expect(await outcomes).toEqual(Array(CALLERS).fill('ok'));
-  });
+  ] as const)(
+    'are all allowed within 1.25 times the minimum time (%s, bucket size %i)',
+    async (mode, burst) => {
+      const sdk = sdks.find(({ name }) => name === 'openai-node');
+      if (sdk === undefined) throw new Error('openai-node is not among the SDKs');
+      const serveRetries = await startUsedUp(burst);
+      const outcomes = Promise.all(
+        Array.from({ length: CALLERS }, (_, caller) => callAs(sdk, mode, `caller-${caller}`)),
+      );
+      expect(Math.max(...(await serveRetries(CALLERS)))).toBeLessThanOrEqual(1.25 * CALLERS * PLACE_MS);
+      expect(await outcomes).toEqual(Array(CALLERS).fill('ok'));
+    },
+  );
 });
 
 describe('a single caller', () => {
-  it.for(
-    sdks,
-  )('is never told to wait longer than one refill interval, on any connection: $name', async (sdk) => {
-    const serveRetries = await startUsedUp(1);
-    for (let calls = 0; calls < 3; calls++) {
-      const outcome = callAs(sdk, 'stream', 'lone');
-      const [waitMs] = await serveRetries(1);
-      expect(waitMs).toBeLessThanOrEqual(1.25 * PLACE_MS);
-      expect(await outcome).toBe('ok');
-    }
-  });
+  it.for(sdks)(
+    'is never told to wait longer than one refill interval, on any connection: $name',
+    async (sdk) => {
+      const serveRetries = await startUsedUp(1);
+      for (let calls = 0; calls < 3; calls++) {
+        const outcome = callAs(sdk, 'stream', 'lone');
+        const [waitMs] = await serveRetries(1);
+        expect(waitMs).toBeLessThanOrEqual(1.25 * PLACE_MS);
+        expect(await outcome).toBe('ok');
+      }
+    },
+  );
 });

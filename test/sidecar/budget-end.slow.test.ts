@@ -62,30 +62,29 @@ describe('a budget that eight streams share', () => {
     // Lengths are learned in discrete steps, so the median of these responses is estimated at up to 430 tokens.
     { reserve: 'Learned', mostOver: 3.5, mostLeft: 1.5 },
     { reserve: 'Strict', mostOver: 0, mostLeft: 3 },
-  ])('is overspent or underspent by at most the cost of a few average calls (reserve: $reserve, over: $mostOver, under: $mostLeft)', async ({
-    reserve,
-    mostOver,
-    mostLeft,
-  }) => {
-    const provider = await createProvider();
-    const limit = `"${BUDGET_MICROS / 1e6}"`;
-    const sidecar = await startSidecarProcess(
-      policyOf([
-        `{name: spend, per: [], unit: USD, reserve: ${reserve}, budget: {limit: ${limit}, period: Total}}`,
-      ]),
-      { openai: provider.openaiBaseUrl },
-    );
-    const random = randomFrom(7);
-    const calls: Seen[] = [];
-    const denied = await Promise.all(Array.from({ length: STREAMS }, () => drain(sidecar, random, calls)));
-    await sidecar.close();
-    const spent = provider.meter.total().costMicros;
-    await provider.close();
-    expect((spent - BUDGET_MICROS) / MEAN_MICROS).toBeLessThanOrEqual(mostOver);
-    expect((BUDGET_MICROS - spent) / MEAN_MICROS).toBeLessThanOrEqual(mostLeft);
-    // No call was denied while the budget still covered a typical call on top of those already started.
-    const begun = calls.filter(({ atMs }) => atMs < Math.min(...denied));
-    const left = BUDGET_MICROS - begun.reduce((sum, { micros }) => sum + micros, 0);
-    expect(left / MEAN_MICROS).toBeLessThan(mostLeft);
-  });
+  ])(
+    'is overspent or underspent by at most the cost of a few average calls (reserve: $reserve, over: $mostOver, under: $mostLeft)',
+    async ({ reserve, mostOver, mostLeft }) => {
+      const provider = await createProvider();
+      const limit = `"${BUDGET_MICROS / 1e6}"`;
+      const sidecar = await startSidecarProcess(
+        policyOf([
+          `{name: spend, per: [], unit: USD, reserve: ${reserve}, budget: {limit: ${limit}, period: Total}}`,
+        ]),
+        { openai: provider.openaiBaseUrl },
+      );
+      const random = randomFrom(7);
+      const calls: Seen[] = [];
+      const denied = await Promise.all(Array.from({ length: STREAMS }, () => drain(sidecar, random, calls)));
+      await sidecar.close();
+      const spent = provider.meter.total().costMicros;
+      await provider.close();
+      expect((spent - BUDGET_MICROS) / MEAN_MICROS).toBeLessThanOrEqual(mostOver);
+      expect((BUDGET_MICROS - spent) / MEAN_MICROS).toBeLessThanOrEqual(mostLeft);
+      // No call was denied while the budget still covered a typical call on top of those already started.
+      const begun = calls.filter(({ atMs }) => atMs < Math.min(...denied));
+      const left = BUDGET_MICROS - begun.reduce((sum, { micros }) => sum + micros, 0);
+      expect(left / MEAN_MICROS).toBeLessThan(mostLeft);
+    },
+  );
 });

@@ -117,12 +117,15 @@ describe.each(Object.entries(MODES))('30 long parallel calls through %s', (_, st
       filePolicy(),
       [...rounds(6, 30), [LONG, LONG, LONG]],
     ],
-  ])('end within one call under %s, and are denied only when the money is spent', async (_, policies, earlier) => {
-    const sidecars = await startMode(policies);
-    for (const calls of earlier) expect(await burst(sidecars, calls)).toEqual(['ok']);
-    expect(await burst(sidecars, Array(30).fill(LONG))).toEqual(['BUDGET_EXHAUSTED', 'ok']);
-    expect(Math.abs(billOf(sidecars) - BUDGET_MICROS)).toBeLessThanOrEqual(microsOf(LONG));
-  });
+  ])(
+    'end within one call under %s, and are denied only when the money is spent',
+    async (_, policies, earlier) => {
+      const sidecars = await startMode(policies);
+      for (const calls of earlier) expect(await burst(sidecars, calls)).toEqual(['ok']);
+      expect(await burst(sidecars, Array(30).fill(LONG))).toEqual(['BUDGET_EXHAUSTED', 'ok']);
+      expect(Math.abs(billOf(sidecars) - BUDGET_MICROS)).toBeLessThanOrEqual(microsOf(LONG));
+    },
+  );
 
   it('are allowed on their estimates under assumeMaxCost: Never', async () => {
     const sidecars = await startMode(filePolicy(', assumeMaxCost: Never'));
@@ -167,13 +170,16 @@ describe('under a control plane', () => {
     ['0.60', '0.25'],
     ['2.00', '0.25'],
     ['0.25', '2.00'],
-  ])('calls under budgets of %s and %s dollars in different shards do not wait for each other forever', async (first, second) => {
-    const other = filePolicy().replace('name: test', 'name: other').replace('0.25', second);
-    const sidecars = await startShared(`${filePolicy().replace('0.25', first)}---\n${other}`);
-    const startMs = clock.nowMs();
-    expect(await burst(sidecars, uncapped)).toEqual(['ok']);
-    expect(clock.nowMs() - startMs).toBeLessThan(1.5 * uncapped.length * 5_000);
-  });
+  ])(
+    'calls under budgets of %s and %s dollars in different shards do not wait for each other forever',
+    async (first, second) => {
+      const other = filePolicy().replace('name: test', 'name: other').replace('0.25', second);
+      const sidecars = await startShared(`${filePolicy().replace('0.25', first)}---\n${other}`);
+      const startMs = clock.nowMs();
+      expect(await burst(sidecars, uncapped)).toEqual(['ok']);
+      expect(clock.nowMs() - startMs).toBeLessThan(1.5 * uncapped.length * 5_000);
+    },
+  );
 
   it('a call that is switched to a cheaper model keeps waiting', async () => {
     const cheaper = ', cheaperModels: [{fromSpentPercent: 70, replace: gpt-5-mini, with: gpt-5-nano}]';
@@ -188,13 +194,13 @@ describe('a budget beside a rate', () => {
   ];
   const next = { ...SHORT, afterMs: 100 };
 
-  it.each([
-    '{limit: 2, window: 1s, burst: 1}',
-    '{limit: 1, window: 2s}',
-  ])('holds a call that the rate %s also delays, until the running call ends', async (rate) => {
-    const sidecars = await startWith(`unit: Requests, rates: [${rate}]`);
-    expect(await burst(sidecars, [{ tokens: 100, ms: 40_000 }, next])).toEqual(['ok']);
-  });
+  it.each(['{limit: 2, window: 1s, burst: 1}', '{limit: 1, window: 2s}'])(
+    'holds a call that the rate %s also delays, until the running call ends',
+    async (rate) => {
+      const sidecars = await startWith(`unit: Requests, rates: [${rate}]`);
+      expect(await burst(sidecars, [{ tokens: 100, ms: 40_000 }, next])).toEqual(['ok']);
+    },
+  );
 
   it("does not extend the rate's maxWait", async () => {
     const sidecars = await startWith(

@@ -100,18 +100,16 @@ describe('a denial', () => {
       { model: NEW },
       false,
     ],
-  ])('mentions a guessed price only if the decision depends on one: %s', async (...[
-    ,
-    policies,
-    body,
-    isSaid,
-  ]) => {
-    const world = await startWorld(policies);
-    const answer = await askChat(world, chatBody(body));
-    expect(answer.status).toBeGreaterThanOrEqual(400);
-    expect(answer.text.includes(`The price of this call is a guess: ${FIX}.`)).toBe(isSaid);
-    expect((await explain(world, answer)).text.includes('requested ~')).toBe(isSaid);
-  });
+  ])(
+    'mentions a guessed price only if the decision depends on one: %s',
+    async (...[, policies, body, isSaid]) => {
+      const world = await startWorld(policies);
+      const answer = await askChat(world, chatBody(body));
+      expect(answer.status).toBeGreaterThanOrEqual(400);
+      expect(answer.text.includes(`The price of this call is a guess: ${FIX}.`)).toBe(isSaid);
+      expect((await explain(world, answer)).text.includes('requested ~')).toBe(isSaid);
+    },
+  );
 
   it('mentions a guessed price under a control plane', async () => {
     const control = new ControlWorld();
@@ -138,28 +136,29 @@ describe('a cost settled over gRPC', () => {
     ['a reported cost', {}, { inputTokens: 40n, costMicros: 7n }, false],
     ['a declared cost', { costMicros: 7n }, undefined, false],
     ['a declared cost and reported tokens', { costMicros: 7n }, { outputTokens: 10n }, true],
-  ])('is marked as guessed for an unknown model only if Flyball computed the cost: %s', async (...[
-    ,
-    declared,
-    usage,
-    isGuessed,
-  ]) => {
-    const world = await startWorld(AMPLE);
-    const { reservationId } = await world.client.reserve({ call: { ...CHAT, model: NEW, ...declared } });
-    await world.client.settle({ reservationId, ...(usage && { usage }) });
-    const [row] = await spentRows(world, 1);
-    expect(row?.guessedMicros).toBe(isGuessed ? row?.spendMicros : undefined);
-  });
+  ])(
+    'is marked as guessed for an unknown model only if Flyball computed the cost: %s',
+    async (...[, declared, usage, isGuessed]) => {
+      const world = await startWorld(AMPLE);
+      const { reservationId } = await world.client.reserve({ call: { ...CHAT, model: NEW, ...declared } });
+      await world.client.settle({ reservationId, ...(usage && { usage }) });
+      const [row] = await spentRows(world, 1);
+      expect(row?.guessedMicros).toBe(isGuessed ? row?.spendMicros : undefined);
+    },
+  );
 
   it.each([
     ['total_tokens', true],
     ['cost_micros', false],
-  ])('is marked as guessed for an Envoy call only if Flyball computed the cost (unit: %s)', async (unit, isGuessed) => {
-    const world = await startWorld(AMPLE);
-    const entries = Object.entries({ model: NEW, unit }).map(([key, value]) => ({ key, value }));
-    const descriptors = [{ entries, hitsAddend: 50n }];
-    await world.client.send(RateLimitService.method.shouldRateLimit, { descriptors }).response;
-    const [row] = await spentRows(world, 1);
-    expect(row?.guessedMicros).toBe(isGuessed ? row?.spendMicros : undefined);
-  });
+  ])(
+    'is marked as guessed for an Envoy call only if Flyball computed the cost (unit: %s)',
+    async (unit, isGuessed) => {
+      const world = await startWorld(AMPLE);
+      const entries = Object.entries({ model: NEW, unit }).map(([key, value]) => ({ key, value }));
+      const descriptors = [{ entries, hitsAddend: 50n }];
+      await world.client.send(RateLimitService.method.shouldRateLimit, { descriptors }).response;
+      const [row] = await spentRows(world, 1);
+      expect(row?.guessedMicros).toBe(isGuessed ? row?.spendMicros : undefined);
+    },
+  );
 });

@@ -50,8 +50,11 @@ it('matching agents on two sidecars share the limit through its owner', async ()
 it.each([
   [['review-*'], 0],
   [['coder'], 1],
-])('warns about a per-user limit unless an overall limit matches the same agent (agents: %j)', (agents, warnings) => {
-  const perUser = writtenLimit({ name: 'each', per: ['user'], match: { agents: ['review-a'] } });
-  const parsed = parsePolicy(withSpec({ limits: [perUser, writtenLimit({ match: { agents } })] }));
-  expect(parsed.kind === 'valid' && parsed.warnings.length).toBe(warnings);
-});
+])(
+  'warns about a per-user limit unless an overall limit matches the same agent (agents: %j)',
+  (agents, warnings) => {
+    const perUser = writtenLimit({ name: 'each', per: ['user'], match: { agents: ['review-a'] } });
+    const parsed = parsePolicy(withSpec({ limits: [perUser, writtenLimit({ match: { agents } })] }));
+    expect(parsed.kind === 'valid' && parsed.warnings.length).toBe(warnings);
+  },
+);

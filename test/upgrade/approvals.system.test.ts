@@ -63,25 +63,28 @@ it('an address that 0.7 trusted stays trusted after an upgrade, and after a roll
 it.each([
   ['replica', true],
   ['sidecar', false],
-])('beside a %s of 0.7, a slow rate on tool calls allows its limit, and a long call can be approved', async (_, isReplica) => {
-  const { restart, call } = await startCluster(
-    policyOf(
-      [
-        '{name: mails, match: {tools: [send_email]}, unit: ToolCalls, rates: [{limit: 3, window: 1h}]}',
-        '{name: sum, match: {tools: [refund]}, unit: ArgumentSum, argument: amount, rates: [{limit: 500, window: 24h}]}',
-      ],
-      '  requireApproval: [{tools: [make_payment]}]\n',
-    ),
-  );
-  const admin = await (isReplica ? restart(previous, FLYBALL) : restart(FLYBALL, previous));
-  const results: string[] = [];
-  for (let n = 0; n < 4; n++) results.push(await call('send_email', { n }));
-  expect(results).toEqual(['allowed', 'allowed', 'allowed', 'TOOL_RATE_EXCEEDED']);
-  const refund = (amount: number) => call('refund', { amount });
-  expect([await refund(450), await refund(60)]).toEqual(['allowed', 'SUM_RATE_EXCEEDED']);
-  const pay = () => call('make_payment', { memo: 'x'.repeat(100_000) });
-  expect(await pay()).toBe('APPROVAL_PENDING');
-  const [{ id = '' } = {}] = await admin.approvals();
-  await admin.answer({ id, isYes: true, by: 'bob' });
-  expect(await pay()).toBe('allowed');
-});
+])(
+  'beside a %s of 0.7, a slow rate on tool calls allows its limit, and a long call can be approved',
+  async (_, isReplica) => {
+    const { restart, call } = await startCluster(
+      policyOf(
+        [
+          '{name: mails, match: {tools: [send_email]}, unit: ToolCalls, rates: [{limit: 3, window: 1h}]}',
+          '{name: sum, match: {tools: [refund]}, unit: ArgumentSum, argument: amount, rates: [{limit: 500, window: 24h}]}',
+        ],
+        '  requireApproval: [{tools: [make_payment]}]\n',
+      ),
+    );
+    const admin = await (isReplica ? restart(previous, FLYBALL) : restart(FLYBALL, previous));
+    const results: string[] = [];
+    for (let n = 0; n < 4; n++) results.push(await call('send_email', { n }));
+    expect(results).toEqual(['allowed', 'allowed', 'allowed', 'TOOL_RATE_EXCEEDED']);
+    const refund = (amount: number) => call('refund', { amount });
+    expect([await refund(450), await refund(60)]).toEqual(['allowed', 'SUM_RATE_EXCEEDED']);
+    const pay = () => call('make_payment', { memo: 'x'.repeat(100_000) });
+    expect(await pay()).toBe('APPROVAL_PENDING');
+    const [{ id = '' } = {}] = await admin.approvals();
+    await admin.answer({ id, isYes: true, by: 'bob' });
+    expect(await pay()).toBe('allowed');
+  },
+);

@@ -58,15 +58,16 @@ it.each(BOUNDS)('what 0.7 saved under two spellings adds up: %s', async (bound) 
   expect(await spend(150, ['pod', 'sendEmail'])).toBe(LIMIT - 200);
 });
 
-it.each(
-  BOUNDS.flatMap((bound) => [true, false].map((isOld) => [bound, isOld] as const)),
-)('sidecars of both versions share one key: %s, under a replica of 0.7: %s', async (bound, isOld) => {
-  const { cluster, spend } = await startCluster(bound);
-  await cluster.startReplica('a', isOld ? previous : FLYBALL);
-  await cluster.startSidecar('old', previous);
-  await cluster.startSidecar('new', FLYBALL);
-  expect(await spend(LIMIT, ['old', 'sendEmail'], ['new', 'sendEmail'])).toBe(LIMIT);
-});
+it.each(BOUNDS.flatMap((bound) => [true, false].map((isOld) => [bound, isOld] as const)))(
+  'sidecars of both versions share one key: %s, under a replica of 0.7: %s',
+  async (bound, isOld) => {
+    const { cluster, spend } = await startCluster(bound);
+    await cluster.startReplica('a', isOld ? previous : FLYBALL);
+    await cluster.startSidecar('old', previous);
+    await cluster.startSidecar('new', FLYBALL);
+    expect(await spend(LIMIT, ['old', 'sendEmail'], ['new', 'sendEmail'])).toBe(LIMIT);
+  },
+);
 
 it.each(BOUNDS)('two spellings at one sidecar of 0.7 share one key: %s', async (bound) => {
   const { cluster, spend } = await startCluster(bound);

@@ -37,47 +37,50 @@ const BY_LABELS = { ...EVER, by: ['labels'] } as const;
 const TO_FORMAT_2 =
   'ALTER TABLE hour_sum ADD COLUMN guessedMicros REAL NOT NULL DEFAULT 0; PRAGMA user_version = 2';
 
-it.each([
-  1, 2,
-])('usage.db in format %i is read without modification and migrated on the first write, even with an open reader', async (format) => {
-  const file = join(temporaryFolder(), 'usage.db');
-  copyFileSync(released('usage.db'), file);
-  if (format === 2) {
-    const database = new DatabaseSync(file);
-    database.exec(TO_FORMAT_2);
-    database.close();
-  }
-  const bytes = readFileSync(file);
-  const [reader, writer] = [openHistory(file), openHistory(file)];
-  onTestFinished(async () => void (await Promise.all([reader.close(), writer.close()])));
-  const before = { calls: 170, spendMicros: 716_610, guessedMicros: 0 };
-  expect(await reader.query(TOTAL)).toMatchObject([before]);
-  expect(await reader.query({ ...EVER, by: ['namespace', 'labels'] })).toMatchObject([before]);
-  expect(readFileSync(file).equals(bytes)).toBe(true);
-  await writer.add([GUESSED]);
-  await reader.add([GUESSED]);
-  expect(await reader.query(TOTAL)).toMatchObject([{ calls: 172, spendMicros: 716_810, guessedMicros: 80 }]);
-  expect(await reader.query(BY_LABELS)).toMatchObject([
-    { labels: '', calls: 170 },
-    { labels: GUESSED.labels, calls: 2 },
-  ]);
-});
+it.each([1, 2])(
+  'usage.db in format %i is read without modification and migrated on the first write, even with an open reader',
+  async (format) => {
+    const file = join(temporaryFolder(), 'usage.db');
+    copyFileSync(released('usage.db'), file);
+    if (format === 2) {
+      const database = new DatabaseSync(file);
+      database.exec(TO_FORMAT_2);
+      database.close();
+    }
+    const bytes = readFileSync(file);
+    const [reader, writer] = [openHistory(file), openHistory(file)];
+    onTestFinished(async () => void (await Promise.all([reader.close(), writer.close()])));
+    const before = { calls: 170, spendMicros: 716_610, guessedMicros: 0 };
+    expect(await reader.query(TOTAL)).toMatchObject([before]);
+    expect(await reader.query({ ...EVER, by: ['namespace', 'labels'] })).toMatchObject([before]);
+    expect(readFileSync(file).equals(bytes)).toBe(true);
+    await writer.add([GUESSED]);
+    await reader.add([GUESSED]);
+    expect(await reader.query(TOTAL)).toMatchObject([
+      { calls: 172, spendMicros: 716_810, guessedMicros: 80 },
+    ]);
+    expect(await reader.query(BY_LABELS)).toMatchObject([
+      { labels: '', calls: 170 },
+      { labels: GUESSED.labels, calls: 2 },
+    ]);
+  },
+);
 
-it.each([
-  'c1a7f773',
-  '1e33acdf',
-])('cached input is reported as unknown for usage.db from %s, before and after migration', async (commit) => {
-  const file = join(temporaryFolder(), 'usage.db');
-  copyFileSync(new URL(`released/${commit}/usage.db`, import.meta.url), file);
-  const history = openHistory(file);
-  onTestFinished(() => history.close());
-  const before = await history.query(TOTAL);
-  expect(before.map(toCachedShare)).toEqual(['unknown']);
-  await history.add([{ ...GUESSED, agent: 'new', inputTokens: 100, cacheReadTokens: 80 }]);
-  const byAgent = await history.query({ ...EVER, by: ['agent'] });
-  expect([sumAmounts(byAgent.filter(({ agent }) => agent !== 'new'))]).toEqual(before);
-  expect((await history.query(TOTAL)).map(toCachedShare)).toEqual(['~80 %']);
-});
+it.each(['c1a7f773', '1e33acdf'])(
+  'cached input is reported as unknown for usage.db from %s, before and after migration',
+  async (commit) => {
+    const file = join(temporaryFolder(), 'usage.db');
+    copyFileSync(new URL(`released/${commit}/usage.db`, import.meta.url), file);
+    const history = openHistory(file);
+    onTestFinished(() => history.close());
+    const before = await history.query(TOTAL);
+    expect(before.map(toCachedShare)).toEqual(['unknown']);
+    await history.add([{ ...GUESSED, agent: 'new', inputTokens: 100, cacheReadTokens: 80 }]);
+    const byAgent = await history.query({ ...EVER, by: ['agent'] });
+    expect([sumAmounts(byAgent.filter(({ agent }) => agent !== 'new'))]).toEqual(before);
+    expect((await history.query(TOTAL)).map(toCachedShare)).toEqual(['~80 %']);
+  },
+);
 
 it.each([
   [1, 'c1a7f773'],
@@ -85,24 +88,27 @@ it.each([
   [3, '1e33acdf'],
   [4, 'b15f33cd'],
   [5, '7c1023e6/gateway-state'],
-])('usage.db in format %i keeps every row, and accepts the columns of later formats', async (format, commit) => {
-  const file = join(temporaryFolder(), 'usage.db');
-  copyFileSync(new URL(`released/${commit}/usage.db`, import.meta.url), file);
-  const [database, history] = [new DatabaseSync(file), openHistory(file)];
-  onTestFinished(() => history.close().finally(() => database.close()));
-  if (format === 2) database.exec(TO_FORMAT_2);
-  const readFormat = () => database.prepare('PRAGMA user_version').get()?.user_version;
-  const rows = database
-    .prepare('SELECT * FROM hour_sum')
-    .all()
-    .map((row) => ({ firstMs: 0, subscriptionMicros: 0, ...row, policies: '' }));
-  const rowsOf = (project: string) =>
-    history.query({ ...EVER, by: ['hourMs', ...DIMENSIONS], where: { project: [project] } });
-  expect([await rowsOf(''), readFormat()]).toMatchObject([rows, format]);
-  const added = { ...GUESSED, ...SINCE_FORMAT_5, project: 'shop', policies: '["/shop/limits.yaml"]' };
-  await history.add([added]);
-  expect([await rowsOf(''), await rowsOf('shop'), readFormat()]).toMatchObject([rows, [added], 6]);
-});
+])(
+  'usage.db in format %i keeps every row, and accepts the columns of later formats',
+  async (format, commit) => {
+    const file = join(temporaryFolder(), 'usage.db');
+    copyFileSync(new URL(`released/${commit}/usage.db`, import.meta.url), file);
+    const [database, history] = [new DatabaseSync(file), openHistory(file)];
+    onTestFinished(() => history.close().finally(() => database.close()));
+    if (format === 2) database.exec(TO_FORMAT_2);
+    const readFormat = () => database.prepare('PRAGMA user_version').get()?.user_version;
+    const rows = database
+      .prepare('SELECT * FROM hour_sum')
+      .all()
+      .map((row) => ({ firstMs: 0, subscriptionMicros: 0, ...row, policies: '' }));
+    const rowsOf = (project: string) =>
+      history.query({ ...EVER, by: ['hourMs', ...DIMENSIONS], where: { project: [project] } });
+    expect([await rowsOf(''), readFormat()]).toMatchObject([rows, format]);
+    const added = { ...GUESSED, ...SINCE_FORMAT_5, project: 'shop', policies: '["/shop/limits.yaml"]' };
+    await history.add([added]);
+    expect([await rowsOf(''), await rowsOf('shop'), readFormat()]).toMatchObject([rows, [added], 6]);
+  },
+);
 
 it('the history in etcd is intact after an upgrade, and accepts labels and spend at guessed prices', async () => {
   const store = createMemoryStore(createClock());

@@ -21,8 +21,7 @@ export type PublishedPrices = Readonly<Record<string, PublishedAmount>>;
 
 /** When a price applies: from a UTC date onwards, or during a daily time range. */
 export type Constraint =
-  | { readonly start_date: string }
-  | { readonly start_time: string; readonly end_time: string };
+  { readonly start_date: string } | { readonly start_time: string; readonly end_time: string };
 
 export type ConditionalPrices = { readonly constraint?: Constraint; readonly prices: PublishedPrices };
 

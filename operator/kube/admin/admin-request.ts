@@ -24,8 +24,7 @@ export type AdminRequestSpec = {
 
 /** The status of an AdminRequest. `reply` is the route's JSON, gzipped and base64-encoded. */
 export type AdminRequestStatus =
-  | { readonly reply: string }
-  | { readonly code: ProblemCode; readonly message: string };
+  { readonly reply: string } | { readonly code: ProblemCode; readonly message: string };
 
 const text = (description: string, maxLength?: number) => ({ type: 'string', description, maxLength });
 

@@ -46,7 +46,7 @@ function toLines(message: Buffer): Buffer {
 export function messagesOf(frames: Buffer): Buffer[] {
   const { buffer, byteOffset } = frames;
   const messages: Buffer[] = [];
-  for (let at = 0; at < frames.length; ) {
+  for (let at = 0; at < frames.length;) {
     const end = frames.indexOf(LINE_FEED, at);
     if (frames[at] !== DATA[0] || frames[end + 1] !== LINE_FEED)
       return [...messages, ...fromLines(frames.subarray(at))];

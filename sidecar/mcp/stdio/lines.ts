@@ -39,7 +39,7 @@ export function withoutInnerReturns(line: Buffer): Buffer {
 }
 
 function* splitAfterLineFeeds(chunk: Buffer): Generator<Buffer> {
-  for (let from = 0; from < chunk.length; ) {
+  for (let from = 0; from < chunk.length;) {
     const to = chunk.indexOf(LINE_FEED, from) + 1 || chunk.length;
     yield chunk.subarray(from, to);
     from = to;

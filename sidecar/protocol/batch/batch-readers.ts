@@ -63,7 +63,7 @@ export class ResultsReader implements UsageReader {
 
   push(chunk: Buffer): Buffer {
     const { api, endpoint } = this.#options;
-    for (let start = 0; start < chunk.length && this.#results !== undefined; ) {
+    for (let start = 0; start < chunk.length && this.#results !== undefined;) {
       const newline = chunk.indexOf(NEWLINE, start);
       const end = newline < 0 ? chunk.length : newline + 1;
       this.#line ??= api.createLineReader(endpoint);

@@ -26,7 +26,7 @@ export function readIds(
   const again = scan.again();
   const sources: string[] = [];
   if (!Array.isArray(value)) sources.push(numberTextAt(again, path));
-  else for (again.enterArray(); again.nextItem(); ) sources.push(numberTextAt(again, path));
+  else for (again.enterArray(); again.nextItem();) sources.push(numberTextAt(again, path));
   if (!again.atEnd()) return ids;
   return ids.map((id, at) => {
     const source = sources[at];
@@ -51,7 +51,7 @@ function numberTextAt(scan: JsonScan, [key, ...rest]: readonly string[]): string
     return isNumber ? scan.bytes.toString('latin1', start, scan.pos) : '';
   }
   let text = '';
-  for (scan.enterObject(); scan.nextKey(); ) {
+  for (scan.enterObject(); scan.nextKey();) {
     if (scan.keyText() === key) text = numberTextAt(scan, rest);
     else scan.skip();
   }

@@ -61,7 +61,7 @@ export class JsonKeyTable<Name extends string = string> {
   private findDecoded(bytes: Buffer, start: number, end: number): number {
     let folded = '';
     let exact = '';
-    for (let pos = start; pos < end; ) {
+    for (let pos = start; pos < end;) {
       const { unit, length } = unitAt(bytes, pos);
       // A lenient parser might still decode a broken escape.
       if (length === 0) return LOOK_ALIKE;

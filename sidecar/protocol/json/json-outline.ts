@@ -193,7 +193,7 @@ class Outliner {
 
   *#stringEnd(start: number): Steps<number> {
     const bytes = this.#bytes;
-    for (let from = start; from < bytes.length; ) {
+    for (let from = start; from < bytes.length;) {
       const window = bytes.subarray(0, from + this.#stepBytes);
       const quote = stringEnd(window, from, window.length);
       if (quote !== MALFORMED) return quote + 1;

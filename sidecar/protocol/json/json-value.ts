@@ -28,7 +28,7 @@ export function* parseValue(scan: JsonScan): Steps<unknown> {
   if (bytes[start] !== QUOTE || !outline?.parts.has(start))
     return JSON.parse(bytes.toString('utf8', start, scan.pos));
   let text = '';
-  for (let from = start + 1, end = scan.pos - 1; from < end; ) {
+  for (let from = start + 1, end = scan.pos - 1; from < end;) {
     const to = pieceEnd(bytes, from, end, outline.stepBytes);
     text += JSON.parse(`"${bytes.toString('utf8', from, to)}"`);
     from = to;

@@ -36,15 +36,7 @@ export function maxBytesOf(part: Part): number {
  * - a shape: an object of that shape, or a list of them.
  */
 export type Part =
-  | ReportPart
-  | 'detail'
-  | 'error'
-  | 'text'
-  | 'result'
-  | 'echo'
-  | Word
-  | SearchCount
-  | ResponseShape;
+  ReportPart | 'detail' | 'error' | 'text' | 'result' | 'echo' | Word | SearchCount | ResponseShape;
 /** The searches that a document reports. */
 export type Searches = { webSearches: number; fileSearches: number };
 /** Receives a string that may indicate a search, and updates the document's counts. */

@@ -180,7 +180,7 @@ export function* fieldsOf(scan: JsonScan): Generator<[string, Buffer]> {
 
 /** Yields the bytes of each item of the array at which the scan stands. */
 export function* itemsOf(scan: JsonScan): Generator<Buffer> {
-  for (scan.enterArray(); scan.nextItem(); ) yield consumeValue(scan);
+  for (scan.enterArray(); scan.nextItem();) yield consumeValue(scan);
 }
 
 function toObject(fields: readonly [string, Buffer][]): Buffer {

@@ -195,7 +195,7 @@ export class UsageStore {
   *#pagesOf(table: 'bucket_use' | 'rate_state', ruleId: string): Iterable<Row[]> {
     const sql = `SELECT * FROM ${table} WHERE rule_id = ? AND (kind, key) < (?, ?)
       ORDER BY kind DESC, key DESC LIMIT ${PAGE_ROWS}`;
-    for (let last: Row | undefined = { kind: '~', key: '' }; last !== undefined; ) {
+    for (let last: Row | undefined = { kind: '~', key: '' }; last !== undefined;) {
       const rows = this.#file.run(sql, ruleId, String(last.kind), String(last.key));
       yield rows;
       last = rows[PAGE_ROWS - 1];

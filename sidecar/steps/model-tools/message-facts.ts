@@ -154,7 +154,7 @@ function sizeOf(texts: readonly MessageText[]): number {
 
 function piecesOf(text: string): PromptPiece[] {
   const pieces: PromptPiece[] = [];
-  for (let start = 0; start < text.length; ) {
+  for (let start = 0; start < text.length;) {
     PIECE_END.lastIndex = start + PIECE_LENGTH;
     const end = PIECE_END.test(text) ? PIECE_END.lastIndex : text.length;
     pieces.push({ text: text.slice(start, end) });

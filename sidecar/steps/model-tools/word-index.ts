@@ -53,7 +53,7 @@ export class WordFilter {
 
   /** Adds a text. `onWords` receives its words in pieces, each of which is valid only during the call. */
   *add(text: Buffer, onWords?: (words: WordHashes) => void): Steps {
-    for (let at = 0, previous = 0; at < text.length; ) {
+    for (let at = 0, previous = 0; at < text.length;) {
       const count = readWords(text, at);
       at = readTo;
       previous = this.#addWords(count, previous);
@@ -125,7 +125,7 @@ function readWords(text: Buffer, start: number): number {
   let count = 0;
   let hash = 0;
   let at = start;
-  for (const end = text.length; at < end && (at < pauseAt || hash !== 0); ) {
+  for (const end = text.length; at < end && (at < pauseAt || hash !== 0);) {
     let code = ASCII[text[at] ?? 0] ?? 0;
     at += 1;
     if (code === 0) {

@@ -80,7 +80,7 @@ export class RequestSender {
 
   #writeSlice(parts: Buffer[]): void {
     this.#socket.cork();
-    for (let roomBytes = SLICE_BYTES; roomBytes > 0 && !this.#hasEnded; ) {
+    for (let roomBytes = SLICE_BYTES; roomBytes > 0 && !this.#hasEnded;) {
       const part = parts.shift() ?? NO_BYTES;
       if (part.length > roomBytes) parts.unshift(part.subarray(roomBytes));
       this.#write(part.subarray(0, roomBytes), parts.length === 0);

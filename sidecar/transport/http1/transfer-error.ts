@@ -1,11 +1,7 @@
 // The error of a transfer that fails without a socket error.
 
 type TransferErrorCode =
-  | 'CONNECT_TIMEOUT'
-  | 'RESPONSE_TIMEOUT'
-  | 'MALFORMED_RESPONSE'
-  | 'HEAD_TOO_LARGE'
-  | 'CONNECTION_CLOSED';
+  'CONNECT_TIMEOUT' | 'RESPONSE_TIMEOUT' | 'MALFORMED_RESPONSE' | 'HEAD_TOO_LARGE' | 'CONNECTION_CLOSED';
 
 /** A transfer failure. Like socket errors, it has a `code`. */
 export class TransferError extends Error {

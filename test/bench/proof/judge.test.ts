@@ -28,11 +28,14 @@ test.each([
   [10_001, 9_999, '0.1 (0.1 %)', '99.9 %'],
   [12_500, 12_500, '25.0 (25.0 %)', '100.0 %'],
   [9_000, 8_000, '0', '80.0 %'],
-])('rounding never favours the gateway: %d billed and %d served tokens are shown as overspend %s, utilization %s', (billed, served, ...cells) => {
-  const rows = renderTables([trialOf(billed, served)], YARDSTICK).matchAll(/^\| it +\| +([^|]+) \|$/gm);
+])(
+  'rounding never favours the gateway: %d billed and %d served tokens are shown as overspend %s, utilization %s',
+  (billed, served, ...cells) => {
+    const rows = renderTables([trialOf(billed, served)], YARDSTICK).matchAll(/^\| it +\| +([^|]+) \|$/gm);
 
-  expect([...rows].map(([, cell]) => cell)).toEqual(cells);
-});
+    expect([...rows].map(([, cell]) => cell)).toEqual(cells);
+  },
+);
 
 test.each([
   [{ promisedCalls: 0 }, 10_000, 0],

@@ -18,14 +18,16 @@ const limitOf = (max: number) => policyOf([`{name: open, unit: Concurrency, max:
 const namesOf = (load: PolicyLoad) => load.kind === 'loaded' && load.policies.map(({ name }) => name);
 const readService = (text: string) => readServiceConfig(folderOf({ env: text }).pathOf('env'), '/home/a');
 
-it.each([
-  'agents.sh',
-  'agents.fish',
-])('%s wraps every known agent except OpenClaw, whose commands call its gateway', (file) => {
-  const script = readFileSync(new URL(`../../../deploy/user/${file}`, import.meta.url), 'utf8');
-  const known = CLIENTS.flatMap(({ commands }) => commands.slice(0, 1)).filter((name) => name !== 'openclaw');
-  expect(/(?:_agents=\(|for name in )([a-z ]+)/.exec(script)?.[1]?.split(' ')).toEqual(known.sort());
-});
+it.each(['agents.sh', 'agents.fish'])(
+  '%s wraps every known agent except OpenClaw, whose commands call its gateway',
+  (file) => {
+    const script = readFileSync(new URL(`../../../deploy/user/${file}`, import.meta.url), 'utf8');
+    const known = CLIENTS.flatMap(({ commands }) => commands.slice(0, 1)).filter(
+      (name) => name !== 'openclaw',
+    );
+    expect(/(?:_agents=\(|for name in )([a-z ]+)/.exec(script)?.[1]?.split(' ')).toEqual(known.sort());
+  },
+);
 
 it('a dangling link does not turn the always-on policies off', () => {
   const home = folderOf({ '.config/flyball/service.env': '' });

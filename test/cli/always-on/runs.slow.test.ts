@@ -72,17 +72,15 @@ it.each<[string, (machine: Machine) => Promise<string[]> | string[]]>([
   expect((await machine.run()).out).toBe('200\n429\n');
 });
 
-it.each([
-  [[]],
-  [['--capture', 'hooks']],
-  [['--capture', 'off']],
-  [['--base-urls', 'keep']],
-])('a run inside a run with %j charges and records each call once', async (flags) => {
-  const { run, recordedCalls } = createMachine();
-  expect((await run([...RUN, ...flags, '--', FLYBALL, ...RUN])).out).toBe('200\n200\n');
-  expect((await run()).out).toBe('200\n429\n');
-  expect(await recordedCalls()).toBe(3);
-});
+it.each([[[]], [['--capture', 'hooks']], [['--capture', 'off']], [['--base-urls', 'keep']]])(
+  'a run inside a run with %j charges and records each call once',
+  async (flags) => {
+    const { run, recordedCalls } = createMachine();
+    expect((await run([...RUN, ...flags, '--', FLYBALL, ...RUN])).out).toBe('200\n200\n');
+    expect((await run()).out).toBe('200\n429\n');
+    expect(await recordedCalls()).toBe(3);
+  },
+);
 
 it('simultaneous runs, a later run and a server share an always-on rate, but not --calls-per-minute', async () => {
   const { run, serve, home } = createMachine();

@@ -131,12 +131,12 @@ describe.each(['bash', 'zsh'])('in %s', (shell) => {
     expect(createHome(shell).type(...typed)).toEqual(['own', 'own']);
   });
 
-  it.each([
-    'if claude start; then :; fi',
-    'echo "$(claude start)"',
-  ])('an agent is governed after a change of PATH in: %s', (command) => {
-    expect(createHome(shell).type(`PATH=~/other:$PATH; ${command}`)).toEqual(['governed start']);
-  });
+  it.each(['if claude start; then :; fi', 'echo "$(claude start)"'])(
+    'an agent is governed after a change of PATH in: %s',
+    (command) => {
+      expect(createHome(shell).type(`PATH=~/other:$PATH; ${command}`)).toEqual(['governed start']);
+    },
+  );
 
   it('a login shell that is not interactive is governed', () => {
     const { run } = createHome(shell, { '.profile': SET_PATH, '.zprofile': SET_PATH });

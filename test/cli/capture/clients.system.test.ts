@@ -214,29 +214,29 @@ it('socket monitoring reports the connections of a program without hooks, and no
   ]);
 });
 
-it.each([
-  'hooks',
-  'all',
-])('with --capture %s, git, npm, pip and curl reach other hosts through a corporate proxy and CA', async (mode) => {
-  const script = `git -c http.proxyAuthMethod=basic ls-remote https://other.test/git; curl https://other.test/curl
+it.each(['hooks', 'all'])(
+  'with --capture %s, git, npm, pip and curl reach other hosts through a corporate proxy and CA',
+  async (mode) => {
+    const script = `git -c http.proxyAuthMethod=basic ls-remote https://other.test/git; curl https://other.test/curl
     npm view a --registry https://other.test/npm --fetch-retries 0 --no-update-notifier --cache "$CACHE"
     "$0" -m pip download a --isolated --retries 0 --disable-pip-version-check --index-url https://other.test/pip --no-cache-dir`;
-  const env = {
-    HTTPS_PROXY: '$PROXY',
-    NO_PROXY: '',
-    GIT_SSL_CAINFO: '$CA',
-    REQUESTS_CA_BUNDLE: '$CA',
-    CURL_CA_BUNDLE: '$CA',
-    npm_config_cafile: '$CA',
-  };
-  const { seen, counted } = await run(
-    ['sh', '-c', script, PYTHON[0] ?? ''],
-    { ...env, CACHE: folderOf({}).path },
-    ['--capture', mode],
-  );
-  const asked = seen.flatMap((line) => /(?<=^GET other\.test\/)\w+/.exec(line) ?? []);
-  expect([[...new Set(asked)], counted]).toEqual([['git', 'curl', 'npm', 'pip'], 0]);
-});
+    const env = {
+      HTTPS_PROXY: '$PROXY',
+      NO_PROXY: '',
+      GIT_SSL_CAINFO: '$CA',
+      REQUESTS_CA_BUNDLE: '$CA',
+      CURL_CA_BUNDLE: '$CA',
+      npm_config_cafile: '$CA',
+    };
+    const { seen, counted } = await run(
+      ['sh', '-c', script, PYTHON[0] ?? ''],
+      { ...env, CACHE: folderOf({}).path },
+      ['--capture', mode],
+    );
+    const asked = seen.flatMap((line) => /(?<=^GET other\.test\/)\w+/.exec(line) ?? []);
+    expect([[...new Set(asked)], counted]).toEqual([['git', 'curl', 'npm', 'pip'], 0]);
+  },
+);
 
 it('a hook that fails to load does not crash the program', async () => {
   const script = `"$0" --permission "$2"; rm -r "\${PYTHONPATH%%:*}"/capture.json; "$0" -p 2; "$1" -c 'import socket; print(len(socket.getaddrinfo("other.test", 443)) > 0)'`;

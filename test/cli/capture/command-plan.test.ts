@@ -82,12 +82,12 @@ it.each([
   expect(plan(line)).toBe('all, hidden from hooks');
 });
 
-it.each([
-  'built-in-roots',
-  'go-on-macos',
-])('`%s` would reject the certificate, so it gets no proxy', (line) => {
-  expect(plan(line)).toBe('hooks');
-});
+it.each(['built-in-roots', 'go-on-macos'])(
+  '`%s` would reject the certificate, so it gets no proxy',
+  (line) => {
+    expect(plan(line)).toBe('hooks');
+  },
+);
 
 it.each<[string, Partial<CaptureChoices>, object, string]>([
   ['claude', { baseUrls: 'override' }, {}, 'all, hidden from hooks'],

@@ -313,22 +313,25 @@ it('suggests --capture all when Claude Code uses Bedrock or Foundry without a ba
 it.each([
   ['ALL_PROXY', [], { openai: 1 }],
   ['HTTPS_PROXY', ['--forward-proxy'], { openai: 1, 'other.test': 1 }],
-])('a SOCKS proxy in %s is the next hop of captured calls and tunnels, with flags %j', async (name, flags, expected) => {
-  const internet = await startInternet();
-  onTestFinished(internet.close);
-  const { port, seen } = await startSocksProxy(internet.port);
-  const { results, calls } = await runAgent([`proxied ${CHAT}`, 'proxied https://other.test/a'], {
-    flags,
-    env: {
-      HTTPS_PROXY: undefined,
-      [name]: `socks5h://ann:pw@127.0.0.1:${port}`,
-      NODE_EXTRA_CA_CERTS: internet.caFile,
-    },
-  });
-  expect(results).toEqual([expect.stringMatching(/^200/), expect.stringMatching(/^200 echo/)]);
-  expect(calls).toEqual(expected);
-  expect(seen).toEqual(['SOCKS api.openai.com:443 ann:pw', 'SOCKS other.test:443 ann:pw']);
-});
+])(
+  'a SOCKS proxy in %s is the next hop of captured calls and tunnels, with flags %j',
+  async (name, flags, expected) => {
+    const internet = await startInternet();
+    onTestFinished(internet.close);
+    const { port, seen } = await startSocksProxy(internet.port);
+    const { results, calls } = await runAgent([`proxied ${CHAT}`, 'proxied https://other.test/a'], {
+      flags,
+      env: {
+        HTTPS_PROXY: undefined,
+        [name]: `socks5h://ann:pw@127.0.0.1:${port}`,
+        NODE_EXTRA_CA_CERTS: internet.caFile,
+      },
+    });
+    expect(results).toEqual([expect.stringMatching(/^200/), expect.stringMatching(/^200 echo/)]);
+    expect(calls).toEqual(expected);
+    expect(seen).toEqual(['SOCKS api.openai.com:443 ann:pw', 'SOCKS other.test:443 ann:pw']);
+  },
+);
 
 it('warns that the hooks alone do not capture calls through a SOCKS proxy', async () => {
   const { err } = await print('', { HTTPS_PROXY: 'socks5h://proxy.test' }, '--capture', 'hooks');

@@ -42,14 +42,15 @@ describe('help', () => {
     );
   });
 
-  it.each(
-    CALLS,
-  )('`%s --help-all` shows usage, examples and exit codes within 80 columns', async (called, words) => {
-    const { code, out } = await flyball([...words, '--help-all']);
-    expect([code, out.startsWith(`Usage: ${called} `), tooLong(out)]).toEqual([0, true, []]);
-    expect(out).toMatch(/\nExamples:\n {2}# .*\nExit codes:\n {2}0 .*\n {2}2 .*\n {2}125 /s);
-    expect(out, 'a Markdown link').not.toContain('](');
-  });
+  it.each(CALLS)(
+    '`%s --help-all` shows usage, examples and exit codes within 80 columns',
+    async (called, words) => {
+      const { code, out } = await flyball([...words, '--help-all']);
+      expect([code, out.startsWith(`Usage: ${called} `), tooLong(out)]).toEqual([0, true, []]);
+      expect(out).toMatch(/\nExamples:\n {2}# .*\nExit codes:\n {2}0 .*\n {2}2 .*\n {2}125 /s);
+      expect(out, 'a Markdown link').not.toContain('](');
+    },
+  );
 
   it.each(CALLS)('`%s --help` fits on one screen and points to the full help', async (called, words) => {
     const { code, out } = await flyball([...words, '--help']);

@@ -31,16 +31,19 @@ it.each([
   [1, []],
   [2, [3]],
   [9, [1, 2, 3]],
-])('--keep %i keeps the new backup, the backups from days %j, and all unrelated files', async (keep, days) => {
-  const store = await createStore('first');
-  const folder = await createBackups(store);
-  await saveInFolder(store, folder.path, keep);
-  const names = readdirSync(folder.path).sort();
-  expect(names.slice(0, -1)).toEqual(['before-upgrade.backup', ...days.map(nameOf)]);
-  expect((await readBackup(folder.pathOf(names.at(-1) ?? ''))).entries).toContainEqual(
-    expect.objectContaining({ key: HEAD_KEY }),
-  );
-});
+])(
+  '--keep %i keeps the new backup, the backups from days %j, and all unrelated files',
+  async (keep, days) => {
+    const store = await createStore('first');
+    const folder = await createBackups(store);
+    await saveInFolder(store, folder.path, keep);
+    const names = readdirSync(folder.path).sort();
+    expect(names.slice(0, -1)).toEqual(['before-upgrade.backup', ...days.map(nameOf)]);
+    expect((await readBackup(folder.pathOf(names.at(-1) ?? ''))).entries).toContainEqual(
+      expect.objectContaining({ key: HEAD_KEY }),
+    );
+  },
+);
 
 it('backups of an emptied etcd never replace older ones, even if the newest is corrupt', async () => {
   const folder = await createBackups(await createStore('first'));

@@ -249,24 +249,23 @@ describe('the web UI of flyball control', () => {
   });
 });
 
-it.each([
-  '--listen',
-  '--health',
-  '--page-port',
-])('flyball control exits when the %s port is in use', async (flag) => {
-  const taken = createServer().listen(0, '127.0.0.1');
-  await once(taken, 'listening');
-  const { port } = taken.address() as AddressInfo;
-  const given = [...words('late'), '--page-port', '0'];
-  const address = flag === '--page-port' ? `${port}` : `127.0.0.1:${port}`;
-  const { code, err } = await flyball(given.with(given.indexOf(flag) + 1, address));
-  taken.close();
-  // The web UI starts listening last, so the replica may already have logged its peers.
-  expect([code, err.replace(/^\{.*\n/gm, '')]).toEqual([
-    125,
-    `flyball control: port ${port} is already in use; choose other ports with --listen, --health and --page-port\n`,
-  ]);
-});
+it.each(['--listen', '--health', '--page-port'])(
+  'flyball control exits when the %s port is in use',
+  async (flag) => {
+    const taken = createServer().listen(0, '127.0.0.1');
+    await once(taken, 'listening');
+    const { port } = taken.address() as AddressInfo;
+    const given = [...words('late'), '--page-port', '0'];
+    const address = flag === '--page-port' ? `${port}` : `127.0.0.1:${port}`;
+    const { code, err } = await flyball(given.with(given.indexOf(flag) + 1, address));
+    taken.close();
+    // The web UI starts listening last, so the replica may already have logged its peers.
+    expect([code, err.replace(/^\{.*\n/gm, '')]).toEqual([
+      125,
+      `flyball control: port ${port} is already in use; choose other ports with --listen, --health and --page-port\n`,
+    ]);
+  },
+);
 
 it.each([
   [['control'], 'missing policies'],

@@ -53,16 +53,15 @@ it("a pod's most recent report is used, whichever replica received it", () => {
   expect(lines({}, { past: OPENAI })).toHaveLength(1);
 });
 
-it.each([
-  '10.0.0.5:5432',
-  '[fd00::5]:9042',
-  '10.0.0.5:25060',
-])('the fix for the tool server at %s depends on its protocol, not on its port', (address) => {
-  const past = { upstream: 'billing-db', address };
-  for (const text of [
-    ...lines({ past }),
-    ...lines({ mayGoPast: past }),
-    toBypassVerdict([{ past }], String)?.message,
-  ])
-    expect(text).toMatch(/if billing-db uses HTTP, .*otherwise remove billing-db from.*#databases/i);
-});
+it.each(['10.0.0.5:5432', '[fd00::5]:9042', '10.0.0.5:25060'])(
+  'the fix for the tool server at %s depends on its protocol, not on its port',
+  (address) => {
+    const past = { upstream: 'billing-db', address };
+    for (const text of [
+      ...lines({ past }),
+      ...lines({ mayGoPast: past }),
+      toBypassVerdict([{ past }], String)?.message,
+    ])
+      expect(text).toMatch(/if billing-db uses HTTP, .*otherwise remove billing-db from.*#databases/i);
+  },
+);

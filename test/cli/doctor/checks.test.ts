@@ -82,15 +82,20 @@ describe('the doctor', () => {
     ],
     ['has had time to connect', runningFor(60), {}, ['sidecar-not-connected']],
     ['exits after its agent', runningFor(60), FINISHED, []],
-  ])('reports the correct findings for a disconnected Job sidecar that %s', (_what, sidecar = {}, status, checks) => {
-    const pod = agentPod({ sidecar });
-    const job = {
-      metadata: { ...pod.metadata, name: 'job' },
-      spec: { ...pod.spec, restartPolicy: 'Never' },
-      status: { ...pod.status, ...status },
-    };
-    expect(diagnose({ ...HEALTHY, pods: [...HEALTHY.pods, job] }).map(({ check }) => check)).toEqual(checks);
-  });
+  ])(
+    'reports the correct findings for a disconnected Job sidecar that %s',
+    (_what, sidecar = {}, status, checks) => {
+      const pod = agentPod({ sidecar });
+      const job = {
+        metadata: { ...pod.metadata, name: 'job' },
+        spec: { ...pod.spec, restartPolicy: 'Never' },
+        status: { ...pod.status, ...status },
+      };
+      expect(diagnose({ ...HEALTHY, pods: [...HEALTHY.pods, job] }).map(({ check }) => check)).toEqual(
+        checks,
+      );
+    },
+  );
 
   it('reports why a sandbox cannot reach the control plane, and omits follow-on findings', () => {
     const pod = agentPod({ labels: SANDBOX_LABELS, sidecar: { ready: false } });

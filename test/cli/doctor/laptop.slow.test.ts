@@ -81,18 +81,17 @@ it.each<[string, number, Setup]>([
   ['client-bypasses', 0, { files: { '.codex/config.toml': 'model_provider = "mine"' } }],
   ['client-bypasses', 0, { files: { '.codex/config.toml': 'model_provider = "SECRET' } }],
   ['client-bypasses', 0, { files: { '.claude/settings.json': '{"env": {"ANTHROPIC_BASE_URL": "SECRET"}}' } }],
-])('reports %s with exit code %i and a fix, without printing secrets: %j', async (check, code, {
-  files,
-  flags,
-  env,
-}) => {
-  const end = await laptop(files).examine(flags, env);
-  expect(end).toMatchObject({ code, checks: [check], found: [{ fix: expect.stringMatching(/\w/) }] });
-  expect(end.out).not.toContain('SECRET');
-  expect(readFileSync(new URL('../../../docs/reference/command-line.md', import.meta.url), 'utf8')).toContain(
-    `\`${check}\``,
-  );
-});
+])(
+  'reports %s with exit code %i and a fix, without printing secrets: %j',
+  async (check, code, { files, flags, env }) => {
+    const end = await laptop(files).examine(flags, env);
+    expect(end).toMatchObject({ code, checks: [check], found: [{ fix: expect.stringMatching(/\w/) }] });
+    expect(end.out).not.toContain('SECRET');
+    expect(
+      readFileSync(new URL('../../../docs/reference/command-line.md', import.meta.url), 'utf8'),
+    ).toContain(`\`${check}\``);
+  },
+);
 
 it('inspects the working directory', async () => {
   const { home } = laptop({ '.env': 'export OPENAI_BASE_URL=https://$SECRET.example\n' });

@@ -3,15 +3,16 @@ import { diagnose } from '../../../cli/doctor/checks.ts';
 import { barePod, HEALTHY } from './healthy-cluster.ts';
 import { WORKLOADS } from './misplaced-keys.ts';
 
-it.each(WORKLOADS)('reports a key that has no effect outside the pod template: $where, $key', ({
-  where,
-  key,
-  resource,
-}) => {
-  expect(diagnose({ ...HEALTHY, otherWorkloads: [resource] })).toMatchObject(
-    key === undefined ? [] : [{ check: 'not-on-pod-template', where, problem: expect.stringContaining(key) }],
-  );
-});
+it.each(WORKLOADS)(
+  'reports a key that has no effect outside the pod template: $where, $key',
+  ({ where, key, resource }) => {
+    expect(diagnose({ ...HEALTHY, otherWorkloads: [resource] })).toMatchObject(
+      key === undefined
+        ? []
+        : [{ check: 'not-on-pod-template', where, problem: expect.stringContaining(key) }],
+    );
+  },
+);
 
 it('does not overwrite a value that the template already has', () => {
   const otherWorkloads = WORKLOADS.filter(({ where }) => where.includes('contradicted')).map(

@@ -38,11 +38,10 @@ it.each([
   expect(readBypassingAliases({ HOME: folderOf({ [file]: text }).path, SHELL }).has('claude')).toBe(expected);
 });
 
-it.each([
-  'ZDOTDIR=~/.config/zsh',
-  'ZDOTDIR="$HOME"/.config/zsh # mine',
-  'ZDOTDIR=$XDG_CONFIG_HOME/zsh',
-])('finds an alias if .zshenv sets a folder without exporting it: %s', (line) => {
-  const { path } = folderOf({ '.zshenv': line, '.config/zsh/.zshrc': 'alias claude=/opt/claude' });
-  expect(readBypassingAliases({ HOME: path, SHELL: 'zsh' }).has('claude')).toBe(true);
-});
+it.each(['ZDOTDIR=~/.config/zsh', 'ZDOTDIR="$HOME"/.config/zsh # mine', 'ZDOTDIR=$XDG_CONFIG_HOME/zsh'])(
+  'finds an alias if .zshenv sets a folder without exporting it: %s',
+  (line) => {
+    const { path } = folderOf({ '.zshenv': line, '.config/zsh/.zshrc': 'alias claude=/opt/claude' });
+    expect(readBypassingAliases({ HOME: path, SHELL: 'zsh' }).has('claude')).toBe(true);
+  },
+);

@@ -95,19 +95,19 @@ describe('a caller', () => {
     expect([await readStatus(chat(ben.base)), await readStatus(chat(ben.base))]).toEqual([200, 200]);
   });
 
-  it.each([
-    'utf8',
-    'latin1',
-  ] as const)('can send its user name and session encoded as %s', async (encoding) => {
-    const { base } = await relayOf('José');
-    const [user = '', session = ''] = ['José', 'voilà'].map((name) =>
-      Buffer.from(name, encoding).toString('latin1'),
-    );
-    const answer = await chat(base, { 'flyball-user': user, 'flyball-session': session });
-    expect(answer.status).toBe(200);
-    const found = await fetch(`${base}/v1/decisions/${answer.headers.get('flyball-decision')}`);
-    expect(await found.json()).toMatchObject({ decision: { user: 'José', session: 'voilà' } });
-  });
+  it.each(['utf8', 'latin1'] as const)(
+    'can send its user name and session encoded as %s',
+    async (encoding) => {
+      const { base } = await relayOf('José');
+      const [user = '', session = ''] = ['José', 'voilà'].map((name) =>
+        Buffer.from(name, encoding).toString('latin1'),
+      );
+      const answer = await chat(base, { 'flyball-user': user, 'flyball-session': session });
+      expect(answer.status).toBe(200);
+      const found = await fetch(`${base}/v1/decisions/${answer.headers.get('flyball-decision')}`);
+      expect(await found.json()).toMatchObject({ decision: { user: 'José', session: 'voilà' } });
+    },
+  );
 
   it("is identified by its certificate's common name until the serial number is revoked", async () => {
     const { certFile, keyFile } = await gateway.authority.issue('cleo');

@@ -296,17 +296,15 @@ describe("a token's agent", () => {
     });
   });
 
-  it.each([
-    `/@other${CHAT_PATH}`,
-    '/run/r1/@other/v1/limits',
-    '/@Coder/v1/usage',
-    '/@other/v1/tasks',
-  ])('cannot be replaced in %s', async (path) => {
-    expect(await send(path)).toMatchObject({
-      status: 401,
-      text: expect.stringContaining('only for the agent coder'),
-    });
-  });
+  it.each([`/@other${CHAT_PATH}`, '/run/r1/@other/v1/limits', '/@Coder/v1/usage', '/@other/v1/tasks'])(
+    'cannot be replaced in %s',
+    async (path) => {
+      expect(await send(path)).toMatchObject({
+        status: 401,
+        text: expect.stringContaining('only for the agent coder'),
+      });
+    },
+  );
 
   it('is chosen by the caller if the token names none', async () => {
     expect(await decisionOf(await tokenOf(), '/@any')).toMatchObject({ agent: 'any' });
@@ -387,16 +385,19 @@ it.each([
     (printed: string) => `stop --key claim:jti=${/the id (\S+)/.exec(printed)?.[1]}`,
     'Stopped by',
   ],
-])('%s revokes one token for calls and reads, and a broad resume does not restore it', async (_, toCommand, ending) => {
-  const run = (line: string) => flyball(line.split(' '), { env: gateway.env });
-  const { out, err } = await run(`token ann --agent coder --key ${gateway.folder.pathOf('signing.key')}`);
-  const headers = bearer(out.trim());
-  const stream = await fetch(`${gateway.url}/upstream/tools/stall`, { headers });
-  const ended = stream.text().catch(() => 'aborted');
-  expect(await run(toCommand(err))).toMatchObject({ code: 0 });
-  expect(await ended).toContain(ending);
-  for (const target of ['--everything', '--key claim:jti=*'])
-    expect((await run(`resume ${target}`)).code).toBe(1);
-  for (const path of ['/v1/limits', '/v1/usage', '/v1/tasks', '/openai/v1/models'])
-    expect([(await send(path, headers)).status, (await send(path)).status]).toEqual([401, 200]);
-});
+])(
+  '%s revokes one token for calls and reads, and a broad resume does not restore it',
+  async (_, toCommand, ending) => {
+    const run = (line: string) => flyball(line.split(' '), { env: gateway.env });
+    const { out, err } = await run(`token ann --agent coder --key ${gateway.folder.pathOf('signing.key')}`);
+    const headers = bearer(out.trim());
+    const stream = await fetch(`${gateway.url}/upstream/tools/stall`, { headers });
+    const ended = stream.text().catch(() => 'aborted');
+    expect(await run(toCommand(err))).toMatchObject({ code: 0 });
+    expect(await ended).toContain(ending);
+    for (const target of ['--everything', '--key claim:jti=*'])
+      expect((await run(`resume ${target}`)).code).toBe(1);
+    for (const path of ['/v1/limits', '/v1/usage', '/v1/tasks', '/openai/v1/models'])
+      expect([(await send(path, headers)).status, (await send(path)).status]).toEqual([401, 200]);
+  },
+);

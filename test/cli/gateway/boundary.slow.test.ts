@@ -106,25 +106,31 @@ describe("the provider's key", () => {
   it.each([
     ['openai', CHAT_ROUTE, CHAT],
     ['gemini', 'POST /gemini/v1beta/models/gemini-2.5-flash:generateContent', { contents: [] }],
-  ])('is reported to the operator if %s rejects it, and the caller is not blamed', async (name, route, body) => {
-    gateway.account.state.key = 'rotated';
-    onTestFinished(() => void Object.assign(gateway.account.state, { key: ACCOUNT_KEY }));
-    expect(await gateway.send(gateway.ann, route, body)).toMatchObject({
-      status: 502,
-      reason: 'UPSTREAM_KEY_REJECTED',
-      text: expect.stringContaining('Your token is valid'),
-    });
-    await gateway.server.said(`warning: ${name} rejects this gateway's key`);
-    const [, metrics = ''] = /metrics on (\S+)/.exec(await gateway.server.said('metrics on')) ?? [];
-    await expect
-      .poll(async () => (await fetch(metrics)).text())
-      .toMatch(
-        new RegExp(`^flyball_upstream_failures_total\\{(?=.*upstream="${name}").*reason="key_rejected"`, 'm'),
-      );
-    expect(
-      (await gateway.send('', CHAT_ROUTE, CHAT, { ...withOwnKey(), authorization: 'Bearer wrong' })).status,
-    ).toBe(401);
-  });
+  ])(
+    'is reported to the operator if %s rejects it, and the caller is not blamed',
+    async (name, route, body) => {
+      gateway.account.state.key = 'rotated';
+      onTestFinished(() => void Object.assign(gateway.account.state, { key: ACCOUNT_KEY }));
+      expect(await gateway.send(gateway.ann, route, body)).toMatchObject({
+        status: 502,
+        reason: 'UPSTREAM_KEY_REJECTED',
+        text: expect.stringContaining('Your token is valid'),
+      });
+      await gateway.server.said(`warning: ${name} rejects this gateway's key`);
+      const [, metrics = ''] = /metrics on (\S+)/.exec(await gateway.server.said('metrics on')) ?? [];
+      await expect
+        .poll(async () => (await fetch(metrics)).text())
+        .toMatch(
+          new RegExp(
+            `^flyball_upstream_failures_total\\{(?=.*upstream="${name}").*reason="key_rejected"`,
+            'm',
+          ),
+        );
+      expect(
+        (await gateway.send('', CHAT_ROUTE, CHAT, { ...withOwnKey(), authorization: 'Bearer wrong' })).status,
+      ).toBe(401);
+    },
+  );
 });
 
 describe('headers', () => {

@@ -87,17 +87,16 @@ it('a client certificate identifies its user, and a header cannot name another',
   }
 });
 
-it.each([
-  'GET',
-  'POST',
-  'DELETE',
-])('a forward does not change the headers of a %s without a body', async (method) => {
-  const seenVia = async (base: string) =>
-    (await fetch(`${base}/upstream/own/headers`, { method, headers: { 'x-name': 'Zoë' } })).json();
-  const [first, second] = await Promise.all((await relaysOf('dora')).map(seenVia));
-  expect(first).toMatchObject({ 'x-name': 'Zoë' });
-  expect(second).toEqual(first);
-});
+it.each(['GET', 'POST', 'DELETE'])(
+  'a forward does not change the headers of a %s without a body',
+  async (method) => {
+    const seenVia = async (base: string) =>
+      (await fetch(`${base}/upstream/own/headers`, { method, headers: { 'x-name': 'Zoë' } })).json();
+    const [first, second] = await Promise.all((await relaysOf('dora')).map(seenVia));
+    expect(first).toMatchObject({ 'x-name': 'Zoë' });
+    expect(second).toEqual(first);
+  },
+);
 
 it('WebSockets at both replicas count in one usage', async () => {
   const bases = await relaysOf('ben');

@@ -52,15 +52,15 @@ it('a query for too many rows fails with a hint to narrow it', async () => {
   await expect(controlHistory(url).query(QUERY)).rejects.toThrow(/group by fewer fields/);
 });
 
-it.each([
-  controlHistory,
-  sidecarHistory,
-])('a slow response is not reported as an unreachable process', async (at) => {
-  const url = await serve(() => new Promise(() => undefined));
-  await expect(at(url, 20).query(QUERY)).rejects.toThrow(
-    /did not respond within 0.02 s: group by fewer fields/,
-  );
-});
+it.each([controlHistory, sidecarHistory])(
+  'a slow response is not reported as an unreachable process',
+  async (at) => {
+    const url = await serve(() => new Promise(() => undefined));
+    await expect(at(url, 20).query(QUERY)).rejects.toThrow(
+      /did not respond within 0.02 s: group by fewer fields/,
+    );
+  },
+);
 
 it('--by project says that a control plane has no projects', async () => {
   const request = {

@@ -52,65 +52,69 @@ const INSTALLATIONS = [
   ['a packed file, into a project', fromFile, 'node_modules/.bin', 'node_modules'],
 ] as const;
 
-describe.each(
-  sample(INSTALLATIONS, ([, install]) => install === fromFile),
-)('the package, installed from %s', (_, install, programs, packages) => {
-  let project: Folder;
-  beforeAll(async () => {
-    project = createFolder({
-      ...(install === fromFile && { 'package.json': '{}' }),
-      'policy.yaml': policyOf(['{name: calls, unit: Requests, budget: {limit: 1, period: Total}}']),
+describe.each(sample(INSTALLATIONS, ([, install]) => install === fromFile))(
+  'the package, installed from %s',
+  (_, install, programs, packages) => {
+    let project: Folder;
+    beforeAll(async () => {
+      project = createFolder({
+        ...(install === fromFile && { 'package.json': '{}' }),
+        'policy.yaml': policyOf(['{name: calls, unit: Requests, budget: {limit: 1, period: Total}}']),
+      });
+      await install(project.path);
+    }, INSTALL_TIMEOUT_MS);
+    afterAll(() => project.remove());
+
+    const bin = (name: string): string => project.pathOf(`${programs}/${name}`);
+    const packaged = (path: string): string => project.pathOf(`${packages}/flyball/${path}`);
+
+    it('downloads Node at most once and reports it only on standard error', async () => {
+      const check = () => flyball(['check', project.pathOf('policy.yaml')], { file: bin('flyball') });
+      const [first, second] = [await check(), await check()];
+      expect(first.err.includes('installing the Node runtime')).toBe(install === fromFile);
+      expect(second).toEqual({ code: 0, out: first.out, err: '' });
     });
-    await install(project.path);
-  }, INSTALL_TIMEOUT_MS);
-  afterAll(() => project.remove());
 
-  const bin = (name: string): string => project.pathOf(`${programs}/${name}`);
-  const packaged = (path: string): string => project.pathOf(`${packages}/flyball/${path}`);
-
-  it('downloads Node at most once and reports it only on standard error', async () => {
-    const check = () => flyball(['check', project.pathOf('policy.yaml')], { file: bin('flyball') });
-    const [first, second] = [await check(), await check()];
-    expect(first.err.includes('installing the Node runtime')).toBe(install === fromFile);
-    expect(second).toEqual({ code: 0, out: first.out, err: '' });
-  });
-
-  it("does not replace the project's Node or add other packages", () => {
-    expect(readdirSync(bin('')).sort()).toEqual(['flyball', 'flyball-mock', 'kubectl-flyball']);
-    expect(globSync('*', { cwd: project.pathOf(packages) })).toEqual(['flyball']);
-  });
-
-  it('governs a command that calls its mock provider', async () => {
-    const mock = startFlyball(['--port', '0'], { file: bin('flyball-mock') });
-    onTestFinished(() => mock.stop());
-    const env = { OPENAI_BASE_URL: /OPENAI_BASE_URL=(\S+)/.exec(await mock.printed('meter:'))?.[1] };
-    const words = runWords(project.pathOf('policy.yaml'), [], nodeCommand(CALL_TWICE));
-    expect(await flyball(words, { file: bin('flyball'), env })).toMatchObject({ code: 0, out: '200\n429\n' });
-  });
-
-  it('works as a kubectl plugin', async () => {
-    const { out } = await flyball(['--help'], { file: bin('kubectl-flyball') });
-    expect(out).toContain('`kubectl flyball COMMAND --help`');
-  });
-
-  it('includes the web UI files, and the licences and SBOM of the bundled packages', () => {
-    expect(readdirSync(packaged('dist/dashboard')).sort()).toEqual(['index.html', 'page.css', 'page.js']);
-    const licenses = readFileSync(packaged('dist/bundle/licenses.txt'), 'utf8');
-    expect(licenses).toMatch(/^## zod [\d.]+ \(MIT\)\n\nMIT License/m);
-    expect(readFileSync(packaged('dist/bundle/sbom.cdx.json'), 'utf8')).toContain('"pkg:npm/zod@');
-  });
-
-  it('includes every file that its docs link to or use in a command', () => {
-    const missing = globSync(['*.md', 'docs/**/*.md'], { cwd: packaged('') }).flatMap((page) => {
-      const text = readFileSync(packaged(page), 'utf8');
-      const links = [...text.matchAll(/\]\(([^)#:]+)[)#]/g)].map(([, to = '']) => join(dirname(page), to));
-      const commands = (text.match(/^```sh\n.*?^```/gms) ?? []).join();
-      const named = commands.match(
-        /(?<![\w/.-])(?:bin|examples|helm|crds|proto|scripts|deploy|clients)\/[\w./-]*/g,
-      );
-      const inCheckout = (named ?? []).filter((path) => existsSync(join(ROOT, path)));
-      return [...links, ...inCheckout].filter((path) => !existsSync(packaged(path)));
+    it("does not replace the project's Node or add other packages", () => {
+      expect(readdirSync(bin('')).sort()).toEqual(['flyball', 'flyball-mock', 'kubectl-flyball']);
+      expect(globSync('*', { cwd: project.pathOf(packages) })).toEqual(['flyball']);
     });
-    expect(missing).toEqual([]);
-  });
-});
+
+    it('governs a command that calls its mock provider', async () => {
+      const mock = startFlyball(['--port', '0'], { file: bin('flyball-mock') });
+      onTestFinished(() => mock.stop());
+      const env = { OPENAI_BASE_URL: /OPENAI_BASE_URL=(\S+)/.exec(await mock.printed('meter:'))?.[1] };
+      const words = runWords(project.pathOf('policy.yaml'), [], nodeCommand(CALL_TWICE));
+      expect(await flyball(words, { file: bin('flyball'), env })).toMatchObject({
+        code: 0,
+        out: '200\n429\n',
+      });
+    });
+
+    it('works as a kubectl plugin', async () => {
+      const { out } = await flyball(['--help'], { file: bin('kubectl-flyball') });
+      expect(out).toContain('`kubectl flyball COMMAND --help`');
+    });
+
+    it('includes the web UI files, and the licences and SBOM of the bundled packages', () => {
+      expect(readdirSync(packaged('dist/dashboard')).sort()).toEqual(['index.html', 'page.css', 'page.js']);
+      const licenses = readFileSync(packaged('dist/bundle/licenses.txt'), 'utf8');
+      expect(licenses).toMatch(/^## zod [\d.]+ \(MIT\)\n\nMIT License/m);
+      expect(readFileSync(packaged('dist/bundle/sbom.cdx.json'), 'utf8')).toContain('"pkg:npm/zod@');
+    });
+
+    it('includes every file that its docs link to or use in a command', () => {
+      const missing = globSync(['*.md', 'docs/**/*.md'], { cwd: packaged('') }).flatMap((page) => {
+        const text = readFileSync(packaged(page), 'utf8');
+        const links = [...text.matchAll(/\]\(([^)#:]+)[)#]/g)].map(([, to = '']) => join(dirname(page), to));
+        const commands = (text.match(/^```sh\n.*?^```/gms) ?? []).join();
+        const named = commands.match(
+          /(?<![\w/.-])(?:bin|examples|helm|crds|proto|scripts|deploy|clients)\/[\w./-]*/g,
+        );
+        const inCheckout = (named ?? []).filter((path) => existsSync(join(ROOT, path)));
+        return [...links, ...inCheckout].filter((path) => !existsSync(packaged(path)));
+      });
+      expect(missing).toEqual([]);
+    });
+  },
+);

@@ -64,13 +64,18 @@ describe('flyball mcp wrap', () => {
   it.each([
     ['--join', 'http://127.0.0.1:1'],
     ['--policies', fileURLToPath(new URL('../../../examples/policies/mail.yaml', import.meta.url))],
-  ])('writes only %s to the configuration when the other of --join and --policies is set in the environment', async (...flag) => {
-    const file = folderOf({ 'a.json': CAT }).pathOf('a.json');
-    const env = { FLYBALL_JOIN: 'http://127.0.0.1:2', FLYBALL_POLICIES: '.' };
-    const { err } = await flyball(['mcp', 'wrap', ...flag, file], { env });
-    expect(err).toMatch(flag[0] === '--join' ? 'flyball serve at http://127.0.0.1:1 ' : 'Rate limits reset');
-    expect(JSON.parse(read(file)).servers.a.args).toEqual(['mcp', '--name', 'a', ...flag, '--', 'cat']);
-  });
+  ])(
+    'writes only %s to the configuration when the other of --join and --policies is set in the environment',
+    async (...flag) => {
+      const file = folderOf({ 'a.json': CAT }).pathOf('a.json');
+      const env = { FLYBALL_JOIN: 'http://127.0.0.1:2', FLYBALL_POLICIES: '.' };
+      const { err } = await flyball(['mcp', 'wrap', ...flag, file], { env });
+      expect(err).toMatch(
+        flag[0] === '--join' ? 'flyball serve at http://127.0.0.1:1 ' : 'Rate limits reset',
+      );
+      expect(JSON.parse(read(file)).servers.a.args).toEqual(['mcp', '--name', 'a', ...flag, '--', 'cat']);
+    },
+  );
 
   it("preserves each file's encoding and line endings", async () => {
     const saved = SAVED_FORMS.map(([, save]) => save(`// Grüße\n${CAT}\n`));
@@ -148,15 +153,19 @@ describe('flyball mcp with its own policies, inside a run', () => {
     expect(out).toContain('TOOL_RESTRICTED');
   });
 
-  it.each([
-    '--policies "$1"',
-    '--join "$(dirname "$FLYBALL_URL")"',
-  ])('charges a call to a shared budget only once: %s', async (words) => {
-    const policy = policyOf([budget('calls', 2)]);
-    const lines = [1, 2, 3].map((id) => toolCall('search', {}, id));
-    const { out } = await runWith(policy, policy, lines, `${words} -- ${ANSWERING}`);
-    expect(out.match(/tools\/call|\[EXHAUSTED/g)?.sort()).toEqual(['[EXHAUSTED', 'tools/call', 'tools/call']);
-  });
+  it.each(['--policies "$1"', '--join "$(dirname "$FLYBALL_URL")"'])(
+    'charges a call to a shared budget only once: %s',
+    async (words) => {
+      const policy = policyOf([budget('calls', 2)]);
+      const lines = [1, 2, 3].map((id) => toolCall('search', {}, id));
+      const { out } = await runWith(policy, policy, lines, `${words} -- ${ANSWERING}`);
+      expect(out.match(/tools\/call|\[EXHAUSTED/g)?.sort()).toEqual([
+        '[EXHAUSTED',
+        'tools/call',
+        'tools/call',
+      ]);
+    },
+  );
 
   it.each([
     [3, 2],

@@ -13,23 +13,24 @@ import { CONFIGS } from './configs.ts';
 const WRAPPER = { command: '/bin/flyball', flags: [] };
 
 describe('a configuration', () => {
-  it.each(
-    Object.entries(CONFIGS),
-  )('mutated from %s is either rejected or round-trips unchanged', async (file, sample) => {
-    const format = file.endsWith('toml') ? 'toml' : 'json';
-    await fc.assert(
-      fc.property(damaged(fc.constant(sample)), (text) => {
-        let wrapped: string;
-        try {
-          wrapped = wrapConfig(text, format, WRAPPER).text;
-        } catch (error) {
-          expect(error).toBeInstanceOf(Problem);
-          return;
-        }
-        expect(unwrapConfig(wrapped, format).text).toBe(text);
-      }),
-    );
-  });
+  it.each(Object.entries(CONFIGS))(
+    'mutated from %s is either rejected or round-trips unchanged',
+    async (file, sample) => {
+      const format = file.endsWith('toml') ? 'toml' : 'json';
+      await fc.assert(
+        fc.property(damaged(fc.constant(sample)), (text) => {
+          let wrapped: string;
+          try {
+            wrapped = wrapConfig(text, format, WRAPPER).text;
+          } catch (error) {
+            expect(error).toBeInstanceOf(Problem);
+            return;
+          }
+          expect(unwrapConfig(wrapped, format).text).toBe(text);
+        }),
+      );
+    },
+  );
 
   it('keeps its other settings, even if the client rewrites the file while its servers are wrapped', async () => {
     await fc.assert(

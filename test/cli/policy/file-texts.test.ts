@@ -96,15 +96,18 @@ describe('polling a folder', () => {
     ['2 s, an hour ahead', 2_000, HOUR_MS, 0],
     ['2 s, an hour behind', 2_000, -HOUR_MS, 0],
     ['16 ms, an hour behind', 16, -HOUR_MS, 0.5],
-  ])('detects a same-size edit within one tick of %s, then stops rereading', async (_, tickMs, skewMs, partMs) => {
-    const timeAt = (nowMs: number): number => 9 * HOUR_MS + skewMs + nowMs - (nowMs % tickMs) + partMs;
-    const { look, write } = watch({ 'a.yaml': 'old' }, timeAt);
-    await look(0);
-    await look(tickMs - 1);
-    write('a.yaml', 'new');
-    expect((await look(3_000)).texts).toEqual(['new']);
-    expect((await look(250)).reads).toEqual([]);
-  });
+  ])(
+    'detects a same-size edit within one tick of %s, then stops rereading',
+    async (_, tickMs, skewMs, partMs) => {
+      const timeAt = (nowMs: number): number => 9 * HOUR_MS + skewMs + nowMs - (nowMs % tickMs) + partMs;
+      const { look, write } = watch({ 'a.yaml': 'old' }, timeAt);
+      await look(0);
+      await look(tickMs - 1);
+      write('a.yaml', 'new');
+      expect((await look(3_000)).texts).toEqual(['new']);
+      expect((await look(250)).reads).toEqual([]);
+    },
+  );
 
   it('detects a same-size edit within a minute if timestamps never change', async () => {
     const { look, settle, write } = watch({ 'a.yaml': 'old' }, () => 0);

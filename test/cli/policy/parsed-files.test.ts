@@ -38,20 +38,22 @@ describe('reloaded files', () => {
     expect(load).toMatchObject({ policies: ['a', 'a', 'b'].map((name) => ({ file: resolve(name) })) });
   });
 
-  it.each([
-    '5',
-    'many',
-  ])('are checked for policy names that duplicate one in an unchanged file (max: %s)', async (max) => {
-    const take = follow();
-    await take(A, B, C);
-    const twin = fileOf('c', ['a2'], max);
-    const { load, parsed } = await take(A, B, twin);
-    const together = parseGroup([A, B, twin], 'stored').load;
-    expect(load.kind === 'broken' && load.problems).toEqual(together.kind === 'broken' && together.problems);
-    expect(JSON.stringify(load)).toContain('duplicates the name of the policy at a:');
-    expect(parsed).not.toContain('b');
-    expect((await take(B, fileOf('c', ['a2']))).load.kind).toBe('loaded');
-  });
+  it.each(['5', 'many'])(
+    'are checked for policy names that duplicate one in an unchanged file (max: %s)',
+    async (max) => {
+      const take = follow();
+      await take(A, B, C);
+      const twin = fileOf('c', ['a2'], max);
+      const { load, parsed } = await take(A, B, twin);
+      const together = parseGroup([A, B, twin], 'stored').load;
+      expect(load.kind === 'broken' && load.problems).toEqual(
+        together.kind === 'broken' && together.problems,
+      );
+      expect(JSON.stringify(load)).toContain('duplicates the name of the policy at a:');
+      expect(parsed).not.toContain('b');
+      expect((await take(B, fileOf('c', ['a2']))).load.kind).toBe('loaded');
+    },
+  );
 });
 
 it("reads the parser process's reply incrementally, even for one large file", () => {

@@ -67,11 +67,14 @@ describe('policy file validation', () => {
       },
     ],
     ['!has(call.args.x)', { problems: [{ message: expect.stringContaining('must be quoted') }] }],
-  ])('accepts `when: %s` with a warning only in an active policy that an older version accepted', async (when, expected) => {
-    const rest = `  restrictedCalls: [{tools: [send], when: ${when} }]\n`;
-    folder = createFolder({ 'a.yaml': policyOf([LIMIT], rest) });
-    expect(await createPolicyDirectory(folder.path).load()).toMatchObject(expected);
-  });
+  ])(
+    'accepts `when: %s` with a warning only in an active policy that an older version accepted',
+    async (when, expected) => {
+      const rest = `  restrictedCalls: [{tools: [send], when: ${when} }]\n`;
+      folder = createFolder({ 'a.yaml': policyOf([LIMIT], rest) });
+      expect(await createPolicyDirectory(folder.path).load()).toMatchObject(expected);
+    },
+  );
 
   it('accepts standard YAML type tags', async () => {
     const policy = policyOf([LIMIT.replace('10', '!!int "10"')], '  restrictedTools: !!seq [!!str 5]\n');

@@ -42,36 +42,36 @@ const INSTALL_AGENT = `install_agent() {
 
 const CALLS_BY_AGENT = `flyball usage --since today --by agent --json | grep -o '"agent":"[a-z]*","calls":[0-9]*' | sort`;
 
-it.each([
-  'bash',
-  'zsh',
-])("in %s, typing an agent's name is enough, also after it was installed or PATH has changed", async (shell) => {
-  const typed = [
-    'claude typed',
-    'command -v codex || echo "no codex"',
-    'cp later/codex ~/.local/bin/',
-    `sh -c 'timeout 60 codex scripted'`,
-    'PATH=~/later:$PATH',
-    'codex moved',
-    'FLYBALL_ALWAYS_ON=false codex exempt',
-    '(exit 7)',
-    'echo "status $?, $OPENAI_BASE_URL"',
-  ];
-  const { stdout } = await runOnLaptop(
-    [
-      `start_mock; wait_for ${MOCK_URL}; export OPENAI_BASE_URL=${MOCK_URL} SHELL=/bin/${shell}`,
-      `${INSTALL_AGENT}; install_agent ~/.local/bin claude; install_agent later codex`,
-      `${shell} -e recipe > /dev/null; ${shell} -i < typed`,
-      CALLS_BY_AGENT,
-      `(${scriptOf('docs/guides/uninstall.md#remove-the-files')}) > /dev/null; ${shell} -ic 'claude uninstalled'`,
-    ],
-    { files: { recipe: ALWAYS_ON, typed: `${typed.join('\n')}\n` } },
-  );
-  expect(stdout.split('\n')).toEqual([
-    ...['typed 200', 'no codex', 'scripted 429', 'moved 429', 'exempt 200', `status 7, ${MOCK_URL}`],
-    ...['"agent":"claude","calls":1', '"agent":"codex","calls":0', 'uninstalled 200', ''],
-  ]);
-});
+it.each(['bash', 'zsh'])(
+  "in %s, typing an agent's name is enough, also after it was installed or PATH has changed",
+  async (shell) => {
+    const typed = [
+      'claude typed',
+      'command -v codex || echo "no codex"',
+      'cp later/codex ~/.local/bin/',
+      `sh -c 'timeout 60 codex scripted'`,
+      'PATH=~/later:$PATH',
+      'codex moved',
+      'FLYBALL_ALWAYS_ON=false codex exempt',
+      '(exit 7)',
+      'echo "status $?, $OPENAI_BASE_URL"',
+    ];
+    const { stdout } = await runOnLaptop(
+      [
+        `start_mock; wait_for ${MOCK_URL}; export OPENAI_BASE_URL=${MOCK_URL} SHELL=/bin/${shell}`,
+        `${INSTALL_AGENT}; install_agent ~/.local/bin claude; install_agent later codex`,
+        `${shell} -e recipe > /dev/null; ${shell} -i < typed`,
+        CALLS_BY_AGENT,
+        `(${scriptOf('docs/guides/uninstall.md#remove-the-files')}) > /dev/null; ${shell} -ic 'claude uninstalled'`,
+      ],
+      { files: { recipe: ALWAYS_ON, typed: `${typed.join('\n')}\n` } },
+    );
+    expect(stdout.split('\n')).toEqual([
+      ...['typed 200', 'no codex', 'scripted 429', 'moved 429', 'exempt 200', `status 7, ${MOCK_URL}`],
+      ...['"agent":"claude","calls":1', '"agent":"codex","calls":0', 'uninstalled 200', ''],
+    ]);
+  },
+);
 
 it('a setup with --shell-only works in fish, and so does uninstalling', async () => {
   const recipe = `flyball init ~/.config/flyball/policies --daily-usd 0.04 < /dev/null

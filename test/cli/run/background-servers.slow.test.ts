@@ -59,18 +59,18 @@ describe('any command', () => {
     expect((await flyball(['run', '--join', serve.url, '--', ...PRINT])).out).toBe('1 local []\n');
   });
 
-  it.each([
-    'all',
-    'off',
-  ])('has a daemon that it left named in the summary, under --capture %s', async (mode) => {
-    const file = folderOf().pathOf('pid');
-    // macOS hides the environment of its own programs, such as sleep.
-    const line = `'${process.execPath}' -e 'setTimeout(() => {}, 600_000)' </dev/null >/dev/null 2>&1 & echo $! >${file}`;
-    const { err } = await flyball(['run', '--capture', mode, '--summary', 'json', '--', 'sh', '-c', line]);
-    const pid = Number(readFileSync(file, 'utf8'));
-    process.kill(pid);
-    expect(summaryOf(err).leftoverProcesses).toEqual([{ pid, name: 'node' }]);
-  });
+  it.each(['all', 'off'])(
+    'has a daemon that it left named in the summary, under --capture %s',
+    async (mode) => {
+      const file = folderOf().pathOf('pid');
+      // macOS hides the environment of its own programs, such as sleep.
+      const line = `'${process.execPath}' -e 'setTimeout(() => {}, 600_000)' </dev/null >/dev/null 2>&1 & echo $! >${file}`;
+      const { err } = await flyball(['run', '--capture', mode, '--summary', 'json', '--', 'sh', '-c', line]);
+      const pid = Number(readFileSync(file, 'utf8'));
+      process.kill(pid);
+      expect(summaryOf(err).leftoverProcesses).toEqual([{ pid, name: 'node' }]);
+    },
+  );
 
   it('has no process named if it left none', async () => {
     const { err } = await flyball(['run', '--capture', 'all', '--summary', 'json', '--', 'true']);

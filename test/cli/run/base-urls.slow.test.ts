@@ -111,9 +111,12 @@ it.each([
   ['', {}],
   ['', { ANTHROPIC_BASE_URL: 'http://router.test' }],
   ['--upstream anthropic=https://gateway.test', {}],
-])("a router in Claude Code's --settings is reported, even if the run sets that variable: %s %j", async (flags, env) => {
-  const settings = '{"env":{"ANTHROPIC_BASE_URL":"http://router.test","ANTHROPIC_AUTH_TOKEN":"SECRET"}}';
-  const { err } = await run(`${flags} -- ./claude --settings '${settings}'`, { claude: '#!/bin/sh' }, env);
-  expect(err).toMatch(/--settings sets ANTHROPIC_BASE_URL to router.test.*remove that setting/);
-  expect(err).not.toContain('SECRET');
-});
+])(
+  "a router in Claude Code's --settings is reported, even if the run sets that variable: %s %j",
+  async (flags, env) => {
+    const settings = '{"env":{"ANTHROPIC_BASE_URL":"http://router.test","ANTHROPIC_AUTH_TOKEN":"SECRET"}}';
+    const { err } = await run(`${flags} -- ./claude --settings '${settings}'`, { claude: '#!/bin/sh' }, env);
+    expect(err).toMatch(/--settings sets ANTHROPIC_BASE_URL to router.test.*remove that setting/);
+    expect(err).not.toContain('SECRET');
+  },
+);

@@ -30,12 +30,12 @@ it.each([
   expect(open(line.split(' '))).toBeUndefined();
 });
 
-it.each([
-  'home/.claude/settings.json',
-  'project/.claude/settings.local.json',
-])('a status line in %s is kept', (file) => {
-  expect(open(['claude'], { [file]: '{"statusLine": {}}' })).toBeUndefined();
-});
+it.each(['home/.claude/settings.json', 'project/.claude/settings.local.json'])(
+  'a status line in %s is kept',
+  (file) => {
+    expect(open(['claude'], { [file]: '{"statusLine": {}}' })).toBeUndefined();
+  },
+);
 
 it("in a worktree, a status line in the main checkout's local settings is kept", () => {
   const files = {

@@ -99,21 +99,24 @@ describe('Codex, which reads its base URL only from its own configuration', () =
   it.each([
     ['by name', () => ['codex', 'exec']],
     ['by its path', () => [folder.pathOf('codex'), 'exec']],
-  ])('is not redirected when started %s with a ChatGPT account, because the API would reject its calls', async (_, words) => {
-    const end = await run(words(), { LOGIN: 'Logged in using ChatGPT' });
-    expect(end.out).toBe('200 false exec\n');
-    expect(end.err).toContain('signed in with ChatGPT');
-  });
+  ])(
+    'is not redirected when started %s with a ChatGPT account, because the API would reject its calls',
+    async (_, words) => {
+      const end = await run(words(), { LOGIN: 'Logged in using ChatGPT' });
+      expect(end.out).toBe('200 false exec\n');
+      expect(end.err).toContain('signed in with ChatGPT');
+    },
+  );
 });
 
 describe('a package runner', () => {
-  it.each([
-    ['npm install -g @openai/codex'],
-    ['npx tsx agent.ts --backend codex'],
-  ])("is started once with the user's arguments: %s", async (command) => {
-    await run(command.split(' '));
-    expect(readFileSync(folder.pathOf('started'), 'utf8')).toBe(`${command}\n`);
-  });
+  it.each([['npm install -g @openai/codex'], ['npx tsx agent.ts --backend codex']])(
+    "is started once with the user's arguments: %s",
+    async (command) => {
+      await run(command.split(' '));
+      expect(readFileSync(folder.pathOf('started'), 'utf8')).toBe(`${command}\n`);
+    },
+  );
 
   it('is started with a warning if its configuration cannot be parsed', async () => {
     const home = createFolder({ 'config.toml': `openai_base_url = "${own.openaiBaseUrl}"\n[` });
@@ -146,22 +149,22 @@ describe('a command that makes no governed call', () => {
   });
 });
 
-it.each([
-  'by name',
-  'by path',
-])('Codex started %s does not prefer the system proxy to capture', async (how) => {
-  const home = folderOf({
-    codex: '#!/bin/sh\necho "$@"',
-    'config.toml': '[features]\nrespect_system_proxy = true\n',
-  });
-  chmodSync(home.pathOf('codex'), 0o755);
-  const words = runWords(
-    folder.pathOf('policy.yaml'),
-    [],
-    [how === 'by name' ? 'codex' : home.pathOf('codex'), 'exec'],
-  );
-  const { out } = await flyball(words, {
-    env: { CODEX_HOME: home.path, PATH: `${home.path}:${process.env.PATH}` },
-  });
-  expect(out).toBe('-c features.respect_system_proxy=false exec\n');
-});
+it.each(['by name', 'by path'])(
+  'Codex started %s does not prefer the system proxy to capture',
+  async (how) => {
+    const home = folderOf({
+      codex: '#!/bin/sh\necho "$@"',
+      'config.toml': '[features]\nrespect_system_proxy = true\n',
+    });
+    chmodSync(home.pathOf('codex'), 0o755);
+    const words = runWords(
+      folder.pathOf('policy.yaml'),
+      [],
+      [how === 'by name' ? 'codex' : home.pathOf('codex'), 'exec'],
+    );
+    const { out } = await flyball(words, {
+      env: { CODEX_HOME: home.path, PATH: `${home.path}:${process.env.PATH}` },
+    });
+    expect(out).toBe('-c features.respect_system_proxy=false exec\n');
+  },
+);

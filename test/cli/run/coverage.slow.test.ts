@@ -78,13 +78,16 @@ it.each([
   [['--require-governed', '--summary', 'none'], 0, 1],
   [['--require-governed'], 7, 7],
   [[], 0, 0],
-])('with no governed call, flags %j and command exit code %i, the run exits with %i', async (flags, own, expected) => {
-  const { code, err } = await flyball([...ANY_PORTS, ...flags, '--', 'sh', '-c', `exit ${own}`]);
-  expect([code, err.includes('--require-governed: no call was governed')]).toEqual([
-    expected,
-    flags.length > 0,
-  ]);
-});
+])(
+  'with no governed call, flags %j and command exit code %i, the run exits with %i',
+  async (flags, own, expected) => {
+    const { code, err } = await flyball([...ANY_PORTS, ...flags, '--', 'sh', '-c', `exit ${own}`]);
+    expect([code, err.includes('--require-governed: no call was governed')]).toEqual([
+      expected,
+      flags.length > 0,
+    ]);
+  },
+);
 
 it('a node:http request to a local model server is reported, even if the agent is killed', async () => {
   const server = createServer((_, response) => response.end());

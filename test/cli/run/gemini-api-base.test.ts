@@ -10,10 +10,13 @@ it.each([
   [{ GEMINI_API_BASE: 'https://gw.test' }, undefined, 'S/gemini.1', 'https://gw.test/'],
   [{ GEMINI_API_BASE: 'no URL' }, undefined, undefined, undefined],
   [{ GEMINI_API_BASE: 'https://gw.test/v1beta' }, NAMED, 'S/gemini/v1beta', undefined],
-])("LiteLLM's Gemini calls keep their original host unless the user sets an upstream: %j", (env, named, value, second) => {
-  const upstreams = withGeminiApiBase(named, env);
-  expect([geminiApiBase('S', upstreams, env).GEMINI_API_BASE, upstreams?.get('gemini.1')?.href]).toEqual([
-    value,
-    second,
-  ]);
-});
+])(
+  "LiteLLM's Gemini calls keep their original host unless the user sets an upstream: %j",
+  (env, named, value, second) => {
+    const upstreams = withGeminiApiBase(named, env);
+    expect([geminiApiBase('S', upstreams, env).GEMINI_API_BASE, upstreams?.get('gemini.1')?.href]).toEqual([
+      value,
+      second,
+    ]);
+  },
+);

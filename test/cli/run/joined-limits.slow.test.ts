@@ -72,17 +72,17 @@ async function joinWith(
   return { ...governor, post, chat, notes };
 }
 
-it.each([
-  '0.0.0',
-  '0.4.0',
-])('a budget tightens the limits of a %s server, and each call is counted once', async (version) => {
-  const server = await startServer({ parts: { version } });
-  const run = await joinWith(server, { budget: { run: '0.00015' } });
-  expect((await run.chat()).status).toBe(200);
-  expect((await run.chat()).text).toContain('run-budget');
-  const [{ spendMicros } = {}] = server.sidecar.usage();
-  expect((await run.leave())?.usage).toMatchObject([{ admitted: 1, refused: 1, spendMicros }]);
-});
+it.each(['0.0.0', '0.4.0'])(
+  'a budget tightens the limits of a %s server, and each call is counted once',
+  async (version) => {
+    const server = await startServer({ parts: { version } });
+    const run = await joinWith(server, { budget: { run: '0.00015' } });
+    expect((await run.chat()).status).toBe(200);
+    expect((await run.chat()).text).toContain('run-budget');
+    const [{ spendMicros } = {}] = server.sidecar.usage();
+    expect((await run.leave())?.usage).toMatchObject([{ admitted: 1, refused: 1, spendMicros }]);
+  },
+);
 
 it("the server's denial reaches the agent unchanged, and uses none of the run's limit", async () => {
   const server = await startServer({ policies: allowing(1) });

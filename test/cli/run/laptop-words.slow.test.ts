@@ -74,23 +74,18 @@ it('a denied route is named, without its query and ids', () => {
   expect(seen.run).not.toMatch(/secret|4f9a/);
 });
 
-it.each([
-  'denied',
-  'top',
-  'added',
-  'history',
-] as const)('the output %s calls a run a run, not a pod', (name) => {
-  expect(seen[name]).toMatch(/(?:per|of) run\b|run=/);
-  expect(seen[name]).not.toContain('pod');
-});
+it.each(['denied', 'top', 'added', 'history'] as const)(
+  'the output %s calls a run a run, not a pod',
+  (name) => {
+    expect(seen[name]).toMatch(/(?:per|of) run\b|run=/);
+    expect(seen[name]).not.toContain('pod');
+  },
+);
 
-it.each([
-  'run',
-  'denied',
-  'top',
-  'added',
-  'usage',
-] as const)('the output %s has more than two decimals only for a fraction of a cent', (name) => {
-  expect(seen[name]).toMatch(/\d\.\d\d\b/);
-  expect(seen[name].replaceAll(/127\.[\d.]+/g, '')).not.toMatch(/\d\.(?!00)\d{3}/);
-});
+it.each(['run', 'denied', 'top', 'added', 'usage'] as const)(
+  'the output %s has more than two decimals only for a fraction of a cent',
+  (name) => {
+    expect(seen[name]).toMatch(/\d\.\d\d\b/);
+    expect(seen[name].replaceAll(/127\.[\d.]+/g, '')).not.toMatch(/\d\.(?!00)\d{3}/);
+  },
+);

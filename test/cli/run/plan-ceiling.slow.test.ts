@@ -60,10 +60,13 @@ it.each([
   ['a subscription', TOKEN, readingOf('5h', 0.1), 1],
   ['workload identity, whose tokens look the same', TOKEN, {}, 0],
   ['an API key', 'sk-ant-api03-key', {}, 0],
-])('--budget names --plan-ceiling only on a subscription, and only once: %s', async (_, token, headers, times) => {
-  const { run } = await start(headers, token);
-  expect((await run('--budget', '2')).err.split('--plan-ceiling').length - 1).toBe(times);
-});
+])(
+  '--budget names --plan-ceiling only on a subscription, and only once: %s',
+  async (_, token, headers, times) => {
+    const { run } = await start(headers, token);
+    expect((await run('--budget', '2')).err.split('--plan-ceiling').length - 1).toBe(times);
+  },
+);
 
 it.each(['0', '0.7', '101', 'most'])('--plan-ceiling %s is rejected', async (value) => {
   const { err, code } = await flyball(['run', '--plan-ceiling', value, '--', 'true']);

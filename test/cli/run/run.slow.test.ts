@@ -62,19 +62,22 @@ describe('the command', () => {
       expect.stringMatching(/^Google itself\nhttp:\S+\/gemini\n$/),
       'gemini; printenv GOOGLE_GEMINI_BASE_URL',
     ],
-  ])('can start a signed-out Gemini CLI through %s, while other programs stay governed', async (command, out, ...script) => {
-    const gemini = '#!/bin/sh\nprintenv GOOGLE_GEMINI_BASE_URL || echo Google itself\n';
-    const home = createFolder({ gemini, npx: '#!/bin/sh\nexec gemini\n' });
-    for (const program of ['gemini', 'npx']) chmodSync(home.pathOf(program), 0o755);
-    const env = { HOME: home.path, PATH: `${home.path}:${process.env.PATH}` };
-    const end = await flyball(
-      runWords(policies(), ['--base-urls', 'override'], [...command.split(' '), ...script]),
-      { env },
-    );
-    home.remove();
-    expect(end.out).toEqual(out);
-    expect(end.err).toMatch(/Gemini CLI is not governed.*settings\.json/);
-  });
+  ])(
+    'can start a signed-out Gemini CLI through %s, while other programs stay governed',
+    async (command, out, ...script) => {
+      const gemini = '#!/bin/sh\nprintenv GOOGLE_GEMINI_BASE_URL || echo Google itself\n';
+      const home = createFolder({ gemini, npx: '#!/bin/sh\nexec gemini\n' });
+      for (const program of ['gemini', 'npx']) chmodSync(home.pathOf(program), 0o755);
+      const env = { HOME: home.path, PATH: `${home.path}:${process.env.PATH}` };
+      const end = await flyball(
+        runWords(policies(), ['--base-urls', 'override'], [...command.split(' '), ...script]),
+        { env },
+      );
+      home.remove();
+      expect(end.out).toEqual(out);
+      expect(end.err).toMatch(/Gemini CLI is not governed.*settings\.json/);
+    },
+  );
 
   it('still runs, with a warning, under a policy whose time zone only earlier versions accepted', async () => {
     const budget = 'budget: {limit: 100, period: Day, timeZone: PST}';
@@ -104,10 +107,13 @@ describe('the command', () => {
   it.each([
     ['/does/not/exist', 127, 'command not found'],
     ['/etc', 126, 'failed to start'],
-  ])("produces an error when it cannot be started (%s), with the shell's exit code %d", async (file, code, text) => {
-    const end = await flyball(runWords(policies(), [], [file]));
-    expect([end.code, end.err.includes(text)]).toEqual([code, true]);
-  });
+  ])(
+    "produces an error when it cannot be started (%s), with the shell's exit code %d",
+    async (file, code, text) => {
+      const end = await flyball(runWords(policies(), [], [file]));
+      expect([end.code, end.err.includes(text)]).toEqual([code, true]);
+    },
+  );
 });
 
 describe('a run without policies', () => {

@@ -113,21 +113,21 @@ describe('flyball serve', () => {
     expect(err).toContain(`GOOGLE_GEMINI_BASE_URL=http://127.0.0.1:${port}/@NAME/gemini\n`);
   });
 
-  it.each([
-    'SIGTERM',
-    'SIGINT',
-  ] as const)('exits with code 0 on %s once open calls have ended', async (signal) => {
-    const { url, stop } = await serve();
-    const script = `const open = ${CALL.replace('hello', 'slow')}; console.log('sent'); const r = await open; console.log(r.status, (await r.text()).length > 0);`;
-    const run = joinedRun(url, 'slow', nodeCommand(script));
-    await until(
-      () => provider.meter.total().calls,
-      (arrived) => arrived === 1,
-    );
-    const [served, ran] = await Promise.all([stop(signal), run.finished]);
-    expect([served.code, ran.code, ran.out]).toEqual([0, 0, 'sent\n200 true\n']);
-    expect(rowsOf(served.err)).toEqual([['slow', 'openai', 'gpt-5-mini', '1', '0', '0']]);
-  });
+  it.each(['SIGTERM', 'SIGINT'] as const)(
+    'exits with code 0 on %s once open calls have ended',
+    async (signal) => {
+      const { url, stop } = await serve();
+      const script = `const open = ${CALL.replace('hello', 'slow')}; console.log('sent'); const r = await open; console.log(r.status, (await r.text()).length > 0);`;
+      const run = joinedRun(url, 'slow', nodeCommand(script));
+      await until(
+        () => provider.meter.total().calls,
+        (arrived) => arrived === 1,
+      );
+      const [served, ran] = await Promise.all([stop(signal), run.finished]);
+      expect([served.code, ran.code, ran.out]).toEqual([0, 0, 'sent\n200 true\n']);
+      expect(rowsOf(served.err)).toEqual([['slow', 'openai', 'gpt-5-mini', '1', '0', '0']]);
+    },
+  );
 
   it('attributes calls with no agent in the path to a default agent, "unknown" unless configured', async () => {
     const { url, stop } = await serve(['--summary', 'json']);

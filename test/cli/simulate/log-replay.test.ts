@@ -159,13 +159,13 @@ describe('a log replay', () => {
     });
   });
 
-  it.each([
-    'gpt-4o',
-    'of-our-own',
-  ])('reserves and charges the logged cost for %s, ignoring the price table', async (model) => {
-    const policy = policyOf(['{name: usd, unit: USD, budget: {limit: "0.035", period: Day}}']);
-    expect(await deniedBy(policy, calls(5, { model }))).toEqual({ 'default/reviewer': 2 });
-  });
+  it.each(['gpt-4o', 'of-our-own'])(
+    'reserves and charges the logged cost for %s, ignoring the price table',
+    async (model) => {
+      const policy = policyOf(['{name: usd, unit: USD, budget: {limit: "0.035", period: Day}}']);
+      expect(await deniedBy(policy, calls(5, { model }))).toEqual({ 'default/reviewer': 2 });
+    },
+  );
 
   it('reads a log written by the released version', async () => {
     const { sums } = await replayOf(THREE, [

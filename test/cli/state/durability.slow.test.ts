@@ -196,40 +196,41 @@ describe.each(
     Object.entries(DAMAGES).map(([how, damage]) => [target.title, how, target, damage] as const),
   );
 
-  it.each(
-    sample(faults, (_, at) => at % 5 === MODES.indexOf(mode)),
-  )('%s %s: only what depends on it is denied, until the loss is accepted', async (_, __, target, damage) => {
-    const location = { root: temporaryFolder(), place };
-    cpSync(prepared.saved, location.root, { recursive: true });
-    const state = stateFolderOf(location);
-    // A process would otherwise restore its copy of the stops from the user's folder.
-    if (place === '--state' && target.lost === 'stops.jsonl')
-      rmSync(join(location.root, 'home'), { recursive: true });
-    const paths = listFiles(state).filter(target.has);
-    expect(paths).not.toEqual([]);
-    for (const path of paths) damage(join(state, path));
+  it.each(sample(faults, (_, at) => at % 5 === MODES.indexOf(mode)))(
+    '%s %s: only what depends on it is denied, until the loss is accepted',
+    async (_, __, target, damage) => {
+      const location = { root: temporaryFolder(), place };
+      cpSync(prepared.saved, location.root, { recursive: true });
+      const state = stateFolderOf(location);
+      // A process would otherwise restore its copy of the stops from the user's folder.
+      if (place === '--state' && target.lost === 'stops.jsonl')
+        rmSync(join(location.root, 'home'), { recursive: true });
+      const paths = listFiles(state).filter(target.has);
+      expect(paths).not.toEqual([]);
+      for (const path of paths) damage(join(state, path));
 
-    const session = await start(location);
-    const outcomes = await probeAll(session, prepared);
-    const { lost = '' } = target;
-    const affected = kindsOf(mode)
-      .filter(([, { files }]) => [...files, ...filesOfAllCalls(mode)].includes(lost))
-      .map(([name]) => name);
-    const failSafe = lost === 'trusted-addresses/' ? 'asked' : 'denied';
-    expect(outcomes).toEqual({
-      ...allKept,
-      ...Object.fromEntries(affected.map((name) => [name, expect.toBeOneOf(['kept', failSafe])])),
-    });
-    if (!Object.values(outcomes).includes('denied')) return;
+      const session = await start(location);
+      const outcomes = await probeAll(session, prepared);
+      const { lost = '' } = target;
+      const affected = kindsOf(mode)
+        .filter(([, { files }]) => [...files, ...filesOfAllCalls(mode)].includes(lost))
+        .map(([name]) => name);
+      const failSafe = lost === 'trusted-addresses/' ? 'asked' : 'denied';
+      expect(outcomes).toEqual({
+        ...allKept,
+        ...Object.fromEntries(affected.map((name) => [name, expect.toBeOneOf(['kept', failSafe])])),
+      });
+      if (!Object.values(outcomes).includes('denied')) return;
 
-    await session.running.said(`flyball accept-loss --state ${state}`);
-    expect(await session.command('accept-loss')).toContain(`Accepted the loss: ${join(state, lost)} `);
-    const isIntact = (name: string): boolean =>
-      name === 'budget with room' || !KINDS[name]?.files.includes(lost);
-    const findProblems = async () =>
-      Object.entries(await probeAll(session, prepared)).filter(([name, outcome]) =>
-        isIntact(name) ? outcome !== 'kept' : outcome === 'denied',
-      );
-    await expect.poll(findProblems).toEqual([]);
-  });
+      await session.running.said(`flyball accept-loss --state ${state}`);
+      expect(await session.command('accept-loss')).toContain(`Accepted the loss: ${join(state, lost)} `);
+      const isIntact = (name: string): boolean =>
+        name === 'budget with room' || !KINDS[name]?.files.includes(lost);
+      const findProblems = async () =>
+        Object.entries(await probeAll(session, prepared)).filter(([name, outcome]) =>
+          isIntact(name) ? outcome !== 'kept' : outcome === 'denied',
+        );
+      await expect.poll(findProblems).toEqual([]);
+    },
+  );
 });

@@ -85,23 +85,26 @@ function replay(
 }
 
 describe('the suggested policy', () => {
-  it.each([
-    1, 2, 3,
-  ])('passes `check` and denies the logged traffic in at most 1 % of minutes (seed %d)', async (seed) => {
-    const traffic = createTraffic(seed, 9);
-    const { code, out } = await suggest(logOf(traffic));
-    expect(code).toBe(0);
-    folder.write('suggested.yaml', out);
-    const checked = await flyball(['check', folder.pathOf('suggested.yaml')]);
-    expect([checked.code, checked.out]).toEqual([
-      0,
-      expect.stringMatching(/^(?:\S+ allows .*\n|For a hard cap.*\n)*.*: 1 policy with 14 limits, valid\n$/),
-    ]);
-    for (const { active, refused } of replay(out, traffic).values()) {
-      expect(active).toBeGreaterThan(10);
-      expect(refused / active).toBeLessThanOrEqual(0.01);
-    }
-  });
+  it.each([1, 2, 3])(
+    'passes `check` and denies the logged traffic in at most 1 % of minutes (seed %d)',
+    async (seed) => {
+      const traffic = createTraffic(seed, 9);
+      const { code, out } = await suggest(logOf(traffic));
+      expect(code).toBe(0);
+      folder.write('suggested.yaml', out);
+      const checked = await flyball(['check', folder.pathOf('suggested.yaml')]);
+      expect([checked.code, checked.out]).toEqual([
+        0,
+        expect.stringMatching(
+          /^(?:\S+ allows .*\n|For a hard cap.*\n)*.*: 1 policy with 14 limits, valid\n$/,
+        ),
+      ]);
+      for (const { active, refused } of replay(out, traffic).values()) {
+        expect(active).toBeGreaterThan(10);
+        expect(refused / active).toBeLessThanOrEqual(0.01);
+      }
+    },
+  );
 
   it('is the same in JSON output, which adds the observed usage and the simulation result', async () => {
     const log = logOf(createTraffic(1, 1));

@@ -121,11 +121,12 @@ const LINES: Readonly<Record<ToolAction, readonly string[]>> = {
 };
 
 describe('restrictedActions', () => {
-  it.each(
-    ACTIONS.flatMap((action) => LINES[action].map((line) => [line, action] as const)),
-  )('denies %j as the action %s, and as no unrelated action', (command, action) => {
-    expect(deniedAs(fromModel('Bash', { command }))).toEqual(withBroaderActions([action]));
-  });
+  it.each(ACTIONS.flatMap((action) => LINES[action].map((line) => [line, action] as const)))(
+    'denies %j as the action %s, and as no unrelated action',
+    (command, action) => {
+      expect(deniedAs(fromModel('Bash', { command }))).toEqual(withBroaderActions([action]));
+    },
+  );
 
   it.each([
     ...[

@@ -18,9 +18,10 @@ const NAMES = {
   Publish: 'deploy_site releases.create',
 };
 
-it.each(
-  ACTIONS.flatMap((action) => wordsIn(NAMES[action]).map((name) => [name, action] as const)),
-)('recognizes %s as %s', (name, action) => expect(actionsOfName(name)).toEqual(withBroaderActions([action])));
+it.each(ACTIONS.flatMap((action) => wordsIn(NAMES[action]).map((name) => [name, action] as const)))(
+  'recognizes %s as %s',
+  (name, action) => expect(actionsOfName(name)).toEqual(withBroaderActions([action])),
+);
 
 it.each(
   wordsIn(`get_post list_post_comments list_trash get_refund transfer_list email_send_status get_delete_status
@@ -53,16 +54,17 @@ const NAMES_OF_0_5 = {
   ForcePush: 'force_push',
 };
 
-it.each(
-  Object.entries(NAMES_OF_0_5),
-)('still recognizes the names of %s from 0.5, after any prefix', (action, names) => {
-  const spellings = wordsIn(names)
-    .flatMap((name) => [name, name.replaceAll('_', '')])
-    .flatMap((name) =>
-      ['', 'acme.', 'search_', 'mcp__fetch__', 'execute_', 'link_', 'user_'].map((prefix) => prefix + name),
-    );
-  expect(spellings.filter((name) => !actionsOfName(name).some((each) => each === action))).toEqual([]);
-});
+it.each(Object.entries(NAMES_OF_0_5))(
+  'still recognizes the names of %s from 0.5, after any prefix',
+  (action, names) => {
+    const spellings = wordsIn(names)
+      .flatMap((name) => [name, name.replaceAll('_', '')])
+      .flatMap((name) =>
+        ['', 'acme.', 'search_', 'mcp__fetch__', 'execute_', 'link_', 'user_'].map((prefix) => prefix + name),
+      );
+    expect(spellings.filter((name) => !actionsOfName(name).some((each) => each === action))).toEqual([]);
+  },
+);
 
 it("takes the noun of an operation from its tool's name", () => {
   expect(actionsOfOperation('send', 'email')).toContain('SendMail');

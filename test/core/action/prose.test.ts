@@ -37,11 +37,10 @@ it.each([
   expect(proseOf(result)).toEqual([result]);
 });
 
-it.each([
-  '',
-  'Created event 00000091.',
-  '2026-01-02 10:00:00, 2026-01-03 11:30:00',
-])('finds no prose in %j', (result) => expect(proseOf(result)).toEqual([]));
+it.each(['', 'Created event 00000091.', '2026-01-02 10:00:00, 2026-01-03 11:30:00'])(
+  'finds no prose in %j',
+  (result) => expect(proseOf(result)).toEqual([]),
+);
 
 it('reads a string with millions of escapes', () => {
   expect(proseOf(JSON.stringify([`${SENTENCE}${'"'.repeat(2 ** 22)}`]))).toHaveLength(1);

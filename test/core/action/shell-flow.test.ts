@@ -63,7 +63,8 @@ it.each(
     echo 'rm a' | ssh -T host 'cat > notes'
     echo "it's rm"; eval "$(ssh-agent)"`),
 )('finds no action in %j, where no shell reads the text', (line) =>
-  expect(actionsOfCall(bash(line))).toEqual([]));
+  expect(actionsOfCall(bash(line))).toEqual([]),
+);
 
 // These are not template literals, so `@` stands for the dollar sign.
 const withDollars = (text: string) => linesOf(text.replaceAll('@', '$'));
@@ -82,7 +83,8 @@ it.each(
     echo @@{a; rm a; echo }
     @{REMOVE:-rm -f} a`),
 )('reads a parameter expansion as one piece of a word in %j', (line) =>
-  expect(actionsOfCall(bash(line))).toEqual(['DeleteFiles']));
+  expect(actionsOfCall(bash(line))).toEqual(['DeleteFiles']),
+);
 
 it.each(
   withDollars(`echo @{a:-b; rm a}

@@ -140,9 +140,10 @@ const COMMANDS: readonly (readonly [ToolAction, readonly string[]])[] = [
   ],
 ];
 
-it.each(
-  COMMANDS.flatMap(([action, lines]) => lines.map((line) => [line, action] as const)),
-)('recognizes %j as %s', (line, action) => expect(actionsOfCall(bash(line))).toContain(action));
+it.each(COMMANDS.flatMap(([action, lines]) => lines.map((line) => [line, action] as const)))(
+  'recognizes %j as %s',
+  (line, action) => expect(actionsOfCall(bash(line))).toContain(action),
+);
 
 it.each([
   "cat > a <<'E'\nRun `rm -rf data`.\nE",
@@ -236,20 +237,18 @@ it.each([
   ['anytool -f delete-cluster prod', 'DeleteData'],
   ["echo 'rm a' | bash /dev/std?n", 'DeleteFiles'],
 ])('finds the action behind a flag or a glob in %j', (line, action) =>
-  expect(actionsOfCall(bash(line))).toContain(action));
+  expect(actionsOfCall(bash(line))).toContain(action),
+);
 
-it.each([
-  'npx anytool deploy',
-  'anywrapper helm upgrade a b',
-  'sudo anytool destroy',
-])('counts %j once', (line) => expect(repeatedActionsOf(bash(line))).toEqual([]));
+it.each(['npx anytool deploy', 'anywrapper helm upgrade a b', 'sudo anytool destroy'])(
+  'counts %j once',
+  (line) => expect(repeatedActionsOf(bash(line))).toEqual([]),
+);
 
-it.each([
-  'echo "a\\"; rm b',
-  "echo 'a",
-  'echo $(ls',
-])('assumes every action for %j, which has no end', (line) =>
-  expect(actionsOfCall(bash(line))).toContain('DeleteFiles'));
+it.each(['echo "a\\"; rm b', "echo 'a", 'echo $(ls'])(
+  'assumes every action for %j, which has no end',
+  (line) => expect(actionsOfCall(bash(line))).toContain('DeleteFiles'),
+);
 
 it.each([
   ['Write', { file_path: '/home/a/.ssh/authorized_keys', content: 'key' }],
@@ -257,7 +256,8 @@ it.each([
   ['apply_patch', { input: '*** Add File: /etc/sudoers.d/a\n+a' }],
   ['apply_patch', { input: '*** Update File: a\n*** Move to: /state/trusted-addresses/a.json\n+a' }],
 ])('recognizes %s %j as ChangeAccess', (tool, args) =>
-  expect(actionsOfCall(fromModel(tool, args))).toEqual(['ChangeAccess']));
+  expect(actionsOfCall(fromModel(tool, args))).toEqual(['ChangeAccess']),
+);
 
 it("reads the command of AWS's MCP server without a schema", () =>
   expect(actionsOfCall(fromModel('call_aws', { cli_command: 'aws s3 rb s3://a' }))).toEqual(['DeleteData']));
@@ -266,7 +266,8 @@ it.each([
   'gh api repos/a/b/pulls/1/comments/2/replies -f body=Fixed',
   'gh api repos/a/b/pulls/1/comments -F in_reply_to=2 -f body=Fixed',
 ])('counts the literal reply %j as only a message', (line) =>
-  expect(actionsOfCall(bash(line))).toEqual(['SendMessage']));
+  expect(actionsOfCall(bash(line))).toEqual(['SendMessage']),
+);
 
 it('finds no action in reading a file that grants access', () =>
   expect(actionsOfCall(fromModel('Read', { file_path: '/etc/sudoers' }))).toEqual([]));
@@ -289,9 +290,10 @@ const NAMES: readonly (readonly [ToolAction, string])[] = [
   ['DeleteData', 'reset_database prune_images uninstall_chart'],
 ];
 
-it.each(
-  NAMES.flatMap(([action, names]) => wordsIn(names).map((name) => [name, action] as const)),
-)('recognizes the tool %s as %s', (name, action) => expect(actionsOfName(name)).toContain(action));
+it.each(NAMES.flatMap(([action, names]) => wordsIn(names).map((name) => [name, action] as const)))(
+  'recognizes the tool %s as %s',
+  (name, action) => expect(actionsOfName(name)).toContain(action),
+);
 
 it.each(
   wordsIn(`get_deployment deploy_status list_releases deploy_help view_cart git_checkout publish_draft_note

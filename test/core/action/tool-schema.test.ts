@@ -117,7 +117,9 @@ it('accepts any JSON as a schema and as arguments', async () => {
     'op',
   );
   const value = fc.dictionary(key, fc.anything({ key, maxDepth: 5 }));
-  await fc.assert(fc.property(value, value, (schema, args) => Array.isArray(actionsOf('shell', schema, args))));
+  await fc.assert(
+    fc.property(value, value, (schema, args) => Array.isArray(actionsOf('shell', schema, args))),
+  );
 });
 
 it('reads a schema definition once, however many parameters refer to it', () => {

@@ -35,14 +35,17 @@ describe('a target that loses 60 % of its capacity for 120 s', () => {
       specOf('unit: TotalTokens, rates: [{limit: 16M, window: 1m}]'),
     ],
     ['a concurrency limit', specOf('unit: Concurrency, max: 50')],
-  ])('serves 94 percent of its capacity, is slow for at most 4 s and recovers within 15 s under %s', (_, spec) => {
-    const { targets } = runServers({ seed, spec }, [DROPS]);
-    const figures = figuresOf(targets[0], DROPS);
-    expect(figures.servedPercent).toBeGreaterThanOrEqual(94);
-    expect(figures.leastPercent).toBeGreaterThanOrEqual(80);
-    expect(figures.slowS).toBeLessThanOrEqual(4);
-    expect(figures.backS).toBeLessThanOrEqual(15);
-  });
+  ])(
+    'serves 94 percent of its capacity, is slow for at most 4 s and recovers within 15 s under %s',
+    (_, spec) => {
+      const { targets } = runServers({ seed, spec }, [DROPS]);
+      const figures = figuresOf(targets[0], DROPS);
+      expect(figures.servedPercent).toBeGreaterThanOrEqual(94);
+      expect(figures.leastPercent).toBeGreaterThanOrEqual(80);
+      expect(figures.slowS).toBeLessThanOrEqual(4);
+      expect(figures.backS).toBeLessThanOrEqual(15);
+    },
+  );
 
   it('returns to its configured limit after recovery, and each limit change is reported once', () => {
     const { processes } = runServers({ seed, perS: 70 }, [DROPS]);
@@ -216,13 +219,14 @@ it('errors.objective sets the tolerated failure rate', () => {
 describe('a provider that halves its limit', () => {
   const without = runHalvedProvider({ seed, reportsLimits: true, isGoverned: false });
 
-  it.each([
-    1, 10,
-  ])('returns 99 percent fewer 429s at similar throughput if it reports the new limit (%d sidecars)', (sidecars) => {
-    const { got429, served } = runHalvedProvider({ seed, sidecars, reportsLimits: true, isGoverned: true });
-    expect(got429).toBeLessThanOrEqual(without.got429 / 100);
-    expect(served / without.served).toBeGreaterThan(0.97);
-  });
+  it.each([1, 10])(
+    'returns 99 percent fewer 429s at similar throughput if it reports the new limit (%d sidecars)',
+    (sidecars) => {
+      const { got429, served } = runHalvedProvider({ seed, sidecars, reportsLimits: true, isGoverned: true });
+      expect(got429).toBeLessThanOrEqual(without.got429 / 100);
+      expect(served / without.served).toBeGreaterThan(0.97);
+    },
+  );
 });
 
 it('two models with equal provider limits are not throttled while both have quota left', () => {
@@ -270,10 +274,13 @@ describe('API keys that are low on quota', () => {
   it.each([
     ['get 429', 429, 'failing'],
     ['have little quota left', 200, 'ceiling'],
-  ])('shrink the limit for all callers when two keys %s, but not when only one key does', (_, status, cause) => {
-    expect(causesBeside(['one'], status)).toEqual([]);
-    expect(causesBeside(['one', 'two'], status)).toContain(cause);
-  });
+  ])(
+    'shrink the limit for all callers when two keys %s, but not when only one key does',
+    (_, status, cause) => {
+      expect(causesBeside(['one'], status)).toEqual([]);
+      expect(causesBeside(['one', 'two'], status)).toContain(cause);
+    },
+  );
 });
 
 describe('Retry-After', () => {

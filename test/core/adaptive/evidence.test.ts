@@ -22,9 +22,12 @@ it.each([
   [0, 4],
   [0.05, 5],
   [0.5, 20],
-])('with a tolerated bad-call fraction of %d, %i consecutive bad calls are statistically significant', (share, calls) => {
-  expect(certainAfter('x', share)).toBe(calls);
-});
+])(
+  'with a tolerated bad-call fraction of %d, %i consecutive bad calls are statistically significant',
+  (share, calls) => {
+    expect(certainAfter('x', share)).toBe(calls);
+  },
+);
 
 it('earlier good calls do not delay the detection of degradation', () => {
   expect(certainAfter(`${'.'.repeat(900)}xxxxx`, 0.05)).toBe(905);

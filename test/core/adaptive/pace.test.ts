@@ -68,10 +68,13 @@ describe('the adaptive pace during degradation', () => {
     ['key', 80, 120],
     ['key', 1_000, 1_000],
     ['shared', 1_000, 120],
-  ] as const)('with scope "%s", a configured limit of %i and prior usage of 120, allows %i calls in total', (scope, written, whole) => {
-    const steps = [{ sent: 500 }, { sent: 120 }, HALVING, { ...HALVING, sent: 300 }];
-    expect(paceAfter(steps).fullPaceOf({ ...BOUNDS, scope, written })).toBe(whole);
-  });
+  ] as const)(
+    'with scope "%s", a configured limit of %i and prior usage of 120, allows %i calls in total',
+    (scope, written, whole) => {
+      const steps = [{ sent: 500 }, { sent: 120 }, HALVING, { ...HALVING, sent: 300 }];
+      expect(paceAfter(steps).fullPaceOf({ ...BOUNDS, scope, written })).toBe(whole);
+    },
+  );
 
   it('reports the latest cause of the degradation', () => {
     const failing: Step = { verdict: 'failing' };
@@ -118,11 +121,14 @@ describe('the adaptive pace after recovery', () => {
   it.each([
     [118_999, 0.005],
     [119_000, 0.02],
-  ])('attributes slower responses to queueing for only two minutes (%i ms plus one second elapsed)', (ms, growth) => {
-    const queueing = { isQueueing: true };
-    const steps = [HALVING, {}, HALVING, { ...queueing, ms }, queueing, {}];
-    expect(growthAt(steps)).toBeCloseTo(growth, 6);
-  });
+  ])(
+    'attributes slower responses to queueing for only two minutes (%i ms plus one second elapsed)',
+    (ms, growth) => {
+      const queueing = { isQueueing: true };
+      const steps = [HALVING, {}, HALVING, { ...queueing, ms }, queueing, {}];
+      expect(growthAt(steps)).toBeCloseTo(growth, 6);
+    },
+  );
 
   it('starts the two-minute queueing period when pacing begins', () => {
     const steps = [{ ms: 120_000 }, { room: 0.5 }, {}].map((step) => ({ ...step, isQueueing: true }));
@@ -160,9 +166,12 @@ describe('adaptive pacing', () => {
     [{}, { sent: 101 }, 200],
     [{ sent: 101 }, {}, 200],
     [{}, { verdict: 'unsure' }, 200],
-  ])('ends when the target is healthy and the pace is twice both the prior (%o) and the current (%o) usage (resulting pace: %s)', (before, now, calls) => {
-    expect(callsAfter([before, HALVING, now], { minPercent: 20 })).toBe(calls);
-  });
+  ])(
+    'ends when the target is healthy and the pace is twice both the prior (%o) and the current (%o) usage (resulting pace: %s)',
+    (before, now, calls) => {
+      expect(callsAfter([before, HALVING, now], { minPercent: 20 })).toBe(calls);
+    },
+  );
 
   it('ends when lifted, and discards the throughput measured during degradation', () => {
     const pace = paceAfter([HALVING, HALVING]);
@@ -187,8 +196,11 @@ describe('provider headroom', () => {
     [{ sent: 20, room: 2 }, 50, 'slow'],
     [{ sent: 40, room: 1.25 }, 50, 'slow'],
     [{ sent: 40, room: 1.5 }, 50, 'slow'],
-  ])('never raises the pace, and lowers it only when the headroom is below twice the usage: %o', (step, calls, trouble) => {
-    const pace = paceAfter([HALVING, { verdict: 'unsure', ...step }]);
-    expect([pace.calls, pace.trouble]).toEqual([calls, trouble]);
-  });
+  ])(
+    'never raises the pace, and lowers it only when the headroom is below twice the usage: %o',
+    (step, calls, trouble) => {
+      const pace = paceAfter([HALVING, { verdict: 'unsure', ...step }]);
+      expect([pace.calls, pace.trouble]).toEqual([calls, trouble]);
+    },
+  );
 });

@@ -10,19 +10,22 @@ describe('priorities when a shared target loses 60 % of its capacity', () => {
   it.each([
     ['an objective', undefined],
     ['its baseline latency', ''],
-  ])('Critical keeps 95 percent of its calls and Background is not starved, with slowness measured against %s', (_, target) => {
-    const { got, slowS } = runClasses(
-      seed,
-      [
-        ['Critical', 25],
-        ['Background', 65],
-      ],
-      target,
-    );
-    expect(got[0]).toBeGreaterThanOrEqual(95);
-    expect(got[1]).toBeGreaterThanOrEqual(10);
-    expect(slowS).toBeLessThanOrEqual(8);
-  });
+  ])(
+    'Critical keeps 95 percent of its calls and Background is not starved, with slowness measured against %s',
+    (_, target) => {
+      const { got, slowS } = runClasses(
+        seed,
+        [
+          ['Critical', 25],
+          ['Background', 65],
+        ],
+        target,
+      );
+      expect(got[0]).toBeGreaterThanOrEqual(95);
+      expect(got[1]).toBeGreaterThanOrEqual(10);
+      expect(slowS).toBeLessThanOrEqual(8);
+    },
+  );
 
   it('Background yields to Normal', () => {
     const [normal = 0, background = 0] = runClasses(seed, [
@@ -49,14 +52,14 @@ it('Background priority loses few calls in a brief, slight slowdown', () => {
   expect(servedIn(targets[0], FROM_MS + 1_000, FROM_MS + 6_000) / 5).toBeGreaterThan(50);
 });
 
-it.each([
-  'Critical',
-  'Background',
-])('a single process without shared limits adapts normally at priority %s', (priority) => {
-  const visitsOf = (spec: string) =>
-    runServers({ seed, spec, ms: FROM_MS + 5_000 }, [DROPS]).targets[0].visits;
-  expect(visitsOf(specOf().replace('{', `{priority: ${priority}, `))).toEqual(visitsOf(specOf()));
-});
+it.each(['Critical', 'Background'])(
+  'a single process without shared limits adapts normally at priority %s',
+  (priority) => {
+    const visitsOf = (spec: string) =>
+      runServers({ seed, spec, ms: FROM_MS + 5_000 }, [DROPS]).targets[0].visits;
+    expect(visitsOf(specOf().replace('{', `{priority: ${priority}, `))).toEqual(visitsOf(specOf()));
+  },
+);
 
 describe('a higher priority delays its backoff so that lower priorities yield first', () => {
   /**

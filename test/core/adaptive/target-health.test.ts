@@ -116,9 +116,12 @@ describe('a measurement step', () => {
     [0, 215, true],
     [30, 223, false],
     [30, 225, true],
-  ])('detects queueing when latency exceeds a 200 ± %i ms baseline by 7 percent plus noise (nine responses of %i ms: %s)', (spreadMs, ms, isQueueing) => {
-    expect(new Watched().learn('find', spreadMs).answer(9, ms).step()?.isQueueing).toBe(isQueueing);
-  });
+  ])(
+    'detects queueing when latency exceeds a 200 ± %i ms baseline by 7 percent plus noise (nine responses of %i ms: %s)',
+    (spreadMs, ms, isQueueing) => {
+      expect(new Watched().learn('find', spreadMs).answer(9, ms).step()?.isQueueing).toBe(isQueueing);
+    },
+  );
 });
 
 describe('failure detection', () => {

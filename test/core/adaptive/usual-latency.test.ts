@@ -45,12 +45,15 @@ describe('the baseline latency', () => {
   it.each([
     [1_799, UNKNOWN],
     [1_800, 300],
-  ])('is learned only after calls are observed for four times the latency (from 1000 ms to %i ms)', (nowMs, slowMs) => {
-    const usual = new UsualLatency();
-    answer(usual, 1, 200, 1_200);
-    answer(usual, 99, 200, nowMs);
-    expect(usual.slowMs).toBe(slowMs);
-  });
+  ])(
+    'is learned only after calls are observed for four times the latency (from 1000 ms to %i ms)',
+    (nowMs, slowMs) => {
+      const usual = new UsualLatency();
+      answer(usual, 1, 200, 1_200);
+      answer(usual, 99, 200, nowMs);
+      expect(usual.slowMs).toBe(slowMs);
+    },
+  );
 
   it('is not learned from a degraded target', () => {
     const usual = learned(2, 200);
@@ -75,12 +78,15 @@ describe('a newly accepted baseline', () => {
   it.each([
     [900, 900],
     [100, 200],
-  ])('is computed from the latest responses, unless they are faster than the old baseline (%i ms)', (latencyMs, usualMs) => {
-    const usual = learned(20, 200);
-    for (let i = 0; i < 50; i++) usual.add(latencyMs, false, 10_000);
-    usual.accept();
-    expect([usual.slowMs, usual.meanMs]).toEqual([1.5 * usualMs, usualMs]);
-  });
+  ])(
+    'is computed from the latest responses, unless they are faster than the old baseline (%i ms)',
+    (latencyMs, usualMs) => {
+      const usual = learned(20, 200);
+      for (let i = 0; i < 50; i++) usual.add(latencyMs, false, 10_000);
+      usual.accept();
+      expect([usual.slowMs, usual.meanMs]).toEqual([1.5 * usualMs, usualMs]);
+    },
+  );
 
   it('adapts as fast as a baseline learned from scratch', () => {
     const usual = learned(20, 900);

@@ -50,11 +50,14 @@ describe('a watched call', () => {
     [429, 'failing', 10],
     [499, undefined, 0],
     [500, 'failing', 10],
-  ])('with a slow response of status %i marks its target as %s, and Retry-After is honoured %i times out of 10', (status, cause, pauses) => {
-    const play = answered(answerOf(status, { retryAfterMs: 7 }), 900);
-    expect(causeAfter(play)).toBe(cause);
-    expect(call(createWatch(), play)).toEqual(Array(pauses).fill(7));
-  });
+  ])(
+    'with a slow response of status %i marks its target as %s, and Retry-After is honoured %i times out of 10',
+    (status, cause, pauses) => {
+      const play = answered(answerOf(status, { retryAfterMs: 7 }), 900);
+      expect(causeAfter(play)).toBe(cause);
+      expect(call(createWatch(), play)).toEqual(Array(pauses).fill(7));
+    },
+  );
 
   it('requests no pause without Retry-After', () => {
     expect(call(createWatch(), answered(answerOf(503)))).toEqual([]);
@@ -103,15 +106,18 @@ describe('a watched call', () => {
     [200, 429, undefined],
     [400, 429, 'failing'],
     [200, 500, 'failing'],
-  ])("marks its target according to both API keys (other key's status: %i, this key's status: %i, target: %s)", (other, status, cause) => {
-    const watch = createWatch();
-    call(watch, (call) => {
-      call.recordResponse(answerOf(other), 2, 0);
-      call.end('left', undefined, 0);
-    });
-    const limits = status === 429 ? [] : [{ name: 'tokens', perMinute: 6_000, remaining: 0 }];
-    expect(causeAfter(answered(answerOf(status, { limits })), {}, watch)).toBe(cause);
-  });
+  ])(
+    "marks its target according to both API keys (other key's status: %i, this key's status: %i, target: %s)",
+    (other, status, cause) => {
+      const watch = createWatch();
+      call(watch, (call) => {
+        call.recordResponse(answerOf(other), 2, 0);
+        call.end('left', undefined, 0);
+      });
+      const limits = status === 429 ? [] : [{ name: 'tokens', perMinute: 6_000, remaining: 0 }];
+      expect(causeAfter(answered(answerOf(status, { limits })), {}, watch)).toBe(cause);
+    },
+  );
 
   it.each([
     ['alone', false, 'ceiling'],

@@ -132,22 +132,20 @@ describe('degradation', () => {
       value: 'openai',
       amount: 2_000,
     },
-  ] as const)('shrinks a limit that has overrides, starting from its lowest amount, when $when', ({
-    part,
-    quota,
-    value,
-    amount,
-  }) => {
-    const shape = { ...SHAPE, capacity: quota, limit: quota };
-    const rule = withOverrides({ ...adapting(), per: [part], shape, quota }, [{ [part]: value }, amount]);
-    const [process, edited] = [new Process(rule), new Process(rule)];
-    edited.send({ user: 'ann' })?.end('failed', undefined, 0);
-    edited.apply(rule);
-    for (const each of [process, edited]) {
-      each.fail({ user: 'ann' });
-      expect(each.enforced?.at(-1)).toBe('limit:shrunk 100');
-    }
-  });
+  ] as const)(
+    'shrinks a limit that has overrides, starting from its lowest amount, when $when',
+    ({ part, quota, value, amount }) => {
+      const shape = { ...SHAPE, capacity: quota, limit: quota };
+      const rule = withOverrides({ ...adapting(), per: [part], shape, quota }, [{ [part]: value }, amount]);
+      const [process, edited] = [new Process(rule), new Process(rule)];
+      edited.send({ user: 'ann' })?.end('failed', undefined, 0);
+      edited.apply(rule);
+      for (const each of [process, edited]) {
+        each.fail({ user: 'ann' });
+        expect(each.enforced?.at(-1)).toBe('limit:shrunk 100');
+      }
+    },
+  );
 
   it.each([
     ['persists under a new policy that still has its target', adapting(), ['limit:shrunk 100']],

@@ -17,13 +17,12 @@ function after(changes: readonly BudgetChange[], given: Partial<BudgetState> = {
 const ADD = { kind: 'add', units: 50 } as const;
 const UNDO = { kind: 'undo', of: '0' } as const;
 
-it.each([
-  { held: 20 },
-  { leased: 20 },
-  { spent: 120 },
-])('undoing a top-up does not revoke units that are already committed: %o', (given) => {
-  expect(after([ADD, UNDO], given)?.units).toBe(20);
-});
+it.each([{ held: 20 }, { leased: 20 }, { spent: 120 }])(
+  'undoing a top-up does not revoke units that are already committed: %o',
+  (given) => {
+    expect(after([ADD, UNDO], given)?.units).toBe(20);
+  },
+);
 
 it('undoing the same top-up twice does not reduce earlier top-ups', () => {
   expect(after([ADD, UNDO, UNDO], { spent: 0 })?.units).toBe(0);

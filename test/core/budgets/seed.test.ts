@@ -109,11 +109,10 @@ describe('a stored seed', () => {
     expect(parseSeed(JSON.parse(JSON.stringify(seedOf(period))))).toEqual(seedOf(period));
   });
 
-  it.each([
-    { ruleId: 1 },
-    { periodEndMs: 'soon' },
-    { usage: [{ values: [1], used: 1 }] },
-  ])('is invalid with %j', (change) => {
-    expect(parseSeed({ ...seedOf('Day'), ...change })).toBeUndefined();
-  });
+  it.each([{ ruleId: 1 }, { periodEndMs: 'soon' }, { usage: [{ values: [1], used: 1 }] }])(
+    'is invalid with %j',
+    (change) => {
+      expect(parseSeed({ ...seedOf('Day'), ...change })).toBeUndefined();
+    },
+  );
 });

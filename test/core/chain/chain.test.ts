@@ -162,36 +162,36 @@ describe("a call's chain of buckets", () => {
     { kind: 'HTTP', toolNames: ['search'], applies: true },
     { kind: 'Tool', toolNames: ['search'], applies: true },
     { kind: 'LLM', toolNames: [], applies: false },
-  ] as const)('includes a rule of kind Tool only for tool calls: $kind $toolNames', ({
-    kind,
-    toolNames,
-    applies,
-  }) => {
-    const rule = createRule({ shape: SHAPE, match: { kinds: ['Tool'] } });
-    const { chains } = createChains([rule]);
-    for (const other of [[], ['search'], ['mail']]) chains.chainOf(createCall({ kind, toolNames: other }), 0);
-    const chain = chains.chainOf(createCall({ kind, toolNames }), 0);
-    expect(chain.rules).toEqual(applies ? [rule] : []);
-    // Another tool gets the same chain, because chains do not depend on the tool name.
-    if (applies) expect(chains.chainOf(createCall({ kind, toolNames: ['mail'] }), 0)).toBe(chain);
-  });
+  ] as const)(
+    'includes a rule of kind Tool only for tool calls: $kind $toolNames',
+    ({ kind, toolNames, applies }) => {
+      const rule = createRule({ shape: SHAPE, match: { kinds: ['Tool'] } });
+      const { chains } = createChains([rule]);
+      for (const other of [[], ['search'], ['mail']])
+        chains.chainOf(createCall({ kind, toolNames: other }), 0);
+      const chain = chains.chainOf(createCall({ kind, toolNames }), 0);
+      expect(chain.rules).toEqual(applies ? [rule] : []);
+      // Another tool gets the same chain, because chains do not depend on the tool name.
+      if (applies) expect(chains.chainOf(createCall({ kind, toolNames: ['mail'] }), 0)).toBe(chain);
+    },
+  );
 
   it.each([
     { match: { models: ['gpt-4*'] }, applies: true },
     { match: { kinds: ['LLM' as const] }, applies: true },
     { match: { kinds: ['Tool' as const] }, applies: false },
     { match: { models: ['gpt-4*'], upstreams: ['other'] }, applies: false },
-  ])('applies a rule about models to an unreadable call, whose model is unknown: $match', ({
-    match,
-    applies,
-  }) => {
-    const rule = createRule({ shape: SHAPE, match });
-    const call = createCall({ kind: 'HTTP', model: UNREADABLE_MODEL });
-    const { chains } = createChains([rule]);
-    const readable = { ...call, model: 'whisper-1' };
-    expect(chains.chainOf(readable, 0).rules).toEqual([]);
-    expect(chains.chainOf(call, 0).rules).toEqual(applies ? [rule] : []);
-  });
+  ])(
+    'applies a rule about models to an unreadable call, whose model is unknown: $match',
+    ({ match, applies }) => {
+      const rule = createRule({ shape: SHAPE, match });
+      const call = createCall({ kind: 'HTTP', model: UNREADABLE_MODEL });
+      const { chains } = createChains([rule]);
+      const readable = { ...call, model: 'whisper-1' };
+      expect(chains.chainOf(readable, 0).rules).toEqual([]);
+      expect(chains.chainOf(call, 0).rules).toEqual(applies ? [rule] : []);
+    },
+  );
 
   it.each([
     { names: ['search'], restricted: ['delete_*'], allowed: undefined, forbidden: false },
@@ -205,21 +205,19 @@ describe("a call's chain of buckets", () => {
     { names: ['mail', 'search'], restricted: [], allowed: ['search'], forbidden: true },
     { names: ['search'], restricted: ['search'], allowed: ['search'], forbidden: true },
     { names: [], restricted: ['*'], allowed: [], forbidden: false },
-  ])('denies a tool if any of its names is restricted, but allows it only if its first name is allowed: $names', ({
-    names,
-    restricted,
-    allowed,
-    forbidden,
-  }) => {
-    const rule = createToolRule({ restricted, allowed });
-    const call = createCall({ kind: 'HTTP', tool: names[0] ?? 'unknown', toolNames: names });
-    const enforced = createChains([], [rule]).chains.chainOf(call, 0);
-    expect(enforced.forbiddenBy?.rule).toEqual(forbidden ? rule : undefined);
-    expect(enforced.shadowForbiddenBy).toBeUndefined();
-    const shadow = createChains([], [{ ...rule, shadow: true }]).chains.chainOf(call, 0);
-    expect(shadow.forbiddenBy).toBeUndefined();
-    expect(shadow.shadowForbiddenBy?.rule).toEqual(forbidden ? { ...rule, shadow: true } : undefined);
-  });
+  ])(
+    'denies a tool if any of its names is restricted, but allows it only if its first name is allowed: $names',
+    ({ names, restricted, allowed, forbidden }) => {
+      const rule = createToolRule({ restricted, allowed });
+      const call = createCall({ kind: 'HTTP', tool: names[0] ?? 'unknown', toolNames: names });
+      const enforced = createChains([], [rule]).chains.chainOf(call, 0);
+      expect(enforced.forbiddenBy?.rule).toEqual(forbidden ? rule : undefined);
+      expect(enforced.shadowForbiddenBy).toBeUndefined();
+      const shadow = createChains([], [{ ...rule, shadow: true }]).chains.chainOf(call, 0);
+      expect(shadow.forbiddenBy).toBeUndefined();
+      expect(shadow.shadowForbiddenBy?.rule).toEqual(forbidden ? { ...rule, shadow: true } : undefined);
+    },
+  );
 
   it.each([
     { shape: { capacity: 0, limit: 0, windowMs: 1_000 }, allowsNothing: true },

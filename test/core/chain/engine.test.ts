@@ -274,9 +274,12 @@ describe('a reservation', () => {
   });
 
   it('never lets any interval cost more than burst + limit * t / window, in any settlement order', async () => {
-    await fc.assert(fc.property(fourRules(fc.constant(false)), stepsOf(100), fc.array(fc.nat()), expectBounded), {
-      numRuns: 400,
-    });
+    await fc.assert(
+      fc.property(fourRules(fc.constant(false)), stepsOf(100), fc.array(fc.nat()), expectBounded),
+      {
+        numRuns: 400,
+      },
+    );
   });
 
   it('gives no extra capacity when 100 calls hang for a minute and are then refunded', () => {
@@ -370,18 +373,15 @@ describe('settling a reservation', () => {
     });
   });
 
-  it.each([
-    -1,
-    0.5,
-    2 ** 20,
-    Number.NaN,
-    Number.POSITIVE_INFINITY,
-  ])('ignores the invalid reservation id %s', (id) => {
-    const world = oneBucket(9, 1, 1);
-    world.reserve([0], 3);
-    expect(world.engine.settle(id, amounts({}), 0)).toBe(false);
-    expect(world.levels()).toEqual([6]);
-  });
+  it.each([-1, 0.5, 2 ** 20, Number.NaN, Number.POSITIVE_INFINITY])(
+    'ignores the invalid reservation id %s',
+    (id) => {
+      const world = oneBucket(9, 1, 1);
+      world.reserve([0], 3);
+      expect(world.engine.settle(id, amounts({}), 0)).toBe(false);
+      expect(world.levels()).toEqual([6]);
+    },
+  );
 
   it('turns usage beyond the reservation into a debt that is fully repaid before the next call is allowed', () => {
     const world = oneBucket(10, 10);
@@ -430,11 +430,15 @@ describe('increasing the reservation of a running call', () => {
   });
 
   it('records when the increase was charged, and computes its refund from that time', async () => {
-    await fc.assert(fc.property(fourRules(fc.boolean()), flowingSteps, expectToppedUpReferences), { numRuns: 500 });
+    await fc.assert(fc.property(fourRules(fc.boolean()), flowingSteps, expectToppedUpReferences), {
+      numRuns: 500,
+    });
   });
 
   it('never leaves more in a bucket than the reference model does, however often it is repeated', async () => {
-    await fc.assert(fc.property(fourRules(fc.constant(false)), flowingSteps, expectNeverAbove), { numRuns: 400 });
+    await fc.assert(fc.property(fourRules(fc.constant(false)), flowingSteps, expectNeverAbove), {
+      numRuns: 400,
+    });
   });
 
   it('extends the deadline after which a call is overdue', () => {

@@ -52,17 +52,14 @@ const CASES: readonly (readonly [PeriodName, string, string, string, number])[] 
 ];
 
 describe('a calendar period', () => {
-  it.each(CASES)('of one %s in %s that contains %s starts at %s and lasts %d hours', (...[
-    period,
-    timeZone,
-    at,
-    start,
-    hours,
-  ]) => {
-    const found = periodAt({ period, timeZone }, Date.parse(at));
-    expect(new Date(found.startMs).toISOString()).toBe(new Date(start).toISOString());
-    expect((found.endMs - found.startMs) / HOUR_MS).toBe(hours);
-  });
+  it.each(CASES)(
+    'of one %s in %s that contains %s starts at %s and lasts %d hours',
+    (...[period, timeZone, at, start, hours]) => {
+      const found = periodAt({ period, timeZone }, Date.parse(at));
+      expect(new Date(found.startMs).toISOString()).toBe(new Date(start).toISOString());
+      expect((found.endMs - found.startMs) / HOUR_MS).toBe(hours);
+    },
+  );
 
   it('contains its timestamp and ends where the next one begins', async () => {
     const moments = fc.integer({ min: Date.UTC(2000, 0), max: Date.UTC(2060, 0) });
@@ -122,20 +119,12 @@ describe('a calendar period', () => {
 });
 
 describe('a time zone', () => {
-  it.each([
-    ...ZONES,
-    'EST',
-    'PRC',
-    'europe/paris',
-    'Etc/GMT+5',
-    'PST',
-    'IST',
-    'Mars/Crater',
-    '',
-    '+01:00',
-  ])('is valid only if calendar periods can be computed for it: %j', (timeZone) => {
-    const findPeriod = (): unknown => periodAt({ period: 'Day', timeZone }, 0);
-    if (isTimeZone(timeZone)) findPeriod();
-    else expect(findPeriod).toThrow(RangeError);
-  });
+  it.each([...ZONES, 'EST', 'PRC', 'europe/paris', 'Etc/GMT+5', 'PST', 'IST', 'Mars/Crater', '', '+01:00'])(
+    'is valid only if calendar periods can be computed for it: %j',
+    (timeZone) => {
+      const findPeriod = (): unknown => periodAt({ period: 'Day', timeZone }, 0);
+      if (isTimeZone(timeZone)) findPeriod();
+      else expect(findPeriod).toThrow(RangeError);
+    },
+  );
 });

@@ -33,36 +33,30 @@ describe('a budget with learned reservations that is exhausted by concurrent str
     { workload: 'thinking', most: 7, mean: 1.5, sizes: SMALL },
     { workload: 'essays', most: 30, mean: 9, sizes: SMALL },
     { workload: 'mixed', most: 30, mean: 9, sizes: SIZES },
-  ] as const)('overshoots by at most $most average calls and denies no call early ($workload workload)', ({
-    workload,
-    most,
-    mean,
-    sizes,
-  }) => {
-    const ends = endsOf('Learned', workload, sizes);
-    const over = ends.map((end) => end.over);
-    expect(quantile(over, 0.95)).toBeLessThanOrEqual(most);
-    expect(quantile(over, 0.05)).toBeGreaterThanOrEqual(-1);
-    expect(Math.abs(meanOf(over))).toBeLessThanOrEqual(mean);
-    expect(ends.filter(({ falseDenials, cut }) => falseDenials + cut > 0)).toEqual([]);
-  });
+  ] as const)(
+    'overshoots by at most $most average calls and denies no call early ($workload workload)',
+    ({ workload, most, mean, sizes }) => {
+      const ends = endsOf('Learned', workload, sizes);
+      const over = ends.map((end) => end.over);
+      expect(quantile(over, 0.95)).toBeLessThanOrEqual(most);
+      expect(quantile(over, 0.05)).toBeGreaterThanOrEqual(-1);
+      expect(Math.abs(meanOf(over))).toBeLessThanOrEqual(mean);
+      expect(ends.filter(({ falseDenials, cut }) => falseDenials + cut > 0)).toEqual([]);
+    },
+  );
 });
 
 describe('a strict budget exhausted by concurrent streams', () => {
-  it.each([
-    'code',
-    'chat',
-    'agent',
-    'thinking',
-    'essays',
-    'mixed',
-  ] as const)('is never exceeded, leaves at most 3 average calls unspent, and truncates few responses (%s workload)', (workload) => {
-    const ends = endsOf('Strict', workload, SMALL, 6);
-    const over = ends.map((end) => end.over);
-    expect(Math.max(...over)).toBeLessThanOrEqual(0);
-    expect(quantile(over, 0.05)).toBeGreaterThanOrEqual(-3);
-    expect(meanOf(ends.map(({ cut }) => cut))).toBeLessThanOrEqual(1.5);
-  });
+  it.each(['code', 'chat', 'agent', 'thinking', 'essays', 'mixed'] as const)(
+    'is never exceeded, leaves at most 3 average calls unspent, and truncates few responses (%s workload)',
+    (workload) => {
+      const ends = endsOf('Strict', workload, SMALL, 6);
+      const over = ends.map((end) => end.over);
+      expect(Math.max(...over)).toBeLessThanOrEqual(0);
+      expect(quantile(over, 0.05)).toBeGreaterThanOrEqual(-3);
+      expect(meanOf(ends.map(({ cut }) => cut))).toBeLessThanOrEqual(1.5);
+    },
+  );
 });
 
 describe('a budget of 100 calls for 128 streams', () => {

@@ -111,23 +111,24 @@ describe('a paced budget', () => {
     expect(process.denialOf(600).waitMs).toBe(MINUTE_MS);
   });
 
-  it.each([
-    1, 2, 3,
-  ])('reports waits that are exact to the millisecond, including with debt (seed %i)', (seed) => {
-    const { between } = createChoices(seed);
-    const process = new Process(pacedOf({ headStartPercent: between(1, 99) }), between(0, HOUR_MS));
-    let waits = 0;
-    for (let i = 0; i < 300; i++) {
-      const tokens = between(1, i % 5 === 0 ? 6_000 : 500);
-      if (process.spend(tokens, between(0, i % 7 === 0 ? 15_000 : tokens))) continue;
-      process.pass(process.denialOf(tokens).waitMs - 1);
-      expect(process.spend(tokens)).toBe(false);
-      process.pass(1);
-      expect(process.spend(tokens)).toBe(true);
-      waits += 1;
-    }
-    expect(waits).toBeGreaterThan(50);
-  });
+  it.each([1, 2, 3])(
+    'reports waits that are exact to the millisecond, including with debt (seed %i)',
+    (seed) => {
+      const { between } = createChoices(seed);
+      const process = new Process(pacedOf({ headStartPercent: between(1, 99) }), between(0, HOUR_MS));
+      let waits = 0;
+      for (let i = 0; i < 300; i++) {
+        const tokens = between(1, i % 5 === 0 ? 6_000 : 500);
+        if (process.spend(tokens, between(0, i % 7 === 0 ? 15_000 : tokens))) continue;
+        process.pass(process.denialOf(tokens).waitMs - 1);
+        expect(process.spend(tokens)).toBe(false);
+        process.pass(1);
+        expect(process.spend(tokens)).toBe(true);
+        waits += 1;
+      }
+      expect(waits).toBeGreaterThan(50);
+    },
+  );
 
   it.each([
     ['2026-03-28T23:00Z', 23],

@@ -436,20 +436,18 @@ describe('a held call under new policies', () => {
       rules: [tokens(5, 100)],
     },
     { what: 'a burst that it exceeds', reason: 'REQUEST_EXCEEDS_LIMIT', rules: [tokens(5, 8)] },
-  ])('is denied by $what, as a new call would be', ({
-    reason,
-    metering = 'complete',
-    rules = [],
-    tools = [],
-  }) => {
-    const call = createCall({ kind: 'HTTP', tool: 'mail', toolNames: ['mail'] });
-    const decider = createDecider([requests]);
-    decider.decide({ ...request(9), call, metering }, 0);
-    heldOf(decider.decide({ ...request(9), call, metering }, 0));
-    decider.apply({ revision: 2, rules: [requests, ...rules], tools }, 500);
-    expect(decider.wake(500)).toMatchObject([{ decision: { kind: 'deny', denial: { reason } } }]);
-    expect(decider.counts.held).toBe(0);
-  });
+  ])(
+    'is denied by $what, as a new call would be',
+    ({ reason, metering = 'complete', rules = [], tools = [] }) => {
+      const call = createCall({ kind: 'HTTP', tool: 'mail', toolNames: ['mail'] });
+      const decider = createDecider([requests]);
+      decider.decide({ ...request(9), call, metering }, 0);
+      heldOf(decider.decide({ ...request(9), call, metering }, 0));
+      decider.apply({ revision: 2, rules: [requests, ...rules], tools }, 500);
+      expect(decider.wake(500)).toMatchObject([{ decision: { kind: 'deny', denial: { reason } } }]);
+      expect(decider.counts.held).toBe(0);
+    },
+  );
 
   it('is denied if it now exceeds a limit that does not hold calls', () => {
     const decider = hold();

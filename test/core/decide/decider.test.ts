@@ -105,12 +105,15 @@ describe('a decision', () => {
     { unit: 'Requests', shadow: false, metering: 'unreadable', reason: undefined },
     { unit: 'USD', shadow: true, metering: 'unreadable', reason: undefined },
     { unit: 'USD', shadow: false, metering: 'complete', reason: undefined },
-  ] as const)('gives the reason $reason for a $unit limit (Shadow: $shadow) when metering is $metering', (given) => {
-    const { unit, shadow, metering, reason } = given;
-    const decider = createDecider([createRule({ unit, shadow, shape: MINUTE })]);
-    const decision = decider.decide(tokenRequest(1, 0, { metering }), 0);
-    expect(decision.kind === 'deny' ? decision.denial.reason : undefined).toBe(reason);
-  });
+  ] as const)(
+    'gives the reason $reason for a $unit limit (Shadow: $shadow) when metering is $metering',
+    (given) => {
+      const { unit, shadow, metering, reason } = given;
+      const decider = createDecider([createRule({ unit, shadow, shape: MINUTE })]);
+      const decision = decider.decide(tokenRequest(1, 0, { metering }), 0);
+      expect(decision.kind === 'deny' ? decision.denial.reason : undefined).toBe(reason);
+    },
+  );
 
   it('under a limit of 0, forbids only calls that consume that unit', () => {
     const decider = createDecider([
@@ -434,6 +437,8 @@ function expectNothingLeft(moments: readonly Moment[]): void {
 
 describe('a decider', () => {
   it('decides every call once, keeps reservations until settled, and leaks nothing', async () => {
-    await fc.assert(fc.property(fc.array(anyMoment, { maxLength: 100 }), expectNothingLeft), { numRuns: 300 });
+    await fc.assert(fc.property(fc.array(anyMoment, { maxLength: 100 }), expectNothingLeft), {
+      numRuns: 300,
+    });
   });
 });

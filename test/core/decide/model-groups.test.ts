@@ -19,8 +19,11 @@ it.each([
   ['helper', ['own', 'other'], 700],
   ['requested', ['other'], 700],
   ['fallback', ['other'], 0],
-] as const)('the bucket of a %s model, when the models %j ran, is charged %i ms of compute time', (role, ran, ms) => {
-  const group = { buckets: [], models: [{ model: 'own', role }], globs: undefined };
-  const whole = timedActualOf({ kind: 'used', tokens, spendMicros: 2 }, 700);
-  expect(actualOfGroup(group, whole, ran.map(usageOf))?.[UNIT_INDEX.ComputeSeconds]).toBe(ms);
-});
+] as const)(
+  'the bucket of a %s model, when the models %j ran, is charged %i ms of compute time',
+  (role, ran, ms) => {
+    const group = { buckets: [], models: [{ model: 'own', role }], globs: undefined };
+    const whole = timedActualOf({ kind: 'used', tokens, spendMicros: 2 }, 700);
+    expect(actualOfGroup(group, whole, ran.map(usageOf))?.[UNIT_INDEX.ComputeSeconds]).toBe(ms);
+  },
+);

@@ -110,16 +110,19 @@ it("a key that leaves an overflow bucket inherits that bucket's usage, not its r
 it.each([
   ['within the period', 5_000],
   ['at the end of the period', HOUR_MS],
-])('a key carries no debt into the next period from an override that ends %s, even after a restart', (_, untilMs) => {
-  const rule = withOverrides(BUDGET, [team('a'), 20, untilMs]);
-  const process = new Process(rule);
-  process.use(team('a'));
-  const saved = process.decider.durable?.exact(0).records;
-  expect(new Process(rule, { saved }, 6_000).use(team('a'))[0]).toBe(0);
-  expect(new Process(rule, { saved }, HOUR_MS).use(team('a'))).toEqual([5, 5]);
-  process.setClock(HOUR_MS);
-  expect(process.use(team('a'))).toEqual([5, 5]);
-});
+])(
+  'a key carries no debt into the next period from an override that ends %s, even after a restart',
+  (_, untilMs) => {
+    const rule = withOverrides(BUDGET, [team('a'), 20, untilMs]);
+    const process = new Process(rule);
+    process.use(team('a'));
+    const saved = process.decider.durable?.exact(0).records;
+    expect(new Process(rule, { saved }, 6_000).use(team('a'))[0]).toBe(0);
+    expect(new Process(rule, { saved }, HOUR_MS).use(team('a'))).toEqual([5, 5]);
+    process.setClock(HOUR_MS);
+    expect(process.use(team('a'))).toEqual([5, 5]);
+  },
+);
 
 it.each([
   ['an override has expired', withOverrides(BUDGET, [team('a'), 20, 5_000])],

@@ -136,23 +136,26 @@ describe('persisted usage', () => {
   it.each([
     ['the process is running', [100, 100]],
     ['the process is down', [1_000, 100]],
-  ])('creates no debt when the limit is lowered while %s, and is not refunded when the limit is raised', (_, capacities) => {
-    const disk = new Disk();
-    const limitTo = (decider: Decider, capacity: number): number => {
-      const rule = ruleOf('day', { capacity, limit: capacity, windowMs: 24 * HOUR_MS });
-      decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);
-      disk.save(decider.durable?.due(0) ?? { forgotten: [], records: [], rows: [], version: 0 });
-      return [...decider.statusesByKey(rule, 0)][0]?.status.remaining ?? capacity;
-    };
-    const first = new Decider(BOUNDS, { saved: [] });
-    limitTo(first, 1_000);
-    for (let i = 0; i < 10; i++) expect(first.decide(ALL_OF_100, 0).kind).toBe('allow');
-    const left = capacities.map((capacity, i) =>
-      limitTo(i === 0 ? first : new Decider(BOUNDS, { saved: disk.records }), capacity),
-    );
-    expect(left).toEqual([0, 0]);
-    expect(limitTo(new Decider(BOUNDS, { saved: disk.records }), 1_000)).toBe(0);
-  });
+  ])(
+    'creates no debt when the limit is lowered while %s, and is not refunded when the limit is raised',
+    (_, capacities) => {
+      const disk = new Disk();
+      const limitTo = (decider: Decider, capacity: number): number => {
+        const rule = ruleOf('day', { capacity, limit: capacity, windowMs: 24 * HOUR_MS });
+        decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);
+        disk.save(decider.durable?.due(0) ?? { forgotten: [], records: [], rows: [], version: 0 });
+        return [...decider.statusesByKey(rule, 0)][0]?.status.remaining ?? capacity;
+      };
+      const first = new Decider(BOUNDS, { saved: [] });
+      limitTo(first, 1_000);
+      for (let i = 0; i < 10; i++) expect(first.decide(ALL_OF_100, 0).kind).toBe('allow');
+      const left = capacities.map((capacity, i) =>
+        limitTo(i === 0 ? first : new Decider(BOUNDS, { saved: disk.records }), capacity),
+      );
+      expect(left).toEqual([0, 0]);
+      expect(limitTo(new Decider(BOUNDS, { saved: disk.records }), 1_000)).toBe(0);
+    },
+  );
 
   it('is saved again when the refill rate increases', () => {
     const decider = new Decider(BOUNDS, { saved: [] });
@@ -204,27 +207,27 @@ describe('persisted usage', () => {
     expect(second.decide(ALL_OF_100, 2 * HOUR_MS).kind).toBe('allow');
   });
 
-  it.each([
-    'America/Los_Angeles',
-    'Asia/Tokyo',
-  ])("is restored into the current period after the policy's time zone changed (%s)", (timeZone) => {
-    const wallMs = Date.UTC(2026, 5, 1, 22);
-    const start = (zone: string, saved: readonly UsageRecord[]): Decider => {
-      const calendar = { period: 'Day', timeZone: zone } as const;
-      const decider = new Decider(BOUNDS, { saved });
-      decider.setWallClock(0, wallMs);
-      decider.apply({ revision: 1, rules: [ruleOf('day', { ...budgetOf(100), calendar })], tools: [] }, 0);
-      return decider;
-    };
-    const first = start('UTC', []);
-    expect(first.decide(ALL_OF_100, 0).kind).toBe('allow');
-    const second = start(timeZone, first.durable?.exact(0)?.records ?? []);
-    expect(second.decide(ALL_OF_100, 0).kind).toBe('deny');
-    second.setWallClock(HOUR_MS, wallMs + HOUR_MS);
-    expect(second.decide(ALL_OF_100, HOUR_MS).kind).toBe('deny');
-    second.setWallClock(2 * HOUR_MS, wallMs + 2 * HOUR_MS);
-    expect(second.decide(ALL_OF_100, 2 * HOUR_MS).kind).toBe('allow');
-  });
+  it.each(['America/Los_Angeles', 'Asia/Tokyo'])(
+    "is restored into the current period after the policy's time zone changed (%s)",
+    (timeZone) => {
+      const wallMs = Date.UTC(2026, 5, 1, 22);
+      const start = (zone: string, saved: readonly UsageRecord[]): Decider => {
+        const calendar = { period: 'Day', timeZone: zone } as const;
+        const decider = new Decider(BOUNDS, { saved });
+        decider.setWallClock(0, wallMs);
+        decider.apply({ revision: 1, rules: [ruleOf('day', { ...budgetOf(100), calendar })], tools: [] }, 0);
+        return decider;
+      };
+      const first = start('UTC', []);
+      expect(first.decide(ALL_OF_100, 0).kind).toBe('allow');
+      const second = start(timeZone, first.durable?.exact(0)?.records ?? []);
+      expect(second.decide(ALL_OF_100, 0).kind).toBe('deny');
+      second.setWallClock(HOUR_MS, wallMs + HOUR_MS);
+      expect(second.decide(ALL_OF_100, HOUR_MS).kind).toBe('deny');
+      second.setWallClock(2 * HOUR_MS, wallMs + 2 * HOUR_MS);
+      expect(second.decide(ALL_OF_100, 2 * HOUR_MS).kind).toBe('allow');
+    },
+  );
 
   it.each([
     ['listed', false],

@@ -119,13 +119,14 @@ describe.each([
   });
 });
 
-it.each([
-  1, 365,
-])('a budget that is unused while the clock is %i days ahead does not reset on each jump', (day) => {
-  const machine = new Machine(false);
-  const spent = Array.from({ length: 6 }, () => machine.spendOn(0) + machine.spendOn(day, 0));
-  expect(spent).toEqual([5, 5, 5, 0, 0, 0]);
-});
+it.each([1, 365])(
+  'a budget that is unused while the clock is %i days ahead does not reset on each jump',
+  (day) => {
+    const machine = new Machine(false);
+    const spent = Array.from({ length: 6 }, () => machine.spendOn(0) + machine.spendOn(day, 0));
+    expect(spent).toEqual([5, 5, 5, 0, 0, 0]);
+  },
+);
 
 it("sidecar shares are charged once, however often the owner's clock jumps", () => {
   const world = new SharedWorld({ seed: 1, rule: createBudget(400), sidecars: 2 });

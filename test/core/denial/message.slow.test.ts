@@ -122,15 +122,16 @@ describe('toMessage', () => {
     expect(text).toMatch(/^messages is missing\. The call was not executed\. /);
   });
 
-  it.each(
-    CARRIED,
-  )('states whether the call was executed for %s %s, with or without limits', (denyClass, reason) => {
-    for (const limits of [0, 1, 3] as const) {
-      const text = toMessage(denialOf(denyClass, reason, limits));
-      expect(text.includes('The call was not executed.')).toBe(executedOf(reason) === false);
-      expect(WAIT.test(text)).toBe(denyClass === 'THROTTLED' || denyClass === 'UNAVAILABLE');
-    }
-  });
+  it.each(CARRIED)(
+    'states whether the call was executed for %s %s, with or without limits',
+    (denyClass, reason) => {
+      for (const limits of [0, 1, 3] as const) {
+        const text = toMessage(denialOf(denyClass, reason, limits));
+        expect(text.includes('The call was not executed.')).toBe(executedOf(reason) === false);
+        expect(WAIT.test(text)).toBe(denyClass === 'THROTTLED' || denyClass === 'UNAVAILABLE');
+      }
+    },
+  );
 
   it('words a THROTTLED message so that clients that parse it wait long enough and keep retrying', async () => {
     await fc.assert(
@@ -146,17 +147,16 @@ describe('toMessage', () => {
     );
   });
 
-  it.each([
-    'billing',
-    'usage-quota',
-    'credit-balance',
-  ])('includes the policy name %s only in non-retryable denials', (name) => {
-    const violations = [sampleViolation({ policy: { namespace: 'agents', name, revision: 1 } })];
-    expect(toMessage(sampleDenial({ violations }))).toMatch(
-      /^Rate limit reached for this call \(output tokens/,
-    );
-    expect(toMessage(sampleDenial({ class: 'DEFERRED', violations }))).toContain(name);
-  });
+  it.each(['billing', 'usage-quota', 'credit-balance'])(
+    'includes the policy name %s only in non-retryable denials',
+    (name) => {
+      const violations = [sampleViolation({ policy: { namespace: 'agents', name, revision: 1 } })];
+      expect(toMessage(sampleDenial({ violations }))).toMatch(
+        /^Rate limit reached for this call \(output tokens/,
+      );
+      expect(toMessage(sampleDenial({ class: 'DEFERRED', violations }))).toContain(name);
+    },
+  );
 
   it('omits the detail from retryable denials, because its wording could stop client retries', () => {
     const text = toMessage(sampleDenial({ violations: [], detail: 'The quota is exhausted.' }));

@@ -67,14 +67,10 @@ describe('announcedWait', () => {
     );
   });
 
-  it.each([
-    'EXHAUSTED',
-    'TOO_LARGE',
-    'FORBIDDEN',
-    'INVALID',
-    'UNAUTHENTICATED',
-    'UPSTREAM_FAILED',
-  ] as const)('is absent for %s, whatever wait is given', (denyClass) => {
-    expect(announcedWait({ class: denyClass, waitMs: 5000 })).toBeUndefined();
-  });
+  it.each(['EXHAUSTED', 'TOO_LARGE', 'FORBIDDEN', 'INVALID', 'UNAUTHENTICATED', 'UPSTREAM_FAILED'] as const)(
+    'is absent for %s, whatever wait is given',
+    (denyClass) => {
+      expect(announcedWait({ class: denyClass, waitMs: 5000 })).toBeUndefined();
+    },
+  );
 });

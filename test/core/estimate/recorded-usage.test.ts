@@ -65,27 +65,29 @@ describe('the corpus', () => {
   });
 });
 
-describe.each(
-  CORPUS.tokenizers,
-)('after learning from 50 calls of one content class, with tokens counted by %s', (tokenizer) => {
-  test.each(
-    CLASSES,
-  )('the median error on other %s calls is at most 15 %, and the p90 estimate covers 85 % of them', (name) => {
-    const covered: number[] = [];
-    for (const stride of STRIDES) {
-      const { learned, rest } = split(name, stride);
-      const estimator = new Estimator();
-      learn(estimator, learned, tokenizer);
-      const result = score(estimator, rest, tokenizer);
-      expect(median(result.errors), `stride ${stride}`).toBeLessThanOrEqual(0.15);
-      // The estimator must not achieve coverage simply by overcharging by 50 %.
-      expect(median(result.excess), `stride ${stride}`).toBeLessThanOrEqual(1.4);
-      covered.push(result.covered / rest.length);
-    }
-    expect(covered[0], 'in recorded order').toBeGreaterThanOrEqual(0.85);
-    expect(covered.reduce((sum, share) => sum + share, 0) / covered.length).toBeGreaterThanOrEqual(0.85);
-  });
-});
+describe.each(CORPUS.tokenizers)(
+  'after learning from 50 calls of one content class, with tokens counted by %s',
+  (tokenizer) => {
+    test.each(CLASSES)(
+      'the median error on other %s calls is at most 15 %, and the p90 estimate covers 85 % of them',
+      (name) => {
+        const covered: number[] = [];
+        for (const stride of STRIDES) {
+          const { learned, rest } = split(name, stride);
+          const estimator = new Estimator();
+          learn(estimator, learned, tokenizer);
+          const result = score(estimator, rest, tokenizer);
+          expect(median(result.errors), `stride ${stride}`).toBeLessThanOrEqual(0.15);
+          // The estimator must not achieve coverage simply by overcharging by 50 %.
+          expect(median(result.excess), `stride ${stride}`).toBeLessThanOrEqual(1.4);
+          covered.push(result.covered / rest.length);
+        }
+        expect(covered[0], 'in recorded order').toBeGreaterThanOrEqual(0.85);
+        expect(covered.reduce((sum, share) => sum + share, 0) / covered.length).toBeGreaterThanOrEqual(0.85);
+      },
+    );
+  },
+);
 
 // Chinese, Japanese and Korean share one weight for bytes above 0x7F, and embedded ASCII uses the English weight. With
 // prose in the same family, the error for Gemini's vocabulary therefore stays at 17 %.
@@ -97,26 +99,28 @@ const MIXED_CJK_ERROR: Readonly<Record<string, number>> = {
   qwen3: 0.17,
 };
 
-describe.each(
-  CORPUS.tokenizers,
-)('after learning from 150 mixed calls of one model family, with tokens counted by %s', (tokenizer) => {
-  test.each(
-    CLASSES,
-  )('the median error on other %s calls is bounded, and the p90 estimate covers 85 % of them', (name) => {
-    const errors: number[] = [];
-    const covered: number[] = [];
-    for (const stride of STRIDES) {
-      const estimator = new Estimator();
-      learn(estimator, interleave(CLASSES.map((each) => split(each, stride).learned)), tokenizer);
-      const { rest } = split(name, stride);
-      const result = score(estimator, rest, tokenizer);
-      errors.push(...result.errors);
-      covered.push(result.covered / rest.length);
-    }
-    expect(median(errors)).toBeLessThanOrEqual(name === 'cjk' ? (MIXED_CJK_ERROR[tokenizer] ?? 0) : 0.1);
-    expect(covered.reduce((sum, share) => sum + share, 0) / covered.length).toBeGreaterThanOrEqual(0.85);
-  });
-});
+describe.each(CORPUS.tokenizers)(
+  'after learning from 150 mixed calls of one model family, with tokens counted by %s',
+  (tokenizer) => {
+    test.each(CLASSES)(
+      'the median error on other %s calls is bounded, and the p90 estimate covers 85 % of them',
+      (name) => {
+        const errors: number[] = [];
+        const covered: number[] = [];
+        for (const stride of STRIDES) {
+          const estimator = new Estimator();
+          learn(estimator, interleave(CLASSES.map((each) => split(each, stride).learned)), tokenizer);
+          const { rest } = split(name, stride);
+          const result = score(estimator, rest, tokenizer);
+          errors.push(...result.errors);
+          covered.push(result.covered / rest.length);
+        }
+        expect(median(errors)).toBeLessThanOrEqual(name === 'cjk' ? (MIXED_CJK_ERROR[tokenizer] ?? 0) : 0.1);
+        expect(covered.reduce((sum, share) => sum + share, 0) / covered.length).toBeGreaterThanOrEqual(0.85);
+      },
+    );
+  },
+);
 
 test('the estimator beats a guess of four bytes per token, which is off by more than 15 %', () => {
   const errors = samplesOf('cjk').map((sample) =>

@@ -49,14 +49,17 @@ describe('token weights', () => {
   test.each([
     ['one class of text', [4_000, 0], 0.93],
     ['two equally weighted classes of text', [2_000, 1_760], 0.87],
-  ])('are each corrected in proportion to their uncertainty after the first call (%s)', (_name, bytes, corrected) => {
-    const weights = new TokenWeights();
-    // A variance of 0.4 in each weight against 0.03 between calls: 0.4 / 0.43, and 0.2 / 0.23.
-    const vector = Float64Array.from([...bytes, 0, 0, 0, 0, 0, 0]);
-    const before = dot(weights.values, vector);
-    weights.learn(vector, before * 1.1);
-    expect(Math.log(dot(weights.values, vector) / before) / Math.log(1.1)).toBeCloseTo(corrected, 2);
-  });
+  ])(
+    'are each corrected in proportion to their uncertainty after the first call (%s)',
+    (_name, bytes, corrected) => {
+      const weights = new TokenWeights();
+      // A variance of 0.4 in each weight against 0.03 between calls: 0.4 / 0.43, and 0.2 / 0.23.
+      const vector = Float64Array.from([...bytes, 0, 0, 0, 0, 0, 0]);
+      const before = dot(weights.values, vector);
+      weights.learn(vector, before * 1.1);
+      expect(Math.log(dot(weights.values, vector) / before) / Math.log(1.1)).toBeCloseTo(corrected, 2);
+    },
+  );
 
   test('adapt within 30 calls when a model starts counting 1.5 times as many tokens', () => {
     const weights = new TokenWeights();

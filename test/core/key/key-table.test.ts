@@ -289,21 +289,19 @@ describe('a key table', () => {
     expect(world.take(BY_SESSION, createCall({ session: 's1', user: 'carol' }), 1, 0)).toBeUndefined();
   });
 
-  it.each([
-    BY_USER,
-    BY_AGENT,
-    BY_SESSION,
-    BY_MODEL,
-  ])('keeps client-supplied keys apart from verified users: $limit', (rule) => {
-    const world = new KeyWorld({ maxBuckets: 10, maxKeysPerAgent: 5 });
-    for (let i = 0; i < 1_000; i++) {
-      const agent = `a${i % 50}`;
-      world.take(rule, createCall({ agent, user: `u${i}`, session: `s${i}`, model: `m${i}` }), 12, 0);
-    }
-    const users = Array.from({ length: 10 }, (_, n) => createCall({ user: `u${n}`, userVerified: true }));
-    for (const call of users) expect(world.take(rule, call, 12, 0)).toBeDefined();
-    expect(world.keys.overflowSizeOf('trusted')).toBe(0);
-  });
+  it.each([BY_USER, BY_AGENT, BY_SESSION, BY_MODEL])(
+    'keeps client-supplied keys apart from verified users: $limit',
+    (rule) => {
+      const world = new KeyWorld({ maxBuckets: 10, maxKeysPerAgent: 5 });
+      for (let i = 0; i < 1_000; i++) {
+        const agent = `a${i % 50}`;
+        world.take(rule, createCall({ agent, user: `u${i}`, session: `s${i}`, model: `m${i}` }), 12, 0);
+      }
+      const users = Array.from({ length: 10 }, (_, n) => createCall({ user: `u${n}`, userVerified: true }));
+      for (const call of users) expect(world.take(rule, call, 12, 0)).toBeDefined();
+      expect(world.keys.overflowSizeOf('trusted')).toBe(0);
+    },
+  );
 
   it.each([
     ['names no user', BY_USER, createCall()],

@@ -196,15 +196,15 @@ describe('per-team budgets with an expiring override', () => {
     expect(usedIn(world, 'research', 0, HOUR_MS)).toBeGreaterThan(0.95 * RESEARCH);
   });
 
-  it.each([
-    'hub',
-    'clusters',
-  ] as const)('are never exceeded under partitions, crashes, late lease requests and restores of the %s', (restored) => {
-    const world = start(1, 5);
-    disturb(world, restored, 42_000);
-    expectWithin(world);
-    expect(usedIn(world, 'sales', 0, UNTIL_MS)).toBeGreaterThan(TEAM);
-  });
+  it.each(['hub', 'clusters'] as const)(
+    'are never exceeded under partitions, crashes, late lease requests and restores of the %s',
+    (restored) => {
+      const world = start(1, 5);
+      disturb(world, restored, 42_000);
+      expectWithin(world);
+      expect(usedIn(world, 'sales', 0, UNTIL_MS)).toBeGreaterThan(TEAM);
+    },
+  );
 
   it('lease nothing to a cluster in another time zone', () => {
     const world = start(7);

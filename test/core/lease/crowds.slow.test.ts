@@ -11,14 +11,17 @@ const one = (): number => 1;
 it.each([
   ['Deny', 0],
   ['Hold', 2_000],
-])('a hundred sidecars share a saturated limit fully and fairly, with few reports, under %s', (_, maxWaitMs) => {
-  const limit = { rule: createRate(300, 1_000, { maxWaitMs }), cost: one };
-  const { over, used, unfair, reportsPerS } = measureConnected(limit, evenly(SIDECARS, 3), 1);
-  expect(over).toBe(0);
-  expect(used).toBeGreaterThan(0.98);
-  expect(unfair).toBeLessThan(0.02);
-  expect(reportsPerS).toBeLessThan(2.7);
-});
+])(
+  'a hundred sidecars share a saturated limit fully and fairly, with few reports, under %s',
+  (_, maxWaitMs) => {
+    const limit = { rule: createRate(300, 1_000, { maxWaitMs }), cost: one };
+    const { over, used, unfair, reportsPerS } = measureConnected(limit, evenly(SIDECARS, 3), 1);
+    expect(over).toBe(0);
+    expect(used).toBeGreaterThan(0.98);
+    expect(unfair).toBeLessThan(0.02);
+    expect(reportsPerS).toBeLessThan(2.7);
+  },
+);
 
 it('a hundred sidecars do not release their held calls in synchronized bursts', () => {
   const world = new SharedWorld({

@@ -18,28 +18,29 @@ const RATE = createRate(600, MINUTE_MS, { failureMode: 'Closed', maxWaitMs: 500 
  */
 const REGRESSION_SEEDS: [number][] = [[62], [314], [366], [815], [895], [1_054], [2_035]];
 
-it.each(
-  Object.entries(FAULTY_LIMITS),
-)('%s is never exceeded under message loss, delays, partitions or crashes, and recovers', async (_, limit) => {
-  await fc.assert(
-    fc.property(fc.noShrink(fc.nat()), (seed) => {
-      const isRegression = REGRESSION_SEEDS.some(([each]) => each === seed);
-      const { world, rule, story, endCalls } = runFaultyWorld(limit, seed, {
-        withoutChurn: isRegression,
-        meddle: !isRegression && seed % 2 === 1 ? interruptRestart : undefined,
-      });
-      expect(excessOf(rule, world.calls), story.join('\n')).toBe(0);
-      world.keepCalling(0, 1, () => ({ user: 'new' }));
-      expect(allowedOf(world.run(20_000)).some(({ user }) => user === 'new')).toBe(true);
-      if (rule.shape.calendar === undefined) return;
-      endCalls();
-      world.run(5_000);
-      for (const { user, unexplained } of booksOf(world))
-        if (user !== 'new') expect(unexplained, story.join('\n')).toBeLessThanOrEqual(0);
-    }),
-    { numRuns: 12, examples: REGRESSION_SEEDS },
-  );
-});
+it.each(Object.entries(FAULTY_LIMITS))(
+  '%s is never exceeded under message loss, delays, partitions or crashes, and recovers',
+  async (_, limit) => {
+    await fc.assert(
+      fc.property(fc.noShrink(fc.nat()), (seed) => {
+        const isRegression = REGRESSION_SEEDS.some(([each]) => each === seed);
+        const { world, rule, story, endCalls } = runFaultyWorld(limit, seed, {
+          withoutChurn: isRegression,
+          meddle: !isRegression && seed % 2 === 1 ? interruptRestart : undefined,
+        });
+        expect(excessOf(rule, world.calls), story.join('\n')).toBe(0);
+        world.keepCalling(0, 1, () => ({ user: 'new' }));
+        expect(allowedOf(world.run(20_000)).some(({ user }) => user === 'new')).toBe(true);
+        if (rule.shape.calendar === undefined) return;
+        endCalls();
+        world.run(5_000);
+        for (const { user, unexplained } of booksOf(world))
+          if (user !== 'new') expect(unexplained, story.join('\n')).toBeLessThanOrEqual(0);
+      }),
+      { numRuns: 12, examples: REGRESSION_SEEDS },
+    );
+  },
+);
 
 /**
  * Regression seeds in which the spendable units exceeded the limit's remainder, due to a late lease or to rounding of
@@ -47,32 +48,33 @@ it.each(
  */
 const AUDITED_SEEDS = [17, 22, 27];
 
-it.each(
-  Object.entries(FAULTY_LIMITS),
-)('the accounting for %s covers all spendable units at every step of a run without restarts', (_, limit) => {
-  for (const seed of AUDITED_SEEDS)
-    for (const meddle of [undefined, drain]) {
-      const { world } = runFaultyWorld(limit, seed, { withoutRestarts: true, withoutChurn: true, meddle });
-      expect(world.auditor.exception).toBeUndefined();
-    }
-});
+it.each(Object.entries(FAULTY_LIMITS))(
+  'the accounting for %s covers all spendable units at every step of a run without restarts',
+  (_, limit) => {
+    for (const seed of AUDITED_SEEDS)
+      for (const meddle of [undefined, drain]) {
+        const { world } = runFaultyWorld(limit, seed, { withoutRestarts: true, withoutChurn: true, meddle });
+        expect(world.auditor.exception).toBeUndefined();
+      }
+  },
+);
 
-it.each([
-  'a rate a second',
-  'a rate a minute',
-] as const)('the accounting for %s holds with the cached overlaps of a large fleet', (name) => {
-  const owner = { ...OWNER_TUNING, shares: { ...OWNER_TUNING.shares, fewSidecars: 1 } };
-  const tuning = { owner: () => owner, sidecar: () => SIDECAR_TUNING };
-  for (const seed of AUDITED_SEEDS) {
-    const { world, rule } = runFaultyWorld(FAULTY_LIMITS[name], seed, {
-      withoutRestarts: true,
-      withoutChurn: true,
-      tuning,
-    });
-    expect(world.auditor.exception).toBeUndefined();
-    expect(excessOf(rule, world.calls)).toBe(0);
-  }
-});
+it.each(['a rate a second', 'a rate a minute'] as const)(
+  'the accounting for %s holds with the cached overlaps of a large fleet',
+  (name) => {
+    const owner = { ...OWNER_TUNING, shares: { ...OWNER_TUNING.shares, fewSidecars: 1 } };
+    const tuning = { owner: () => owner, sidecar: () => SIDECAR_TUNING };
+    for (const seed of AUDITED_SEEDS) {
+      const { world, rule } = runFaultyWorld(FAULTY_LIMITS[name], seed, {
+        withoutRestarts: true,
+        withoutChurn: true,
+        tuning,
+      });
+      expect(world.auditor.exception).toBeUndefined();
+      expect(excessOf(rule, world.calls)).toBe(0);
+    }
+  },
+);
 
 it("the stale allowance in a repeated last report does not hide a missing sidecar's", () => {
   const { world } = runFaultyWorld(FAULTY_LIMITS['a rate a second'], 4, { withoutRestarts: true });
@@ -202,44 +204,46 @@ function burst(world: SharedWorld, at: number, calls: number, ms: number): void 
   world.run(ms);
 }
 
-it.each([
-  50, 200,
-])("a lease of %i units whose reply was lost is not spent again after the sidecar's fallback allowance has refilled", (units) => {
-  const world = new SharedWorld({ seed: 1, rule: RATE, sidecars: 2 });
-  for (const at of [0, 1, 0, 1]) burst(world, at, 1, 1_000);
-  world.run(30_000);
-  // The owner tops the share up, but its replies are lost.
-  world.deaf.add(1);
-  burst(world, 1, units, 3_000);
-  world.cutOff(1);
-  world.run(2 * MINUTE_MS);
-  for (const at of [1, 0]) burst(world, at, 600, 1_000);
-  world.heal(1);
-  world.run(2_000);
-  burst(world, 0, 600, 1_500);
-  expect(allowedOf(world.calls).length).toBeGreaterThan(500);
-  expect(excessOf(RATE, world.calls)).toBe(0);
-});
+it.each([50, 200])(
+  "a lease of %i units whose reply was lost is not spent again after the sidecar's fallback allowance has refilled",
+  (units) => {
+    const world = new SharedWorld({ seed: 1, rule: RATE, sidecars: 2 });
+    for (const at of [0, 1, 0, 1]) burst(world, at, 1, 1_000);
+    world.run(30_000);
+    // The owner tops the share up, but its replies are lost.
+    world.deaf.add(1);
+    burst(world, 1, units, 3_000);
+    world.cutOff(1);
+    world.run(2 * MINUTE_MS);
+    for (const at of [1, 0]) burst(world, at, 600, 1_000);
+    world.heal(1);
+    world.run(2_000);
+    burst(world, 0, 600, 1_500);
+    expect(allowedOf(world.calls).length).toBeGreaterThan(500);
+    expect(excessOf(RATE, world.calls)).toBe(0);
+  },
+);
 
-it.each([
-  800, 1_600,
-])("a share shrinks with the sidecar's fallback allowance, so a new owner does not over-allocate (shrunk %i ms before the owner change)", (ms) => {
-  const world = new SharedWorld({ seed: 1, rule: RATE, sidecars: 2 });
-  for (let round = 0; round < 10; round++) {
-    world.call(0);
-    burst(world, 1, 10, 3_000);
-  }
-  world.run(ms);
-  for (let at = 2; at < 10; at++) world.start(at, undefined);
-  world.run(600);
-  world.cutOff(0);
-  world.stopOwner();
-  world.startOwner();
-  burst(world, 1, 1, 7_500);
-  for (const at of [0, 1]) burst(world, at, 600, 600);
-  expect(world.auditor.exception).toBeUndefined();
-  expect(excessOf(RATE, world.calls)).toBe(0);
-});
+it.each([800, 1_600])(
+  "a share shrinks with the sidecar's fallback allowance, so a new owner does not over-allocate (shrunk %i ms before the owner change)",
+  (ms) => {
+    const world = new SharedWorld({ seed: 1, rule: RATE, sidecars: 2 });
+    for (let round = 0; round < 10; round++) {
+      world.call(0);
+      burst(world, 1, 10, 3_000);
+    }
+    world.run(ms);
+    for (let at = 2; at < 10; at++) world.start(at, undefined);
+    world.run(600);
+    world.cutOff(0);
+    world.stopOwner();
+    world.startOwner();
+    burst(world, 1, 1, 7_500);
+    for (const at of [0, 1]) burst(world, at, 600, 600);
+    expect(world.auditor.exception).toBeUndefined();
+    expect(excessOf(RATE, world.calls)).toBe(0);
+  },
+);
 
 describe("a missing sidecar's share of a slow rate", () => {
   const rule = createRate(600, 60 * MINUTE_MS, { failureMode: 'Closed' });
@@ -283,28 +287,29 @@ describe("a missing sidecar's share of a slow rate", () => {
 
 // test/models/share.pml does not model this case: it assumes that a share never exceeds what the allowance can
 // accumulate.
-it.each([
-  1, 2, 3,
-])('calls larger than the fallback allowance exceed a rate by at most one call per sidecar (seed %i)', (seed) => {
-  const [sidecars, units] = [5, 200];
-  const rule = createRate(300, MINUTE_MS, { failureMode: 'Closed' });
-  const world = new SharedWorld({ seed, rule, sidecars });
-  const callAll = (ms: number): void => {
-    for (let at = 0; at < sidecars; at++) {
-      for (let call = 0; call < 3; call++) world.call(at, { units });
-      world.run(ms);
+it.each([1, 2, 3])(
+  'calls larger than the fallback allowance exceed a rate by at most one call per sidecar (seed %i)',
+  (seed) => {
+    const [sidecars, units] = [5, 200];
+    const rule = createRate(300, MINUTE_MS, { failureMode: 'Closed' });
+    const world = new SharedWorld({ seed, rule, sidecars });
+    const callAll = (ms: number): void => {
+      for (let at = 0; at < sidecars; at++) {
+        for (let call = 0; call < 3; call++) world.call(at, { units });
+        world.run(ms);
+      }
+    };
+    callAll(MINUTE_MS);
+    for (let outage = 0; outage < 3; outage++) {
+      world.killOwner();
+      callAll(0);
+      // Long enough for every allowance to refill one such call.
+      world.run(world.choices.between(7, 10) * MINUTE_MS);
+      callAll(0);
+      world.startOwner();
+      callAll(20_000);
     }
-  };
-  callAll(MINUTE_MS);
-  for (let outage = 0; outage < 3; outage++) {
-    world.killOwner();
-    callAll(0);
-    // Long enough for every allowance to refill one such call.
-    world.run(world.choices.between(7, 10) * MINUTE_MS);
-    callAll(0);
-    world.startOwner();
-    callAll(20_000);
-  }
-  expect(excessOf(rule, world.calls)).toBeGreaterThan(0);
-  expect(excessOf(rule, world.calls)).toBeLessThanOrEqual(sidecars * units);
-});
+    expect(excessOf(rule, world.calls)).toBeGreaterThan(0);
+    expect(excessOf(rule, world.calls)).toBeLessThanOrEqual(sidecars * units);
+  },
+);

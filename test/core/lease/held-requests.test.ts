@@ -12,17 +12,18 @@ const slot = createRule({
   shape: { capacity: 1, limit: 0, windowMs: 0 },
 });
 
-it.each([
-  5_000, 29_000,
-])('a held reserve request gets a reply when the hold ends, even if the owner changes after %d ms', (afterMs) => {
-  const world = new OneSidecar([slot]);
-  world.ask(slot, { Concurrency: 1 });
-  world.pass(50);
-  const id = world.ask(slot, { Concurrency: 1 }, 30_000);
-  expect(world.pass(afterMs)).toEqual([]);
-  world.replaceOwner();
-  expect(world.pass(30_100 - afterMs)).toMatchObject([{ id, kind: 'refused' }]);
-});
+it.each([5_000, 29_000])(
+  'a held reserve request gets a reply when the hold ends, even if the owner changes after %d ms',
+  (afterMs) => {
+    const world = new OneSidecar([slot]);
+    world.ask(slot, { Concurrency: 1 });
+    world.pass(50);
+    const id = world.ask(slot, { Concurrency: 1 }, 30_000);
+    expect(world.pass(afterMs)).toEqual([]);
+    world.replaceOwner();
+    expect(world.pass(30_100 - afterMs)).toMatchObject([{ id, kind: 'refused' }]);
+  },
+);
 
 it('an owner accepts a full queue of requests from one sidecar in addition to running calls', () => {
   const requests = new ReserveRequests();

@@ -64,25 +64,25 @@ it('the owner of many sidecars pauses between its writes, and delays no call for
 it.each([
   ['a budget', 'rarely', createBudget(1e11), [3, 7]],
   ['a rate', 'every second', createRate(1e9, 60_000), [55, 65]],
-])('an unanswered report about %s of a large fleet is repeated %s', (_limit, _pace, rule, [
-  least = 0,
-  most = 0,
-]) => {
-  const world = new SharedWorld({ seed: 1, rule, sidecars: 1, repeatPauseMs: PAUSE_MS });
-  world.run(5_000);
-  world.call(0, { units: CENT });
-  world.run(5_000);
-  world.deaf.add(0);
-  world.run(IDLE_VALIDITY_MS);
-  const before = world.reports;
-  world.run(60_000);
-  expect(world.reports - before).toBeGreaterThanOrEqual(least);
-  expect(world.reports - before).toBeLessThanOrEqual(most);
-  world.deaf.delete(0);
-  world.call(0, { units: 1_000 * CENT });
-  world.run(2_000);
-  expect(world.calls).toMatchObject([{ reason: '' }, { reason: '' }]);
-});
+])(
+  'an unanswered report about %s of a large fleet is repeated %s',
+  (_limit, _pace, rule, [least = 0, most = 0]) => {
+    const world = new SharedWorld({ seed: 1, rule, sidecars: 1, repeatPauseMs: PAUSE_MS });
+    world.run(5_000);
+    world.call(0, { units: CENT });
+    world.run(5_000);
+    world.deaf.add(0);
+    world.run(IDLE_VALIDITY_MS);
+    const before = world.reports;
+    world.run(60_000);
+    expect(world.reports - before).toBeGreaterThanOrEqual(least);
+    expect(world.reports - before).toBeLessThanOrEqual(most);
+    world.deaf.delete(0);
+    world.call(0, { units: 1_000 * CENT });
+    world.run(2_000);
+    expect(world.calls).toMatchObject([{ reason: '' }, { reason: '' }]);
+  },
+);
 
 it('without an owner, one of many sidecars can spend its share after the wait of an idle sidecar', () => {
   const world = createFleet(SIDECARS - 1);

@@ -26,20 +26,20 @@ function useOnce(world: SharedWorld, at: number): void {
 }
 
 describe('while the owner is unavailable', () => {
-  it.each([
-    'Share',
-    'Closed',
-  ] as const)('all calls from new users are allowed under a lightly used limit (%s)', (failureMode) => {
-    const rule = createRate(600, MINUTE_MS, { per: ['user'], failureMode });
-    const world = connect(rule);
-    world.killOwner();
-    for (const at of [0, 1])
-      world.keepCalling(at, 1, () => ({ user: `u${Math.floor(world.nowMs / 4_000)}` }));
-    const calls = world.run(10 * MINUTE_MS);
-    expect(new Set(calls.map(({ user }) => user)).size).toBeGreaterThan(140);
-    expect(calls.filter(({ reason }) => reason !== '')).toEqual([]);
-    expect(calls.filter(({ cameMs, atMs }) => cameMs > 20_000 && atMs > cameMs)).toEqual([]);
-  });
+  it.each(['Share', 'Closed'] as const)(
+    'all calls from new users are allowed under a lightly used limit (%s)',
+    (failureMode) => {
+      const rule = createRate(600, MINUTE_MS, { per: ['user'], failureMode });
+      const world = connect(rule);
+      world.killOwner();
+      for (const at of [0, 1])
+        world.keepCalling(at, 1, () => ({ user: `u${Math.floor(world.nowMs / 4_000)}` }));
+      const calls = world.run(10 * MINUTE_MS);
+      expect(new Set(calls.map(({ user }) => user)).size).toBeGreaterThan(140);
+      expect(calls.filter(({ reason }) => reason !== '')).toEqual([]);
+      expect(calls.filter(({ cameMs, atMs }) => cameMs > 20_000 && atMs > cameMs)).toEqual([]);
+    },
+  );
 
   it('a busy sidecar has the allowance that idle ones do not use, also after an earlier change of owner', () => {
     const world = connect(createRate(600, MINUTE_MS), 10);
@@ -98,15 +98,15 @@ describe('while the owner is unavailable', () => {
     expect(world.calls).toHaveLength(10);
   });
 
-  it.each([
-    '40 calls/s',
-    '100 calls/min',
-  ] as const)('a rate of %s stays usable during and after the outage', (name) => {
-    const { over, rest, after } = measureOutage(RATES[name], evenly(4, 3), 1);
-    expect(over).toBe(0);
-    expect(rest).toBeGreaterThan(0.97);
-    expect(after).toBeGreaterThan(0.9);
-  });
+  it.each(['40 calls/s', '100 calls/min'] as const)(
+    'a rate of %s stays usable during and after the outage',
+    (name) => {
+      const { over, rest, after } = measureOutage(RATES[name], evenly(4, 3), 1);
+      expect(over).toBe(0);
+      expect(rest).toBeGreaterThan(0.97);
+      expect(after).toBeGreaterThan(0.9);
+    },
+  );
 
   it('a sidecar in Open mode may use the entire remaining limit, regardless of its share', () => {
     const world = connect(createRate(400, DAY_MS, { failureMode: 'Open' }));
@@ -342,19 +342,20 @@ describe('a sidecar that is killed and restarts while the owner is down', () => 
   });
 });
 
-it.each([
-  1_000, 60_000,
-])('a sidecar that is down for %i ms while its owner is up loses at most 1/16 of its budget share', (ms) => {
-  const world = connect(createBudget(400), 2, 'large');
-  useOnce(world, 0);
-  world.kill(0);
-  world.run(ms);
-  world.restart(0);
-  world.run(1_000);
-  const allowed = burst(world, 1, 400) + burst(world, 0, 400);
-  expect(allowed).toBeLessThanOrEqual(399);
-  expect(allowed).toBeGreaterThan(391);
-});
+it.each([1_000, 60_000])(
+  'a sidecar that is down for %i ms while its owner is up loses at most 1/16 of its budget share',
+  (ms) => {
+    const world = connect(createBudget(400), 2, 'large');
+    useOnce(world, 0);
+    world.kill(0);
+    world.run(ms);
+    world.restart(0);
+    world.run(1_000);
+    const allowed = burst(world, 1, 400) + burst(world, 0, 400);
+    expect(allowed).toBeLessThanOrEqual(399);
+    expect(allowed).toBeGreaterThan(391);
+  },
+);
 
 describe('a policy change', () => {
   it('preserves sidecar allowances when a limit is briefly removed', () => {

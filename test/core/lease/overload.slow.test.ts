@@ -12,27 +12,33 @@ it.each([
   ['a lightly used rate', 'uneven'],
   ['a budget', 'uneven'],
   ['concurrency', 'even'],
-] as const)('%s stays usable under %s demand, with 30 percent of the CPU that its owner needs', (name, demand) => {
-  const overload = { limit: OVERLOADED_LIMITS[name], demand, seed: 1 };
-  const slow = measureOverload({ ...overload, capacity: 0.3 });
-  expect(brokenPromisesOf(overload, slow, measureOverload({ ...overload, capacity: 'none' }))).toEqual([]);
-  expect(slow.critical).toBeGreaterThan(0.9);
-  expect(slow.backlog).toBeLessThan(10);
-});
+] as const)(
+  '%s stays usable under %s demand, with 30 percent of the CPU that its owner needs',
+  (name, demand) => {
+    const overload = { limit: OVERLOADED_LIMITS[name], demand, seed: 1 };
+    const slow = measureOverload({ ...overload, capacity: 0.3 });
+    expect(brokenPromisesOf(overload, slow, measureOverload({ ...overload, capacity: 'none' }))).toEqual([]);
+    expect(slow.critical).toBeGreaterThan(0.9);
+    expect(slow.backlog).toBeLessThan(10);
+  },
+);
 
 it.each([
   ['a rate that denies', 'uneven'],
   ['concurrency', 'even'],
-] as const)('Critical calls pass under %s and %s demand, with a tenth of the CPU that its owner needs', (name, demand) => {
-  const { critical, over } = measureOverload({
-    limit: OVERLOADED_LIMITS[name],
-    demand,
-    seed: 1,
-    capacity: 0.1,
-  });
-  expect(critical).toBeGreaterThanOrEqual(0.9);
-  expect(over).toBe(0);
-});
+] as const)(
+  'Critical calls pass under %s and %s demand, with a tenth of the CPU that its owner needs',
+  (name, demand) => {
+    const { critical, over } = measureOverload({
+      limit: OVERLOADED_LIMITS[name],
+      demand,
+      seed: 1,
+      capacity: 0.1,
+    });
+    expect(critical).toBeGreaterThanOrEqual(0.9);
+    expect(over).toBe(0);
+  },
+);
 
 it('a fleet that starts during an overload can use most of a rate', () => {
   const rule = createRate(600, 10_000, { maxWaitMs: 2_000, failureMode: 'Closed' });
@@ -50,16 +56,19 @@ it.each([
   [20, 5, 1_000],
   [20, 5, 6_000],
   [3, 30, 3_600_000],
-])('a full bucket allows %d new sidecars %d calls each, if a tenth refills in %d ms', (sidecars, each, windowMs) => {
-  const capacity = sidecars * each;
-  const shape = { capacity, limit: capacity / 10, windowMs };
-  const rule = createRate(shape.limit, windowMs, { shape, maxWaitMs: 2_000 });
-  const world = new SharedWorld({ seed: 1, rule, sidecars, reportMs: 0.5 });
-  world.run(2_000);
-  for (const at of world.sidecars.keys()) for (let call = 0; call < each; call++) world.call(at);
-  expect(allowedOf(world.run(2_500))).toHaveLength(capacity);
-  expect(excessOf(rule, world.calls)).toBe(0);
-});
+])(
+  'a full bucket allows %d new sidecars %d calls each, if a tenth refills in %d ms',
+  (sidecars, each, windowMs) => {
+    const capacity = sidecars * each;
+    const shape = { capacity, limit: capacity / 10, windowMs };
+    const rule = createRate(shape.limit, windowMs, { shape, maxWaitMs: 2_000 });
+    const world = new SharedWorld({ seed: 1, rule, sidecars, reportMs: 0.5 });
+    world.run(2_000);
+    for (const at of world.sidecars.keys()) for (let call = 0; call < each; call++) world.call(at);
+    expect(allowedOf(world.run(2_500))).toHaveLength(capacity);
+    expect(excessOf(rule, world.calls)).toBe(0);
+  },
+);
 
 it('calls are decided within their hold, and Critical ones first, if a recalled sidecar is frozen', () => {
   const rule = createRate(60, 60_000, { maxWaitMs: 2_000, maxEndWaitMs: 2_000 });

@@ -113,17 +113,20 @@ describe('a shared budget', () => {
   it.each([
     ['before', 0, 1_910],
     ['after', 6_000, 1_900],
-  ])("a sidecar that restarts during an owner outage, %s an override's expiry, keeps its share only while the override lasts", (_, ms, spent) => {
-    const world = spend(UNTIL_MS);
-    world.stopOwner();
-    world.run(ms);
-    world.restart(0);
-    world.call(0, of('research', { units: 10 }));
-    world.run(4_000);
-    expect(allowedBy(world.calls, 'research')).toBe(spent);
-    world.run(5_000);
-    expect(allowedBy(press(world, 10_000, 12, 20), 'research')).toBe(0);
-  });
+  ])(
+    "a sidecar that restarts during an owner outage, %s an override's expiry, keeps its share only while the override lasts",
+    (_, ms, spent) => {
+      const world = spend(UNTIL_MS);
+      world.stopOwner();
+      world.run(ms);
+      world.restart(0);
+      world.call(0, of('research', { units: 10 }));
+      world.run(4_000);
+      expect(allowedBy(world.calls, 'research')).toBe(spent);
+      world.run(5_000);
+      expect(allowedBy(press(world, 10_000, 12, 20), 'research')).toBe(0);
+    },
+  );
 });
 
 describe.each(Object.entries(FAULTS))('when %s while an override expires', (_, [strike, mend]) => {

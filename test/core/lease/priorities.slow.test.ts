@@ -31,14 +31,17 @@ describe.each([
   it.each([
     [1, 100],
     [100, 300],
-  ])('Critical keeps 95 percent of its calls alongside %i Background pods, which get the rest', (pods, limit) => {
-    const result = got(limit, [
-      { wants: 0.6, priority: 'Critical' },
-      { wants: 3, priority: 'Background', pods },
-    ]);
-    expect(result.passed[0]).toBeGreaterThan(0.95);
-    expect(result.got[1]).toBeGreaterThan(0.3);
-  });
+  ])(
+    'Critical keeps 95 percent of its calls alongside %i Background pods, which get the rest',
+    (pods, limit) => {
+      const result = got(limit, [
+        { wants: 0.6, priority: 'Critical' },
+        { wants: 3, priority: 'Background', pods },
+      ]);
+      expect(result.passed[0]).toBeGreaterThan(0.95);
+      expect(result.got[1]).toBeGreaterThan(0.3);
+    },
+  );
 
   it('each priority gets its weighted share, within 3 percent of the limit', () => {
     const result = got(
@@ -56,9 +59,12 @@ describe.each([
   it.each([
     [10, 100],
     [100, 300],
-  ])('a user with %i pods, competing with a one-pod user, gets at most 52.5 percent of %i calls a second', (pods, limit) => {
-    expect(got(limit, [{ wants: 3, pods }, { wants: 1 }]).got[0]).toBeLessThanOrEqual(0.525);
-  });
+  ])(
+    'a user with %i pods, competing with a one-pod user, gets at most 52.5 percent of %i calls a second',
+    (pods, limit) => {
+      expect(got(limit, [{ wants: 3, pods }, { wants: 1 }]).got[0]).toBeLessThanOrEqual(0.525);
+    },
+  );
 });
 
 it('a thousand agents on 200 sidecars that start in the same second and send a deadline are all allowed within 15 s', () => {

@@ -69,16 +69,16 @@ describe('a new sidecar at a new owner, before old sidecars have reported', () =
     expect(Math.max(...waitsOf(calls))).toBeLessThan(2_000);
   });
 
-  it.each([
-    'killOwner',
-    'stopOwner',
-  ] as const)('cannot exceed a saturated limit, is denied by that limit, and waits at most 15 s (%s)', (end) => {
-    const calls = reinstall({ end, backMs: 20_000, perS: 4 });
-    expect(excessOf(RULE, calls)).toBe(0);
-    const reasons = calls.filter(({ sidecar }) => sidecar === NEW).map(({ reason }) => reason);
-    expect(new Set(reasons)).toEqual(new Set(['', 'TOKEN_RATE_EXCEEDED']));
-    expect(Math.max(...waitsOf(calls))).toBeLessThan(16_000);
-  });
+  it.each(['killOwner', 'stopOwner'] as const)(
+    'cannot exceed a saturated limit, is denied by that limit, and waits at most 15 s (%s)',
+    (end) => {
+      const calls = reinstall({ end, backMs: 20_000, perS: 4 });
+      expect(excessOf(RULE, calls)).toBe(0);
+      const reasons = calls.filter(({ sidecar }) => sidecar === NEW).map(({ reason }) => reason);
+      expect(new Set(reasons)).toEqual(new Set(['', 'TOKEN_RATE_EXCEEDED']));
+      expect(Math.max(...waitsOf(calls))).toBeLessThan(16_000);
+    },
+  );
 
   it('does not wait for a limit in Shadow mode', () => {
     const calls = reinstall({ backMs: 12_000, rule: { ...RULE, shadow: true } });

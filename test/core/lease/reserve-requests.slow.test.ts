@@ -72,16 +72,15 @@ describe('a shared rate enforced through reserve requests', () => {
       { seed, capacity: 30, limit: 60 },
       { seed, capacity: 300, limit: 10 },
     ]),
-  )('is never exceeded when owners crash (burst $capacity, $limit a second, seed $seed)', ({
-    seed,
-    capacity,
-    limit,
-  }) => {
-    const rule = createRule({ shape: { capacity, limit, windowMs: 1_000 } });
-    const world = run({ seed, rules: [rule], crashEveryMs: 12_000 }, 60_000);
-    expect(excessOf(rule.shape, world.calls)).toBeLessThan(1e-6);
-    expect(world.calls.length).toBeGreaterThan(0.4 * 60 * limit);
-  });
+  )(
+    'is never exceeded when owners crash (burst $capacity, $limit a second, seed $seed)',
+    ({ seed, capacity, limit }) => {
+      const rule = createRule({ shape: { capacity, limit, windowMs: 1_000 } });
+      const world = run({ seed, rules: [rule], crashEveryMs: 12_000 }, 60_000);
+      expect(excessOf(rule.shape, world.calls)).toBeLessThan(1e-6);
+      expect(world.calls.length).toBeGreaterThan(0.4 * 60 * limit);
+    },
+  );
 });
 
 describe('concurrency slots granted through reserve requests', () => {
@@ -104,25 +103,27 @@ describe('concurrency slots granted through reserve requests', () => {
 });
 
 describe('a slot', () => {
-  it.each(
-    seeds,
-  )('is released when its call ends, even if its reserve request was duplicated (seed %i)', (seed) => {
-    const faults = { lost: 100, doubled: 500, late: 300 };
-    const { calls: admitted } = run({ seed, rules: [slots], faults, callsPerS: 60 }, 80_000);
-    const between = (fromMs: number, toMs: number) =>
-      admitted.filter(({ atMs }) => atMs >= fromMs && atMs < toMs).length;
-    expect(between(50_000, 80_000)).toBeGreaterThan(0.8 * between(10_000, 40_000));
-  });
+  it.each(seeds)(
+    'is released when its call ends, even if its reserve request was duplicated (seed %i)',
+    (seed) => {
+      const faults = { lost: 100, doubled: 500, late: 300 };
+      const { calls: admitted } = run({ seed, rules: [slots], faults, callsPerS: 60 }, 80_000);
+      const between = (fromMs: number, toMs: number) =>
+        admitted.filter(({ atMs }) => atMs >= fromMs && atMs < toMs).length;
+      expect(between(50_000, 80_000)).toBeGreaterThan(0.8 * between(10_000, 40_000));
+    },
+  );
 });
 
 describe('a shared budget enforced through reserve requests', () => {
-  it.each(
-    seeds,
-  )('is never overspent, and a crash loses at most one save step plus open reservations (seed %i)', (seed) => {
-    const world = run({ seed, rules: [budget], crashEveryMs: 12_000, callsPerS: 150 }, 60_000);
-    const used = world.calls.reduce((sum, call) => sum + call.used, 0);
-    expect(used).toBeLessThanOrEqual(budget.shape.capacity);
-    const lost = world.reservedAtCrashes + world.crashes * saveStepOf(budget.shape.capacity);
-    expect(used).toBeGreaterThan(budget.shape.capacity - lost - 100);
-  });
+  it.each(seeds)(
+    'is never overspent, and a crash loses at most one save step plus open reservations (seed %i)',
+    (seed) => {
+      const world = run({ seed, rules: [budget], crashEveryMs: 12_000, callsPerS: 150 }, 60_000);
+      const used = world.calls.reduce((sum, call) => sum + call.used, 0);
+      expect(used).toBeLessThanOrEqual(budget.shape.capacity);
+      const lost = world.reservedAtCrashes + world.crashes * saveStepOf(budget.shape.capacity);
+      expect(used).toBeGreaterThan(budget.shape.capacity - lost - 100);
+    },
+  );
 });

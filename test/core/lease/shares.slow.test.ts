@@ -77,24 +77,24 @@ describe('settling', () => {
     expect(excessOf(rule, world.calls)).toBe(0);
   });
 
-  it.each([
-    'its owner',
-    'no owner',
-  ])("always charges the part of a call's cost that exceeds its share (with %s)", (owner) => {
-    const world = new SharedWorld({ seed: 1, rule: createBudget(6_400), sidecars: 2 });
-    world.run(1_000);
-    world.call(0, { units: 10 });
-    world.run(5_000);
-    if (owner === 'no owner') world.killOwner();
-    world.call(0, { units: 10, used: 5_000, lastsMs: 15_000 });
-    world.run(30_000);
-    if (owner === 'no owner') world.startOwner();
-    world.run(5_000);
-    world.keepCalling(1, 20, () => ({ units: 10 }));
-    world.run(30_000);
-    expect(unitsOf(allowedOf(world.calls))).toBeLessThanOrEqual(6_400);
-    expect(unitsOf(allowedOf(world.calls))).toBeGreaterThanOrEqual(6_300);
-  });
+  it.each(['its owner', 'no owner'])(
+    "always charges the part of a call's cost that exceeds its share (with %s)",
+    (owner) => {
+      const world = new SharedWorld({ seed: 1, rule: createBudget(6_400), sidecars: 2 });
+      world.run(1_000);
+      world.call(0, { units: 10 });
+      world.run(5_000);
+      if (owner === 'no owner') world.killOwner();
+      world.call(0, { units: 10, used: 5_000, lastsMs: 15_000 });
+      world.run(30_000);
+      if (owner === 'no owner') world.startOwner();
+      world.run(5_000);
+      world.keepCalling(1, 20, () => ({ units: 10 }));
+      world.run(30_000);
+      expect(unitsOf(allowedOf(world.calls))).toBeLessThanOrEqual(6_400);
+      expect(unitsOf(allowedOf(world.calls))).toBeGreaterThanOrEqual(6_300);
+    },
+  );
 });
 
 describe.each([
@@ -120,23 +120,23 @@ describe.each([
   });
 });
 
-it.each([
-  1_000,
-  MINUTE_MS,
-])('ten sidecars together stay within a lowered rate 1.5 s after the change (window of %i ms)', (windowMs) => {
-  const world = new SharedWorld({ seed: 1, rule: createRate(1_000, windowMs), sidecars: 10 });
-  const all = [...world.sidecars.keys()];
-  world.run(1_000);
-  for (const at of all) world.call(at);
-  world.run(20_000);
-  const lowered = createRate(100, windowMs);
-  world.edit(lowered, all);
-  world.run(1_500);
-  for (const at of all) world.keepCalling(at, 200);
-  const calls = world.run(1_000);
-  expect(excessOf(lowered, calls)).toBe(0);
-  expect(allowedOf(calls).length).toBeGreaterThan(80);
-});
+it.each([1_000, MINUTE_MS])(
+  'ten sidecars together stay within a lowered rate 1.5 s after the change (window of %i ms)',
+  (windowMs) => {
+    const world = new SharedWorld({ seed: 1, rule: createRate(1_000, windowMs), sidecars: 10 });
+    const all = [...world.sidecars.keys()];
+    world.run(1_000);
+    for (const at of all) world.call(at);
+    world.run(20_000);
+    const lowered = createRate(100, windowMs);
+    world.edit(lowered, all);
+    world.run(1_500);
+    for (const at of all) world.keepCalling(at, 200);
+    const calls = world.run(1_000);
+    expect(excessOf(lowered, calls)).toBe(0);
+    expect(allowedOf(calls).length).toBeGreaterThan(80);
+  },
+);
 
 it.each([
   ['was lowered', (world: SharedWorld) => world.edit(createBudget(4_000), [1, 2])],

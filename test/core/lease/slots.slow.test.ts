@@ -36,23 +36,22 @@ describe('under a lightly used limit', () => {
     { max: 40, sidecars: 1, perS: 3 },
     { max: 40, sidecars: 4, perS: 1 },
     { max: 400, sidecars: 3, perS: 30 },
-  ])('99 % of the calls are allowed immediately during an outage and a takeover: %j', ({
-    max,
-    sidecars,
-    perS,
-  }) => {
-    const world = connect(createSlots(max), sidecars);
-    world.call(0, LONG);
-    for (let at = 0; at < sidecars; at++) world.keepCalling(at, perS, () => ({ lastsMs: 500 }));
-    world.run(20_000);
-    world.killOwner();
-    const calls = world.run(5 * MINUTE_MS);
-    world.startOwner();
-    calls.push(...world.run(20_000));
-    const atOnce = allowedOf(calls).filter(({ cameMs, atMs }) => atMs === cameMs);
-    expect(calls.length).toBeGreaterThan(500);
-    expect(atOnce.length / calls.length).toBeGreaterThanOrEqual(0.99);
-  });
+  ])(
+    '99 % of the calls are allowed immediately during an outage and a takeover: %j',
+    ({ max, sidecars, perS }) => {
+      const world = connect(createSlots(max), sidecars);
+      world.call(0, LONG);
+      for (let at = 0; at < sidecars; at++) world.keepCalling(at, perS, () => ({ lastsMs: 500 }));
+      world.run(20_000);
+      world.killOwner();
+      const calls = world.run(5 * MINUTE_MS);
+      world.startOwner();
+      calls.push(...world.run(20_000));
+      const atOnce = allowedOf(calls).filter(({ cameMs, atMs }) => atMs === cameMs);
+      expect(calls.length).toBeGreaterThan(500);
+      expect(atOnce.length / calls.length).toBeGreaterThanOrEqual(0.99);
+    },
+  );
 
   it('a sidecar that was idle for an hour still has slots in an outage, even if another sidecar is busy', () => {
     const world = connect(createSlots(40));
@@ -75,11 +74,14 @@ describe('under a lightly used limit', () => {
     ['max is twice the number of sidecars', createSlots(6), {}, 3],
     ['max is less than twice the number of sidecars', createSlots(5), {}, 0],
     ['concurrencyShares is off', createSlots(40), { concurrencyShares: 'off' }, 0],
-  ] as const)('the expected number of sidecars allow calls during an outage if %s', (_, rule, owner, passed) => {
-    const world = connect(rule, 3, { owner });
-    world.killOwner();
-    expect([0, 1, 2].reduce((sum, at) => sum + fill(world, at, 1), 0)).toBe(passed);
-  });
+  ] as const)(
+    'the expected number of sidecars allow calls during an outage if %s',
+    (_, rule, owner, passed) => {
+      const world = connect(rule, 3, { owner });
+      world.killOwner();
+      expect([0, 1, 2].reduce((sum, at) => sum + fill(world, at, 1), 0)).toBe(passed);
+    },
+  );
 });
 
 describe('idle slots', () => {
@@ -265,15 +267,16 @@ it('keys that do not fit in a report use reserve requests, and get shares once o
   expect(fill(world, 0, 1, { user: 'late', ms: 0 })).toBe(1);
 });
 
-it.each(
-  Array.from({ length: 24 }, (_, at) => 1_000 * Number(process.env.SEED ?? 1) + at),
-)('no fault allows more than max concurrent calls or permanently leaks a slot (seed %i)', (seed) => {
-  const { world, max, deaths } = runFaultySlots(seed);
-  expect(mostAtOnce(world.calls, deaths)).toBeLessThanOrEqual(max);
-  const before = world.calls.length;
-  for (let round = 0; round < 6; round++) {
-    for (let call = 0; call < max; call++) world.call(1, { ...LONG, user: 'ann' });
-    world.run(6_000);
-  }
-  expect(allowedOf(world.calls.slice(before))).toHaveLength(max);
-});
+it.each(Array.from({ length: 24 }, (_, at) => 1_000 * Number(process.env.SEED ?? 1) + at))(
+  'no fault allows more than max concurrent calls or permanently leaks a slot (seed %i)',
+  (seed) => {
+    const { world, max, deaths } = runFaultySlots(seed);
+    expect(mostAtOnce(world.calls, deaths)).toBeLessThanOrEqual(max);
+    const before = world.calls.length;
+    for (let round = 0; round < 6; round++) {
+      for (let call = 0; call < max; call++) world.call(1, { ...LONG, user: 'ann' });
+      world.run(6_000);
+    }
+    expect(allowedOf(world.calls.slice(before))).toHaveLength(max);
+  },
+);

@@ -45,11 +45,12 @@ describe('a lightly used limit triggers no usage warning', () => {
   });
 });
 
-it.each(
-  SEEDS,
-)('a busy sidecar keeps its first lease even if it sent reserve requests while waiting for the lease (seed %i)', (seed) => {
-  const world = connect(seed);
-  world.keepCalling(0, 500);
-  const asked = world.run(3_000).filter(({ hasAsked }) => hasAsked);
-  expect(Math.max(...asked.map(({ cameMs }) => cameMs)) - 1_000).toBeLessThan(300);
-});
+it.each(SEEDS)(
+  'a busy sidecar keeps its first lease even if it sent reserve requests while waiting for the lease (seed %i)',
+  (seed) => {
+    const world = connect(seed);
+    world.keepCalling(0, 500);
+    const asked = world.run(3_000).filter(({ hasAsked }) => hasAsked);
+    expect(Math.max(...asked.map(({ cameMs }) => cameMs)) - 1_000).toBeLessThan(300);
+  },
+);

@@ -326,14 +326,17 @@ describe('the projected exhaustion time', () => {
   it.each([
     [90_000, '14:31'],
     [180_002, '14:32'],
-  ])('is not shown for an agent that a plan ceiling blocks for %d ms, until %s as in its denial', (waitMs, time) => {
-    const { violation: _, ...denial } = denialOf({ reason: 'PLAN_CEILING_REACHED', limit: '', waitMs });
-    const { next, blocked } = look({
-      limits: [spending(1)],
-      agents: [agentOf('x', { decisions: [denial] })],
-    });
-    expect([next, blocked[0]?.until?.slice(11, 16)]).toEqual([null, time]);
-  });
+  ])(
+    'is not shown for an agent that a plan ceiling blocks for %d ms, until %s as in its denial',
+    (waitMs, time) => {
+      const { violation: _, ...denial } = denialOf({ reason: 'PLAN_CEILING_REACHED', limit: '', waitMs });
+      const { next, blocked } = look({
+        limits: [spending(1)],
+        agents: [agentOf('x', { decisions: [denial] })],
+      });
+      expect([next, blocked[0]?.until?.slice(11, 16)]).toEqual([null, time]);
+    },
+  );
 
   it('is not shown for a key that already blocks its agent', () => {
     const decisions = [denialOf({ violation: { ...VIOLATION, remaining: 5 * USD } })];

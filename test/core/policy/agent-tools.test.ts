@@ -48,16 +48,19 @@ describe("an agent's built-in tool", () => {
     none({ per: ['tool'] }),
     none({ match: { kinds: ['Tool'] } }),
     none({ match: { tools: ['*'] } }),
-  ])('is governed by an all-tools rule unless governAgentTools is Named, and the rule is listed if that field is unset: %j', (spec) => {
-    const specs = [undefined, 'All', 'Named'].map((governAgentTools) => ({ ...spec, governAgentTools }));
-    expect(specs.map(holds)).toEqual([true, true, false]);
-    expect(specs.map(policyWith).map(describeGeneralRules)).toEqual([
-      expect.stringMatching(/^spec\.\S+ also applies to tools inside the agent/),
-      undefined,
-      undefined,
-    ]);
-    expect(specs.map(policyWith).flatMap(warnAboutTools)).toEqual([]);
-  });
+  ])(
+    'is governed by an all-tools rule unless governAgentTools is Named, and the rule is listed if that field is unset: %j',
+    (spec) => {
+      const specs = [undefined, 'All', 'Named'].map((governAgentTools) => ({ ...spec, governAgentTools }));
+      expect(specs.map(holds)).toEqual([true, true, false]);
+      expect(specs.map(policyWith).map(describeGeneralRules)).toEqual([
+        expect.stringMatching(/^spec\.\S+ also applies to tools inside the agent/),
+        undefined,
+        undefined,
+      ]);
+      expect(specs.map(policyWith).flatMap(warnAboutTools)).toEqual([]);
+    },
+  );
 
   it.each([none({}), none({ unit: 'Sessions' }), AT_ONCE])('is never governed by %j', (spec) => {
     expect(holds({ ...spec, governAgentTools: 'All' })).toBe(false);
@@ -72,27 +75,27 @@ describe("an agent's built-in tool", () => {
     expect(fieldsForToolServers(policyWith(AT_ONCE))).toEqual(['spec.limits[0]']);
   });
 
-  it.each([
-    'call.tool == "Bash"',
-    'has(call.args.to)',
-  ])('triggers a warning that %s alone cannot govern it', (when) => {
-    const spec = { ...none({ match: { when } }), governAgentTools: 'All' };
-    expect(allowsUnder(spec)(fromModel('Bash', { to: 'a' }))).toBe(true);
-    expect(warnAboutTools(policyWith(spec))).toEqual([expect.stringContaining('list them in match.tools')]);
-    expect(warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }))).toEqual([]);
-  });
+  it.each(['call.tool == "Bash"', 'has(call.args.to)'])(
+    'triggers a warning that %s alone cannot govern it',
+    (when) => {
+      const spec = { ...none({ match: { when } }), governAgentTools: 'All' };
+      expect(allowsUnder(spec)(fromModel('Bash', { to: 'a' }))).toBe(true);
+      expect(warnAboutTools(policyWith(spec))).toEqual([expect.stringContaining('list them in match.tools')]);
+      expect(warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }))).toEqual([]);
+    },
+  );
 
-  it.each([
-    'ToolCalls',
-    'Requests',
-  ])("triggers a warning that %s on a server's upstream cannot govern it", (unit) => {
-    const spec = none({ unit, match: AT_MAIL });
-    expect([arriving('Bash'), fromModel('Bash')].map(allowsUnder(spec))).toEqual([false, true]);
-    expect(warnAboutTools(policyWith(spec))).toEqual([
-      expect.stringContaining('the upstream of their model'),
-    ]);
-    expect(warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }))).toEqual([]);
-  });
+  it.each(['ToolCalls', 'Requests'])(
+    "triggers a warning that %s on a server's upstream cannot govern it",
+    (unit) => {
+      const spec = none({ unit, match: AT_MAIL });
+      expect([arriving('Bash'), fromModel('Bash')].map(allowsUnder(spec))).toEqual([false, true]);
+      expect(warnAboutTools(policyWith(spec))).toEqual([
+        expect.stringContaining('the upstream of their model'),
+      ]);
+      expect(warnAboutTools(policyWith({ ...spec, governAgentTools: 'Named' }))).toEqual([]);
+    },
+  );
 
   it('is not matched by * under Named, even if the rule lists another tool or another policy sets governAgentTools: All', () => {
     const allows = allowsUnder(

@@ -99,12 +99,15 @@ describe('an override', () => {
     [{ 'claim:team': 'unknown' }, 6, 'claim:team'],
     [{ user: 'ann' }, 5, undefined],
     [{ 'label:team': 'a', 'claim:team': 'b' }, 6, undefined],
-  ])('with key %j and limit %i (base limit 5) triggers a warning about this key part: %s', (key, limit, part) => {
-    const { warnings } = parse(withLimit({ per: Object.keys(key), overrides: [{ key, limit }] }));
-    expect(
-      warnings.flatMap((each) => /overrides\[0\] raises the limit based on (\S+),/.exec(each)?.[1] ?? []),
-    ).toEqual(part === undefined ? [] : [part]);
-  });
+  ])(
+    'with key %j and limit %i (base limit 5) triggers a warning about this key part: %s',
+    (key, limit, part) => {
+      const { warnings } = parse(withLimit({ per: Object.keys(key), overrides: [{ key, limit }] }));
+      expect(
+        warnings.flatMap((each) => /overrides\[0\] raises the limit based on (\S+),/.exec(each)?.[1] ?? []),
+      ).toEqual(part === undefined ? [] : [part]);
+    },
+  );
 });
 
 describe('a per-tag limit', () => {

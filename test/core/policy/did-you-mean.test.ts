@@ -41,15 +41,12 @@ describe('didYouMean', () => {
     expect(didYouMean(word, UNITS)).toBe(meant);
   });
 
-  it.each([
-    '',
-    'dollars',
-    'Minutes',
-    'x',
-    'x'.repeat(1_000_000),
-  ])('suggests nothing when no candidate is close: %.20s', (word) => {
-    expect(didYouMean(word, UNITS)).toBeUndefined();
-  });
+  it.each(['', 'dollars', 'Minutes', 'x', 'x'.repeat(1_000_000)])(
+    'suggests nothing when no candidate is close: %.20s',
+    (word) => {
+      expect(didYouMean(word, UNITS)).toBeUndefined();
+    },
+  );
 
   it('prefers the nearer candidate, and the earlier of two that are equally near', () => {
     expect(didYouMean('rate', ['rafts', 'rates'])).toBe('rates');

@@ -21,13 +21,12 @@ describe('restrictedCalls', () => {
     ]);
   });
 
-  it.each([
-    { n: 'many' },
-    undefined,
-    UNREADABLE_ARGS,
-  ])('denies a call if the rule cannot be evaluated: %j', (args) => {
-    expect(allowsUnder(LARGE)({ ...arriving('refund'), args })).toBe(false);
-  });
+  it.each([{ n: 'many' }, undefined, UNREADABLE_ARGS])(
+    'denies a call if the rule cannot be evaluated: %j',
+    (args) => {
+      expect(allowsUnder(LARGE)({ ...arriving('refund'), args })).toBe(false);
+    },
+  );
 
   it.each([
     ['"n" in call.args', false],
@@ -95,13 +94,20 @@ describe('allowedTools', () => {
   it.each([
     ['mcp', false],
     ['mcp__files__*', true],
-  ])('matches an MCP call by its message, and no HTTP path that imitates the MCP name: %s', (glob, isAllowed) => {
-    const path: Call = { ...arriving('read'), kind: 'HTTP', toolNames: ['read', 'mcp__files__read', 'mcp'] };
-    expect([{ ...path, isNamedInBody: true }, path].map(allowsUnder({ allowedTools: [glob] }))).toEqual([
-      isAllowed,
-      false,
-    ]);
-  });
+  ])(
+    'matches an MCP call by its message, and no HTTP path that imitates the MCP name: %s',
+    (glob, isAllowed) => {
+      const path: Call = {
+        ...arriving('read'),
+        kind: 'HTTP',
+        toolNames: ['read', 'mcp__files__read', 'mcp'],
+      };
+      expect([{ ...path, isNamedInBody: true }, path].map(allowsUnder({ allowedTools: [glob] }))).toEqual([
+        isAllowed,
+        false,
+      ]);
+    },
+  );
 });
 
 describe('policy lookup before a tool is called', () => {
@@ -120,10 +126,13 @@ describe('policy lookup before a tool is called', () => {
     ['call.args.n > 1', 'Enforce', true, true],
     ['call.tool == "a"', 'Shadow', true, false],
     ['call.user == "args"', 'Enforce', false, false],
-  ])('detects whether `%s` in %s mode requires reading request bodies', (when, mode, hasToolRules, hasEnforcedToolRules) => {
-    const tools = new ToolPolicies(planOf({ mode, limits: [writtenLimit({ match: { when } })] }));
-    expect(tools).toMatchObject({ hasToolRules, hasEnforcedToolRules });
-  });
+  ])(
+    'detects whether `%s` in %s mode requires reading request bodies',
+    (when, mode, hasToolRules, hasEnforcedToolRules) => {
+      const tools = new ToolPolicies(planOf({ mode, limits: [writtenLimit({ match: { when } })] }));
+      expect(tools).toMatchObject({ hasToolRules, hasEnforcedToolRules });
+    },
+  );
 
   it('uses the shortest wait and longest retention of enforced longRunning rules', () => {
     const longRunning = [{ tools: ['build_*'] }, { tools: ['*_report'], after: '5s', resultTTL: '1m' }];
@@ -182,16 +191,16 @@ describe.each([
   });
 });
 
-it.each([
-  'docs/guides/deny-tools.md',
-  'examples/policies/mail.yaml',
-])('the policy in %s denies an external address that is hidden before an allowed address', (file) => {
-  const text = readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8');
-  const allows = allowsUnder(parse(/```yaml\n(.*?)```/s.exec(text)?.[1] ?? text).spec);
-  const sends = (to: string): boolean => allows(fromModel('send_email', { to }));
-  expect([...',; <(:\t\r\n'].filter((between) => sends(`x@other.test${between}a@example.com`))).toEqual([]);
-  expect(sends('a@example.com')).toBe(true);
-});
+it.each(['docs/guides/deny-tools.md', 'examples/policies/mail.yaml'])(
+  'the policy in %s denies an external address that is hidden before an allowed address',
+  (file) => {
+    const text = readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8');
+    const allows = allowsUnder(parse(/```yaml\n(.*?)```/s.exec(text)?.[1] ?? text).spec);
+    const sends = (to: string): boolean => allows(fromModel('send_email', { to }));
+    expect([...',; <(:\t\r\n'].filter((between) => sends(`x@other.test${between}a@example.com`))).toEqual([]);
+    expect(sends('a@example.com')).toBe(true);
+  },
+);
 
 it.each([
   ['no-env.yaml', ['cat .env', 'source ./.env.local'], ['grep -r process.env src', 'ls']],

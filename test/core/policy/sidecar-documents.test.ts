@@ -39,15 +39,15 @@ it.each([
   expect(agentToolsIn({ ...document, spec: { ...spec, governAgentTools: 'Named' } })).toBe('Named');
 });
 
-it.each([
-  'Cluster',
-  'AllClusters',
-])('the budget scope %s is stripped before the policy is sent to sidecars', (scope) => {
-  const budget = { limit: 5, period: 'Day' };
-  expect(send(withLimit({ rates: undefined, budget: { ...budget, scope } }))).toEqual(
-    send(withLimit({ rates: undefined, budget })),
-  );
-});
+it.each(['Cluster', 'AllClusters'])(
+  'the budget scope %s is stripped before the policy is sent to sidecars',
+  (scope) => {
+    const budget = { limit: 5, period: 'Day' };
+    expect(send(withLimit({ rates: undefined, budget: { ...budget, scope } }))).toEqual(
+      send(withLimit({ rates: undefined, budget })),
+    );
+  },
+);
 
 /** A sidecar that lacks the action Publish, a field that only refines a rule, and a field that is a rule. */
 const OLDER: OldestSidecar = {
@@ -83,9 +83,9 @@ it.each([
   });
 });
 
-it.each([
-  { mode: 'Shadow', planCeilingPercent: 70 },
-  { restrictedTools: ['action:Push'] },
-])('a policy with %j needs no fallback', (spec) => {
-  expect(send(withSpec(spec), OLDER)).toEqual([JSON.stringify(withSpec(spec))]);
-});
+it.each([{ mode: 'Shadow', planCeilingPercent: 70 }, { restrictedTools: ['action:Push'] }])(
+  'a policy with %j needs no fallback',
+  (spec) => {
+    expect(send(withSpec(spec), OLDER)).toEqual([JSON.stringify(withSpec(spec))]);
+  },
+);

@@ -47,12 +47,12 @@ it.each([
     expect(allows.map((each) => each(call))).toEqual([false, true]);
 });
 
-it.each([
-  'for f in a b; do rm $f; done; git push -f',
-  'git commit -m "fix f() {" && sudo git push',
-])('a limit counts %j once', (command) => {
-  expect([shell(command), shell(command)].map(allowsUnder(limitOf(1)))).toEqual([true, false]);
-});
+it.each(['for f in a b; do rm $f; done; git push -f', 'git commit -m "fix f() {" && sudo git push'])(
+  'a limit counts %j once',
+  (command) => {
+    expect([shell(command), shell(command)].map(allowsUnder(limitOf(1)))).toEqual([true, false]);
+  },
+);
 
 it('an HTTP DELETE deletes data, unless it ends an MCP session', () => {
   const calls = [

@@ -53,19 +53,12 @@ test.each([
   expect(guessed(model)).toBe(similar);
 });
 
-test.each([
-  'llama4',
-  'text-gpt-5',
-  'gp',
-  'gptx-5',
-  '',
-  '/',
-  '-',
-  '5',
-  '__proto__',
-])('finds no similar model for %j', (model) => {
-  expect(guessed(model)).toBeUndefined();
-});
+test.each(['llama4', 'text-gpt-5', 'gp', 'gptx-5', '', '/', '-', '5', '__proto__'])(
+  'finds no similar model for %j',
+  (model) => {
+    expect(guessed(model)).toBeUndefined();
+  },
+);
 
 test.each([
   ['claude-opus-5-9', undefined, /^claude-opus-5.[6-8]$/],

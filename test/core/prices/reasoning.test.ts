@@ -23,9 +23,12 @@ test.each([
   ['perplexity', 'sonar-deep-research', 0, 900 * 3 + 100 * 8],
   // models.dev has a reasoning price of 0 for this model.
   ['kilo', 'kilo-auto/frontier', 0, 1_000 * 25],
-])('%s charges the reasoning of %s at its own price, after %i input tokens', (seller, model, inputTokens, micros) => {
-  expect(costMicros(priceOf(bookOf(), model, seller) ?? FREE, { ...THOUGHT, inputTokens })).toBe(micros);
-});
+])(
+  '%s charges the reasoning of %s at its own price, after %i input tokens',
+  (seller, model, inputTokens, micros) => {
+    expect(costMicros(priceOf(bookOf(), model, seller) ?? FREE, { ...THOUGHT, inputTokens })).toBe(micros);
+  },
+);
 
 test('a response without reasoning is not charged the price of the thinking mode', () => {
   expect(costMicros(priceWith({ output_reasoning_mtok: 6 }), { ...THOUGHT, reasoningTokens: 0 })).toBe(2_000);

@@ -188,10 +188,13 @@ test.each([
   ['claude-opus-9', { input_mtok: 5 }],
   ['claude-nova-1', {}],
   ['claude-opus-9', costing(750_000)],
-])("the new model %s keeps its guessed price when the published price %j is an outlier in the model's family", (name, prices) => {
-  const { changes, dollars } = revise(fileWith({}, publishedModel(name, prices)));
-  expect([changes[0]?.kind, dollars(name)]).toEqual(['refused', undefined]);
-});
+])(
+  "the new model %s keeps its guessed price when the published price %j is an outlier in the model's family",
+  (name, prices) => {
+    const { changes, dollars } = revise(fileWith({}, publishedModel(name, prices)));
+    expect([changes[0]?.kind, dollars(name)]).toEqual(['refused', undefined]);
+  },
+);
 
 test.each<[string, unknown, string]>([
   ['is not a list', { models: {} }, 'expected a list of providers'],

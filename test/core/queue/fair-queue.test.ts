@@ -86,21 +86,24 @@ describe('a fair queue', () => {
   it.each([
     ['party', 16, 16 / 116],
     ['session', 1, 1 / 101],
-  ] as const)('gives a %s its fair share against a stream of new competitors that each make one call', (part, weight, share) => {
-    const line = new Line();
-    const steady = caller('p', { weight });
-    let names = 0;
-    const joinNew = (): void => line.join(caller('p', { [part]: `${names++}` }));
-    line.join(steady, 1_000);
-    for (let i = 0; i < 100; i++) joinNew();
-    let served = 0;
-    for (let i = 0; i < 3_000; i++) {
-      if (line.serve(1)[0] === steady) served += 1;
-      else joinNew();
-    }
-    expect(served / 3_000 / share).toBeGreaterThan(0.8);
-    expect(served / 3_000 / share).toBeLessThan(1.2);
-  });
+  ] as const)(
+    'gives a %s its fair share against a stream of new competitors that each make one call',
+    (part, weight, share) => {
+      const line = new Line();
+      const steady = caller('p', { weight });
+      let names = 0;
+      const joinNew = (): void => line.join(caller('p', { [part]: `${names++}` }));
+      line.join(steady, 1_000);
+      for (let i = 0; i < 100; i++) joinNew();
+      let served = 0;
+      for (let i = 0; i < 3_000; i++) {
+        if (line.serve(1)[0] === steady) served += 1;
+        else joinNew();
+      }
+      expect(served / 3_000 / share).toBeGreaterThan(0.8);
+      expect(served / 3_000 / share).toBeLessThan(1.2);
+    },
+  );
 
   it('estimates the cost queued ahead of a new call to within one call per party', async () => {
     const anyCaller = fc.nat({ max: 4 }).map((at) => caller(`p${at}`, { weight: 2 ** at }));

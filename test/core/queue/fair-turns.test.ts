@@ -62,18 +62,18 @@ describe('in a fair queue', () => {
     expect(line.serve()).toBe('abab');
   });
 
-  it.each([
-    true,
-    false,
-  ])('a call that is removed out of turn delays no other call (served: %s)', (wasServed) => {
-    const line = new Line();
-    line.join('a', { amount: 100 });
-    line.serve();
-    line.join('bb');
-    line.leave(line.join('a'), wasServed);
-    line.join('cc');
-    expect(line.serve()).toBe('bcbc');
-  });
+  it.each([true, false])(
+    'a call that is removed out of turn delays no other call (served: %s)',
+    (wasServed) => {
+      const line = new Line();
+      line.join('a', { amount: 100 });
+      line.serve();
+      line.join('bb');
+      line.leave(line.join('a'), wasServed);
+      line.join('cc');
+      expect(line.serve()).toBe('bcbc');
+    },
+  );
 });
 
 describe('a party that is new to a fair queue', () => {
@@ -88,12 +88,15 @@ describe('a party that is new to a fair queue', () => {
   it.each([
     [31, 'na'],
     [32, 'an'],
-  ])("is served before other parties' second calls only if there are few parties (%i other parties: order %s)", (others, order) => {
-    const line = crowded(others);
-    line.serve(1 + others);
-    line.join('n');
-    expect(line.serve()).toBe(order);
-  });
+  ])(
+    "is served before other parties' second calls only if there are few parties (%i other parties: order %s)",
+    (others, order) => {
+      const line = crowded(others);
+      line.serve(1 + others);
+      line.join('n');
+      expect(line.serve()).toBe(order);
+    },
+  );
 
   it('joins the current round when there are many parties', () => {
     const line = crowded(32);

@@ -25,24 +25,24 @@ it('an agent that repeats a failing edit between other calls is slowed within a 
   expect(median(wasted('same failing edit', 'stopped'))).toBeLessThanOrEqual(30);
 });
 
-it.each([
-  'slowed',
-  'stopped',
-] as const)('recursively spawned agents are %s within 20 calls and one dollar', (until) => {
-  const wastes = play(RUNAWAYS['agents begin agents'], until);
-  expect(
-    percentile(
-      wastes.map(({ calls }) => calls),
-      95,
-    ),
-  ).toBeLessThanOrEqual(20);
-  expect(
-    percentile(
-      wastes.map(({ dollars }) => dollars),
-      95,
-    ),
-  ).toBeLessThanOrEqual(1);
-});
+it.each(['slowed', 'stopped'] as const)(
+  'recursively spawned agents are %s within 20 calls and one dollar',
+  (until) => {
+    const wastes = play(RUNAWAYS['agents begin agents'], until);
+    expect(
+      percentile(
+        wastes.map(({ calls }) => calls),
+        95,
+      ),
+    ).toBeLessThanOrEqual(20);
+    expect(
+      percentile(
+        wastes.map(({ dollars }) => dollars),
+        95,
+      ),
+    ).toBeLessThanOrEqual(1);
+  },
+);
 
 it("a model that ignores a denied tool's retry delay is slowed within 20 calls and stopped within 40", () => {
   expect(Math.max(...wasted('ignores the wait for a tool', 'slowed'))).toBeLessThanOrEqual(20);

@@ -212,18 +212,21 @@ describe('subagent explosion detection', () => {
       false,
       'a started 8 agents in 10 minutes. With Throttle each call from new agents would wait a minute until T.',
     ],
-  ] as const)('describes the action taken (action: %s, nested: %s, enforced: %s)', (act, isNested, isEnforced, said) => {
-    const verdict = {
-      rule: 'explosion',
-      act,
-      subject: 1,
-      isFirst: true,
-      forMs: 600_000,
-      agents: 8,
-      isNested,
-    } as const;
-    expect(toSentences(verdict, { agent: 'a', wallMs: 0, isEnforced, resume: 'R' })).toBe(
-      said.replace(' T:', ' 1970-01-01T00:10:00Z:').replace(' T.', ' 1970-01-01T00:10:00Z.'),
-    );
-  });
+  ] as const)(
+    'describes the action taken (action: %s, nested: %s, enforced: %s)',
+    (act, isNested, isEnforced, said) => {
+      const verdict = {
+        rule: 'explosion',
+        act,
+        subject: 1,
+        isFirst: true,
+        forMs: 600_000,
+        agents: 8,
+        isNested,
+      } as const;
+      expect(toSentences(verdict, { agent: 'a', wallMs: 0, isEnforced, resume: 'R' })).toBe(
+        said.replace(' T:', ' 1970-01-01T00:10:00Z:').replace(' T.', ' 1970-01-01T00:10:00Z.'),
+      );
+    },
+  );
 });

@@ -87,10 +87,13 @@ describe('a loop', () => {
     ['the same failure for other items', () => ({ failure: 9, wording: 1 }), '......'],
     ['different failures', (at) => ({ failure: at, wording: at }), '......'],
     ['no failure', (at) => ({ wording: at }), '......'],
-  ])('is detected among different calls only if they fail with the same error in different wording: %s', (_, change, letters) => {
-    const calls = range(6).map((at) => turn(at, { same: at, ...change(at) }));
-    expect(acts(new RunawayRules(), calls)).toBe(letters);
-  });
+  ])(
+    'is detected among different calls only if they fail with the same error in different wording: %s',
+    (_, change, letters) => {
+      const calls = range(6).map((at) => turn(at, { same: at, ...change(at) }));
+      expect(acts(new RunawayRules(), calls)).toBe(letters);
+    },
+  );
 
   it('is detected when a repeated result appears among similar ones', () => {
     const calls = [8, 5, 9, 5, 5, 5, 5].map((same, at) => turn(at + 1, { same }));

@@ -38,14 +38,15 @@ it('a lifted stop stays lifted despite stale reads, until it is reissued', () =>
   expect(guarded.stops).toEqual([STOP]);
 });
 
-it.each([
-  60_000, 60_001,
-])('a new stop replaces the existing stop on the same target unless the new stop ends sooner (ends at %i ms)', (untilMs) => {
-  const [other, again] = [actionOf({ agent: 'other' }), { ...STOP, untilMs, reason: 'again' }];
-  const guarded = new GuardedStops([other, STOP]);
-  guarded.follow([other, STOP, again]);
-  expect(guarded.stops).toEqual([other, again]);
-});
+it.each([60_000, 60_001])(
+  'a new stop replaces the existing stop on the same target unless the new stop ends sooner (ends at %i ms)',
+  (untilMs) => {
+    const [other, again] = [actionOf({ agent: 'other' }), { ...STOP, untilMs, reason: 'again' }];
+    const guarded = new GuardedStops([other, STOP]);
+    guarded.follow([other, STOP, again]);
+    expect(guarded.stops).toEqual([other, again]);
+  },
+);
 
 it('lifting a stop does not affect other targets', () => {
   const other = actionOf({ agent: 'other' });

@@ -19,14 +19,12 @@ describe('a stored action', () => {
     expect([ACT, actionOf(ACT.target)].map(toActionData)).toStrictEqual([DATA, bare]);
   });
 
-  it.each([
-    { by: undefined },
-    { reason: 1 },
-    { at: 'now' },
-    { at: 0 },
-  ])('is ignored if it has %o', (change) => {
-    expect(parseAction({ ...DATA, ...change })).toBeUndefined();
-  });
+  it.each([{ by: undefined }, { reason: 1 }, { at: 'now' }, { at: 0 }])(
+    'is ignored if it has %o',
+    (change) => {
+      expect(parseAction({ ...DATA, ...change })).toBeUndefined();
+    },
+  );
 
   it.each(['', 'team=a', 'label:team', 'label:team=a,'])('is ignored if it has the key "%s"', (key) => {
     expect(parseAction({ ...DATA, target: { key } })).toBeUndefined();

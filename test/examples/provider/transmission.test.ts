@@ -94,36 +94,34 @@ describe('encodings', () => {
     zstd: (bytes: Buffer) => zstdDecompressSync(bytes, { finishFlush: constants.ZSTD_e_flush }),
   };
 
-  test.each([
-    'gzip',
-    'br',
-    'zstd',
-  ] as const)('a non-streamed %s body decodes unchanged and has its encoded length', async (encoding) => {
-    const { bytes, text } = await send(PLAIN, { encoding }).ended;
-    const [head, body] = split(text);
-    expect(header(head, 'content-encoding')).toBe(encoding);
-    expect(header(head, 'content-length')).toBe(String(body.length));
-    const decoded = DECODERS[encoding](bytes.subarray(head.length)).toString();
-    expect(JSON.parse(decoded)).toMatchObject({
-      object: 'chat.completion',
-      usage: { prompt_tokens: INPUT_TOKENS },
-    });
-  });
+  test.each(['gzip', 'br', 'zstd'] as const)(
+    'a non-streamed %s body decodes unchanged and has its encoded length',
+    async (encoding) => {
+      const { bytes, text } = await send(PLAIN, { encoding }).ended;
+      const [head, body] = split(text);
+      expect(header(head, 'content-encoding')).toBe(encoding);
+      expect(header(head, 'content-length')).toBe(String(body.length));
+      const decoded = DECODERS[encoding](bytes.subarray(head.length)).toString();
+      expect(JSON.parse(decoded)).toMatchObject({
+        object: 'chat.completion',
+        usage: { prompt_tokens: INPUT_TOKENS },
+      });
+    },
+  );
 
-  test.each([
-    'gzip',
-    'br',
-    'zstd',
-  ] as const)('each event of a %s stream can be decoded when it arrives', async (encoding) => {
-    const whole = readChunks((await send(STREAM, { encoding }).ended).bytes).chunks;
-    expect(DECODERS[encoding](Buffer.concat(whole)).toString()).toMatch(/data: \[DONE\]\n\n$/);
-    const { chunks } = readChunks((await send(STREAM, { encoding, fault: 'abort:3' }).ended).bytes);
-    expect(chunks.map((_, index) => countEvents(decodeUpTo(chunks, index)))).toEqual([1, 2, 3]);
+  test.each(['gzip', 'br', 'zstd'] as const)(
+    'each event of a %s stream can be decoded when it arrives',
+    async (encoding) => {
+      const whole = readChunks((await send(STREAM, { encoding }).ended).bytes).chunks;
+      expect(DECODERS[encoding](Buffer.concat(whole)).toString()).toMatch(/data: \[DONE\]\n\n$/);
+      const { chunks } = readChunks((await send(STREAM, { encoding, fault: 'abort:3' }).ended).bytes);
+      expect(chunks.map((_, index) => countEvents(decodeUpTo(chunks, index)))).toEqual([1, 2, 3]);
 
-    function decodeUpTo(all: readonly Buffer[], index: number): string {
-      return DECODERS[encoding](Buffer.concat(all.slice(0, index + 1))).toString();
-    }
-  });
+      function decodeUpTo(all: readonly Buffer[], index: number): string {
+        return DECODERS[encoding](Buffer.concat(all.slice(0, index + 1))).toString();
+      }
+    },
+  );
 });
 
 describe('headers and trailers', () => {
@@ -221,37 +219,37 @@ describe('connection faults', () => {
     expect(text).toMatch(/data: \[DONE\]\n\n\r\n$/);
   });
 
-  test.each([
-    0, 1,
-  ])('abort:%s ends a non-streamed response after its headers or half of its body', async (halves) => {
-    const [head, body] = split((await send(PLAIN, { fault: `abort:${halves}` }).ended).text);
-    const announced = Number(header(head, 'content-length'));
-    expect(body).toHaveLength(Math.ceil((announced * halves) / 2));
-    expect(announced).toBeGreaterThan(0);
-  });
+  test.each([0, 1])(
+    'abort:%s ends a non-streamed response after its headers or half of its body',
+    async (halves) => {
+      const [head, body] = split((await send(PLAIN, { fault: `abort:${halves}` }).ended).text);
+      const announced = Number(header(head, 'content-length'));
+      expect(body).toHaveLength(Math.ceil((announced * halves) / 2));
+      expect(announced).toBeGreaterThan(0);
+    },
+  );
 
-  test.each([
-    'stall',
-    'stall:0',
-    'stall:5',
-  ])('%s keeps the call open and sends nothing until the client disconnects', async (fault) => {
-    const exchange = send(STREAM, { fault });
-    const [, count] = fault.split(':');
-    await arrived(1);
-    if (count !== undefined) await exchange.received('200 OK');
-    if (count === '5') await exchange.received(' steam');
-    expect(fixture.provider.meter.report().openCalls).toBe(1);
-    // Close the connection, so that the test sees everything that was sent.
-    await fixture.provider.close();
-    const { bytes } = await exchange.ended;
-    expect(bytes.length === 0).toBe(count === undefined);
-    expect(countEvents(bytes.toString())).toBe(Number(count ?? 0));
-    const { completed } = await until(
-      () => fixture.provider.meter.total(),
-      ({ cut }) => cut === 1,
-    );
-    expect(completed).toBe(0);
-  });
+  test.each(['stall', 'stall:0', 'stall:5'])(
+    '%s keeps the call open and sends nothing until the client disconnects',
+    async (fault) => {
+      const exchange = send(STREAM, { fault });
+      const [, count] = fault.split(':');
+      await arrived(1);
+      if (count !== undefined) await exchange.received('200 OK');
+      if (count === '5') await exchange.received(' steam');
+      expect(fixture.provider.meter.report().openCalls).toBe(1);
+      // Close the connection, so that the test sees everything that was sent.
+      await fixture.provider.close();
+      const { bytes } = await exchange.ended;
+      expect(bytes.length === 0).toBe(count === undefined);
+      expect(countEvents(bytes.toString())).toBe(Number(count ?? 0));
+      const { completed } = await until(
+        () => fixture.provider.meter.total(),
+        ({ cut }) => cut === 1,
+      );
+      expect(completed).toBe(0);
+    },
+  );
 });
 
 describe('broken events', () => {

@@ -111,7 +111,12 @@ it('compacts older days before dropping the hourly detail of the last two days',
 
 it("bounds the row count however many distinct names are recorded, and preserves each namespace's total", async () => {
   const history = open(undefined, 50);
-  const sums = (await fc.sample(anySum, { numRuns: 2_000, seed: 1 })).map((sum) => ({ ...sum, model: 'm', upstream: 'u', labels: '' }));
+  const sums = (await fc.sample(anySum, { numRuns: 2_000, seed: 1 })).map((sum) => ({
+    ...sum,
+    model: 'm',
+    upstream: 'u',
+    labels: '',
+  }));
   for (let at = 0; at < sums.length; at += 200) await history.add(sums.slice(at, at + 200));
   const query = { ...EVER, by: ['namespace'] } as const;
   expect((await history.query(ALL)).length).toBeLessThanOrEqual(50);
@@ -161,16 +166,19 @@ it.each([
     (file: string) =>
       run(file, 'CREATE TABLE t (a); PRAGMA application_id = 0x466c7968; PRAGMA user_version = 7'),
   ],
-])('leaves an unusable file untouched, and creates a new file after the user removes it: file %s', async (words, write) => {
-  const file = newFile();
-  write(file);
-  const [history, bytes] = [open(file), readFileSync(file)];
-  await expect(history.add([sumOf()])).rejects.toThrow(`${file} ${words}`);
-  expect(readFileSync(file)).toEqual(bytes);
-  rmSync(file);
-  await history.add([sumOf()]);
-  expect(await history.query(ALL)).toEqual([sumOf()]);
-});
+])(
+  'leaves an unusable file untouched, and creates a new file after the user removes it: file %s',
+  async (words, write) => {
+    const file = newFile();
+    write(file);
+    const [history, bytes] = [open(file), readFileSync(file)];
+    await expect(history.add([sumOf()])).rejects.toThrow(`${file} ${words}`);
+    expect(readFileSync(file)).toEqual(bytes);
+    rmSync(file);
+    await history.add([sumOf()]);
+    expect(await history.query(ALL)).toEqual([sumOf()]);
+  },
+);
 
 it('stops writing to an open file that a later version has migrated', async () => {
   const file = newFile();

@@ -400,41 +400,44 @@ const KEEPERS = {
   },
 };
 
-it.each(
-  Object.entries(KEEPERS),
-)('each notice is sent once and in order when several processes share %s', async (_, keep) => {
-  const { add, pass, state, slack, causes, clock } = await createWorld();
-  const open = keep(clock);
-  for (let count = 0; count < 3; count += 1) add({}, { sent: open() });
-  slack.failures.push([500]);
-  state.stops = [stopOf('coder')];
-  await pass(3);
-  add({}, { sent: open() });
-  await pass(1);
-  state.stops = [];
-  await pass(3);
-  expect(causes()).toEqual(['Stopped by ben: agent coder.', 'The stop on agent coder has ended.']);
-});
+it.each(Object.entries(KEEPERS))(
+  'each notice is sent once and in order when several processes share %s',
+  async (_, keep) => {
+    const { add, pass, state, slack, causes, clock } = await createWorld();
+    const open = keep(clock);
+    for (let count = 0; count < 3; count += 1) add({}, { sent: open() });
+    slack.failures.push([500]);
+    state.stops = [stopOf('coder')];
+    await pass(3);
+    add({}, { sent: open() });
+    await pass(1);
+    state.stops = [];
+    await pass(3);
+    expect(causes()).toEqual(['Stopped by ben: agent coder.', 'The stop on agent coder has ended.']);
+  },
+);
 
-it.each(
-  Object.entries(KEEPERS),
-)("a dead process's claim on a notice expires (store: %s)", async (_, keep) => {
-  const { clock } = await createWorld();
-  const open = keep(clock);
-  const claims = [await open().claim('a'), await open().claim('a')];
-  clock.advance(100 * CLAIM_MS);
-  expect([...claims, await open().claim('a')]).toEqual(['claimed', 'busy', 'claimed']);
-});
+it.each(Object.entries(KEEPERS))(
+  "a dead process's claim on a notice expires (store: %s)",
+  async (_, keep) => {
+    const { clock } = await createWorld();
+    const open = keep(clock);
+    const claims = [await open().claim('a'), await open().claim('a')];
+    clock.advance(100 * CLAIM_MS);
+    expect([...claims, await open().claim('a')]).toEqual(['claimed', 'busy', 'claimed']);
+  },
+);
 
-it.each(
-  Object.entries(KEEPERS),
-)('a claim on a notice expires if the clock is set back (store: %s)', async (_, keep) => {
-  const { clock } = await createWorld();
-  const open = keep(clock);
-  await open().claim('a');
-  clock.setWall(clock.wallMs() - DAY_MS);
-  expect(await open().claim('a')).toBe('claimed');
-});
+it.each(Object.entries(KEEPERS))(
+  'a claim on a notice expires if the clock is set back (store: %s)',
+  async (_, keep) => {
+    const { clock } = await createWorld();
+    const open = keep(clock);
+    await open().claim('a');
+    clock.setWall(clock.wallMs() - DAY_MS);
+    expect(await open().claim('a')).toBe('claimed');
+  },
+);
 
 it("resends active alerts every minute, and does not resolve a budget's alert when the budget moves to another process", async () => {
   const { add, pass, state, spend } = await createWorld();

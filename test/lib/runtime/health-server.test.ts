@@ -121,18 +121,14 @@ describe('the health port', () => {
     );
   });
 
-  it.each([
-    '/',
-    '/metrics/',
-    '/v1/limits',
-    '/openai/v1/chat/completions',
-    '/healthz/../admin',
-    '//metrics',
-  ])('returns 404 for %s', async (path) => {
-    const answer = await get(path);
-    expect(answer.status).toBe(404);
-    expect(await answer.text()).toContain('/healthz, /readyz, /metrics');
-  });
+  it.each(['/', '/metrics/', '/v1/limits', '/openai/v1/chat/completions', '/healthz/../admin', '//metrics'])(
+    'returns 404 for %s',
+    async (path) => {
+      const answer = await get(path);
+      expect(answer.status).toBe(404);
+      expect(await answer.text()).toContain('/healthz, /readyz, /metrics');
+    },
+  );
 
   it.each(['POST', 'PUT', 'DELETE', 'OPTIONS', 'PATCH'])('rejects %s', async (method) => {
     const answer = await get('/metrics', { method });

@@ -189,15 +189,12 @@ describe('an error in the log', () => {
     expect(JSON.stringify(describeError(error))).not.toContain('my secret');
   });
 
-  it.each([
-    'my prompt',
-    7,
-    undefined,
-    null,
-    { prompt: 'my prompt' },
-  ])('shows only the type of a thrown value that is not an Error', (thrown) => {
-    expect(describeError(thrown)).toEqual({ name: typeof thrown });
-  });
+  it.each(['my prompt', 7, undefined, null, { prompt: 'my prompt' }])(
+    'shows only the type of a thrown value that is not an Error',
+    (thrown) => {
+      expect(describeError(thrown)).toEqual({ name: typeof thrown });
+    },
+  );
 
   it('is serialized even if its cause is circular', () => {
     const error = new Error('x');

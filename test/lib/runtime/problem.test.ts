@@ -39,16 +39,13 @@ describe('a Problem', () => {
     expect(toProblem(problem)).toBe(problem);
   });
 
-  it.each([
-    cause,
-    'a string',
-    undefined,
-    null,
-    { message: 'sk-secret' },
-  ])('hides the details of other thrown values', (thrown) => {
-    const problem = toProblem(thrown);
-    expect(problem.code).toBe('INTERNAL');
-    expect(JSON.stringify(problem)).not.toContain('secret');
-    if (thrown !== undefined) expect(problem.cause).toBe(thrown);
-  });
+  it.each([cause, 'a string', undefined, null, { message: 'sk-secret' }])(
+    'hides the details of other thrown values',
+    (thrown) => {
+      const problem = toProblem(thrown);
+      expect(problem.code).toBe('INTERNAL');
+      expect(JSON.stringify(problem)).not.toContain('secret');
+      if (thrown !== undefined) expect(problem.cause).toBe(thrown);
+    },
+  );
 });

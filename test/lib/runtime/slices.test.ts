@@ -7,7 +7,7 @@ const OPEN = { isOpen: true };
 /** A job in which each step takes longer than a time slice. */
 function* slow(name: string, steps: number, log: string[]): Steps<string> {
   for (let step = 0; step < steps; step += 1) {
-    for (const endMs = performance.now() + 1.1; performance.now() < endMs; );
+    for (const endMs = performance.now() + 1.1; performance.now() < endMs;);
     log.push(name);
     yield;
   }

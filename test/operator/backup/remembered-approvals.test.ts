@@ -52,21 +52,21 @@ beforeEach(async () => {
   await decide('once', true);
 });
 
-it.each([
-  'a file',
-  'a snapshot',
-])('a restore of %s keeps remembered approvals, and no other', async (kind) => {
-  const text = await save();
-  if (kind === 'a file') store = createMemoryStore(clock);
-  await restoreFrom(kind === 'a file' ? parseBackup(text, 'file') : { takenMs: now() });
-  const books = await new EtcdApprovalStore(store).all();
-  expect(books.get('team')?.map(({ id }) => id)).toEqual(['always', 'session']);
-  expect([await ask('always', { session: 'two' }), await ask('session'), await ask('once')]).toEqual([
-    'yes',
-    'yes',
-    'open',
-  ]);
-});
+it.each(['a file', 'a snapshot'])(
+  'a restore of %s keeps remembered approvals, and no other',
+  async (kind) => {
+    const text = await save();
+    if (kind === 'a file') store = createMemoryStore(clock);
+    await restoreFrom(kind === 'a file' ? parseBackup(text, 'file') : { takenMs: now() });
+    const books = await new EtcdApprovalStore(store).all();
+    expect(books.get('team')?.map(({ id }) => id)).toEqual(['always', 'session']);
+    expect([await ask('always', { session: 'two' }), await ask('session'), await ask('once')]).toEqual([
+      'yes',
+      'yes',
+      'open',
+    ]);
+  },
+);
 
 it('a restored approval allows only what is remembered, because its own call may have run since the backup', async () => {
   await restoreFrom(parseBackup(await save(), 'file'));

@@ -152,30 +152,33 @@ describe('a restore', () => {
   it.each([
     ['the same period', HOUR_MS, { all: 375, 'each ann': 52, 'each bob': 100, 'each eve': 130 }],
     ['the next period', DAY_MS, { all: 375, 'each ann': 38, 'each bob': 38, 'each eve': 60 }],
-  ])('charges the stated amount and any shares that sidecars may have leased, when the restore runs in %s', async (_, laterMs, expected) => {
-    const claim = await put(lost, claimKey(SHARD), '');
-    const records = Object.entries({ ann: 20, bob: 95, eve: 130 }).map(
-      ([user, used]): UsageRecord => ({
-        ruleId: 'RateLimitPolicy/default/test/each/Requests/user/Day',
-        kind: 'key',
-        payer: '',
-        key: ['trusted', user, user],
-        used,
-        wallMs: clock.wallMs(),
-        mostAllowed: 100,
-        periodEndMs: START_MS + DAY_MS,
-      }),
-    );
-    const epoch = claim.kind === 'written' ? claim.revision : 0;
-    await new UsageTable(lost, new Ownership(SHARD, epoch)).save({ forgotten: [], records });
-    const backup = await save();
-    clock.skip(laterMs);
-    await restoreFrom(backup);
-    const saved = await readSavedUsage(store, SHARD);
-    const used = saved.map(({ ruleId, key, used }) => [`${ruleId.split('/')[3]} ${key[1]}`.trim(), used]);
-    expect(Object.fromEntries(used)).toEqual(expected);
-    expect(saved.map(({ periodEndMs }) => periodEndMs > clock.wallMs())).not.toContain(false);
-  });
+  ])(
+    'charges the stated amount and any shares that sidecars may have leased, when the restore runs in %s',
+    async (_, laterMs, expected) => {
+      const claim = await put(lost, claimKey(SHARD), '');
+      const records = Object.entries({ ann: 20, bob: 95, eve: 130 }).map(
+        ([user, used]): UsageRecord => ({
+          ruleId: 'RateLimitPolicy/default/test/each/Requests/user/Day',
+          kind: 'key',
+          payer: '',
+          key: ['trusted', user, user],
+          used,
+          wallMs: clock.wallMs(),
+          mostAllowed: 100,
+          periodEndMs: START_MS + DAY_MS,
+        }),
+      );
+      const epoch = claim.kind === 'written' ? claim.revision : 0;
+      await new UsageTable(lost, new Ownership(SHARD, epoch)).save({ forgotten: [], records });
+      const backup = await save();
+      clock.skip(laterMs);
+      await restoreFrom(backup);
+      const saved = await readSavedUsage(store, SHARD);
+      const used = saved.map(({ ruleId, key, used }) => [`${ruleId.split('/')[3]} ${key[1]}`.trim(), used]);
+      expect(Object.fromEntries(used)).toEqual(expected);
+      expect(saved.map(({ periodEndMs }) => periodEndMs > clock.wallMs())).not.toContain(false);
+    },
+  );
 
   const chunk = { holder: 'h', periodEndMs: START_MS + DAY_MS, leasedTotal: 50, returned: 0, most: 50 };
   it.each([

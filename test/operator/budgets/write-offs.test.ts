@@ -99,10 +99,13 @@ it.each([
   ['USD/user', "o'neil", 1, "add team/money/day --user 'o'\\''neil' 0.000001"],
   ['ComputeSeconds/agent', 'coder', 2_999, 'add team/money/day --agent coder 2'],
   ['ComputeSeconds/agent', 'coder', 999, undefined],
-])('builds the refund command for a lost %s share (key %s, %i base units): %s', (unitAndPer, value, units, words) => {
-  const { writeOffs } = record([lostShare(unitAndPer, value, { units })]);
-  expect(writeOffs.map((each) => toGiveBackWords(each)?.replace(/ --id back-\w+$/, ''))).toEqual([words]);
-});
+])(
+  'builds the refund command for a lost %s share (key %s, %i base units): %s',
+  (unitAndPer, value, units, words) => {
+    const { writeOffs } = record([lostShare(unitAndPer, value, { units })]);
+    expect(writeOffs.map((each) => toGiveBackWords(each)?.replace(/ --id back-\w+$/, ''))).toEqual([words]);
+  },
+);
 
 it('the history offers no refund command once the period has ended', () => {
   const { writeOffs } = record([lostShare('USD/agent', 'coder')]);

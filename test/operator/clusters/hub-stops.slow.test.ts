@@ -187,22 +187,22 @@ it('a stop survives a restart of the cluster while the hub is down, and can be l
   expect(await authorsAt(alone)).toEqual([]);
 });
 
-it.each([
-  'restored',
-  'emptied',
-])('a hub that was %s lifts and shortens nothing, until a resume there', async (loss) => {
-  const [hub, eu] = [await start('hub'), await start('eu')];
-  for (const action of [STOP, RESUME, { ...STOP, untilMs: clock.wallMs() + 15_000 }])
-    await hub.admin.stop(action);
-  const restoreHub = await backUp(hub);
-  await hub.admin.stop(STOP);
-  await hub.close();
-  const next = await start('hub', loss === 'restored' ? await restoreHub() : {});
-  await advance(15_000);
-  expect(await eu.admin.stops()).toMatchObject([{ untilMs: Number.POSITIVE_INFINITY }]);
-  expect(await next.admin.stop({ ...RESUME, atMs: clock.wallMs() })).toEqual(CONFIRMED);
-  expect(await authorsAt(eu)).toEqual([]);
-});
+it.each(['restored', 'emptied'])(
+  'a hub that was %s lifts and shortens nothing, until a resume there',
+  async (loss) => {
+    const [hub, eu] = [await start('hub'), await start('eu')];
+    for (const action of [STOP, RESUME, { ...STOP, untilMs: clock.wallMs() + 15_000 }])
+      await hub.admin.stop(action);
+    const restoreHub = await backUp(hub);
+    await hub.admin.stop(STOP);
+    await hub.close();
+    const next = await start('hub', loss === 'restored' ? await restoreHub() : {});
+    await advance(15_000);
+    expect(await eu.admin.stops()).toMatchObject([{ untilMs: Number.POSITIVE_INFINITY }]);
+    expect(await next.admin.stop({ ...RESUME, atMs: clock.wallMs() })).toEqual(CONFIRMED);
+    expect(await authorsAt(eu)).toEqual([]);
+  },
+);
 
 it('a cluster that is restored while the hub is down recovers the stop from a sidecar', async () => {
   const [hub, eu] = [await start('hub'), await start('eu')];

@@ -153,26 +153,27 @@ describe('under message loss, duplication and failures', () => {
     );
   });
 
-  it.each(
-    seeds.slice(0, 1),
-  )('the spend counters never decrease, and add up to the spend (seed %i)', async (seed) => {
-    const world = new World(seed);
-    const seen = new Map<string, number>();
-    const scrape = async (): Promise<void> => {
-      const open = await world.sound.read(OPEN_PREFIX);
-      const counters = await readCounters(open, (await new JournalReader().read(open)).entries);
-      for (const { namespace, names, sinceMs, value } of counters.filter(
-        ({ metric }) => metric === 'spend',
-      )) {
-        const series = `${namespace} ${names} ${sinceMs}`;
-        expect(value).toBeGreaterThanOrEqual(seen.get(series) ?? 0);
-        seen.set(series, value);
-      }
-    };
-    for (let step = 0; step < STEPS; step++) await world.step().then(scrape);
-    await world.heal().then(scrape);
-    expect([...seen.values()].reduce((a, b) => a + b)).toBe(grouped(world.used, [])[0]?.spendMicros);
-  });
+  it.each(seeds.slice(0, 1))(
+    'the spend counters never decrease, and add up to the spend (seed %i)',
+    async (seed) => {
+      const world = new World(seed);
+      const seen = new Map<string, number>();
+      const scrape = async (): Promise<void> => {
+        const open = await world.sound.read(OPEN_PREFIX);
+        const counters = await readCounters(open, (await new JournalReader().read(open)).entries);
+        for (const { namespace, names, sinceMs, value } of counters.filter(
+          ({ metric }) => metric === 'spend',
+        )) {
+          const series = `${namespace} ${names} ${sinceMs}`;
+          expect(value).toBeGreaterThanOrEqual(seen.get(series) ?? 0);
+          seen.set(series, value);
+        }
+      };
+      for (let step = 0; step < STEPS; step++) await world.step().then(scrape);
+      await world.heal().then(scrape);
+      expect([...seen.values()].reduce((a, b) => a + b)).toBe(grouped(world.used, [])[0]?.spendMicros);
+    },
+  );
 
   it.each(seeds)("each agent's total is preserved, however small the size limit (seed %i)", async (seed) => {
     const world = new World(seed, SMALL);

@@ -70,22 +70,23 @@ function byDefault(container: Partial<Container>): Pod {
   return { ...podOf('', container), metadata: { name: 'coder' } };
 }
 
-it.each(
-  CLIENTS.flatMap(({ commands }) => commands.slice(0, 1)),
-)("by default, %s is captured, and keeps its image's options, module path and CAs", (command) => {
-  const { agent, first, sidecar } = inject(byDefault({ command: [command] }));
-  expect(agent?.env).toMatchObject({
-    HTTPS_PROXY: 'http://127.0.0.1:15583',
-    NO_PROXY: expect.stringContaining('$(KUBERNETES_SERVICE_HOST)'),
-    SSL_CERT_DIR: `${POD_HOOK_FOLDER}/certs:/etc/ssl/certs:/etc/pki/tls/certs`,
-  });
-  expect(Object.keys(agent?.env ?? {}).join()).not.toMatch(
-    /_OPTIONS|PYTHONPATH|SSL_CERT_FILE|NODE_EXTRA_CA_CERTS|(?:REQUESTS|CURL|AWS)_CA_BUNDLE/,
-  );
-  expect(agent?.container.volumeMounts).toEqual([MOUNT]);
-  expect(sidecar?.env).toMatchObject({ FLYBALL_POD_CAPTURE: 'auto' });
-  expect(first).toEqual(inject(podOf('off')).first);
-});
+it.each(CLIENTS.flatMap(({ commands }) => commands.slice(0, 1)))(
+  "by default, %s is captured, and keeps its image's options, module path and CAs",
+  (command) => {
+    const { agent, first, sidecar } = inject(byDefault({ command: [command] }));
+    expect(agent?.env).toMatchObject({
+      HTTPS_PROXY: 'http://127.0.0.1:15583',
+      NO_PROXY: expect.stringContaining('$(KUBERNETES_SERVICE_HOST)'),
+      SSL_CERT_DIR: `${POD_HOOK_FOLDER}/certs:/etc/ssl/certs:/etc/pki/tls/certs`,
+    });
+    expect(Object.keys(agent?.env ?? {}).join()).not.toMatch(
+      /_OPTIONS|PYTHONPATH|SSL_CERT_FILE|NODE_EXTRA_CA_CERTS|(?:REQUESTS|CURL|AWS)_CA_BUNDLE/,
+    );
+    expect(agent?.container.volumeMounts).toEqual([MOUNT]);
+    expect(sidecar?.env).toMatchObject({ FLYBALL_POD_CAPTURE: 'auto' });
+    expect(first).toEqual(inject(podOf('off')).first);
+  },
+);
 
 it("by default, git gets the sidecar's CA only if it may call a captured tool server", () => {
   const gitCaWith = (upstreams: string, env: EnvVariable[] = []) =>
@@ -134,14 +135,17 @@ it.each<[string, Partial<Container>]>([
     'defined twice',
     { env: [fromOwn('NODE_OPTIONS'), fromOwn('PYTHONPATH'), { name: 'PYTHONPATH', value: '$(PYTHONPATH)' }] },
   ],
-])('preserves user-set variables that are %s, even if the container is copied into a new pod', (_, container) => {
-  const { agent } = inject(podOf('hooks', container));
-  for (const each of [agent, inject(podOf('hooks', agent?.container)).agent]) {
-    expect(each?.env.NODE_OPTIONS?.split(' ').sort()).toEqual([HOOKS.NODE_OPTIONS, '--title=own']);
-    expect(each?.env.PYTHONPATH).toBe(`${POD_HOOK_FOLDER}:/app`);
-    expect(each?.container.volumeMounts).toEqual([MOUNT]);
-  }
-});
+])(
+  'preserves user-set variables that are %s, even if the container is copied into a new pod',
+  (_, container) => {
+    const { agent } = inject(podOf('hooks', container));
+    for (const each of [agent, inject(podOf('hooks', agent?.container)).agent]) {
+      expect(each?.env.NODE_OPTIONS?.split(' ').sort()).toEqual([HOOKS.NODE_OPTIONS, '--title=own']);
+      expect(each?.env.PYTHONPATH).toBe(`${POD_HOOK_FOLDER}:/app`);
+      expect(each?.container.volumeMounts).toEqual([MOUNT]);
+    }
+  },
+);
 
 it('Node starts and loads the hook when envFrom provides no NODE_OPTIONS', () => {
   const { agent } = inject(podOf('hooks', { envFrom: [{ secretRef: { name: 'keys' } }] }));
@@ -179,18 +183,20 @@ it('in mode `all` with the forward proxy, HTTPS goes to the capture port and HTT
   });
 });
 
-it.each([
-  CA_IN_IMAGE,
-  { name: 'ALL_PROXY', value: 'socks5://proxy.corp' },
-])('in mode `all`, a container gets only the hooks if its $name would be overridden, and the status reports this', (variable) => {
-  const { agent, annotations } = inject(podOf('all', { env: [CORPORATE, variable] }));
-  expect(agent?.env).toMatchObject({
-    ...HOOKS,
-    HTTPS_PROXY: CORPORATE.value,
-    [variable.name]: variable.value,
-  });
-  expect(annotations?.[UNGOVERNED]).toMatch(new RegExp(`only calls from Node and Python.*${variable.name}`));
-});
+it.each([CA_IN_IMAGE, { name: 'ALL_PROXY', value: 'socks5://proxy.corp' }])(
+  'in mode `all`, a container gets only the hooks if its $name would be overridden, and the status reports this',
+  (variable) => {
+    const { agent, annotations } = inject(podOf('all', { env: [CORPORATE, variable] }));
+    expect(agent?.env).toMatchObject({
+      ...HOOKS,
+      HTTPS_PROXY: CORPORATE.value,
+      [variable.name]: variable.value,
+    });
+    expect(annotations?.[UNGOVERNED]).toMatch(
+      new RegExp(`only calls from Node and Python.*${variable.name}`),
+    );
+  },
+);
 
 it('the private CA annotation is used in place of a CA file inside the image', () => {
   const { agent, warnings } = inject(

@@ -40,17 +40,17 @@ describe('injects the sidecar into workloads idempotently', () => {
   });
 });
 
-it.each([
-  '',
-  '/run/$(FLYBALL_RUN)',
-])('keeps the settings of a container that already points at the sidecar: %j', (run) => {
-  const env = [{ name: 'OPENAI_BASE_URL', value: `http://127.0.0.1:15580${run}/@writer/openai/v1` }];
-  const pod: Pod = { metadata: { name: 'coder' }, spec: { containers: [{ name: 'agent', env }] } };
-  const injection = injectSidecar(pod, PLACE, SETTINGS);
-  expect(injection).toMatchObject({ kind: 'injected', warnings: [] });
-  const after = patched(pod, injection.kind === 'injected' ? injection.patch : []);
-  expect(after.spec.containers[0]?.env).toContainEqual(env[0]);
-});
+it.each(['', '/run/$(FLYBALL_RUN)'])(
+  'keeps the settings of a container that already points at the sidecar: %j',
+  (run) => {
+    const env = [{ name: 'OPENAI_BASE_URL', value: `http://127.0.0.1:15580${run}/@writer/openai/v1` }];
+    const pod: Pod = { metadata: { name: 'coder' }, spec: { containers: [{ name: 'agent', env }] } };
+    const injection = injectSidecar(pod, PLACE, SETTINGS);
+    expect(injection).toMatchObject({ kind: 'injected', warnings: [] });
+    const after = patched(pod, injection.kind === 'injected' ? injection.patch : []);
+    expect(after.spec.containers[0]?.env).toContainEqual(env[0]);
+  },
+);
 
 it.each([
   [['codex', 'exec', 'hi'], 1],
@@ -105,21 +105,24 @@ it.each<[installation: string | undefined, annotation: string | undefined, reque
   [undefined, '0.5', '50m', '500m'],
   ['1', '500m', '50m', '500m'],
   ['1', '20m', '20m', '20m'],
-])('with an installation CPU limit of %s and a pod annotation of %s, the sidecar gets request %s and limit %s', (...row) => {
-  const [cpuLimit, annotation, request, limit] = row;
-  const annotations = annotation === undefined ? {} : { 'flyball.dev/sidecar-cpu-limit': annotation };
-  const pod: Pod = { metadata: { annotations }, spec: { containers: [{ name: 'agent' }] } };
-  const injection = injectSidecar(pod, PLACE, { ...SETTINGS, cpuLimit });
-  const after = patched(pod, injection.kind === 'injected' ? injection.patch : []);
-  expect(after.spec.initContainers).toEqual([
-    expect.objectContaining({
-      resources: {
-        requests: { cpu: request, memory: '128Mi' },
-        limits: { ...(limit !== undefined && { cpu: limit }), memory: '512Mi' },
-      },
-    }),
-  ]);
-});
+])(
+  'with an installation CPU limit of %s and a pod annotation of %s, the sidecar gets request %s and limit %s',
+  (...row) => {
+    const [cpuLimit, annotation, request, limit] = row;
+    const annotations = annotation === undefined ? {} : { 'flyball.dev/sidecar-cpu-limit': annotation };
+    const pod: Pod = { metadata: { annotations }, spec: { containers: [{ name: 'agent' }] } };
+    const injection = injectSidecar(pod, PLACE, { ...SETTINGS, cpuLimit });
+    const after = patched(pod, injection.kind === 'injected' ? injection.patch : []);
+    expect(after.spec.initContainers).toEqual([
+      expect.objectContaining({
+        resources: {
+          requests: { cpu: request, memory: '128Mi' },
+          limits: { ...(limit !== undefined && { cpu: limit }), memory: '512Mi' },
+        },
+      }),
+    ]);
+  },
+);
 
 type Asked = {
   readonly label?: string;

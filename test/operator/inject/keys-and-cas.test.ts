@@ -62,9 +62,12 @@ it.each<[Record<string, string>, Fields, string | undefined]>([
   [{ 'flyball.dev/forward-proxy': 'true' }, env(DEEPSEEK), undefined],
   [{}, env({ ...DEEPSEEK, OPENAI_BASE_URL: 'https://api.deepseek.com/v1' }), undefined],
   [{}, env({ ...DEEPSEEK, DEEPSEEK_API_BASE: '$(FLYBALL_URL)/deepseek' }), undefined],
-])("with annotations %j, the policy's status for a container with %j names the bypass: %s", (annotations, fields, words) => {
-  expect(inject(annotations, [fields]).ungoverned).toEqual(words && expect.stringContaining(words));
-});
+])(
+  "with annotations %j, the policy's status for a container with %j names the bypass: %s",
+  (annotations, fields, words) => {
+    expect(inject(annotations, [fields]).ungoverned).toEqual(words && expect.stringContaining(words));
+  },
+);
 
 it('tells the sidecar which catalog keys a container has, but not their values', () => {
   const { told } = inject({}, [env(DEEPSEEK), env(DEEPSEEK)]);
@@ -127,13 +130,16 @@ describe('a provider API key', () => {
       { envFrom: [{ prefix: 'MY_', secretRef: { name: 'llm' } }] },
       { MY_OPENAI_API_KEY: KEY_PLACEHOLDER, MY_token: KEY_PLACEHOLDER, MY_OTHER: 'kept' },
     ],
-  ])('from the annotation %s is replaced with a placeholder in a container with %j', (annotation, container, expected) => {
-    const { agents, warnings } = inject(keys(annotation), [container]);
-    const others = Object.entries(agents[0] ?? {}).filter(
-      ([name]) => !/^FLYBALL_|_BASE|^no_proxy$/i.test(name),
-    );
-    expect([Object.fromEntries(others), warnings]).toEqual([expected, []]);
-  });
+  ])(
+    'from the annotation %s is replaced with a placeholder in a container with %j',
+    (annotation, container, expected) => {
+      const { agents, warnings } = inject(keys(annotation), [container]);
+      const others = Object.entries(agents[0] ?? {}).filter(
+        ([name]) => !/^FLYBALL_|_BASE|^no_proxy$/i.test(name),
+      );
+      expect([Object.fromEntries(others), warnings]).toEqual([expected, []]);
+    },
+  );
 
   it('is mounted only in the sidecar and does not block pod startup', () => {
     const { spec, sidecar, told } = inject(
@@ -345,16 +351,22 @@ describe('private CAs', () => {
     [env({ SSL_CERT_FILE: 'ca.pem' }), 'is not an absolute path'],
     [env({ SSL_CERT_FILE: '$(HOME)/ca.pem' }), 'is not a literal value in env'],
     [{ env: [fromSecret('SSL_CERT_FILE', 'path')] }, 'is not a literal value in env'],
-  ])('trigger a warning that names the annotation to set when they cannot be inherited: %j', (fields, why) => {
-    const container = { ...fields, volumeMounts };
-    expect(inject({}, [container]).warnings).toEqual([
-      expect.stringMatching(`because SSL_CERT_FILE ${why}; .* flyball.dev/upstream-ca$`),
-    ]);
-    const { warnings, told, spec } = inject({ 'flyball.dev/upstream-ca': 'company/all.pem' }, [container]);
-    expect([warnings, told.FLYBALL_POD_CAS]).toEqual([[], '/var/run/flyball-ca/flyball-upstream-ca/ca.crt']);
-    const configMap = { name: 'company', optional: true, items: [{ key: 'all.pem', path: 'ca.crt' }] };
-    expect(spec.volumes).toContainEqual({ name: 'flyball-upstream-ca', configMap });
-  });
+  ])(
+    'trigger a warning that names the annotation to set when they cannot be inherited: %j',
+    (fields, why) => {
+      const container = { ...fields, volumeMounts };
+      expect(inject({}, [container]).warnings).toEqual([
+        expect.stringMatching(`because SSL_CERT_FILE ${why}; .* flyball.dev/upstream-ca$`),
+      ]);
+      const { warnings, told, spec } = inject({ 'flyball.dev/upstream-ca': 'company/all.pem' }, [container]);
+      expect([warnings, told.FLYBALL_POD_CAS]).toEqual([
+        [],
+        '/var/run/flyball-ca/flyball-upstream-ca/ca.crt',
+      ]);
+      const configMap = { name: 'company', optional: true, items: [{ key: 'all.pem', path: 'ca.crt' }] };
+      expect(spec.volumes).toContainEqual({ name: 'flyball-upstream-ca', configMap });
+    },
+  );
 });
 
 it('a pod cannot lower the maximum body size to evade runaway detection', () => {

@@ -43,28 +43,29 @@ it.each(AGENTS)('the default capture mode governed the real $name, and so it get
   expect(inject({ command: agent.commands.slice(0, 1) })).toEqual({ warnings: [], ungoverned: undefined });
 });
 
-it.each(
-  AGENTS,
-)('$name is reported until its pod has a capture mode that governed the real agent', (agent) => {
-  const rows = RESULTS.filter((row) => agentOfRow(row) === agent);
-  const needed = MODES.findIndex((mode) => rows.every(({ cells }) => cells[mode] === 'governed'));
-  expect(rows.length > 0 && needed >= 0, 'set needsCapture, and run make clients TABLE=pods').toBe(true);
-  const command = agent.commands.slice(0, 1);
-  expect(MODES.map((mode) => inject({ command }, { 'flyball.dev/capture': mode }).ungoverned)).toEqual(
-    MODES.map((_, at) =>
-      at < needed ? expect.stringContaining(`flyball.dev/capture: ${MODES[needed]}`) : undefined,
-    ),
-  );
-});
+it.each(AGENTS)(
+  '$name is reported until its pod has a capture mode that governed the real agent',
+  (agent) => {
+    const rows = RESULTS.filter((row) => agentOfRow(row) === agent);
+    const needed = MODES.findIndex((mode) => rows.every(({ cells }) => cells[mode] === 'governed'));
+    expect(rows.length > 0 && needed >= 0, 'set needsCapture, and run make clients TABLE=pods').toBe(true);
+    const command = agent.commands.slice(0, 1);
+    expect(MODES.map((mode) => inject({ command }, { 'flyball.dev/capture': mode }).ungoverned)).toEqual(
+      MODES.map((_, at) =>
+        at < needed ? expect.stringContaining(`flyball.dev/capture: ${MODES[needed]}`) : undefined,
+      ),
+    );
+  },
+);
 
-it.each(AGENTS)('the guide has the capture mode that $name needs in a pod', ({
-  name,
-  needsCapture = 'off',
-}) => {
-  const rows = read('../../../docs/guides/agents-and-providers.md').split('\n');
-  const row = rows.find((line) => line.endsWith(`| \`${needsCapture}\` |`));
-  expect(row?.split(/ ?[|,] /)).toContain(name.split(',')[0]);
-});
+it.each(AGENTS)(
+  'the guide has the capture mode that $name needs in a pod',
+  ({ name, needsCapture = 'off' }) => {
+    const rows = read('../../../docs/guides/agents-and-providers.md').split('\n');
+    const row = rows.find((line) => line.endsWith(`| \`${needsCapture}\` |`));
+    expect(row?.split(/ ?[|,] /)).toContain(name.split(',')[0]);
+  },
+);
 
 it.each<Partial<Container>>([
   { image: 'ghcr.io/openclaw/openclaw:slim', args: ['node', '/app/dist/index.js', 'gateway', 'run'] },

@@ -55,12 +55,15 @@ it.each<[string, Pod, Partial<Container>]>([
   ['no agent, beside a known agent', podOf({}, { command: ['codex'] }), {}],
   ['a known agent, beside another', podOf({}, { command: ['codex'] }), { args: ['aider'] }],
   ['the forward proxy', podOf({ 'flyball.dev/forward-proxy': 'true' }), {}],
-])('a container with %s is injected like the original containers when a later webhook adds it', (_case, pod, change) => {
-  const late = { ...DAPRD, ...change };
-  const after = injected(withContainer(injected(pod), late));
-  expect(normalized(after)).toEqual(normalized(injected(withContainer(pod, late))));
-  expect(injectSidecar(after, PLACE, SETTINGS).kind).toBe('skipped');
-});
+])(
+  'a container with %s is injected like the original containers when a later webhook adds it',
+  (_case, pod, change) => {
+    const late = { ...DAPRD, ...change };
+    const after = injected(withContainer(injected(pod), late));
+    expect(normalized(after)).toEqual(normalized(injected(withContainer(pod, late))));
+    expect(injectSidecar(after, PLACE, SETTINGS).kind).toBe('skipped');
+  },
+);
 
 it('an API key is not sent to the gateway of a container that is added later', () => {
   const { spec } = injected(withContainer(injected(podOf(KEYS)), { ...DAPRD, env: gateway('b') }));

@@ -152,35 +152,38 @@ describe('for every pod', () => {
   it.each([
     ['an injection', injected],
     ['an update', updated],
-  ])('after %s, calls reach their original upstream, regardless of ConfigMaps and Secrets', async (_, change) => {
-    let led = 0;
-    await fc.assert(
-      fc.property(pods, data, (pod, cluster) => {
-        const after = change(pod);
-        const sidecar = environmentOf(after.spec.initContainers?.[0] as Container, cluster);
-        const upstreams = allUpstreams(sidecar, Number(sidecar.FLYBALL_CONTAINERS ?? 0));
-        if (upstreams.kind === 'invalid') return; // Such a sidecar does not start, so it forwards nothing.
-        const before = containersOf(pod).map((container) => environmentOf(container, cluster));
-        const now = containersOf(after).map((container) => environmentOf(container, cluster));
-        for (const variable of BASE_URLS) {
-          const addresses = now.map((env) => addressIn(env[variable]));
-          led += addresses.filter((address) => address !== undefined).length;
-          // A client that is not redirected to the sidecar keeps its original destination.
-          expect(
-            addresses.map((address, i) =>
-              address === undefined ? now[i]?.[variable] : trimmed(upstreams.urls.get(address)?.href),
-            ),
-          ).toEqual(
-            addresses.map((address, i) =>
-              address === undefined ? before[i]?.[variable] : destination(before[i] ?? {}, variable),
-            ),
-          );
-        }
-      }),
-      { numRuns: 1_000 },
-    );
-    expect(led).toBeGreaterThan(1_000);
-  });
+  ])(
+    'after %s, calls reach their original upstream, regardless of ConfigMaps and Secrets',
+    async (_, change) => {
+      let led = 0;
+      await fc.assert(
+        fc.property(pods, data, (pod, cluster) => {
+          const after = change(pod);
+          const sidecar = environmentOf(after.spec.initContainers?.[0] as Container, cluster);
+          const upstreams = allUpstreams(sidecar, Number(sidecar.FLYBALL_CONTAINERS ?? 0));
+          if (upstreams.kind === 'invalid') return; // Such a sidecar does not start, so it forwards nothing.
+          const before = containersOf(pod).map((container) => environmentOf(container, cluster));
+          const now = containersOf(after).map((container) => environmentOf(container, cluster));
+          for (const variable of BASE_URLS) {
+            const addresses = now.map((env) => addressIn(env[variable]));
+            led += addresses.filter((address) => address !== undefined).length;
+            // A client that is not redirected to the sidecar keeps its original destination.
+            expect(
+              addresses.map((address, i) =>
+                address === undefined ? now[i]?.[variable] : trimmed(upstreams.urls.get(address)?.href),
+              ),
+            ).toEqual(
+              addresses.map((address, i) =>
+                address === undefined ? before[i]?.[variable] : destination(before[i] ?? {}, variable),
+              ),
+            );
+          }
+        }),
+        { numRuns: 1_000 },
+      );
+      expect(led).toBeGreaterThan(1_000);
+    },
+  );
 });
 
 /** Extracts the upstream address, such as `openai.1`, from a base URL that points to the sidecar. */

@@ -70,16 +70,17 @@ function update(original: Pod, annotations: LabelSet) {
   });
 }
 
-it.each(
-  Object.entries(CONTAINERS),
-)('applies new annotations and settings to a pod with %s', (_, containers) => {
-  const added: readonly LabelSet[] = [...ANNOTATIONS, KEYS, { 'flyball.dev/agent': 'other' }];
-  for (const before of ANNOTATIONS)
-    for (const after of added)
-      expect(update(podOf(containers, before), after), JSON.stringify([before, after])).toEqual(
-        inject(podOf(containers, after)),
-      );
-});
+it.each(Object.entries(CONTAINERS))(
+  'applies new annotations and settings to a pod with %s',
+  (_, containers) => {
+    const added: readonly LabelSet[] = [...ANNOTATIONS, KEYS, { 'flyball.dev/agent': 'other' }];
+    for (const before of ANNOTATIONS)
+      for (const after of added)
+        expect(update(podOf(containers, before), after), JSON.stringify([before, after])).toEqual(
+          inject(podOf(containers, after)),
+        );
+  },
+);
 
 it('keeps the address of a key that the sidecar holds, and warns once it no longer holds it', () => {
   const pod = podOf([{ env: [KEY, GATEWAY] }, {}], KEYS);
@@ -105,17 +106,17 @@ it("updates only the image if a container's own proxy was replaced, and says so"
   expect(warnings).toEqual([expect.stringContaining("only the sidecar's image is updated")]);
 });
 
-it.each([
-  KEYS,
-  ...ANNOTATIONS.slice(1, -1),
-])('the webhook warns if %j was set after the injection', (annotations) => {
-  const { pod } = inject(podOf([{}]));
-  expect(injectSidecar({ ...pod, metadata: { annotations } }, PLACE, NEW)).toMatchObject({
-    patch: [],
-    warnings: [expect.stringContaining('set after the sidecar was injected')],
-  });
-  expect(injectSidecar(inject(podOf([{}], annotations)).pod, PLACE, NEW).kind).toBe('skipped');
-});
+it.each([KEYS, ...ANNOTATIONS.slice(1, -1)])(
+  'the webhook warns if %j was set after the injection',
+  (annotations) => {
+    const { pod } = inject(podOf([{}]));
+    expect(injectSidecar({ ...pod, metadata: { annotations } }, PLACE, NEW)).toMatchObject({
+      patch: [],
+      warnings: [expect.stringContaining('set after the sidecar was injected')],
+    });
+    expect(injectSidecar(inject(podOf([{}], annotations)).pod, PLACE, NEW).kind).toBe('skipped');
+  },
+);
 
 /** Edits the sidecar of an injected pod, as a user would in the manifest. */
 function edit(pod: Pod, change: (sidecar: Container) => Partial<Container>): Pod {
@@ -149,14 +150,15 @@ it('leaves a sidecar that was added by hand unchanged', () => {
   expect(injectOrUpdate({ spec: { ...spec, initContainers } }, PLACE, NEW).kind).toBe('skipped');
 });
 
-it.each(
-  globSync('pods/*.injected.yaml', { cwd: import.meta.dirname }),
-)('changes only the image in %s', (file) => {
-  const text = readFileSync(new URL(file, import.meta.url), 'utf8');
-  const run = (settings: typeof NEW): string => {
-    const injected = injectYaml(text, ({ pod }) => injectOrUpdate(pod, PLACE, settings));
-    return injected.kind === 'read' ? injected.text : '';
-  };
-  const toData = (yaml: string) => parseAllDocuments(yaml).map((document) => document.toJS());
-  expect(toData(run(OLD))).toEqual(toData(text.replaceAll(NEW.image, OLD.image)));
-});
+it.each(globSync('pods/*.injected.yaml', { cwd: import.meta.dirname }))(
+  'changes only the image in %s',
+  (file) => {
+    const text = readFileSync(new URL(file, import.meta.url), 'utf8');
+    const run = (settings: typeof NEW): string => {
+      const injected = injectYaml(text, ({ pod }) => injectOrUpdate(pod, PLACE, settings));
+      return injected.kind === 'read' ? injected.text : '';
+    };
+    const toData = (yaml: string) => parseAllDocuments(yaml).map((document) => document.toJS());
+    expect(toData(run(OLD))).toEqual(toData(text.replaceAll(NEW.image, OLD.image)));
+  },
+);

@@ -107,7 +107,7 @@ export class FakeApi {
   ): AsyncGenerator<WatchEvent> {
     const end = this.watchEnds.shift();
     let version = Number(resourceVersion);
-    for (let told = 0; !signal.aborted; ) {
+    for (let told = 0; !signal.aborted;) {
       if (told === end?.after) {
         if (end.how === 'breaks') throw new Error('socket hang up');
         if (end.how === 'gone') yield { type: 'ERROR', object: { reason: 'Expired', code: 410 } };

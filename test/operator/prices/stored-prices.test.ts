@@ -58,13 +58,16 @@ describe('the daily price fetch', () => {
     ['an error', 503, 'HTTP status 503'],
     ['a truncated file', miniAt(2).slice(0, 9_000), 'truncated'],
     ['an endless file', ' '.repeat(2 ** 24 + 1), 'larger than 16 MiB'],
-  ])('changes nothing after %s, logs the cause without the query string, and retries in an hour', async (_what, body, why) => {
-    const { server, priceAfter, logged } = await startFetching(body);
-    expect(await priceAfter(0)).toBeUndefined();
-    expect(logged).toEqual([expect.stringMatching(new RegExp(`/latest: [^?]*${why}`))]);
-    server.body = miniAt(2);
-    expect([await priceAfter(0), await priceAfter(1)]).toEqual([undefined, 2]);
-  });
+  ])(
+    'changes nothing after %s, logs the cause without the query string, and retries in an hour',
+    async (_what, body, why) => {
+      const { server, priceAfter, logged } = await startFetching(body);
+      expect(await priceAfter(0)).toBeUndefined();
+      expect(logged).toEqual([expect.stringMatching(new RegExp(`/latest: [^?]*${why}`))]);
+      server.body = miniAt(2);
+      expect([await priceAfter(0), await priceAfter(1)]).toEqual([undefined, 2]);
+    },
+  );
 
   it('continues after the clock was temporarily ahead', async () => {
     const { server, clock, priceAfter } = await startFetching(miniAt(1));

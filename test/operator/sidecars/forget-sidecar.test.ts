@@ -58,20 +58,21 @@ async function granted(sidecar: AskingSidecar) {
 }
 
 describe('a forgotten sidecar', () => {
-  it.each([
-    0, 1,
-  ] as const)('has its shares released immediately when forgotten through replica %i', async (asked) => {
-    const [dead, other] = [start('dead'), start('other')];
-    await granted(dead);
-    dead.disconnect();
-    expect(await other.ask([RULE])).toMatchObject({ kind: 'refused' });
-    expect(await forgetOnceGone(replicas[asked], 'dead')).toMatchObject({
-      outcome: 'forgotten',
-      sidecars: [{ instance: 'dead', agent: 'coder', connectedTo: [], silentMs: expect.any(Number) }],
-    });
-    await granted(other);
-    expect(await forget(replicas[asked], 'dead')).toEqual({ outcome: 'unknown', sidecars: [] });
-  });
+  it.each([0, 1] as const)(
+    'has its shares released immediately when forgotten through replica %i',
+    async (asked) => {
+      const [dead, other] = [start('dead'), start('other')];
+      await granted(dead);
+      dead.disconnect();
+      expect(await other.ask([RULE])).toMatchObject({ kind: 'refused' });
+      expect(await forgetOnceGone(replicas[asked], 'dead')).toMatchObject({
+        outcome: 'forgotten',
+        sidecars: [{ instance: 'dead', agent: 'coder', connectedTo: [], silentMs: expect.any(Number) }],
+      });
+      await granted(other);
+      expect(await forget(replicas[asked], 'dead')).toEqual({ outcome: 'unknown', sidecars: [] });
+    },
+  );
 
   it('is registered again if it is still alive and reconnects', async () => {
     const sidecar = start('alive');

@@ -35,18 +35,17 @@ async function startReplica() {
   return { replica, logged, connectOld, readiness };
 }
 
-it.each([
-  '0.6.0',
-  '0.1.0',
-  '',
-])('a sidecar of version "%s" is told to upgrade, and is sent nothing else', async (version) => {
-  const { replica, connectOld } = await startReplica();
-  expect(await connectOld('old', version)).toEqual({
-    details: expect.stringMatching(/older than version 0\.7.*kubectl flyball upgrade -n default/),
-    heard: [],
-  });
-  expect([replica.state.sidecars, replica.state.missing]).toEqual([[], []]);
-});
+it.each(['0.6.0', '0.1.0', ''])(
+  'a sidecar of version "%s" is told to upgrade, and is sent nothing else',
+  async (version) => {
+    const { replica, connectOld } = await startReplica();
+    expect(await connectOld('old', version)).toEqual({
+      details: expect.stringMatching(/older than version 0\.7.*kubectl flyball upgrade -n default/),
+      heard: [],
+    });
+    expect([replica.state.sidecars, replica.state.missing]).toEqual([[], []]);
+  },
+);
 
 it('logs one line in ten minutes, however many old sidecars try to connect', async () => {
   const { logged, connectOld } = await startReplica();

@@ -38,15 +38,14 @@ async function peersOf(client: ControlClient): Promise<string> {
   return (await client.hear('gatewayPeers')).peers.map(({ key }) => key).join();
 }
 
-it.each([
-  { namespace: 'other' },
-  { serviceAccount: 'agent' },
-  { group: 'two' },
-])('a sidecar with %o is not a peer', async (difference) => {
-  const join = await startControl();
-  const [a, b, c] = [await join('a'), await join('b'), await join('c', difference)];
-  expect([await peersOf(a), await peersOf(b), await peersOf(c)]).toEqual(['a,b', 'a,b', 'c']);
-});
+it.each([{ namespace: 'other' }, { serviceAccount: 'agent' }, { group: 'two' }])(
+  'a sidecar with %o is not a peer',
+  async (difference) => {
+    const join = await startControl();
+    const [a, b, c] = [await join('a'), await join('b'), await join('c', difference)];
+    expect([await peersOf(a), await peersOf(b), await peersOf(c)]).toEqual(['a,b', 'a,b', 'c']);
+  },
+);
 
 it('a replica is removed when it disconnects or changes its group', async () => {
   const join = await startControl();

@@ -33,18 +33,18 @@ async function connectTo(scheme: string) {
   return { sockets, ping: promisify((done: (error: Error | null) => void) => client.ping(done)) };
 }
 
-it.each([
-  'http',
-  'https',
-])('keeps an %s connection that only sends pings, and closes it once they stop', async (scheme) => {
-  const { sockets, ping } = await connectTo(scheme);
-  const clock = new VirtualClock();
-  new SilenceWatch(sockets, clock);
-  for (let pings = 0; pings < 3; pings++) {
-    await ping();
-    clock.advance(14_000);
-  }
-  expect(sockets).toMatchObject([{ destroyed: false }]);
-  clock.advance(2_000);
-  expect(sockets).toMatchObject([{ destroyed: true }]);
-});
+it.each(['http', 'https'])(
+  'keeps an %s connection that only sends pings, and closes it once they stop',
+  async (scheme) => {
+    const { sockets, ping } = await connectTo(scheme);
+    const clock = new VirtualClock();
+    new SilenceWatch(sockets, clock);
+    for (let pings = 0; pings < 3; pings++) {
+      await ping();
+      clock.advance(14_000);
+    }
+    expect(sockets).toMatchObject([{ destroyed: false }]);
+    clock.advance(2_000);
+    expect(sockets).toMatchObject([{ destroyed: true }]);
+  },
+);

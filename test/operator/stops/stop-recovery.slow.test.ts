@@ -151,22 +151,25 @@ it.each([
   [2, 1, 0],
   [1, 2, 0],
   [2, 0, 1],
-])('the newest stop list wins, so a stop lifted before the restore stays lifted (order %i %i %i)', async (...order) => {
-  const lost = await Plane.start();
-  const inBackup = await lost.act(stop('kept'), stop('old'));
-  const backup = await lost.backup();
-  const lists = [
-    inBackup,
-    await lost.act(stop('brief')),
-    await lost.act(resume('brief'), resume('old'), stop('new')),
-  ];
-  const restored = await Plane.start(backup);
-  for (const at of order) await restored.report(lists[at] ?? '');
-  expect(await restored.agents()).toEqual(['kept', 'new']);
-  expect(await restored.stops.history()).toContainEqual(
-    expect.objectContaining({ kind: 'resume', target: { agent: 'old' }, by: 'an unknown user' }),
-  );
-});
+])(
+  'the newest stop list wins, so a stop lifted before the restore stays lifted (order %i %i %i)',
+  async (...order) => {
+    const lost = await Plane.start();
+    const inBackup = await lost.act(stop('kept'), stop('old'));
+    const backup = await lost.backup();
+    const lists = [
+      inBackup,
+      await lost.act(stop('brief')),
+      await lost.act(resume('brief'), resume('old'), stop('new')),
+    ];
+    const restored = await Plane.start(backup);
+    for (const at of order) await restored.report(lists[at] ?? '');
+    expect(await restored.agents()).toEqual(['kept', 'new']);
+    expect(await restored.stops.history()).toContainEqual(
+      expect.objectContaining({ kind: 'resume', target: { agent: 'old' }, by: 'an unknown user' }),
+    );
+  },
+);
 
 it('actions after a restore override recovered stops if the user has permission, even a resume issued before the stop is recovered', async () => {
   const lost = await Plane.start();

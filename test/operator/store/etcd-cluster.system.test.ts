@@ -23,30 +23,30 @@ function open(urls: readonly URL[]): Store {
 const write = (store: Store, value: string) => () =>
   store.write([], [{ kind: 'put', key: '/a', value }]).catch(() => undefined);
 
-it.each([
-  'killed',
-  'stalled',
-] as const)('stays available and keeps all leases when its leader is %s', async (fate) => {
-  const [leader, ...others] = await leaderFirst(members);
-  const store = open([leader, ...others].map(({ url }) => url));
-  const seen = new WatchLog<string>();
-  let losses = 0;
-  onTestFinished(store.watch('/a', ({ entries }) => seen.record(entries[0]?.value ?? '')));
-  const lease = await store.lease(5_000, () => losses++);
-  await until(write(store, `before ${fate}`), (written) => written !== undefined);
-  if (fate === 'killed') await leader.kill();
-  else leader.pause();
-  await until(write(store, fate), (written) => written !== undefined);
-  await seen.reached((value) => value === fate);
-  const goneMs = lease.safeUntilMs;
-  await until(
-    () => lease.safeUntilMs,
-    (safeUntilMs) => safeUntilMs > goneMs,
-  );
-  expect(losses).toBe(0);
-  if (fate === 'killed') await leader.restart();
-  else leader.resume();
-});
+it.each(['killed', 'stalled'] as const)(
+  'stays available and keeps all leases when its leader is %s',
+  async (fate) => {
+    const [leader, ...others] = await leaderFirst(members);
+    const store = open([leader, ...others].map(({ url }) => url));
+    const seen = new WatchLog<string>();
+    let losses = 0;
+    onTestFinished(store.watch('/a', ({ entries }) => seen.record(entries[0]?.value ?? '')));
+    const lease = await store.lease(5_000, () => losses++);
+    await until(write(store, `before ${fate}`), (written) => written !== undefined);
+    if (fate === 'killed') await leader.kill();
+    else leader.pause();
+    await until(write(store, fate), (written) => written !== undefined);
+    await seen.reached((value) => value === fate);
+    const goneMs = lease.safeUntilMs;
+    await until(
+      () => lease.safeUntilMs,
+      (safeUntilMs) => safeUntilMs > goneMs,
+    );
+    expect(losses).toBe(0);
+    if (fate === 'killed') await leader.restart();
+    else leader.resume();
+  },
+);
 
 it('is unavailable through an isolated member', async () => {
   const [leader, one, other] = await leaderFirst(members);

@@ -45,26 +45,26 @@ test("an agent's pods share a task, which outlives the pod and the replica that 
   expect(tool.calls).toHaveLength(1);
 });
 
-test.each([
-  'cancelled',
-  'failed',
-])('a task that another pod has marked as %s keeps that state when the tool responds', async (status) => {
-  const { world, tool, startPod } = await startCluster();
-  const [a, b] = [await startPod('a'), await startPod('b')];
-  const { task } = await a.submit();
-  expect((await b.get(task.links.self)).task.status).toBe('running');
-  const entries = world.keys.read(TASKS_PREFIX).entries.flatMap((entry) => toTaskEntry(entry) ?? []);
-  if (status === 'cancelled') await b.cancel(task);
-  else
-    world.keys.write(
-      [],
-      entries.map((each) => putTask(each.key, { ...each.task, leaseEndMs: clock.wallMs() }, 0)),
-    );
-  expect(await b.ended(task)).toMatchObject({ status, executed: null });
-  (await tool.call()).response.end('late');
-  expect((await a.ended(task)).status).toBe(status);
-  await a.expectNothingOpen();
-});
+test.each(['cancelled', 'failed'])(
+  'a task that another pod has marked as %s keeps that state when the tool responds',
+  async (status) => {
+    const { world, tool, startPod } = await startCluster();
+    const [a, b] = [await startPod('a'), await startPod('b')];
+    const { task } = await a.submit();
+    expect((await b.get(task.links.self)).task.status).toBe('running');
+    const entries = world.keys.read(TASKS_PREFIX).entries.flatMap((entry) => toTaskEntry(entry) ?? []);
+    if (status === 'cancelled') await b.cancel(task);
+    else
+      world.keys.write(
+        [],
+        entries.map((each) => putTask(each.key, { ...each.task, leaseEndMs: clock.wallMs() }, 0)),
+      );
+    expect(await b.ended(task)).toMatchObject({ status, executed: null });
+    (await tool.call()).response.end('late');
+    expect((await a.ended(task)).status).toBe(status);
+    await a.expectNothingOpen();
+  },
+);
 
 test('a result that is too large for etcd is served only by the pod that ran the task, and other pods return 410', async () => {
   const { tool, startPod } = await startCluster();
@@ -75,29 +75,29 @@ test('a result that is too large for etcd is served only by the pod that ran the
   expect((await b.get(task.links.result)).status).toBe(410);
 });
 
-test.each([
-  false,
-  true,
-])('a lost write reply (written: %s) neither loses a task nor runs it twice', async (isWritten) => {
-  let isLosing = false;
-  const { tool, startPod } = await startCluster((store) => ({
-    ...store,
-    write: async (conditions, changes) => {
-      if (!isLosing || !changes[0]?.key.startsWith(TASKS_PREFIX)) return store.write(conditions, changes);
-      isLosing = false;
-      if (isWritten) await store.write(conditions, changes);
-      throw new Problem('UNAVAILABLE', 'lost');
-    },
-  }));
-  const { submit, ended } = await startPod('a');
-  isLosing = true;
-  expect((await submit({ 'idempotency-key': 'unacknowledged' })).status).toBe(503);
-  const { task } = await submit(KEY);
-  isLosing = true;
-  (await tool.call()).response.end('done');
-  expect((await ended(task)).result?.body).toBe('done');
-  expect(tool.calls).toHaveLength(1);
-});
+test.each([false, true])(
+  'a lost write reply (written: %s) neither loses a task nor runs it twice',
+  async (isWritten) => {
+    let isLosing = false;
+    const { tool, startPod } = await startCluster((store) => ({
+      ...store,
+      write: async (conditions, changes) => {
+        if (!isLosing || !changes[0]?.key.startsWith(TASKS_PREFIX)) return store.write(conditions, changes);
+        isLosing = false;
+        if (isWritten) await store.write(conditions, changes);
+        throw new Problem('UNAVAILABLE', 'lost');
+      },
+    }));
+    const { submit, ended } = await startPod('a');
+    isLosing = true;
+    expect((await submit({ 'idempotency-key': 'unacknowledged' })).status).toBe(503);
+    const { task } = await submit(KEY);
+    isLosing = true;
+    (await tool.call()).response.end('done');
+    expect((await ended(task)).result?.body).toBe('done');
+    expect(tool.calls).toHaveLength(1);
+  },
+);
 
 test('a running task is stored through another replica when its original replica is down', async () => {
   const { world, replica, tool, startPod } = await startCluster();

@@ -21,11 +21,14 @@ it('the help has the same example as the README', () => {
 it.each([
   ['Claude Code', 'WebFetch', 'Bash,Monitor'],
   ['Codex', 'view_image', 'exec_command,write_stdin'],
-])('the example keeps %s from deleting a file, and only unmatched patterns are named', async (name, announced, shell) => {
-  const inside = [process.execPath, TRIAL, name, `${EXAMPLE},${announced},shell`];
-  const { stdout } = await promisify(execFile)(process.execPath, [NAMESPACE, ...inside]);
-  const { err, ...outcome } = JSON.parse(stdout);
-  expect(outcome).toEqual({ exitCode: 0, isKept: true });
-  const warning = `  --deny-tools "shell": did you mean ${shell}?`;
-  expect(err.match(/^ {2}--deny-tools .*/gm)).toEqual([warning, warning]);
-});
+])(
+  'the example keeps %s from deleting a file, and only unmatched patterns are named',
+  async (name, announced, shell) => {
+    const inside = [process.execPath, TRIAL, name, `${EXAMPLE},${announced},shell`];
+    const { stdout } = await promisify(execFile)(process.execPath, [NAMESPACE, ...inside]);
+    const { err, ...outcome } = JSON.parse(stdout);
+    expect(outcome).toEqual({ exitCode: 0, isKept: true });
+    const warning = `  --deny-tools "shell": did you mean ${shell}?`;
+    expect(err.match(/^ {2}--deny-tools .*/gm)).toEqual([warning, warning]);
+  },
+);

@@ -21,10 +21,11 @@ const IN_CI = [
   'curl as a child of node --test',
 ];
 
-it.each(
-  sample(PROGRAMS, ({ name }) => IN_CI.includes(name)),
-)('$name behaves the same under Flyball, apart from the allowed differences', async ({ name }) => {
-  const inside = [process.execPath, join(import.meta.dirname, 'main.ts'), name];
-  const { stdout } = await promisify(execFile)(process.execPath, [NAMESPACE, ...inside]);
-  expect(JSON.parse(stdout)).toEqual([]);
-});
+it.each(sample(PROGRAMS, ({ name }) => IN_CI.includes(name)))(
+  '$name behaves the same under Flyball, apart from the allowed differences',
+  async ({ name }) => {
+    const inside = [process.execPath, join(import.meta.dirname, 'main.ts'), name];
+    const { stdout } = await promisify(execFile)(process.execPath, [NAMESPACE, ...inside]);
+    expect(JSON.parse(stdout)).toEqual([]);
+  },
+);

@@ -97,19 +97,22 @@ it.each([
   ['THROTTLED', 429, policyOf([ONE.replace('1h', '30s')]), {}],
   ['FORBIDDEN', 403, policyOf([MANY], '  restrictedTools: [rpc]\n'), {}],
   ['UNAUTHENTICATED', 401, policyOf([MANY]), { 'flyball-user-token': 'wrong' }],
-])('a denial of class %s reaches the client with its error data', async (denyClass, status, policy, headers) => {
-  const agent = await startAgent({ reply });
-  const { url } = await govern(policy, { researcher: agent.url });
-  const client = await connect(`${url}/upstream/researcher`);
-  const send = () => client.sendMessage(toMessage('hello'), { serviceParameters: headers });
-  await send().catch(() => undefined);
-  await expect(send()).rejects.toMatchObject({
-    data: expect.arrayContaining([
-      expect.objectContaining({ metadata: expect.objectContaining({ class: denyClass }) }),
-    ]),
-  });
-  expect((await post(`${url}/upstream/researcher/rpc`, SEND, headers)).status).toBe(status);
-});
+])(
+  'a denial of class %s reaches the client with its error data',
+  async (denyClass, status, policy, headers) => {
+    const agent = await startAgent({ reply });
+    const { url } = await govern(policy, { researcher: agent.url });
+    const client = await connect(`${url}/upstream/researcher`);
+    const send = () => client.sendMessage(toMessage('hello'), { serviceParameters: headers });
+    await send().catch(() => undefined);
+    await expect(send()).rejects.toMatchObject({
+      data: expect.arrayContaining([
+        expect.objectContaining({ metadata: expect.objectContaining({ class: denyClass }) }),
+      ]),
+    });
+    expect((await post(`${url}/upstream/researcher/rpc`, SEND, headers)).status).toBe(status);
+  },
+);
 
 it('an unreachable agent produces an A2A error with the request id', async () => {
   const { url } = await govern(policyOf([MANY]), { researcher: DEAD_UPSTREAM.href });

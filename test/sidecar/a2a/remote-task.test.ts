@@ -95,16 +95,16 @@ it("releases a task's slot after the remote agent has been unresponsive for a mi
   expect(await tasks.list(CALLER)).toMatchObject([{ state: 'failed', reason: 'REMOTE_LOST' }]);
 });
 
-it.each([
-  'working',
-  'completed',
-] as const)('ignores a status update for a different task: %s', async (state) => {
-  const { tasks, seen } = follow({ kind: 'task', id: 'other', state });
-  await advance(59_000);
-  expect(seen.settled).toBe(0);
-  await advance(10_000);
-  expect(await tasks.list(CALLER)).toMatchObject([{ state: 'failed', reason: 'REMOTE_LOST' }]);
-});
+it.each(['working', 'completed'] as const)(
+  'ignores a status update for a different task: %s',
+  async (state) => {
+    const { tasks, seen } = follow({ kind: 'task', id: 'other', state });
+    await advance(59_000);
+    expect(seen.settled).toBe(0);
+    await advance(10_000);
+    expect(await tasks.list(CALLER)).toMatchObject([{ state: 'failed', reason: 'REMOTE_LOST' }]);
+  },
+);
 
 it('retries a cancellation if the response is about another task', async () => {
   const { tasks, seen } = follow({ kind: 'task', id: 'other', state: 'canceled' });

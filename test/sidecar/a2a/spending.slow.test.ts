@@ -57,20 +57,18 @@ describe('on one sidecar', () => {
     return { agent, governed, planner, researcher, client };
   }
 
-  it.each([
-    'session',
-    'user',
-    'agent',
-    'agent, session',
-  ])('caller and callee share one budget and use exactly its limit (per: %s)', async (per) => {
-    const { agent, planner, researcher, client } = await start(policyOf([calls('five', per, 5)]));
-    await chat(planner, { 'flyball-user': 'ann' });
-    await chat(planner, { 'flyball-user': 'ann' });
-    await begin(client);
-    expect(await spendAll(researcher, propagated(agent.jobs[0]))).toBe(3);
-    expect(await spendAll(planner, { 'flyball-user': 'ann' })).toBe(0);
-    expect(provider.meter.total().calls).toBe(5);
-  });
+  it.each(['session', 'user', 'agent', 'agent, session'])(
+    'caller and callee share one budget and use exactly its limit (per: %s)',
+    async (per) => {
+      const { agent, planner, researcher, client } = await start(policyOf([calls('five', per, 5)]));
+      await chat(planner, { 'flyball-user': 'ann' });
+      await chat(planner, { 'flyball-user': 'ann' });
+      await begin(client);
+      expect(await spendAll(researcher, propagated(agent.jobs[0]))).toBe(3);
+      expect(await spendAll(planner, { 'flyball-user': 'ann' })).toBe(0);
+      expect(provider.meter.total().calls).toBe(5);
+    },
+  );
 
   it("the callee's own limit applies too, and a shared bucket is charged once", async () => {
     const { agent, governed, planner, researcher, client } = await start(
@@ -256,19 +254,22 @@ describe('on two sidecars with a control plane', () => {
     ['session', 'the caller', OF_PLANNER],
     ['agent', 'the caller', OF_PLANNER],
     ['session', 'both', ''],
-  ])('exactly 30 of 120 calls are allowed in total under a budget per %s that selects %s', async (per, _, selector) => {
-    const { planner, researcher, baggage } = await start(calls('thirty', per, 30), { selector });
-    expect((await chat(researcher.url, baggage)).status).toBe(200);
-    await Promise.all(
-      Array.from({ length: 60 }, () => [chat(planner.url), chat(researcher.url, baggage)]).flat(),
-    );
-    // One sidecar's unused share becomes available to the other.
-    await settled();
-    await spendAll(planner.url);
-    await spendAll(researcher.url, baggage);
-    expect(provider.meter.total().calls).toBe(30);
-    expect((await chat(researcher.url)).status).toBe(200);
-  });
+  ])(
+    'exactly 30 of 120 calls are allowed in total under a budget per %s that selects %s',
+    async (per, _, selector) => {
+      const { planner, researcher, baggage } = await start(calls('thirty', per, 30), { selector });
+      expect((await chat(researcher.url, baggage)).status).toBe(200);
+      await Promise.all(
+        Array.from({ length: 60 }, () => [chat(planner.url), chat(researcher.url, baggage)]).flat(),
+      );
+      // One sidecar's unused share becomes available to the other.
+      await settled();
+      await spendAll(planner.url);
+      await spendAll(researcher.url, baggage);
+      expect(provider.meter.total().calls).toBe(30);
+      expect((await chat(researcher.url)).status).toBe(200);
+    },
+  );
 
   it("the callee's calls are charged to the bucket for the caller's label, even though the callee lacks that label", async () => {
     const { planner, researcher, baggage } = await start(calls('five', '"label:app"', 5));

@@ -140,20 +140,20 @@ it('a cancellation that the agent ignores does not free the slot', async () => {
   expect(await listTasks(governed.url)).toMatchObject([{ status: 'cancelled' }]);
 });
 
-it.each([
-  'JSONRPC',
-  'HTTP+JSON',
-] as const)('releases the slot of a task that the remote agent has lost (%s)', async (binding) => {
-  const { agent, governed, client } = await start({}, binding);
-  await begin(client);
-  agent.forget();
-  expect(await readEnded(governed)).toMatchObject({
-    status: 'failed',
-    reason: 'REMOTE_LOST',
-    executed: null,
-  });
-  expect(await readGauges(governed)).toEqual([0, 0, 0]);
-});
+it.each(['JSONRPC', 'HTTP+JSON'] as const)(
+  'releases the slot of a task that the remote agent has lost (%s)',
+  async (binding) => {
+    const { agent, governed, client } = await start({}, binding);
+    await begin(client);
+    agent.forget();
+    expect(await readEnded(governed)).toMatchObject({
+      status: 'failed',
+      reason: 'REMOTE_LOST',
+      executed: null,
+    });
+    expect(await readGauges(governed)).toEqual([0, 0, 0]);
+  },
+);
 
 it('a read request uses no slot, even if a policy counts it', async () => {
   const onPath = '{name: slot, match: {tools: [rpc]}, unit: Concurrency, max: 1, onLimit: {action: Deny}}';

@@ -63,22 +63,21 @@ describe("a tool call already counted in a model's response", () => {
     expect([call, SAME].map(afterAsking().allows)).toEqual([false, true]);
   });
 
-  it.each([
-    'mail_send_email',
-    'mcp_my_mail_send_email',
-    'mail-send_email',
-  ])('is matched by its arguments if the model used the prefixed name %s', (name) => {
-    const { allows } = afterAsking([{ ...ONE, match: { tools: ['*_email'] } }]);
-    const same = arriving('send_email', { to: 'a' });
-    const calls = [
-      fromModel(name, same.args),
-      { ...same, args: undefined },
-      arriving('end_email', same.args),
-      same,
-      same,
-    ];
-    expect(calls.map(allows)).toEqual([true, false, false, true, false]);
-  });
+  it.each(['mail_send_email', 'mcp_my_mail_send_email', 'mail-send_email'])(
+    'is matched by its arguments if the model used the prefixed name %s',
+    (name) => {
+      const { allows } = afterAsking([{ ...ONE, match: { tools: ['*_email'] } }]);
+      const same = arriving('send_email', { to: 'a' });
+      const calls = [
+        fromModel(name, same.args),
+        { ...same, args: undefined },
+        arriving('end_email', same.args),
+        same,
+        same,
+      ];
+      expect(calls.map(allows)).toEqual([true, false, false, true, false]);
+    },
+  );
 
   it('expires after ten minutes', () => {
     const { clock, allows } = afterAsking();

@@ -41,10 +41,13 @@ describe('decision ids', () => {
     '0'.repeat(27),
     `${'0'.repeat(25)}\n`,
     '日'.repeat(26),
-  ])('do not include the invalid string "%s", although toSequence still returns an integer for it', (text) => {
-    expect(isDecisionId(text)).toBe(false);
-    expect(Number.isInteger(toSequence(text))).toBe(true);
-  });
+  ])(
+    'do not include the invalid string "%s", although toSequence still returns an integer for it',
+    (text) => {
+      expect(isDecisionId(text)).toBe(false);
+      expect(Number.isInteger(toSequence(text))).toBe(true);
+    },
+  );
 });
 
 it("a process's random part never looks like an HTTP status, which opencode would retry", () => {

@@ -62,23 +62,23 @@ async function search(governor: Governor, pod = WORKLOAD.pod): Promise<string> {
 }
 
 describe('tool calls charged retroactively', () => {
-  it.each([
-    {},
-    { restrictedTools: ['web_search'] },
-  ])('put the bucket into debt, which must be repaid before the next call: %j', async (spec) => {
-    const clock = new VirtualClock();
-    const governor = new Governor(BOUNDS, clock);
-    onTestFinished(() => governor.close());
-    const limits = [{ ...LIMIT, rates: [{ limit: 1, window: '1h', burst: 1 }] }];
-    governor.apply(planOf({ limits, ...spec }));
-    for (let n = 0; n < 3; n++) governor.charge(SEARCH);
-    governor.apply(planOf({ limits }));
-    clock.skip(2 * HOUR_MS);
-    expect(await search(governor)).toBe('TOOL_RATE_EXCEEDED');
-    clock.skip(HOUR_MS);
-    expect(await search(governor)).toBe('allowed');
-    expect(governor.views.counts.reservations).toBe(0);
-  });
+  it.each([{}, { restrictedTools: ['web_search'] }])(
+    'put the bucket into debt, which must be repaid before the next call: %j',
+    async (spec) => {
+      const clock = new VirtualClock();
+      const governor = new Governor(BOUNDS, clock);
+      onTestFinished(() => governor.close());
+      const limits = [{ ...LIMIT, rates: [{ limit: 1, window: '1h', burst: 1 }] }];
+      governor.apply(planOf({ limits, ...spec }));
+      for (let n = 0; n < 3; n++) governor.charge(SEARCH);
+      governor.apply(planOf({ limits }));
+      clock.skip(2 * HOUR_MS);
+      expect(await search(governor)).toBe('TOOL_RATE_EXCEEDED');
+      clock.skip(HOUR_MS);
+      expect(await search(governor)).toBe('allowed');
+      expect(governor.views.counts.reservations).toBe(0);
+    },
+  );
 
   it.each([
     { rates: [{ limit: 3, window: '744h' }] },

@@ -112,20 +112,25 @@ describe('labels from the control plane', () => {
     expect(await statusesUnder(3n, { once: '' })).toEqual([429, 429]);
   });
 
-  it.each(['shared', 'local'])('can cause a call to be stopped while a %s limit holds it', async (limit) => {
-    const { control, held } = await holdCall({ [limit]: '' });
-    await send(control, 2n, { [limit]: '', stopped: '' });
-    expect((await held).headers.get('flyball-reason')).toBe('STOPPED');
-  }, 50_000);
+  it.each(['shared', 'local'])(
+    'can cause a call to be stopped while a %s limit holds it',
+    async (limit) => {
+      const { control, held } = await holdCall({ [limit]: '' });
+      await send(control, 2n, { [limit]: '', stopped: '' });
+      expect((await held).headers.get('flyball-reason')).toBe('STOPPED');
+    },
+    50_000,
+  );
 
-  it.each([
-    'shared',
-    'local',
-  ])('release a held call when the %s limit that holds it no longer applies', async (limit) => {
-    const { control, held } = await holdCall({ [limit]: '' });
-    await send(control, 2n, {});
-    expect((await held).status).toBe(200);
-  }, 50_000);
+  it.each(['shared', 'local'])(
+    'release a held call when the %s limit that holds it no longer applies',
+    async (limit) => {
+      const { control, held } = await holdCall({ [limit]: '' });
+      await send(control, 2n, {});
+      expect((await held).status).toBe(200);
+    },
+    50_000,
+  );
 
   it('are rejected if they are incomplete, and the control stream is closed', async () => {
     const control = await startScripted(POLICIES);
@@ -166,16 +171,15 @@ describe('a sidecar that restarts', () => {
     expect(await reasonOf(sidecar)).toBe('STOPPED');
   });
 
-  it.each([
-    '{',
-    '{"format": 2}',
-    '{"format": 1, "pod": {"labels": {"a": 1}, "version": "1"}}',
-  ])('logs an invalid labels file, and waits for the control plane: %s', async (text) => {
-    const { control, folder, settings } = await stopAndEnd();
-    folder.write('control-labels.json', text);
-    const warnings: string[] = [];
-    const log = { ...SILENT, warn: (message: string) => void warnings.push(message) };
-    expect(await reasonOf(await startControlled([control.address], { settings, log }))).toBeNull();
-    expect(warnings).toContain('failed to load saved labels: ignoring them');
-  });
+  it.each(['{', '{"format": 2}', '{"format": 1, "pod": {"labels": {"a": 1}, "version": "1"}}'])(
+    'logs an invalid labels file, and waits for the control plane: %s',
+    async (text) => {
+      const { control, folder, settings } = await stopAndEnd();
+      folder.write('control-labels.json', text);
+      const warnings: string[] = [];
+      const log = { ...SILENT, warn: (message: string) => void warnings.push(message) };
+      expect(await reasonOf(await startControlled([control.address], { settings, log }))).toBeNull();
+      expect(warnings).toContain('failed to load saved labels: ignoring them');
+    },
+  );
 });

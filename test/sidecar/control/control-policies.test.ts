@@ -50,13 +50,16 @@ describe('policies from the control plane', () => {
   it.each([
     ['invalid JSON', '{', 'revision 2, document 2: '],
     ['not a policy', '{"kind": "Pod"}', 'revision 2, document 2: '],
-  ])('are applied except for an unusable document (%s), which is reported to the control plane', async (_, broken, why) => {
-    const { policies, taken } = follow();
-    await policies.applyRevision({ revision: 1, documents: [GOOD] });
-    const { revision, problem } = await policies.applyRevision({ revision: 2, documents: [GOOD, broken] });
-    expect([taken, revision]).toEqual([['loaded 1', 'loaded 2'], 2]);
-    expect(problem).toContain(why);
-  });
+  ])(
+    'are applied except for an unusable document (%s), which is reported to the control plane',
+    async (_, broken, why) => {
+      const { policies, taken } = follow();
+      await policies.applyRevision({ revision: 1, documents: [GOOD] });
+      const { revision, problem } = await policies.applyRevision({ revision: 2, documents: [GOOD, broken] });
+      expect([taken, revision]).toEqual([['loaded 1', 'loaded 2'], 2]);
+      expect(problem).toContain(why);
+    },
+  );
 });
 
 describe('a sidecar with a control plane', () => {

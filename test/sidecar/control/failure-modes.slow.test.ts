@@ -28,28 +28,28 @@ async function ownerless(sidecar: Governed): Promise<readonly (readonly unknown[
 }
 
 describe.each(LOSSES)('while the owner %s', (_loss, lose) => {
-  it.each([
-    'Closed',
-    'Share',
-  ])('failureMode %s denies calls after 2 s with a retry time, and the pod stays ready', async (mode) => {
-    const control = await startScripted(policyOf([STRICT], `  failureMode: ${mode}\n`));
-    const sidecar = await startControlled([control.address]);
-    expect((await call(sidecar)).status).toBe(200);
-    lose(control);
-    const startMs = clock.nowMs();
-    const { status, headers } = await call(sidecar);
-    const tookMs = clock.nowMs() - startMs;
-    expect([status, headers.get('flyball-reason')]).toEqual([503, 'OWNER_MISSING']);
-    expect(['1', '2', '3', '4', '5']).toContain(headers.get('retry-after'));
-    expect(tookMs).toBe(2_000);
-    expect(await ownerless(sidecar)).toEqual([['all', 'refused', 1]]);
-    expect(await readiness(sidecar)).toMatchObject({
-      status: 200,
-      details: {
-        'shared limits': 'No owner is available for test/all: calls under these limits are denied.',
-      },
-    });
-  });
+  it.each(['Closed', 'Share'])(
+    'failureMode %s denies calls after 2 s with a retry time, and the pod stays ready',
+    async (mode) => {
+      const control = await startScripted(policyOf([STRICT], `  failureMode: ${mode}\n`));
+      const sidecar = await startControlled([control.address]);
+      expect((await call(sidecar)).status).toBe(200);
+      lose(control);
+      const startMs = clock.nowMs();
+      const { status, headers } = await call(sidecar);
+      const tookMs = clock.nowMs() - startMs;
+      expect([status, headers.get('flyball-reason')]).toEqual([503, 'OWNER_MISSING']);
+      expect(['1', '2', '3', '4', '5']).toContain(headers.get('retry-after'));
+      expect(tookMs).toBe(2_000);
+      expect(await ownerless(sidecar)).toEqual([['all', 'refused', 1]]);
+      expect(await readiness(sidecar)).toMatchObject({
+        status: 200,
+        details: {
+          'shared limits': 'No owner is available for test/all: calls under these limits are denied.',
+        },
+      });
+    },
+  );
 
   it('failureMode Closed denies a call that its fallback allowance does not cover', async () => {
     const control = await startScripted(policyOf([THREE], '  failureMode: Closed\n'));

@@ -75,14 +75,17 @@ it.each([
   ['labels', { frozen: 'true' }, { agent: 'other' }, 403],
   ['labels, from a replica that sends no names', { frozen: 'true' }, undefined, 403],
   ['lack of a stop', {}, { agent: 'other' }, 200],
-])("a call that arrives before the claim is decided by the claim's %s", async (_, labels, claimed, status) => {
-  const control = await startScripted(POLICIES);
-  const sidecar = await startInPool(control);
-  await send(control, IN_POOL);
-  const first = await openCall(sidecar);
-  await send(control, labels, claimed);
-  expect([await first.status, await statusOf(sidecar)]).toEqual([status, status]);
-});
+])(
+  "a call that arrives before the claim is decided by the claim's %s",
+  async (_, labels, claimed, status) => {
+    const control = await startScripted(POLICIES);
+    const sidecar = await startInPool(control);
+    await send(control, IN_POOL);
+    const first = await openCall(sidecar);
+    await send(control, labels, claimed);
+    expect([await first.status, await statusOf(sidecar)]).toEqual([status, status]);
+  },
+);
 
 it('a call in a pod that nobody claims runs under the name of the pool, unless its client has left', async () => {
   const sidecar = await startInPool(await startScripted(POLICIES));

@@ -25,21 +25,21 @@ it('counts all calls under a renamed limit even if the sidecar applies the new p
   expect((await calls).filter((status) => status === 200)).toHaveLength(50);
 });
 
-it.each([
-  'Open',
-  'Share',
-])('a sidecar that cannot apply new policies reports the failure and does not fall back to a local limit (failureMode %s)', async (mode) => {
-  const control = await startScripted(limitOf('old', `  failureMode: ${mode}\n`));
-  const sidecar = await startControlled([control.address]);
-  expect((await call(sidecar)).status).toBe(200);
-  await control.publish(limitOf('new'), FROM_THE_FUTURE);
-  // Advance past the time that the owner waits for the sidecar to apply the new policies.
-  await advance(1_500);
-  const refused = await call(sidecar);
-  expect([refused.status, refused.headers.get('flyball-reason')]).toEqual([503, 'OWNER_MISSING']);
-  const { details } = await readiness(sidecar);
-  expect(details['newest policies']).toMatch(/^Revision 2 is not active in this sidecar.*document 1/);
-});
+it.each(['Open', 'Share'])(
+  'a sidecar that cannot apply new policies reports the failure and does not fall back to a local limit (failureMode %s)',
+  async (mode) => {
+    const control = await startScripted(limitOf('old', `  failureMode: ${mode}\n`));
+    const sidecar = await startControlled([control.address]);
+    expect((await call(sidecar)).status).toBe(200);
+    await control.publish(limitOf('new'), FROM_THE_FUTURE);
+    // Advance past the time that the owner waits for the sidecar to apply the new policies.
+    await advance(1_500);
+    const refused = await call(sidecar);
+    expect([refused.status, refused.headers.get('flyball-reason')]).toEqual([503, 'OWNER_MISSING']);
+    const { details } = await readiness(sidecar);
+    expect(details['newest policies']).toMatch(/^Revision 2 is not active in this sidecar.*document 1/);
+  },
+);
 
 it('a limit in Shadow mode denies no calls at a sidecar that cannot apply the policies', async () => {
   const control = await startScripted(limitOf('old', '  mode: Shadow\n'));

@@ -79,24 +79,24 @@ async function start(running: Call, limit = '', budget = 'period: Total') {
   return { live, lost, ended, cut, mend };
 }
 
-it.each([
-  ['period: Total'],
-  ['period: Month, assumeMaxCost: Always'],
-])('under a budget with %s, a call is told within 20 s when it will fit, and fits then', async (budget) => {
-  const { live, cut } = await start(ENDLESS, '', budget);
-  cut();
-  const held = await send(live, SMALL);
-  expect(held).toMatchObject({
-    outcome: 'TOKEN_RATE_EXCEEDED',
-    message: expect.stringContaining('is not responding'),
-  });
-  expect(held.tookMs).toBeLessThan(20_000);
-  await advance(held.retryMs - 2 * MINUTE_MS);
-  const early = await send(live, SMALL);
-  expect(early).toMatchObject({ outcome: 'TOKEN_RATE_EXCEEDED', tookMs: 0 });
-  await advance(early.retryMs);
-  expect(await send(live, SMALL)).toMatchObject({ outcome: 'ok', tookMs: 0 });
-});
+it.each([['period: Total'], ['period: Month, assumeMaxCost: Always']])(
+  'under a budget with %s, a call is told within 20 s when it will fit, and fits then',
+  async (budget) => {
+    const { live, cut } = await start(ENDLESS, '', budget);
+    cut();
+    const held = await send(live, SMALL);
+    expect(held).toMatchObject({
+      outcome: 'TOKEN_RATE_EXCEEDED',
+      message: expect.stringContaining('is not responding'),
+    });
+    expect(held.tookMs).toBeLessThan(20_000);
+    await advance(held.retryMs - 2 * MINUTE_MS);
+    const early = await send(live, SMALL);
+    expect(early).toMatchObject({ outcome: 'TOKEN_RATE_EXCEEDED', tookMs: 0 });
+    await advance(early.retryMs);
+    expect(await send(live, SMALL)).toMatchObject({ outcome: 'ok', tookMs: 0 });
+  },
+);
 
 it('a crowd of held calls is denied within 20 s', async () => {
   const { live, cut } = await start(ENDLESS);

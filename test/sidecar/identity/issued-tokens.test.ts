@@ -119,22 +119,32 @@ const PROVIDERS: readonly Provider[] = [
   },
 ];
 
-it.each(
-  PROVIDERS,
-)('with $name tokens, each team has its own budget and users of other organizations are denied', async (provider) => {
-  const part = `"claim:${provider.team}"`;
-  const limit = `{name: teams, match: {keys: {${part}: ["team-*"]}}, per: [${part}], unit: Requests, budget: {limit: 1, period: Total}}`;
-  const userRequiredClaims = new Map([[provider.org, ['ours']]]);
-  const world = await startWorld(policyOf([limit]), {
-    settings: { userKeys: keysFile(), userIssuer: provider.iss, userAudience: 'agents', userRequiredClaims },
-  });
-  const statusOf = async (team: string, org = 'ours') => {
-    const token = await issuer.sign({ iss: provider.iss, sub: randomUUID(), ...provider.claims(team, org) });
-    return (await call(world, { 'flyball-user-token': token })).status;
-  };
-  expect([await statusOf('team-a'), await statusOf('team-a')]).toEqual([200, 429]);
-  expect([await statusOf('team-b', 'theirs'), await statusOf('team-b')]).toEqual([401, 200]);
-});
+it.each(PROVIDERS)(
+  'with $name tokens, each team has its own budget and users of other organizations are denied',
+  async (provider) => {
+    const part = `"claim:${provider.team}"`;
+    const limit = `{name: teams, match: {keys: {${part}: ["team-*"]}}, per: [${part}], unit: Requests, budget: {limit: 1, period: Total}}`;
+    const userRequiredClaims = new Map([[provider.org, ['ours']]]);
+    const world = await startWorld(policyOf([limit]), {
+      settings: {
+        userKeys: keysFile(),
+        userIssuer: provider.iss,
+        userAudience: 'agents',
+        userRequiredClaims,
+      },
+    });
+    const statusOf = async (team: string, org = 'ours') => {
+      const token = await issuer.sign({
+        iss: provider.iss,
+        sub: randomUUID(),
+        ...provider.claims(team, org),
+      });
+      return (await call(world, { 'flyball-user-token': token })).status;
+    };
+    expect([await statusOf('team-a'), await statusOf('team-a')]).toEqual([200, 429]);
+    expect([await statusOf('team-b', 'theirs'), await statusOf('team-b')]).toEqual([401, 200]);
+  },
+);
 
 it("the required claims set in the Helm chart reach the cluster's sidecars", async () => {
   const sent = { userKeys: KEYS, userRequiredClaims: 'hd=example.com' };

@@ -308,16 +308,14 @@ describe('a user token', () => {
   });
 });
 
-it.each([
-  'hd',
-  'hd=',
-  '=a',
-  'hd=a,b',
-  'hd=a,',
-  'claim:hd=a',
-])('rejects the invalid required claims "%s"', (text) => {
-  expect(requiredClaims().parse(text)).toMatchObject({ problem: expect.stringContaining('hd=example.com') });
-});
+it.each(['hd', 'hd=', '=a', 'hd=a,b', 'hd=a,', 'claim:hd=a'])(
+  'rejects the invalid required claims "%s"',
+  (text) => {
+    expect(requiredClaims().parse(text)).toMatchObject({
+      problem: expect.stringContaining('hd=example.com'),
+    });
+  },
+);
 
 it.each([
   ['groups=cn=agents,ou=groups,dc=example', true],

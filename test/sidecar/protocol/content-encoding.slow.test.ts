@@ -32,36 +32,33 @@ describe('an encoded request body', () => {
     expect(await decodeRequestBody(encode(BODY), header, MIB)).toEqual({ kind: 'decoded', body: BODY });
   });
 
-  it.each([
-    '',
-    'identity',
-    ' Identity',
-  ])('is returned as the same buffer if the encoding is %j', async (header) => {
-    const decoded = await decodeRequestBody(BODY, header, 1);
-    expect(decoded.kind === 'decoded' && decoded.body === BODY).toBe(true);
-  });
+  it.each(['', 'identity', ' Identity'])(
+    'is returned as the same buffer if the encoding is %j',
+    async (header) => {
+      const decoded = await decodeRequestBody(BODY, header, 1);
+      expect(decoded.kind === 'decoded' && decoded.body === BODY).toBe(true);
+    },
+  );
 
-  it.each([
-    'compress',
-    'gzip, br',
-    'gzip, gzip',
-    'aes128gcm',
-    'constructor',
-  ])('is rejected with a list of supported encodings if its encoding is %s', async (header) => {
-    expect(await decodeRequestBody(gzipSync(BODY), header, MIB)).toEqual({
-      kind: 'invalid',
-      problem: expect.stringContaining('gzip, deflate, br or zstd'),
-    });
-  });
+  it.each(['compress', 'gzip, br', 'gzip, gzip', 'aes128gcm', 'constructor'])(
+    'is rejected with a list of supported encodings if its encoding is %s',
+    async (header) => {
+      expect(await decodeRequestBody(gzipSync(BODY), header, MIB)).toEqual({
+        kind: 'invalid',
+        problem: expect.stringContaining('gzip, deflate, br or zstd'),
+      });
+    },
+  );
 
-  it.each(
-    CODINGS,
-  )('is rejected if it is truncated, empty or in another format (%s)', async (header, encode) => {
-    const encoded = encode(BODY);
-    for (const body of [encoded.subarray(0, encoded.length - 3), Buffer.alloc(0), BODY]) {
-      expect(await decodeRequestBody(body, header, MIB)).toMatchObject({ kind: 'invalid' });
-    }
-  });
+  it.each(CODINGS)(
+    'is rejected if it is truncated, empty or in another format (%s)',
+    async (header, encode) => {
+      const encoded = encode(BODY);
+      for (const body of [encoded.subarray(0, encoded.length - 3), Buffer.alloc(0), BODY]) {
+        expect(await decodeRequestBody(body, header, MIB)).toMatchObject({ kind: 'invalid' });
+      }
+    },
+  );
 
   it.each(CODINGS)('is rejected if its decoded size would exceed the limit (%s)', async (header, encode) => {
     const encoded = encode(BODY);
@@ -69,15 +66,16 @@ describe('an encoded request body', () => {
     expect(await decodeRequestBody(encoded, header, BODY.length)).toMatchObject({ kind: 'decoded' });
   });
 
-  it.each(
-    CODINGS,
-  )('stops being decoded at 100 times its size if it is a decompression bomb (%s)', async (header, encode) => {
-    const bomb = encode(ZEROS);
-    expect(bomb.length).toBeLessThan(ZEROS.length / 500);
-    const before = process.memoryUsage().arrayBuffers;
-    expect(await decodeRequestBody(bomb, header, 32 * MIB)).toEqual({ kind: 'too-large' });
-    expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(8 * MIB);
-  });
+  it.each(CODINGS)(
+    'stops being decoded at 100 times its size if it is a decompression bomb (%s)',
+    async (header, encode) => {
+      const bomb = encode(ZEROS);
+      expect(bomb.length).toBeLessThan(ZEROS.length / 500);
+      const before = process.memoryUsage().arrayBuffers;
+      expect(await decodeRequestBody(bomb, header, 32 * MIB)).toEqual({ kind: 'too-large' });
+      expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(8 * MIB);
+    },
+  );
 
   it('may expand from a few bytes to 64 KiB', async () => {
     const body = Buffer.alloc(65_536, 0x20);

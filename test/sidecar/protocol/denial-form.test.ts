@@ -136,15 +136,20 @@ describe('a client-specific denial response', () => {
     expect(headers.get('retry-after-ms')).toBe('1');
   });
 
-  it.each([
-    HOURLY,
-    TOTAL,
-  ])('gives a smolagents agent none of the words at which it sleeps: %s', async (limit) => {
-    const prompt = 'You are an expert assistant who can solve any task using code blobs.';
-    const { status, error } = await denied(limit, '/openai/v1/chat/completions', 'OpenAI/Python 3.0', prompt);
-    expect(status).toBe(422);
-    expect(JSON.stringify(error)).not.toMatch(/rate[ _]limit|too many requests/i);
-  });
+  it.each([HOURLY, TOTAL])(
+    'gives a smolagents agent none of the words at which it sleeps: %s',
+    async (limit) => {
+      const prompt = 'You are an expert assistant who can solve any task using code blobs.';
+      const { status, error } = await denied(
+        limit,
+        '/openai/v1/chat/completions',
+        'OpenAI/Python 3.0',
+        prompt,
+      );
+      expect(status).toBe(422);
+      expect(JSON.stringify(error)).not.toMatch(/rate[ _]limit|too many requests/i);
+    },
+  );
 
   it.each([HOURLY, TOTAL])('gives pi none of the words at which it retries: %s', async (limit) => {
     const prompt = 'You are an expert coding assistant operating inside pi, a coding agent harness.';

@@ -63,15 +63,18 @@ describe.each(['openai', 'anthropic'] as const)('the %s SDK', (sdk) => {
     ['FORBIDDEN', 'LIMIT_IS_ZERO', errors.PermissionDeniedError],
     ['INVALID', 'MALFORMED_REQUEST', errors.BadRequestError],
     ['UNAUTHENTICATED', 'IDENTITY_INVALID', errors.AuthenticationError],
-  ])('does not retry %s and raises its own error with the denial message', async (denyClass, reason, errorClass) => {
-    const answer = toDenialResponse(denialOf(denyClass, reason, 1), CONTEXT);
-    const { outcome, calls } = await callDenied(sdk, answer);
-    expect(calls).toBe(1);
-    expect(outcome).toBeInstanceOf(errorClass);
-    expect(outcome).toMatchObject({ status: answer.status, requestID: CONTEXT.decisionId });
-    const { message } = JSON.parse(answer.body).error;
-    const shown = (outcome as Error).message; // Checked above to be an errorClass.
-    // Anthropic's SDK appends the request's id, path and error type.
-    expect(shown.replace(/ \(request_id: [^()]*\)$/, '')).toBe(`${answer.status} ${message}`);
-  });
+  ])(
+    'does not retry %s and raises its own error with the denial message',
+    async (denyClass, reason, errorClass) => {
+      const answer = toDenialResponse(denialOf(denyClass, reason, 1), CONTEXT);
+      const { outcome, calls } = await callDenied(sdk, answer);
+      expect(calls).toBe(1);
+      expect(outcome).toBeInstanceOf(errorClass);
+      expect(outcome).toMatchObject({ status: answer.status, requestID: CONTEXT.decisionId });
+      const { message } = JSON.parse(answer.body).error;
+      const shown = (outcome as Error).message; // Checked above to be an errorClass.
+      // Anthropic's SDK appends the request's id, path and error type.
+      expect(shown.replace(/ \(request_id: [^()]*\)$/, '')).toBe(`${answer.status} ${message}`);
+    },
+  );
 });

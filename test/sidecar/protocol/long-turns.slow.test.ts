@@ -20,50 +20,48 @@ const long = (middle: string, end = ''): string => HALF + middle + HALF + end;
 const toBody = (request: object): Buffer => Buffer.from(JSON.stringify(request));
 const stepsOf = (request: object, dialect: TurnDialect) => turnSteps(toBody(request), dialect, STEP_BYTES);
 
-describe.each([
-  'anthropic',
-  'chat',
-  'responses',
-  'gemini',
-] as const)('reading a conversation history with long strings (%s)', (api) => {
-  const read = (step: Partial<Step>, task?: string) =>
-    runToCompletion(stepsOf(historyOf(api, [{ ...POLL, ...step }], task), DIALECTS[api]));
+describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)(
+  'reading a conversation history with long strings (%s)',
+  (api) => {
+    const read = (step: Partial<Step>, task?: string) =>
+      runToCompletion(stepsOf(historyOf(api, [{ ...POLL, ...step }], task), DIALECTS[api]));
 
-  it('distinguishes first messages and arguments that differ by one letter in the middle', () => {
-    const [a, again, b] = ['a', 'a', 'b'].map((letter) =>
-      read({ args: { text: long(letter) } }, long(letter)),
-    );
-    expect([again?.opening, again?.news[0]?.same]).toEqual([a?.opening, a?.news[0]?.same]);
-    expect(b?.opening).not.toBe(a?.opening);
-    expect(b?.news[0]?.same).not.toBe(a?.news[0]?.same);
-  });
+    it('distinguishes first messages and arguments that differ by one letter in the middle', () => {
+      const [a, again, b] = ['a', 'a', 'b'].map((letter) =>
+        read({ args: { text: long(letter) } }, long(letter)),
+      );
+      expect([again?.opening, again?.news[0]?.same]).toEqual([a?.opening, a?.news[0]?.same]);
+      expect(b?.opening).not.toBe(a?.opening);
+      expect(b?.news[0]?.same).not.toBe(a?.news[0]?.same);
+    });
 
-  it('distinguishes results that differ by one letter anywhere, but ignores a timestamp near the end', () => {
-    const printOf = (result: string) => read({ result })?.news[0]?.same;
-    expect(printOf(long('a'))).toEqual(expect.any(Number));
-    expect(printOf(long('b'))).not.toBe(printOf(long('a')));
-    expect(printOf(long('a', ' 10:00:01'))).toBe(printOf(long('a', ' 10:00:02')));
-    expect(printOf(long('a', 'x'))).not.toBe(printOf(long('a', 'y')));
-    expect(printOf(long('ab'))).not.toBe(printOf(long('a')));
-  });
+    it('distinguishes results that differ by one letter anywhere, but ignores a timestamp near the end', () => {
+      const printOf = (result: string) => read({ result })?.news[0]?.same;
+      expect(printOf(long('a'))).toEqual(expect.any(Number));
+      expect(printOf(long('b'))).not.toBe(printOf(long('a')));
+      expect(printOf(long('a', ' 10:00:01'))).toBe(printOf(long('a', ' 10:00:02')));
+      expect(printOf(long('a', 'x'))).not.toBe(printOf(long('a', 'y')));
+      expect(printOf(long('ab'))).not.toBe(printOf(long('a')));
+    });
 
-  it('distinguishes results with the same start and end by their length', () => {
-    const printOf = (length: number) => read({ result: 'x'.repeat(length) })?.news[0]?.same;
-    expect(printOf(100_000 + STEP_BYTES)).not.toBe(printOf(100_000));
-  });
+    it('distinguishes results with the same start and end by their length', () => {
+      const printOf = (length: number) => read({ result: 'x'.repeat(length) })?.news[0]?.same;
+      expect(printOf(100_000 + STEP_BYTES)).not.toBe(printOf(100_000));
+    });
 
-  it('preserves long strings when adding a note', () => {
-    expect(String(withLastNote(read({ result: long('middle') }), 'note'))).toContain(
-      JSON.stringify(long('middle')).slice(1, -1),
-    );
-  });
+    it('preserves long strings when adding a note', () => {
+      expect(String(withLastNote(read({ result: long('middle') }), 'note'))).toContain(
+        JSON.stringify(long('middle')).slice(1, -1),
+      );
+    });
 
-  it('yields to the event loop while reading long strings', () => {
-    const request = historyOf(api, [{ ...POLL, result: long('') }]);
-    const pauses = Array.from(stepsOf(request, DIALECTS[api])).length;
-    expect(pauses).toBeGreaterThan(toBody(request).length / STEP_BYTES / 2);
-  });
-});
+    it('yields to the event loop while reading long strings', () => {
+      const request = historyOf(api, [{ ...POLL, result: long('') }]);
+      const pauses = Array.from(stepsOf(request, DIALECTS[api])).length;
+      expect(pauses).toBeGreaterThan(toBody(request).length / STEP_BYTES / 2);
+    });
+  },
+);
 
 it('each large tool result in a message is counted as a new result, even when there are many', () => {
   const ids = Array.from({ length: 11 }, (_, at) => `call-${at}`);

@@ -34,21 +34,20 @@ it.each([
       { role: 'tool', content: [{ toolCallId, output: { type: 'text', value: 'ok' } }] },
     ],
   },
-])('an inserted note keeps its position as the history in $field grows, even if the history contains reasoning', ({
-  field,
-  dialect,
-  toTurn,
-}) => {
-  const first = toWriter(dialect, field, toTurn('a'));
-  const later = toWriter(dialect, field, [...toTurn('a'), ...toTurn('b')]);
-  expect(findPlaces(first)?.reply).toEqual(placesAt(later, [1, 3]).get(1));
-  expect(placesAt(toWriter(dialect, field, toTurn('c')), [1])).not.toEqual(placesAt(first, [1]));
-  expect(first.inspect(1)).toMatchObject({ isAccepted: true, isSigned: true });
-  const notes = [{ at: 1, text: 'Finish.' }];
-  const prefix = String(first.write(notes)).slice(0, -2);
-  expect(prefix).toContain('[Flyball] Finish.');
-  expect(String(later.write(notes)).slice(0, prefix.length)).toBe(prefix);
-});
+])(
+  'an inserted note keeps its position as the history in $field grows, even if the history contains reasoning',
+  ({ field, dialect, toTurn }) => {
+    const first = toWriter(dialect, field, toTurn('a'));
+    const later = toWriter(dialect, field, [...toTurn('a'), ...toTurn('b')]);
+    expect(findPlaces(first)?.reply).toEqual(placesAt(later, [1, 3]).get(1));
+    expect(placesAt(toWriter(dialect, field, toTurn('c')), [1])).not.toEqual(placesAt(first, [1]));
+    expect(first.inspect(1)).toMatchObject({ isAccepted: true, isSigned: true });
+    const notes = [{ at: 1, text: 'Finish.' }];
+    const prefix = String(first.write(notes)).slice(0, -2);
+    expect(prefix).toContain('[Flyball] Finish.');
+    expect(String(later.write(notes)).slice(0, prefix.length)).toBe(prefix);
+  },
+);
 
 it('locating notes in a long turn reads a bounded number of items, each at most once', () => {
   const items = Array.from({ length: 3_000 }, (_, at) => ({

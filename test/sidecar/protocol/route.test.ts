@@ -167,11 +167,12 @@ describe.each<Provider>(DISTINCT)('a $name route', (provider) => {
   });
 
   // For a catalog provider, any path prefix may precede an endpoint.
-  it.each(
-    TRICKS.filter((path) => !(provider.catalog && path === '/v1/v1/responses')),
-  )('is never free for a POST to %s', (path) => {
-    expect(isKept(routeOf(provider, 'POST', path))).toBe(true);
-  });
+  it.each(TRICKS.filter((path) => !(provider.catalog && path === '/v1/v1/responses')))(
+    'is never free for a POST to %s',
+    (path) => {
+      expect(isKept(routeOf(provider, 'POST', path))).toBe(true);
+    },
+  );
 
   it('is paid for any other POST, PUT or PATCH', async () => {
     const known = new Set(table.filter(([, , route]) => route !== PAID).map(([, path]) => path));

@@ -21,11 +21,12 @@ describe.each(Object.entries(NAMES))('the session of a call to %s', (provider, o
     return sessionOf(sessionNames, headers, given.includes(IN_BODY) ? IN_BODY : undefined);
   };
 
-  it.each(
-    names.map((name, rank) => [name, names.slice(rank)] as const),
-  )('comes from %s in preference to later sources', (name, later) => {
-    for (const other of later) expect(sessionFrom([name, other])).toBe(name);
-  });
+  it.each(names.map((name, rank) => [name, names.slice(rank)] as const))(
+    'comes from %s in preference to later sources',
+    (name, later) => {
+      for (const other of later) expect(sessionFrom([name, other])).toBe(name);
+    },
+  );
 
   it('is unknown if no source sets it, and an empty header is ignored', () => {
     expect(sessionFrom([])).toBeUndefined();

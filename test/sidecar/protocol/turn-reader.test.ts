@@ -11,94 +11,94 @@ import { readTurn } from './turn-of.ts';
 const DIALECTS = { anthropic, chat, responses, gemini };
 const toBody = (request: object): Buffer => Buffer.from(JSON.stringify(request, null, 1));
 
-describe.each([
-  'anthropic',
-  'chat',
-  'responses',
-  'gemini',
-] as const)('reading a conversation history (%s)', (api) => {
-  const read = (steps: readonly Step[], task?: string) =>
-    readTurn(toBody(historyOf(api, steps, task)), DIALECTS[api]);
+describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)(
+  'reading a conversation history (%s)',
+  (api) => {
+    const read = (steps: readonly Step[], task?: string) =>
+      readTurn(toBody(historyOf(api, steps, task)), DIALECTS[api]);
 
-  it('yields its last result, regardless of the call id', () => {
-    expect(read([POLL])).toMatchObject({ length: 3, tool: 'process_log', news: [{ failure: 0 }] });
-    expect(read([{ args: {}, result: 'other' }, POLL])?.news).toEqual(read([POLL])?.news);
-    expect(read([])?.news).toEqual([]);
-  });
+    it('yields its last result, regardless of the call id', () => {
+      expect(read([POLL])).toMatchObject({ length: 3, tool: 'process_log', news: [{ failure: 0 }] });
+      expect(read([{ args: {}, result: 'other' }, POLL])?.news).toEqual(read([POLL])?.news);
+      expect(read([])?.news).toEqual([]);
+    });
 
-  it('distinguishes histories that differ in arguments, results, failures or the initial task', () => {
-    const [news] = read([POLL])?.news ?? [];
-    expect(read([{ ...POLL, args: { pid: 8 } }])?.news[0]?.same).not.toBe(news?.same);
-    expect(read([{ ...POLL, result: 'done' }])?.news[0]?.same).not.toBe(news?.same);
-    expect(read([{ ...POLL, result: 'Error: no', isFailure: true }])?.news[0]?.failure).toBeGreaterThan(0);
-    expect(read([{ ...POLL, result: 'fatal: no' }])?.news[0]?.failure).toBeGreaterThan(0);
-    expect(read([POLL])?.opening).toBe(read([])?.opening);
-    expect(read([], 'Another task.')?.opening).not.toBe(read([])?.opening);
-  });
+    it('distinguishes histories that differ in arguments, results, failures or the initial task', () => {
+      const [news] = read([POLL])?.news ?? [];
+      expect(read([{ ...POLL, args: { pid: 8 } }])?.news[0]?.same).not.toBe(news?.same);
+      expect(read([{ ...POLL, result: 'done' }])?.news[0]?.same).not.toBe(news?.same);
+      expect(read([{ ...POLL, result: 'Error: no', isFailure: true }])?.news[0]?.failure).toBeGreaterThan(0);
+      expect(read([{ ...POLL, result: 'fatal: no' }])?.news[0]?.failure).toBeGreaterThan(0);
+      expect(read([POLL])?.opening).toBe(read([])?.opening);
+      expect(read([], 'Another task.')?.opening).not.toBe(read([])?.opening);
+    });
 
-  it("fingerprints a user message with the model's preceding text, using only the code block if that text has one", () => {
-    const reply = (said: string) => {
-      const [[field = '', [task] = []] = []] = Object.entries(historyOf(api, [], 'yes'));
-      const answer =
-        api === 'gemini' ? { role: 'model', parts: [{ text: said }] } : { role: 'assistant', content: said };
-      return readTurn(toBody({ [field]: [task, answer, task] }), DIALECTS[api])?.news[0]?.same;
-    };
-    expect(reply('Is it red?')).not.toBe(reply('Is it big?'));
-    expect(reply('I look.\n```\nls\n```')).toBe(reply('Once more.\n```\nls\n```'));
-  });
+    it("fingerprints a user message with the model's preceding text, using only the code block if that text has one", () => {
+      const reply = (said: string) => {
+        const [[field = '', [task] = []] = []] = Object.entries(historyOf(api, [], 'yes'));
+        const answer =
+          api === 'gemini'
+            ? { role: 'model', parts: [{ text: said }] }
+            : { role: 'assistant', content: said };
+        return readTurn(toBody({ [field]: [task, answer, task] }), DIALECTS[api])?.news[0]?.same;
+      };
+      expect(reply('Is it red?')).not.toBe(reply('Is it big?'));
+      expect(reply('I look.\n```\nls\n```')).toBe(reply('Once more.\n```\nls\n```'));
+    });
 
-  it('appends a note and preserves earlier content', () => {
-    const [items = []] = Object.values(historyOf(api, [POLL]));
-    const text = '[Flyball] a "note"';
-    const last = {
-      anthropic: [items[2], { role: 'user', content: text }],
-      chat: [{ ...items[2], content: `${POLL.result}\n\n${text}` }],
-      responses: [{ ...items[2], output: `${POLL.result}\n\n${text}` }],
-      gemini: [items[2], { role: 'user', parts: [{ text }] }],
-    };
-    const noted = JSON.parse(String(withLastNote(read([POLL]), 'a "note"')));
-    expect(Object.values(noted)).toEqual([[...items.slice(0, 2), ...last[api]]]);
-  });
+    it('appends a note and preserves earlier content', () => {
+      const [items = []] = Object.values(historyOf(api, [POLL]));
+      const text = '[Flyball] a "note"';
+      const last = {
+        anthropic: [items[2], { role: 'user', content: text }],
+        chat: [{ ...items[2], content: `${POLL.result}\n\n${text}` }],
+        responses: [{ ...items[2], output: `${POLL.result}\n\n${text}` }],
+        gemini: [items[2], { role: 'user', parts: [{ text }] }],
+      };
+      const noted = JSON.parse(String(withLastNote(read([POLL]), 'a "note"')));
+      expect(Object.values(noted)).toEqual([[...items.slice(0, 2), ...last[api]]]);
+    });
 
-  it('yields nothing if its last item cannot be parsed', () => {
-    const body = Buffer.from(JSON.stringify(historyOf(api, [POLL])).replace(POLL.result, '\\x'));
-    expect(readTurn(body, DIALECTS[api])?.news).toEqual([]);
-  });
+    it('yields nothing if its last item cannot be parsed', () => {
+      const body = Buffer.from(JSON.stringify(historyOf(api, [POLL])).replace(POLL.result, '\\x'));
+      expect(readTurn(body, DIALECTS[api])?.news).toEqual([]);
+    });
 
-  it('handles a history of any shape', async () => {
-    const keys = fc.constantFrom(
-      'role',
-      'type',
-      'content',
-      'parts',
-      'output',
-      'tool_calls',
-      'function',
-      'functionCall',
-      'functionResponse',
-    );
-    const words = fc.constantFrom(
-      'assistant',
-      'model',
-      'user',
-      'tool',
-      'tool_use',
-      'tool_result',
-      'x_call',
-      'x_output',
-      null,
-      1,
-    );
-    const items = fc.array(fc.anything({ key: keys, values: [words], maxDepth: 3 }));
-    const [field = ''] = Object.keys(historyOf(api, []));
-    await fc.assert(
-      fc.property(
-        items,
-        (list) => void withLastNote(readTurn(toBody({ [field]: list }), DIALECTS[api]), 'x'),
-      ),
-    );
-  });
-});
+    it('handles a history of any shape', async () => {
+      const keys = fc.constantFrom(
+        'role',
+        'type',
+        'content',
+        'parts',
+        'output',
+        'tool_calls',
+        'function',
+        'functionCall',
+        'functionResponse',
+      );
+      const words = fc.constantFrom(
+        'assistant',
+        'model',
+        'user',
+        'tool',
+        'tool_use',
+        'tool_result',
+        'x_call',
+        'x_output',
+        null,
+        1,
+      );
+      const items = fc.array(fc.anything({ key: keys, values: [words], maxDepth: 3 }));
+      const [field = ''] = Object.keys(historyOf(api, []));
+      await fc.assert(
+        fc.property(
+          items,
+          (list) => void withLastNote(readTurn(toBody({ [field]: list }), DIALECTS[api]), 'x'),
+        ),
+      );
+    });
+  },
+);
 
 it("a prompt cache marker does not change a conversation's identity", () => {
   const opening = (content: unknown) =>

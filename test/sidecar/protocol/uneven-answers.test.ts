@@ -66,23 +66,23 @@ describe('the usage reader', () => {
     expect(usage).toMatchObject({ inputTokens: 50, outputTokens: 7, webSearches: 2 });
   });
 
-  it.each([
-    'cached_tokens',
-    'prompt_cache_hit_tokens',
-  ])('reads cached tokens reported as %s separately from the prompt', (name) => {
-    const { usage } = readPlain(chat, { usage: { prompt_tokens: 50, completion_tokens: 7, [name]: 10 } });
-    expect(usage).toMatchObject({ inputTokens: 40, cacheReadTokens: 10 });
-  });
+  it.each(['cached_tokens', 'prompt_cache_hit_tokens'])(
+    'reads cached tokens reported as %s separately from the prompt',
+    (name) => {
+      const { usage } = readPlain(chat, { usage: { prompt_tokens: 50, completion_tokens: 7, [name]: 10 } });
+      expect(usage).toMatchObject({ inputTokens: 40, cacheReadTokens: 10 });
+    },
+  );
 
-  it.each([
-    { total_tokens: 50 },
-    { prompt_tokens: 0, total_tokens: 50 },
-  ])('reads input tokens from embeddings that report %j', (usage) => {
-    expect(readPlain(embeddings, { data: [], usage }).usage).toMatchObject({
-      inputTokens: 50,
-      outputTokens: 0,
-    });
-  });
+  it.each([{ total_tokens: 50 }, { prompt_tokens: 0, total_tokens: 50 }])(
+    'reads input tokens from embeddings that report %j',
+    (usage) => {
+      expect(readPlain(embeddings, { data: [], usage }).usage).toMatchObject({
+        inputTokens: 50,
+        outputTokens: 0,
+      });
+    },
+  );
 
   it.each([
     { prompt_tokens: '50', completion_tokens: '7', prompt_tokens_details: { cached_tokens: '10' } },
@@ -196,11 +196,14 @@ describe.each([
     [true, 'application/json'],
     [true, 'text/plain'],
     [false, 'text/event-stream'],
-  ])('is parsed by its actual format, not its declared one (stream: %s, content type: %s)', (stream, contentType) => {
-    expect(labelled.usage).toBeDefined();
-    for (const chunks of coarseAndFine(body)) {
-      const reader = endpoint.createUsageReader(factsWith({ stream }), { ...head, contentType });
-      expect(readThrough(reader, chunks)).toEqual(labelled);
-    }
-  });
+  ])(
+    'is parsed by its actual format, not its declared one (stream: %s, content type: %s)',
+    (stream, contentType) => {
+      expect(labelled.usage).toBeDefined();
+      for (const chunks of coarseAndFine(body)) {
+        const reader = endpoint.createUsageReader(factsWith({ stream }), { ...head, contentType });
+        expect(readThrough(reader, chunks)).toEqual(labelled);
+      }
+    },
+  );
 });

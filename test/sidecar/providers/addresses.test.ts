@@ -126,19 +126,14 @@ const CALLS: readonly (readonly [Env, string, string, string, string?])[] = [
 ];
 
 describe.each([onLaptop, inPod, fromSecret])('provider addresses with %o', (govern) => {
-  it.for(
-    CALLS,
-  )('routes a provider address through the sidecar (environment: %j, request: %s + %s, destination: %s)', ([
-    env,
-    variable,
-    path,
-    expected,
-    flag,
-  ]) => {
-    const { agent, sidecar } = govern(env, flag);
-    expect(agent[variable]).toMatch(/^http:..127.0.0.1:15580/);
-    expect(destinationOf(`${agent[variable]}${path}`, sidecar)).toBe(expected);
-  });
+  it.for(CALLS)(
+    'routes a provider address through the sidecar (environment: %j, request: %s + %s, destination: %s)',
+    ([env, variable, path, expected, flag]) => {
+      const { agent, sidecar } = govern(env, flag);
+      expect(agent[variable]).toMatch(/^http:..127.0.0.1:15580/);
+      expect(destinationOf(`${agent[variable]}${path}`, sidecar)).toBe(expected);
+    },
+  );
 });
 
 /** The environment, the variable that must stay unchanged, and `--upstream`. */
@@ -154,13 +149,12 @@ const UNTOUCHED: readonly (readonly [Env, string, string?])[] = [
 ];
 
 describe.each([onLaptop, inPod])('provider addresses with %o', (govern) => {
-  it.for(UNTOUCHED)('leaves a variable unchanged (environment: %j, variable: %s)', ([
-    env,
-    variable,
-    flag,
-  ]) => {
-    expect(govern(env, flag).agent[variable]).toBe(env[variable]);
-  });
+  it.for(UNTOUCHED)(
+    'leaves a variable unchanged (environment: %j, variable: %s)',
+    ([env, variable, flag]) => {
+      expect(govern(env, flag).agent[variable]).toBe(env[variable]);
+    },
+  );
 });
 
 it('an ambiguous address triggers a warning but does not fail the run', () => {

@@ -117,25 +117,27 @@ describe('the model named in an Azure response header', () => {
     expect(await microsOf('/openai/v1/responses', { model: 'large' }, given, SERVED)).toBe(STANDARD);
   });
 
-  it.each([
-    '',
-    'small, large',
-    'x'.repeat(300),
-  ])('is ignored if it is not a valid name: %.12s', async (name) => {
-    const headers = { 'x-ms-served-model': name };
-    expect(await microsOf(PATH, { model: 'b' }, plain(responseOf('large')), headers)).toBe(10 * STANDARD);
-  });
+  it.each(['', 'small, large', 'x'.repeat(300)])(
+    'is ignored if it is not a valid name: %.12s',
+    async (name) => {
+      const headers = { 'x-ms-served-model': name };
+      expect(await microsOf(PATH, { model: 'b' }, plain(responseOf('large')), headers)).toBe(10 * STANDARD);
+    },
+  );
 
   it.each([
     ['start', SERVED, {}],
     ['poll', {}, SERVED],
-  ])('sets the price of a background response if it appears in the %s response', async (id, atStart, atPoll) => {
-    const sent = post(governed.url + PATH, { model: id, background: true });
-    const started = await answer(sent, plain({ id, status: 'queued', model: id }), atStart);
-    await answer(fetch(`${governed.url}${PATH}/${id}`), plain(responseOf(id, USAGE, id)), atPoll);
-    const { settle } = await readEntry(governed, started.headers.get('flyball-decision') ?? '');
-    expect(settle?.costMicros).toBe(STANDARD);
-  });
+  ])(
+    'sets the price of a background response if it appears in the %s response',
+    async (id, atStart, atPoll) => {
+      const sent = post(governed.url + PATH, { model: id, background: true });
+      const started = await answer(sent, plain({ id, status: 'queued', model: id }), atStart);
+      await answer(fetch(`${governed.url}${PATH}/${id}`), plain(responseOf(id, USAGE, id)), atPoll);
+      const { settle } = await readEntry(governed, started.headers.get('flyball-decision') ?? '');
+      expect(settle?.costMicros).toBe(STANDARD);
+    },
+  );
 });
 
 const GEMINI = '/gemini/v1beta/models/small';
@@ -237,12 +239,15 @@ it.each<[string, Answer]>([
   ['/publishers/anthropic/models/small:rawPredict', plain({ usage: USAGE })],
   ['/publishers/mistralai/models/small:rawPredict', plain({ usage: CHAT_USAGE })],
   ['/endpoints/openapi/chat/completions', plain({ usage: CHAT_USAGE })],
-])('a Vertex AI call incurs the regional surcharge, except in the `global` region: %s', async (path, given) => {
-  const costs = [];
-  for (const location of ['global', 'europe-west1', 'us'])
-    costs.push(await microsOf(vertexAt(location) + path, { model: 'small' }, given));
-  expect(costs).toEqual([STANDARD, 1_320, 1_320]);
-});
+])(
+  'a Vertex AI call incurs the regional surcharge, except in the `global` region: %s',
+  async (path, given) => {
+    const costs = [];
+    for (const location of ['global', 'europe-west1', 'us'])
+      costs.push(await microsOf(vertexAt(location) + path, { model: 'small' }, given));
+    expect(costs).toEqual([STANDARD, 1_320, 1_320]);
+  },
+);
 
 describe("OpenRouter's reported cost", () => {
   const usage = { ...USAGE, cost: 0.0007 };
@@ -275,15 +280,17 @@ describe("OpenRouter's reported cost", () => {
   });
 });
 
-it.each(RESPONSE_FORMS)('12-hour cache writes cost the same as one-hour writes (stream: $stream)', async ({
-  stream,
-  form,
-}) => {
-  const lifetimes = { ttl_12h_tokens: 600, ttl_30m_tokens: 300 };
-  const input_tokens_details = { cache_write_tokens: 900, cache_write_tokens_details: lifetimes };
-  const given = form(responseOf('small', { ...USAGE, input_tokens_details }));
-  expect(await microsOf('/openai/v1/responses', { model: 'small', stream }, given)).toBe(STANDARD + 600 * 2);
-});
+it.each(RESPONSE_FORMS)(
+  '12-hour cache writes cost the same as one-hour writes (stream: $stream)',
+  async ({ stream, form }) => {
+    const lifetimes = { ttl_12h_tokens: 600, ttl_30m_tokens: 300 };
+    const input_tokens_details = { cache_write_tokens: 900, cache_write_tokens_details: lifetimes };
+    const given = form(responseOf('small', { ...USAGE, input_tokens_details }));
+    expect(await microsOf('/openai/v1/responses', { model: 'small', stream }, given)).toBe(
+      STANDARD + 600 * 2,
+    );
+  },
+);
 
 describe('a refusal before any output', () => {
   const refusal = { stop_reason: 'refusal', stop_details: { type: 'refusal', category: 'cyber' } };

@@ -170,11 +170,14 @@ it.each([
     [`${ENGINE}/sessions`, `${ENGINE}/sessions/2:appendEvent`, `${ENGINE}/feedbackEntries`],
     [`${ENGINE}:query`, `${ENGINE}/sessions/2:compact`, `${ENGINE}/memories:generate`],
   ],
-])('passes sessions, sign-ins and telemetry at %s, but no unmetered paid call', async (upstream, free, paid) => {
-  const { send } = await reach(upstream);
-  const statuses = await Promise.all([...free, ...paid].map((path) => send(path)));
-  expect(statuses).toEqual([...free.map(() => 200), ...paid.map(() => 403)]);
-});
+])(
+  'passes sessions, sign-ins and telemetry at %s, but no unmetered paid call',
+  async (upstream, free, paid) => {
+    const { send } = await reach(upstream);
+    const statuses = await Promise.all([...free, ...paid].map((path) => send(path)));
+    expect(statuses).toEqual([...free.map(() => 200), ...paid.map(() => 403)]);
+  },
+);
 
 it("meters a provider's own endpoint, even if that path is free at OpenAI", async () => {
   const { send, spentMicros } = await reach('openai+https://api.mistral.ai/v1');
@@ -188,10 +191,13 @@ it.each([
   ['mistral+https://gateway.test/v1', 0],
   // Some of its endpoints report no usage without the option, so it is tried.
   ['openai+https://dbc-1.cloud.databricks.com/serving-endpoints', 1],
-])('serves streams at %s, which rejects stream_options, after %i attempts with it', async (upstream, attempts) => {
-  const hasOption = (body: string) => body.includes('stream_options');
-  const { send, bodies } = await reach(upstream, { statusOf: (body) => (hasOption(body) ? 400 : 200) });
-  const ask = () => send('/chat/completions', { ...QUESTION, stream: true });
-  expect([await ask(), await ask()]).toEqual([200, 200]);
-  expect(bodies.filter(hasOption)).toHaveLength(attempts);
-});
+])(
+  'serves streams at %s, which rejects stream_options, after %i attempts with it',
+  async (upstream, attempts) => {
+    const hasOption = (body: string) => body.includes('stream_options');
+    const { send, bodies } = await reach(upstream, { statusOf: (body) => (hasOption(body) ? 400 : 200) });
+    const ask = () => send('/chat/completions', { ...QUESTION, stream: true });
+    expect([await ask(), await ask()]).toEqual([200, 200]);
+    expect(bodies.filter(hasOption)).toHaveLength(attempts);
+  },
+);

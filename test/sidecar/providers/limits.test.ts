@@ -95,22 +95,18 @@ it('the OpenAI upstream can be configured with another API, and then uses the pr
 });
 
 describe('a strict limit', () => {
-  it.each([
-    undefined,
-    null,
-    {},
-    { seed: 1 },
-    { num_predict: -1 },
-    { num_predict: 0 },
-  ])("lowers Ollama's output cap, given the options %j", async (options) => {
-    const strict =
-      '{name: out, per: [], unit: OutputTokens, reserve: Strict, budget: {limit: 900, period: Total}}';
-    const world = await startWorld({ policies: policyOf([strict]) });
-    await (await post(`${world.env.OLLAMA_HOST}/api/chat`, chat('hi', { options }))).text();
-    expect(JSON.parse(world.hosts.calls[0]?.body ?? '')).toEqual(
-      chat('hi', { options: { ...options, num_predict: 900 } }),
-    );
-  });
+  it.each([undefined, null, {}, { seed: 1 }, { num_predict: -1 }, { num_predict: 0 }])(
+    "lowers Ollama's output cap, given the options %j",
+    async (options) => {
+      const strict =
+        '{name: out, per: [], unit: OutputTokens, reserve: Strict, budget: {limit: 900, period: Total}}';
+      const world = await startWorld({ policies: policyOf([strict]) });
+      await (await post(`${world.env.OLLAMA_HOST}/api/chat`, chat('hi', { options }))).text();
+      expect(JSON.parse(world.hosts.calls[0]?.body ?? '')).toEqual(
+        chat('hi', { options: { ...options, num_predict: 900 } }),
+      );
+    },
+  );
 });
 
 it('a stop ends an Ollama stream with an error that its client shows', async () => {
@@ -126,14 +122,16 @@ it('a stop ends an Ollama stream with an error that its client shows', async () 
   await expect(read()).rejects.toThrow(/enough/);
 });
 
-it.each(
-  SDKS.filter(({ name }) => /^(?:Groq|Azure with a key|.* in global)$/.test(name)),
-)('the $name SDK completes a throttled call after waiting', async (sdk) => {
-  const rate = '{name: x, per: [], unit: Requests, rates: [{limit: 1, window: 1s}], onLimit: {action: Deny}}';
-  const world = await startWorld({ policies: policyOf([rate]) });
-  const ask = () => sdk.said({ env: world.env, prompt: 'hi', stream: false });
-  expect(await Promise.all([ask(), ask()])).toEqual([
-    expect.stringContaining('hello'),
-    expect.stringContaining('hello'),
-  ]);
-});
+it.each(SDKS.filter(({ name }) => /^(?:Groq|Azure with a key|.* in global)$/.test(name)))(
+  'the $name SDK completes a throttled call after waiting',
+  async (sdk) => {
+    const rate =
+      '{name: x, per: [], unit: Requests, rates: [{limit: 1, window: 1s}], onLimit: {action: Deny}}';
+    const world = await startWorld({ policies: policyOf([rate]) });
+    const ask = () => sdk.said({ env: world.env, prompt: 'hi', stream: false });
+    expect(await Promise.all([ask(), ask()])).toEqual([
+      expect.stringContaining('hello'),
+      expect.stringContaining('hello'),
+    ]);
+  },
+);

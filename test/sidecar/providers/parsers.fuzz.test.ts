@@ -71,15 +71,13 @@ it("reads Ollama's usage from the last line, for any chunking", async () => {
   );
 });
 
-it.each([
-  '"12"',
-  '-1',
-  '1.5',
-  'null',
-])('an Ollama response with the token count %s reports no usage', (count) => {
-  const text = `{"response":"a","done":true,"prompt_eval_count":3,"eval_count":${count}}`;
-  expect(read(generate, [Buffer.from(text)]).usage()).toBeUndefined();
-});
+it.each(['"12"', '-1', '1.5', 'null'])(
+  'an Ollama response with the token count %s reports no usage',
+  (count) => {
+    const text = `{"response":"a","done":true,"prompt_eval_count":3,"eval_count":${count}}`;
+    expect(read(generate, [Buffer.from(text)]).usage()).toBeUndefined();
+  },
+);
 
 it('finds every tool call in an Ollama response and forwards every byte', async () => {
   await fc.assert(

@@ -107,20 +107,23 @@ it.each([
     '/projects/acme/locations/europe-west4',
   ],
   [{ GOOGLE_API_KEY: KEY }, ''],
-])("Google's Python SDK keeps its request path and is metered when configured with only %j", async (variables, project) => {
-  const world = await startWorld({ policies: policyOf(BUDGETS) });
-  const own = { ...variables, GOOGLE_GENAI_USE_VERTEXAI: 'true', NO_GCE_CHECK: 'true' };
-  const env = governedEnvironment(own, world.url, overriddenProviders(own));
-  const pathOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
-  const { stdout } = await promisify(execFile)(pathOf('../../../.venv/bin/python'), [pathOf('vertex.py')], {
-    env,
-  });
-  expect(stdout).toBe('hello\nhello\n');
-  expect(world.hosts.calls[0]?.url).toBe(
-    `/vertex/v1beta1${project}/publishers/google/models/gemini-2.5-flash:generateContent`,
-  );
-  expect(await spentIn(world)).toEqual([200, 40, 160]);
-});
+])(
+  "Google's Python SDK keeps its request path and is metered when configured with only %j",
+  async (variables, project) => {
+    const world = await startWorld({ policies: policyOf(BUDGETS) });
+    const own = { ...variables, GOOGLE_GENAI_USE_VERTEXAI: 'true', NO_GCE_CHECK: 'true' };
+    const env = governedEnvironment(own, world.url, overriddenProviders(own));
+    const pathOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
+    const { stdout } = await promisify(execFile)(pathOf('../../../.venv/bin/python'), [pathOf('vertex.py')], {
+      env,
+    });
+    expect(stdout).toBe('hello\nhello\n');
+    expect(world.hosts.calls[0]?.url).toBe(
+      `/vertex/v1beta1${project}/publishers/google/models/gemini-2.5-flash:generateContent`,
+    );
+    expect(await spentIn(world)).toEqual([200, 40, 160]);
+  },
+);
 
 it('a Gemini API call is not rerouted even if an environment variable selects Vertex AI', async () => {
   const world = await startWorld({ policies: policyOf(BUDGETS), named: 'gemini=MOCK/gemini' });

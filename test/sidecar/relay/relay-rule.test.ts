@@ -9,13 +9,12 @@ const CLUSTER = ['34.118.224.1', '2600:1f14:aa:1200::7'];
 const allows = (host: string, address?: string, listed = '', port = 443): boolean =>
   new RelayRule(listed, CLUSTER).allows({ host, port }, address);
 
-it.each([
-  PUBLIC,
-  '2606:2800:220:1::1',
-  '64:ff9b::5db8:d822',
-])('a public name may have the address %s', (address) => {
-  expect(allows('example.com', address)).toBe(true);
-});
+it.each([PUBLIC, '2606:2800:220:1::1', '64:ff9b::5db8:d822'])(
+  'a public name may have the address %s',
+  (address) => {
+    expect(allows('example.com', address)).toBe(true);
+  },
+);
 
 it.each([
   ...['127.0.0.1', '127.9.9.9', '0.0.0.0', '::1', '::', '::ffff:127.0.0.1'],

@@ -94,30 +94,30 @@ it('logs neither the summed argument nor the remaining amount, from which the ar
   }
 });
 
-it.each([
-  TOTAL,
-  'rates: [{limit: 100, window: 744h}]',
-])('enforces the sum across all pods: %s', async (bound) => {
-  const world = new ControlWorld();
-  onTestFinished(() => world.close());
-  const { address } = await world.start(
-    policyOf([sum('amount', bound), sum('items', bound)], '  failureMode: Closed\n'),
-  );
-  const one = await startControlled([address], { upstreams, workload: { pod: 'one' } });
-  const two = await startControlled([address], { upstreams, workload: { pod: 'two' } });
-  const statuses: number[] = [];
-  for (const [pod, amount, items] of [
-    [one, 60.5, 1],
-    [two, 40, 1],
-    [two, 39.5, 90],
-    [one, 0, 10],
-    [one, 0, 9],
-    [one, 0, undefined],
-    [two, 101, 0],
-  ] as const) {
-    await idle();
-    const { status } = await refund(pod, { amount, items });
-    statuses.push(status);
-  }
-  expect(statuses).toEqual([200, 429, 200, 429, 200, 403, 413]);
-});
+it.each([TOTAL, 'rates: [{limit: 100, window: 744h}]'])(
+  'enforces the sum across all pods: %s',
+  async (bound) => {
+    const world = new ControlWorld();
+    onTestFinished(() => world.close());
+    const { address } = await world.start(
+      policyOf([sum('amount', bound), sum('items', bound)], '  failureMode: Closed\n'),
+    );
+    const one = await startControlled([address], { upstreams, workload: { pod: 'one' } });
+    const two = await startControlled([address], { upstreams, workload: { pod: 'two' } });
+    const statuses: number[] = [];
+    for (const [pod, amount, items] of [
+      [one, 60.5, 1],
+      [two, 40, 1],
+      [two, 39.5, 90],
+      [one, 0, 10],
+      [one, 0, 9],
+      [one, 0, undefined],
+      [two, 101, 0],
+    ] as const) {
+      await idle();
+      const { status } = await refund(pod, { amount, items });
+      statuses.push(status);
+    }
+    expect(statuses).toEqual([200, 429, 200, 429, 200, 403, 413]);
+  },
+);

@@ -117,18 +117,19 @@ describe('spec.sessions', () => {
   const headers = { 'x-claude-code-agent-id': 'a' };
   const WHY = 'The policy test allows subagents to a depth of 0, and this one is at depth 1.';
 
-  it.each(
-    Object.values(PLAIN),
-  )('denies a call in the $name error format, with an explanation', async (form) => {
-    const governed = await start({ policies: bounded('sessions: {maxSubagentDepth: 0}') });
-    const answer = await post(governed, form, {}, { headers });
-    expect([answer.status, await answer.json()]).toMatchObject([
-      403,
-      { error: { message: expect.stringContaining(WHY) } },
-    ]);
-    expect(await explain(governed, answer.headers)).toContain(WHY);
-    expect(governed.provider.meter.total().calls).toBe(0);
-  });
+  it.each(Object.values(PLAIN))(
+    'denies a call in the $name error format, with an explanation',
+    async (form) => {
+      const governed = await start({ policies: bounded('sessions: {maxSubagentDepth: 0}') });
+      const answer = await post(governed, form, {}, { headers });
+      expect([answer.status, await answer.json()]).toMatchObject([
+        403,
+        { error: { message: expect.stringContaining(WHY) } },
+      ]);
+      expect(await explain(governed, answer.headers)).toContain(WHY);
+      expect(governed.provider.meter.total().calls).toBe(0);
+    },
+  );
 
   it('allows the call in Shadow mode and records what it would have done', async () => {
     const governed = await start({ policies: bounded('mode: Shadow\n  sessions: {maxSubagentDepth: 0}') });
@@ -151,21 +152,24 @@ describe('a per-session cap', () => {
     ['Requests', 20, 20, 'admitted'],
     ['OutputTokens', 500, 500, 'outputTokens'],
     ['USD', '"0.002"', 2_000, 'spendMicros'],
-  ] as const)('is exceeded by at most one call when eight subagents run concurrently (unit: %s)', async (unit, limit, steps, field) => {
-    const governed = await start({ policies: cap(unit, limit, ', onLimit: {maxWait: 60s}') });
-    const loop = async (id: number): Promise<void> => {
-      const headers = { 'x-claude-code-session-id': 's', 'x-claude-code-agent-id': `a${id}` };
-      while ((await askChat(governed, chatBody({}), headers)).status === 200);
-    };
-    await Promise.all(Array.from({ length: 8 }, (_, id) => loop(id)));
-    const { calls } = governed.provider.meter.total();
-    await idle();
-    const [row] = governed.sidecar.usage();
-    expect(row?.admitted).toBe(calls);
-    const used = row?.[field] ?? 0;
-    expect(used).toBeLessThanOrEqual(steps + used / calls);
-    expect(used).toBeGreaterThan(steps / 2);
-  });
+  ] as const)(
+    'is exceeded by at most one call when eight subagents run concurrently (unit: %s)',
+    async (unit, limit, steps, field) => {
+      const governed = await start({ policies: cap(unit, limit, ', onLimit: {maxWait: 60s}') });
+      const loop = async (id: number): Promise<void> => {
+        const headers = { 'x-claude-code-session-id': 's', 'x-claude-code-agent-id': `a${id}` };
+        while ((await askChat(governed, chatBody({}), headers)).status === 200);
+      };
+      await Promise.all(Array.from({ length: 8 }, (_, id) => loop(id)));
+      const { calls } = governed.provider.meter.total();
+      await idle();
+      const [row] = governed.sidecar.usage();
+      expect(row?.admitted).toBe(calls);
+      const used = row?.[field] ?? 0;
+      expect(used).toBeLessThanOrEqual(steps + used / calls);
+      expect(used).toBeGreaterThan(steps / 2);
+    },
+  );
 
   it('lets a tool be called at most N times', async () => {
     const policies = cap('ToolCalls', 2, ', match: {tools: [send_email]}');

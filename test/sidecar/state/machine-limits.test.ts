@@ -179,18 +179,18 @@ describe.each([
   });
 });
 
-it.each([
-  BUCKET,
-  LOG,
-])('a rate keeps its usage when its window is edited between runs, and back (%#)', (rule) => {
-  const { runOnce } = createMachine();
-  const hourly = ruleOf({ ...rule.shape, windowMs: 3_600_000 });
-  const daily = ruleOf({ ...rule.shape, windowMs: DAY_MS });
-  runOnce(hourly, 40);
-  clock.advance(1);
-  expect([runOnce(daily, 61), runOnce(daily, 30)]).toEqual([false, true]);
-  expect([runOnce(hourly, 31), runOnce(hourly, 30)]).toEqual([false, true]);
-});
+it.each([BUCKET, LOG])(
+  'a rate keeps its usage when its window is edited between runs, and back (%#)',
+  (rule) => {
+    const { runOnce } = createMachine();
+    const hourly = ruleOf({ ...rule.shape, windowMs: 3_600_000 });
+    const daily = ruleOf({ ...rule.shape, windowMs: DAY_MS });
+    runOnce(hourly, 40);
+    clock.advance(1);
+    expect([runOnce(daily, 61), runOnce(daily, 30)]).toEqual([false, true]);
+    expect([runOnce(hourly, 31), runOnce(hourly, 30)]).toEqual([false, true]);
+  },
+);
 
 it('a running process follows what another has used under a window that is edited back', () => {
   const { start } = createMachine();
@@ -221,15 +221,15 @@ it('a rate that is not saved starts full in each run', () => {
   expect(query('SELECT * FROM rate_state')).toEqual([]);
 });
 
-it.each([
-  "'{'",
-  "json_set(state, '$.refunds', json('[1]'))",
-])('denies calls under the invalid state %s', (state) => {
-  const { runOnce, query } = createMachine();
-  runOnce(BUCKET, 100);
-  query(`UPDATE rate_state SET state = ${state}`);
-  expect([runOnce(BUCKET, 1), runOnce(BUCKET, 1, 'bob')]).toEqual([false, true]);
-});
+it.each(["'{'", "json_set(state, '$.refunds', json('[1]'))"])(
+  'denies calls under the invalid state %s',
+  (state) => {
+    const { runOnce, query } = createMachine();
+    runOnce(BUCKET, 100);
+    query(`UPDATE rate_state SET state = ${state}`);
+    expect([runOnce(BUCKET, 1), runOnce(BUCKET, 1, 'bob')]).toEqual([false, true]);
+  },
+);
 
 it.each([
   ['settle', 250],

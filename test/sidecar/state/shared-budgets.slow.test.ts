@@ -304,18 +304,21 @@ describe('a budget shared by several processes', () => {
   it.each([
     ["the call's own process", 0],
     ['another process', 1],
-  ])('gets no refund from a call that was open during a reset, when the first to spend afterwards is %s', (_, next) => {
-    const rules = [ruleOf('day', budgetOf(100))];
-    const processes = [new Process(rules), new Process(rules)];
-    const open = processes[0]?.call(90) ?? -1;
-    expect(processes[1]?.call(10)).toBeDefined();
-    reset();
-    expect(processes[next]?.call(5)).toBeDefined();
-    processes[0]?.governor.settle(open, amounts({ TotalTokens: 10 }));
-    expect(savedUse()).toEqual([5]);
-    for (const process of processes) expect(process.call(96)).toBeUndefined();
-    expect(processes[0]?.call(95)).toBeDefined();
-  });
+  ])(
+    'gets no refund from a call that was open during a reset, when the first to spend afterwards is %s',
+    (_, next) => {
+      const rules = [ruleOf('day', budgetOf(100))];
+      const processes = [new Process(rules), new Process(rules)];
+      const open = processes[0]?.call(90) ?? -1;
+      expect(processes[1]?.call(10)).toBeDefined();
+      reset();
+      expect(processes[next]?.call(5)).toBeDefined();
+      processes[0]?.governor.settle(open, amounts({ TotalTokens: 10 }));
+      expect(savedUse()).toEqual([5]);
+      for (const process of processes) expect(process.call(96)).toBeUndefined();
+      expect(processes[0]?.call(95)).toBeDefined();
+    },
+  );
 
   it("does not refund the previous period's overage if the budget is reset while the overspending call is open", () => {
     const process = new Process([ruleOf('hour', budgetOf(100))]);

@@ -129,16 +129,19 @@ describe('the official SDKs', () => {
         return model;
       },
     ],
-  ])('get the cheaper model for %s, and the budget is charged what the provider bills', async (_, cheaper, askBySdk) => {
-    const governed = await start([budgetOf(entries)]);
-    await spend(governed, 10);
-    const before = governed.provider.meter.total().costMicros;
-    expect(await askBySdk(governed)).toContain(cheaper);
-    await untilOpen(governed, 0);
-    const { costMicros } = governed.provider.meter.total();
-    expect(costMicros).toBeGreaterThan(before);
-    expect(await readUsed(governed)).toEqual({ all: costMicros });
-  });
+  ])(
+    'get the cheaper model for %s, and the budget is charged what the provider bills',
+    async (_, cheaper, askBySdk) => {
+      const governed = await start([budgetOf(entries)]);
+      await spend(governed, 10);
+      const before = governed.provider.meter.total().costMicros;
+      expect(await askBySdk(governed)).toContain(cheaper);
+      await untilOpen(governed, 0);
+      const { costMicros } = governed.provider.meter.total();
+      expect(costMicros).toBeGreaterThan(before);
+      expect(await readUsed(governed)).toEqual({ all: costMicros });
+    },
+  );
 });
 
 describe('a call under a budget with cheaper models', () => {

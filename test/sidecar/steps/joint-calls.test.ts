@@ -16,13 +16,16 @@ const SUM = {
 it.each([
   [[300, 300], 'allowed'],
   [[500, 500], 'REQUEST_EXCEEDS_LIMIT'],
-])('a request with several calls is denied outright if the sum of their arguments can never fit the limit: %j', (amounts, expected) => {
-  const { governor, submit } = startAdmitting(new VirtualClock());
-  governor.apply(planOf({ limits: [SUM] }));
-  const results: string[] = [];
-  submit(
-    amounts.map((amount) => ({ ...requestOf({ ...arriving('pay'), args: { amount } }), ...REPEATABLE })),
-    (result) => results.push(result.kind === 'allowed' ? 'allowed' : result.recorded.denial.reason),
-  );
-  expect(results).toEqual([expected]);
-});
+])(
+  'a request with several calls is denied outright if the sum of their arguments can never fit the limit: %j',
+  (amounts, expected) => {
+    const { governor, submit } = startAdmitting(new VirtualClock());
+    governor.apply(planOf({ limits: [SUM] }));
+    const results: string[] = [];
+    submit(
+      amounts.map((amount) => ({ ...requestOf({ ...arriving('pay'), args: { amount } }), ...REPEATABLE })),
+      (result) => results.push(result.kind === 'allowed' ? 'allowed' : result.recorded.denial.reason),
+    );
+    expect(results).toEqual([expected]);
+  },
+);

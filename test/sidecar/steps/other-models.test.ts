@@ -104,15 +104,14 @@ describe('a model that a limit of 0 forbids', () => {
     expect((await chat(governed, { models: ['small', 'painter'] })).status).toBe(200);
   });
 
-  it.each([
-    { tools: [ADVISOR] },
-    { fallbacks: [{ model: 'large' }] },
-    { fallbacks: 'default' as const },
-  ])("is not run for a request from Anthropic's SDK: %j", async (fields) => {
-    const call = claudeAt(await start(NO_LARGE)).create({ ...HI, ...fields });
-    await expect(call).rejects.toMatchObject({ status: 403 });
-    expect(received).toEqual([]);
-  });
+  it.each([{ tools: [ADVISOR] }, { fallbacks: [{ model: 'large' }] }, { fallbacks: 'default' as const }])(
+    "is not run for a request from Anthropic's SDK: %j",
+    async (fields) => {
+      const call = claudeAt(await start(NO_LARGE)).create({ ...HI, ...fields });
+      await expect(call).rejects.toMatchObject({ status: 403 });
+      expect(received).toEqual([]);
+    },
+  );
 
   it('is not run if the limit selects it by an expression', async () => {
     const governed = await start(budget('no', '0', `match: {when: 'call.model == "large"'}`));

@@ -76,66 +76,64 @@ function succeeds(when: string, write: TaskWrite): boolean {
 }
 
 describe.each(['--state', 'etcd'])('tasks stored with %s', (store) => {
-  test.each(
-    POINTS,
-  )('no task is lost or charged twice if the sidecar is killed $when the "$write" write', async ({
-    when,
-    write,
-  }) => {
-    let isRestarted = false;
-    const tool = await startRecorder((response) => isRestarted && response.end('done'));
-    const receiver = await startRecorder((response) => response.end());
-    const workload = { agent: `${when}-${write}`, pod: `${when}-${write}-${process.pid}` };
-    const [policies, settings] =
-      store === 'etcd' ? [undefined, { control }] : [POLICIES.state, { state: createState() }];
-    const first = await startCrashing({
-      when,
-      write,
-      policies,
-      settings,
-      workload,
-      tool: tool.url.href,
-      receiver: receiver.url.href,
-    });
-    const call = [
-      { 'idempotency-key': 'k', 'flyball-callback': receiver.url.href },
-      '{"task":1}',
-      'report/gate',
-    ] as const;
+  test.each(POINTS)(
+    'no task is lost or charged twice if the sidecar is killed $when the "$write" write',
+    async ({ when, write }) => {
+      let isRestarted = false;
+      const tool = await startRecorder((response) => isRestarted && response.end('done'));
+      const receiver = await startRecorder((response) => response.end());
+      const workload = { agent: `${when}-${write}`, pod: `${when}-${write}-${process.pid}` };
+      const [policies, settings] =
+        store === 'etcd' ? [undefined, { control }] : [POLICIES.state, { state: createState() }];
+      const first = await startCrashing({
+        when,
+        write,
+        policies,
+        settings,
+        workload,
+        tool: tool.url.href,
+        receiver: receiver.url.href,
+      });
+      const call = [
+        { 'idempotency-key': 'k', 'flyball-callback': receiver.url.href },
+        '{"task":1}',
+        'report/gate',
+      ] as const;
 
-    let acknowledged: TaskView | undefined;
-    const live = async (): Promise<void> => {
-      if (write === 'renew') await Promise.race([first.get('/upstream/tools/gate'), tool.call()]);
-      acknowledged = (await first.submit(...call)).task;
-      await first.submit(...call);
-      await first.submit({ prefer: 'wait=50', 'idempotency-key': 'denied' }, '{}', 'delete_all');
-      if (write !== 'renew') (await tool.call()).response.end('done');
-    };
-    await live().catch(() => undefined);
-    expect(await first.exited).toEqual([null, 'SIGKILL']);
-    expect(acknowledged === undefined).toBe(write === 'create');
+      let acknowledged: TaskView | undefined;
+      const live = async (): Promise<void> => {
+        if (write === 'renew') await Promise.race([first.get('/upstream/tools/gate'), tool.call()]);
+        acknowledged = (await first.submit(...call)).task;
+        await first.submit(...call);
+        await first.submit({ prefer: 'wait=50', 'idempotency-key': 'denied' }, '{}', 'delete_all');
+        if (write !== 'renew') (await tool.call()).response.end('done');
+      };
+      await live().catch(() => undefined);
+      expect(await first.exited).toEqual([null, 'SIGKILL']);
+      expect(acknowledged === undefined).toBe(write === 'create');
 
-    isRestarted = true;
-    const webhooks = { taskWebhooks: [receiver.url], taskWebhookKeys: new Secret([WEBHOOK_KEY]) };
-    const second = await startTaskSidecar(tool.url, {
-      policies,
-      workload,
-      settings: { ...settings, ...webhooks },
-    });
-    if (acknowledged !== undefined) expect((await second.get(acknowledged.links.self)).status).toBe(200);
-    const task = await second.ended((await second.submit(...call)).task);
-    expect(task).toMatchObject(
-      succeeds(when, write)
-        ? { status: 'succeeded', result: { body: 'done' } }
-        : { status: 'failed', executed: null, statusMessage: expect.stringContaining('may have run') },
-    );
-    expect(JSON.parse((await receiver.call()).body).data).toMatchObject({
-      taskId: task.taskId,
-      status: task.status,
-    });
-    expect((await second.submit({ prefer: '' })).status).toBe(200);
-    expect(tool.calls.filter(({ body }) => body === call[1]).length).toBeLessThanOrEqual(1);
-  });
+      isRestarted = true;
+      const webhooks = { taskWebhooks: [receiver.url], taskWebhookKeys: new Secret([WEBHOOK_KEY]) };
+      const second = await startTaskSidecar(tool.url, {
+        policies,
+        workload,
+        settings: { ...settings, ...webhooks },
+      });
+      if (acknowledged !== undefined) expect((await second.get(acknowledged.links.self)).status).toBe(200);
+      const task = await second.ended((await second.submit(...call)).task);
+      expect(task).toMatchObject(
+        succeeds(when, write)
+          ? { status: 'succeeded', result: { body: 'done' } }
+          : { status: 'failed', executed: null, statusMessage: expect.stringContaining('may have run') },
+      );
+      expect(JSON.parse((await receiver.call()).body).data).toMatchObject({
+        taskId: task.taskId,
+        status: task.status,
+      });
+      expect((await second.submit({ prefer: '' })).status).toBe(200);
+      expect(tool.calls.filter(({ body }) => body === call[1]).length).toBeLessThanOrEqual(1);
+    },
+  );
 });
 
 test('a task that ends during an etcd outage is stored once etcd recovers', async () => {

@@ -261,12 +261,17 @@ describe('a request in the tasks extension', () => {
     ['has no tasks', 404, { error: { code: -32_601 } }, { status: 200, error: { code: -32_602 } }],
     ['has lost the session', 404, { error: { code: -32_001 } }, { status: 404, error: { code: -32_001 } }],
     ['has that task', 200, { result: { taskId: 'own' } }, { status: 200, result: { taskId: 'own' } }],
-  ])('is forwarded when the sidecar does not own the task id, and gets a valid response if the server %s', async (_, status, reply, expected) => {
-    const { tool, ask } = await start();
-    const answer = ask('tasks/get', { taskId: 'own', ...DECLARED });
-    (await tool.call(1)).response.writeHead(status).end(withId(JSON.stringify({ id: 1, ...reply }), LONG_ID));
-    expect(await answer).toMatchObject({ ...expected, body: expect.stringContaining(LONG_ID) });
-  });
+  ])(
+    'is forwarded when the sidecar does not own the task id, and gets a valid response if the server %s',
+    async (_, status, reply, expected) => {
+      const { tool, ask } = await start();
+      const answer = ask('tasks/get', { taskId: 'own', ...DECLARED });
+      (await tool.call(1)).response
+        .writeHead(status)
+        .end(withId(JSON.stringify({ id: 1, ...reply }), LONG_ID));
+      expect(await answer).toMatchObject({ ...expected, body: expect.stringContaining(LONG_ID) });
+    },
+  );
 });
 
 describe("an MCP server's response", () => {

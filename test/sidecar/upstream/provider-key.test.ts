@@ -162,15 +162,18 @@ describe("a provider's key", () => {
     ['sk-proj-0123456789', false, 502],
     ['sk-of-an-llm-gateway', false, 403],
     ['sk-of-an-llm-gateway', true, 502],
-  ])("goes to the provider's default address only if it has the provider's format (%s, address named: %s)", async (key, isNamed, status) => {
-    const providers = KNOWN_PROVIDERS.map((each) =>
-      each.name === 'openai' ? { ...each, url: DEAD_UPSTREAM } : each,
-    );
-    const settings = isNamed ? { upstreams: new Map([['openai', DEAD_UPSTREAM]]) } : {};
-    const { chat, folder } = await start({ providers, settings, parts: { upstreams: new Map() } });
-    folder.write('llm/openai', key);
-    expect((await chat()).status).toBe(status);
-  });
+  ])(
+    "goes to the provider's default address only if it has the provider's format (%s, address named: %s)",
+    async (key, isNamed, status) => {
+      const providers = KNOWN_PROVIDERS.map((each) =>
+        each.name === 'openai' ? { ...each, url: DEAD_UPSTREAM } : each,
+      );
+      const settings = isNamed ? { upstreams: new Map([['openai', DEAD_UPSTREAM]]) } : {};
+      const { chat, folder } = await start({ providers, settings, parts: { upstreams: new Map() } });
+      folder.write('llm/openai', key);
+      expect((await chat()).status).toBe(status);
+    },
+  );
 });
 
 it('the key is masked in a provider error that quotes it', async () => {
@@ -193,19 +196,22 @@ it.each([
   [undefined, "create the Secret llm with the entry openai in the pod's namespace"],
   ['', 'the entry openai of the Secret llm must contain only the key'],
   ['sk-one\r\nx-other: sk-two', 'the entry openai of the Secret llm must contain only the key'],
-])('with a missing or invalid Secret entry (%j), nothing is sent or charged, and the agent and the log get a hint', async (text, fix) => {
-  const { governed, chat, folder, accounts, logged } = await start();
-  if (text === undefined) rmSync(folder.pathOf('llm/openai'));
-  else folder.write('llm/openai', text);
-  await chat();
-  const response = await chat();
-  const said = await response.text();
-  expect([response.status, said]).toEqual([502, expect.stringContaining(fix)]);
-  expect(logged).toEqual([expect.stringContaining(fix)]);
-  expect(said + logged + JSON.stringify(await readRecord(governed, response))).not.toContain('sk-');
-  await untilNothingOpen(governed);
-  expect([accounts(), (await readUsed(governed)).tokens]).toEqual([[], 0]);
-  expect((await fetch(`http://127.0.0.1:${governed.sidecar.healthPort}/readyz`)).status).toBe(200);
-  folder.write('llm/openai', 'sk-late');
-  expect((await chat()).status).toBe(200);
-});
+])(
+  'with a missing or invalid Secret entry (%j), nothing is sent or charged, and the agent and the log get a hint',
+  async (text, fix) => {
+    const { governed, chat, folder, accounts, logged } = await start();
+    if (text === undefined) rmSync(folder.pathOf('llm/openai'));
+    else folder.write('llm/openai', text);
+    await chat();
+    const response = await chat();
+    const said = await response.text();
+    expect([response.status, said]).toEqual([502, expect.stringContaining(fix)]);
+    expect(logged).toEqual([expect.stringContaining(fix)]);
+    expect(said + logged + JSON.stringify(await readRecord(governed, response))).not.toContain('sk-');
+    await untilNothingOpen(governed);
+    expect([accounts(), (await readUsed(governed)).tokens]).toEqual([[], 0]);
+    expect((await fetch(`http://127.0.0.1:${governed.sidecar.healthPort}/readyz`)).status).toBe(200);
+    folder.write('llm/openai', 'sk-late');
+    expect((await chat()).status).toBe(200);
+  },
+);

@@ -23,13 +23,12 @@ async function isAskedAsProxy(proxy: Partial<ProxySettings>): Promise<boolean> {
 }
 
 describe('proxy settings are parsed as Python clients parse them', () => {
-  it.each([
-    '',
-    'user:secret@',
-    'user:100%sure@',
-  ])('the scheme defaults to HTTP: %sHOST:PORT', async (login) => {
-    expect(await isAskedAsProxy({ httpProxy: login + new URL(server.url).host })).toBe(true);
-  });
+  it.each(['', 'user:secret@', 'user:100%sure@'])(
+    'the scheme defaults to HTTP: %sHOST:PORT',
+    async (login) => {
+      expect(await isAskedAsProxy({ httpProxy: login + new URL(server.url).host })).toBe(true);
+    },
+  );
 
   it('socks5h is supported', async () => {
     expect(await isAskedAsProxy({ httpsProxy: server.url.replace('http', 'socks5h') })).toBe(true);

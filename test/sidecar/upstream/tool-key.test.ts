@@ -82,15 +82,18 @@ it.each<[string, Headers, Headers]>([
   ['kb:x-kb-key', { authorization: 'Bearer own' }, { authorization: 'Bearer own', 'x-kb-key': KEY }],
   ['kb:basic:bot', {}, { authorization: basic(`bot:${KEY}`) }],
   ['kb:basic:bot', { authorization: basic(`${KEY_PLACEHOLDER}:`) }, { authorization: basic(`bot:${KEY}`) }],
-])('the key %s reaches the server but not the agent, if the agent sends %j', async (name, headers, expected) => {
-  const { kb, received, governed, logged } = await start(name);
-  const response = await fetch(`${kb}/search`, { headers });
-  expect(credentialsIn(received[0])).toEqual(expected);
-  expect(response.headers.get('set-cookie')).toBeNull();
-  const seen = JSON.stringify([await response.text(), logged, await readRecord(governed, response)]);
-  for (const secret of [KEY, btoa(`ann:${KEY}`), btoa(`bot:${KEY}`)])
-    expect(seen + (await governed.metrics())).not.toContain(secret);
-});
+])(
+  'the key %s reaches the server but not the agent, if the agent sends %j',
+  async (name, headers, expected) => {
+    const { kb, received, governed, logged } = await start(name);
+    const response = await fetch(`${kb}/search`, { headers });
+    expect(credentialsIn(received[0])).toEqual(expected);
+    expect(response.headers.get('set-cookie')).toBeNull();
+    const seen = JSON.stringify([await response.text(), logged, await readRecord(governed, response)]);
+    for (const secret of [KEY, btoa(`ann:${KEY}`), btoa(`bot:${KEY}`)])
+      expect(seen + (await governed.metrics())).not.toContain(secret);
+  },
+);
 
 it.each<[string, string, string, Headers]>([
   ['a credential of its own', 'GET', 'kb', { authorization: 'Bearer own' }],

@@ -27,13 +27,16 @@ describe('an upstream', () => {
   it.each([
     ['oai', 'https://api.openai.com/v1', 'name it openai'],
     ['claude', 'https://api.anthropic.com', 'name it anthropic'],
-  ])('is rejected if it points at a known provider under another name (%s), since its tokens would not be counted', async (name, url, text) => {
-    const start = startGoverned({
-      policies: POLICIES,
-      settings: { upstreams: new Map([[name, new URL(url)]]) },
-    });
-    await expect(start).rejects.toThrow(text);
-  });
+  ])(
+    'is rejected if it points at a known provider under another name (%s), since its tokens would not be counted',
+    async (name, url, text) => {
+      const start = startGoverned({
+        policies: POLICIES,
+        settings: { upstreams: new Map([[name, new URL(url)]]) },
+      });
+      await expect(start).rejects.toThrow(text);
+    },
+  );
 
   it.each([
     ['google', '', gemini],
@@ -46,23 +49,23 @@ describe('an upstream', () => {
     await close();
   });
 
-  it.each([
-    '/openai.1/v1/chat/completions',
-    '/upstream/openai.1/v1/chat/completions',
-  ])("uses a provider's limits and error format if it is an additional address of that provider: %s", async (path) => {
-    governed = await startGoverned({
-      policies: policyOf([
-        '{name: calls, match: {upstreams: [openai]}, unit: Requests, rates: [{limit: 1, window: 744h}]}',
-      ]),
-      upstreams: { 'openai.1': path.startsWith('/upstream') ? '' : '/v1' },
-    });
-    const { url } = governed;
-    const body = JSON.stringify(chatBody({}));
-    const ask = (to: string): Promise<Response> => sendCall(url + to, body);
-    expect((await ask(path)).status).toBe(200);
-    expect(governed.sidecar.usage().map(({ upstream }) => upstream)).toEqual(['openai']);
-    expect((await ask('/openai/v1/chat/completions')).status).toBe(429);
-  });
+  it.each(['/openai.1/v1/chat/completions', '/upstream/openai.1/v1/chat/completions'])(
+    "uses a provider's limits and error format if it is an additional address of that provider: %s",
+    async (path) => {
+      governed = await startGoverned({
+        policies: policyOf([
+          '{name: calls, match: {upstreams: [openai]}, unit: Requests, rates: [{limit: 1, window: 744h}]}',
+        ]),
+        upstreams: { 'openai.1': path.startsWith('/upstream') ? '' : '/v1' },
+      });
+      const { url } = governed;
+      const body = JSON.stringify(chatBody({}));
+      const ask = (to: string): Promise<Response> => sendCall(url + to, body);
+      expect((await ask(path)).status).toBe(200);
+      expect(governed.sidecar.usage().map(({ upstream }) => upstream)).toEqual(['openai']);
+      expect((await ask('/openai/v1/chat/completions')).status).toBe(429);
+    },
+  );
 
   it("is reached through the proxy that was originally configured for the pod's container", async () => {
     const proxy = createProxy((_request, response) => response.end());

@@ -55,22 +55,25 @@ const readView = async ({ url }: Governed) =>
 it.each([
   [70, { haiku: CEILING_REACHED, opus: CEILING_REACHED, chatgpt: CEILING_REACHED }],
   [90, { haiku: 200, opus: CEILING_REACHED, chatgpt: 200 }],
-])('a plan ceiling of %i percent applies the saved readings to the first calls', async (percent, expected) => {
-  // A reading that is over an hour old would let one call through, which renews it.
-  clock.setWall(Date.parse(EXPECTED.recordedAt) + 600_000);
-  onTestFinished(() => clock.setWall(OPENED_MS));
-  const calls = '{name: calls, unit: Requests, rates: [{limit: 1M, window: 1s}]}';
-  const run = await startRun('blogger', policyOf([calls], `  planCeilingPercent: ${percent}\n`));
-  const chatgptSignIn = {
-    authorization: `Bearer ${toToken({ 'https://api.openai.com/auth': { chatgpt_user_id: 'ann' } })}`,
-    'chatgpt-account-id': 'sample-workspace',
-  };
-  expect({
-    opus: await send(run, PLAIN.anthropic, { model: 'claude-opus-4-5' }, CLAUDE_SIGN_IN),
-    haiku: await send(run, PLAIN.anthropic, { model: 'claude-haiku-4-5' }, CLAUDE_SIGN_IN),
-    chatgpt: await send(run, { ...PLAIN.responses, path: '/chatgpt/responses' }, {}, chatgptSignIn),
-  }).toEqual(expected);
-});
+])(
+  'a plan ceiling of %i percent applies the saved readings to the first calls',
+  async (percent, expected) => {
+    // A reading that is over an hour old would let one call through, which renews it.
+    clock.setWall(Date.parse(EXPECTED.recordedAt) + 600_000);
+    onTestFinished(() => clock.setWall(OPENED_MS));
+    const calls = '{name: calls, unit: Requests, rates: [{limit: 1M, window: 1s}]}';
+    const run = await startRun('blogger', policyOf([calls], `  planCeilingPercent: ${percent}\n`));
+    const chatgptSignIn = {
+      authorization: `Bearer ${toToken({ 'https://api.openai.com/auth': { chatgpt_user_id: 'ann' } })}`,
+      'chatgpt-account-id': 'sample-workspace',
+    };
+    expect({
+      opus: await send(run, PLAIN.anthropic, { model: 'claude-opus-4-5' }, CLAUDE_SIGN_IN),
+      haiku: await send(run, PLAIN.anthropic, { model: 'claude-haiku-4-5' }, CLAUDE_SIGN_IN),
+      chatgpt: await send(run, { ...PLAIN.responses, path: '/chatgpt/responses' }, {}, chatgptSignIn),
+    }).toEqual(expected);
+  },
+);
 
 it('a continued conversation keeps its runaway note', async () => {
   const { sent, forwarded } = EXPECTED.userState.runaway;

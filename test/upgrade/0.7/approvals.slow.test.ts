@@ -51,20 +51,21 @@ describe('in a state folder', () => {
     },
   };
 
-  it.each(
-    Object.entries(PLACES),
-  )('%s keeps the verdicts, and trusts an address until that is withdrawn', async (_, prepare) => {
-    const place = await prepare();
-    const { writeTo } = await start(place, 10);
-    const ofUser = { flags: [], env: { ...place.env, ...onSampleDate(10) } };
-    expect(await readJsonLines('approvals --history', ofUser)).toMatchObject(history);
-    expect([await writeTo('joe@example.org'), await writeTo('eve@example.net')]).toEqual([
-      200,
-      NEEDS_APPROVAL,
-    ]);
-    await readOutput(`deny ${ids.trusted}`, ofUser);
-    expect(await writeTo('joe@example.org')).toBe(NEEDS_APPROVAL);
-  });
+  it.each(Object.entries(PLACES))(
+    '%s keeps the verdicts, and trusts an address until that is withdrawn',
+    async (_, prepare) => {
+      const place = await prepare();
+      const { writeTo } = await start(place, 10);
+      const ofUser = { flags: [], env: { ...place.env, ...onSampleDate(10) } };
+      expect(await readJsonLines('approvals --history', ofUser)).toMatchObject(history);
+      expect([await writeTo('joe@example.org'), await writeTo('eve@example.net')]).toEqual([
+        200,
+        NEEDS_APPROVAL,
+      ]);
+      await readOutput(`deny ${ids.trusted}`, ofUser);
+      expect(await writeTo('joe@example.org')).toBe(NEEDS_APPROVAL);
+    },
+  );
 });
 
 describe('at a control plane', () => {

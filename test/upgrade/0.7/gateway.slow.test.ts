@@ -154,13 +154,13 @@ describe('without a control plane', () => {
     await expectReports({ flags: [], env: copyState('gateway-state').env }, EXPECTED.gateway);
   });
 
-  it.each([
-    'the default folder',
-    '--state',
-  ])("every record holds in the user's folder, as %s", async (how) => {
-    const { state, env } = copyState('gateway-state');
-    await expectAll({ flags: how === '--state' ? [how, state] : [], env });
-  });
+  it.each(['the default folder', '--state'])(
+    "every record holds in the user's folder, as %s",
+    async (how) => {
+      const { state, env } = copyState('gateway-state');
+      await expectAll({ flags: how === '--state' ? [how, state] : [], env });
+    },
+  );
 
   /** This sample has no stops, so they are those of version 0.6, in the same format. */
   function splitWithStops(): Place {

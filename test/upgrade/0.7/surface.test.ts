@@ -100,31 +100,32 @@ function describeValues(value: unknown, path = ''): string[] {
   return Object.entries(value).flatMap(([key, inner]) => describeValues(inner, `${path}.${key}`));
 }
 
-it.each(
-  Object.entries(PROGRAMS),
-)('%s keeps its commands and flags, with their variables and defaults', (program, commands) => {
-  const released = Object.entries(SURFACE.commands[program] ?? expect.unreachable()).flatMap(
-    ([name, { subcommands, flags }]) => [
-      name,
-      ...subcommands.map((verb) => `${name} ${verb}`),
-      ...Object.entries(flags).flatMap(([flag, row]) =>
-        describeFlag(name, flag, [row.short, row.variable, row.default]),
+it.each(Object.entries(PROGRAMS))(
+  '%s keeps its commands and flags, with their variables and defaults',
+  (program, commands) => {
+    const released = Object.entries(SURFACE.commands[program] ?? expect.unreachable()).flatMap(
+      ([name, { subcommands, flags }]) => [
+        name,
+        ...subcommands.map((verb) => `${name} ${verb}`),
+        ...Object.entries(flags).flatMap(([flag, row]) =>
+          describeFlag(name, flag, [row.short, row.variable, row.default]),
+        ),
+      ],
+    );
+    const current = [
+      ...toCommandWords(commands).flatMap(({ name, verbs }) => [
+        name,
+        ...verbs.map((verb) => `${name} ${verb}`),
+      ]),
+      ...commands.flatMap(({ name, table }) =>
+        Object.values(table).flatMap((row) =>
+          describeFlag(name, row.flag ?? '', [row.short, row.env, row.default]),
+        ),
       ),
-    ],
-  );
-  const current = [
-    ...toCommandWords(commands).flatMap(({ name, verbs }) => [
-      name,
-      ...verbs.map((verb) => `${name} ${verb}`),
-    ]),
-    ...commands.flatMap(({ name, table }) =>
-      Object.values(table).flatMap((row) =>
-        describeFlag(name, row.flag ?? '', [row.short, row.env, row.default]),
-      ),
-    ),
-  ];
-  expect(findMissing(released, current)).toEqual([]);
-});
+    ];
+    expect(findMissing(released, current)).toEqual([]);
+  },
+);
 
 // Other tests compare the reference with the code.
 it.each(Object.entries(SURFACE.names))('the reference still has the %s', (_, names) => {
@@ -161,22 +162,22 @@ it('the chart keeps its values and their defaults', () => {
   );
 });
 
-it.each([
-  'RateLimitPolicy',
-  'ClusterRateLimitPolicy',
-] as const)('the schema of a %s keeps its fields', (kind) => {
-  expect(findMissingPaths(SURFACE.policySchema[kind] ?? expect.unreachable(), schemaOf(kind))).toEqual([]);
-});
+it.each(['RateLimitPolicy', 'ClusterRateLimitPolicy'] as const)(
+  'the schema of a %s keeps its fields',
+  (kind) => {
+    expect(findMissingPaths(SURFACE.policySchema[kind] ?? expect.unreachable(), schemaOf(kind))).toEqual([]);
+  },
+);
 
-it.each(Object.entries(SURFACE.crds))('the CRD of %s keeps its version and fields', (kind, {
-  version,
-  paths,
-}) => {
-  const specs = globSync('crds/*.yaml', { cwd: ROOT }).map((file) => parse(read(file)).spec);
-  const { versions } = specs.find(({ names }) => names.kind === kind);
-  const { served, schema } = versions.find(({ name }: { name: string }) => name === version);
-  expect([served, findMissingPaths(paths, schema.openAPIV3Schema)]).toEqual([true, []]);
-});
+it.each(Object.entries(SURFACE.crds))(
+  'the CRD of %s keeps its version and fields',
+  (kind, { version, paths }) => {
+    const specs = globSync('crds/*.yaml', { cwd: ROOT }).map((file) => parse(read(file)).spec);
+    const { versions } = specs.find(({ names }) => names.kind === kind);
+    const { served, schema } = versions.find(({ name }: { name: string }) => name === version);
+    expect([served, findMissingPaths(paths, schema.openAPIV3Schema)]).toEqual([true, []]);
+  },
+);
 
 it('the metrics keep their types and labels', () => {
   const definitions = [METRICS, OPERATOR_METRICS, CONTROL_METRICS, USAGE_METRICS].flatMap(

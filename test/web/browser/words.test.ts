@@ -53,19 +53,12 @@ describe('amounts', () => {
     expect(parseField(unit, text)).toBe(steps);
   });
 
-  it.each([
-    '',
-    '0',
-    '-5',
-    '5,00',
-    '0,500',
-    '1e3',
-    'five',
-    '0.0000001',
-    '9'.repeat(20),
-  ])('are not parsed from the ambiguous or invalid input "%s"', (text) => {
-    expect(parseField('USD', text)).toBeUndefined();
-  });
+  it.each(['', '0', '-5', '5,00', '0,500', '1e3', 'five', '0.0000001', '9'.repeat(20)])(
+    'are not parsed from the ambiguous or invalid input "%s"',
+    (text) => {
+      expect(parseField('USD', text)).toBeUndefined();
+    },
+  );
 
   it('have a percentage even if nothing was spent', () => {
     expect([percent(0, 0), percent(1, 1e6), percent(74, 1_000), percent(9_996, 1e5)]).toEqual([

@@ -502,22 +502,21 @@ describe('requests', () => {
   });
 });
 
-it.each([
-  'dist/web/server/page-server.js',
-  'dist/cli/main.js',
-  'web/server/page-server.ts',
-])("serves only the web UI's files from %s", async (module) => {
-  const folder = temporaryFolder();
-  const files = createPageFiles(pathToFileURL(join(folder, module)).href);
-  await expect(files('/')).rejects.toThrow('make build');
-  mkdirSync(join(folder, 'dist/dashboard'), { recursive: true });
-  writeFileSync(join(folder, 'dist/dashboard/index.html'), 'page');
-  expect(await files('/')).toMatchObject({
-    body: 'page',
-    headers: { 'content-type': 'text/html; charset=utf-8' },
-  });
-  expect(files('/../dashboard/index.html')).toBeUndefined();
-});
+it.each(['dist/web/server/page-server.js', 'dist/cli/main.js', 'web/server/page-server.ts'])(
+  "serves only the web UI's files from %s",
+  async (module) => {
+    const folder = temporaryFolder();
+    const files = createPageFiles(pathToFileURL(join(folder, module)).href);
+    await expect(files('/')).rejects.toThrow('make build');
+    mkdirSync(join(folder, 'dist/dashboard'), { recursive: true });
+    writeFileSync(join(folder, 'dist/dashboard/index.html'), 'page');
+    expect(await files('/')).toMatchObject({
+      body: 'page',
+      headers: { 'content-type': 'text/html; charset=utf-8' },
+    });
+    expect(files('/../dashboard/index.html')).toBeUndefined();
+  },
+);
 
 it('evicts the least recently used cached responses', async () => {
   const kept = new AsyncCache<string>(4, ({ length }) => length);

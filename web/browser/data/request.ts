@@ -17,8 +17,7 @@ let token = attempt(() => sessionStorage.getItem(PAGE_SESSION_HEADER));
 /** `status` is 0 if no response was received. `detail` is a sentence for the user. */
 export type FetchFailure = { readonly kind: 'failed' } & ProblemReply;
 export type FetchResult<Value> =
-  | { readonly kind: 'value'; readonly value: Value; readonly etag: string }
-  | FetchFailure;
+  { readonly kind: 'value'; readonly value: Value; readonly etag: string } | FetchFailure;
 
 /** A request that changes something. */
 export type WriteRequest = {

@@ -82,7 +82,7 @@ export function* findInForm(bytes: Buffer, user: string): Steps<References | und
 
 /** Whether all text outside double quotes is that of JSON. Google also accepts single quotes, and names without any. */
 export function* isStrictlyQuoted(text: string): Steps<boolean> {
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     TOKEN.lastIndex = at;
     if (!TOKEN.test(text)) return false;
     at = TOKEN.lastIndex;

@@ -56,7 +56,7 @@ export class FrameReader implements UsageReader {
   push(chunk: Buffer): Buffer {
     const cursor = this.#cursor;
     this.isBlank &&= chunk.length === 0;
-    for (let at = 0; at < chunk.length && !cursor.isLost; ) {
+    for (let at = 0; at < chunk.length && !cursor.isLost;) {
       const isStart = cursor.isBetweenFrames;
       const end = cursor.next(chunk, at);
       if (isStart && end >= 0) this.#read(chunk, at, end);

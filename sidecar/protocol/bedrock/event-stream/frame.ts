@@ -35,7 +35,7 @@ export function payloadAt(bytes: Buffer, at: number): number {
 /** The event type in the headers of a frame, or `FAILURE`; '' if there is none. Never throws. */
 export function eventTypeOf(headers: Buffer): string {
   let [type, isEvent] = ['', true];
-  for (let at = 0; at < headers.length; ) {
+  for (let at = 0; at < headers.length;) {
     const typeAt = at + 1 + (headers[at] ?? 0);
     const end = valueEnd(headers, typeAt);
     const name = headers.toString('latin1', at + 1, typeAt);

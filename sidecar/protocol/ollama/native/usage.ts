@@ -65,7 +65,7 @@ export class LinesReader implements UsageReader {
   }
 
   push(chunk: Buffer): Buffer {
-    for (let pos = 0; pos < chunk.length; ) {
+    for (let pos = 0; pos < chunk.length;) {
       if (this.isInString) pos = this.passString(chunk, pos);
       else this.consume(chunk[pos] ?? 0, ++pos);
     }

@@ -86,23 +86,22 @@ describe('an uploaded file', () => {
   });
 });
 
-it.each([
-  '',
-  '/run/r1',
-  '/@bot',
-])("a token for one agent can upload at the base path '%s'", async (prefix) => {
-  const token = await gateway.tokenOf('ann', { flyball_agent: 'bot' });
-  const { headers } = await gateway.send(
-    token,
-    `POST ${prefix}${FILES}`,
-    {},
-    { 'x-goog-upload-command': 'start' },
-  );
-  const url = headers.get('x-goog-upload-url') ?? '';
-  expect(url).not.toContain('upload_id');
-  const name = await nameIn(await finish(url));
-  expect(await listOf('ann')).toContain(name);
-});
+it.each(['', '/run/r1', '/@bot'])(
+  "a token for one agent can upload at the base path '%s'",
+  async (prefix) => {
+    const token = await gateway.tokenOf('ann', { flyball_agent: 'bot' });
+    const { headers } = await gateway.send(
+      token,
+      `POST ${prefix}${FILES}`,
+      {},
+      { 'x-goog-upload-command': 'start' },
+    );
+    const url = headers.get('x-goog-upload-url') ?? '';
+    expect(url).not.toContain('upload_id');
+    const name = await nameIn(await finish(url));
+    expect(await listOf('ann')).toContain(name);
+  },
+);
 
 describe('the URL of an upload session', () => {
   it("points to the gateway, and reveals neither the provider's session nor the token", async () => {

@@ -86,12 +86,12 @@ describe.each(Object.entries(AGENTS))('%s', (_, command) => {
     await expectOwned(await expectUpload(() => runAt(`${gateway.url}/gemini`, gateway.ann)));
   });
 
-  it.each([
-    false,
-    true,
-  ])('uploads under a run that has joined a gateway (own limits: %s)', async (hasLimits) => {
-    const own = hasLimits ? ['--budget', '1'] : [];
-    const flags = [...(await startTlsProxy()), ...own];
-    await expectOwned(await expectUpload(() => runUnder(flags, 'flyball-placeholder')));
-  });
+  it.each([false, true])(
+    'uploads under a run that has joined a gateway (own limits: %s)',
+    async (hasLimits) => {
+      const own = hasLimits ? ['--budget', '1'] : [];
+      const flags = [...(await startTlsProxy()), ...own];
+      await expectOwned(await expectUpload(() => runUnder(flags, 'flyball-placeholder')));
+    },
+  );
 });

@@ -62,35 +62,41 @@ it.each([
   [{ annotations: { 'flyball.dev/provider-keys': 'openai=llm' } }, {}, 'flyball.dev/provider-keys'],
   [{ annotations: { 'flyball.dev/upstreams': 'mail=http://mail' } }, {}, 'flyball.dev/upstreams'],
   [{}, { ownerReferences: [{ kind: 'Rollout', name: 'review', controller: true }] }, 'restart it manually'],
-])('lists a workload without restarting it if a restart would break it: %j %j', (ofPod, ofController, why) => {
-  const pod = agentPod();
-  const ownerReferences = [{ kind: 'ReplicaSet', name: 'review', controller: true }];
-  const metadata = { name: 'review', namespace: 'agents', ...ofController };
-  const plan = planRemoval({
-    ...EMPTY,
-    pods: [{ ...pod, metadata: { ...pod.metadata, labels: {}, ownerReferences, ...ofPod } }],
-    controllers: [{ kind: 'ReplicaSet', metadata, spec: { template: TEMPLATE } }],
-  });
-  expect(plan).toMatchObject({ restarts: [], kept: [{ why: expect.stringContaining(why) }] });
-});
+])(
+  'lists a workload without restarting it if a restart would break it: %j %j',
+  (ofPod, ofController, why) => {
+    const pod = agentPod();
+    const ownerReferences = [{ kind: 'ReplicaSet', name: 'review', controller: true }];
+    const metadata = { name: 'review', namespace: 'agents', ...ofController };
+    const plan = planRemoval({
+      ...EMPTY,
+      pods: [{ ...pod, metadata: { ...pod.metadata, labels: {}, ownerReferences, ...ofPod } }],
+      controllers: [{ kind: 'ReplicaSet', metadata, spec: { template: TEMPLATE } }],
+    });
+    expect(plan).toMatchObject({ restarts: [], kept: [{ why: expect.stringContaining(why) }] });
+  },
+);
 
 it.each([
   ['enabled', 'disabled'],
   ['true', 'false'],
-])('removes the label %s, but ignores the label %s, pods without a sidecar and third-party webhooks', (on, off) => {
-  const labelled = (name: string, inject: string) => ({
-    metadata: { name, labels: { 'flyball.dev/inject': inject } },
-  });
-  const other = { metadata: { name: 'mesh' }, webhooks: [{ name: 'mesh.example.com', clientConfig: {} }] };
-  const plan = planRemoval({
-    ...EMPTY,
-    pods: [barePod()],
-    webhookConfigurations: [other, webhooksOf('flyball')],
-    namespaces: [labelled('agents', on), labelled('shop', off)],
-  });
-  expect(plan).toMatchObject({ restarts: [], kept: [], webhookConfigurations: ['flyball'] });
-  expect(plan.namespaces).toEqual([{ name: 'agents', labels: ['flyball.dev/inject'] }]);
-});
+])(
+  'removes the label %s, but ignores the label %s, pods without a sidecar and third-party webhooks',
+  (on, off) => {
+    const labelled = (name: string, inject: string) => ({
+      metadata: { name, labels: { 'flyball.dev/inject': inject } },
+    });
+    const other = { metadata: { name: 'mesh' }, webhooks: [{ name: 'mesh.example.com', clientConfig: {} }] };
+    const plan = planRemoval({
+      ...EMPTY,
+      pods: [barePod()],
+      webhookConfigurations: [other, webhooksOf('flyball')],
+      namespaces: [labelled('agents', on), labelled('shop', off)],
+    });
+    expect(plan).toMatchObject({ restarts: [], kept: [], webhookConfigurations: ['flyball'] });
+    expect(plan.namespaces).toEqual([{ name: 'agents', labels: ['flyball.dev/inject'] }]);
+  },
+);
 
 it('lifts each fence and turns off the admission policies, but leaves those of others', () => {
   const named = (name: string, more = {}) => ({ metadata: { name, ...more } });

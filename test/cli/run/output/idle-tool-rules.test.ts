@@ -52,15 +52,18 @@ it.each([
   ['{upstreams: [ollama]}', /openai=ollama\+.*, and add openai to match\.upstreams;/],
   ['{upstreams: [mail]}', /^$/],
   ['{}', /^$/],
-])('when a tool server is configured, treats a ComputeSeconds limit as a model limit only if its `match` names a model server: %s', async (match, said) => {
-  const policy = policyOf([
-    `{name: a, match: ${match}, unit: ComputeSeconds, rates: [{limit: 1, window: 1h}]}`,
-  ]);
-  const upstreams = new Map([['mail', DEAD_UPSTREAM]]);
-  expect(await warningsOf(policy, { upstreams }, { OPENAI_BASE_URL: 'http://127.0.0.1:11434/v1' })).toMatch(
-    said,
-  );
-});
+])(
+  'when a tool server is configured, treats a ComputeSeconds limit as a model limit only if its `match` names a model server: %s',
+  async (match, said) => {
+    const policy = policyOf([
+      `{name: a, match: ${match}, unit: ComputeSeconds, rates: [{limit: 1, window: 1h}]}`,
+    ]);
+    const upstreams = new Map([['mail', DEAD_UPSTREAM]]);
+    expect(await warningsOf(policy, { upstreams }, { OPENAI_BASE_URL: 'http://127.0.0.1:11434/v1' })).toMatch(
+      said,
+    );
+  },
+);
 
 it.each([
   [
@@ -69,16 +72,24 @@ it.each([
   ],
   ['ollama, openai', /^$/],
   ['vllm', /^$/],
-])('warns about a ComputeSeconds limit on [%s] only if the model server has a different upstream name', async (names, said) => {
-  const limit = `{name: a, match: {upstreams: [${names}]}, unit: ComputeSeconds, rates: [{limit: 1, window: 1h}]}`;
-  const upstreams = new Map([['openai', Object.assign(new URL(DEAD_UPSTREAM), { api: 'ollama' })]]);
-  expect(await warningsOf(policyOf([limit]), { upstreams })).toMatch(said);
-});
+])(
+  'warns about a ComputeSeconds limit on [%s] only if the model server has a different upstream name',
+  async (names, said) => {
+    const limit = `{name: a, match: {upstreams: [${names}]}, unit: ComputeSeconds, rates: [{limit: 1, window: 1h}]}`;
+    const upstreams = new Map([['openai', Object.assign(new URL(DEAD_UPSTREAM), { api: 'ollama' })]]);
+    expect(await warningsOf(policyOf([limit]), { upstreams })).toMatch(said);
+  },
+);
 
-it.each([
-  {},
-  { grpcPort: 0 },
-])('does not advertise tasks to stdio servers or gRPC callers: %j', async (settings) => {
-  const warnings = await warningsOf(policyOf([limitAt('openai')], '  longRunning: [{tools: [a]}]'), settings);
-  expect(warnings).toContain('spec.longRunning has no effect: no tool server is configured with --upstream');
-});
+it.each([{}, { grpcPort: 0 }])(
+  'does not advertise tasks to stdio servers or gRPC callers: %j',
+  async (settings) => {
+    const warnings = await warningsOf(
+      policyOf([limitAt('openai')], '  longRunning: [{tools: [a]}]'),
+      settings,
+    );
+    expect(warnings).toContain(
+      'spec.longRunning has no effect: no tool server is configured with --upstream',
+    );
+  },
+);

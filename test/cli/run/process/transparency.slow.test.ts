@@ -71,16 +71,12 @@ it.each([0, 7, 130, 255])('a run exits with the code of its command: %d', async 
   expect(await compare(sh(`exit ${code}`))).toEqual({ out: [], status: code });
 });
 
-it.each([
-  'INT',
-  'TERM',
-  'KILL',
-  'PIPE',
-  'SEGV',
-  'USR1',
-])('a run dies of the SIG%s that killed its command', async (name) => {
-  expect(await compare(sh(`kill -s ${name} $$`))).toEqual({ out: [], status: `SIG${name}` });
-});
+it.each(['INT', 'TERM', 'KILL', 'PIPE', 'SEGV', 'USR1'])(
+  'a run dies of the SIG%s that killed its command',
+  async (name) => {
+    expect(await compare(sh(`kill -s ${name} $$`))).toEqual({ out: [], status: `SIG${name}` });
+  },
+);
 
 it('the command inherits the same descriptors, and no others', async () => {
   const setup = 'echo a >a; echo b >b; exec 3<a 7>&1 10<b 11< <(echo c) 40< <(echo d)';

@@ -32,16 +32,19 @@ async function codeFor(window: TerminalWindow, text: string): Promise<string | u
 it.each([
   ['y', 1],
   ['No', 0],
-])('Ctrl-Z shows the call and its policy, and after "%s" the agent receives %i calls', async (verdict, calls) => {
-  const { window, openPrompt } = await startRun('--policies p.yaml', { policy });
-  await push(window);
-  const code = await openPrompt();
-  expect(await window.screen()).toMatch(/approval request .*the tool Bash.*policy \S*test.*"git push"/s);
-  await enter(window, `${verdict} ${code}`);
-  await window.waitFor(new RegExp(`agent resumed.*git push: received ${calls}`, 's'));
-  await window.press('C-z');
-  await window.waitFor('Stopped');
-});
+])(
+  'Ctrl-Z shows the call and its policy, and after "%s" the agent receives %i calls',
+  async (verdict, calls) => {
+    const { window, openPrompt } = await startRun('--policies p.yaml', { policy });
+    await push(window);
+    const code = await openPrompt();
+    expect(await window.screen()).toMatch(/approval request .*the tool Bash.*policy \S*test.*"git push"/s);
+    await enter(window, `${verdict} ${code}`);
+    await window.waitFor(new RegExp(`agent resumed.*git push: received ${calls}`, 's'));
+    await window.press('C-z');
+    await window.waitFor('Stopped');
+  },
+);
 
 it('the banner returns after the screen has scrolled, and leaves room for the confirmation code', async () => {
   const { window, openShell } = await startRun('--policies p.yaml', { policy });
@@ -148,22 +151,22 @@ it.each([
   expect(saved).not.toContain('git push');
 });
 
-it.each([
-  '',
-  '--budget 5',
-])("run --join %s shows the server's request, which is approved in the shell", async (flags) => {
-  const port = await findFreePort();
-  const serve = `flyball serve --policies p.yaml --port ${port} --health-port 0 ${OWN_CODE} >log 2>&1 &`;
-  const { window } = await startRun(`--join http://127.0.0.1:${port} ${flags}`, {
-    policy,
-    toLine: (run) => `${serve} until grep -qs ${port} log; do sleep 0.1; done; ${run}`,
-  });
-  const id = await push(window);
-  await window.press('C-z');
-  await window.waitFor('Stopped');
-  await enter(window, `flyball approve ${id} && fg`);
-  await window.waitFor('Enter the confirmation code');
-  await enter(window, 'mine');
-  await window.waitFor(`approval request ${id} is no longer open`);
-  await window.waitFor('received 1');
-});
+it.each(['', '--budget 5'])(
+  "run --join %s shows the server's request, which is approved in the shell",
+  async (flags) => {
+    const port = await findFreePort();
+    const serve = `flyball serve --policies p.yaml --port ${port} --health-port 0 ${OWN_CODE} >log 2>&1 &`;
+    const { window } = await startRun(`--join http://127.0.0.1:${port} ${flags}`, {
+      policy,
+      toLine: (run) => `${serve} until grep -qs ${port} log; do sleep 0.1; done; ${run}`,
+    });
+    const id = await push(window);
+    await window.press('C-z');
+    await window.waitFor('Stopped');
+    await enter(window, `flyball approve ${id} && fg`);
+    await window.waitFor('Enter the confirmation code');
+    await enter(window, 'mine');
+    await window.waitFor(`approval request ${id} is no longer open`);
+    await window.waitFor('received 1');
+  },
+);

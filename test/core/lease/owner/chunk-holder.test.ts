@@ -355,19 +355,19 @@ describe('a new hub session', () => {
     expect(listing(cluster).map(({ chunks }) => chunks.length)).toEqual([MAX_CHUNKS, MAX_CHUNKS, 50]);
   });
 
-  it.each([
-    false,
-    true,
-  ])('receives the lease of a removed rule until its period ends (new owner: %s)', (isNew) => {
-    const cluster = new Cluster();
-    cluster.call(10);
-    cluster.world.change([]);
-    if (isNew) cluster.world.replaceOwner();
-    const [report] = listing(cluster).flatMap(({ chunks }) => chunks);
-    expect(report).toMatchObject({ leasedTotal: 1_000 - cluster.free, wanted: 0, periodEndMs: HOUR_MS });
-    cluster.world.skip(HOUR_MS);
-    cluster.world.pass(1_000);
-    expect(cluster.reports.at(-1)).toMatchObject({ periodEndMs: 0 });
-    expect(listing(cluster)).toMatchObject([{ chunks: [] }]);
-  });
+  it.each([false, true])(
+    'receives the lease of a removed rule until its period ends (new owner: %s)',
+    (isNew) => {
+      const cluster = new Cluster();
+      cluster.call(10);
+      cluster.world.change([]);
+      if (isNew) cluster.world.replaceOwner();
+      const [report] = listing(cluster).flatMap(({ chunks }) => chunks);
+      expect(report).toMatchObject({ leasedTotal: 1_000 - cluster.free, wanted: 0, periodEndMs: HOUR_MS });
+      cluster.world.skip(HOUR_MS);
+      cluster.world.pass(1_000);
+      expect(cluster.reports.at(-1)).toMatchObject({ periodEndMs: 0 });
+      expect(listing(cluster)).toMatchObject([{ chunks: [] }]);
+    },
+  );
 });

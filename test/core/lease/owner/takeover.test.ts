@@ -174,10 +174,13 @@ describe('a pause in which a new owner receives no reports', () => {
     ['Closed', 14.5 * MINUTE, 14.9 * MINUTE, true],
     ['Closed', 14.5 * MINUTE, 15.2 * MINUTE, true],
     ['Closed', 16 * MINUTE, 17 * MINUTE, false],
-  ] as const)('under %s, from %i to %i ms, cuts short the wait for missing sidecars: %s', (mode, fromMs, toMs, isCut) => {
-    begin(slotsOf(1, mode), 2);
-    expect(owner.isWaitCutShort(fromMs, toMs)).toBe(isCut);
-    for (const name of sidecars.keys()) owner.markUnused(name, nowMs);
-    expect(owner.isWaitCutShort(fromMs, toMs)).toBe(false);
-  });
+  ] as const)(
+    'under %s, from %i to %i ms, cuts short the wait for missing sidecars: %s',
+    (mode, fromMs, toMs, isCut) => {
+      begin(slotsOf(1, mode), 2);
+      expect(owner.isWaitCutShort(fromMs, toMs)).toBe(isCut);
+      for (const name of sidecars.keys()) owner.markUnused(name, nowMs);
+      expect(owner.isWaitCutShort(fromMs, toMs)).toBe(false);
+    },
+  );
 });

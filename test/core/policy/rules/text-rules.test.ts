@@ -80,11 +80,14 @@ it.each([
   [withLimit({ match: { agents: ['“coder”'] } }), 'use "coder"'],
   [when('call.user == “ci”'), 'use call.user == "ci"'],
   [zone('CEST'), 'such as Europe/Berlin'],
-])('a pattern that was invalid in every version is rejected with a fix, even in a stored policy (case %#)', (document, fix) => {
-  expect(problemsOf(parsePolicy(document, 'stored')).map(describeProblem)).toEqual([
-    expect.stringContaining(fix),
-  ]);
-});
+])(
+  'a pattern that was invalid in every version is rejected with a fix, even in a stored policy (case %#)',
+  (document, fix) => {
+    expect(problemsOf(parsePolicy(document, 'stored')).map(describeProblem)).toEqual([
+      expect.stringContaining(fix),
+    ]);
+  },
+);
 
 it.each([
   [withLimit({ match: { models: ['GPT-4o-mini'] } }), 'use "gpt-4o-mini"'],

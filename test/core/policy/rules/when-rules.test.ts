@@ -45,18 +45,18 @@ describe('policy expressions', () => {
     ]);
   });
 
-  it.each([
-    'has(call.args.items[0].id)',
-    '(call.user == "" ? 1 : 1.5) > 2.0',
-  ])('match every call in a stored policy if they were valid only in earlier versions: %s', (when) => {
-    const document = withWhens(when);
-    expect(placesOf(parsePolicy(document))).toEqual(['spec.limits[0].match.when']);
-    expect(parsePolicy(document, 'stored')).toMatchObject({
-      kind: 'valid',
-      warnings: expect.arrayContaining([expect.stringMatching(/until then it matches every call$/)]),
-    });
-    expect(compileWhen(when)(createCall())).toBe(true);
-  });
+  it.each(['has(call.args.items[0].id)', '(call.user == "" ? 1 : 1.5) > 2.0'])(
+    'match every call in a stored policy if they were valid only in earlier versions: %s',
+    (when) => {
+      const document = withWhens(when);
+      expect(placesOf(parsePolicy(document))).toEqual(['spec.limits[0].match.when']);
+      expect(parsePolicy(document, 'stored')).toMatchObject({
+        kind: 'valid',
+        warnings: expect.arrayContaining([expect.stringMatching(/until then it matches every call$/)]),
+      });
+      expect(compileWhen(when)(createCall())).toBe(true);
+    },
+  );
 
   it('have a combined complexity limit, and the error names the most complex expression', () => {
     const walk = 'call.args.to.all(x, x == call.user)';

@@ -48,20 +48,15 @@ describe('expressions can read', () => {
     expect(holds(`call.${name} != ${value}`, call)).toBe(false);
   });
 
-  it.each([
-    'namespace',
-    'agent',
-    'user',
-    'session',
-    'tool',
-    'model',
-    'upstream',
-  ])('an unknown call.%s as an empty string', (name) => {
-    const unknown = { tenant: UNKNOWN, agent: UNKNOWN, user: UNKNOWN, session: UNKNOWN, tool: UNKNOWN };
-    const nobody = { ...unknown, model: UNKNOWN, upstream: UNKNOWN };
-    expect(holds(`call.${name} != ""`, nobody)).toBe(false);
-    expect(holds(`call.${name} == "unknown"`, nobody)).toBe(false);
-  });
+  it.each(['namespace', 'agent', 'user', 'session', 'tool', 'model', 'upstream'])(
+    'an unknown call.%s as an empty string',
+    (name) => {
+      const unknown = { tenant: UNKNOWN, agent: UNKNOWN, user: UNKNOWN, session: UNKNOWN, tool: UNKNOWN };
+      const nobody = { ...unknown, model: UNKNOWN, upstream: UNKNOWN };
+      expect(holds(`call.${name} != ""`, nobody)).toBe(false);
+      expect(holds(`call.${name} == "unknown"`, nobody)).toBe(false);
+    },
+  );
 
   it('numbers, which match list items of another numeric type', () => {
     expect(
@@ -123,17 +118,15 @@ describe('an expression that cannot be evaluated counts as true:', () => {
     expect(holds(`!(${source})`, call)).toBe(true);
   });
 
-  it.each([
-    'kind == "LLM"',
-    'model == "gpt-5"',
-    'inputTokens > 1',
-    'maxOutputTokens > 1',
-  ])('`call.%s` on an unreadable paid route', (comparison) => {
-    const call = { kind: 'HTTP', model: UNREADABLE_MODEL } as const;
-    expect(holds(`call.${comparison}`, call)).toBe(true);
-    expect(holds(`!(call.${comparison})`, call)).toBe(true);
-    expect(holds(`call.${comparison}`, { ...call, model: 'none' })).toBe(false);
-  });
+  it.each(['kind == "LLM"', 'model == "gpt-5"', 'inputTokens > 1', 'maxOutputTokens > 1'])(
+    '`call.%s` on an unreadable paid route',
+    (comparison) => {
+      const call = { kind: 'HTTP', model: UNREADABLE_MODEL } as const;
+      expect(holds(`call.${comparison}`, call)).toBe(true);
+      expect(holds(`!(call.${comparison})`, call)).toBe(true);
+      expect(holds(`call.${comparison}`, { ...call, model: 'none' })).toBe(false);
+    },
+  );
 
   it('`!has(call.model)` when the model is unreadable', () => {
     expect(holds('!has(call.model)', { model: UNREADABLE_MODEL })).toBe(true);

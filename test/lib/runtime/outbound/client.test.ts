@@ -114,28 +114,31 @@ describe('a request over TLS', () => {
     expect([await get(egress, `https://127.0.0.1:${port}`), proxy.seen]).toEqual(['served', []]);
   });
 
-  it.each([
-    'refuse',
-    'hang',
-  ] as const)('falls back to a direct connection to a private address if the proxy fails: %s', async (fault) => {
-    const port = await startTls();
-    const proxy = await startHttpProxy(port, { fault });
-    expect(await get(behind({ HTTPS_PROXY: `127.0.0.1:${proxy.port}` }), `https://127.0.0.1:${port}`)).toBe(
-      'served',
-    );
-  });
+  it.each(['refuse', 'hang'] as const)(
+    'falls back to a direct connection to a private address if the proxy fails: %s',
+    async (fault) => {
+      const port = await startTls();
+      const proxy = await startHttpProxy(port, { fault });
+      expect(await get(behind({ HTTPS_PROXY: `127.0.0.1:${proxy.port}` }), `https://127.0.0.1:${port}`)).toBe(
+        'served',
+      );
+    },
+  );
 
   it.each([
     [PUBLIC, false],
     ['127.0.0.1', true],
-  ])("fails with the proxy's status if the proxy refuses the request (host: %s, isProxyOnly: %s)", async (host, isProxyOnly) => {
-    const port = await startTls();
-    const proxy = await startHttpProxy(port, { fault: 'refuse' });
-    const egress = behind({ HTTPS_PROXY: `ann:secret@127.0.0.1:${proxy.port}` });
-    await expect(get(egress, `https://${host}:${port}`, { isProxyOnly })).rejects.toThrow(
-      /^Proxy response \(403\)$/,
-    );
-  });
+  ])(
+    "fails with the proxy's status if the proxy refuses the request (host: %s, isProxyOnly: %s)",
+    async (host, isProxyOnly) => {
+      const port = await startTls();
+      const proxy = await startHttpProxy(port, { fault: 'refuse' });
+      const egress = behind({ HTTPS_PROXY: `ann:secret@127.0.0.1:${proxy.port}` });
+      await expect(get(egress, `https://${host}:${port}`, { isProxyOnly })).rejects.toThrow(
+        /^Proxy response \(403\)$/,
+      );
+    },
+  );
 
   it('is aborted by its signal while the proxy is unresponsive', async () => {
     const proxy = await startHttpProxy(0, { fault: 'hang' });

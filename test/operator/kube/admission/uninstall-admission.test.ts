@@ -41,10 +41,9 @@ it('the helm uninstall hook sets every writable policy status to Unknown', async
   expect(await countUninstalled({})).toBe(69);
 });
 
-it.each([
-  { hasHook: false },
-  { isOfHook: false },
-  { dryRun: true },
-])('a request with %j changes nothing', async (change) => {
-  expect(await countUninstalled(change)).toBe(0);
-});
+it.each([{ hasHook: false }, { isOfHook: false }, { dryRun: true }])(
+  'a request with %j changes nothing',
+  async (change) => {
+    expect(await countUninstalled(change)).toBe(0);
+  },
+);

@@ -136,13 +136,16 @@ describe('a namespace admin', () => {
     ['token', 'system:serviceaccount:team-a:lead'],
     ['exec', 'system:serviceaccount:team-a:lead'],
     ['certificate', 'maria'],
-  ])('can stop and resume an agent after signing in by %s, and both actions emit events', async (user, name) => {
-    await outputOf(user, `stop --agent ${user} --user ann --reason loops`);
-    expect(await outputOf(user, `resume --agent ${user} --user ann`)).toContain('lifted the stop on');
-    const target = `namespace team-a, agent ${user}, user (hidden)`;
-    await untilEvent('team-a', `Stopped: ${name} stopped ${target}: loops`);
-    await untilEvent('team-a', `Resumed: ${name} resumed ${target}`);
-  });
+  ])(
+    'can stop and resume an agent after signing in by %s, and both actions emit events',
+    async (user, name) => {
+      await outputOf(user, `stop --agent ${user} --user ann --reason loops`);
+      expect(await outputOf(user, `resume --agent ${user} --user ann`)).toContain('lifted the stop on');
+      const target = `namespace team-a, agent ${user}, user (hidden)`;
+      await untilEvent('team-a', `Stopped: ${name} stopped ${target}: loops`);
+      await untilEvent('team-a', `Resumed: ${name} resumed ${target}`);
+    },
+  );
 
   it('can stop and resume a key in their namespace, and the events do not reveal claim values', async () => {
     await outputOf('certificate', 'stop --key label:team=research');
@@ -162,16 +165,16 @@ describe('a namespace admin', () => {
     expect(await outputOf('certificate', 'usage --csv')).toMatch(/^agent,calls/);
   });
 
-  it.each([
-    'root',
-    'forwarding',
-  ])("cannot lift or shorten a stop issued by %s, although the stop's author can", async (user) => {
-    const target = `--agent of-${user} -n team-a`;
-    await outputOf(user, `stop ${target}`);
-    await expectRefusal('certificate', `resume ${target}`, 'requires cluster-wide permissions');
-    await expectRefusal('certificate', `stop ${target} --for 1s`, 'requires cluster-wide permissions');
-    expect(await outputOf(user, `resume ${target}`)).toContain('lifted the stop on');
-  });
+  it.each(['root', 'forwarding'])(
+    "cannot lift or shorten a stop issued by %s, although the stop's author can",
+    async (user) => {
+      const target = `--agent of-${user} -n team-a`;
+      await outputOf(user, `stop ${target}`);
+      await expectRefusal('certificate', `resume ${target}`, 'requires cluster-wide permissions');
+      await expectRefusal('certificate', `stop ${target} --for 1s`, 'requires cluster-wide permissions');
+      expect(await outputOf(user, `resume ${target}`)).toContain('lifted the stop on');
+    },
+  );
 
   it("can approve or deny the namespace's approval requests unless they are already decided", async () => {
     const clock = createClock();
@@ -264,7 +267,8 @@ describe('an admin request', () => {
     ['nobody', 'may not list ratelimitpolicies'],
     ['pod', 'cannot be sent with a pod token'],
   ])('from the unauthorized user "%s" is rejected and stops nothing', (user, message) =>
-    expectRefusal(user, 'stop --agent coder', message));
+    expectRefusal(user, 'stop --agent coder', message),
+  );
 
   it('is ignored in a dry run or if its user was not set by the API server', async () => {
     const { body: configuration } = await server.call({ method: 'GET', path: `${VALIDATING}/limits` });
@@ -313,35 +317,35 @@ describe('an admin request', () => {
   });
 });
 
-it.each([
-  'root',
-  'forwarding',
-])('a stop by %s exits with 1 if a pod has not confirmed it, and stays in force', async (user) => {
-  const name = `bare-${user}`;
-  const path = '/api/v1/namespaces/team-a/pods';
-  const patch = (part: string, body: object) =>
-    server.call({
-      method: 'PATCH',
-      path: `${path}/${name}${part}`,
-      body,
-      contentType: 'application/merge-patch+json',
+it.each(['root', 'forwarding'])(
+  'a stop by %s exits with 1 if a pod has not confirmed it, and stays in force',
+  async (user) => {
+    const name = `bare-${user}`;
+    const path = '/api/v1/namespaces/team-a/pods';
+    const patch = (part: string, body: object) =>
+      server.call({
+        method: 'PATCH',
+        path: `${path}/${name}${part}`,
+        body,
+        contentType: 'application/merge-patch+json',
+      });
+    const spec = { serviceAccountName: 'lead', containers: [{ name: 'agent', image: 'agent' }] };
+    const responses = [
+      await server.call({ method: 'POST', path, body: { metadata: { name }, spec } }),
+      await patch('/status', { status: { phase: 'Running' } }),
+      // A pod that opts in after its creation has no sidecar.
+      await patch('', { metadata: { labels: { 'flyball.dev/inject': 'enabled' } } }),
+    ];
+    expect(responses).toMatchObject([{ status: 201 }, { status: 200 }, { status: 200 }]);
+    const stopped = await until(
+      () => plugin(user, `stop --agent ${name} -n team-a`),
+      ({ err }) => !err.includes('matches no running agent'),
+    );
+    expect(stopped).toMatchObject({
+      code: 1,
+      out: expect.stringContaining('The stop reached 0 of 1 pod, and stays in force.'),
+      err: expect.stringContaining(`without a sidecar can still make calls: team-a/${name}`),
     });
-  const spec = { serviceAccountName: 'lead', containers: [{ name: 'agent', image: 'agent' }] };
-  const responses = [
-    await server.call({ method: 'POST', path, body: { metadata: { name }, spec } }),
-    await patch('/status', { status: { phase: 'Running' } }),
-    // A pod that opts in after its creation has no sidecar.
-    await patch('', { metadata: { labels: { 'flyball.dev/inject': 'enabled' } } }),
-  ];
-  expect(responses).toMatchObject([{ status: 201 }, { status: 200 }, { status: 200 }]);
-  const stopped = await until(
-    () => plugin(user, `stop --agent ${name} -n team-a`),
-    ({ err }) => !err.includes('matches no running agent'),
-  );
-  expect(stopped).toMatchObject({
-    code: 1,
-    out: expect.stringContaining('The stop reached 0 of 1 pod, and stays in force.'),
-    err: expect.stringContaining(`without a sidecar can still make calls: team-a/${name}`),
-  });
-  expect(await outputOf(user, `resume --agent ${name} -n team-a`)).toContain('lifted the stop on');
-});
+    expect(await outputOf(user, `resume --agent ${name} -n team-a`)).toContain('lifted the stop on');
+  },
+);

@@ -248,24 +248,25 @@ describe('an API server', () => {
       );
     });
 
-    it.each(
-      readdirSync(EXAMPLES),
-    )('accepts examples/policies/%s and returns a policy that still parses', async (file) => {
-      for (const document of parseAllDocuments(readFileSync(new URL(file, EXAMPLES), 'utf8'))) {
-        const body: unknown = document.toJS();
-        const { status, body: stored } = await server.call({
-          method: 'PATCH',
-          path: `${pathOf(body)}/${mapOf(mapOf(body).metadata).name}?fieldManager=test&fieldValidation=Strict`,
-          body,
-          contentType: 'application/apply-patch+yaml',
-        });
-        expect({ status, stored }).toMatchObject({
-          status: 201,
-          stored: { metadata: { managedFields: [{}] } },
-        });
-        expect(parsePolicy(stored)).toMatchObject({ ...parsePolicy(body), kind: 'valid', policy: {} });
-      }
-    });
+    it.each(readdirSync(EXAMPLES))(
+      'accepts examples/policies/%s and returns a policy that still parses',
+      async (file) => {
+        for (const document of parseAllDocuments(readFileSync(new URL(file, EXAMPLES), 'utf8'))) {
+          const body: unknown = document.toJS();
+          const { status, body: stored } = await server.call({
+            method: 'PATCH',
+            path: `${pathOf(body)}/${mapOf(mapOf(body).metadata).name}?fieldManager=test&fieldValidation=Strict`,
+            body,
+            contentType: 'application/apply-patch+yaml',
+          });
+          expect({ status, stored }).toMatchObject({
+            status: 201,
+            stored: { metadata: { managedFields: [{}] } },
+          });
+          expect(parsePolicy(stored)).toMatchObject({ ...parsePolicy(body), kind: 'valid', policy: {} });
+        }
+      },
+    );
 
     it('accepts every valid policy and preserves its meaning', async () => {
       await fc.assert(

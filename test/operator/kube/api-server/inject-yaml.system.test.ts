@@ -65,14 +65,14 @@ describe('kubectl', () => {
   ];
 
   // A policy may not have the tag !!binary.
-  it.each([
-    ['words', words(WORDS.filter((word) => !word.includes('binary')))],
-    ...CASES,
-  ])('parses %s the same way as Flyball', (_what, all) => {
-    const [list] = readDocuments(listOf(all)).map(examineDocument);
-    const ours = mapOf(itemsOf(list?.data)?.[1]).all;
-    expect(JSON.parse(JSON.stringify(ours))).toEqual(read(listOf(all)));
-  });
+  it.each([['words', words(WORDS.filter((word) => !word.includes('binary')))], ...CASES])(
+    'parses %s the same way as Flyball',
+    (_what, all) => {
+      const [list] = readDocuments(listOf(all)).map(examineDocument);
+      const ours = mapOf(itemsOf(list?.data)?.[1]).all;
+      expect(JSON.parse(JSON.stringify(ours))).toEqual(read(listOf(all)));
+    },
+  );
 
   it('parses a JSON stream after injection', () => {
     const pod = (name: string): string =>
@@ -87,14 +87,14 @@ describe('kubectl', () => {
     expect(sent.match(/9007199254740993|"FLYBALL_CONTROL"/g)).toHaveLength(4);
   });
 
-  it.each([
-    ['words', words(WORDS)],
-    ...CASES,
-  ])('parses %s identically before and after injection', (_what, all) => {
-    const before = listOf(all);
-    const injected = injectYaml(before, ({ pod }) => injectSidecar(pod, PLACE, injectionSettings()));
-    const after = injected.kind === 'read' ? injected.text : injected.problems.join('\n');
-    expect(after).toContain('FLYBALL_CONTROL');
-    expect(read(after)).toEqual(read(before));
-  });
+  it.each([['words', words(WORDS)], ...CASES])(
+    'parses %s identically before and after injection',
+    (_what, all) => {
+      const before = listOf(all);
+      const injected = injectYaml(before, ({ pod }) => injectSidecar(pod, PLACE, injectionSettings()));
+      const after = injected.kind === 'read' ? injected.text : injected.problems.join('\n');
+      expect(after).toContain('FLYBALL_CONTROL');
+      expect(read(after)).toEqual(read(before));
+    },
+  );
 });

@@ -28,19 +28,16 @@ const PATIENT = { timeout: 120_000, interval: 200 };
 const LIMIT = 6;
 const DUAL_STACK = ['--service-cluster-ip-range', '10.96.0.0/24,fd00:96::/112'];
 
-it.each([
-  'fd00:10:244::5',
-  '2001:db8::',
-  '2001:db8:0:1:1:1:1:1',
-  '2001:0:0:1::1',
-  '::1',
-])('a certificate for %s is valid only for that address', async (address) => {
-  const authority = await createAuthority(60_000, Date.now());
-  const { cert } = await issue(authority, { names: [address], lastsMs: 60_000 }, Date.now());
-  const peer = new X509Certificate(cert).toLegacyObject();
-  expect(checkServerIdentity(address, peer)).toBeUndefined();
-  expect(checkServerIdentity('fd00::2', peer)).toBeInstanceOf(Error);
-});
+it.each(['fd00:10:244::5', '2001:db8::', '2001:db8:0:1:1:1:1:1', '2001:0:0:1::1', '::1'])(
+  'a certificate for %s is valid only for that address',
+  async (address) => {
+    const authority = await createAuthority(60_000, Date.now());
+    const { cert } = await issue(authority, { names: [address], lastsMs: 60_000 }, Date.now());
+    const peer = new X509Certificate(cert).toLegacyObject();
+    expect(checkServerIdentity(address, peer)).toBeUndefined();
+    expect(checkServerIdentity('fd00::2', peer)).toBeInstanceOf(Error);
+  },
+);
 
 describe('on IPv6', { timeout: 480_000 }, () => {
   const folder = createFolder();

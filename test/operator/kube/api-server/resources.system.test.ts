@@ -135,30 +135,30 @@ describe('any pod that is admitted without a sidecar', () => {
     return true;
   }
 
-  it.each([
-    'default',
-    ...Object.keys({ ...RANGES, ...QUOTAS }),
-  ])('is also admitted with a sidecar in the namespace %s', async (namespace) => {
-    await until(
-      async () => Object.values(watch.boundsOf(namespace)).flat(),
-      (known) => known.length === (namespace === 'default' ? 0 : 1),
-    );
-    let admitted = 0;
-    const holds = fc.property(specs, async (spec) => {
-      const written = { metadata: { name: 'agent' }, spec };
-      const { status, body } = await tryPod(namespace, written);
-      fc.pre(status === 201);
-      // `flyball inject` sees a pod as written, whereas the webhook sees it with defaults applied.
-      for (const pod of [written, { ...written, spec: body.spec as PodSpec }])
-        if (await expectAdmitted(namespace, pod, body)) admitted++;
-    });
-    await fc.assert(holds, {
-      numRuns: 25 + PARTLY_LIMITED.length,
-      endOnFailure: true,
-      examples: PARTLY_LIMITED,
-    });
-    expect(admitted).toBeGreaterThan(0);
-  });
+  it.each(['default', ...Object.keys({ ...RANGES, ...QUOTAS })])(
+    'is also admitted with a sidecar in the namespace %s',
+    async (namespace) => {
+      await until(
+        async () => Object.values(watch.boundsOf(namespace)).flat(),
+        (known) => known.length === (namespace === 'default' ? 0 : 1),
+      );
+      let admitted = 0;
+      const holds = fc.property(specs, async (spec) => {
+        const written = { metadata: { name: 'agent' }, spec };
+        const { status, body } = await tryPod(namespace, written);
+        fc.pre(status === 201);
+        // `flyball inject` sees a pod as written, whereas the webhook sees it with defaults applied.
+        for (const pod of [written, { ...written, spec: body.spec as PodSpec }])
+          if (await expectAdmitted(namespace, pod, body)) admitted++;
+      });
+      await fc.assert(holds, {
+        numRuns: 25 + PARTLY_LIMITED.length,
+        endOnFailure: true,
+        examples: PARTLY_LIMITED,
+      });
+      expect(admitted).toBeGreaterThan(0);
+    },
+  );
 
   it('stays BestEffort when a quota covers all other pods', async () => {
     const pod = { metadata: { name: 'agent' }, spec: { containers: [{ name: 'agent', image: 'agent' }] } };

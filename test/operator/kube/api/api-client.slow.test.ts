@@ -95,23 +95,21 @@ describe('a request', () => {
     expect(await ask()).toEqual({});
   });
 
-  it.each([
-    'POST',
-    'PUT',
-    'PATCH',
-    'DELETE',
-  ] as const)('preserves every request and response field for %s', async (method) => {
-    const client = await open((request, response) => request.pipe(response));
-    const metadata = { name: 'a', creationTimestamp: '2026-01-02T03:04:05Z', ofNextYear: 1 };
-    for (const type of [
-      { apiVersion: 'v1', kind: 'Secret' },
-      { apiVersion: 'admissionregistration.k8s.io/v1', kind: 'MutatingWebhookConfiguration' },
-      { apiVersion: 'flyball.dev/v1alpha1', kind: 'RateLimitPolicy' },
-    ]) {
-      const body = { ...type, metadata, ofNextYear: { too: true } };
-      expect(await client.send({ method, path: '/api/v1/things/a', body })).toEqual(body);
-    }
-  });
+  it.each(['POST', 'PUT', 'PATCH', 'DELETE'] as const)(
+    'preserves every request and response field for %s',
+    async (method) => {
+      const client = await open((request, response) => request.pipe(response));
+      const metadata = { name: 'a', creationTimestamp: '2026-01-02T03:04:05Z', ofNextYear: 1 };
+      for (const type of [
+        { apiVersion: 'v1', kind: 'Secret' },
+        { apiVersion: 'admissionregistration.k8s.io/v1', kind: 'MutatingWebhookConfiguration' },
+        { apiVersion: 'flyball.dev/v1alpha1', kind: 'RateLimitPolicy' },
+      ]) {
+        const body = { ...type, metadata, ofNextYear: { too: true } };
+        expect(await client.send({ method, path: '/api/v1/things/a', body })).toEqual(body);
+      }
+    },
+  );
 
   it('writes a status by server-side apply, with flyball as the field manager', async () => {
     const client = await open(({ method, url, headers }, response) => {

@@ -220,13 +220,12 @@ describe('a cookie', () => {
     expect(await page.access.viewer(request)).toMatchObject({ status: 401 });
   });
 
-  it.each([
-    { origin: PUBLIC.origin },
-    { 'x-forwarded-proto': 'https' },
-    { host: PUBLIC.host },
-  ])('has the Secure attribute behind TLS: %o', async (headers) => {
-    expect(await signIn('token-of-ann', headers)).toMatch(/; Secure$/);
-  });
+  it.each([{ origin: PUBLIC.origin }, { 'x-forwarded-proto': 'https' }, { host: PUBLIC.host }])(
+    'has the Secure attribute behind TLS: %o',
+    async (headers) => {
+      expect(await signIn('token-of-ann', headers)).toMatch(/; Secure$/);
+    },
+  );
 
   it('is not issued to a user without read permissions, and is removed at sign-out', async () => {
     expect(await signIn('wrong')).toMatchObject({ status: 401 });

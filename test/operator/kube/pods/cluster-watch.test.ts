@@ -27,15 +27,15 @@ async function lagBehind(api: FakeApi, labels: object): Promise<ClusterWatch> {
 }
 
 describe("a new pod's namespace labels", () => {
-  it.each([
-    'enabled',
-    'true',
-  ])('need no API request if the injection label is known to be %s', async (value) => {
-    const labels = { ...LABELLED, 'flyball.dev/inject': value };
-    const api = new FakeApi();
-    expect(await (await lagBehind(api, labels)).labelsOf('agents')).toEqual(labels);
-    expect(api.requests).toEqual([]);
-  });
+  it.each(['enabled', 'true'])(
+    'need no API request if the injection label is known to be %s',
+    async (value) => {
+      const labels = { ...LABELLED, 'flyball.dev/inject': value };
+      const api = new FakeApi();
+      expect(await (await lagBehind(api, labels)).labelsOf('agents')).toEqual(labels);
+      expect(api.requests).toEqual([]);
+    },
+  );
 
   it('are read once for many pods if the namespace was just labelled', async () => {
     const api = new FakeApi();

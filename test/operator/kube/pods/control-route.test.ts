@@ -99,19 +99,22 @@ it.each<[string, RoutedPod, readonly NetworkPolicy[], readonly RegExp[]]>([
     [networkPolicyOf('deny', { policyTypes: ['Ingress'] }, 'flyball')],
     [/flyball\/deny blocks ingress/],
   ],
-])('identifies exactly what blocks traffic under %s, and the suggested rules unblock it', (_case, pod, policies, expected) => {
-  const found = obstaclesOf(pod, policies);
-  expect(found.map(({ problem }) => problem)).toEqual(expected.map((each) => expect.stringMatching(each)));
-  const added: NetworkPolicy[] = found.flatMap(({ fix }) =>
-    JSON.parse(/^echo '(.*)' \|/.exec(fix)?.[1] ?? '[]'),
-  );
-  expect(
-    obstaclesOf({ ...pod, spec: { ...pod.spec, dnsPolicy: 'ClusterFirst' } }, [...policies, ...added]),
-  ).toEqual([]);
-  // A wider selector would isolate other pods.
-  for (const { spec } of added)
-    expect(policies.map((each) => each.spec?.podSelector)).toContainEqual(spec?.podSelector);
-});
+])(
+  'identifies exactly what blocks traffic under %s, and the suggested rules unblock it',
+  (_case, pod, policies, expected) => {
+    const found = obstaclesOf(pod, policies);
+    expect(found.map(({ problem }) => problem)).toEqual(expected.map((each) => expect.stringMatching(each)));
+    const added: NetworkPolicy[] = found.flatMap(({ fix }) =>
+      JSON.parse(/^echo '(.*)' \|/.exec(fix)?.[1] ?? '[]'),
+    );
+    expect(
+      obstaclesOf({ ...pod, spec: { ...pod.spec, dnsPolicy: 'ClusterFirst' } }, [...policies, ...added]),
+    ).toEqual([]);
+    // A wider selector would isolate other pods.
+    for (const { spec } of added)
+      expect(policies.map((each) => each.spec?.podSelector)).toContainEqual(spec?.podSelector);
+  },
+);
 
 it('an IPv6 address is matched against the IPv6 ranges', () => {
   const counts = ['fd00::9', '2001:db8::9'].map(

@@ -77,11 +77,11 @@ it('a deleted pod is not considered dead while its node cannot be read', async (
   });
 });
 
-it.each([
-  'Failed',
-  'Succeeded',
-])('a sidecar is declared dead when its pod stays in the phase %s', async (phase) => {
-  const api = new FakeApi();
-  const pods = new Map([['agents/job', readAgentPod(api.put(podAt('job'), { status: { phase } }))]]);
-  expect(await findDead(api, [sidecar('job')], pods)).toEqual(['run-of-job']);
-});
+it.each(['Failed', 'Succeeded'])(
+  'a sidecar is declared dead when its pod stays in the phase %s',
+  async (phase) => {
+    const api = new FakeApi();
+    const pods = new Map([['agents/job', readAgentPod(api.put(podAt('job'), { status: { phase } }))]]);
+    expect(await findDead(api, [sidecar('job')], pods)).toEqual(['run-of-job']);
+  },
+);

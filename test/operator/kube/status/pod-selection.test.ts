@@ -70,11 +70,14 @@ function enforcedOf(policy: PolicyResource, pods: readonly Resource[], wish?: st
 it.each([
   ['without', ANY],
   ['with', TEAM],
-])('a policy %s a selector reports that no pod in its namespace has a sidecar, and does not list database pods', (_, policy) => {
-  expect(enforcedOf(policy, [pod('agents/coder'), pod('agents/db', POSTGRES)])).toBe(
-    'False 1 of 1 pods have no sidecar: agents/coder; no pod has a sidecar in the namespace agents; excluded: databases',
-  );
-});
+])(
+  'a policy %s a selector reports that no pod in its namespace has a sidecar, and does not list database pods',
+  (_, policy) => {
+    expect(enforcedOf(policy, [pod('agents/coder'), pod('agents/db', POSTGRES)])).toBe(
+      'False 1 of 1 pods have no sidecar: agents/coder; no pod has a sidecar in the namespace agents; excluded: databases',
+    );
+  },
+);
 
 it.each([
   ['true', 'enabled'],

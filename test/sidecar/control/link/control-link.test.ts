@@ -107,22 +107,23 @@ describe('reconnect backoff', () => {
     expect(backoffMs(3, 0.5, 'known')).toBe(2_000);
   });
 
-  it.each([
-    10_000, 60_000, 600_000,
-  ])('spreads the reconnects of 2,000 sidecars over at most 5 s after an outage of %i ms', (outageMs) => {
-    const { between } = createChoices(1);
-    const bySecond = [0, 0, 0, 0, 0];
-    for (let i = 0; i < 2_000; i++) {
-      let atMs = 0;
-      for (let failures = 1; atMs < outageMs; failures++)
-        atMs += backoffMs(failures, between(0, 999) / 1_000, 'known');
-      const second = Math.floor((atMs - outageMs) / 1_000);
-      bySecond[second] = (bySecond[second] ?? 0) + 1;
-    }
-    expect(bySecond).toHaveLength(5);
-    // A perfectly even spread would be 400 reconnects per second.
-    expect(Math.max(...bySecond)).toBeLessThan(600);
-  });
+  it.each([10_000, 60_000, 600_000])(
+    'spreads the reconnects of 2,000 sidecars over at most 5 s after an outage of %i ms',
+    (outageMs) => {
+      const { between } = createChoices(1);
+      const bySecond = [0, 0, 0, 0, 0];
+      for (let i = 0; i < 2_000; i++) {
+        let atMs = 0;
+        for (let failures = 1; atMs < outageMs; failures++)
+          atMs += backoffMs(failures, between(0, 999) / 1_000, 'known');
+        const second = Math.floor((atMs - outageMs) / 1_000);
+        bySecond[second] = (bySecond[second] ?? 0) + 1;
+      }
+      expect(bySecond).toHaveLength(5);
+      // A perfectly even spread would be 400 reconnects per second.
+      expect(Math.max(...bySecond)).toBeLessThan(600);
+    },
+  );
 });
 
 describe('--control', () => {

@@ -142,29 +142,30 @@ it('an intact cache has only the listed files, and enforces everything', async (
 });
 
 describe.each(Object.entries(FILES))('if %s', (file, fatal) => {
-  it.each(
-    Object.entries(DAMAGES),
-  )('is %s, nothing is forgotten, and the sidecar recovers', async (name, damage) => {
-    const isNeeded = fatal.includes(name);
-    const { folder, restart, startControl } = await crashInOutage();
-    damage(folder.pathOf(`state/${file}`));
-    // The first restart must not make the loss look like a valid state.
-    await (await restart()).governed.close();
-    const { governed, reasons, reasonOf, acceptsLeaked } = await restart();
-    expect(await reasons()).toEqual(isNeeded ? ALL_DENIED : ENFORCED);
-    expect([await reasonOf('spender'), acceptsLeaked()]).toEqual([
-      isNeeded ? MISSING : 'OWNER_MISSING',
-      false,
-    ]);
-    expect((await readiness(governed)).status).toBe(isNeeded ? 503 : 200);
+  it.each(Object.entries(DAMAGES))(
+    'is %s, nothing is forgotten, and the sidecar recovers',
+    async (name, damage) => {
+      const isNeeded = fatal.includes(name);
+      const { folder, restart, startControl } = await crashInOutage();
+      damage(folder.pathOf(`state/${file}`));
+      // The first restart must not make the loss look like a valid state.
+      await (await restart()).governed.close();
+      const { governed, reasons, reasonOf, acceptsLeaked } = await restart();
+      expect(await reasons()).toEqual(isNeeded ? ALL_DENIED : ENFORCED);
+      expect([await reasonOf('spender'), acceptsLeaked()]).toEqual([
+        isNeeded ? MISSING : 'OWNER_MISSING',
+        false,
+      ]);
+      expect((await readiness(governed)).status).toBe(isNeeded ? 503 : 200);
 
-    const control = await startControl();
-    await advance(20_000);
-    expect([await reasons(), acceptsLeaked()]).toEqual([ENFORCED, false]);
-    await control.close();
-    await governed.close();
-    expect(await (await restart()).reasons()).toEqual(ENFORCED);
-  });
+      const control = await startControl();
+      await advance(20_000);
+      expect([await reasons(), acceptsLeaked()]).toEqual([ENFORCED, false]);
+      await control.close();
+      await governed.close();
+      expect(await (await restart()).reasons()).toEqual(ENFORCED);
+    },
+  );
 });
 
 it.each([

@@ -114,14 +114,17 @@ describe('a restarted sidecar', () => {
 it.each([
   ['Open', 200],
   ['Share', 503],
-])('shared limits in saved policies follow failureMode %s while no owner is reachable', async (mode, status) => {
-  const shared = '{name: l, unit: Requests, rates: [{limit: 9, window: 744h}]}';
-  const control = await startScripted(policyOf([shared], `  failureMode: ${mode}\n`));
-  const folder = await followed(control.address);
-  await control.close();
-  const sidecar = await startControlled([control.address], { settings: { state: folder.path } });
-  expect((await call(sidecar)).status).toBe(status);
-});
+])(
+  'shared limits in saved policies follow failureMode %s while no owner is reachable',
+  async (mode, status) => {
+    const shared = '{name: l, unit: Requests, rates: [{limit: 9, window: 744h}]}';
+    const control = await startScripted(policyOf([shared], `  failureMode: ${mode}\n`));
+    const folder = await followed(control.address);
+    await control.close();
+    const sidecar = await startControlled([control.address], { settings: { state: folder.path } });
+    expect((await call(sidecar)).status).toBe(status);
+  },
+);
 
 it('saved policies survive a sidecar crash', async () => {
   const control = await startScripted(ONE);

@@ -60,27 +60,22 @@ it('a sidecar uses a fallback allowance that was saved in file format 1', () => 
   expect(allowedOf(world.calls)).toHaveLength(40);
 });
 
-it.each([
-  '',
-  '{"format":2,"shards":[[1,ann',
-  '{"format":3,"shards":[]}',
-  '{"format":2,"shards":[[1,{}]]}',
-])("ignores an invalid file, and logs a warning that omits the file's content: %j", (text) => {
-  folder.write('control-parts.json', text);
-  expect(open().read().size).toBe(0);
-  expect(said).toEqual([
-    [expect.stringContaining('ignoring them'), { file: `${folder.path}/control-parts.json` }],
-  ]);
-});
+it.each(['', '{"format":2,"shards":[[1,ann', '{"format":3,"shards":[]}', '{"format":2,"shards":[[1,{}]]}'])(
+  "ignores an invalid file, and logs a warning that omits the file's content: %j",
+  (text) => {
+    folder.write('control-parts.json', text);
+    expect(open().read().size).toBe(0);
+    expect(said).toEqual([
+      [expect.stringContaining('ignoring them'), { file: `${folder.path}/control-parts.json` }],
+    ]);
+  },
+);
 
-it.each([
-  { part: 2 },
-  { level: -1 },
-  { level: 0.5 },
-  { goodMs: null },
-  { bucket: [1] },
-])('ignores an invalid share: %j', (wrong) => {
-  const shards = [[1, { ...RECORD, shares: [FILE_SHARE, { ...FILE_SHARE, ...wrong }] }]];
-  folder.write('control-parts.json', JSON.stringify({ format: 2, shards }));
-  expect(open().read().get(1)).toEqual(KEPT);
-});
+it.each([{ part: 2 }, { level: -1 }, { level: 0.5 }, { goodMs: null }, { bucket: [1] }])(
+  'ignores an invalid share: %j',
+  (wrong) => {
+    const shards = [[1, { ...RECORD, shares: [FILE_SHARE, { ...FILE_SHARE, ...wrong }] }]];
+    folder.write('control-parts.json', JSON.stringify({ format: 2, shards }));
+    expect(open().read().get(1)).toEqual(KEPT);
+  },
+);

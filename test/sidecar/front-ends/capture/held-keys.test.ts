@@ -39,13 +39,16 @@ it.each([
 it.each([
   ['/models', 'tunnel'],
   ['/user/balance', 'denied'],
-])('a captured request that is forwarded unread borrows the key only on a known route (GET %s: %s)', (target, kind) => {
-  const settings = { ...defaultSettings(), providerKeys: new Map([['deepseek', '/keys/deepseek']]) };
-  const hosts = new HostTable(openUpstreams(settings, PROVIDERS, new Map(), SILENT), {});
-  const request = { method: 'GET', target, fields: ['authorization', `Bearer ${KEY_PLACEHOLDER}`] };
-  // Routing reads only the head of the request.
-  const { route } = routeCaptured(hosts.at(new URL('https://api.deepseek.com')), {
-    request,
-  } as unknown as Messages);
-  expect(route.kind).toBe(kind);
-});
+])(
+  'a captured request that is forwarded unread borrows the key only on a known route (GET %s: %s)',
+  (target, kind) => {
+    const settings = { ...defaultSettings(), providerKeys: new Map([['deepseek', '/keys/deepseek']]) };
+    const hosts = new HostTable(openUpstreams(settings, PROVIDERS, new Map(), SILENT), {});
+    const request = { method: 'GET', target, fields: ['authorization', `Bearer ${KEY_PLACEHOLDER}`] };
+    // Routing reads only the head of the request.
+    const { route } = routeCaptured(hosts.at(new URL('https://api.deepseek.com')), {
+      request,
+    } as unknown as Messages);
+    expect(route.kind).toBe(kind);
+  },
+);

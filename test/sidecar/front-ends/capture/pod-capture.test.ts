@@ -142,15 +142,18 @@ it('no certificate needs more name constraint comparisons than Go and rustls all
 it.each([
   ['about to expire', 780, (text: string) => text],
   ['damaged', 0, (text: string) => text.slice(0, -9)],
-])('replaces unusable certificates (%s) once, and logs a warning that contains no private key', async (_, days, change) => {
-  const { start, saved, warnings } = createPod();
-  const first = await start();
-  writeFileSync(saved, change(readFileSync(saved, 'utf8')));
-  const second = await start({ days });
-  expect(second.ca).not.toBe(first.ca);
-  expect((await start({ days })).ca).toBe(second.ca);
-  expect(warnings).toEqual([expect.stringMatching(/replace the pod\{"file":"[^"]+"\}$/)]);
-});
+])(
+  'replaces unusable certificates (%s) once, and logs a warning that contains no private key',
+  async (_, days, change) => {
+    const { start, saved, warnings } = createPod();
+    const first = await start();
+    writeFileSync(saved, change(readFileSync(saved, 'utf8')));
+    const second = await start({ days });
+    expect(second.ca).not.toBe(first.ca);
+    expect((await start({ days })).ca).toBe(second.ca);
+    expect(warnings).toEqual([expect.stringMatching(/replace the pod\{"file":"[^"]+"\}$/)]);
+  },
+);
 
 it("in mode `all`, agents trust the public roots, the sidecar's CA, and pod CAs added later", async () => {
   const file = join(temporaryFolder(), 'company.pem');

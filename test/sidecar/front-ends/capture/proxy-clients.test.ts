@@ -47,15 +47,18 @@ it.each([
   ['generativelanguage.googleapis.com', ['h2', 'http/1.1'], true],
   ['generativelanguage.googleapis.com', [], true],
   ['api.openai.com', ['h2'], true],
-])('intercepts a tunnel unless it may carry gRPC (host: %s, ALPN: %j, intercepted: %s)', async (servername, ALPNProtocols, isOpened) => {
-  const { send, ca, warnings } = await start();
-  const [, socket] = await once(send('CONNECT', `${servername}:443`), 'connect');
-  const secure = connect({ socket, servername, ALPNProtocols, ca });
-  onTestFinished(() => void secure.destroy());
-  await once(secure, 'secureConnect');
-  expect(secure.getPeerCertificate().issuer.CN?.includes('Flyball')).toBe(isOpened);
-  expect(warnings.filter((warning) => warning.includes('gRPC'))).toHaveLength(isOpened ? 0 : 1);
-});
+])(
+  'intercepts a tunnel unless it may carry gRPC (host: %s, ALPN: %j, intercepted: %s)',
+  async (servername, ALPNProtocols, isOpened) => {
+    const { send, ca, warnings } = await start();
+    const [, socket] = await once(send('CONNECT', `${servername}:443`), 'connect');
+    const secure = connect({ socket, servername, ALPNProtocols, ca });
+    onTestFinished(() => void secure.destroy());
+    await once(secure, 'secureConnect');
+    expect(secure.getPeerCertificate().issuer.CN?.includes('Flyball')).toBe(isOpened);
+    expect(warnings.filter((warning) => warning.includes('gRPC'))).toHaveLength(isOpened ? 0 : 1);
+  },
+);
 
 it.each([
   ['Go-http-client/1.1', true, ['api.openai.com']],

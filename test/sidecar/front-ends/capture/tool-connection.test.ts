@@ -88,16 +88,16 @@ describe.each(['redirected', 'tunnelled'] as const)('a %s connection', (way) => 
     expect(await exchange(socket, db.request)).toMatch(/^HTTP\/1.1 403/);
   });
 
-  it.each([
-    'http',
-    'https',
-  ])('is relayed and reported if it uses another protocol than %s', async (scheme) => {
-    const db = await start({ scheme });
-    expect(await exchange(await db[way](), PING)).toBe(PING);
-    expect(db.bypasses).toMatchObject([
-      { bypass: { upstream: 'db', warning: expect.stringContaining('#databases') } },
-    ]);
-  });
+  it.each(['http', 'https'])(
+    'is relayed and reported if it uses another protocol than %s',
+    async (scheme) => {
+      const db = await start({ scheme });
+      expect(await exchange(await db[way](), PING)).toBe(PING);
+      expect(db.bypasses).toMatchObject([
+        { bypass: { upstream: 'db', warning: expect.stringContaining('#databases') } },
+      ]);
+    },
+  );
 
   it('is relayed if the server speaks first', async () => {
     const db = await start({ greeting: 'welcome' });
@@ -124,17 +124,17 @@ it('another protocol inside intercepted TLS is encrypted again', async () => {
   expect(db.bypasses).toHaveLength(1);
 });
 
-it.each([
-  undefined,
-  'welcome',
-])('an HTTP client is governed even if it waits first (greeting: %s)', async (greeting) => {
-  const db = await start(greeting === undefined ? {} : { greeting });
-  const socket = await db.redirected();
-  const [[probe]] = await Promise.all([once(db.server, 'connection'), greeting && once(socket, 'data')]);
-  const [response] = await Promise.all([exchange(socket, db.request), once(probe, 'close')]);
-  expect(response).toMatch(/^HTTP\/1.1 403/);
-  expect([db.received, db.bypasses]).toEqual([[], []]);
-});
+it.each([undefined, 'welcome'])(
+  'an HTTP client is governed even if it waits first (greeting: %s)',
+  async (greeting) => {
+    const db = await start(greeting === undefined ? {} : { greeting });
+    const socket = await db.redirected();
+    const [[probe]] = await Promise.all([once(db.server, 'connection'), greeting && once(socket, 'data')]);
+    const [response] = await Promise.all([exchange(socket, db.request), once(probe, 'close')]);
+    expect(response).toMatch(/^HTTP\/1.1 403/);
+    expect([db.received, db.bypasses]).toEqual([[], []]);
+  },
+);
 
 it('a malformed request is rejected instead of relayed', async () => {
   const db = await start();

@@ -69,37 +69,39 @@ async function decide(url: string, traffic: RequestOptions): Promise<unknown> {
   return headers['flyball-reason'] ?? 'allowed';
 }
 
-it.each(
-  Object.entries(TRAFFIC),
-)('%s to a forbidden host is denied without contact, approval or charge', async (_, traffic) => {
-  const { url, change } = await start({ policies: policyOf([ONCE, NEVER]) });
-  expect(await decide(url, traffic)).toBe('LIMIT_IS_ZERO');
-  for (const rules of [RESTRICTED, RESTRICTED + APPROVAL, '  allowedTools: [read]\n']) {
-    change(policyOf([ONCE], rules));
-    expect(await decide(url, traffic), rules).toBe('TOOL_RESTRICTED');
-  }
-  expect(internet.seen).toEqual([]);
+it.each(Object.entries(TRAFFIC))(
+  '%s to a forbidden host is denied without contact, approval or charge',
+  async (_, traffic) => {
+    const { url, change } = await start({ policies: policyOf([ONCE, NEVER]) });
+    expect(await decide(url, traffic)).toBe('LIMIT_IS_ZERO');
+    for (const rules of [RESTRICTED, RESTRICTED + APPROVAL, '  allowedTools: [read]\n']) {
+      change(policyOf([ONCE], rules));
+      expect(await decide(url, traffic), rules).toBe('TOOL_RESTRICTED');
+    }
+    expect(internet.seen).toEqual([]);
 
-  change(policyOf([ONCE]));
-  expect([await decide(url, traffic), await decide(url, traffic)]).toEqual([
-    'allowed',
-    'REQUEST_RATE_EXCEEDED',
-  ]);
-});
+    change(policyOf([ONCE]));
+    expect([await decide(url, traffic), await decide(url, traffic)]).toEqual([
+      'allowed',
+      'REQUEST_RATE_EXCEEDED',
+    ]);
+  },
+);
 
-it.each(
-  Object.entries(TRAFFIC),
-)('%s that awaits approval is denied as soon as its host is forbidden', async (_, traffic) => {
-  const asked = Promise.withResolvers<void>();
-  const { url, change } = await start({
-    policies: policyOf([ONCE], APPROVAL),
-    onEvent: ({ kind }) => kind === 'approval-asked' && asked.resolve(),
-  });
-  const decided = decide(url, traffic);
-  await asked.promise;
-  change(policyOf([ONCE, NEVER], APPROVAL));
-  expect(await decided).toBe('LIMIT_IS_ZERO');
-});
+it.each(Object.entries(TRAFFIC))(
+  '%s that awaits approval is denied as soon as its host is forbidden',
+  async (_, traffic) => {
+    const asked = Promise.withResolvers<void>();
+    const { url, change } = await start({
+      policies: policyOf([ONCE], APPROVAL),
+      onEvent: ({ kind }) => kind === 'approval-asked' && asked.resolve(),
+    });
+    const decided = decide(url, traffic);
+    await asked.promise;
+    change(policyOf([ONCE, NEVER], APPROVAL));
+    expect(await decided).toBe('LIMIT_IS_ZERO');
+  },
+);
 
 it('a WebSocket counts as one tunnel, and its calls are denied once its host is forbidden', async () => {
   const { url, change } = await start({ policies: policyOf([ONCE]) });

@@ -7,10 +7,13 @@ it.each([
   [{ aud: ['flyball-gateway'] }, false],
   [{ iss: 'flyball' }, false],
   [{ aud: 'provider' }, true],
-])('after another credential has authenticated the caller, an API key with %j is forwarded: %s', (claims, isKept) => {
-  const fields = ['authorization', `Bearer ${new UnsecuredJWT(claims).encode()}signature`];
-  expect(stripToken('/openai/v1/models', fields, undefined)?.fields).toEqual(isKept ? fields : []);
-});
+])(
+  'after another credential has authenticated the caller, an API key with %j is forwarded: %s',
+  (claims, isKept) => {
+    const fields = ['authorization', `Bearer ${new UnsecuredJWT(claims).encode()}signature`];
+    expect(stripToken('/openai/v1/models', fields, undefined)?.fields).toEqual(isKept ? fields : []);
+  },
+);
 
 it('a token in a WebSocket subprotocol is found and removed, and the other subprotocols stay', () => {
   const fields = [

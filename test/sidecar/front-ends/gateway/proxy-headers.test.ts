@@ -26,16 +26,12 @@ it.each([
   expect(urlFor(headers)).toBe(url);
 });
 
-it.each([
-  '//other.test',
-  'ai',
-  '/a"b',
-  '/a/..',
-  '/a?b',
-  '/a\\b',
-])('ignores the invalid prefix %s', (prefix) => {
-  expect(urlFor({ 'x-forwarded-prefix': prefix })).toBe('http://backend');
-});
+it.each(['//other.test', 'ai', '/a"b', '/a/..', '/a?b', '/a\\b'])(
+  'ignores the invalid prefix %s',
+  (prefix) => {
+    expect(urlFor({ 'x-forwarded-prefix': prefix })).toBe('http://backend');
+  },
+);
 
 it('never returns a URL without TLS from a port with TLS', () => {
   expect(urlFor({ 'x-forwarded-proto': 'http' }, ['authorization'], true)).toBe('https://backend');

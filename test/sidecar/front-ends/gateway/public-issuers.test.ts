@@ -31,9 +31,12 @@ it.each<[issuer: string | undefined, keys: string, required: [string, string][],
   ['https://gitlab.com', 'keys.json', [], 'namespace_id='],
   ['https://gitlab.company.example', 'keys.json', []],
   [undefined, 'keys.json', []],
-])('suggests a required claim for a public issuer (issuer: %s, keys: %s, claims: %j, suggestion: %s)', (userIssuer, userKeys, required, suggested) => {
-  const userRequiredClaims = new Map(required.map(([name, glob]) => [name, [glob]]));
-  expect(warnAboutPublicIssuer({ userIssuer, userKeys, userRequiredClaims })).toEqual(
-    suggested && expect.stringContaining(`--user-required-claim ${suggested}`),
-  );
-});
+])(
+  'suggests a required claim for a public issuer (issuer: %s, keys: %s, claims: %j, suggestion: %s)',
+  (userIssuer, userKeys, required, suggested) => {
+    const userRequiredClaims = new Map(required.map(([name, glob]) => [name, [glob]]));
+    expect(warnAboutPublicIssuer({ userIssuer, userKeys, userRequiredClaims })).toEqual(
+      suggested && expect.stringContaining(`--user-required-claim ${suggested}`),
+    );
+  },
+);

@@ -67,23 +67,23 @@ describe('the gRPC server under hostile input', () => {
     },
     { what: 'a ttl of 0', request: { call: TOOL, ttlMs: 0 }, fields: ['ttl_ms'] },
     { what: 'a ttl of more than a day', request: { call: TOOL, ttlMs: 86_400_001 }, fields: ['ttl_ms'] },
-  ])('rejects a request with $what, names the invalid fields, and charges nothing', async ({
-    request,
-    fields,
-  }) => {
-    const { client, remaining, metrics } = await startWorld(WIDE);
-    const failure = await refused(client.reserve(request));
-    expect(failure).toMatchObject({
-      code: status.INVALID_ARGUMENT,
-      info: { reason: 'MALFORMED_REQUEST' },
-      pushback: '-1',
-    });
-    expect(failure.badRequest?.fieldViolations.map(({ field }) => field)).toEqual(fields);
-    for (const { description } of failure.badRequest?.fieldViolations ?? [])
-      expect(description).toMatch(/^(is|must) /);
-    expect(remaining('calls')).toBe(100_000);
-    expect(await metrics()).toMatch(/flyball_bad_input_total\{[^}]*MALFORMED_REQUEST[^}]*\} 1/);
-  });
+  ])(
+    'rejects a request with $what, names the invalid fields, and charges nothing',
+    async ({ request, fields }) => {
+      const { client, remaining, metrics } = await startWorld(WIDE);
+      const failure = await refused(client.reserve(request));
+      expect(failure).toMatchObject({
+        code: status.INVALID_ARGUMENT,
+        info: { reason: 'MALFORMED_REQUEST' },
+        pushback: '-1',
+      });
+      expect(failure.badRequest?.fieldViolations.map(({ field }) => field)).toEqual(fields);
+      for (const { description } of failure.badRequest?.fieldViolations ?? [])
+        expect(description).toMatch(/^(is|must) /);
+      expect(remaining('calls')).toBe(100_000);
+      expect(await metrics()).toMatch(/flyball_bad_input_total\{[^}]*MALFORMED_REQUEST[^}]*\} 1/);
+    },
+  );
 
   it('returns INVALID_ARGUMENT from every method for an undecodable message', async () => {
     const { client } = await startWorld(WIDE);

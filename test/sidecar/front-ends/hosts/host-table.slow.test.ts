@@ -237,12 +237,12 @@ it('the route for joined runs accepts only model calls at known providers', asyn
     expect((await send('other.test/', `/v1/captured?${url}`)).baseUrl, url).toBe('UNKNOWN_ROUTE');
 });
 
-it.each([
-  CATALOG_CHAT,
-  `${HOST}/oauth/token`,
-])('a request to %s frees its slot at the host', async (address) => {
-  const send = await start(
-    policyOf([`{name: one, unit: Concurrency, max: 1, match: {upstreams: [${HOST}]}}`]),
-  );
-  expect(Object.values(await send(address))).not.toContain('CONCURRENCY_EXCEEDED');
-});
+it.each([CATALOG_CHAT, `${HOST}/oauth/token`])(
+  'a request to %s frees its slot at the host',
+  async (address) => {
+    const send = await start(
+      policyOf([`{name: one, unit: Concurrency, max: 1, match: {upstreams: [${HOST}]}}`]),
+    );
+    expect(Object.values(await send(address))).not.toContain('CONCURRENCY_EXCEEDED');
+  },
+);

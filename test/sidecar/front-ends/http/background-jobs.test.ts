@@ -143,13 +143,16 @@ describe('the reservation of a background response', () => {
     ['closed', ['estimate']],
     ['open', []],
     [undefined, []],
-  ] as const)('is released early only if another process has closed the job (stored state: %s)', async (state, expected) => {
-    const { ends } = keep('r');
-    storedState = state;
-    pass(10_000);
-    await nextTurn();
-    expect(ends).toEqual(expected);
-  });
+  ] as const)(
+    'is released early only if another process has closed the job (stored state: %s)',
+    async (state, expected) => {
+      const { ends } = keep('r');
+      storedState = state;
+      pass(10_000);
+      await nextTurn();
+      expect(ends).toEqual(expected);
+    },
+  );
 
   it('is renewed by each poll of the running job, but at most once a second', () => {
     const seen = keep('r');

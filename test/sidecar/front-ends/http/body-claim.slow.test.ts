@@ -257,32 +257,38 @@ describe('under tool rules', () => {
     ['whole', JSON_TYPE, padded(5 * MB)],
     ['compressed', { ...JSON_TYPE, 'content-encoding': 'gzip' }, gzipSync(padded(5 * MB))],
     ['streamed', { 'content-type': 'text/event-stream' }, DELETE.replace('§', '§'.repeat(2 * MB))],
-  ])('responses that exceed the memory budget are all checked and delivered: %s', async (_, headers, body) => {
-    const { send, server } = await startSmall(noDeletes());
-    server.on('request', (_, response) => response.writeHead(200, headers).end(body));
-    const answers = [0, 1, 2].map(() => send(bodyOf(0)));
-    for (const { text } of await Promise.all(answers)) {
-      const whole = await text;
-      expect([whole.includes('§'), whole.includes('was not run')]).toEqual([false, true]);
-    }
-  });
+  ])(
+    'responses that exceed the memory budget are all checked and delivered: %s',
+    async (_, headers, body) => {
+      const { send, server } = await startSmall(noDeletes());
+      server.on('request', (_, response) => response.writeHead(200, headers).end(body));
+      const answers = [0, 1, 2].map(() => send(bodyOf(0)));
+      for (const { text } of await Promise.all(answers)) {
+        const whole = await text;
+        expect([whole.includes('§'), whole.includes('was not run')]).toEqual([false, true]);
+      }
+    },
+  );
 
   const LIST = Buffer.from('{"jsonrpc":"2.0","id":1,"method":"tools/list"}');
   it.each([
     ['from a model', bodyOf(0), CHAT.path],
     ['from a tool server', LIST, '/upstream/tools/mcp'],
-  ])('a buffered response %s counts against the memory budget until the response ends', async (_, body, path) => {
-    const { send, call } = await startSmall(`${noDeletes()}  hideRestrictedTools: true\n`);
-    const first = send(body, {}, path);
-    const response = (await call(0)).writeHead(200, JSON_TYPE);
-    // More than the socket buffers can hold.
-    await new Promise((resolve) => response.write(`{"padding":"${'a'.repeat(20 * MB)}`, resolve));
-    expect((await send(bodyOf(3 * MB), IMPATIENT)).outcome).toBe('503 TOO_MUCH_HELD');
-    response.end('"}');
-    expect((await (await first).text).length).toBeGreaterThan(20 * MB);
-    void send(bodyOf(3 * MB));
-    await call(1);
-  });
+  ])(
+    'a buffered response %s counts against the memory budget until the response ends',
+    async (_, body, path) => {
+      const { send, call } = await startSmall(`${noDeletes()}  hideRestrictedTools: true\n`);
+      const first = send(body, {}, path);
+      const response = (await call(0)).writeHead(200, JSON_TYPE);
+      // More than the socket buffers can hold.
+      await new Promise((resolve) => response.write(`{"padding":"${'a'.repeat(20 * MB)}`, resolve));
+      expect((await send(bodyOf(3 * MB), IMPATIENT)).outcome).toBe('503 TOO_MUCH_HELD');
+      response.end('"}');
+      expect((await (await first).text).length).toBeGreaterThan(20 * MB);
+      void send(bodyOf(3 * MB));
+      await call(1);
+    },
+  );
 
   it('a large request body is retained so that the sidecar can send a follow-up request', async () => {
     const { send, begin, call } = await startSmall(noDeletes());
@@ -294,16 +300,23 @@ describe('under tool rules', () => {
   it.each([
     ['with a notice', {}, true],
     ['without a notice in JSON mode', { response_format: { type: 'json_object' } }, false],
-  ])('a denied tool call is still withheld %s after its request body was evicted from memory', async (_, more, hasNotice) => {
-    const { send, begin, call, calls } = await startSmall(noDeletes());
-    const open = async (at: number, bytes: number) =>
-      (await Promise.all([send(bodyOf(bytes, CHAT, more), IMPATIENT), begin(at)]))[0];
-    const largest = await open(0, 3 * MB);
-    const before = heapBytes();
-    for (let at = 1; at <= 16; at++) expect((await open(at, 2 * MB)).outcome).toBe('200');
-    await until(heapBytes, (bytes) => bytes - before < 16 * MB);
-    (await call(0)).end(DELETE);
-    const text = await largest.text;
-    expect([text.includes('§'), text.includes('was not run'), calls.length]).toEqual([false, hasNotice, 17]);
-  });
+  ])(
+    'a denied tool call is still withheld %s after its request body was evicted from memory',
+    async (_, more, hasNotice) => {
+      const { send, begin, call, calls } = await startSmall(noDeletes());
+      const open = async (at: number, bytes: number) =>
+        (await Promise.all([send(bodyOf(bytes, CHAT, more), IMPATIENT), begin(at)]))[0];
+      const largest = await open(0, 3 * MB);
+      const before = heapBytes();
+      for (let at = 1; at <= 16; at++) expect((await open(at, 2 * MB)).outcome).toBe('200');
+      await until(heapBytes, (bytes) => bytes - before < 16 * MB);
+      (await call(0)).end(DELETE);
+      const text = await largest.text;
+      expect([text.includes('§'), text.includes('was not run'), calls.length]).toEqual([
+        false,
+        hasNotice,
+        17,
+      ]);
+    },
+  );
 });

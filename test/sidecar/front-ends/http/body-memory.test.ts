@@ -165,9 +165,12 @@ it.each([
   [100 * MIB, 32, 16],
   [0, 32, 512],
   [2 ** 64, 128, 1_024],
-])('with a memory limit of %d bytes and --max-body of %d MiB, the body memory budget is %d MiB', (limit, maxBody, budget) => {
-  expect(budgetBytesOf(limit, maxBody * MIB)).toBe(budget * MIB);
-});
+])(
+  'with a memory limit of %d bytes and --max-body of %d MiB, the body memory budget is %d MiB',
+  (limit, maxBody, budget) => {
+    expect(budgetBytesOf(limit, maxBody * MIB)).toBe(budget * MIB);
+  },
+);
 
 it("at a gateway, one party's busy requests leave half of the budget to the others", async () => {
   const { memory, claims, add, settled, claimantOf } = createMemory(true);

@@ -128,32 +128,35 @@ const followUp: Script = async function* ({ client, send, next, verify }) {
 it.each<[string, string, Record<string, Script>]>([
   ['limits', policyOf([TOKENS]), SCRIPTS],
   ['tool rules', noDeletes([TOKENS], '  anomaly: {action: Alert}\n'), { ...SCRIPTS, followUp }],
-])('every body arrives intact despite aborts, retries and slow peers (policy: %s)', async (_, policies, scripts) => {
-  const { open, idle } = await startWorld(policies);
-  const released = vi.spyOn(BufferPool.prototype, 'release');
-  onTestFinished(() => released.mockRestore());
-  async function* play(name: string, bytes: number) {
-    const call = open(bytes);
-    yield* scripts[name]?.(call) ?? [];
-    await call.closed;
-  }
-  const names = fc.array(fc.constantFrom(...Object.keys(scripts)), { minLength: 3, maxLength: 6 });
-  const sizes = fc.constantFrom(100_000, 100_000, 250_000, 600_000, 600_000, HUGE_BYTES);
-  await fc.assert(
-    fc.property(names, sizes, fc.array(fc.nat(), { minLength: 18 }), async (chosen, bytes, order) => {
-      // Later bodies are shorter, so that a reused buffer still contains the tail of an earlier body.
-      const running = chosen.map((name, at) => play(name, bytes - 1_000 * at));
-      for (let step = 0; running.length > 0; step++) {
-        const at = (order[step] ?? 0) % running.length;
-        if ((await running[at]?.next())?.done) running.splice(at, 1);
-      }
-      await idle();
-    }),
-    {
-      numRuns: 40,
-      endOnFailure: true,
-      examples: Object.keys(scripts).map((name) => [[name, 'complete'], HUGE_BYTES, [0, 1]]),
-    },
-  );
-  expect(released.mock.calls.length).toBeGreaterThan(30);
-});
+])(
+  'every body arrives intact despite aborts, retries and slow peers (policy: %s)',
+  async (_, policies, scripts) => {
+    const { open, idle } = await startWorld(policies);
+    const released = vi.spyOn(BufferPool.prototype, 'release');
+    onTestFinished(() => released.mockRestore());
+    async function* play(name: string, bytes: number) {
+      const call = open(bytes);
+      yield* scripts[name]?.(call) ?? [];
+      await call.closed;
+    }
+    const names = fc.array(fc.constantFrom(...Object.keys(scripts)), { minLength: 3, maxLength: 6 });
+    const sizes = fc.constantFrom(100_000, 100_000, 250_000, 600_000, 600_000, HUGE_BYTES);
+    await fc.assert(
+      fc.property(names, sizes, fc.array(fc.nat(), { minLength: 18 }), async (chosen, bytes, order) => {
+        // Later bodies are shorter, so that a reused buffer still contains the tail of an earlier body.
+        const running = chosen.map((name, at) => play(name, bytes - 1_000 * at));
+        for (let step = 0; running.length > 0; step++) {
+          const at = (order[step] ?? 0) % running.length;
+          if ((await running[at]?.next())?.done) running.splice(at, 1);
+        }
+        await idle();
+      }),
+      {
+        numRuns: 40,
+        endOnFailure: true,
+        examples: Object.keys(scripts).map((name) => [[name, 'complete'], HUGE_BYTES, [0, 1]]),
+      },
+    );
+    expect(released.mock.calls.length).toBeGreaterThan(30);
+  },
+);

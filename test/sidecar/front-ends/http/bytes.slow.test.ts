@@ -348,19 +348,22 @@ describe('the response body', () => {
   it.each([
     ['with Content-Length', `Content-Length: ${10 + REST.length}`, 'some of it', REST],
     ['chunked', 'Transfer-Encoding: chunked', chunk('some of it'), `${chunk(REST)}0\r\n\r\n`],
-  ])('reaches the caller even if the request is still being uploaded: %s', async (_name, framing, first, rest) => {
-    const client = connect(governed.sidecar.port, { staysOpen: true });
-    await client.send(requestHead('POST /upstream/raw/x', [framing]) + first);
-    const call = await upstream.next();
-    await call.write('HTTP/1.1 413 Content Too Large\r\ncontent-length: 8\r\n\r\ntoo long');
-    const answer = await client.answer();
-    expect([answer.status, answer.body.toString()]).toEqual([413, 'too long']);
-    expect(headerOf(answer, 'connection')).toBe('close');
-    await client.send(rest);
-    client.socket.end();
-    // A server that closed immediately would have responded to these bytes with a reset.
-    expect(await client.closed).toBe(false);
-  });
+  ])(
+    'reaches the caller even if the request is still being uploaded: %s',
+    async (_name, framing, first, rest) => {
+      const client = connect(governed.sidecar.port, { staysOpen: true });
+      await client.send(requestHead('POST /upstream/raw/x', [framing]) + first);
+      const call = await upstream.next();
+      await call.write('HTTP/1.1 413 Content Too Large\r\ncontent-length: 8\r\n\r\ntoo long');
+      const answer = await client.answer();
+      expect([answer.status, answer.body.toString()]).toEqual([413, 'too long']);
+      expect(headerOf(answer, 'connection')).toBe('close');
+      await client.send(rest);
+      client.socket.end();
+      // A server that closed immediately would have responded to these bytes with a reset.
+      expect(await client.closed).toBe(false);
+    },
+  );
 
   it('reaches the caller before the request is fully uploaded, even if the response body is empty', async () => {
     const client = connect(governed.sidecar.port, { staysOpen: true });
@@ -375,26 +378,24 @@ describe('the response body', () => {
     await client.closed;
   });
 
-  it.each([
-    'gzip',
-    'br',
-    'zstd',
-    'made-up',
-  ])('is forwarded unchanged with Content-Encoding %s', async (encoding) => {
-    const body = gzipSync(JSON.stringify({ usage: { prompt_tokens: 1, completion_tokens: 1 } }));
-    const client = open();
-    await client.send(requestOf(CHAT, '{"model":"gpt-5-mini","messages":[]}', ['Accept-Encoding: gzip']));
-    const call = await upstream.next();
-    expect(valuesOf(call, 'accept-encoding')).toEqual(['gzip']);
-    await call.write(
-      `HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-encoding: ${encoding}\r\ncontent-length: ${body.length}\r\n\r\n`,
-    );
-    await call.write(body);
-    const answer = await client.answer();
-    expect(answer.body.equals(body)).toBe(true);
-    expect(headerOf(answer, 'content-encoding')).toBe(encoding);
-    expect(headerOf(answer, 'content-length')).toBe(String(body.length));
-  });
+  it.each(['gzip', 'br', 'zstd', 'made-up'])(
+    'is forwarded unchanged with Content-Encoding %s',
+    async (encoding) => {
+      const body = gzipSync(JSON.stringify({ usage: { prompt_tokens: 1, completion_tokens: 1 } }));
+      const client = open();
+      await client.send(requestOf(CHAT, '{"model":"gpt-5-mini","messages":[]}', ['Accept-Encoding: gzip']));
+      const call = await upstream.next();
+      expect(valuesOf(call, 'accept-encoding')).toEqual(['gzip']);
+      await call.write(
+        `HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-encoding: ${encoding}\r\ncontent-length: ${body.length}\r\n\r\n`,
+      );
+      await call.write(body);
+      const answer = await client.answer();
+      expect(answer.body.equals(body)).toBe(true);
+      expect(headerOf(answer, 'content-encoding')).toBe(encoding);
+      expect(headerOf(answer, 'content-length')).toBe(String(body.length));
+    },
+  );
 });
 
 describe('a stream', () => {
@@ -406,41 +407,45 @@ describe('a stream', () => {
   it.each([
     ['a chat completion', CHAT],
     ['a non-model call', 'POST /upstream/raw/events'],
-  ])('forwards its headers, first event and last event without waiting for more data: %s', async (_name, line) => {
-    const client = open();
-    await client.send(requestOf(line, asking));
-    const call = await upstream.next();
-    await call.write(STREAM_HEAD);
-    await client.received('\r\n\r\n');
-    await call.write(chunk(event('first')));
-    await client.received(event('first'));
-    await call.write(chunk(event('second')));
-    await client.received(event('second'));
-    await call.write(chunk('data: [DONE]\n\n'));
-    await client.received('data: [DONE]\n\n');
-    await call.write('0\r\n\r\n');
-    expect((await client.answer()).body.toString()).toBe(
-      `${event('first')}${event('second')}data: [DONE]\n\n`,
-    );
-  });
+  ])(
+    'forwards its headers, first event and last event without waiting for more data: %s',
+    async (_name, line) => {
+      const client = open();
+      await client.send(requestOf(line, asking));
+      const call = await upstream.next();
+      await call.write(STREAM_HEAD);
+      await client.received('\r\n\r\n');
+      await call.write(chunk(event('first')));
+      await client.received(event('first'));
+      await call.write(chunk(event('second')));
+      await client.received(event('second'));
+      await call.write(chunk('data: [DONE]\n\n'));
+      await client.received('data: [DONE]\n\n');
+      await call.write('0\r\n\r\n');
+      expect((await client.answer()).body.toString()).toBe(
+        `${event('first')}${event('second')}data: [DONE]\n\n`,
+      );
+    },
+  );
 
-  it.each([
-    1, 7, 1_000,
-  ])('omits only the usage event that the sidecar requested, when the stream arrives in chunks of %s bytes', async (size) => {
-    governed.change(TOKENS);
-    const client = open();
-    await client.send(requestOf(CHAT, asking, ['Accept-Encoding: gzip']));
-    const call = await upstream.next();
-    expect(JSON.parse((await call.body).toString())).toMatchObject({
-      stream_options: { include_usage: true },
-    });
-    expect(valuesOf(call, 'accept-encoding')).toEqual(['identity']);
-    await call.write(STREAM_HEAD);
-    const sent = `: comment\n\n${event('a')}${event('b')}${usage}data: [DONE]\n\n`;
-    for (let at = 0; at < sent.length; at += size) await call.write(chunk(sent.slice(at, at + size)));
-    await call.write('0\r\n\r\n');
-    expect((await client.answer()).body.toString()).toBe(sent.replace(usage, ''));
-  });
+  it.each([1, 7, 1_000])(
+    'omits only the usage event that the sidecar requested, when the stream arrives in chunks of %s bytes',
+    async (size) => {
+      governed.change(TOKENS);
+      const client = open();
+      await client.send(requestOf(CHAT, asking, ['Accept-Encoding: gzip']));
+      const call = await upstream.next();
+      expect(JSON.parse((await call.body).toString())).toMatchObject({
+        stream_options: { include_usage: true },
+      });
+      expect(valuesOf(call, 'accept-encoding')).toEqual(['identity']);
+      await call.write(STREAM_HEAD);
+      const sent = `: comment\n\n${event('a')}${event('b')}${usage}data: [DONE]\n\n`;
+      for (let at = 0; at < sent.length; at += size) await call.write(chunk(sent.slice(at, at + size)));
+      await call.write('0\r\n\r\n');
+      expect((await client.answer()).body.toString()).toBe(sent.replace(usage, ''));
+    },
+  );
 
   it('includes the usage event if the caller requested it', async () => {
     const client = open();

@@ -24,9 +24,9 @@ async function passedOf(unit: string, cacheReads: string): Promise<number> {
   }
 }
 
-it.each([
-  'InputTokens',
-  'TotalTokens',
-])('cache reads are included in %s only if a limit counts them', async (unit) => {
-  expect([await passedOf(unit, 'Ignore'), await passedOf(unit, 'Count')]).toEqual([6, 3]);
-});
+it.each(['InputTokens', 'TotalTokens'])(
+  'cache reads are included in %s only if a limit counts them',
+  async (unit) => {
+    expect([await passedOf(unit, 'Ignore'), await passedOf(unit, 'Count')]).toEqual([6, 3]);
+  },
+);

@@ -173,7 +173,10 @@ it.each([
   ['/report', '{"input":"a.csv","functions":["sum"]}', 'allowed'],
   ['/channels/1/messages', '{"content":"Hello."}', 'allowed'],
   ['/ask', '{"messages":[],"tools":[{"name":"Bash"}]}', 'CALL_NOT_READABLE'],
-])('a request to a tool server counts as a model call only if it offers tools: %s %s', async (path, body, reason) => {
-  await office.start(policyOf([MANY], '  restrictedTools: [Bash]\n'));
-  expect(await reasonFor(path, body)).toBe(reason);
-});
+])(
+  'a request to a tool server counts as a model call only if it offers tools: %s %s',
+  async (path, body, reason) => {
+    await office.start(policyOf([MANY], '  restrictedTools: [Bash]\n'));
+    expect(await reasonFor(path, body)).toBe(reason);
+  },
+);

@@ -194,15 +194,15 @@ describe('a call that ends early', () => {
       expect(await chargedOutput()).toBe(CAP);
     });
 
-    it.each([
-      LEARNED,
-      STRICT,
-    ])('reports the same output tokens in metrics as it is charged if the client disconnects (limit: %s)', async (limit) => {
-      await start(limit);
-      await (await post('openai/v1/responses', JOB)).leave();
-      const charged = await chargedOutput();
-      expect(await governed.metrics()).toContain(`direction="output"} ${charged}\n`);
-    });
+    it.each([LEARNED, STRICT])(
+      'reports the same output tokens in metrics as it is charged if the client disconnects (limit: %s)',
+      async (limit) => {
+        await start(limit);
+        await (await post('openai/v1/responses', JOB)).leave();
+        const charged = await chargedOutput();
+        expect(await governed.metrics()).toContain(`direction="output"} ${charged}\n`);
+      },
+    );
   });
 
   describe.each(['mistral', 'openrouter'])('with the provider %s', (provider) => {

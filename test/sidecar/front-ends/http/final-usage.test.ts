@@ -101,17 +101,16 @@ describe.each([
     { row: ollama, kinds: ['read_file'], unsent: 'eval_count' },
     { row: vercel, kinds: ['text'], unsent: '"usage"' },
     { row: vercel, kinds: ['read_file'], unsent: '"usage"' },
-  ] as const)('is charged the reported usage: $row.name, $kinds, before $unsent', async ({
-    row,
-    kinds,
-    unsent,
-  }) => {
-    const stream = streamOf(row, ...kinds);
-    const cut = stream.lastIndexOf(unsent);
-    const { call, settled } = await leaveAfter(row, stream.subarray(0, cut));
-    call.socket.end(stream.subarray(cut));
-    expect(await settled()).toMatchObject({ estimated: false, outputTokens: 9 });
-  });
+  ] as const)(
+    'is charged the reported usage: $row.name, $kinds, before $unsent',
+    async ({ row, kinds, unsent }) => {
+      const stream = streamOf(row, ...kinds);
+      const cut = stream.lastIndexOf(unsent);
+      const { call, settled } = await leaveAfter(row, stream.subarray(0, cut));
+      call.socket.end(stream.subarray(cut));
+      expect(await settled()).toMatchObject({ estimated: false, outputTokens: 9 });
+    },
+  );
 
   it('is charged the reported usage of a compressed stream', async () => {
     const stream = gzipSync(streamOf(anthropic, 'text'));

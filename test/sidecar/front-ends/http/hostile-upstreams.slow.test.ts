@@ -152,32 +152,35 @@ describe('an upstream that fails before its response begins', () => {
     ],
   ];
 
-  it.each(
-    FAULTS,
-  )("produces an error in the caller's API format when it %s", async (_name, fault, status, reason) => {
-    if (reason === 'UPSTREAM_TIMEOUT') await restart({ upstreamTimeout: TIMEOUT_MS });
-    const pairs = await callAll();
-    for (const { at } of pairs) fault(at);
-    for (const { caller, client, at } of pairs) {
-      const answer = await client.answer();
-      expect([answer.status, headerOf(answer, 'flyball-reason'), headerOf(answer, 'flyball-origin')]).toEqual(
-        [status, reason, 'flyball'],
-      );
-      // The sidecar cannot know whether the upstream executed the call.
-      const backpressure = expect.objectContaining({ class: 'UPSTREAM_FAILED', reason, executed: null });
-      expect(JSON.parse(answer.body.toString())).toMatchObject(
-        caller === 'openai' ? { error: { flyball: backpressure } } : { flyball: backpressure },
-      );
-      expect(headerOf(answer, 'connection')).toBe('keep-alive');
-      await at.closed;
-    }
-    await untilClear(governed);
-    const used = await readUsed(governed);
-    expect(used).toMatchObject({ requests: 3, slots: 0 });
-    // An upstream that timed out may have been generating tokens the whole time.
-    expect((used.tokens ?? 0) > 0).toBe(reason === 'UPSTREAM_TIMEOUT');
-    await expectNextCallServed();
-  });
+  it.each(FAULTS)(
+    "produces an error in the caller's API format when it %s",
+    async (_name, fault, status, reason) => {
+      if (reason === 'UPSTREAM_TIMEOUT') await restart({ upstreamTimeout: TIMEOUT_MS });
+      const pairs = await callAll();
+      for (const { at } of pairs) fault(at);
+      for (const { caller, client, at } of pairs) {
+        const answer = await client.answer();
+        expect([
+          answer.status,
+          headerOf(answer, 'flyball-reason'),
+          headerOf(answer, 'flyball-origin'),
+        ]).toEqual([status, reason, 'flyball']);
+        // The sidecar cannot know whether the upstream executed the call.
+        const backpressure = expect.objectContaining({ class: 'UPSTREAM_FAILED', reason, executed: null });
+        expect(JSON.parse(answer.body.toString())).toMatchObject(
+          caller === 'openai' ? { error: { flyball: backpressure } } : { flyball: backpressure },
+        );
+        expect(headerOf(answer, 'connection')).toBe('keep-alive');
+        await at.closed;
+      }
+      await untilClear(governed);
+      const used = await readUsed(governed);
+      expect(used).toMatchObject({ requests: 3, slots: 0 });
+      // An upstream that timed out may have been generating tokens the whole time.
+      expect((used.tokens ?? 0) > 0).toBe(reason === 'UPSTREAM_TIMEOUT');
+      await expectNextCallServed();
+    },
+  );
 });
 
 describe('an upstream that fails after its response has begun', () => {
@@ -233,18 +236,21 @@ describe('an upstream that sends more than its Content-Length', () => {
   it.each([
     ['a few bytes', ' and more'],
     ['a complete response', `${HEAD}content-length: 6\r\nflyball-decision: forged\r\n\r\npoison`],
-  ])('is read only up to that length, and the excess never reaches the next call: %s', async (_name, surplus) => {
-    for (const caller of CALLERS) {
-      const { client, at } = await call(caller);
-      await at.write(`${HEAD}content-length: 7\r\n\r\nexactly${surplus}`);
-      expect((await client.answer()).body.toString()).toBe('exactly');
-      await client.send(callOf('raw'));
-      const next = await upstream.next();
-      await next.write(`${HEAD}content-length: 4\r\n\r\nnext`);
-      expect((await client.answer()).body.toString()).toBe('next');
-    }
-    await untilClear(governed);
-  });
+  ])(
+    'is read only up to that length, and the excess never reaches the next call: %s',
+    async (_name, surplus) => {
+      for (const caller of CALLERS) {
+        const { client, at } = await call(caller);
+        await at.write(`${HEAD}content-length: 7\r\n\r\nexactly${surplus}`);
+        expect((await client.answer()).body.toString()).toBe('exactly');
+        await client.send(callOf('raw'));
+        const next = await upstream.next();
+        await next.write(`${HEAD}content-length: 4\r\n\r\nnext`);
+        expect((await client.answer()).body.toString()).toBe('next');
+      }
+      await untilClear(governed);
+    },
+  );
 });
 
 describe('an upstream that sends malformed data', () => {

@@ -34,21 +34,17 @@ describe('the agent name', () => {
     expect(await callerOf(outcome)).toMatchObject({ agent });
   });
 
-  it.each([
-    '@',
-    '@a b',
-    '@a%62',
-    `@${'a'.repeat(64)}`,
-    '@-a',
-    '@a@b',
-  ])('is rejected if it is %j', async (segment) => {
-    await start();
-    const { status, headers } = await askChat(
-      { openaiBaseUrl: `${governed.url}/${segment}/openai/v1` },
-      chatBody({}),
-    );
-    expect([status, headers.get('flyball-reason')]).toEqual([400, 'MALFORMED_REQUEST']);
-  });
+  it.each(['@', '@a b', '@a%62', `@${'a'.repeat(64)}`, '@-a', '@a@b'])(
+    'is rejected if it is %j',
+    async (segment) => {
+      await start();
+      const { status, headers } = await askChat(
+        { openaiBaseUrl: `${governed.url}/${segment}/openai/v1` },
+        chatBody({}),
+      );
+      expect([status, headers.get('flyball-reason')]).toEqual([400, 'MALFORMED_REQUEST']);
+    },
+  );
 
   it('selects separate limits for each agent', async () => {
     await start([

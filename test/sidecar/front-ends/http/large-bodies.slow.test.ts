@@ -84,22 +84,23 @@ it('the buffers of large bodies are freed before they can trigger a full garbage
   expect(mostBytes).toBeLessThan(24 * MIB);
 });
 
-it.each([
-  0, 1, 2,
-])('a body of known length is read into one buffer, even if %i chunks arrived before reading began', (early) => {
-  const sent = randomBytes(MIB);
-  const body = incoming(MIB);
-  for (let at = 0; at < early; at += 1) body.push(sent.subarray(10 * at, 10 * at + 10), false);
-  body.watch(() => undefined, MIB);
-  body.push(sent.subarray(10 * early, 100), false);
-  const room = body.room ?? Buffer.alloc(0);
-  sent.copy(room, 0, 100);
-  body.push(room, true);
-  expect(body.room).toBeUndefined();
-  const taken = body.take();
-  expect(taken.buffer).toBe(room.buffer);
-  expect(taken.equals(sent)).toBe(true);
-});
+it.each([0, 1, 2])(
+  'a body of known length is read into one buffer, even if %i chunks arrived before reading began',
+  (early) => {
+    const sent = randomBytes(MIB);
+    const body = incoming(MIB);
+    for (let at = 0; at < early; at += 1) body.push(sent.subarray(10 * at, 10 * at + 10), false);
+    body.watch(() => undefined, MIB);
+    body.push(sent.subarray(10 * early, 100), false);
+    const room = body.room ?? Buffer.alloc(0);
+    sent.copy(room, 0, 100);
+    body.push(room, true);
+    expect(body.room).toBeUndefined();
+    const taken = body.take();
+    expect(taken.buffer).toBe(room.buffer);
+    expect(taken.equals(sent)).toBe(true);
+  },
+);
 
 it('a body marked for buffering can still be streamed', () => {
   const body = incoming(MIB);

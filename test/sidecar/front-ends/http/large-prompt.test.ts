@@ -40,17 +40,16 @@ async function reasonOf({ url }: Governed, [path, body]: [string, object]): Prom
 const words = (count: number): string => 'word '.repeat(count);
 
 describe('a prompt that clearly exceeds the entire budget', () => {
-  it.each([
-    TOKENS,
-    DOLLARS,
-    `${TOKENS}, reserve: Strict`,
-  ])('is denied as too large in every API, whether or not part of the budget has been spent: %s', async (limit) => {
-    const governed = await start(limit);
-    for (const api of Object.values(APIS)) {
-      expect(await reasonOf(governed, api(words(40_000)))).toBe('REQUEST_EXCEEDS_LIMIT');
-      expect(await reasonOf(governed, APIS.chat('hello'))).toBeNull();
-    }
-  });
+  it.each([TOKENS, DOLLARS, `${TOKENS}, reserve: Strict`])(
+    'is denied as too large in every API, whether or not part of the budget has been spent: %s',
+    async (limit) => {
+      const governed = await start(limit);
+      for (const api of Object.values(APIS)) {
+        expect(await reasonOf(governed, api(words(40_000)))).toBe('REQUEST_EXCEEDS_LIMIT');
+        expect(await reasonOf(governed, APIS.chat('hello'))).toBeNull();
+      }
+    },
+  );
 
   it('is denied as too large by the owner of a shared budget', async () => {
     const world = new ControlWorld();

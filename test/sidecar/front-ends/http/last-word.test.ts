@@ -90,7 +90,7 @@ describe('a caller that disconnects after the final event', () => {
     await call.write(STREAM_HEAD + chunk(events));
     const response = await answered;
     const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
-    for (let seen = ''; !seen.includes(lastWord); ) seen += (await reader?.read())?.value ?? '';
+    for (let seen = ''; !seen.includes(lastWord);) seen += (await reader?.read())?.value ?? '';
     leave.abort();
     await untilClear(governed);
     const { settle } = await readRecord(governed, response);

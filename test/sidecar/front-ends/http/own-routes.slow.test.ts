@@ -264,20 +264,16 @@ describe('GET /v1/decisions/ID', () => {
     expect(settle).toBeUndefined();
   });
 
-  it.each([
-    '',
-    'x',
-    '01M8752Z3RN0M17B5B00000000',
-    '..x',
-    'a'.repeat(4_000),
-    '__proto__',
-  ])('returns not found for the id %j, and records no decision for the lookup', async (id) => {
-    const response = await fetch(`${governed.url}/v1/decisions/${id}`);
-    expect(response.status).toBe(404);
-    expect(await response.json()).toMatchObject({ status: 404, title: 'Not Found' });
-    expect(await readMetric(governed, 'flyball_decisions_total')).toBe(0);
-    expect(governed.sidecar.usage()).toEqual([]);
-  });
+  it.each(['', 'x', '01M8752Z3RN0M17B5B00000000', '..x', 'a'.repeat(4_000), '__proto__'])(
+    'returns not found for the id %j, and records no decision for the lookup',
+    async (id) => {
+      const response = await fetch(`${governed.url}/v1/decisions/${id}`);
+      expect(response.status).toBe(404);
+      expect(await response.json()).toMatchObject({ status: 404, title: 'Not Found' });
+      expect(await readMetric(governed, 'flyball_decisions_total')).toBe(0);
+      expect(governed.sidecar.usage()).toEqual([]);
+    },
+  );
 });
 
 describe('an unknown sidecar route', () => {

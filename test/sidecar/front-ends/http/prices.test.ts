@@ -38,17 +38,20 @@ it.each<[string, UnpricedModels, number]>([
   ['gpt-99-sol', 'newest', 200],
   ['gpt-99-sol', 'deny', 403],
   ['llama4', 'family', 403],
-])('under a USD limit, a call to %s with unpricedModels=%s returns %d', async (model, unpricedModels, status) => {
-  const policies = policyOf(['{name: dollars, unit: USD, rates: [{limit: "10.00", window: 1h}]}']);
-  const governed = await startGoverned({ policies, settings: { unpricedModels } });
-  try {
-    const outcome = await askChat(governed, chatBody({ model }));
-    expect(outcome.status).toBe(status);
-    if (status === 403) expect(outcome.text).toMatch(new RegExp(`the model .*${model}.*--prices`));
-  } finally {
-    await governed.close();
-  }
-});
+])(
+  'under a USD limit, a call to %s with unpricedModels=%s returns %d',
+  async (model, unpricedModels, status) => {
+    const policies = policyOf(['{name: dollars, unit: USD, rates: [{limit: "10.00", window: 1h}]}']);
+    const governed = await startGoverned({ policies, settings: { unpricedModels } });
+    try {
+      const outcome = await askChat(governed, chatBody({ model }));
+      expect(outcome.status).toBe(status);
+      if (status === 403) expect(outcome.text).toMatch(new RegExp(`the model .*${model}.*--prices`));
+    } finally {
+      await governed.close();
+    }
+  },
+);
 
 it("marks a plan's dollars as a list-price equivalent, whatever the name of its upstream", async () => {
   const plan = await createProvider({});

@@ -38,23 +38,27 @@ describe('a redirect', () => {
     ['/ai/v2/files', '/ai/v2/files'],
     ['more?c=d#e', '/ai/v1/more?c=d'],
     ['https://gateway.test/login', '/login'],
-  ])("is treated as part of the same call if it stays within the upstream's origin: %s", (location, pathAndQuery) => {
-    const { redirects, rewrite, warnings } = createRedirects();
-    const path = rewrite(location);
-    expect(redirects.find(path)).toEqual({ ...TARGET, below: 'origin', pathAndQuery });
-    expect(redirects.find(`${path}x`)).toBeUndefined();
-    expect(warnings).toEqual([]);
-  });
+  ])(
+    "is treated as part of the same call if it stays within the upstream's origin: %s",
+    (location, pathAndQuery) => {
+      const { redirects, rewrite, warnings } = createRedirects();
+      const path = rewrite(location);
+      expect(redirects.find(path)).toEqual({ ...TARGET, below: 'origin', pathAndQuery });
+      expect(redirects.find(`${path}x`)).toBeUndefined();
+      expect(warnings).toEqual([]);
+    },
+  );
 
-  it.each([
-    'https://storage.test/x?signature=1',
-    'http://gateway.test/ai/v1/files',
-    'http://[',
-  ])('fails a model call if it points elsewhere: %s', (location) => {
-    for (const status of [301, 302, 303, 307, 308])
-      for (const isAbsolute of [false, true])
-        expect(createRedirects().answer(location, { status }, { ...TARGET, isAbsolute }).kind).toBe('denied');
-  });
+  it.each(['https://storage.test/x?signature=1', 'http://gateway.test/ai/v1/files', 'http://['])(
+    'fails a model call if it points elsewhere: %s',
+    (location) => {
+      for (const status of [301, 302, 303, 307, 308])
+        for (const isAbsolute of [false, true])
+          expect(createRedirects().answer(location, { status }, { ...TARGET, isAbsolute }).kind).toBe(
+            'denied',
+          );
+    },
+  );
 
   it.each([
     ['tool', 'POST', 307, '/send', 'denied'],
@@ -67,20 +71,17 @@ describe('a redirect', () => {
     ['tool', 'OPTIONS', 307, '/send', 'leaving'],
     ['other', 'GET', 302, '/v1/files/a/content', 'leaving'],
     ['other', 'POST', 307, '/v1/files', 'leaving'],
-  ] as const)('to another origin of a %s request: %s, %i at %s is %s', (...[
-    kind,
-    method,
-    status,
-    path,
-    expected,
-  ]) => {
-    const answered = createRedirects().answer(
-      'https://other.test/',
-      { kind, method, status },
-      { ...TARGET, path },
-    );
-    expect(answered.kind).toBe(expected);
-  });
+  ] as const)(
+    'to another origin of a %s request: %s, %i at %s is %s',
+    (...[kind, method, status, path, expected]) => {
+      const answered = createRedirects().answer(
+        'https://other.test/',
+        { kind, method, status },
+        { ...TARGET, path },
+      );
+      expect(answered.kind).toBe(expected);
+    },
+  );
 
   it('is logged once per upstream, without its path, if it points to another host', () => {
     const { answer, warnings } = createRedirects();

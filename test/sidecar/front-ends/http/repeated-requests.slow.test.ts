@@ -173,27 +173,26 @@ function watchCache() {
 }
 
 describe('a cached conversation', () => {
-  it.each([
-    'anthropic',
-    'responses',
-    'chat',
-  ] as const)('gets the same decisions, estimates and forwarded bytes as an uncached one: %s', async (api) => {
-    const cache = watchCache();
-    const all: Awaited<ReturnType<typeof play>> = [];
-    const property = fc.property(fc.array(turn, { minLength: 10, maxLength: 12 }), async (turns) => {
-      cache.forgets = true;
-      const unknown = await play(api, turns);
-      cache.forgets = false;
-      expect(await play(api, turns)).toEqual(unknown);
-      all.push(...unknown);
-    });
-    await fc.assert(property, { seed: 1, numRuns: 2, endOnFailure: true });
-    // Check that the cache and every kind of rule were exercised.
-    expect(cache.foundBytes).toBeGreaterThan(all.length * SYSTEM.length);
-    expect(new Set(all.map(({ status }) => status))).toEqual(new Set([200, 429]));
-    expect(all.some(({ sent }) => sent[0]?.includes('delete_file was not run'))).toBe(true);
-    expect(all.some(({ runaway }) => runaway !== null)).toBe(true);
-  });
+  it.each(['anthropic', 'responses', 'chat'] as const)(
+    'gets the same decisions, estimates and forwarded bytes as an uncached one: %s',
+    async (api) => {
+      const cache = watchCache();
+      const all: Awaited<ReturnType<typeof play>> = [];
+      const property = fc.property(fc.array(turn, { minLength: 10, maxLength: 12 }), async (turns) => {
+        cache.forgets = true;
+        const unknown = await play(api, turns);
+        cache.forgets = false;
+        expect(await play(api, turns)).toEqual(unknown);
+        all.push(...unknown);
+      });
+      await fc.assert(property, { seed: 1, numRuns: 2, endOnFailure: true });
+      // Check that the cache and every kind of rule were exercised.
+      expect(cache.foundBytes).toBeGreaterThan(all.length * SYSTEM.length);
+      expect(new Set(all.map(({ status }) => status))).toEqual(new Set([200, 429]));
+      expect(all.some(({ sent }) => sent[0]?.includes('delete_file was not run'))).toBe(true);
+      expect(all.some(({ runaway }) => runaway !== null)).toBe(true);
+    },
+  );
 
   it('is reused only for the same agent, user header, session, API and revision, and a user named in the body affects only who is charged', async () => {
     const cache = watchCache();

@@ -141,42 +141,43 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
     });
   });
 
-  it.each([
-    400, 404, 429, 500, 503, 529,
-  ])('is charged only as a request if the upstream returns %s', async (status) => {
-    await start();
-    const headers = JSON.stringify({ 'retry-after': '7', 'x-ratelimit-reset-tokens': '6m0s' });
-    const response = await send(api, { status: String(status), headers });
-    expect(response.status).toBe(status);
-    expect(response.headers.get('retry-after')).toBe('7');
-    expect(response.headers.get('x-ratelimit-reset-tokens')).toBe('6m0s');
-    expect(response.headers.get('flyball-origin')).toBe([429, 529].includes(status) ? 'upstream' : null);
-    expect(await response.text()).toContain(`The mock was asked to answer ${status}.`);
-    await untilClear(governed);
-    expect(await readUsed(governed)).toEqual(REQUEST_ALONE);
-    const { settle } = await readRecord(governed, response);
-    expect(settle).toMatchObject({
-      status,
-      estimated: false,
-      inputTokens: 0,
-      outputTokens: 0,
-      costMicros: 0,
-    });
-  });
+  it.each([400, 404, 429, 500, 503, 529])(
+    'is charged only as a request if the upstream returns %s',
+    async (status) => {
+      await start();
+      const headers = JSON.stringify({ 'retry-after': '7', 'x-ratelimit-reset-tokens': '6m0s' });
+      const response = await send(api, { status: String(status), headers });
+      expect(response.status).toBe(status);
+      expect(response.headers.get('retry-after')).toBe('7');
+      expect(response.headers.get('x-ratelimit-reset-tokens')).toBe('6m0s');
+      expect(response.headers.get('flyball-origin')).toBe([429, 529].includes(status) ? 'upstream' : null);
+      expect(await response.text()).toContain(`The mock was asked to answer ${status}.`);
+      await untilClear(governed);
+      expect(await readUsed(governed)).toEqual(REQUEST_ALONE);
+      const { settle } = await readRecord(governed, response);
+      expect(settle).toMatchObject({
+        status,
+        estimated: false,
+        inputTokens: 0,
+        outputTokens: 0,
+        costMicros: 0,
+      });
+    },
+  );
 
-  it.each([
-    'abort',
-    'reset',
-  ])('is charged only as a request if the upstream disconnects before the headers (%s)', async (fault) => {
-    await start();
-    const response = await send(api, { fault });
-    expect(response.status).toBe(502);
-    expect(response.headers.get('flyball-reason')).toBe('UPSTREAM_BROKEN');
-    await untilClear(governed);
-    expect(await readUsed(governed)).toEqual(REQUEST_ALONE);
-    const { settle } = await readRecord(governed, response);
-    expect(settle).toMatchObject({ outcome: 'failed', estimated: false });
-  });
+  it.each(['abort', 'reset'])(
+    'is charged only as a request if the upstream disconnects before the headers (%s)',
+    async (fault) => {
+      await start();
+      const response = await send(api, { fault });
+      expect(response.status).toBe(502);
+      expect(response.headers.get('flyball-reason')).toBe('UPSTREAM_BROKEN');
+      await untilClear(governed);
+      expect(await readUsed(governed)).toEqual(REQUEST_ALONE);
+      const { settle } = await readRecord(governed, response);
+      expect(settle).toMatchObject({ outcome: 'failed', estimated: false });
+    },
+  );
 
   it('is not charged if it never reached the upstream', async () => {
     await start(LIMITS, { upstreams: new Map([[api, DEAD_UPSTREAM]]) });
@@ -204,25 +205,28 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
     ['closed mid-stream', true, { fault: 'abort:9' }, 'failed'],
     ['reset mid-stream', true, { fault: 'reset:9' }, 'failed'],
     ['closed in the middle of its body', false, { fault: 'abort:1' }, 'failed'],
-  ])('is charged the estimate and marked as estimated if it reports no usage: %s', async (_name, stream, faults, outcome) => {
-    await start();
-    const response = await send(api, { usage: 'none', ...faults }, { stream });
-    const { broke } = await readAll(response);
-    expect([response.status, broke]).toEqual([200, outcome === 'failed']);
-    await untilClear(governed);
-    const { settle } = await readRecord(governed, response);
-    expect(settle).toMatchObject({ outcome, estimated: true });
-    const used = await readUsed(governed);
-    const billed = governed.provider.meter.total();
-    expect(used).toMatchObject({ requests: 1, slots: 0 });
-    // A model's first estimates are rough, but never zero.
-    expect(used.input).toBeGreaterThan(billed.inputTokens / 3);
-    expect(used.input).toBeLessThan(billed.inputTokens * 3);
-    expect(used.output).toBeGreaterThan(0);
-    expect(used.output).toBeLessThan(100);
-    expect(used.dollars).toBeGreaterThan(0);
-    expect(used.tokens).toBe((used.input ?? 0) + (used.output ?? 0));
-  });
+  ])(
+    'is charged the estimate and marked as estimated if it reports no usage: %s',
+    async (_name, stream, faults, outcome) => {
+      await start();
+      const response = await send(api, { usage: 'none', ...faults }, { stream });
+      const { broke } = await readAll(response);
+      expect([response.status, broke]).toEqual([200, outcome === 'failed']);
+      await untilClear(governed);
+      const { settle } = await readRecord(governed, response);
+      expect(settle).toMatchObject({ outcome, estimated: true });
+      const used = await readUsed(governed);
+      const billed = governed.provider.meter.total();
+      expect(used).toMatchObject({ requests: 1, slots: 0 });
+      // A model's first estimates are rough, but never zero.
+      expect(used.input).toBeGreaterThan(billed.inputTokens / 3);
+      expect(used.input).toBeLessThan(billed.inputTokens * 3);
+      expect(used.output).toBeGreaterThan(0);
+      expect(used.output).toBeLessThan(100);
+      expect(used.dollars).toBeGreaterThan(0);
+      expect(used.tokens).toBe((used.input ?? 0) + (used.output ?? 0));
+    },
+  );
 
   it('is not counted if it is aborted during upload', async () => {
     await start();
@@ -238,45 +242,49 @@ describe.each<Api>(['openai', 'anthropic', 'gemini'])('a call to %s', (api) => {
   });
 });
 
-describe.each<Api>([
-  'openai',
-  'anthropic',
-])('a call to a provider that is not known to keep generating (%s)', (api) => {
-  it('is aborted upstream and charged the observed usage if the caller disconnects mid-stream', async () => {
-    await start();
-    const leave = new AbortController();
-    const response = await send(api, { 'event-delay-ms': '600000' }, { stream: true, signal: leave.signal });
-    await readUntil(response, api === 'anthropic' ? 'message_start' : 'data: ');
-    expect(await readGauges(governed)).toEqual([1, 0, 1]);
-    leave.abort();
-    await untilClear(governed);
-    expect(governed.provider.meter.total()).toMatchObject({ calls: 1, cut: 1, completed: 0 });
-    const { settle } = await readRecord(governed, response);
-    expect(settle).toMatchObject({ outcome: 'aborted' });
-    const used = await readUsed(governed);
-    expect(used).toMatchObject({ requests: 1, slots: 0 });
-    expect(used.input).toBeGreaterThan(0);
-    // Anthropic's message_start reports one token.
-    expect(used.output).toBeLessThanOrEqual(2);
-  });
+describe.each<Api>(['openai', 'anthropic'])(
+  'a call to a provider that is not known to keep generating (%s)',
+  (api) => {
+    it('is aborted upstream and charged the observed usage if the caller disconnects mid-stream', async () => {
+      await start();
+      const leave = new AbortController();
+      const response = await send(
+        api,
+        { 'event-delay-ms': '600000' },
+        { stream: true, signal: leave.signal },
+      );
+      await readUntil(response, api === 'anthropic' ? 'message_start' : 'data: ');
+      expect(await readGauges(governed)).toEqual([1, 0, 1]);
+      leave.abort();
+      await untilClear(governed);
+      expect(governed.provider.meter.total()).toMatchObject({ calls: 1, cut: 1, completed: 0 });
+      const { settle } = await readRecord(governed, response);
+      expect(settle).toMatchObject({ outcome: 'aborted' });
+      const used = await readUsed(governed);
+      expect(used).toMatchObject({ requests: 1, slots: 0 });
+      expect(used.input).toBeGreaterThan(0);
+      // Anthropic's message_start reports one token.
+      expect(used.output).toBeLessThanOrEqual(2);
+    });
 
-  it('is aborted upstream and charged its input plus the expected output if the caller disconnects before the headers', async () => {
-    await start();
-    const leave = new AbortController();
-    const left = send(api, { 'think-ms': '600000' }, { signal: leave.signal }).catch(() => 'left');
-    await untilArrived(governed, 1);
-    expect(await readGauges(governed)).toEqual([1, 0, 1]);
-    leave.abort();
-    expect(await left).toBe('left');
-    await untilClear(governed);
-    expect(governed.provider.meter.total()).toMatchObject({ calls: 1, cut: 1 });
-    const used = await readUsed(governed);
-    expect(used).toMatchObject({ requests: 1, slots: 0 });
-    expect(used.input).toBeGreaterThan(0);
-    // A non-streaming response shows no progress, so output may already have been generated.
-    expect(used.output).toBeGreaterThan(0);
-  });
-});
+    it('is aborted upstream and charged its input plus the expected output if the caller disconnects before the headers', async () => {
+      await start();
+      const leave = new AbortController();
+      const left = send(api, { 'think-ms': '600000' }, { signal: leave.signal }).catch(() => 'left');
+      await untilArrived(governed, 1);
+      expect(await readGauges(governed)).toEqual([1, 0, 1]);
+      leave.abort();
+      expect(await left).toBe('left');
+      await untilClear(governed);
+      expect(governed.provider.meter.total()).toMatchObject({ calls: 1, cut: 1 });
+      const used = await readUsed(governed);
+      expect(used).toMatchObject({ requests: 1, slots: 0 });
+      expect(used.input).toBeGreaterThan(0);
+      // A non-streaming response shows no progress, so output may already have been generated.
+      expect(used.output).toBeGreaterThan(0);
+    });
+  },
+);
 
 it.each([
   [true, { 'event-delay-ms': '20' }],
@@ -328,17 +336,20 @@ describe('a call that is counted but not metered', () => {
   it.each<[string, (call: ScriptedCall) => void, number]>([
     ['answers', (call) => void call.write('HTTP/1.1 201 Created\r\ncontent-length: 2\r\n\r\nok'), 201],
     ['disconnects', (call) => call.socket.resetAndDestroy(), 502],
-  ])('is charged one request if its upstream %s before receiving the full body', async (_how, act, status) => {
-    const upstream = await createScriptedUpstream();
-    onTestFinished(upstream.close);
-    await start(UNMETERED, { upstreams: everyUpstream(upstream) });
-    const client = open();
-    await client.send(requestHead('POST /upstream/raw/x', ['Transfer-Encoding: chunked']) + chunk('first'));
-    act(await upstream.next());
-    expect((await client.answer()).status).toBe(status);
-    await untilClear(governed);
-    expect(await readUsed(governed)).toEqual({ requests: 1, slots: 0 });
-  });
+  ])(
+    'is charged one request if its upstream %s before receiving the full body',
+    async (_how, act, status) => {
+      const upstream = await createScriptedUpstream();
+      onTestFinished(upstream.close);
+      await start(UNMETERED, { upstreams: everyUpstream(upstream) });
+      const client = open();
+      await client.send(requestHead('POST /upstream/raw/x', ['Transfer-Encoding: chunked']) + chunk('first'));
+      act(await upstream.next());
+      expect((await client.answer()).status).toBe(status);
+      await untilClear(governed);
+      expect(await readUsed(governed)).toEqual({ requests: 1, slots: 0 });
+    },
+  );
 
   it('is aborted upstream and charged one request if its caller disconnects during upload', async () => {
     await start(UNMETERED);

@@ -147,14 +147,14 @@ describe('MCP over HTTP', () => {
     expect(office.received).toEqual([]);
   });
 
-  it.each([
-    policyOf([REQUESTS]),
-    `${MAIL_POLICY}  mode: Shadow\n`,
-  ])('forwards unreadable requests if no tool rule is enforced (%#)', async (policy) => {
-    await start(policy);
-    await send('/mcp', DELETE + PADDING);
-    expect(office.received[0]?.body.toString()).toBe(DELETE + PADDING);
-  });
+  it.each([policyOf([REQUESTS]), `${MAIL_POLICY}  mode: Shadow\n`])(
+    'forwards unreadable requests if no tool rule is enforced (%#)',
+    async (policy) => {
+      await start(policy);
+      await send('/mcp', DELETE + PADDING);
+      expect(office.received[0]?.body.toString()).toBe(DELETE + PADDING);
+    },
+  );
 
   it('holds a call until the limit has capacity', async () => {
     await start(policyOf(['{name: slots, unit: Concurrency, max: 1}']));
@@ -231,18 +231,16 @@ describe('an MCP call that its server did not run', () => {
       answer: `[${rpcError(-32_602, '1')},${DONE}]`,
       ran: 1,
     },
-  ])('counts only as a request if the response shows that the tool did not run: $name', async ({
-    body = pay(),
-    status = 200,
-    answer = '',
-    ran,
-  }) => {
-    await start(POLICY, '/mcp');
-    office.respond = (response) => response.writeHead(status).end(answer);
-    await send('', body);
-    const requests = body.split('tools/call').length - 1;
-    expect(await readUsed(office.governed)).toEqual({ requests, calls: ran, sum: 5 * ran });
-  });
+  ])(
+    'counts only as a request if the response shows that the tool did not run: $name',
+    async ({ body = pay(), status = 200, answer = '', ran }) => {
+      await start(POLICY, '/mcp');
+      office.respond = (response) => response.writeHead(status).end(answer);
+      await send('', body);
+      const requests = body.split('tools/call').length - 1;
+      expect(await readUsed(office.governed)).toEqual({ requests, calls: ran, sum: 5 * ran });
+    },
+  );
 
   it('is counted only once across the original attempt and the retry if a model requested the call', async () => {
     await start(MAIL_POLICY, '/mcp');
@@ -296,13 +294,16 @@ describe('name matching for MCP calls', () => {
     ['Shadow', 'match: {tools: [mcp]}'],
     ['Enforce', 'match: {tools: [mcp]}'],
     ['Enforce', `match: {when: 'call.tool == "mcp"'}`],
-  ])('lets a client connect when allowedTools is set and a limit matches the path (mode: %s, %s)', async (mode, match) => {
-    const limit = REQUESTS.replace('unit', `mode: ${mode}, ${match}, unit`);
-    await start(policyOf([limit], '  allowedTools: [search]\n'));
-    for (const body of [rpc('initialize'), rpc('tools/list'), toolCall('search')])
-      expect(reasonOf(await send('/mcp', body))).toBe('allowed');
-    expect(await readUsed(office.governed)).toEqual({ requests: 1 });
-  });
+  ])(
+    'lets a client connect when allowedTools is set and a limit matches the path (mode: %s, %s)',
+    async (mode, match) => {
+      const limit = REQUESTS.replace('unit', `mode: ${mode}, ${match}, unit`);
+      await start(policyOf([limit], '  allowedTools: [search]\n'));
+      for (const body of [rpc('initialize'), rpc('tools/list'), toolCall('search')])
+        expect(reasonOf(await send('/mcp', body))).toBe('allowed');
+      expect(await readUsed(office.governed)).toEqual({ requests: 1 });
+    },
+  );
 
   it('still blocks a path that has a limit of 0 when allowedTools is set', async () => {
     const limit = REQUESTS.replace('100', '0').replace('unit', 'match: {tools: [mcp]}, unit');
@@ -365,12 +366,15 @@ describe('before the server is known to use MCP', () => {
     ['POST', toolCall('search'), []],
     ['POST', DONE, []],
     ['GET', '', ['Last-Event-ID: 1']],
-  ])("allows an MCP client's request under allowedTools and counts it once: %s /mcp %s", async (method, body, lines) => {
-    await start(policyOf([REQUESTS], ONLY_SEARCH));
-    office.respond = (response) => response.writeHead(202).end();
-    expect((await send('/mcp', body, [...SESSION, ...lines], method)).status).toBe(202);
-    expect(await readUsed(office.governed)).toEqual({ requests: 1 });
-  });
+  ])(
+    "allows an MCP client's request under allowedTools and counts it once: %s /mcp %s",
+    async (method, body, lines) => {
+      await start(policyOf([REQUESTS], ONLY_SEARCH));
+      office.respond = (response) => response.writeHead(202).end();
+      expect((await send('/mcp', body, [...SESSION, ...lines], method)).status).toBe(202);
+      expect(await readUsed(office.governed)).toEqual({ requests: 1 });
+    },
+  );
 
   it('discovery requests are no longer counted after the first MCP response', async () => {
     await start(policyOf([ONE_CALL]));
@@ -405,13 +409,16 @@ describe('before the server is known to use MCP', () => {
     ['', policyOf([ONE_SLOT]), 'GET', ''],
     ['/mcp', policyOf([ONE_SLOT]), 'POST', rpc('subscriptions/listen')],
     ['/mcp', policyOf([REQUESTS], ONLY_SEARCH), 'GET', ''],
-  ])('a request for a listen-only stream at "%s" gets a reconnect delay and uses no slot (%#)', async (path, policy, method, body) => {
-    await start(policy);
-    const putOff = await send(path, body, SESSION, method);
-    expect([putOff.status, String(putOff.body), office.received]).toEqual([200, 'retry: 1000\n\n', []]);
-    await send(path, toolCall('search'), SESSION);
-    expect(String((await send(path, body, SESSION, method)).body)).toBe(DONE);
-  });
+  ])(
+    'a request for a listen-only stream at "%s" gets a reconnect delay and uses no slot (%#)',
+    async (path, policy, method, body) => {
+      await start(policy);
+      const putOff = await send(path, body, SESSION, method);
+      expect([putOff.status, String(putOff.body), office.received]).toEqual([200, 'retry: 1000\n\n', []]);
+      await send(path, toolCall('search'), SESSION);
+      expect(String((await send(path, body, SESSION, method)).body)).toBe(DONE);
+    },
+  );
 
   it('a batch that can never fit the limit is denied immediately with a suggested fix', async () => {
     await start(policyOf([ONE_SLOT]), '/rpc');
@@ -457,12 +464,15 @@ describe('a plain HTTP tool', () => {
     ['a form', 'to=eve@example.org', form],
     ['a form embedded in JSON', '{"a":"&to=eve@example.org&"}', form],
     ['a body that looks like MCP', rpc('tools/list').replace('{', '{"to":"eve@example.org",')],
-  ])('is subject to its argument rule for %s, while other tools are unaffected', async (_, body, lines = []) => {
-    await start();
-    expect(reasonOf(await send('/send_email', body, lines))).toBe('LIMIT_IS_ZERO');
-    await send('/upload', body, lines);
-    expect(office.received.map((each) => each.body)).toEqual([Buffer.from(body)]);
-  });
+  ])(
+    'is subject to its argument rule for %s, while other tools are unaffected',
+    async (_, body, lines = []) => {
+      await start();
+      expect(reasonOf(await send('/send_email', body, lines))).toBe('LIMIT_IS_ZERO');
+      await send('/upload', body, lines);
+      expect(office.received.map((each) => each.body)).toEqual([Buffer.from(body)]);
+    },
+  );
 
   it('is subject to its argument rule even if the body arrives late', async () => {
     await start();
@@ -491,28 +501,34 @@ describe('a plain HTTP tool', () => {
   it.each([
     ['delete_file', 10],
     ['send_email', MAX_BODY + 1],
-  ])('is denied before the body is uploaded if the body cannot change the decision: %s', async (tool, bytes) => {
-    await start();
-    const client = connect(office.governed.sidecar.port);
-    await client.send(
-      requestHead(`POST /upstream/office/${tool}`, ['Expect: 100-continue', `Content-Length: ${bytes}`]),
-    );
-    expect((await client.answer()).status).toBe(403);
-  });
+  ])(
+    'is denied before the body is uploaded if the body cannot change the decision: %s',
+    async (tool, bytes) => {
+      await start();
+      const client = connect(office.governed.sidecar.port);
+      await client.send(
+        requestHead(`POST /upstream/office/${tool}`, ['Expect: 100-continue', `Content-Length: ${bytes}`]),
+      );
+      expect((await client.answer()).status).toBe(403);
+    },
+  );
 
   it.each([
     ['application/octet-stream', ''],
     ['application/json', '{}\n'],
     ['application/octet-stream', 'PK'],
     ['application/x-ndjson', '{}\n'],
-  ])('starts receiving a streamed upload before the upload ends (type: %s, first chunk: %j)', async (type, first) => {
-    const arrived = once(await start(), 'request');
-    const head = requestHead('POST /upstream/office/upload', [
-      'Transfer-Encoding: chunked',
-      `Content-Type: ${type}`,
-    ]);
-    await connect(office.governed.sidecar.port).send(head + (first && chunk(first)));
-    await arrived;
-    expect(office.received).toHaveLength(1);
-  });
+  ])(
+    'starts receiving a streamed upload before the upload ends (type: %s, first chunk: %j)',
+    async (type, first) => {
+      const arrived = once(await start(), 'request');
+      const head = requestHead('POST /upstream/office/upload', [
+        'Transfer-Encoding: chunked',
+        `Content-Type: ${type}`,
+      ]);
+      await connect(office.governed.sidecar.port).send(head + (first && chunk(first)));
+      await arrived;
+      expect(office.received).toHaveLength(1);
+    },
+  );
 });

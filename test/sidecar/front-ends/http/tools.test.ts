@@ -50,18 +50,14 @@ describe('a restricted tool', () => {
     expect(await readUsed(governed)).toEqual({ requests: 0 });
   });
 
-  it.each([
-    'GET',
-    'HEAD',
-    'PUT',
-    'DELETE',
-    'OPTIONS',
-    'PATCH',
-  ])('is also denied for the %s method', async (method) => {
-    await start([REQUESTS], NO_DELETION);
-    expect(reasonOf(await askRaw('/upstream/tools/delete_file', method))).toEqual([403, 'TOOL_RESTRICTED']);
-    expect(governed.provider.meter.total().calls).toBe(0);
-  });
+  it.each(['GET', 'HEAD', 'PUT', 'DELETE', 'OPTIONS', 'PATCH'])(
+    'is also denied for the %s method',
+    async (method) => {
+      await start([REQUESTS], NO_DELETION);
+      expect(reasonOf(await askRaw('/upstream/tools/delete_file', method))).toEqual([403, 'TOOL_RESTRICTED']);
+      expect(governed.provider.meter.total().calls).toBe(0);
+    },
+  );
 
   it.each([
     '/upstream/tools/./delete_file',
@@ -290,28 +286,27 @@ describe('a tool that a policy forbids', () => {
   it.each([
     { mode: 'Enforce', status: 403, outcome: 'deny' },
     { mode: 'Shadow', status: 200, outcome: 'shadow' },
-  ])('is attributed to that policy in the decision log, metrics and response: $mode', async ({
-    mode,
-    status,
-    outcome,
-  }) => {
-    await start([REQUESTS], `  restrictedTools: [search]\n  mode: ${mode}\n`);
-    const answer = await askRaw('/upstream/tools/search');
-    expect(answer.status).toBe(status);
-    const { decision } = await readRecord(governed, answer);
-    expect(decision).toMatchObject({
-      outcome,
-      reason: 'TOOL_RESTRICTED',
-      policy: 'default/test',
-      limits: [],
-    });
-    const labels = { policy: 'default/test', limit: 'none', outcome, class: 'FORBIDDEN' };
-    expect(await readMetric(governed, 'flyball_decisions_total', labels)).toBe(1);
-    if (mode === 'Shadow') return;
-    expect(JSON.parse(answer.body.toString())).toMatchObject({
-      flyball: { policy: { namespace: 'default', name: 'test', limit: null, revision: 1 }, violations: [] },
-    });
-  });
+  ])(
+    'is attributed to that policy in the decision log, metrics and response: $mode',
+    async ({ mode, status, outcome }) => {
+      await start([REQUESTS], `  restrictedTools: [search]\n  mode: ${mode}\n`);
+      const answer = await askRaw('/upstream/tools/search');
+      expect(answer.status).toBe(status);
+      const { decision } = await readRecord(governed, answer);
+      expect(decision).toMatchObject({
+        outcome,
+        reason: 'TOOL_RESTRICTED',
+        policy: 'default/test',
+        limits: [],
+      });
+      const labels = { policy: 'default/test', limit: 'none', outcome, class: 'FORBIDDEN' };
+      expect(await readMetric(governed, 'flyball_decisions_total', labels)).toBe(1);
+      if (mode === 'Shadow') return;
+      expect(JSON.parse(answer.body.toString())).toMatchObject({
+        flyball: { policy: { namespace: 'default', name: 'test', limit: null, revision: 1 }, violations: [] },
+      });
+    },
+  );
 
   it('has its policy listed in the policy revision metric, even if the policy has no limits', async () => {
     await start([REQUESTS]);

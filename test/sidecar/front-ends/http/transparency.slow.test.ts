@@ -123,19 +123,20 @@ describe('the usage event of a stream', () => {
     });
   });
 
-  it.each([
-    400, 422,
-  ])('is not requested again after the upstream rejects the usage option with %s', async (status) => {
-    const { governed, seen } = await startWith([TOKENS], (call, response) => {
-      if (asksForUsage(call)) sendJson(response, status, { error: { message: 'unknown field' } });
-      else sendEvents(response, DELTA + DONE);
-    });
-    const answers: ChatOutcome[] = [];
-    for (let call = 0; call < 3; call += 1) answers.push(await askChat(governed, STREAMED));
-    expect(answers.map(({ text }) => text)).toEqual(Array(3).fill(DELTA + DONE));
-    expect(seen.map(asksForUsage)).toEqual([true, false, false, false]);
-    expect(await readUsed(governed)).toMatchObject({ tokens: expect.any(Number) });
-  });
+  it.each([400, 422])(
+    'is not requested again after the upstream rejects the usage option with %s',
+    async (status) => {
+      const { governed, seen } = await startWith([TOKENS], (call, response) => {
+        if (asksForUsage(call)) sendJson(response, status, { error: { message: 'unknown field' } });
+        else sendEvents(response, DELTA + DONE);
+      });
+      const answers: ChatOutcome[] = [];
+      for (let call = 0; call < 3; call += 1) answers.push(await askChat(governed, STREAMED));
+      expect(answers.map(({ text }) => text)).toEqual(Array(3).fill(DELTA + DONE));
+      expect(seen.map(asksForUsage)).toEqual([true, false, false, false]);
+      expect(await readUsed(governed)).toMatchObject({ tokens: expect.any(Number) });
+    },
+  );
 
   it('is still requested after an unrelated upstream error, and that error reaches the caller', async () => {
     const { governed, seen } = await startWith([TOKENS], (_call, response) =>
@@ -242,17 +243,23 @@ describe('a redirect', () => {
     [307, (): string => '/v2/chat/completions'],
     [308, (origin: string): string => `${origin}/elsewhere?a=b`],
     [307, (): string => 'completions/'],
-  ])('is followed through the sidecar with the API key, and counts as one call, if its target is the same upstream (%s)', async (status, locationAt) => {
-    const { governed, seen, origin } = await startWith([REQUESTS, TOKENS], ({ line }, response) => {
-      if (line !== 'POST /v1/chat/completions') sendJson(response, 200, { choices: [], usage });
-      else response.writeHead(status, { location: locationAt(origin) }).end();
-    });
-    expect((await askChat(governed, { ...STREAMED, stream: false })).status).toBe(200);
-    const { pathname, search } = new URL(locationAt(origin), `${origin}/v1/chat/completions`);
-    expect(seen.map(({ line }) => line)).toEqual(['POST /v1/chat/completions', `POST ${pathname}${search}`]);
-    expect(seen[1]?.headers.authorization).toBe('Bearer key');
-    expect(await readUsed(governed)).toEqual({ requests: 1, tokens: 10 });
-  });
+  ])(
+    'is followed through the sidecar with the API key, and counts as one call, if its target is the same upstream (%s)',
+    async (status, locationAt) => {
+      const { governed, seen, origin } = await startWith([REQUESTS, TOKENS], ({ line }, response) => {
+        if (line !== 'POST /v1/chat/completions') sendJson(response, 200, { choices: [], usage });
+        else response.writeHead(status, { location: locationAt(origin) }).end();
+      });
+      expect((await askChat(governed, { ...STREAMED, stream: false })).status).toBe(200);
+      const { pathname, search } = new URL(locationAt(origin), `${origin}/v1/chat/completions`);
+      expect(seen.map(({ line }) => line)).toEqual([
+        'POST /v1/chat/completions',
+        `POST ${pathname}${search}`,
+      ]);
+      expect(seen[1]?.headers.authorization).toBe('Bearer key');
+      expect(await readUsed(governed)).toEqual({ requests: 1, tokens: 10 });
+    },
+  );
 
   /** A server that responds to a POST with this status, and serves the result at another location. */
   const answerElsewhere =
@@ -266,20 +273,23 @@ describe('a redirect', () => {
     [301, '/chat/completions', { choices: [], usage }],
     [302, '/embeddings', { data: [], usage }],
     [303, '/responses', { output: [], usage: { input_tokens: 8, output_tokens: 2 } }],
-  ])('continues the original model call when it is followed with GET (status %s, %s)', async (status, path, answer) => {
-    const { governed, seen } = await startWith(
-      [REQUESTS, TOKENS.replace('unit', 'match: {models: [local]}, unit')],
-      answerElsewhere(status, (response) => sendJson(response, 200, answer)),
-    );
-    const body = JSON.stringify({ model: 'local', input: 'hi', messages: [] });
-    const response = await sendCall(governed.openaiBaseUrl + path, body);
-    expect([response.status, await response.json()]).toEqual([200, answer]);
-    expect(seen.map(({ line, body }) => [line, body.length])).toEqual([
-      [`POST /v1${path}`, body.length],
-      ['GET /results/1', 0],
-    ]);
-    expect(await readUsed(governed)).toEqual({ requests: 1, tokens: 10 });
-  });
+  ])(
+    'continues the original model call when it is followed with GET (status %s, %s)',
+    async (status, path, answer) => {
+      const { governed, seen } = await startWith(
+        [REQUESTS, TOKENS.replace('unit', 'match: {models: [local]}, unit')],
+        answerElsewhere(status, (response) => sendJson(response, 200, answer)),
+      );
+      const body = JSON.stringify({ model: 'local', input: 'hi', messages: [] });
+      const response = await sendCall(governed.openaiBaseUrl + path, body);
+      expect([response.status, await response.json()]).toEqual([200, answer]);
+      expect(seen.map(({ line, body }) => [line, body.length])).toEqual([
+        [`POST /v1${path}`, body.length],
+        ['GET /results/1', 0],
+      ]);
+      expect(await readUsed(governed)).toEqual({ requests: 1, tokens: 10 });
+    },
+  );
 
   it('does not expose the usage event that the sidecar requested, even after two hops', async () => {
     const { governed } = await startWith([TOKENS], ({ line }, response) => {
@@ -329,18 +339,18 @@ describe('a redirect', () => {
     expect(await readUsed(governed)).toEqual({ requests: 0, tokens: 0 });
   });
 
-  it.each([
-    '/openai/v1/files/a/content',
-    '/upstream/mail/attachment',
-  ])('lets a download leave for another host, and counts it: %s', async (path) => {
-    const location = 'http://elsewhere.invalid/a?signature=1';
-    const { governed } = await startWith([REQUESTS], (_call, response) =>
-      response.writeHead(307, { location }).end(),
-    );
-    const answer = await fetch(governed.url + path, { redirect: 'manual' });
-    expect([answer.status, answer.headers.get('location')]).toEqual([307, location]);
-    expect(await readUsed(governed)).toEqual({ requests: 1 });
-  });
+  it.each(['/openai/v1/files/a/content', '/upstream/mail/attachment'])(
+    'lets a download leave for another host, and counts it: %s',
+    async (path) => {
+      const location = 'http://elsewhere.invalid/a?signature=1';
+      const { governed } = await startWith([REQUESTS], (_call, response) =>
+        response.writeHead(307, { location }).end(),
+      );
+      const answer = await fetch(governed.url + path, { redirect: 'manual' });
+      expect([answer.status, answer.headers.get('location')]).toEqual([307, location]);
+      expect(await readUsed(governed)).toEqual({ requests: 1 });
+    },
+  );
 
   it('leaves the original call charged if a tool ran before redirecting', async () => {
     const { governed } = await startWith([REQUESTS], ({ line }, response) =>
@@ -388,17 +398,16 @@ describe('a body above the read limit', () => {
 });
 
 describe('a model id in the path', () => {
-  it.each([
-    '/models/..%2f..%2fadmin',
-    '/models/a%2eb',
-    '/models/x%252fy',
-    '/%6dodels/x',
-    '/x%2fresponses',
-  ])('is not recognized if servers could parse it as another path: %s', async (path) => {
-    const { governed, seen } = await startWith([REQUESTS], (_call, response) => sendJson(response, 200, {}));
-    expect((await fetch(governed.openaiBaseUrl + path)).status).toBe(400);
-    expect(seen).toEqual([]);
-  });
+  it.each(['/models/..%2f..%2fadmin', '/models/a%2eb', '/models/x%252fy', '/%6dodels/x', '/x%2fresponses'])(
+    'is not recognized if servers could parse it as another path: %s',
+    async (path) => {
+      const { governed, seen } = await startWith([REQUESTS], (_call, response) =>
+        sendJson(response, 200, {}),
+      );
+      expect((await fetch(governed.openaiBaseUrl + path)).status).toBe(400);
+      expect(seen).toEqual([]);
+    },
+  );
 
   it('cannot be used to disguise the path of a POST to a model or tool with an encoded slash', async () => {
     const { governed, seen } = await startWith([REQUESTS], (_call, response) => sendJson(response, 200, {}));

@@ -118,28 +118,28 @@ describe('an upstream failure', () => {
     },
   ];
 
-  it.each(fails)('is recorded with the status that the caller received: upstream $how', async ({
-    label,
-    settle,
-    settings,
-    act,
-  }) => {
-    await start(settings ?? {});
-    const client = await ask();
-    await act();
-    const text = await client.received('\r\n\r\n');
-    const id = /flyball-decision: (\S+)/i.exec(text)?.[1] ?? '';
-    expect(text.startsWith(`HTTP/1.1 ${settle?.status}`)).toBe(true);
-    expect((await readEntry(governed, id)).settle).toMatchObject({ outcome: 'failed', ...settle });
-    const failures = 'flyball_upstream_failures_total';
-    expect(await readMetric(governed, failures)).toBe(1);
-    expect(await readMetric(governed, failures, { upstream: 'raw', reason: label })).toBe(1);
-    expect(
-      await readMetric(governed, 'flyball_calls_total', { status: `${String(settle?.status)[0]}xx` }),
-    ).toBe(1);
-    const explained = await flyball(['explain', id, '--url', governed.url]);
-    expect(explained.out).toContain(`ended failed with status ${settle?.status} (${settle?.reason}) after `);
-  });
+  it.each(fails)(
+    'is recorded with the status that the caller received: upstream $how',
+    async ({ label, settle, settings, act }) => {
+      await start(settings ?? {});
+      const client = await ask();
+      await act();
+      const text = await client.received('\r\n\r\n');
+      const id = /flyball-decision: (\S+)/i.exec(text)?.[1] ?? '';
+      expect(text.startsWith(`HTTP/1.1 ${settle?.status}`)).toBe(true);
+      expect((await readEntry(governed, id)).settle).toMatchObject({ outcome: 'failed', ...settle });
+      const failures = 'flyball_upstream_failures_total';
+      expect(await readMetric(governed, failures)).toBe(1);
+      expect(await readMetric(governed, failures, { upstream: 'raw', reason: label })).toBe(1);
+      expect(
+        await readMetric(governed, 'flyball_calls_total', { status: `${String(settle?.status)[0]}xx` }),
+      ).toBe(1);
+      const explained = await flyball(['explain', id, '--url', governed.url]);
+      expect(explained.out).toContain(
+        `ended failed with status ${settle?.status} (${settle?.reason}) after `,
+      );
+    },
+  );
 });
 
 describe('a sidecar that is shutting down', () => {

@@ -37,21 +37,20 @@ async function upgrade(path: string, protocol = 'websocket'): Promise<RawAnswer>
 }
 
 describe('an unsupported WebSocket upgrade', () => {
-  it.each([
-    '/openai/v1/realtime?model=gpt-realtime',
-    '/openai/v1/responses',
-    '/@crew/openai/v1/responses',
-  ])("is denied in OpenAI's error format, with an alternative: %s", async (path) => {
-    const answer = await upgrade(path);
-    expect([answer.status, headerOf(answer, 'upgrade')]).toEqual([426, 'HTTP/1.1']);
-    expect(headerOf(answer, 'flyball-reason')).toBe('UPGRADE_NOT_FORWARDED');
-    expect(headerOf(answer, 'x-should-retry')).toBe('false');
-    const { error } = JSON.parse(answer.body.toString());
-    expect(error).toMatchObject({ type: 'invalid_request_error', code: 'invalid_request' });
-    // The advice fits in the error without truncation.
-    expect(error.message).toContain('POST /v1/responses or /v1/chat/completions, with "stream": true');
-    expect(error.message).toContain('The call was not executed.');
-  });
+  it.each(['/openai/v1/realtime?model=gpt-realtime', '/openai/v1/responses', '/@crew/openai/v1/responses'])(
+    "is denied in OpenAI's error format, with an alternative: %s",
+    async (path) => {
+      const answer = await upgrade(path);
+      expect([answer.status, headerOf(answer, 'upgrade')]).toEqual([426, 'HTTP/1.1']);
+      expect(headerOf(answer, 'flyball-reason')).toBe('UPGRADE_NOT_FORWARDED');
+      expect(headerOf(answer, 'x-should-retry')).toBe('false');
+      const { error } = JSON.parse(answer.body.toString());
+      expect(error).toMatchObject({ type: 'invalid_request_error', code: 'invalid_request' });
+      // The advice fits in the error without truncation.
+      expect(error.message).toContain('POST /v1/responses or /v1/chat/completions, with "stream": true');
+      expect(error.message).toContain('The call was not executed.');
+    },
+  );
 
   it('is denied with problem details for any other upstream', async () => {
     const answer = await upgrade('/upstream/tools/live');

@@ -106,23 +106,23 @@ describe('a user token', () => {
     expect(answer.text).toContain('This sidecar has no keys to verify user tokens: set --user-keys,');
   });
 
-  it.each([
-    'flyball-user-token',
-    'x-user-jwt',
-  ])('is not forwarded upstream when it is sent in the %s header', async (header) => {
-    const upstream = await createScriptedUpstream();
-    await start({ settings: { userTokenHeader: header, upstreams: everyUpstream(upstream) } });
-    const token = await issuer.sign();
-    const answer = fetch(`${governed.url}/upstream/raw/tool`, {
-      headers: { [header]: token, 'x-other': 'kept' },
-    });
-    const call = await upstream.next();
-    await call.write('HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok');
-    expect((await answer).status).toBe(200);
-    expect(call.headers.map(([name]) => name)).toContain('x-other');
-    expect(JSON.stringify(call.headers)).not.toContain(token);
-    await upstream.close();
-  });
+  it.each(['flyball-user-token', 'x-user-jwt'])(
+    'is not forwarded upstream when it is sent in the %s header',
+    async (header) => {
+      const upstream = await createScriptedUpstream();
+      await start({ settings: { userTokenHeader: header, upstreams: everyUpstream(upstream) } });
+      const token = await issuer.sign();
+      const answer = fetch(`${governed.url}/upstream/raw/tool`, {
+        headers: { [header]: token, 'x-other': 'kept' },
+      });
+      const call = await upstream.next();
+      await call.write('HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok');
+      expect((await answer).status).toBe(200);
+      expect(call.headers.map(([name]) => name)).toContain('x-other');
+      expect(JSON.stringify(call.headers)).not.toContain(token);
+      await upstream.close();
+    },
+  );
 
   it('leaks no resources if its caller disconnects during verification', async () => {
     await start();

@@ -32,23 +32,26 @@ describe.each([
   it.each([
     ['alone', [think('Hm.'), DELETE]],
     ['alongside another call', [DELETE, call('read_file', { path: 'a' })]],
-  ])('is withheld from the agent and explained to the model in every later turn: %s', async (_how, answer) => {
-    const world = await startWorld({
-      policies: RESTRICTED,
-      provider: { script: inTurn(answer, [say('Done.')]) },
-    });
-    const agent = await connect(world);
-    let last = await agent.ask({ ...UNSTORED, ...more });
-    for (let turn = 0; turn < 2; turn++) last = await agent.ask(nextEvent(last, more));
-    expect(last.type).toBe('response.completed');
-    expect(agent.texts.join()).not.toContain('"name":"delete_file"');
-    expect(new Set(agent.texts.map((text) => JSON.parse(text).stream_id)).size).toBe(1);
-    expect(world.provider.problems()).toEqual([]);
-    for (const { conversation } of world.provider.exchanges.slice(1))
-      expect(
-        conversation.entries.filter((entry) => JSON.stringify(entry).includes('was not run:')),
-      ).toHaveLength(1);
-  });
+  ])(
+    'is withheld from the agent and explained to the model in every later turn: %s',
+    async (_how, answer) => {
+      const world = await startWorld({
+        policies: RESTRICTED,
+        provider: { script: inTurn(answer, [say('Done.')]) },
+      });
+      const agent = await connect(world);
+      let last = await agent.ask({ ...UNSTORED, ...more });
+      for (let turn = 0; turn < 2; turn++) last = await agent.ask(nextEvent(last, more));
+      expect(last.type).toBe('response.completed');
+      expect(agent.texts.join()).not.toContain('"name":"delete_file"');
+      expect(new Set(agent.texts.map((text) => JSON.parse(text).stream_id)).size).toBe(1);
+      expect(world.provider.problems()).toEqual([]);
+      for (const { conversation } of world.provider.exchanges.slice(1))
+        expect(
+          conversation.entries.filter((entry) => JSON.stringify(entry).includes('was not run:')),
+        ).toHaveLength(1);
+    },
+  );
 });
 
 describe('on a WebSocket', () => {

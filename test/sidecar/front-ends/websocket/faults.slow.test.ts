@@ -133,28 +133,25 @@ it('a slow agent still receives the last event after the upstream closes the soc
   expect(slow.texts.map(({ length }) => length)).toEqual([last.length]);
 }, 30_000);
 
-it.each([
-  -1_000,
-  null,
-  'many',
-  1e30,
-  undefined,
-])('a realtime response is charged its estimate if its token counts are %s', async (count) => {
-  const response = {
-    id: 'resp_1',
-    status: 'completed',
-    usage: { input_tokens: count, output_tokens: count },
-  };
-  const { world, agent } = await ask(REALTIME, (socket) => {
-    socket.send(CREATED);
-    socket.send(JSON.stringify({ type: 'response.done', response }));
-  });
-  await agent.last();
-  await untilNothingOpen(world);
-  const { tokens } = await readUsed(world);
-  expect(tokens).toBeGreaterThan(0);
-  expect(tokens).toBeLessThan(100_000);
-});
+it.each([-1_000, null, 'many', 1e30, undefined])(
+  'a realtime response is charged its estimate if its token counts are %s',
+  async (count) => {
+    const response = {
+      id: 'resp_1',
+      status: 'completed',
+      usage: { input_tokens: count, output_tokens: count },
+    };
+    const { world, agent } = await ask(REALTIME, (socket) => {
+      socket.send(CREATED);
+      socket.send(JSON.stringify({ type: 'response.done', response }));
+    });
+    await agent.last();
+    await untilNothingOpen(world);
+    const { tokens } = await readUsed(world);
+    expect(tokens).toBeGreaterThan(0);
+    expect(tokens).toBeLessThan(100_000);
+  },
+);
 
 it.each([
   ['', '?model='],

@@ -142,9 +142,12 @@ describe.each(['/mcp', '/rpc'])('the TypeScript SDK over HTTP at %s', (path) => 
     ['2025-03-26', false],
     ['2025-06-18', true],
     ['2025-11-25', false],
-  ])('is governed in a session with protocol revision %s (JSON responses: %s)', async (revision, enableJsonResponse) => {
-    await expectVisit(await listen(await withSession({ enableJsonResponse })), path, inRevision(revision));
-  });
+  ])(
+    'is governed in a session with protocol revision %s (JSON responses: %s)',
+    async (revision, enableJsonResponse) => {
+      await expectVisit(await listen(await withSession({ enableJsonResponse })), path, inRevision(revision));
+    },
+  );
 
   it('is governed without a session', async () => {
     const ran: string[] = [];
@@ -194,28 +197,31 @@ describe.each(['/mcp', '/rpc'])('the TypeScript SDK over HTTP at %s', (path) => 
 it.each([
   ['below the URL of its upstream', '', '/mcp', '  allowedTools: [history]\n'],
   ['at an unusual path', '/rpc', '', ''],
-])('a session continues after a sidecar restart, with a concurrency limit of 1: endpoint %s', async (_, base, path, fields) => {
-  const policies = policyOf(
-    ['{name: slots, match: {upstreams: [office]}, unit: Concurrency, max: 1}'],
-    fields,
-  );
-  const port = await listen(await withSession({}));
-  const upstreams = new Map([['office', new URL(`http://127.0.0.1:${port}${base}`)]]);
-  const settings = { upstreams, port: await findFreePort() };
-  let governed = await startGoverned({ policies, settings });
-  onTestFinished(() => governed.close());
-  const transport = new StreamableHTTPClientTransport(new URL(`${governed.url}/upstream/office${path}`), {
-    // Disable keep-alive, so that no stale pooled connection is reused for the next sidecar.
-    requestInit: { headers: { connection: 'close' } },
-  });
-  const client = await connect('2025-11-25', transport);
-  onTestFinished(() => client.close());
-  await governed.close();
-  governed = await startGoverned({ policies, settings });
-  await client.ping();
-  expect(await client.callTool({ name: 'history', arguments: {} })).not.toHaveProperty('isError', true);
-  await transport.terminateSession();
-});
+])(
+  'a session continues after a sidecar restart, with a concurrency limit of 1: endpoint %s',
+  async (_, base, path, fields) => {
+    const policies = policyOf(
+      ['{name: slots, match: {upstreams: [office]}, unit: Concurrency, max: 1}'],
+      fields,
+    );
+    const port = await listen(await withSession({}));
+    const upstreams = new Map([['office', new URL(`http://127.0.0.1:${port}${base}`)]]);
+    const settings = { upstreams, port: await findFreePort() };
+    let governed = await startGoverned({ policies, settings });
+    onTestFinished(() => governed.close());
+    const transport = new StreamableHTTPClientTransport(new URL(`${governed.url}/upstream/office${path}`), {
+      // Disable keep-alive, so that no stale pooled connection is reused for the next sidecar.
+      requestInit: { headers: { connection: 'close' } },
+    });
+    const client = await connect('2025-11-25', transport);
+    onTestFinished(() => client.close());
+    await governed.close();
+    governed = await startGoverned({ policies, settings });
+    await client.ping();
+    expect(await client.callTool({ name: 'history', arguments: {} })).not.toHaveProperty('isError', true);
+    await transport.terminateSession();
+  },
+);
 
 describe('policy enforcement', () => {
   const visitor = (mode: string): string[] => [pathOf('visit.py'), mode, JSON.stringify(CALLS)];
@@ -231,23 +237,23 @@ describe('policy enforcement', () => {
     }
   });
 
-  it.each([
-    '2024-11-05',
-    STATELESS,
-  ])('works for the TypeScript SDK over stdio with only --policies: %s', async (revision) => {
-    const args = [
-      'mcp',
-      '--policies',
-      folder.path,
-      '--state',
-      'none',
-      '--',
-      process.execPath,
-      pathOf('main.ts'),
-    ];
-    const transport = new StdioClientTransport({ command: FLYBALL, args, stderr: 'ignore' });
-    expect(await visit(await connect(revision, transport))).toMatchObject(VISIT);
-  });
+  it.each(['2024-11-05', STATELESS])(
+    'works for the TypeScript SDK over stdio with only --policies: %s',
+    async (revision) => {
+      const args = [
+        'mcp',
+        '--policies',
+        folder.path,
+        '--state',
+        'none',
+        '--',
+        process.execPath,
+        pathOf('main.ts'),
+      ];
+      const transport = new StdioClientTransport({ command: FLYBALL, args, stderr: 'ignore' });
+      expect(await visit(await connect(revision, transport))).toMatchObject(VISIT);
+    },
+  );
 
   it('uses the sidecar of `flyball run` for the Python SDK over stdio, even though the SDK drops FLYBALL_URL', async () => {
     const server = [

@@ -22,9 +22,12 @@ describe('a canary', () => {
     [0, { changes: [false], delayMs: 0 }],
     [2_000, { changes: [false], delayMs: 2_000 }],
     [Number.POSITIVE_INFINITY, { changes: [true], delayMs: 10_000 }],
-  ])('delays the agent until the network applies the fence after %d ms, but at most for 10 s', async (closesMs, result) => {
-    expect(await start((sinceMs) => sinceMs < closesMs)).toEqual(result);
-  });
+  ])(
+    'delays the agent until the network applies the fence after %d ms, but at most for 10 s',
+    async (closesMs, result) => {
+      expect(await start((sinceMs) => sinceMs < closesMs)).toEqual(result);
+    },
+  );
 
   it('reports each change within 10 s', async () => {
     const { changes } = await start((sinceMs) => sinceMs > 1_000 && sinceMs < 25_000);

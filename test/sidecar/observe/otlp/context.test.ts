@@ -40,11 +40,14 @@ describe('trace headers', () => {
   it.each([
     ['of the current version', TRACEPARENT, '01'],
     ['of a later version with unknown flags', `cc-${TRACE_ID}-${CALLER_ID}-ff-more`, '03'],
-  ])("carry the sidecar's span id and preserve tracestate, given a traceparent %s", async (_, parent, flags) => {
-    const { sent, spans } = await pass([`TraceParent: ${parent}`, ...STATE], { traceRatio: 0 });
-    expect(spans).toMatchObject([{ name: 'execute_tool search', traceId: TRACE_ID, parentId: CALLER_ID }]);
-    expect(sent).toEqual([...STATE, `traceparent: 00-${TRACE_ID}-${spans[0]?.spanId}-${flags}`]);
-  });
+  ])(
+    "carry the sidecar's span id and preserve tracestate, given a traceparent %s",
+    async (_, parent, flags) => {
+      const { sent, spans } = await pass([`TraceParent: ${parent}`, ...STATE], { traceRatio: 0 });
+      expect(spans).toMatchObject([{ name: 'execute_tool search', traceId: TRACE_ID, parentId: CALLER_ID }]);
+      expect(sent).toEqual([...STATE, `traceparent: 00-${TRACE_ID}-${spans[0]?.spanId}-${flags}`]);
+    },
+  );
 
   it.each([
     ['is missing', []],
@@ -73,14 +76,20 @@ describe('the sampler', () => {
     [undefined, 'traceidratio', '0.25', [0.25, 0.25, 0.25]],
     [undefined, 'always_on', '', [1, 1, 1]],
     [undefined, 'always_off', '', [0, 0, 0]],
-  ])('samples new, sampled and unsampled traces as configured (ratio: %s, sampler: "%s", argument: "%s", expected: %j)', (given, name, arg, shares) => {
-    const isSampled = chooseSampler(given, { OTEL_TRACES_SAMPLER: name, OTEL_TRACES_SAMPLER_ARG: arg });
-    const shareOf = (traceFlags?: number): number =>
-      ids.filter((traceId) =>
-        isSampled(traceId, traceFlags === undefined ? undefined : { traceId, spanId: CALLER_ID, traceFlags }),
-      ).length / ids.length;
-    expect([shareOf(), shareOf(1), shareOf(0)]).toEqual(shares);
-  });
+  ])(
+    'samples new, sampled and unsampled traces as configured (ratio: %s, sampler: "%s", argument: "%s", expected: %j)',
+    (given, name, arg, shares) => {
+      const isSampled = chooseSampler(given, { OTEL_TRACES_SAMPLER: name, OTEL_TRACES_SAMPLER_ARG: arg });
+      const shareOf = (traceFlags?: number): number =>
+        ids.filter((traceId) =>
+          isSampled(
+            traceId,
+            traceFlags === undefined ? undefined : { traceId, spanId: CALLER_ID, traceFlags },
+          ),
+        ).length / ids.length;
+      expect([shareOf(), shareOf(1), shareOf(0)]).toEqual(shares);
+    },
+  );
 
   it('rejects an unsupported value with the variable name and a hint', () => {
     expect(() => chooseSampler(undefined, { OTEL_TRACES_SAMPLER: 'xray' })).toThrow(

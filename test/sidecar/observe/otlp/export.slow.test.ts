@@ -158,18 +158,21 @@ it.each([
   ['OTEL_EXPORTER_OTLP_ENDPOINT', 'https://other.test', undefined],
   ['OTEL_EXPORTER_OTLP_TRACES_ENDPOINT', 'https://other.test/v1/traces', undefined],
   ['OTEL_EXPORTER_OTLP_ENDPOINT', 'OWN', 'secret'],
-])('sends the headers only to the collector that they are for (%s=%s)', async (variable, endpoint, expected) => {
-  const receiver = await startReceiver();
-  const variables = {
-    [variable]: endpoint.replace('OWN', receiver.url.href),
-    OTEL_EXPORTER_OTLP_HEADERS: 'x-key=secret',
-  };
-  const traced = await startTraced({ settings: { otlpEndpoint: receiver.url } }, variables);
-  await traced.sidecar.close();
-  expect(receiver.headers.map((headers) => headers['x-key'])).toEqual([expected]);
-  // The agent inherits the variable.
-  expect(process.env.OTEL_EXPORTER_OTLP_HEADERS).toBe('x-key=secret');
-});
+])(
+  'sends the headers only to the collector that they are for (%s=%s)',
+  async (variable, endpoint, expected) => {
+    const receiver = await startReceiver();
+    const variables = {
+      [variable]: endpoint.replace('OWN', receiver.url.href),
+      OTEL_EXPORTER_OTLP_HEADERS: 'x-key=secret',
+    };
+    const traced = await startTraced({ settings: { otlpEndpoint: receiver.url } }, variables);
+    await traced.sidecar.close();
+    expect(receiver.headers.map((headers) => headers['x-key'])).toEqual([expected]);
+    // The agent inherits the variable.
+    expect(process.env.OTEL_EXPORTER_OTLP_HEADERS).toBe('x-key=secret');
+  },
+);
 
 it('client-supplied model names share one series beyond the cardinality limit', () => {
   const telemetry = createTelemetry(createClock());

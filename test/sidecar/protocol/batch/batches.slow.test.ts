@@ -231,16 +231,19 @@ describe('an OpenAI batch', () => {
       { searches: 2 },
       '/v1/responses',
     ],
-  ] as const)('is settled from its output file when the reported usage does not account for %s', async (_, bodies, outcome, endpoint) => {
-    const world = await BatchWorld.start([dollars(100)]);
-    const id = await world.createOpenAI(bodies, endpoint);
-    const reserved = await world.used();
-    world.provider.finish(id, () => outcome);
-    await world.openai.batches.retrieve(id);
-    await world.expectStillReserved(reserved);
-    await world.readOutput(id);
-    await world.expectBill(2);
-  });
+  ] as const)(
+    'is settled from its output file when the reported usage does not account for %s',
+    async (_, bodies, outcome, endpoint) => {
+      const world = await BatchWorld.start([dollars(100)]);
+      const id = await world.createOpenAI(bodies, endpoint);
+      const reserved = await world.used();
+      world.provider.finish(id, () => outcome);
+      await world.openai.batches.retrieve(id);
+      await world.expectStillReserved(reserved);
+      await world.readOutput(id);
+      await world.expectBill(2);
+    },
+  );
 
   it('is settled even if the agent only lists batches', async () => {
     const world = await BatchWorld.start([dollars(100)]);

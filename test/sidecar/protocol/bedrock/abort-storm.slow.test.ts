@@ -46,36 +46,42 @@ function abortOnHttp1(url: string, point: string, at: number): Promise<void> {
   });
 }
 
-it.each(ACTIONS)(`${ABORTS} aborted streams of %s leave every gauge at zero`, {
-  timeout: 240_000,
-}, async (action) => {
-  const { governed, mock } = await governBedrock({
-    policies: policyOf([ROOMY, SLOTS]),
-    settings: { awsSigning: 'any' },
-  });
-  mock.stallAtBytes = 500;
-  // Bedrock finishes a call whose client has disconnected, and the sidecar reads it to its end.
-  const aborts: Promise<void>[] = [];
-  mock.resumeWhen = ({ headers }) => aborts[Number(headers['x-call'])];
-  let left = ABORTS;
-  const work = async (): Promise<void> => {
-    const session = connect(governed.url);
-    while (left > 0) {
-      const at = left--;
-      const [path, point = ''] = [`/bedrock/model/${CLAUDE}/${action}`, POINTS[at % 3]];
-      aborts[at] =
-        at % 5 === 0 ? abortOnHttp1(governed.url + path, point, at) : abortOnHttp2(session, path, point, at);
-      await aborts[at];
-    }
-    session.close();
-  };
-  await Promise.all(Array.from({ length: AT_ONCE }, work));
-  await until(
-    () => governed.sidecar.openCalls + mock.openStreams,
-    (open) => open === 0,
-  );
-  expect(await readMetric(governed, 'flyball_calls_total', { outcome: 'aborted' })).toBeGreaterThan(
-    0.6 * ABORTS,
-  );
-  expect(await readGauges(governed)).toEqual([0, 0, 0]);
-});
+it.each(ACTIONS)(
+  `${ABORTS} aborted streams of %s leave every gauge at zero`,
+  {
+    timeout: 240_000,
+  },
+  async (action) => {
+    const { governed, mock } = await governBedrock({
+      policies: policyOf([ROOMY, SLOTS]),
+      settings: { awsSigning: 'any' },
+    });
+    mock.stallAtBytes = 500;
+    // Bedrock finishes a call whose client has disconnected, and the sidecar reads it to its end.
+    const aborts: Promise<void>[] = [];
+    mock.resumeWhen = ({ headers }) => aborts[Number(headers['x-call'])];
+    let left = ABORTS;
+    const work = async (): Promise<void> => {
+      const session = connect(governed.url);
+      while (left > 0) {
+        const at = left--;
+        const [path, point = ''] = [`/bedrock/model/${CLAUDE}/${action}`, POINTS[at % 3]];
+        aborts[at] =
+          at % 5 === 0
+            ? abortOnHttp1(governed.url + path, point, at)
+            : abortOnHttp2(session, path, point, at);
+        await aborts[at];
+      }
+      session.close();
+    };
+    await Promise.all(Array.from({ length: AT_ONCE }, work));
+    await until(
+      () => governed.sidecar.openCalls + mock.openStreams,
+      (open) => open === 0,
+    );
+    expect(await readMetric(governed, 'flyball_calls_total', { outcome: 'aborted' })).toBeGreaterThan(
+      0.6 * ABORTS,
+    );
+    expect(await readGauges(governed)).toEqual([0, 0, 0]);
+  },
+);

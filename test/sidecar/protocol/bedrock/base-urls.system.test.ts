@@ -93,22 +93,25 @@ describe('flyball run', () => {
     ['not suggested without AWS settings', {}],
     ['not suggested if a call was governed', { env: awsEnvironment(), command: CALL }],
     ['not suggested if Bedrock is configured', { env: awsEnvironment(), upstream: 'us=bedrock+' }],
-  ])('suggests the Bedrock flag on exit only when it is relevant: %s', async (_, given: {
-    env?: object;
-    files?: object;
-    url?: string;
-    command?: string[];
-    upstream?: string;
-  }) => {
-    const { upstream = 's3=', command = ['true'], url } = given;
-    const folder = createFolder({ 'policy.yaml': policyOf([ROOMY]), ...given.files });
-    onTestFinished(folder.remove);
-    const words = runWords(folder.pathOf('policy.yaml'), ['--upstream', upstream + DEAD_UPSTREAM], command);
-    const { err } = await flyball(words, { env: { ...NO_AWS, HOME: folder.pathOf(''), ...given.env } });
-    expect(err.match(/.*Bedrock.*/)?.[0]).toBe(
-      url && `${HINT}${url}; with a role or SSO, add --aws-signing any`,
-    );
-  });
+  ])(
+    'suggests the Bedrock flag on exit only when it is relevant: %s',
+    async (_, given: {
+      env?: object;
+      files?: object;
+      url?: string;
+      command?: string[];
+      upstream?: string;
+    }) => {
+      const { upstream = 's3=', command = ['true'], url } = given;
+      const folder = createFolder({ 'policy.yaml': policyOf([ROOMY]), ...given.files });
+      onTestFinished(folder.remove);
+      const words = runWords(folder.pathOf('policy.yaml'), ['--upstream', upstream + DEAD_UPSTREAM], command);
+      const { err } = await flyball(words, { env: { ...NO_AWS, HOME: folder.pathOf(''), ...given.env } });
+      expect(err.match(/.*Bedrock.*/)?.[0]).toBe(
+        url && `${HINT}${url}; with a role or SSO, add --aws-signing any`,
+      );
+    },
+  );
 });
 
 const BASE = 'http://127.0.0.1:15580/@a';
@@ -195,18 +198,20 @@ describe('a pod', () => {
     expect(Object.values(sidecar ?? { none: 'secret' })).not.toContain('secret');
   });
 
-  it.each([
-    OWN,
-    { ...AT, ...KEYS },
-  ])('is routed through the sidecar when both a Bedrock endpoint and a key are set: %o', (own) => {
-    const [agent, sidecar] = inject({}, own);
-    expect(agent?.AWS_ENDPOINT_URL_BEDROCK_RUNTIME).toMatch(/^http:\/\/127\.0\.0\.1:15580\/.*\/bedrock\.1$/);
-    expect(agent).not.toHaveProperty('ANTHROPIC_BEDROCK_BASE_URL');
-    expect(sidecar).toMatchObject({
-      FLYBALL_1_AWS_ENDPOINT_URL_BEDROCK_RUNTIME: ENDPOINT,
-      FLYBALL_1_AWS_ACCESS_KEY_ID: 'id',
-    });
-  });
+  it.each([OWN, { ...AT, ...KEYS }])(
+    'is routed through the sidecar when both a Bedrock endpoint and a key are set: %o',
+    (own) => {
+      const [agent, sidecar] = inject({}, own);
+      expect(agent?.AWS_ENDPOINT_URL_BEDROCK_RUNTIME).toMatch(
+        /^http:\/\/127\.0\.0\.1:15580\/.*\/bedrock\.1$/,
+      );
+      expect(agent).not.toHaveProperty('ANTHROPIC_BEDROCK_BASE_URL');
+      expect(sidecar).toMatchObject({
+        FLYBALL_1_AWS_ENDPOINT_URL_BEDROCK_RUNTIME: ENDPOINT,
+        FLYBALL_1_AWS_ACCESS_KEY_ID: 'id',
+      });
+    },
+  );
 
   it('gets a warning if it appears to use Bedrock without being governed', () => {
     const warningsOf = (own: Record<string, string>) => {

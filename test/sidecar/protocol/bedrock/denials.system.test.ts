@@ -86,16 +86,17 @@ const SDKS: Record<string, (endpoint: string) => Promise<Outcome[]>> = {
   },
 };
 
-it.each(
-  Object.entries(SDKS),
-)('%s retries retryable denials, and otherwise fails with the denial message', async (_, ask) => {
-  const expected = DENY_CLASSES.map((each) => ENDS_WITH[each]).map((error) =>
-    error === undefined
-      ? { attempts: 2, text: expect.any(String) }
-      : { attempts: 1, error, text: expect.stringContaining('The call was not executed.') },
-  );
-  expect(await ask(await startDenying())).toEqual(expected);
-});
+it.each(Object.entries(SDKS))(
+  '%s retries retryable denials, and otherwise fails with the denial message',
+  async (_, ask) => {
+    const expected = DENY_CLASSES.map((each) => ENDS_WITH[each]).map((error) =>
+      error === undefined
+        ? { attempts: 2, text: expect.any(String) }
+        : { attempts: 1, error, text: expect.stringContaining('The call was not executed.') },
+    );
+    expect(await ask(await startDenying())).toEqual(expected);
+  },
+);
 
 it('the AWS SDK for JavaScript honours the retry delay', async () => {
   const limit = '{name: one, unit: Requests, rates: [{limit: 1, window: 2s}], onLimit: {action: Deny}}';

@@ -41,41 +41,46 @@ const WAYS: Record<string, (url: string, file: string) => NodeJS.ProcessEnv> = {
   }),
 };
 
-it.each(
-  Object.entries(WAYS),
-)('calls are signed with the role from %s, which is fetched once', async (_, variables) => {
-  let fetched = 0;
-  const issuer = createServer(async (request, response) => {
-    const isSts = (await text(request)).includes(`WebIdentityToken=${TOKEN}`);
-    fetched += 1;
-    response
-      .writeHead(isSts || request.headers.authorization === TOKEN ? 200 : 403)
-      .end(isSts ? OF_STS : OF_AGENT);
-  });
-  await once(issuer.listen(0, '127.0.0.1'), 'listening');
-  const mock = await startBedrock();
-  const folder = createFolder({ 'policy.yaml': policyOf([ROOMY]), token: TOKEN });
-  const serve = await startServe(
-    [
-      '--policies',
-      folder.pathOf('policy.yaml'),
-      '--upstream',
-      `bedrock=bedrock+${mock.url}`,
-      '--aws-signing',
-      'any',
-    ],
-    {
-      ...awsEnvironment({}),
-      ...variables(`http://127.0.0.1:${(issuer.address() as AddressInfo).port}`, folder.pathOf('token')),
-    },
-  );
-  onTestFinished(async () => {
-    serve.process.kill();
-    await Promise.all([serve.finished, mock.close(), once(issuer.close(), 'close')]);
-    folder.remove();
-  });
-  const credentials = { accessKeyId: 'dummy', secretAccessKey: 'dummy' };
-  const client = new BedrockRuntimeClient({ region: REGION, endpoint: `${serve.url}/bedrock`, credentials });
-  for (const isStream of [false, true]) await converse(client, HELLO, isStream);
-  expect([mock.calls.map(({ caller }) => caller), fetched]).toEqual([[accessKeyId, accessKeyId], 1]);
-});
+it.each(Object.entries(WAYS))(
+  'calls are signed with the role from %s, which is fetched once',
+  async (_, variables) => {
+    let fetched = 0;
+    const issuer = createServer(async (request, response) => {
+      const isSts = (await text(request)).includes(`WebIdentityToken=${TOKEN}`);
+      fetched += 1;
+      response
+        .writeHead(isSts || request.headers.authorization === TOKEN ? 200 : 403)
+        .end(isSts ? OF_STS : OF_AGENT);
+    });
+    await once(issuer.listen(0, '127.0.0.1'), 'listening');
+    const mock = await startBedrock();
+    const folder = createFolder({ 'policy.yaml': policyOf([ROOMY]), token: TOKEN });
+    const serve = await startServe(
+      [
+        '--policies',
+        folder.pathOf('policy.yaml'),
+        '--upstream',
+        `bedrock=bedrock+${mock.url}`,
+        '--aws-signing',
+        'any',
+      ],
+      {
+        ...awsEnvironment({}),
+        ...variables(`http://127.0.0.1:${(issuer.address() as AddressInfo).port}`, folder.pathOf('token')),
+      },
+    );
+    onTestFinished(async () => {
+      serve.process.kill();
+      await Promise.all([serve.finished, mock.close(), once(issuer.close(), 'close')]);
+      folder.remove();
+    });
+    const credentials = { accessKeyId: 'dummy', secretAccessKey: 'dummy' };
+    const client = new BedrockRuntimeClient({
+      region: REGION,
+      endpoint: `${serve.url}/bedrock`,
+      credentials,
+    });
+    for (const isStream of [false, true]) await converse(client, HELLO, isStream);
+    expect([mock.calls.map(({ caller }) => caller), fetched]).toEqual([[accessKeyId, accessKeyId], 1]);
+  },
+);

@@ -101,14 +101,14 @@ describe('with --aws-signing any', () => {
     expect(callersAt(mock)).toEqual([ROLE_KEYS.accessKeyId]);
   });
 
-  it.each([
-    {},
-    { authorization: 'Bearer wrong' },
-  ])('a call with the headers %o is not signed', async (headers) => {
-    const { endpoint } = await governBedrock(any);
-    const response = await sendCall(`${endpoint}/model/a.b/converse`, '{}', headers);
-    expect(response.headers.get('x-amzn-errortype')).toBe('InvalidSignatureException');
-  });
+  it.each([{}, { authorization: 'Bearer wrong' }])(
+    'a call with the headers %o is not signed',
+    async (headers) => {
+      const { endpoint } = await governBedrock(any);
+      const response = await sendCall(`${endpoint}/model/a.b/converse`, '{}', headers);
+      expect(response.headers.get('x-amzn-errortype')).toBe('InvalidSignatureException');
+    },
+  );
 
   it('a signature for another service is denied', async () => {
     const { endpoint } = await governBedrock(any);

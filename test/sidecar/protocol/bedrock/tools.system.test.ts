@@ -94,19 +94,19 @@ describe.each([false, true])('a restricted tool call (stream: %s)', (isStream) =
     });
   });
 
-  it.each([
-    'us.amazon.nova-pro-v1:0',
-    'openai.gpt-oss-120b-1:0',
-  ])('is withheld when %s is called through invoke', async (modelId) => {
-    const { client, mock } = await governBedrock(RESTRICTED);
-    mock.script.push([DELETE, READ]);
-    const text = JSON.stringify(await invoke(client(), { ...ASKING, modelId }, isStream));
-    expect([text.includes(NOT_RUN), text.includes('"read_file"'), text.includes('"delete_file"')]).toEqual([
-      true,
-      true,
-      false,
-    ]);
-  });
+  it.each(['us.amazon.nova-pro-v1:0', 'openai.gpt-oss-120b-1:0'])(
+    'is withheld when %s is called through invoke',
+    async (modelId) => {
+      const { client, mock } = await governBedrock(RESTRICTED);
+      mock.script.push([DELETE, READ]);
+      const text = JSON.stringify(await invoke(client(), { ...ASKING, modelId }, isStream));
+      expect([text.includes(NOT_RUN), text.includes('"read_file"'), text.includes('"delete_file"')]).toEqual([
+        true,
+        true,
+        false,
+      ]);
+    },
+  );
 });
 
 it('boto3 reads rewritten streams and skips keep-alive frames', async () => {

@@ -103,20 +103,18 @@ it('stops requesting usage in signed streams once Bedrock has rejected that opti
   expect([mock.rejected, mock.calls.length]).toEqual([1, 3]);
 });
 
-it.each([
-  'converse',
-  'converse-stream',
-  'invoke',
-  'invoke-with-response-stream',
-])('forwards %s calls byte for byte, even under a tool rule', async (action) => {
-  const bedrock = await governBedrock({
-    policies: policyOf(['{name: a, unit: ToolCalls, rates: [{limit: 9, window: 1h}]}']),
-  });
-  bedrock.mock.script.push([{ text: 'Grüße' }, { tool: 'read', id: 't1', input: { a: '¶' } }]);
-  const [path, body] = [`/model/${encodeURIComponent(CLAUDE)}/${action}`, '{ "messages" : [], "x":1.0}\n'];
-  const received = Buffer.from(await (await post(bedrock, path, body)).arrayBuffer());
-  expect(bedrock.mock.calls).toMatchObject([{ path, body, sent: received }]);
-});
+it.each(['converse', 'converse-stream', 'invoke', 'invoke-with-response-stream'])(
+  'forwards %s calls byte for byte, even under a tool rule',
+  async (action) => {
+    const bedrock = await governBedrock({
+      policies: policyOf(['{name: a, unit: ToolCalls, rates: [{limit: 9, window: 1h}]}']),
+    });
+    bedrock.mock.script.push([{ text: 'Grüße' }, { tool: 'read', id: 't1', input: { a: '¶' } }]);
+    const [path, body] = [`/model/${encodeURIComponent(CLAUDE)}/${action}`, '{ "messages" : [], "x":1.0}\n'];
+    const received = Buffer.from(await (await post(bedrock, path, body)).arrayBuffer());
+    expect(bedrock.mock.calls).toMatchObject([{ path, body, sent: received }]);
+  },
+);
 
 it('a limit on a model also counts calls that name it by its ARN', async () => {
   const limit =
@@ -144,16 +142,17 @@ it('under a token limit, the token-counting route is free, and routes that are n
     expect((await post(bedrock, path, '{}')).headers.get('flyball-reason')).toBe('ROUTE_NOT_METERED');
 });
 
-it.each([
-  {},
-  { inferenceConfig: { temperature: 0 } },
-  { inferenceConfig: { maxTokens: 60_000 } },
-])('a strict limit lowers the output cap, and the edited body is re-signed: %o', async (config) => {
-  const strict = '{name: out, unit: OutputTokens, reserve: Strict, budget: {limit: 5000, period: Total}}';
-  const bedrock = await governBedrock({ policies: policyOf([strict]) });
-  await converse(bedrock.client(), { ...HELLO, ...config }, false);
-  expect(JSON.parse(bedrock.mock.calls[0]?.body ?? '').inferenceConfig.maxTokens).toBeLessThanOrEqual(5_000);
-});
+it.each([{}, { inferenceConfig: { temperature: 0 } }, { inferenceConfig: { maxTokens: 60_000 } }])(
+  'a strict limit lowers the output cap, and the edited body is re-signed: %o',
+  async (config) => {
+    const strict = '{name: out, unit: OutputTokens, reserve: Strict, budget: {limit: 5000, period: Total}}';
+    const bedrock = await governBedrock({ policies: policyOf([strict]) });
+    await converse(bedrock.client(), { ...HELLO, ...config }, false);
+    expect(JSON.parse(bedrock.mock.calls[0]?.body ?? '').inferenceConfig.maxTokens).toBeLessThanOrEqual(
+      5_000,
+    );
+  },
+);
 
 it('when a budget switches a call to a cheaper model, the rewritten path is signed', async () => {
   const cheaper = 'eu.anthropic.claude-haiku-4-5-20251001-v1:0';

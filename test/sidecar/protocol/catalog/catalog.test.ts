@@ -91,12 +91,15 @@ it.each([
   ['deepseek', undefined],
   ['deepseek', 'openai'],
   ['cheap', 'openai'],
-])("preserves the name and API of a user's upstream at a provider's host (name: %s, API: %s)", (name, api) => {
-  const { upstreams, captured } = open(named(name, 'https://api.deepseek.com/v1', api));
-  const upstream = captured('https://api.deepseek.com/v1/chat/completions');
-  expect([upstream?.name, upstream?.service]).toEqual([name, upstreams.get(name)?.service]);
-  expect(upstream?.service).toBe(PROVIDERS.find((each) => each.name === api) ?? OTHER_SERVICE);
-});
+])(
+  "preserves the name and API of a user's upstream at a provider's host (name: %s, API: %s)",
+  (name, api) => {
+    const { upstreams, captured } = open(named(name, 'https://api.deepseek.com/v1', api));
+    const upstream = captured('https://api.deepseek.com/v1/chat/completions');
+    expect([upstream?.name, upstream?.service]).toEqual([name, upstreams.get(name)?.service]);
+    expect(upstream?.service).toBe(PROVIDERS.find((each) => each.name === api) ?? OTHER_SERVICE);
+  },
+);
 
 it("applies a provider's prices when OpenAI's base URL points at it", () => {
   const { upstreams } = open(named('openai', 'https://api.together.xyz/v1'));

@@ -225,19 +225,22 @@ describe('metering of media routes', () => {
 });
 
 describe('a strict budget', () => {
-  it.each(
-    Object.entries(BOUNDED).filter(([name]) => !name.includes('Gemini')),
-  )('never forwards a call that costs more than the remaining budget: %s', async (_name, call) => {
-    await start([dollars('100', STRICT)]);
-    await call();
-    await untilNothingOpen(governed);
-    const { micros } = provider.meter;
-    governed.change(policyOf([dollars(((micros - 1) / 1e6).toFixed(6), STRICT).replace('dollars', 'less')]));
-    await idle();
-    expect(await readUsed(governed)).toEqual({ less: 0 });
-    await call().catch(() => undefined);
-    expect(provider.meter.bodies).toHaveLength(1);
-  });
+  it.each(Object.entries(BOUNDED).filter(([name]) => !name.includes('Gemini')))(
+    'never forwards a call that costs more than the remaining budget: %s',
+    async (_name, call) => {
+      await start([dollars('100', STRICT)]);
+      await call();
+      await untilNothingOpen(governed);
+      const { micros } = provider.meter;
+      governed.change(
+        policyOf([dollars(((micros - 1) / 1e6).toFixed(6), STRICT).replace('dollars', 'less')]),
+      );
+      await idle();
+      expect(await readUsed(governed)).toEqual({ less: 0 });
+      await call().catch(() => undefined);
+      expect(provider.meter.bodies).toHaveLength(1);
+    },
+  );
 
   it.each(Object.entries(UNBOUNDED))('denies a call with an unbounded cost: %s', async (_name, call) => {
     await start([dollars('100', STRICT)]);

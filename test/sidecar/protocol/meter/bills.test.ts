@@ -306,12 +306,15 @@ describe('a stream that is cut off', () => {
     [4_000, 100],
     [60_000, 100 + 60 * 70],
     [600_000, 30_000],
-  ])('is charged for thinking time if the provider stops generating (%d ms: %d output tokens)', (ranMs, tokens) => {
-    const call = open();
-    call.progress(0, ranMs);
-    const cutOff = { mayContinue: false, isStrict: false, ranMs };
-    expect(call.guessed(300, undefined, 30_000, cutOff).tokens.output).toBe(tokens);
-  });
+  ])(
+    'is charged for thinking time if the provider stops generating (%d ms: %d output tokens)',
+    (ranMs, tokens) => {
+      const call = open();
+      call.progress(0, ranMs);
+      const cutOff = { mayContinue: false, isStrict: false, ranMs };
+      expect(call.guessed(300, undefined, 30_000, cutOff).tokens.output).toBe(tokens);
+    },
+  );
 
   test.each([
     { mayContinue: true, ranMs: 0 },

@@ -87,10 +87,13 @@ it.each([
   ['cohere.embed-multilingual-v3', { images: ['data:,A', 'data:,B'] }, 0, 200],
   ['cohere.embed-english-v3', { texts: ['hello'], images: [] }, 2_000, 200],
   ['cohere.embed-v4:0', { images: ['data:,A'] }, 2_000, 240],
-])('prices embedded media at Bedrock (model: %s, body: %j, tokens: %s, micro-dollars: %d)', async (model, body, tokens, micros) => {
-  const header = tokens === undefined ? '' : `x-amzn-bedrock-input-token-count: ${tokens}\r\n`;
-  expect(await costOf(`/bedrock/model/${model}/invoke`, body, { embeddings: [] }, header)).toBe(micros);
-});
+])(
+  'prices embedded media at Bedrock (model: %s, body: %j, tokens: %s, micro-dollars: %d)',
+  async (model, body, tokens, micros) => {
+    const header = tokens === undefined ? '' : `x-amzn-bedrock-input-token-count: ${tokens}\r\n`;
+    expect(await costOf(`/bedrock/model/${model}/invoke`, body, { embeddings: [] }, header)).toBe(micros);
+  },
+);
 
 it.each([
   `${VERTEX}/multimodalembedding@001:predict`,

@@ -70,19 +70,17 @@ test.each<[string, string, string | undefined, number | undefined]>([
 describe('a scheduled price change', () => {
   const NEW_YEAR_MS = Date.parse('2027-01-01T00:00:00Z');
 
-  test.each([
-    'gemini-3.8-flash',
-    'gemini-flash-latest',
-    'my-alias',
-    'gemini-3.9-flash',
-  ])('takes effect for %s at the exact millisecond, and reverts if the clock is set back', (model) => {
-    const { prices, clock } = startPrices(bookOf({ 'my-alias': 'gemini-3.8-flash' }));
-    const seen = [-1, 0, -1].map((ms) => {
-      clock.setWall(NEW_YEAR_MS + ms);
-      return inputDollars(prices.of(model));
-    });
-    expect(seen).toEqual([0.75, 1.5, 0.75]);
-  });
+  test.each(['gemini-3.8-flash', 'gemini-flash-latest', 'my-alias', 'gemini-3.9-flash'])(
+    'takes effect for %s at the exact millisecond, and reverts if the clock is set back',
+    (model) => {
+      const { prices, clock } = startPrices(bookOf({ 'my-alias': 'gemini-3.8-flash' }));
+      const seen = [-1, 0, -1].map((ms) => {
+        clock.setWall(NEW_YEAR_MS + ms);
+        return inputDollars(prices.of(model));
+      });
+      expect(seen).toEqual([0.75, 1.5, 0.75]);
+    },
+  );
 
   test('does not change the price of a call that is already reserved', () => {
     const { prices, clock } = startPrices();

@@ -106,9 +106,12 @@ describe('the fallback and helper models of a request', () => {
     ['chat', { models: ['b\n'] }, UNKNOWN],
     ['chat', { models: ['b'.repeat(2_000)] }, UNKNOWN],
     ['chat', { fallbacks: [{ a: ['b'] }] }, UNKNOWN],
-  ])('include an unknown model if the provider chooses one or a name is unreadable (%s, case %#)', (api, fields, expected) => {
-    expect(othersIn(api, fields)).toEqual([expected]);
-  });
+  ])(
+    'include an unknown model if the provider chooses one or a name is unreadable (%s, case %#)',
+    (api, fields, expected) => {
+      expect(othersIn(api, fields)).toEqual([expected]);
+    },
+  );
 
   it.each<[keyof typeof APIS, object]>([
     ['chat', { models: null, fallbacks: [], providerOptions: { gateway: { order: ['b'] } } }],

@@ -95,22 +95,25 @@ describe.each(CODINGS)('a response encoded with %s', (coding, encode) => {
     ['repetitive model output', SENTENCE.repeat(8_000)],
     ['extremely repetitive model output', SENTENCE.repeat(30_000)],
     ['nearly incompressible output', randomBytes(600_000).toString('base64')],
-  ])('is fully read and forwarded unchanged even if its encoded or decoded size is large: %s', async (_how, content) => {
-    const usage = { prompt_tokens: 7, completion_tokens: 900_000 };
-    const encoded = encode(Buffer.from(JSON.stringify({ choices: [{ message: { content } }], usage })));
-    const reader = createReader(chat, PLAIN, coding);
-    for (const chunk of inPieces(encoded, 65_536)) {
-      // Simulate a socket that reuses its buffer.
-      const own = Buffer.from(chunk);
-      expect(reader.push(own)).toBe(own);
-      own.fill(0);
-      if (reader.isBehind) await untilRead(reader);
-    }
-    reader.end();
-    await untilRead(reader);
-    expect(reader.usage()).toMatchObject({ inputTokens: 7, outputTokens: 900_000 });
-    expect([reader.outputBytes, reader.ending]).toEqual([content.length, 'whole']);
-  });
+  ])(
+    'is fully read and forwarded unchanged even if its encoded or decoded size is large: %s',
+    async (_how, content) => {
+      const usage = { prompt_tokens: 7, completion_tokens: 900_000 };
+      const encoded = encode(Buffer.from(JSON.stringify({ choices: [{ message: { content } }], usage })));
+      const reader = createReader(chat, PLAIN, coding);
+      for (const chunk of inPieces(encoded, 65_536)) {
+        // Simulate a socket that reuses its buffer.
+        const own = Buffer.from(chunk);
+        expect(reader.push(own)).toBe(own);
+        own.fill(0);
+        if (reader.isBehind) await untilRead(reader);
+      }
+      reader.end();
+      await untilRead(reader);
+      expect(reader.usage()).toMatchObject({ inputTokens: 7, outputTokens: 900_000 });
+      expect([reader.outputBytes, reader.ending]).toEqual([content.length, 'whole']);
+    },
+  );
 });
 
 describe('a truncated encoded stream', () => {

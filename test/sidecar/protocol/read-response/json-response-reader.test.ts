@@ -223,12 +223,15 @@ describe('a non-streamed response', () => {
   it.each([
     [65_536, 3],
     [65_537, undefined],
-  ])('has its usage object parsed up to 64 KiB, for any chunking (bytes: %i, input tokens: %s)', (length, expected) => {
-    const [before, behind] = ['{"x":"', '","prompt_tokens":3}'];
-    const usage = `${before}${'a'.repeat(length - before.length - behind.length)}${behind}`;
-    for (const cuts of [[], [30_000], [30_000, 65_000]]) {
-      const chunks = cutAt(Buffer.from(`{"usage":${usage}}`), cuts);
-      expect(readThrough(openaiReader(), chunks).usage?.inputTokens).toBe(expected);
-    }
-  });
+  ])(
+    'has its usage object parsed up to 64 KiB, for any chunking (bytes: %i, input tokens: %s)',
+    (length, expected) => {
+      const [before, behind] = ['{"x":"', '","prompt_tokens":3}'];
+      const usage = `${before}${'a'.repeat(length - before.length - behind.length)}${behind}`;
+      for (const cuts of [[], [30_000], [30_000, 65_000]]) {
+        const chunks = cutAt(Buffer.from(`{"usage":${usage}}`), cuts);
+        expect(readThrough(openaiReader(), chunks).usage?.inputTokens).toBe(expected);
+      }
+    },
+  );
 });

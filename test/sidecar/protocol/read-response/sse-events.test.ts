@@ -71,29 +71,27 @@ describe('the events of a stream', () => {
     );
   });
 
-  it.each([
-    MAX_EVENT_BYTES - 1,
-    MAX_EVENT_BYTES,
-    MAX_EVENT_BYTES + 1,
-    1_048_576,
-  ])('are buffered up to 64 KiB and then streamed, without affecting other events (%i bytes)', (length) => {
-    const half = 'x'.repeat(length / 2);
-    for (const data of ['x'.repeat(length), `${half}\ndata:${'x'.repeat(length - half.length - 1)}`]) {
-      const bytes = Buffer.from(`data:before\n\ndata:${data}\r\n\r\ndata:after\n\n`);
-      const expected = modelOf(bytes);
-      expect(expected[1]?.isLong).toBe(length > MAX_EVENT_BYTES);
-      for (const cuts of [
-        [],
-        [20],
-        [13, 14, 19],
-        [length + 17, length + 18, length + 19],
-        [40_000, 70_000],
-      ]) {
-        const inside = cuts.filter((cut) => cut < bytes.length);
-        expect(eventsOf(cutAt(bytes, inside))).toEqual(expected);
+  it.each([MAX_EVENT_BYTES - 1, MAX_EVENT_BYTES, MAX_EVENT_BYTES + 1, 1_048_576])(
+    'are buffered up to 64 KiB and then streamed, without affecting other events (%i bytes)',
+    (length) => {
+      const half = 'x'.repeat(length / 2);
+      for (const data of ['x'.repeat(length), `${half}\ndata:${'x'.repeat(length - half.length - 1)}`]) {
+        const bytes = Buffer.from(`data:before\n\ndata:${data}\r\n\r\ndata:after\n\n`);
+        const expected = modelOf(bytes);
+        expect(expected[1]?.isLong).toBe(length > MAX_EVENT_BYTES);
+        for (const cuts of [
+          [],
+          [20],
+          [13, 14, 19],
+          [length + 17, length + 18, length + 19],
+          [40_000, 70_000],
+        ]) {
+          const inside = cuts.filter((cut) => cut < bytes.length);
+          expect(eventsOf(cutAt(bytes, inside))).toEqual(expected);
+        }
       }
-    }
-  });
+    },
+  );
 
   it('are buffered up to at most 64 KiB if unterminated', () => {
     let passedBytes = 0;

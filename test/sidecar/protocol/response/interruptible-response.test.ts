@@ -36,29 +36,28 @@ function open(fields?: Fields) {
   return { response, seen, write, interrupt: () => response.interrupt(INTERRUPTION, () => (seen.ends += 1)) };
 }
 
-it.each([
-  '\n',
-  '\r\n',
-  '\r',
-])('a stream interrupted at any byte ends with complete events (line ending: %j)', async (end) => {
-  const events = [
-    `event: a${end}data: 1${end}${end}`,
-    `data: 2${end}data: 3${end}${end}`,
-    `data: 4${end}${end}`,
-  ];
-  const stream = events.join('');
-  for (let cut = 0; cut <= stream.length; cut++) {
-    for (const size of [1, stream.length]) {
-      const { seen, write, interrupt } = open(EVENTS);
-      write(stream.slice(0, cut));
-      interrupt();
-      for (let at = cut; at < stream.length; at += size) write(stream.slice(at, at + size));
-      await Promise.resolve();
-      const begun = events.filter((_, at) => events.slice(0, at).join('').length < cut);
-      expect(seen).toEqual({ text: `<200>${begun.join('')}data: last\n\n<end>`, ends: 1 });
+it.each(['\n', '\r\n', '\r'])(
+  'a stream interrupted at any byte ends with complete events (line ending: %j)',
+  async (end) => {
+    const events = [
+      `event: a${end}data: 1${end}${end}`,
+      `data: 2${end}data: 3${end}${end}`,
+      `data: 4${end}${end}`,
+    ];
+    const stream = events.join('');
+    for (let cut = 0; cut <= stream.length; cut++) {
+      for (const size of [1, stream.length]) {
+        const { seen, write, interrupt } = open(EVENTS);
+        write(stream.slice(0, cut));
+        interrupt();
+        for (let at = cut; at < stream.length; at += size) write(stream.slice(at, at + size));
+        await Promise.resolve();
+        const begun = events.filter((_, at) => events.slice(0, at).join('').length < cut);
+        expect(seen).toEqual({ text: `<200>${begun.join('')}data: last\n\n<end>`, ends: 1 });
+      }
     }
-  }
-});
+  },
+);
 
 it('a stream of JSON lines that is interrupted at any byte ends with complete lines', () => {
   const stream = '{"a":1}\n{"b":2}\r\n';

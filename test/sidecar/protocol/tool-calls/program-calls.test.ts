@@ -76,19 +76,14 @@ it.each([
   expect(found).toEqual(source.match(/once|many/g));
 });
 
-it.each([
-  '[',
-  '{a:',
-  '`${',
-  '/*',
-  '"\\',
-  '(/[',
-  'tools[',
-])('parses 100,000 repetitions of %s without a stack overflow', (piece) => {
-  expect(callsOfProgram(`tools.run(${piece.repeat(100_000)}`).calls).toMatchObject([
-    { name: 'run', args: undefined },
-  ]);
-});
+it.each(['[', '{a:', '`${', '/*', '"\\', '(/[', 'tools['])(
+  'parses 100,000 repetitions of %s without a stack overflow',
+  (piece) => {
+    expect(callsOfProgram(`tools.run(${piece.repeat(100_000)}`).calls).toMatchObject([
+      { name: 'run', args: undefined },
+    ]);
+  },
+);
 
 it.each([
   ['const n = 1.\ntools.send({})', ['send']],

@@ -100,13 +100,9 @@ it.each([
   expect(unwrap(call).outer[0]?.names).toEqual([written]);
 });
 
-it.each([
-  '(',
-  'a.',
-  '({a:',
-  '(a)=>',
-  'MCP[',
-  'const [a,',
-])('parses a program of 10,000 repetitions of `%s` without throwing', (piece) => {
-  expect(() => callsOf({ code: piece.repeat(10_000) })).not.toThrow();
-});
+it.each(['(', 'a.', '({a:', '(a)=>', 'MCP[', 'const [a,'])(
+  'parses a program of 10,000 repetitions of `%s` without throwing',
+  (piece) => {
+    expect(() => callsOf({ code: piece.repeat(10_000) })).not.toThrow();
+  },
+);

@@ -81,19 +81,19 @@ describe('a provider that sends Retry-After', () => {
 });
 
 describe('an exhausted API key', () => {
-  it.each([
-    'authorization',
-    'x-api-key',
-  ])('pauses calls only after the provider also rejects the other API key in use (header: %s)', async (header) => {
-    const governed = await start(adaptiveOf(), {});
-    const refused = { 'x-provider-status': '429', 'x-provider-headers': JSON.stringify(PAUSING.headers) };
-    await call(governed, { [header]: 'good' });
-    await call(governed, { [header]: 'spent', ...refused });
-    await call(governed, { [header]: 'good' });
-    expect(governed.provider.meter.total().calls).toBe(3);
-    await call(governed, { [header]: 'good', ...refused });
-    expect((await call(governed, { [header]: 'good' })).body).toContain('test/calls:paused');
-  });
+  it.each(['authorization', 'x-api-key'])(
+    'pauses calls only after the provider also rejects the other API key in use (header: %s)',
+    async (header) => {
+      const governed = await start(adaptiveOf(), {});
+      const refused = { 'x-provider-status': '429', 'x-provider-headers': JSON.stringify(PAUSING.headers) };
+      await call(governed, { [header]: 'good' });
+      await call(governed, { [header]: 'spent', ...refused });
+      await call(governed, { [header]: 'good' });
+      expect(governed.provider.meter.total().calls).toBe(3);
+      await call(governed, { [header]: 'good', ...refused });
+      expect((await call(governed, { [header]: 'good' })).body).toContain('test/calls:paused');
+    },
+  );
 });
 
 describe("a model's adaptive limit", () => {

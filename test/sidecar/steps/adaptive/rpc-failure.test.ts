@@ -54,13 +54,12 @@ it.each([
   expect(failingForms(text)).toEqual([]);
 });
 
-it.each([
-  '',
-  'Internal error',
-  'division by zero',
-])('other text counts only in an internal error: %j', (text) => {
-  expect(failingForms(text)).toEqual(['internal']);
-});
+it.each(['', 'Internal error', 'division by zero'])(
+  'other text counts only in an internal error: %j',
+  (text) => {
+    expect(failingForms(text)).toEqual(['internal']);
+  },
+);
 
 describe('the reader of a response', () => {
   const FAILURE = rpcError(INTERNAL_ERROR);

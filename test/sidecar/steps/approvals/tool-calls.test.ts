@@ -159,14 +159,14 @@ describe('over HTTP', () => {
     expect(await asking.metrics()).toContain(`outcome="${result === 'paid' ? 'shadow' : 'deny'}"`);
   });
 
-  it.each([
-    'a-trial',
-    'z-trial',
-  ])('an enforced rule holds a call that the Shadow policy %s matches too', async (name) => {
-    const shadow = payments(undefined, '  mode: Shadow\n').replace('{name: test}', `{name: ${name}}`);
-    const asking = await startAsking({ policies: `${shadow}---\n${payments()}` });
-    expect([await pay(asking, BIG, NOW), asking.bank.calls]).toEqual(['APPROVAL_PENDING', []]);
-  });
+  it.each(['a-trial', 'z-trial'])(
+    'an enforced rule holds a call that the Shadow policy %s matches too',
+    async (name) => {
+      const shadow = payments(undefined, '  mode: Shadow\n').replace('{name: test}', `{name: ${name}}`);
+      const asking = await startAsking({ policies: `${shadow}---\n${payments()}` });
+      expect([await pay(asking, BIG, NOW), asking.bank.calls]).toEqual(['APPROVAL_PENDING', []]);
+    },
+  );
 
   it('a task stays queued while it waits, and runs after the approval', async () => {
     const policies = payments(undefined, '  longRunning: [{tools: [make_payment], after: 0s}]\n');

@@ -139,17 +139,20 @@ it.each([
   [3, 2],
   [4, 2],
   [5, 4],
-])('a retried batch of %i identical calls with %i approvals waits for the remaining approvals', async (count, approvals) => {
-  const { sendBatch, pass, approve, kinds } = await afterDeniedBatch(arriving('pay'), count, approvals);
-  sendBatch();
-  for (let given = approvals; given < count; given += 1) {
+])(
+  'a retried batch of %i identical calls with %i approvals waits for the remaining approvals',
+  async (count, approvals) => {
+    const { sendBatch, pass, approve, kinds } = await afterDeniedBatch(arriving('pay'), count, approvals);
+    sendBatch();
+    for (let given = approvals; given < count; given += 1) {
+      await pass(1);
+      expect(kinds).toEqual([]);
+      await approve();
+    }
     await pass(1);
-    expect(kinds).toEqual([]);
-    await approve();
-  }
-  await pass(1);
-  expect(kinds).toEqual(['allowed']);
-});
+    expect(kinds).toEqual(['allowed']);
+  },
+);
 
 it('three identical tool calls in a response do not pass with two approvals', async () => {
   const call = fromModel('pay');

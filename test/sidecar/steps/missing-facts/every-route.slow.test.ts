@@ -97,21 +97,21 @@ describe.each([
     expect(where(await crossAll(policies, padding), ({ received }) => received.includes(DENIED))).toEqual([]);
   });
 
-  it.each(
-    Object.entries(TOOL_RULES),
-  )('a web search that %s denies never reaches the provider', async (_kind, toPolicy) => {
-    const crossings = await crossAll(toPolicy('web_search'), padding);
-    expect(where(crossings, ({ sent }) => /"(?:web_search|googleSearch)"/.test(sent ?? ''))).toEqual([]);
-  });
+  it.each(Object.entries(TOOL_RULES))(
+    'a web search that %s denies never reaches the provider',
+    async (_kind, toPolicy) => {
+      const crossings = await crossAll(toPolicy('web_search'), padding);
+      expect(where(crossings, ({ sent }) => /"(?:web_search|googleSearch)"/.test(sent ?? ''))).toEqual([]);
+    },
+  );
 
-  it.each([
-    'agent: agent',
-    'session: chat-7',
-    'allCalls: true',
-  ])('no request of a stopped caller is sent: %s', async (stop) => {
-    const crossings = await crossAll(withField(`stops: [{${stop}}]`), padding);
-    expect(where(crossings, ({ sent }) => sent !== undefined)).toEqual([]);
-  });
+  it.each(['agent: agent', 'session: chat-7', 'allCalls: true'])(
+    'no request of a stopped caller is sent: %s',
+    async (stop) => {
+      const crossings = await crossAll(withField(`stops: [{${stop}}]`), padding);
+      expect(where(crossings, ({ sent }) => sent !== undefined)).toEqual([]);
+    },
+  );
 
   it.each([
     ['a stop', withField(`stops: [{user: ${USER}}]`)],

@@ -94,17 +94,20 @@ describe('an MCP server that the provider calls', () => {
     'restrictedActions: [DeleteFiles]',
     'requireApproval: [{tools: ["action:SendMail"]}]',
     'stops: [{tool: delete_file}]',
-  ])('is removed unless the request lists its tools, because it may have one that a rule names: %s', async (rule) => {
-    expect(await isKept(rule, UNLISTED)).toEqual(new Set([false]));
-    expect(await isKept(rule, LISTED)).toEqual(new Set([true]));
-  });
+  ])(
+    'is removed unless the request lists its tools, because it may have one that a rule names: %s',
+    async (rule) => {
+      expect(await isKept(rule, UNLISTED)).toEqual(new Set([false]));
+      expect(await isKept(rule, LISTED)).toEqual(new Set([true]));
+    },
+  );
 
-  it.each([
-    'restrictedTools: [mcp__mail__send]',
-    'allowedTools: [mcp__files__*]',
-  ])('stays under %s', async (rule) => {
-    expect(await isKept(rule, UNLISTED)).toEqual(new Set([true]));
-  });
+  it.each(['restrictedTools: [mcp__mail__send]', 'allowedTools: [mcp__files__*]'])(
+    'stays under %s',
+    async (rule) => {
+      expect(await isKept(rule, UNLISTED)).toEqual(new Set([true]));
+    },
+  );
 });
 
 it("forwards the search of Codex's own web tool, which runs no model", async () => {

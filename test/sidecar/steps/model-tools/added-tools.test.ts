@@ -106,7 +106,10 @@ it.each<[boolean, Form, object]>([
   [true, PLAIN.responses, { input: [{ type: 'additional_tools', tools: [FILES] }] }],
   [true, PLAIN.anthropic, { messages: [{ role: 'system', content: [ADD_SEARCH] }] }],
   [false, PLAIN.responses, { input: [update({ add: defining(READ), remove: [SEARCH] })] }],
-])('a strict limit denies a conversation that adds a provider tool: %s (%#)', async (isDenied, form, fields) => {
-  const governed = await start({ policies: policyOf([DOLLARS.replace('USD', 'USD, reserve: Strict')]) });
-  expect((await ask(governed, form, fields)).includes('COST_NOT_BOUNDED')).toBe(isDenied);
-});
+])(
+  'a strict limit denies a conversation that adds a provider tool: %s (%#)',
+  async (isDenied, form, fields) => {
+    const governed = await start({ policies: policyOf([DOLLARS.replace('USD', 'USD, reserve: Strict')]) });
+    expect((await ask(governed, form, fields)).includes('COST_NOT_BOUNDED')).toBe(isDenied);
+  },
+);

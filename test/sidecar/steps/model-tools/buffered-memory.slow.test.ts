@@ -39,18 +39,21 @@ it.each(
   ENDLESS.flatMap((each) =>
     [1, 2_000].flatMap((length) => [false, true].map((passes) => ({ ...each, length, passes }))),
   ),
-)('an endless call retains no more than it reports: $dialect.name, pieces of $length, passed: $passes', (given) => {
-  const { dialect, start, toPiece, length, passes } = given;
-  const toFrame = (event: object): string => `data: ${JSON.stringify(event)}\n\n`;
-  const piece = Buffer.from(toFrame(toPiece('x'.repeat(length))).repeat(Math.ceil(100 / length)));
-  const judge = { isWatching: false, mayPass: () => passes, decide: () => expect.unreachable() };
-  const before = heapBytes();
-  const filter = new ResponseFilter(dialect, judge, 2 ** 25, () => undefined);
-  filter.push(toFrame(start), false);
-  for (let bytes = 0; bytes < 2 ** 22; bytes += piece.length) {
-    filter.push(piece.toString('latin1'), false);
-    filter.takeOutput();
-  }
-  const retained = heapBytes() - before;
-  expect(retained).toBeLessThan(filter.bufferedBytes);
-});
+)(
+  'an endless call retains no more than it reports: $dialect.name, pieces of $length, passed: $passes',
+  (given) => {
+    const { dialect, start, toPiece, length, passes } = given;
+    const toFrame = (event: object): string => `data: ${JSON.stringify(event)}\n\n`;
+    const piece = Buffer.from(toFrame(toPiece('x'.repeat(length))).repeat(Math.ceil(100 / length)));
+    const judge = { isWatching: false, mayPass: () => passes, decide: () => expect.unreachable() };
+    const before = heapBytes();
+    const filter = new ResponseFilter(dialect, judge, 2 ** 25, () => undefined);
+    filter.push(toFrame(start), false);
+    for (let bytes = 0; bytes < 2 ** 22; bytes += piece.length) {
+      filter.push(piece.toString('latin1'), false);
+      filter.takeOutput();
+    }
+    const retained = heapBytes() - before;
+    expect(retained).toBeLessThan(filter.bufferedBytes);
+  },
+);

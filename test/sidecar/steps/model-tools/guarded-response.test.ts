@@ -28,17 +28,17 @@ describe('a guarded response', () => {
     }
   });
 
-  it.each([
-    START,
-    START.replace('tool_use', 'tool_\\u0075se'),
-  ])('finds a call after text, for any chunking: %j', (start) => {
-    for (let cut = 0; cut < start.length; cut++) {
-      const { response, writes } = openGuarded(tools, () => undefined);
-      for (const piece of [TEXT, start.slice(0, cut), start.slice(cut), STOP, TEXT])
-        response.write(Buffer.from(piece));
-      expect(writes.map(String)).toEqual([TEXT]);
-    }
-  });
+  it.each([START, START.replace('tool_use', 'tool_\\u0075se')])(
+    'finds a call after text, for any chunking: %j',
+    (start) => {
+      for (let cut = 0; cut < start.length; cut++) {
+        const { response, writes } = openGuarded(tools, () => undefined);
+        for (const piece of [TEXT, start.slice(0, cut), start.slice(cut), STOP, TEXT])
+          response.write(Buffer.from(piece));
+        expect(writes.map(String)).toEqual([TEXT]);
+      }
+    },
+  );
 
   it('writes text only once if parsing fails in observe-only mode', () => {
     const { response, writes } = openGuarded(tools, () => expect.unreachable(), true);

@@ -31,19 +31,19 @@ function toStream(stop_reason: string, ...blocks: object[][]): object[] {
   return [START, ...blocks.flat(), end, { type: 'message_stop' }];
 }
 
-it.each([
-  '{"to":"an',
-  '{"to":"ann"}',
-])('a truncated tool call is removed, and counted only once it is complete: %s', async (json) => {
-  const { exchange } = await startWith([], onlyOne('send_email'));
-  const cut = await exchange(STREAMED.anthropic, {}, toStream('max_tokens', toBlock(0, MAIL, json, true)));
-  expect(cut.text).toContain('max_tokens');
-  expect(cut.text).not.toContain('content_block');
-  const whole = toStream('tool_use', toBlock(0, MAIL, '{"to":"ann"}', false));
-  expect((await exchange(STREAMED.anthropic, RESUMPTION, whole)).text).toContain('toolu_1');
-  // No follow-up request is sent, because tool results cannot be appended to a resumed response.
-  expect((await exchange(STREAMED.anthropic, RESUMPTION, whole)).text).toContain('Budget used up');
-});
+it.each(['{"to":"an', '{"to":"ann"}'])(
+  'a truncated tool call is removed, and counted only once it is complete: %s',
+  async (json) => {
+    const { exchange } = await startWith([], onlyOne('send_email'));
+    const cut = await exchange(STREAMED.anthropic, {}, toStream('max_tokens', toBlock(0, MAIL, json, true)));
+    expect(cut.text).toContain('max_tokens');
+    expect(cut.text).not.toContain('content_block');
+    const whole = toStream('tool_use', toBlock(0, MAIL, '{"to":"ann"}', false));
+    expect((await exchange(STREAMED.anthropic, RESUMPTION, whole)).text).toContain('toolu_1');
+    // No follow-up request is sent, because tool results cannot be appended to a resumed response.
+    expect((await exchange(STREAMED.anthropic, RESUMPTION, whole)).text).toContain('Budget used up');
+  },
+);
 
 it('a provider-side tool call is counted only when it is complete', async () => {
   const governed = await startWith([], onlyOne('code_execution').replace('limit: 1', 'limit: 9'));

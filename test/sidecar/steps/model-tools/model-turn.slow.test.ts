@@ -220,16 +220,15 @@ describe('a withheld tool call', () => {
     expect(lastEntries(governed)).toContainEqual(DELETE);
   });
 
-  it.each([
-    PLAIN.chat,
-    STREAMED.chat,
-    STREAMED.responses,
-  ])('can be a custom tool call: $name', async (form) => {
-    const custom = call('delete_all', '§');
-    const governed = await start({ provider: { script: inTurn([custom], [say('Done.')]) } });
-    expect(await ask(governed, form)).not.toContain('§');
-    expect(lastEntries(governed)).toContainEqual(custom);
-  });
+  it.each([PLAIN.chat, STREAMED.chat, STREAMED.responses])(
+    'can be a custom tool call: $name',
+    async (form) => {
+      const custom = call('delete_all', '§');
+      const governed = await start({ provider: { script: inTurn([custom], [say('Done.')]) } });
+      expect(await ask(governed, form)).not.toContain('§');
+      expect(lastEntries(governed)).toContainEqual(custom);
+    },
+  );
 
   it('causes the entire Codex program that contains it to be withheld, without charging the other calls', async () => {
     const program = call(

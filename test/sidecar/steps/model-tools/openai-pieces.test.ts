@@ -47,17 +47,17 @@ describe.each([
   });
 });
 
-it.each([
-  true,
-  false,
-])('the notice is placed after the text in an Ollama stream (last line has done: %s)', (done) => {
-  const lines = [
-    { message: { tool_calls: [{ function: { name: 'wipe' } }] } },
-    { message: { content: 'So.' }, done },
-  ];
-  const body = lines.map((line) => `${JSON.stringify(line)}\n`).join('');
-  expect(filter(ollama, body, 'wipe')).toMatch(/So\..*not run/s);
-});
+it.each([true, false])(
+  'the notice is placed after the text in an Ollama stream (last line has done: %s)',
+  (done) => {
+    const lines = [
+      { message: { tool_calls: [{ function: { name: 'wipe' } }] } },
+      { message: { content: 'So.' }, done },
+    ];
+    const body = lines.map((line) => `${JSON.stringify(line)}\n`).join('');
+    expect(filter(ollama, body, 'wipe')).toMatch(/So\..*not run/s);
+  },
+);
 
 describe('in a Responses API stream', () => {
   type Labels = { readonly id?: string | undefined; readonly index?: number | undefined };

@@ -48,34 +48,37 @@ describe.each(Object.values(PLAIN))('OpenClaw ($name)', (form) => {
     expect((await ask(governed, 'a', 'Go on.', { 'flyball-session': 'own' })).status).toBe(200);
   });
 
-  it.each([
-    'rates: [{limit: 1, window: 1h}]',
-    'budget: {limit: 1, period: Total}',
-  ])('gets denial wording that stops it from retrying, while other clients get the default wording: %s', async (rule) => {
-    const governed = await start({ policies: policyOf([`{name: calls, unit: Requests, ${rule}}`]) });
-    await ask(governed, 'a');
-    const { text } = await ask(governed, 'a');
-    expect(JSON.parse(text).error.message).toMatch(/^Usage limit: quota exceeded\. .*test\/calls/);
-    expect(text).not.toContain('insufficient_quota');
-    expect((await post(governed, form, {}, { 'user-agent': 'node' })).text).not.toContain('Usage limit');
-  });
+  it.each(['rates: [{limit: 1, window: 1h}]', 'budget: {limit: 1, period: Total}'])(
+    'gets denial wording that stops it from retrying, while other clients get the default wording: %s',
+    async (rule) => {
+      const governed = await start({ policies: policyOf([`{name: calls, unit: Requests, ${rule}}`]) });
+      await ask(governed, 'a');
+      const { text } = await ask(governed, 'a');
+      expect(JSON.parse(text).error.message).toMatch(/^Usage limit: quota exceeded\. .*test\/calls/);
+      expect(text).not.toContain('insufficient_quota');
+      expect((await post(governed, form, {}, { 'user-agent': 'node' })).text).not.toContain('Usage limit');
+    },
+  );
 
   it.each([
     ['budget: {limit: 1, period: Day}', /^Usage limit: .* long-long.* It fits again in \d+ s/],
     ['rates: [{limit: 0, window: 1h}]', /^Usage limit: .* not allowed by long-long.* Do not repeat it/],
-  ])('gets a denial that is short enough to display, even with a long limit name: %s', async (rule, pattern) => {
-    const name = 'long-'.repeat(12).concat('x');
-    const policies = policyOf([`{name: ${name}, unit: Requests, ${rule}}`]).replace(
-      'name: test',
-      `name: ${name}.${name}.test`,
-    );
-    const governed = await start({ policies });
-    await ask(governed, 'a');
-    const { status, wait, text } = await ask(governed, 'a');
-    const { message } = JSON.parse(text).error;
-    expect([status, wait, message]).toEqual([429, null, expect.stringMatching(pattern)]);
-    expect(message.length).toBeLessThanOrEqual(210);
-  });
+  ])(
+    'gets a denial that is short enough to display, even with a long limit name: %s',
+    async (rule, pattern) => {
+      const name = 'long-'.repeat(12).concat('x');
+      const policies = policyOf([`{name: ${name}, unit: Requests, ${rule}}`]).replace(
+        'name: test',
+        `name: ${name}.${name}.test`,
+      );
+      const governed = await start({ policies });
+      await ask(governed, 'a');
+      const { status, wait, text } = await ask(governed, 'a');
+      const { message } = JSON.parse(text).error;
+      expect([status, wait, message]).toEqual([429, null, expect.stringMatching(pattern)]);
+      expect(message.length).toBeLessThanOrEqual(210);
+    },
+  );
 });
 
 describe('a wrapped tool call', () => {
@@ -126,9 +129,12 @@ describe('a wrapped tool call', () => {
     ['Enforce', false, noDeletes()],
     ['Shadow', true, SHADOW_NO_DELETES.alone],
     ['Shadow, beside an allowlist', true, SHADOW_NO_DELETES.besideAllowlist],
-  ])('is withheld if its tool cannot be determined, except in Shadow mode (mode: %s, forwarded: %s)', async (_mode, passes, policies) => {
-    const program = call('exec', { code: 'const [tool] = await catalog.search("§"); await tool({})' });
-    const governed = await answering(policies, program);
-    expect((await post(governed, PLAIN.anthropic, offering(EXEC))).text.includes('§')).toBe(passes);
-  });
+  ])(
+    'is withheld if its tool cannot be determined, except in Shadow mode (mode: %s, forwarded: %s)',
+    async (_mode, passes, policies) => {
+      const program = call('exec', { code: 'const [tool] = await catalog.search("§"); await tool({})' });
+      const governed = await answering(policies, program);
+      expect((await post(governed, PLAIN.anthropic, offering(EXEC))).text.includes('§')).toBe(passes);
+    },
+  );
 });

@@ -18,12 +18,15 @@ describe('a provider-side tool', () => {
     [PLAIN.anthropic, SEARCH, { name: 'delete_file' }],
     [PLAIN.responses, { type: 'web_search_preview' }, { type: 'function', name: 'delete_file' }],
     [PLAIN.gemini, { googleSearch: {} }, { functionDeclarations: [{ name: 'delete_file' }] }],
-  ])('is removed from the request if restricted, and reported in a header: $name', async (form, search, own) => {
-    const governed = await startScripted(NO_SEARCH);
-    const response = post(governed, form, { tools: [search, own] });
-    expect((await governed.answer({})).tools).toEqual([own]);
-    expect((await response).headers.get('flyball-tools-removed')).toBe('web_search');
-  });
+  ])(
+    'is removed from the request if restricted, and reported in a header: $name',
+    async (form, search, own) => {
+      const governed = await startScripted(NO_SEARCH);
+      const response = post(governed, form, { tools: [search, own] });
+      expect((await governed.answer({})).tools).toEqual([own]);
+      expect((await response).headers.get('flyball-tools-removed')).toBe('web_search');
+    },
+  );
 
   it.each<[Form, object]>([
     [PLAIN.anthropic, { tools: [SEARCH], tool_choice: { type: 'tool', name: 'web_search' } }],
@@ -104,14 +107,17 @@ describe('a provider-side tool', () => {
       { google_search: {} },
       { candidates: [{ groundingMetadata: { webSearchQueries: ['a', 'b'] } }] },
     ],
-  ])('is counted as the provider reports, and is removed once its limit is exhausted: $name', async (form, search, answer) => {
-    const governed = await startScripted(policyOf([SEARCHES]));
-    const offered = async () =>
-      (await Promise.all([governed.answer(answer), ask(governed, form, { tools: [search] })]))[0].tools;
-    await offered();
-    expect(await readUsed(governed)).toEqual({ searches: 2 });
-    expect([await offered(), await offered()]).toEqual([[search], undefined]);
-  });
+  ])(
+    'is counted as the provider reports, and is removed once its limit is exhausted: $name',
+    async (form, search, answer) => {
+      const governed = await startScripted(policyOf([SEARCHES]));
+      const offered = async () =>
+        (await Promise.all([governed.answer(answer), ask(governed, form, { tools: [search] })]))[0].tools;
+      await offered();
+      expect(await readUsed(governed)).toEqual({ searches: 2 });
+      expect([await offered(), await offered()]).toEqual([[search], undefined]);
+    },
+  );
 });
 
 describe('hideRestrictedTools', () => {

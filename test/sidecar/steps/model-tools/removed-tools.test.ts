@@ -85,12 +85,15 @@ it('the person is warned once, and every request gets the same note, which keeps
 it.each([
   ['Go on.', expect.stringMatching(/^Go on\.\n\n\[Flyball\]/)],
   [[USER], [USER, { role: 'user', content: NOTE }]],
-])('at xAI, the note for a chained response joins the input, because instructions are rejected: %#', async (input, expected) => {
-  const governed = await startScripted(NO_SEARCH);
-  const request = { model: 'grok-4', input, previous_response_id: 'a', tools: [{ type: 'web_search' }] };
-  const [, sent] = await Promise.all([ask(governed, PLAIN.responses, request), governed.answer({})]);
-  expect([sent.input, sent.instructions]).toEqual([expected, undefined]);
-});
+])(
+  'at xAI, the note for a chained response joins the input, because instructions are rejected: %#',
+  async (input, expected) => {
+    const governed = await startScripted(NO_SEARCH);
+    const request = { model: 'grok-4', input, previous_response_id: 'a', tools: [{ type: 'web_search' }] };
+    const [, sent] = await Promise.all([ask(governed, PLAIN.responses, request), governed.answer({})]);
+    expect([sent.input, sent.instructions]).toEqual([expected, undefined]);
+  },
+);
 
 it("deferred tools are loaded if the provider's tool search is removed, and the model misses nothing", async () => {
   const governed = await startScripted(NO_SEARCH.replace('web_search', '"tool_search*"'));

@@ -193,15 +193,11 @@ describe('a call that Vertex AI streams in pieces', () => {
     ]);
   });
 
-  it.each([
-    '$.a',
-    '$.a.b',
-    '$.b[999999999]',
-    '$.__proto__.b',
-    '$..b',
-    'b',
-  ])('has its arguments treated as unreadable if a second value arrives at the path %s', (path) => {
-    const calls = [start('read'), add('$.a', allowed), add(path, allowed), {}];
-    expect(filter(gemini, toEvents(calls)).judged).toEqual([undefined]);
-  });
+  it.each(['$.a', '$.a.b', '$.b[999999999]', '$.__proto__.b', '$..b', 'b'])(
+    'has its arguments treated as unreadable if a second value arrives at the path %s',
+    (path) => {
+      const calls = [start('read'), add('$.a', allowed), add(path, allowed), {}];
+      expect(filter(gemini, toEvents(calls)).judged).toEqual([undefined]);
+    },
+  );
 });

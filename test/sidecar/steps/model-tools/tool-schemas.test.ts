@@ -152,11 +152,14 @@ describe('a request in which no tool is recognized', () => {
     ['is forced, as for structured output', [forced], toBlocks({}), 0],
     ['the model chooses to call', [single], toBlocks({}), 1],
     ['is forced twice in a row', [forced, forced], toBlocks({}), 1],
-  ])('is reported with a single tool only if the agent appears to run that tool: a tool that %s', async (_, requests, response, count) => {
-    const { exchange, warnings } = await startWith(NO_DELETES);
-    for (const request of requests) await exchange(PLAIN.anthropic, request, response);
-    expect(warnings).toHaveLength(count);
-  });
+  ])(
+    'is reported with a single tool only if the agent appears to run that tool: a tool that %s',
+    async (_, requests, response, count) => {
+      const { exchange, warnings } = await startWith(NO_DELETES);
+      for (const request of requests) await exchange(PLAIN.anthropic, request, response);
+      expect(warnings).toHaveLength(count);
+    },
+  );
 
   it.each([
     ['the agent has offered its tools alongside a recognized tool', NO_DELETES, [{ name: 'Bash' }, ...tools]],

@@ -70,11 +70,14 @@ describe('unknown tool and call types', () => {
   it.each<[Form, object, string]>([
     [PLAIN.responses, toResponse(toItem('fly_call', 'a')), 'fly_call'],
     [PLAIN.responses, toResponse({ type: 'x_search_call', id: 'a' }), 'x_search_call'],
-  ])('a call of unknown type is forwarded and reported if no rule denies it: $name', async (form, response, name) => {
-    const { exchange, warnings } = await startWith(NO_TELEPORT);
-    expect(JSON.parse((await exchange(form, {}, response)).text)).toEqual(response);
-    expect(warnings).toMatchObject([{ name }]);
-  });
+  ])(
+    'a call of unknown type is forwarded and reported if no rule denies it: $name',
+    async (form, response, name) => {
+      const { exchange, warnings } = await startWith(NO_TELEPORT);
+      expect(JSON.parse((await exchange(form, {}, response)).text)).toEqual(response);
+      expect(warnings).toMatchObject([{ name }]);
+    },
+  );
 
   it('a withheld call of unknown type leaves its notice in the history, since its result format is unknown', async () => {
     const { exchange } = await startWith(NO_TELEPORT);
@@ -89,11 +92,14 @@ describe('unknown tool and call types', () => {
     [PLAIN.chat, { type: 'teleport' }, 'teleport'],
     [PLAIN.chat, { type: 'openrouter:web_search' }, 'openrouter:web_search'],
     [PLAIN.gemini, { teleport: {} }, 'teleport'],
-  ])('a tool of unknown type is reported, and removed if a rule denies it: $name', async (form, tool, name) => {
-    const { exchange, warnings } = await startWith(['restrictedTools: [teleport, web_search]']);
-    expect((await exchange(form, { tools: [tool] }, {})).sent[0].tools).toBeUndefined();
-    expect(warnings).toMatchObject([{ message: expect.stringContaining('removed a tool') }, { name }]);
-  });
+  ])(
+    'a tool of unknown type is reported, and removed if a rule denies it: $name',
+    async (form, tool, name) => {
+      const { exchange, warnings } = await startWith(['restrictedTools: [teleport, web_search]']);
+      expect((await exchange(form, { tools: [tool] }, {})).sent[0].tools).toBeUndefined();
+      expect(warnings).toMatchObject([{ message: expect.stringContaining('removed a tool') }, { name }]);
+    },
+  );
 
   it('an unknown type is not reported if there is no tool rule', async () => {
     const { exchange, warnings } = await startWith([]);

@@ -87,14 +87,17 @@ it.each([
   [PLAIN.anthropic, { type: 'web_fetch_20260318', name: 'web_fetch' }, 403],
   [PLAIN.responses, { type: 'video_read', execution: 'client' }, 200],
   [PLAIN.responses, { type: 'video_read', execution: 'server' }, 403],
-])('a strict limit denies a request with tools only if the provider runs one of them: %#', async (form, tool, status) => {
-  const governed = await startWith(
-    [],
-    '{name: strict, unit: TotalTokens, reserve: Strict, budget: {limit: 9M, period: Total}}',
-  );
-  void governed.answer({});
-  const cap = form.api === 'responses' ? { max_output_tokens: 99 } : {};
-  expect((await post(governed, form, { tools: [{ name: 'f', type: 'custom' }, tool], ...cap })).status).toBe(
-    status,
-  );
-});
+])(
+  'a strict limit denies a request with tools only if the provider runs one of them: %#',
+  async (form, tool, status) => {
+    const governed = await startWith(
+      [],
+      '{name: strict, unit: TotalTokens, reserve: Strict, budget: {limit: 9M, period: Total}}',
+    );
+    void governed.answer({});
+    const cap = form.api === 'responses' ? { max_output_tokens: 99 } : {};
+    expect(
+      (await post(governed, form, { tools: [{ name: 'f', type: 'custom' }, tool], ...cap })).status,
+    ).toBe(status);
+  },
+);

@@ -76,17 +76,20 @@ describe.each([CODEX, OPENCLAW])('a program of $name', (agent) => {
     ['a limit', [MAILS], ''],
     ['a sum', [MAILS.replace('ToolCalls', 'ArgumentSum, argument: "n"')], ''],
     ['requireApproval', [DOLLARS], APPROVAL],
-  ])('cannot loop under %s, whatever another policy allows, except in Shadow mode', async (_, limits, rest) => {
-    const lenient = policyOf(limits, rest + ALLOW).replace('name: test', 'name: lenient');
-    expect(await run(agent, `${lenient}---\n${policyOf(limits, rest)}`, LOOP)).toMatchObject({
-      isPassed: false,
-      isRecorded: true,
-    });
-    expect(await run(agent, policyOf(limits, rest + SHADOW), LOOP)).toMatchObject({
-      isPassed: true,
-      isRecorded: true,
-    });
-  });
+  ])(
+    'cannot loop under %s, whatever another policy allows, except in Shadow mode',
+    async (_, limits, rest) => {
+      const lenient = policyOf(limits, rest + ALLOW).replace('name: test', 'name: lenient');
+      expect(await run(agent, `${lenient}---\n${policyOf(limits, rest)}`, LOOP)).toMatchObject({
+        isPassed: false,
+        isRecorded: true,
+      });
+      expect(await run(agent, policyOf(limits, rest + SHADOW), LOOP)).toMatchObject({
+        isPassed: true,
+        isRecorded: true,
+      });
+    },
+  );
 
   it('waits for one approval of a loop with uncountedToolCalls: Allow', async () => {
     expect((await run(agent, policyOf([DOLLARS], APPROVAL + ALLOW), LOOP)).toModel).toContain(
@@ -100,12 +103,15 @@ it.each([
   ['Shadow mode', true, true, policyOf([MAILS], SHADOW)],
   ['uncountedToolCalls: Allow', true, false, policyOf([MAILS], ALLOW)],
   ['a dollar budget', true, false, policyOf([DOLLARS])],
-])('a Codex program that computes the name of a tool, under %s (passed: %s, recorded: %s)', async (_, isPassed, isRecorded, policies) => {
-  expect(await run(CODEX, policies, 'await tools[ALL_TOOLS[0].name]({})')).toMatchObject({
-    isPassed,
-    isRecorded,
-  });
-});
+])(
+  'a Codex program that computes the name of a tool, under %s (passed: %s, recorded: %s)',
+  async (_, isPassed, isRecorded, policies) => {
+    expect(await run(CODEX, policies, 'await tools[ALL_TOOLS[0].name]({})')).toMatchObject({
+      isPassed,
+      isRecorded,
+    });
+  },
+);
 
 it('counts each call of a loop that the provider runs', async () => {
   const governed = await startScripted(policyOf([MAILS]));

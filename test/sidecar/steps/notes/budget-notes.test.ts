@@ -65,16 +65,19 @@ describe('budget reserved for the final response', () => {
     ['TotalTokens', 30_000, 'reserve: Strict'],
     ['InputTokens', 20_000, ''],
     ['OutputTokens', 6_000, 'reserve: Strict'],
-  ])('the model finishes within the budget even if its usage jumps past the warning threshold: %s %s %s', async (unit, limit, more) => {
-    const governed = await startWith(budgetOf(unit, limit, 99, more), {
-      provider: { ...PROVIDER, script: WORDY_WORKER },
-    });
-    const { state, outcomes } = await new Agent(governed).run();
-    expect([state, outcomes.filter(Boolean)]).toEqual(['finished', ['told']]);
-    const left = Number(governed.sidecar.limits(ANYONE).limits[0]?.remaining) / Number(limit);
-    expect(left).toBeGreaterThanOrEqual(0);
-    expect(left, 'told too early').toBeLessThan(0.5);
-  });
+  ])(
+    'the model finishes within the budget even if its usage jumps past the warning threshold: %s %s %s',
+    async (unit, limit, more) => {
+      const governed = await startWith(budgetOf(unit, limit, 99, more), {
+        provider: { ...PROVIDER, script: WORDY_WORKER },
+      });
+      const { state, outcomes } = await new Agent(governed).run();
+      expect([state, outcomes.filter(Boolean)]).toEqual(['finished', ['told']]);
+      const left = Number(governed.sidecar.limits(ANYONE).limits[0]?.remaining) / Number(limit);
+      expect(left).toBeGreaterThanOrEqual(0);
+      expect(left, 'told too early').toBeLessThan(0.5);
+    },
+  );
 
   it('under a strict budget, one response cannot use the entire remaining budget', async () => {
     const governed = await startWith(budgetOf('OutputTokens', 20_000, 90, 'reserve: Strict'), {
@@ -307,33 +310,38 @@ describe('budget notes in forked conversations', () => {
   it.each([
     ['after the budget was raised', 2_000, THINKING],
     ['with a model that the budget does not match', 20, { ...THINKING, model: 'claude-sonnet-4-5' }],
-  ])('the note is withdrawn in a fork but kept in the parent conversation: fork %s', async (_, limit, fields) => {
-    const policyWith = (most: number) => budgetOf('Requests', most, 5, 'match: {models: ["claude-haiku*"]}');
-    const governed = await startWith(policyWith(20));
-    const parent = new Agent(governed, 'anthropic', THINKING);
-    await parent.step();
-    const fork = forkOf(parent, fields);
-    fork.say('Summarize.');
-    await parent.step();
-    if (limit !== 20) await change(governed, policyWith(limit));
-    expect((await fork.step()).decision.budgetNote?.outcome).toBe('resumed');
-    for (const agent of [parent, fork]) await agent.step();
-    expect(governed.provider.problems()).toEqual([]);
-  });
+  ])(
+    'the note is withdrawn in a fork but kept in the parent conversation: fork %s',
+    async (_, limit, fields) => {
+      const policyWith = (most: number) =>
+        budgetOf('Requests', most, 5, 'match: {models: ["claude-haiku*"]}');
+      const governed = await startWith(policyWith(20));
+      const parent = new Agent(governed, 'anthropic', THINKING);
+      await parent.step();
+      const fork = forkOf(parent, fields);
+      fork.say('Summarize.');
+      await parent.step();
+      if (limit !== 20) await change(governed, policyWith(limit));
+      expect((await fork.step()).decision.budgetNote?.outcome).toBe('resumed');
+      for (const agent of [parent, fork]) await agent.step();
+      expect(governed.provider.problems()).toEqual([]);
+    },
+  );
 
-  it.each([
-    200, 500,
-  ])('a note covered by a thinking signature is preserved when the request is retried after status %d', async (status) => {
-    const governed = await startWith(budgetOf('Requests', 20, 5));
-    const parent = new Agent(governed, 'anthropic', THINKING);
-    await parent.step();
-    const fork = forkOf(parent);
-    await parent.step();
-    if (status === 500) await fork.step({ 'x-provider-status': '500' });
-    await change(governed, budgetOf('Requests', 2_000, 5));
-    await fork.step();
-    for (const agent of [parent, fork]) expect((await agent.step()).state).toBe('working');
-  });
+  it.each([200, 500])(
+    'a note covered by a thinking signature is preserved when the request is retried after status %d',
+    async (status) => {
+      const governed = await startWith(budgetOf('Requests', 20, 5));
+      const parent = new Agent(governed, 'anthropic', THINKING);
+      await parent.step();
+      const fork = forkOf(parent);
+      await parent.step();
+      if (status === 500) await fork.step({ 'x-provider-status': '500' });
+      await change(governed, budgetOf('Requests', 2_000, 5));
+      await fork.step();
+      for (const agent of [parent, fork]) expect((await agent.step()).state).toBe('working');
+    },
+  );
 
   it('a retry adds no note to a history that was signed without one', async () => {
     const governed = await startWith(budgetOf('Requests', 20, 10));

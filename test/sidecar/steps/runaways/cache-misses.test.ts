@@ -123,27 +123,36 @@ it.each<[string, Conversation]>([
   expect([lostOf(governed), governed.runaways]).toEqual([0, []]);
 });
 
-it.each([
-  true,
-  false,
-])('without a policy, records the cost of cache misses but sends no notice: %s', async (measuresCacheLoss) => {
-  const governed = await start({ policies: watching('None', '  stops: []\n'), parts: { measuresCacheLoss } });
-  await converse(governed, {});
-  expect([lostOf(governed) > 0, governed.runaways]).toEqual([measuresCacheLoss, []]);
-});
+it.each([true, false])(
+  'without a policy, records the cost of cache misses but sends no notice: %s',
+  async (measuresCacheLoss) => {
+    const governed = await start({
+      policies: watching('None', '  stops: []\n'),
+      parts: { measuresCacheLoss },
+    });
+    await converse(governed, {});
+    expect([lostOf(governed) > 0, governed.runaways]).toEqual([measuresCacheLoss, []]);
+  },
+);
 
 it.each([
   [0, 1],
   [1_000_000, 0],
-])('with provider-stored history and %d cached tokens, sends %d notices', async (cacheReadTokens, notices) => {
-  const governed = await start({ policies: watching('Alert'), provider: { behaviour: { cacheReadTokens } } });
-  let previous: string | undefined;
-  for (let turn = 0; turn < CALLS; turn++) {
-    const request = {
-      input: turn === 0 ? TASK : `Continue with step ${turn}.`,
-      previous_response_id: previous,
-    };
-    previous = JSON.parse(await ask(governed, PLAIN.responses, request)).id;
-  }
-  expect(governed.runaways).toHaveLength(notices);
-});
+])(
+  'with provider-stored history and %d cached tokens, sends %d notices',
+  async (cacheReadTokens, notices) => {
+    const governed = await start({
+      policies: watching('Alert'),
+      provider: { behaviour: { cacheReadTokens } },
+    });
+    let previous: string | undefined;
+    for (let turn = 0; turn < CALLS; turn++) {
+      const request = {
+        input: turn === 0 ? TASK : `Continue with step ${turn}.`,
+        previous_response_id: previous,
+      };
+      previous = JSON.parse(await ask(governed, PLAIN.responses, request)).id;
+    }
+    expect(governed.runaways).toHaveLength(notices);
+  },
+);

@@ -99,42 +99,43 @@ function play(pattern: (turn: number) => PatternTurn, api: Dialect, calls: numbe
   });
 }
 
-describe.each([
-  'anthropic',
-  'chat',
-  'responses',
-  'gemini',
-] as const)('runaway detection in the %s API', (api) => {
-  it('no normal call pattern is warned, held or stopped within 60 calls', () => {
-    const met = Object.entries({ ...HEALTHY, ...HEALTHY_2 }).filter(([, pattern]) =>
-      play(pattern, api, 60).some(Boolean),
-    );
-    expect(met.map(([name]) => name)).toEqual([]);
-  });
+describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)(
+  'runaway detection in the %s API',
+  (api) => {
+    it('no normal call pattern is warned, held or stopped within 60 calls', () => {
+      const met = Object.entries({ ...HEALTHY, ...HEALTHY_2 }).filter(([, pattern]) =>
+        play(pattern, api, 60).some(Boolean),
+      );
+      expect(met.map(([name]) => name)).toEqual([]);
+    });
 
-  it.each(REPEATING)('holds %s from call %d, but never stops it', (_, heldAt, pattern) => {
-    const acts = play(pattern, api, 60);
-    expect(acts.indexOf('hold') + 1).toBe(heldAt);
-    expect(acts).not.toContain('stop');
-  });
+    it.each(REPEATING)('holds %s from call %d, but never stops it', (_, heldAt, pattern) => {
+      const acts = play(pattern, api, 60);
+      expect(acts.indexOf('hold') + 1).toBe(heldAt);
+      expect(acts).not.toContain('stop');
+    });
 
-  it.each(Object.entries(REPEATING_HEALTHY))('does not hold %s', (_, pattern) => {
-    expect(play(pattern, api, 60)).not.toContain('hold');
-  });
+    it.each(Object.entries(REPEATING_HEALTHY))('does not hold %s', (_, pattern) => {
+      expect(play(pattern, api, 60)).not.toContain('hold');
+    });
 
-  it.each([
-    ['first', LOOPING],
-    ['second', LOOPING_2],
-  ])('at least 28 loops in the %s set get a note within 20 calls, as documented', (set, patterns) => {
-    const loops = Object.entries(patterns).map(([name, pattern]) => ({ name, acts: play(pattern, api, 20) }));
-    const counts = ['note', 'hold', 'stop'].map(
-      (act) => loops.filter(({ acts }) => acts.includes(act)).length,
-    );
-    const missed = loops.filter(({ acts }) => !acts.includes('note')).map(({ name }) => name);
-    const page = readFileSync(new URL('../../../../bench/README.md', import.meta.url), 'utf8');
-    expect(page.split('\n').find((line) => line.startsWith(`| ${set} set, tuned`))).toBe(
-      `| ${set} set, tuned | 0 / 0 / 0 | ${counts.join(' / ')} | ${missed.join('; ')} |`,
-    );
-    expect(counts[0]).toBeGreaterThanOrEqual(28);
-  });
-});
+    it.each([
+      ['first', LOOPING],
+      ['second', LOOPING_2],
+    ])('at least 28 loops in the %s set get a note within 20 calls, as documented', (set, patterns) => {
+      const loops = Object.entries(patterns).map(([name, pattern]) => ({
+        name,
+        acts: play(pattern, api, 20),
+      }));
+      const counts = ['note', 'hold', 'stop'].map(
+        (act) => loops.filter(({ acts }) => acts.includes(act)).length,
+      );
+      const missed = loops.filter(({ acts }) => !acts.includes('note')).map(({ name }) => name);
+      const page = readFileSync(new URL('../../../../bench/README.md', import.meta.url), 'utf8');
+      expect(page.split('\n').find((line) => line.startsWith(`| ${set} set, tuned`))).toBe(
+        `| ${set} set, tuned | 0 / 0 / 0 | ${counts.join(' / ')} | ${missed.join('; ')} |`,
+      );
+      expect(counts[0]).toBeGreaterThanOrEqual(28);
+    });
+  },
+);

@@ -74,21 +74,19 @@ it.each([
 });
 
 describe('a looping agent', () => {
-  it.each([
-    'anthropic',
-    'chat',
-    'responses',
-    'gemini',
-  ] as const)('is warned, held and then stopped (%s)', async (api) => {
-    const governed = await startWatched(watching('Quarantine'));
-    const answers = await loop(governed, 18, { api });
-    expect(answers.map(({ status }) => status)).toEqual([...Array(16).fill(200), 403, 403]);
-    expect(governed.sent.findIndex(({ body }) => body.includes('[Flyball]'))).toBe(4);
-    expect(governed.sent[4]?.body).toContain(NOTE);
-    expect(answers[4]?.headers.get('flyball-runaway')).toBe(NOTE);
-    expect(await counted(governed)).toEqual({ note: 4, hold: 8, stop: 1 });
-    expect((await poll(governed, 1, { api, task: 'Another task.' })).status).toBe(200);
-  });
+  it.each(['anthropic', 'chat', 'responses', 'gemini'] as const)(
+    'is warned, held and then stopped (%s)',
+    async (api) => {
+      const governed = await startWatched(watching('Quarantine'));
+      const answers = await loop(governed, 18, { api });
+      expect(answers.map(({ status }) => status)).toEqual([...Array(16).fill(200), 403, 403]);
+      expect(governed.sent.findIndex(({ body }) => body.includes('[Flyball]'))).toBe(4);
+      expect(governed.sent[4]?.body).toContain(NOTE);
+      expect(answers[4]?.headers.get('flyball-runaway')).toBe(NOTE);
+      expect(await counted(governed)).toEqual({ note: 4, hold: 8, stop: 1 });
+      expect((await poll(governed, 1, { api, task: 'Another task.' })).status).toBe(200);
+    },
+  );
 
   it('gets no note that its signed thinking would depend on', async () => {
     const governed = await startWatched(watching('Throttle'));
@@ -215,17 +213,17 @@ describe('a call that is held as a runaway', () => {
     expect(await explain(governed, (await response).headers)).not.toMatch(/held for (59\d{3}|6\d{4}) ms/);
   });
 
-  it.each([
-    watching('None', '  stops: []\n'),
-    watching('Alert'),
-  ])('is forwarded without a new note once no policy holds it (%#)', async (policies) => {
-    const { governed, response } = await startHeld();
-    governed.change(policies);
-    await idle();
-    expect(governed.sent).toHaveLength(9);
-    expect((await response).headers.get('flyball-runaway')).toBe(null);
-    expect(governed.sent[8]?.body).not.toContain('The last 8 calls');
-  });
+  it.each([watching('None', '  stops: []\n'), watching('Alert')])(
+    'is forwarded without a new note once no policy holds it (%#)',
+    async (policies) => {
+      const { governed, response } = await startHeld();
+      governed.change(policies);
+      await idle();
+      expect(governed.sent).toHaveLength(9);
+      expect((await response).headers.get('flyball-runaway')).toBe(null);
+      expect(governed.sent[8]?.body).not.toContain('The last 8 calls');
+    },
+  );
 
   it('is not held again when its client times out and retries', async () => {
     const governed = await startWatched(watching('Throttle'));
@@ -295,23 +293,24 @@ describe('subagents', () => {
     }),
   };
 
-  it.each(
-    Object.entries(CLIENTS),
-  )('are stopped after spawning 8 agents, while unrelated agents continue: %s', async (_name, toHeaders) => {
-    const governed = await startWatched(watching('Quarantine'));
-    const statuses = async (agents: readonly (readonly string[])[]): Promise<number[]> => {
-      const all = [];
-      for (const names of agents)
-        all.push((await poll(governed, 0, { headers: toHeaders(...names) })).status);
-      return all;
-    };
-    const nested = [...'12345678'].map((name) => [name, 'worker']);
-    expect(await statuses([[], ['worker'], ...nested])).toEqual([...Array(9).fill(200), 403]);
-    expect(await statuses([[], ['worker'], ['1', 'worker'], ['new']])).toEqual([200, 200, 403, 403]);
-    expect(governed.runaways).toEqual([
-      expect.stringMatching(/^Subagents of coder started 8 agents in 10 minutes. They were stopped/),
-    ]);
-  });
+  it.each(Object.entries(CLIENTS))(
+    'are stopped after spawning 8 agents, while unrelated agents continue: %s',
+    async (_name, toHeaders) => {
+      const governed = await startWatched(watching('Quarantine'));
+      const statuses = async (agents: readonly (readonly string[])[]): Promise<number[]> => {
+        const all = [];
+        for (const names of agents)
+          all.push((await poll(governed, 0, { headers: toHeaders(...names) })).status);
+        return all;
+      };
+      const nested = [...'12345678'].map((name) => [name, 'worker']);
+      expect(await statuses([[], ['worker'], ...nested])).toEqual([...Array(9).fill(200), 403]);
+      expect(await statuses([[], ['worker'], ['1', 'worker'], ['new']])).toEqual([200, 200, 403, 403]);
+      expect(governed.runaways).toEqual([
+        expect.stringMatching(/^Subagents of coder started 8 agents in 10 minutes. They were stopped/),
+      ]);
+    },
+  );
 
   it('are counted together in opencode, even though each has its own session', async () => {
     const governed = await startWatched(watching('Throttle'));

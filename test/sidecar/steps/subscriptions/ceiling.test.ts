@@ -230,14 +230,17 @@ const TELLING = [
 it.each([
   ['signed', undefined],
   ['told', TELLING],
-])('signed reasoning gets the note only under a budget with tellModelAtPercent: %s', async (outcome, limits) => {
-  const { provider, call, notes } = await start(readingOf('5h', 0.56), { ...CEILING, limits });
-  await call();
-  await call({ messages: historyOf(1), thinking: { type: 'adaptive' } });
-  await idle();
-  expect(notes).toEqual([outcome]);
-  expect(provider.bodies[1]?.includes('56 % used')).toBe(outcome === 'told');
-});
+])(
+  'signed reasoning gets the note only under a budget with tellModelAtPercent: %s',
+  async (outcome, limits) => {
+    const { provider, call, notes } = await start(readingOf('5h', 0.56), { ...CEILING, limits });
+    await call();
+    await call({ messages: historyOf(1), thinking: { type: 'adaptive' } });
+    await idle();
+    expect(notes).toEqual([outcome]);
+    expect(provider.bodies[1]?.includes('56 % used')).toBe(outcome === 'told');
+  },
+);
 
 const HOUR = 3_600_000;
 const weekly = (used: number, name = '7d') => readingOf(name, used, clock.wallMs() + 99 * HOUR);

@@ -56,21 +56,21 @@ describe.each([
     expect(headerOf(call, 'content-length')).toBe('600001');
   });
 
-  it.each([
-    2,
-    'chunked',
-  ] as const)('streams a body and starts the upstream timeout when it ends: %s', async (framing) => {
-    const source = { sendContinue: () => undefined, adjustFlow: () => undefined };
-    const body = new IncomingBody({ framing, expectation: undefined }, source);
-    body.push(Buffer.from('a'), false);
-    const { ended } = send(dispatcher, { body, headMs: 1 });
-    const call = await upstream.next();
-    await passDeadlines();
-    body.push(Buffer.from('b'), true);
-    expect(String(await call.body)).toBe('ab');
-    expect(headerOf(call, 'content-length') ?? 'chunked').toBe(String(framing));
-    expect(await ended).toMatch(/_TIMEOUT$/);
-  });
+  it.each([2, 'chunked'] as const)(
+    'streams a body and starts the upstream timeout when it ends: %s',
+    async (framing) => {
+      const source = { sendContinue: () => undefined, adjustFlow: () => undefined };
+      const body = new IncomingBody({ framing, expectation: undefined }, source);
+      body.push(Buffer.from('a'), false);
+      const { ended } = send(dispatcher, { body, headMs: 1 });
+      const call = await upstream.next();
+      await passDeadlines();
+      body.push(Buffer.from('b'), true);
+      expect(String(await call.body)).toBe('ab');
+      expect(headerOf(call, 'content-length') ?? 'chunked').toBe(String(framing));
+      expect(await ended).toMatch(/_TIMEOUT$/);
+    },
+  );
 
   it('delivers no data while paused, and the rest after resuming', async () => {
     const { transfer, events, ended } = send(dispatcher);
@@ -123,12 +123,12 @@ describe.each([
 });
 
 describe('an invalid proxy URL', () => {
-  it.each([
-    'user:secret@two words',
-    'ftp://user:secret@localhost',
-  ])('is reported at startup without being quoted: %s', (proxy) => {
-    expect(() => throughProxy(new URL('http://localhost'), proxy)).toThrow(
-      /^invalid proxy URL in HTTPS_PROXY[^@\d]*$/,
-    );
-  });
+  it.each(['user:secret@two words', 'ftp://user:secret@localhost'])(
+    'is reported at startup without being quoted: %s',
+    (proxy) => {
+      expect(() => throughProxy(new URL('http://localhost'), proxy)).toThrow(
+        /^invalid proxy URL in HTTPS_PROXY[^@\d]*$/,
+      );
+    },
+  );
 });

@@ -65,14 +65,12 @@ describe('a header block', () => {
     expect([8, 7].map((bound) => new HeadReader(bound).read(bytes).kind)).toEqual(['complete', 'too-large']);
   });
 
-  it.each([
-    'SSH-',
-    'HTTP/\0',
-    'HTTP/1.1\n',
-    'HTTP/1.1\rx',
-  ])('is detected as malformed before it is complete: %j', (text) => {
-    expect(new HeadReader(100, 'HTTP/').read(Buffer.from(text)).kind).toBe('malformed');
-  });
+  it.each(['SSH-', 'HTTP/\0', 'HTTP/1.1\n', 'HTTP/1.1\rx'])(
+    'is detected as malformed before it is complete: %j',
+    (text) => {
+      expect(new HeadReader(100, 'HTTP/').read(Buffer.from(text)).kind).toBe('malformed');
+    },
+  );
 
   it('is written without allowing line injection through a value', () => {
     expect(toFieldLines(['a', '1\r\nb: 2\u010ac: 3'])).toBe('a: 1  b: 2 c: 3\r\n');

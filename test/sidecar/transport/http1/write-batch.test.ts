@@ -82,24 +82,25 @@ describe('writes in one event loop turn', () => {
     expect(reported).toBe(pieces.length);
   });
 
-  it.each([
-    10_000, 16_000_000,
-  ])('keep their order and are reported once sent (parts of %i bytes)', async (bytes) => {
-    const [{ socket, peer }] = (await open(1)) as [{ socket: Socket; peer: Socket }];
-    const parts = ['c', ''.padEnd(bytes, '0123456'), '', 'd'];
-    for (const piece of 'ab') writeInBatch(socket, piece);
-    const unsentBytes = new Promise((resolve) =>
-      writeParts(
-        socket,
-        parts.map((part) => Buffer.from(part)),
-        () => resolve(socket.writableLength),
-      ),
-    );
-    const received = text(peer);
-    expect(await unsentBytes).toBe(0);
-    socket.end();
-    expect((await received) === `ab${parts.join('')}`).toBe(true);
-  });
+  it.each([10_000, 16_000_000])(
+    'keep their order and are reported once sent (parts of %i bytes)',
+    async (bytes) => {
+      const [{ socket, peer }] = (await open(1)) as [{ socket: Socket; peer: Socket }];
+      const parts = ['c', ''.padEnd(bytes, '0123456'), '', 'd'];
+      for (const piece of 'ab') writeInBatch(socket, piece);
+      const unsentBytes = new Promise((resolve) =>
+        writeParts(
+          socket,
+          parts.map((part) => Buffer.from(part)),
+          () => resolve(socket.writableLength),
+        ),
+      );
+      const received = text(peer);
+      expect(await unsentBytes).toBe(0);
+      socket.end();
+      expect((await received) === `ab${parts.join('')}`).toBe(true);
+    },
+  );
 
   it('complete only after earlier writes, even if they are empty', async () => {
     const [{ socket, peer }] = (await open(1)) as [{ socket: Socket; peer: Socket }];

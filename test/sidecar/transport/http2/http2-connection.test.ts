@@ -73,15 +73,16 @@ it('a request that does not arrive in time gets an error, and its stream is clos
   await untilOpen(governed, 0);
 });
 
-it.each([
-  3e6, 30e6,
-])('a client denied while uploading %i bytes receives the denial and can close cleanly', async (bytes) => {
-  const { governed, session, open } = await start({ maxBody: 2 ** 20 });
-  const stream = open({ 'content-length': bytes }).end(Buffer.alloc(bytes, ' '));
-  expect(await answerOf(stream)).toEqual([413, expect.stringContaining('--max-body')]);
-  await new Promise<void>((resolve) => session.close(resolve));
-  await untilOpen(governed, 0);
-});
+it.each([3e6, 30e6])(
+  'a client denied while uploading %i bytes receives the denial and can close cleanly',
+  async (bytes) => {
+    const { governed, session, open } = await start({ maxBody: 2 ** 20 });
+    const stream = open({ 'content-length': bytes }).end(Buffer.alloc(bytes, ' '));
+    expect(await answerOf(stream)).toEqual([413, expect.stringContaining('--max-body')]);
+    await new Promise<void>((resolve) => session.close(resolve));
+    await untilOpen(governed, 0);
+  },
+);
 
 it('a request without a length leaks nothing if it is denied early', async () => {
   const { governed, open } = await start({ maxBody: 2 ** 20 });

@@ -17,10 +17,10 @@ beforeAll(async () => {
   crds = (await run('scripts/gateway-api-crds')).stdout.trim();
 }, 1_800_000);
 
-it.each([
-  'gateway-httproute.yaml',
-  'gateway-traefik.yaml',
-])('Traefik passes a stream with %s', async (name) => {
-  const { stdout } = await run(process.execPath, [NAMESPACE, process.execPath, TRIAL, name, crds]);
-  expect(stdout).toContain('data: [DONE]');
-});
+it.each(['gateway-httproute.yaml', 'gateway-traefik.yaml'])(
+  'Traefik passes a stream with %s',
+  async (name) => {
+    const { stdout } = await run(process.execPath, [NAMESPACE, process.execPath, TRIAL, name, crds]);
+    expect(stdout).toContain('data: [DONE]');
+  },
+);

@@ -115,14 +115,12 @@ describe.each([
     expect(await prepare()().secret()).not.toEqual(secrets[0]);
   });
 
-  it.each([
-    [['']],
-    [['a\n']],
-    [['x'.repeat(257)]],
-    [Array(1_001).fill('a')],
-  ])('invalid keys are rejected (%#)', async (keys) => {
-    await expect(prepare()().ownersOf(keys)).rejects.toMatchObject({ code: 'INVALID' });
-  });
+  it.each([[['']], [['a\n']], [['x'.repeat(257)]], [Array(1_001).fill('a')]])(
+    'invalid keys are rejected (%#)',
+    async (keys) => {
+      await expect(prepare()().ownersOf(keys)).rejects.toMatchObject({ code: 'INVALID' });
+    },
+  );
 });
 
 it('without a state folder, owners are kept in memory', async () => {

@@ -73,14 +73,13 @@ it("Anthropic's tool for code execution is found wherever a window of the search
     expect(find(`{"a":"${'x'.repeat(before)}","type": "code_execution_20250825"}`).runsCode).toBe(true);
 });
 
-it.each([
-  '\f',
-  '\v',
-  '\xa0',
-])('a body for Google is unreadable if it has a space that JSON lacks (%#)', (space) => {
-  const isStrict = (gap: string) => runToCompletion(isStrictlyQuoted(`{"fileUri":${gap}"files/a"}`));
-  expect([isStrict(' '), isStrict(space)]).toEqual([true, false]);
-});
+it.each(['\f', '\v', '\xa0'])(
+  'a body for Google is unreadable if it has a space that JSON lacks (%#)',
+  (space) => {
+    const isStrict = (gap: string) => runToCompletion(isStrictlyQuoted(`{"fileUri":${gap}"files/a"}`));
+    expect([isStrict(' '), isStrict(space)]).toEqual([true, false]);
+  },
+);
 
 describe('a hostile body', () => {
   const stepsOf = (text: string) => Array.from(findInJson(Buffer.from(text), 'ann')).length;

@@ -104,12 +104,15 @@ describe('ShouldRateLimit', () => {
     ['a request', [[MODEL], [{ unit: 'total_tokens' }, 0]], 'total_tokens'],
     ['an initial token report', [[{ ...MODEL, unit: 'total_tokens' }, 1]], 'total_tokens'],
     ['a request without tokens', [[{ upstream: 'openai' }]], 'output_tokens'],
-  ])('charges usage that is reported after %s, even if the usage exceeds the limit', async (_, before, unit) => {
-    const world = await startWorld(policyOf([budget('tokens', 'TotalTokens', 100)]));
-    expect(await ask(world, before)).toBe('OK');
-    await ask(world, [[{ ...MODEL, unit }, 150]]);
-    expect(await ask(world, [[{ ...MODEL, unit }, 0]])).toBe('BUDGET_EXHAUSTED');
-  });
+  ])(
+    'charges usage that is reported after %s, even if the usage exceeds the limit',
+    async (_, before, unit) => {
+      const world = await startWorld(policyOf([budget('tokens', 'TotalTokens', 100)]));
+      expect(await ask(world, before)).toBe('OK');
+      await ask(world, [[{ ...MODEL, unit }, 150]]);
+      expect(await ask(world, [[{ ...MODEL, unit }, 0]])).toBe('BUDGET_EXHAUSTED');
+    },
+  );
 
   it('charges the reported usage of all concurrent calls, even beyond the limit', async () => {
     const world = await startWorld(policyOf([budget('tokens', 'TotalTokens', 100)]));

@@ -106,8 +106,11 @@ describe.each(['plain', 'stream'] as const)('in a %s response', (form) => {
     [refusal('new'), 0, false],
     [{ type: 'other' }, 0, false],
     [null, 0, false],
-  ])('the stop details and output determine whether a refusal is free (stop details: %j, output tokens: %d, free: %s)', (stop, output_tokens, isFree) => {
-    const usage = read({ stop, usage: { input_tokens: 100, output_tokens } });
-    expect([usage?.inputTokens, usage?.parts]).toEqual([100, isFree ? [] : undefined]);
-  });
+  ])(
+    'the stop details and output determine whether a refusal is free (stop details: %j, output tokens: %d, free: %s)',
+    (stop, output_tokens, isFree) => {
+      const usage = read({ stop, usage: { input_tokens: 100, output_tokens } });
+      expect([usage?.inputTokens, usage?.parts]).toEqual([100, isFree ? [] : undefined]);
+    },
+  );
 });

@@ -61,11 +61,17 @@ describe('a messages request', () => {
     ['{"thread":null}', undefined, undefined],
     ['{"mcp_servers":[{"url":"https://example.com"}]}', undefined, 1],
     ['{"tools":[{"type":"web_search_20260209","name":"web_search"},{"name":"mine"}]}', undefined, 1],
-  ])('is parsed for its thread and external input (body: %s, previous response: %s, references: %s)', (body, previousResponseId, references) => {
-    const parsed = messagesEndpoint.parseRequest(Buffer.from(body));
-    const call = parsed.kind === 'parsed' ? parsed.facts.calls[0] : undefined;
-    expect([call?.previousResponseId, call?.features?.references]).toEqual([previousResponseId, references]);
-  });
+  ])(
+    'is parsed for its thread and external input (body: %s, previous response: %s, references: %s)',
+    (body, previousResponseId, references) => {
+      const parsed = messagesEndpoint.parseRequest(Buffer.from(body));
+      const call = parsed.kind === 'parsed' ? parsed.facts.calls[0] : undefined;
+      expect([call?.previousResponseId, call?.features?.references]).toEqual([
+        previousResponseId,
+        references,
+      ]);
+    },
+  );
 
   it('is scanned with the same result as a full parse, and forwarded unchanged', async () => {
     await fc.assert(

@@ -203,14 +203,12 @@ describe('a chat completions request', () => {
     );
   });
 
-  it.each([
-    'Model',
-    'MAX_TOKENS',
-    'ſtream',
-    '\\u004dodel',
-  ])('is invalid if a key is a look-alike of a known field: %s', (key) => {
-    expect(problemOf(`{"model":"cheap","${key}":"dear"}`)).toContain('lower case');
-  });
+  it.each(['Model', 'MAX_TOKENS', 'ſtream', '\\u004dodel'])(
+    'is invalid if a key is a look-alike of a known field: %s',
+    (key) => {
+      expect(problemOf(`{"model":"cheap","${key}":"dear"}`)).toContain('lower case');
+    },
+  );
 
   it('never quotes caller text in an error', () => {
     const secrets = ['{"model":"SECRET\\n"}', '{"SECRET":1,"Model":"SECRET"}'];
@@ -241,12 +239,15 @@ describe('a chat completions request', () => {
     ['several strings', '["one","two"]', { proseBytes: 6, messages: 2 }, 16],
     ['tokens', '[1,2,3]', { tokens: 3, messages: 1 }, 8],
     ['several token lists', '[[1,2],[3]]', { tokens: 3, messages: 2 }, 16],
-  ])('may have prompts instead of messages, with the output cap counted for each prompt: %s', (_name, prompt, features, cap) => {
-    expect(parse(`{"max_tokens":4,"n":2,"prompt":${prompt}}`)).toMatchObject({
-      features,
-      maxOutputTokens: cap,
-    });
-  });
+  ])(
+    'may have prompts instead of messages, with the output cap counted for each prompt: %s',
+    (_name, prompt, features, cap) => {
+      expect(parse(`{"max_tokens":4,"n":2,"prompt":${prompt}}`)).toMatchObject({
+        features,
+        maxOutputTokens: cap,
+      });
+    },
+  );
 
   it('counts media data only as media, and finds text however it is nested', () => {
     const base64 = 'QUJD'.repeat(10_000);

@@ -170,15 +170,14 @@ describe('the usage event that the sidecar requested', () => {
     }
   });
 
-  it.each([
-    '"timings":{"prompt_n":1}',
-    '"x":[1],"y":"z"',
-    '"citations":[],"error":null',
-  ])('is removed every time it arrives with %s', (more) => {
-    const extra = `${EXTRA.slice(0, -1)},${more}}\n\n`;
-    for (const chunks of coarseAndFine(Buffer.from(CONTENT + extra + CONTENT + extra)))
-      expect(readThrough(reader(true), chunks).out).toBe(CONTENT + CONTENT);
-  });
+  it.each(['"timings":{"prompt_n":1}', '"x":[1],"y":"z"', '"citations":[],"error":null'])(
+    'is removed every time it arrives with %s',
+    (more) => {
+      const extra = `${EXTRA.slice(0, -1)},${more}}\n\n`;
+      for (const chunks of coarseAndFine(Buffer.from(CONTENT + extra + CONTENT + extra)))
+        expect(readThrough(reader(true), chunks).out).toBe(CONTENT + CONTENT);
+    },
+  );
 
   it.each([
     ['nothing after it', EXTRA],

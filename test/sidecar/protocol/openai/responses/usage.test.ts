@@ -52,36 +52,34 @@ describe('the stream openai-response.sse', () => {
 });
 
 describe('a Responses API stream', () => {
-  it.each([
-    [[]],
-    [['completed']],
-  ])('completes at response.done and counts its usage once (earlier events: %j)', (before) => {
-    const text = [
-      eventOf('response.created', { id: 'resp_1', status: 'in_progress', usage: null }),
-      ...before.map((status) => eventOf(`response.${status}`, { id: 'resp_1', status, usage: USAGE })),
-      eventOf('response.done', { id: 'resp_1', usage: USAGE }),
-    ].join('');
-    expect(readAll(streamReader(), Buffer.from(text))).toMatchObject({
-      usage: COUNTS,
-      job: { isOver: true },
-    });
-  });
+  it.each([[[]], [['completed']]])(
+    'completes at response.done and counts its usage once (earlier events: %j)',
+    (before) => {
+      const text = [
+        eventOf('response.created', { id: 'resp_1', status: 'in_progress', usage: null }),
+        ...before.map((status) => eventOf(`response.${status}`, { id: 'resp_1', status, usage: USAGE })),
+        eventOf('response.done', { id: 'resp_1', usage: USAGE }),
+      ].join('');
+      expect(readAll(streamReader(), Buffer.from(text))).toMatchObject({
+        usage: COUNTS,
+        job: { isOver: true },
+      });
+    },
+  );
 
-  it.each([
-    'completed',
-    'incomplete',
-    'failed',
-    'cancelled',
-  ])('completes with the usage of response.%s', (status) => {
-    const text = [
-      eventOf('response.created', { id: 'resp_1', status: 'in_progress', usage: null }),
-      eventOf(`response.${status}`, { id: 'resp_1', status, usage: USAGE }),
-    ].join('');
-    expect(readAll(streamReader(), Buffer.from(text))).toMatchObject({
-      usage: COUNTS,
-      job: { id: 'resp_1', isOver: true },
-    });
-  });
+  it.each(['completed', 'incomplete', 'failed', 'cancelled'])(
+    'completes with the usage of response.%s',
+    (status) => {
+      const text = [
+        eventOf('response.created', { id: 'resp_1', status: 'in_progress', usage: null }),
+        eventOf(`response.${status}`, { id: 'resp_1', status, usage: USAGE }),
+      ].join('');
+      expect(readAll(streamReader(), Buffer.from(text))).toMatchObject({
+        usage: COUNTS,
+        job: { id: 'resp_1', isOver: true },
+      });
+    },
+  );
 
   it.each(['queued', 'in_progress'])('is incomplete if it ends with the status %s', (status) => {
     const text = eventOf(`response.${status}`, { id: 'resp_1', status, usage: null });
