@@ -33,7 +33,7 @@ jobs:
     timeout-minutes: 45
     # The job installs Debian's packages, builds etcd with Go, and makes network namespaces as root.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --sysctl net.ipv6.conf.all.disable_ipv6=0
     steps:
       # A cache is found only with the compressor that saved it, and docker-clean would delete apt's downloads.
@@ -42,7 +42,7 @@ jobs:
       - uses: ./.github/actions/cache
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-node@v5
-        with: { node-version: 24, package-manager-cache: false }
+        with: { node-version: 26, package-manager-cache: false }
       - uses: mamba-org/setup-micromamba@v2
       - run: make test-selected
   cluster:
@@ -50,14 +50,14 @@ jobs:
     timeout-minutes: 75
     # The testbed needs root on Debian, and the root cgroup, below which it creates those of its nodes.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --cgroupns host
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/cache
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-node@v5
-        with: { node-version: 24, package-manager-cache: false }
+        with: { node-version: 26, package-manager-cache: false }
       - uses: mamba-org/setup-micromamba@v2
       - run: make test-cluster
   # The runner has Docker, kind, kubectl and Helm, so the demo takes the path of most users.

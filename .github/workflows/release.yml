@@ -14,14 +14,14 @@ jobs:
     timeout-minutes: 45
     # The images get their libraries from this Debian, and etcd is built with this Go.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --init
     steps:
       - uses: actions/checkout@v5
         with: { fetch-depth: 0, persist-credentials: false }
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-node@v5
-        with: { node-version: 24, package-manager-cache: false }
+        with: { node-version: 26, package-manager-cache: false }
       - name: Check that the tag is the version
         run: |
           version=v$(node --print 'require("./package.json").version')

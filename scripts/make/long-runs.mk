@@ -54,7 +54,7 @@ latest-clients: node_modules/.installed
 	$(NODE) test/real-agents/terminal/latest/main.ts
 
 .PHONY: clients
-clients: build $(CLIENTS_NEED) ## run real agents (Claude Code, Codex, OpenClaw, ...) alone and under limits and tool rules, on loopback only; 6 GB, needs Linux, tmux, Go and Maven; TABLE=terminal LATEST=1 tries the newest agents
+clients: build $(CLIENTS_NEED) ## run real agents (Claude Code, Codex, OpenClaw, ...) alone and under limits and tool rules, on loopback only; 6 GB, needs Linux, tmux, Go 1.27, Java 25 and Maven 3.10; TABLE=terminal LATEST=1 tries the newest agents
 	$(if $(LATEST),$(if $(filter terminal,$(TABLE)),,$(error LATEST requires TABLE=terminal)))
 	$(NODE) test/cli/capture/namespace.ts $(NODE) test/real-agents/main.ts
 	$(NODE) scripts/generate-reference.ts
@@ -77,7 +77,7 @@ otel-test: build ## test traces and metrics against the OpenTelemetry Collector;
 	program=$$(scripts/otelcol) && OTELCOL_BIN=$$program vitest run test/sidecar/observe/otlp
 
 .PHONY: identity-test
-identity-test: build $(KEYCLOAK)/.installed ## test sign-in, groups and a key rotation under load against Keycloak; needs Java 17 and Maven
+identity-test: build $(KEYCLOAK)/.installed ## test sign-in, groups and a key rotation under load against Keycloak; needs Java 25 and Maven 3.10
 	KEYCLOAK_HOME=$(CURDIR)/$(KEYCLOAK) vitest run --project identity
 
 ##@ Long runs: clusters

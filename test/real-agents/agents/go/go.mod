@@ -1,6 +1,6 @@
 module agent
 
-go 1.26.8
+go 1.27
 
 require github.com/openai/openai-go/v3 v3.111.0
 
