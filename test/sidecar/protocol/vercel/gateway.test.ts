@@ -110,6 +110,12 @@ it.each([
   ['openai.video_read', { execution: 'client' }, 'kept'],
   ['openai.video_read', { execution: 'server' }, 'removed'],
   ['openai.video_read', {}, 'removed'],
+  ['openai.shell', {}, 'kept'],
+  ['openai.shell', { environment: { skills: [] } }, 'kept'],
+  ['openai.shell', { environment: { type: 'local' } }, 'kept'],
+  ['openai.shell', { environment: { type: 'containerAuto' } }, 'removed'],
+  ['openai.tool_search', { execution: 'client' }, 'kept'],
+  ['openai.tool_search', {}, 'removed'],
 ])('removes a restricted tool only if the provider runs it: %s with %j is %s', async (id, args, expected) => {
   const { baseURL, requests } = await start(policyOf([DOLLARS], '  restrictedTools: [restricted]\n'));
   const allowed = { type: 'function', name: 'allowed', inputSchema: { type: 'object' } };

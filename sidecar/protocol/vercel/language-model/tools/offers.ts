@@ -24,9 +24,7 @@ function toOffer({ type, id, name, args, inputSchema, description }: JsonObject)
   if (type === 'function')
     return { names: ownNames, isRunByProvider: false, schema: inputSchema, description };
   const [kind, runner] = [kindOf(id), runnerOfTool(id)];
-  // OpenAI reads a video itself, unless the agent asks to do so.
-  const isHosted = kind === 'video_read' && mapOf(args).execution !== 'client';
-  if (runner === 'agent' || (runner === 'either' && !isHosted))
+  if (runner === 'agent' || (runner === 'either' && isLocal(kind, mapOf(args))))
     return { names: ownNames, isRunByProvider: false, schema: kind === 'bash' ? BASH_SCHEMA : undefined };
   const offer =
     kind === 'mcp'
@@ -37,4 +35,9 @@ function toOffer({ type, id, name, args, inputSchema, description }: JsonObject)
     names: [...new Set([...offer.names, ...ownNames])],
     unknownType: runner === undefined ? textOf(id ?? type) : undefined,
   };
+}
+
+/** A shell runs at the agent unless it names a container. OpenAI runs the other such tools, unless the agent asks to. */
+function isLocal(kind: string, { environment, execution }: JsonObject): boolean {
+  return kind === 'shell' ? (mapOf(environment).type ?? 'local') === 'local' : execution === 'client';
 }
