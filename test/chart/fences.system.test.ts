@@ -43,16 +43,21 @@ describe('the chart', () => {
       ]);
   });
 
-  it("names OpenShift's name servers there", () => {
+  it("names OpenShift's name servers there, and the listed ones", () => {
+    const listed = ['--set', 'networkPolicy.dnsNetworks={169.254.0.0/16,10.0.0.2/32}'];
     expect(
-      new Set(dnsRulesOf('--api-versions', 'security.openshift.io/v1').map((rule) => JSON.stringify(rule))),
+      new Set(
+        dnsRulesOf('--api-versions', 'security.openshift.io/v1', ...listed).map((rule) =>
+          JSON.stringify(rule),
+        ),
+      ),
     ).toEqual(
       new Set([
         JSON.stringify({
           ports: [53, 5353].flatMap((port) => ['UDP', 'TCP'].map((protocol) => ({ port, protocol }))),
           to: [
             { namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': 'openshift-dns' } } },
-            { ipBlock: { cidr: '169.254.0.0/16' } },
+            { ipBlock: { cidr: '10.0.0.2/32' } },
           ],
         }),
       ]),

@@ -101,16 +101,22 @@ from the namespace's range, and rejects any others. */}}
 {{ if include "flyball.isOpenShift" . }}{runAsNonRoot: true}{{ else }}{runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532}{{ end }}
 {{- end }}
 
-{{- /* The egress rule of a NetworkPolicy for DNS, in JSON. OpenShift's name servers listen on port 5353. */}}
+{{- /* The egress rule of a NetworkPolicy for DNS, in JSON. OpenShift's name servers listen on port 5353, and it has no cache on the node. */}}
 {{- define "flyball.dnsEgress" -}}
 {{- $isOpenShift := include "flyball.isOpenShift" . | empty | not }}
+{{- $networks := dig "dnsNetworks" (list "169.254.0.0/16") .Values.networkPolicy }}
+{{- $numbers := list 53 }}
+{{- if $isOpenShift }}
+{{- $networks = without $networks "169.254.0.0/16" }}
+{{- $numbers = empty $networks | ternary (list 5353) (list 53 5353) }}
+{{- end }}
 {{- $ports := list }}
-{{- range $isOpenShift | ternary (list 53 5353) (list 53) }}
+{{- range $numbers }}
 {{- $ports = concat $ports (list (dict "port" . "protocol" "UDP") (dict "port" . "protocol" "TCP")) }}
 {{- end }}
 {{- $peer := dict "namespaceSelector" (dict "matchLabels" (dict "kubernetes.io/metadata.name" ($isOpenShift | ternary "openshift-dns" "kube-system"))) }}
 {{- $to := list $peer }}
-{{- range dig "dnsNetworks" (list "169.254.0.0/16") .Values.networkPolicy }}{{ $to = append $to (dict "ipBlock" (dict "cidr" .)) }}{{ end }}
+{{- range $networks }}{{ $to = append $to (dict "ipBlock" (dict "cidr" .)) }}{{ end }}
 {{- if not $isOpenShift }}
 {{- $_ := set $peer "podSelector" (dict "matchExpressions" (list (dict "key" "k8s-app" "operator" "In" "values" (list "kube-dns" "coredns" "node-local-dns")))) }}
 {{- /* NodeLocal DNSCache also answers on the node at the address of this Service, where no pod selector matches it. */}}
