@@ -90,13 +90,17 @@ AGENTS := test/real-agents
 
 # The clients' packages, which Flyball itself does not need. Biome and knip skip folders that begin with a dot.
 # `npm ci` rejects a lock file that lacks a package for another platform. `install` still uses the locked versions.
+# aider needs Python 3.12 or older, and Hermes Agent 3.13 or older.
 .PHONY: .cache/clients/.installed
 .cache/clients/.installed:
 	@scripts/cached $(@D) 'cp $(AGENTS)/package.json $(AGENTS)/package-lock.json .npmrc "$$folder"; \
 	  (cd "$$folder" && npm install --ignore-scripts --loglevel=error); \
 	  $(VENV_PYTHON) -m venv "$$folder/.venv"; \
 	  "$$folder/.venv/bin/pip" $(PIP_INSTALL) --requirement $(AGENTS)/requirements.txt --constraint $(AGENTS)/constraints.txt; \
-	  for name in aider hermes litellm; do $(VENV_PYTHON) -m venv "$$folder/.$$name"; \
+	  scripts/conda-forge "$$folder/.python" python=3.12; \
+	  for name in aider hermes; do "$$folder/.python/bin/python" -m venv "$$folder/.$$name"; done; \
+	  $(VENV_PYTHON) -m venv "$$folder/.litellm"; \
+	  for name in aider hermes litellm; do \
 	    "$$folder/.$$name/bin/pip" $(PIP_INSTALL) --requirement $(AGENTS)/capture/$$name.txt; done' \
 	  $(addprefix $(AGENTS)/,package-lock.json requirements.txt constraints.txt) $(sort $(wildcard $(AGENTS)/capture/*.txt))
 
