@@ -16,6 +16,7 @@ export type Authority = Certificate & {
 };
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
+const { digitalSignature, keyCertSign } = x509.KeyUsageFlags;
 const LOOPBACK = 'IP:127.0.0.1,DNS:localhost';
 
 type Signer = { readonly name: string; readonly keys: webcrypto.CryptoKeyPair };
@@ -56,6 +57,8 @@ async function writeCertificate(
     signingAlgorithm: ALGORITHM,
     extensions: [
       new x509.BasicConstraintsExtension(keys === issuer.keys, undefined, true),
+      // Python rejects a CA without this extension.
+      new x509.KeyUsagesExtension(digitalSignature | (keys === issuer.keys ? keyCertSign : 0), true),
       new x509.SubjectAlternativeNameExtension(subject.split(',').map(toGeneralName)),
       await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
       await x509.AuthorityKeyIdentifierExtension.create(issuer.keys.publicKey),
