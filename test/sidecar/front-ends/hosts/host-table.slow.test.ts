@@ -21,7 +21,7 @@ import { defaultSettings } from '../../defaults.ts';
 import { policyOf, startGoverned } from '../../governed.ts';
 import { chatBody } from '../http/chat.ts';
 
-const KEY = 'sk-the-real-key-of-the-user';
+const KEY = 'sk-proj-the-real-key-of-the-user';
 const PLACEHOLDER = 'flyball-placeholder';
 const OPEN = '{name: all, unit: Requests, rates: [{limit: 1G, window: 1m}]}';
 const CHAT = '/v1/chat/completions';
