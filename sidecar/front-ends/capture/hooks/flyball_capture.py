@@ -573,7 +573,14 @@ def run_next_sitecustomize():
 
         started.add(os.path.dirname(spec.origin))
         module = sys.modules["sitecustomize"] = module_from_spec(spec)
-        spec.loader.exec_module(module)
+        # That one may chain to the next in turn, and must not find ours: New Relic's cannot load any on Python 3.15.
+        places = [at for at, path in enumerate(sys.path) if path == FOLDER]
+        sys.path[:] = [path for path in sys.path if path != FOLDER]
+        try:
+            spec.loader.exec_module(module)
+        finally:
+            for at in places:
+                sys.path.insert(at, FOLDER)
 
 
 for loaded in set(HOOKS) & set(sys.modules):
