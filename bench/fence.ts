@@ -38,11 +38,7 @@ const START_BYTES = 285_000;
 
 const folder = temporaryFolder();
 const authority = await createAuthority(DAY_MS, Date.now());
-const certificate = await issue(
-  authority,
-  { names: [OUTSIDE, 'localhost', '127.0.0.1'], lastsMs: DAY_MS },
-  Date.now(),
-);
+const certificate = await issue(authority, { names: [OUTSIDE, '127.0.0.1'], lastsMs: DAY_MS }, Date.now());
 const clusterKeys = generateKeyPairSync('rsa', { modulusLength: 2_048 });
 const token = await new SignJWT({
   sub: 'agent',
@@ -74,7 +70,8 @@ const providerPort = await listen(
   }),
 );
 const relay = await startRelay();
-const FENCE = { FLYBALL_RELAY: `https://localhost:${relay.port}`, FLYBALL_RELAY_FILES: folder };
+// In a cluster, each side resolves one name for a connection. Here neither does.
+const FENCE = { FLYBALL_RELAY: `https://127.0.0.1:${relay.port}`, FLYBALL_RELAY_FILES: folder };
 
 const starts: Awaited<ReturnType<typeof measure>>[] = [];
 while (starts.length < STARTS) starts.push(await measure());
