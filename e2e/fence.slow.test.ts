@@ -14,6 +14,7 @@ import { bundleSingleFile } from '../scripts/bundle/single-file.ts';
 import { createNodeLayer, NODE_PROGRAM } from '../scripts/image/node-layer.ts';
 import { writeImage } from '../scripts/image/oci-image.ts';
 import { runProgram } from './cluster/program.ts';
+import { Doctor } from './doctor.ts';
 import { addFence, type FencedNamespace } from './fence/fenced-namespace.ts';
 import { Installation } from './installation.ts';
 
@@ -212,9 +213,21 @@ it('a new agent waits for the operators, and other pods do not', async () => {
   expect(await create()).toContain('created');
 });
 
-it('an uninstall lifts the fence before it restarts the agents', async () => {
+it("the doctor's fixes restore a deleted fence, and show why a relay is down", async () => {
   await flyball.kubectl('scale', 'deployment/flyball', '-n', 'flyball', '--replicas=2');
   await flyball.kubectl('rollout', 'status', 'deployment/flyball', '-n', 'flyball', '--timeout=2m');
+  const doctor = new Doctor(flyball.cluster);
+  await fenced.kubectl('delete', 'networkpolicy', 'flyball-fence');
+  await doctor.fix('fence-has-gap');
+  const scaleRelay = (replicas: number) =>
+    fenced.kubectl('scale', 'deployment/flyball-relay', `--replicas=${replicas}`);
+  await scaleRelay(0);
+  await doctor.fix('relay-not-ready', {
+    reads: { cause: /Replicas: +0 desired/, mend: () => scaleRelay(2) },
+  });
+}, 600_000);
+
+it('an uninstall lifts the fence before it restarts the agents', async () => {
   await fenced.startAgent((manifest) => {
     const [deployment] = parseAllDocuments(manifest).map((each) => each.toJS());
     const call = `fetch('http://outside.outside.svc/meter').then(({ ok }) => process.exit(ok ? 0 : 1))`;
