@@ -27,6 +27,7 @@ const WORLDS: readonly { readonly model: string; readonly about: string; readonl
   { model: 'inherit', about: 'the share of a missing sidecar', bounds: {} },
   { model: 'missing', about: 'a missing sidecar that reports late', bounds: {} },
   { model: 'books', about: 'three owners of a budget', bounds: {} },
+  { model: 'margin', about: 'calls that reach their maximum cost', bounds: {} },
   { model: 'slots', about: 'three owners, of either version', bounds: {} },
   { model: 'slots', about: 'chunks of a budget, over two periods', bounds: { BUDGET: 1 } },
 ];
