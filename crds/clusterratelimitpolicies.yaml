@@ -497,7 +497,7 @@ spec:
                               exceeded by at most one call. WhenUncertain: assume it only while response lengths are
                               hard to predict, or while unusually many calls are running. Never: rely on estimated
                               costs. Only with unit USD or a token unit, and not with `reserve: Strict`. Default:
-                              `WhenUncertain`."
+                              `Always`."
                             type: string
                             enum:
                               - Always

@@ -30,7 +30,6 @@ export type DraftLimit = {
     readonly limit: number | string;
     readonly period: PeriodName;
     readonly timeZone?: string;
-    readonly assumeMaxCost?: 'Always';
   };
   readonly max?: number;
 };

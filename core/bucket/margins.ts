@@ -23,13 +23,18 @@ const OVERRUN_FACTOR = 4;
 /** The fields of a limit that determine its margins. `assumeMaxCost` is absent if it keeps none. */
 export type MarginRule = { readonly unitIndex: number; readonly assumeMaxCost?: 'Always' | 'WhenUncertain' };
 
+/** Margins that are not expected to end before `untilMs`. */
+export type StalledMargin = { readonly margin: number; readonly untilMs: number };
+
 /** The running calls of one bucket. Invariant: 0 <= uncertain <= all, and window >= 1. */
 type RunningCalls = { count: number; window: number; all: number; uncertain: number };
 
 /** The margins of all budgets in one table. */
 export class Margins {
-  /** The margins of calls in other processes that share a budget. bucket-usage.ts manages this. */
+  /** The margins of other processes: those that share a state folder, or the sidecars of an owner. */
   readonly elsewhere = new Map<BucketIndex, number>();
+  /** The part of `elsewhere` whose sidecars have stopped reporting, and when a call that needs it should retry. */
+  readonly stalledElsewhere = new Map<BucketIndex, StalledMargin>();
   readonly #running = new Map<BucketIndex, RunningCalls>();
 
   /** The units that a new call must leave for the running calls of all processes. */
@@ -50,13 +55,13 @@ export class Margins {
     return calls.reduce((sum, { units, isUncertain }) => sum + (isFull || isUncertain ? units : 0), 0);
   }
 
-  /** Whether a new call may exceed its estimate, and that estimate cannot be relied on. */
-  isNeededFor(row: BucketIndex, rule: MarginRule, cost: CallCost): boolean {
+  /** What a new call may cost beyond its estimate; 0 if the estimate can be relied on. */
+  neededFor(row: BucketIndex, rule: MarginRule, cost: CallCost): number {
     const { assumeMaxCost, unitIndex } = rule;
-    if (assumeMaxCost === undefined || maxCostOf(cost, unitIndex) <= (cost[LEARNED + unitIndex] as number))
-      return false;
+    if (assumeMaxCost === undefined) return 0;
     const calls = this.#running.get(row);
-    return isUncertain(rule, cost) || (calls !== undefined && calls.count >= calls.window);
+    const isNeeded = isUncertain(rule, cost) || (calls !== undefined && calls.count >= calls.window);
+    return isNeeded ? Math.max(0, maxCostOf(cost, unitIndex) - (cost[LEARNED + unitIndex] as number)) : 0;
   }
 
   /** Adds a call that was just charged `charged` units. */
@@ -69,6 +74,7 @@ export class Margins {
   forget(row: BucketIndex): void {
     this.#running.delete(row);
     this.elsewhere.delete(row);
+    this.stalledElsewhere.delete(row);
   }
 }
 

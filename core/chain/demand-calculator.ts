@@ -105,7 +105,7 @@ export class DemandCalculator {
 
   /**
    * The part of a budget's level that running calls may still need (core/bucket/margins.ts). It is 0 for a sidecar's
-   * share, because calls that need a margin are reserved at the owner.
+   * share, which checks its own margin (core/lease/sidecar/share-margin.ts).
    */
   marginOf(bucketRow: BucketIndex): number {
     const margin = this.#buckets.margins.of(bucketRow);
@@ -217,15 +217,19 @@ export class DemandCalculator {
   #withStalled(chain: Chain, demand: Demand, nowMs: number): Demand {
     const { at, row, amount, missing, returnable } = demand;
     const isForEnds = missing > 0 && missing <= returnable && this.#buckets.isBudget(row);
-    const stalled = isForEnds ? this.#open.of(row).stalled : undefined;
-    if (stalled === undefined) return demand;
-    const needed = amount + Math.max(0, stalled.margin - this.#outsideOf(row));
+    if (!isForEnds) return demand;
+    const sources = [this.#open.of(row).stalled, this.#buckets.margins.stalledElsewhere.get(row)];
+    const stalled = sources.filter((each) => each !== undefined);
+    if (stalled.length === 0) return demand;
+    const stalledMargin = stalled.reduce((sum, { margin }) => sum + margin, 0);
+    const untilMs = Math.max(...stalled.map((each) => each.untilMs));
+    const needed = amount + Math.max(0, stalledMargin - this.#outsideOf(row));
     const refund = this.#awaitedRefundOf(row);
     const isDue = amount <= this.#available(chain, at, nowMs) + refund;
     if (isDue && needed <= this.#buckets.levelOf(row) + refund) return demand;
     // A new period may make room before the stalled calls are settled.
     const roomMs = Math.max(isDue ? 0 : demand.waitMs, waitMsFor(this.#buckets, row, needed, nowMs));
-    const waitMs = Math.max(1, Math.min(stalled.untilMs - nowMs, roomMs));
+    const waitMs = Math.max(1, Math.min(untilMs - nowMs, roomMs));
     return { ...demand, returnable: 0, waitMs, isStalled: true };
   }
 

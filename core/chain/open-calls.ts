@@ -4,6 +4,7 @@
 import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import { isOfPeriod } from '../bucket/budget-rows.ts';
+import type { StalledMargin } from '../bucket/margins.ts';
 import { KNOWN_LEARNED, toAmount } from '../call/cost.ts';
 import { NOT_CHARGED, type ReservationRow, type ReservationTable } from './reservation-table.ts';
 
@@ -11,9 +12,7 @@ export type OpenSums = {
   /** The most that the calls can refund: their reservations minus their confirmed usage. */
   readonly returnable: number;
   /** The part of the calls that have stalled; undefined if none has. All of them are settled by `untilMs`. */
-  readonly stalled:
-    | { readonly returnable: number; readonly margin: number; readonly untilMs: number }
-    | undefined;
+  readonly stalled: (StalledMargin & { readonly returnable: number }) | undefined;
 };
 
 /** A call's position `at` in its chain, and when it is settled. */

@@ -107,7 +107,7 @@ const budget = z.strictObject({
       'one call. WhenUncertain: assume it only while response lengths are hard to predict, or while ' +
       'unusually many calls are running. Never: rely on estimated costs. Only with unit USD or a token ' +
       'unit, and not with `reserve: Strict`.',
-    '`WhenUncertain`',
+    '`Always`',
   ),
   scope: optional(
     z.enum(['Cluster', 'AllClusters']),

@@ -355,7 +355,7 @@ function withEachVariant(rule: LimitRule, change: (variant: LimitRule) => LimitR
 
 /** When the limit, if enforced, assumes the maximum cost of running calls; undefined if it never does. */
 export function assumedMaxCostOf(limit: Limit): LimitRule['assumeMaxCost'] {
-  const { assumeMaxCost = 'WhenUncertain', bound, unit, reserve } = limit;
+  const { assumeMaxCost = 'Always', bound, unit, reserve } = limit;
   const isEstimatedBudget = bound.kind === 'budget' && reserve === 'Learned' && METERED_UNITS.has(unit);
   return isEstimatedBudget && assumeMaxCost !== 'Never' ? assumeMaxCost : undefined;
 }

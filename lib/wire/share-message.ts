@@ -26,7 +26,7 @@ import { readAmount, readInteger } from './field.ts';
 
 /** Encodes a sidecar's report of one share. */
 export function toShareReportMessage(report: ShareReport): MessageInitShape<typeof ShareReportSchema> {
-  const { of } = report;
+  const { of, margin } = report;
   return {
     bucket: BigInt(report.bucket),
     ...(of && { call: toBucketFields(of.call, [of.rule]) }),
@@ -44,6 +44,9 @@ export function toShareReportMessage(report: ShareReport): MessageInitShape<type
     spentUnknown: BigInt(report.spentUnknown),
     ...(report.settled !== undefined && { settled: BigInt(report.settled), open: BigInt(report.open ?? 0) }),
     ...(report.released !== undefined && { released: BigInt(report.released) }),
+    ...(margin && {
+      margin: { held: BigInt(margin.held), typical: BigInt(margin.typical), peak: BigInt(margin.peak) },
+    }),
     typical: report.typical,
     idle: report.isIdle,
     largest: report.largest,
@@ -59,7 +62,7 @@ export function toShareReportMessage(report: ShareReport): MessageInitShape<type
  * @throws Problem (INVALID) that names the first invalid field.
  */
 export function readShareReport(message: ReportMessage): ShareReport {
-  const { call } = message;
+  const { call, margin } = message;
   return {
     bucket: readInteger('shares.bucket', message.bucket),
     of: call && {
@@ -83,6 +86,13 @@ export function readShareReport(message: ReportMessage): ShareReport {
       open: readInteger('shares.open', message.open),
     }),
     ...(message.released !== undefined && { released: readInteger('shares.released', message.released) }),
+    ...(margin && {
+      margin: {
+        held: readInteger('shares.margin.held', margin.held),
+        typical: readInteger('shares.margin.typical', margin.typical),
+        peak: readInteger('shares.margin.peak', margin.peak),
+      },
+    }),
     typical: readAmount('shares.typical', message.typical),
     isIdle: message.idle,
     largest: readAmount('shares.largest', message.largest),
@@ -102,6 +112,7 @@ export function toShareMessage(share: ShareReply): MessageInitShape<typeof Share
     leasedTotal: BigInt(share.leasedTotal),
     part: share.allowance,
     share: BigInt(share.share),
+    margin: BigInt(share.margin ?? 0),
     calm: share.isLightlyUsed,
     goodMs: BigInt(share.validityMs),
     elsewhere: BigInt(share.elsewhere),
@@ -127,6 +138,7 @@ export function readShare(message: Share): ShareReply {
     leasedTotal: readInteger('shares.leased_total', message.leasedTotal),
     allowance: readAllowance('shares.part', message.part),
     share: readInteger('shares.share', message.share),
+    ...(message.margin !== 0n && { margin: readInteger('shares.margin', message.margin) }),
     isLightlyUsed: message.calm,
     validityMs: readInteger('shares.good_ms', message.goodMs),
     elsewhere: readInteger('shares.elsewhere', message.elsewhere),

@@ -60,12 +60,12 @@ function budgetRules({ run, day }: NonNullable<LimitFlags['budget']>): DraftRule
         name: 'run-budget',
         per: ['pod'],
         unit: 'USD',
-        budget: { limit: run, period: 'Total', assumeMaxCost: 'Always' },
+        budget: { limit: run, period: 'Total' },
       },
       comments: ['Outside Kubernetes, each flyball run counts as a separate pod.'],
     });
   if (day !== undefined) {
-    const budget = { limit: day, period: 'Day', timeZone: localTimeZone(), assumeMaxCost: 'Always' } as const;
+    const budget = { limit: day, period: 'Day', timeZone: localTimeZone() } as const;
     rules.push({
       list: 'limits',
       entry: { name: 'daily-budget', per: ['agent'], unit: 'USD', budget },

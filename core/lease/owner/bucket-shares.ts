@@ -217,6 +217,7 @@ export class BucketShares implements BucketStatus {
       validityMs,
       nowMs,
     );
+    const margin = this.granter.leaseMargin(account, number, nowMs);
     return {
       bucket: report.bucket,
       session,
@@ -226,6 +227,7 @@ export class BucketShares implements BucketStatus {
       asOf: report.seq,
       leasedTotal: account.leasedTotal,
       share: this.granter.targetShare(account, nowMs),
+      ...(margin > 0 && { margin }),
       isLightlyUsed: this.isLightlyUsed(nowMs),
       periodEndMs: this.#period.endMs,
       elsewhere: Math.max(0, this.#leftUpTo(this.#limit.burst + topUps) - account.leased) + this.free.outside,
@@ -252,6 +254,7 @@ export class BucketShares implements BucketStatus {
   /** Sets aside the allowances of sidecars that are now disconnected. For a rate, call it every DISCONNECTION_SWEEP_MS. */
   sweep(nowMs: number): void {
     this.allowances.sweep(nowMs);
+    if (this.granter.margins.isAny && this.free.isAwaited) this.granter.margins.updateStalled(nowMs);
     // Skip unchanged buckets, because there can be thousands of buckets and few of them change. This is safe because
     // every decision advances its bucket first, except decisions on queued calls.
     const isNewPeriod = this.#limit.isBudget && this.free.periodEndMs !== this.#period.endMs;
@@ -484,7 +487,7 @@ export class BucketShares implements BucketStatus {
     account.hourlyUsage?.add(used, nowMs);
     const settled = used - (report.open ?? 0) + (before.open ?? 0);
     if (this.#limit.isBudget) this.limitShares.owner.decider.durable?.countUsage(this.free.row, settled);
-    this.granter.returned(id, returned, nowMs);
+    this.granter.returned(id, returned, report, nowMs);
     this.#open += (report.open ?? 0) - (before.open ?? 0);
     account.report = report;
     account.frozen = 0;

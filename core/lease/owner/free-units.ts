@@ -24,6 +24,7 @@
 import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import { isPeriodMoved, periodStartMs } from '../../bucket/budget-rows.ts';
 import { returnLeased, roundDown, setLeased } from '../../bucket/lease-rows.ts';
+import type { StalledMargin } from '../../bucket/margins.ts';
 import type { DeciderTables } from '../../decide/owner-buckets.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import { ROUNDING } from '../protocol/safety.ts';
@@ -105,6 +106,28 @@ export class FreeUnits {
   /** The part of `level` that running calls may still need, and that must not be leased. */
   get margin(): number {
     return this.#tables.marginOf(this.row);
+  }
+
+  /** The units of a budget that no running call may need, including those outside this cluster. Can be negative. */
+  get spare(): number {
+    const { buckets, statuses } = this.#tables;
+    return this.level + statuses.outsideOf(this.row) - buckets.margins.of(this.row);
+  }
+
+  /** Sets aside the sum of the sidecars' margins. Held calls are retried if it has fallen. */
+  setLeasedMargin(units: number, nowMs: number): void {
+    const { elsewhere } = this.#tables.buckets.margins;
+    if (units < (elsewhere.get(this.row) ?? 0)) this.#tables.freed(this.row, nowMs);
+    elsewhere.set(this.row, units);
+  }
+
+  /** Records the part of that sum whose sidecars are silent. Held calls are retried if it has grown. */
+  setStalledMargin(stalled: StalledMargin | undefined, nowMs: number): void {
+    const { stalledElsewhere } = this.#tables.buckets.margins;
+    if ((stalled?.margin ?? 0) > (stalledElsewhere.get(this.row)?.margin ?? 0))
+      this.#tables.freed(this.row, nowMs);
+    if (stalled === undefined) stalledElsewhere.delete(this.row);
+    else stalledElsewhere.set(this.row, stalled);
   }
 
   /** Units that the bucket can still refill. */

@@ -14,6 +14,7 @@ import { FadingSum } from './fading-sum.ts';
 import type { FreeUnits } from './free-units.ts';
 import type { HourlyUsage } from './hourly-usage.ts';
 import type { LimitShares } from './limit-shares.ts';
+import { MarginLeases } from './margin-leases.ts';
 import type { Overlap } from './overlap.ts';
 import { Parties, type RecentUnits } from './parties.ts';
 import { Recall, recalledUpTo } from './recall.ts';
@@ -97,6 +98,7 @@ export interface BucketStatus {
 }
 
 export class LeaseGranter {
+  readonly margins: MarginLeases;
   readonly #bucket: BucketStatus;
   readonly #tuning: OwnerTuning;
   readonly #recall: Recall;
@@ -109,6 +111,7 @@ export class LeaseGranter {
     const { tuning, weightOf } = bucket.limitShares.owner;
     this.#bucket = bucket;
     this.#tuning = tuning;
+    this.margins = new MarginLeases(bucket);
     this.#recall = new Recall(tuning.recall);
     this.#parties = new Parties({
       tuning: tuning.parties,
@@ -150,6 +153,12 @@ export class LeaseGranter {
     const { free, leased } = this.#bucket;
     const isOverdrawn = this.#limit.isBudget ? free.level < 0 : leased > this.#limit.burst;
     return isRecalled || isOverdrawn ? 0 : this.#shareOf(account, nowMs);
+  }
+
+  /** The margin for the sidecar's reply with this number. It is 0 while calls at the owner lack units. */
+  leaseMargin(account: ShareAccount, number: number, nowMs: number): number {
+    const isNeeded = this.#recall.isOn(this.#limit, nowMs) || this.#bucket.free.isAwaited;
+    return this.margins.reply(account, number, isNeeded, nowMs);
   }
 
   /** Raises the sidecar's usage-based allowance within the unallocated rate, and returns it. */
@@ -196,20 +205,22 @@ export class LeaseGranter {
     // Subtract the sidecar's own share: a lease may have reached it after it sent this request.
     const forOthers =
       account === undefined ? 0 : Math.max(0, this.#forOthers(account, units, nowMs) - account.leased);
-    const missing = units - this.#bucket.free.level;
+    const missing = units + this.#bucket.free.margin - this.#bucket.free.level;
+    if (missing > 0) this.margins.updateStalled(nowMs);
     if (this.#rounds !== undefined) {
       if (account !== undefined && missing + forOthers > 0) this.#rounds.recordShortage(id);
       return { forOthers, comesByMs: nowMs, recalled: [] };
     }
     // For a budget, recalling even one unit can help, because the remaining units may be enough even for a call that
     // requests more.
-    const helps = missing > 0 && this.#bucket.leased >= (this.#limit.isBudget ? 1 : missing);
-    if (!helps) return { forOthers, comesByMs: nowMs, recalled: [] };
+    const isLeased = this.#bucket.leased >= (this.#limit.isBudget ? 1 : missing) || this.margins.isAny;
+    if (missing <= 0 || !isLeased) return { forOthers, comesByMs: nowMs, recalled: [] };
     const limit = { isSlow: this.#limit.isSlow, queues: this.#queuesNow(request, missing, nowMs) };
     const comesByMs = this.#recall.comesByMs(id, limit, nowMs);
     if (comesByMs !== undefined) return { forOthers, comesByMs, recalled: [] };
     const holding = [...this.#bucket.accounts.values()]
-      .filter((other) => other.leased > 0 && !this.#bucket.isDisconnected(other.id))
+      .filter((other) => other.leased > 0 || this.margins.isRecallable(other.id))
+      .filter((other) => !this.#bucket.isDisconnected(other.id))
       .map((other) => ({ id: other.id, leased: other.leased, weight: this.#parties.weightOf(other.id) }));
     const upTo = recalledUpTo(this.#limit, holding, missing + forOthers);
     const recalled = holding
@@ -290,13 +301,16 @@ export class LeaseGranter {
     this.#recentUsage.increase(units, this.memoryMs, nowMs);
   }
 
-  returned(id: string, units: number, nowMs: number): void {
+  /** Counts the units that a report has returned, and the margin that it has freed. */
+  returned(id: string, units: number, report: ShareReport, nowMs: number): void {
     this.#rounds?.recordGranted(id, -units);
-    if (units > 0) this.#recall.markReturned(nowMs);
+    const isMarginFreed = this.margins.report(id, report, nowMs);
+    if (units > 0 || isMarginFreed) this.#recall.markReturned(nowMs);
   }
 
   /** Forgets a sidecar whose share has ended. */
   forget(account: ShareAccount, nowMs: number): void {
+    this.margins.forget(account.id, nowMs);
     this.#parties.forget(account.id);
     this.#rounds?.forget(account.id);
     this.#recentUsage.increase(-account.recentUsage.valueAt(this.memoryMs, nowMs), this.memoryMs, nowMs);

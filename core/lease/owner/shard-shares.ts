@@ -68,7 +68,7 @@ export class ShardShares {
   /** Removed rules, retained while any sidecar has a share of them, because a rule may be added again. */
   readonly #retired = new Map<string, LimitShares>();
   readonly #buckets = new Map<BucketIndex, BucketShares>();
-  /** The buckets of rates. Only they need regular sweeps, because a budget sets nothing aside for a silent sidecar. */
+  /** The buckets of rates. Only they need frequent sweeps, because a budget has no allowance to set aside in time. */
   #rateBuckets = new Set<BucketShares>();
   /** Includes every bucket without accounts. */
   readonly #closable = new Set<BucketShares>();
@@ -306,10 +306,15 @@ export class ShardShares {
       this.#notifyChanged(limitShares);
     }
     for (const bucket of this.#rateBuckets) bucket.sweep(nowMs);
-    if (nowMs >= this.#closedMs + this.#owner.tuning.shard.closeMs) this.#close(nowMs);
+    if (nowMs < this.#closedMs + this.#owner.tuning.shard.closeMs) return;
+    this.sweepBudgets(nowMs);
+    this.#close(nowMs);
   }
 
-  /** Charges the shares of budgets to their new periods. Call it whenever a period may have changed. */
+  /**
+   * Charges the shares of budgets to their new periods, and finds the margins of silent sidecars. Call it whenever a
+   * period may have changed.
+   */
   sweepBudgets(nowMs: number): void {
     for (const bucket of this.#buckets.values()) if (!this.#rateBuckets.has(bucket)) bucket.sweep(nowMs);
   }

@@ -9,7 +9,7 @@ export const OWNER_TUNING = {
     sweepMs: 5_000,
     /** How often running tools are charged for their time, and running calls are checked for a silent sidecar. */
     chargeMs: 1_000,
-    /** How often unused accounts of buckets are closed. */
+    /** How often unused accounts of buckets are closed, and budgets are checked for silent sidecars. */
     closeMs: 2_000,
     /**
      * The threshold for a large write. While a write with more records is in progress, the usage to save is not
@@ -134,6 +134,18 @@ export const OWNER_TUNING = {
      */
     maxMarks: 128,
     maxFinalMarks: 16_384,
+  },
+  /** The sizes of leased margins, as fractions of what a budget has left. A lost sidecar's margin stays set aside. */
+  margins: {
+    /** A sidecar gets no margin if that of its typical call is larger than this. */
+    maxCallFraction: 0.1,
+    /** The largest margin of one sidecar. */
+    maxFraction: 0.2,
+    /** This much is left for top-ups of shares, and for calls that reserve at the owner. */
+    keptFraction: 1 / 16,
+    /** While this much is spare, a sidecar gets `headroom` times its peak. */
+    plentyFraction: 0.5,
+    headroom: 2,
   },
   recall: {
     /** The maximum time that a call waits for recalled units. */

@@ -103,8 +103,8 @@ export const SLACK = 1.1;
 // ---- Budgets. If a connected sidecar dies, the owner takes back the part of its share that is certainly unspent. ----
 
 /**
- * Limits unacknowledged spending. A connected sidecar spends at most this fraction of its share, or the cost of one
- * call, before the owner acknowledges the usage.
+ * Limits unacknowledged spending. A connected sidecar spends at most this fraction of its share, or what it has
+ * reported as `largest`, before the owner acknowledges the usage.
  */
 export const UNREPORTED_FRACTION = 1 / 64;
 

@@ -86,9 +86,15 @@ export type ShareReport = AllowanceReport & {
    */
   readonly settled?: number | undefined;
   readonly open?: number | undefined;
-  /** The usual and the largest cost of a call. */
+  /** The usual cost of a call. */
   readonly typical: number;
+  /**
+   * The largest cost of a call. For a budget, the largest cost of the calls that start between two acknowledgements.
+   * The sidecar may spend that much before the owner acknowledges it.
+   */
   readonly largest: number;
+  /** Absent unless the budget keeps margins for running calls, and the sidecar has or needs any. */
+  readonly margin?: MarginReport;
   /** The period end from the owner's last reply. */
   readonly periodEndMs: number;
   /** Whether the sidecar keeps its share across a restart. */
@@ -102,6 +108,15 @@ export type ShareReport = AllowanceReport & {
   readonly released?: number | undefined;
 };
 
+/** What a sidecar's calls may cost beyond their reservations (core/bucket/margins.ts). See test/models/margin.pml. */
+export type MarginReport = {
+  /** The most by which the share can go into debt before the next reply. The owner sets this much aside. */
+  readonly held: number;
+  /** The usual margin of a call, and the largest sum of margins that the sidecar has recently needed. */
+  readonly typical: number;
+  readonly peak: number;
+};
+
 /** The owner's reply about the share of one bucket. */
 export type ShareReply = AllowanceReply & {
   /** As in ShareReport. */
@@ -111,6 +126,8 @@ export type ShareReply = AllowanceReply & {
   readonly leasedTotal: number;
   /** The units that the sidecar should hold. It returns any excess. */
   readonly share: number;
+  /** For a budget, the most that the sidecar's running calls may cost beyond its share. Absent if that is 0. */
+  readonly margin?: number;
   /** For a budget, the end of the period that these units belong to, by the owner's wall clock. For other limits, 0. */
   readonly periodEndMs: number;
   /** Units of the bucket that the owner and other sidecars have, as last reported. */

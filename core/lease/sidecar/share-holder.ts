@@ -6,7 +6,7 @@
 import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import type { Call } from '../../call/call.ts';
 import type { CostVector } from '../../call/unit.ts';
-import { chargeAtOf, knownAtOf } from '../../chain/chain.ts';
+import { chargeAtOf } from '../../chain/chain.ts';
 import type { DecideRequest } from '../../chain/decide-request.ts';
 import type { KeyTable } from '../../key/key-table.ts';
 import type { LimitRule } from '../../policy/plan.ts';
@@ -19,6 +19,7 @@ import {
 import type { ShareReplies, ShareReport, ShareReports } from '../protocol/share-messages.ts';
 import { type SharedCall, toFullCall, toSharedCall } from '../protocol/shared-call.ts';
 import { isLeasable } from '../protocol/shared-limit.ts';
+import { needOf } from './call-need.ts';
 import { EqualAllowance, type SavedEqualAllowance } from './equal-allowance.ts';
 import { GrantTally } from './grant-tally.ts';
 import { callFor, type SavedShare, type SidecarFields } from './saved-share.ts';
@@ -183,8 +184,9 @@ export class ShareHolder {
       if (equal?.limit.isBudget !== true) continue;
       const [{ rule }, call] = [equal, toFullCall(shared)];
       const row = this.#tables.keys.rowOf(rule, call, nowMs);
-      if (this.#tables.shares[row] === undefined)
-        this.open({ rule, row, call }, false, nowMs)?.count(unitsOf(rule, cost), nowMs);
+      if (this.#tables.shares[row] !== undefined) continue;
+      const need = needOf(this.#tables.buckets.margins, { rule, row }, cost);
+      this.open({ rule, row, call }, false, nowMs)?.count(need, nowMs);
     }
   }
 
@@ -195,12 +197,12 @@ export class ShareHolder {
   localAtMs(rule: LimitRule, { call, cost }: Pick<DecideRequest, 'call' | 'cost'>, nowMs: number): number {
     if (!this.#limits.has(rule.id) && !this.slots.hasLeasedSlots(rule)) return Number.POSITIVE_INFINITY;
     const row = this.#tables.keys.rowOf(rule, call, nowMs);
-    const units = unitsOf(rule, cost);
-    if (this.#tables.slotShares.get(row)?.isLocal(units, nowMs)) return nowMs;
+    const need = needOf(this.#tables.buckets.margins, { rule, row }, cost);
+    if (this.#tables.slotShares.get(row)?.isLocal(need.units, nowMs)) return nowMs;
     const known = this.#tables.shares[row];
     const share = known ?? this.open({ rule, row, call }, true, nowMs);
-    if (known === undefined) share?.count(units, nowMs);
-    return share?.localAtMs(units, nowMs) ?? Number.POSITIVE_INFINITY;
+    if (known === undefined) share?.count(need, nowMs);
+    return share?.localAtMs(need, nowMs) ?? Number.POSITIVE_INFINITY;
   }
 
   /**
@@ -453,13 +455,4 @@ export class ShareHolder {
       shares: [...this.#shares.values()].flatMap((share) => share.saver.save(nowMs) ?? []),
     });
   }
-}
-
-/** The units that a call needs from a share. */
-export function unitsOf(rule: LimitRule, cost: DecideRequest['cost']): number {
-  const charged = cost[chargeAtOf(rule)] as number;
-  // The engine caps the charge at the bucket's capacity, unless the call can never fit.
-  return charged <= rule.shape.capacity
-    ? charged
-    : Math.max(rule.shape.capacity, cost[knownAtOf(rule)] as number);
 }

@@ -6,6 +6,9 @@ import { type ShareReport, spentOf } from '../protocol/share-messages.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
 
+/** An unacknowledged report. The other fields are the minimums over it and the reports that it has replaced. */
+type SentReport = { readonly report: ShareReport; readonly refundSinceMs: number; readonly largest: number };
+
 /** The cumulative totals of a share, as defined in ShareReport. `level` parameters are the share's current balance. */
 export class ShareTotals {
   leasedTotal = 0;
@@ -25,7 +28,7 @@ export class ShareTotals {
   #refundSinceMs = NEVER;
   /** The last report, the unacknowledged ones, and the last acknowledged one. */
   #last: ShareReport | undefined;
-  #sent: { readonly report: ShareReport; readonly refundSinceMs: number }[] = [];
+  #sent: SentReport[] = [];
   #known: ShareReport | undefined;
 
   /** The number of the last report; 0 for none. */
@@ -33,9 +36,11 @@ export class ShareTotals {
     return this.#last?.seq ?? 0;
   }
 
-  /** The cost of the largest call that the owner has acknowledged. Undefined until the owner first replies. */
+  /** A lower bound on `largest` in the last report that the owner has applied. Undefined until it first replies. */
   get largestKnown(): number | undefined {
-    return this.#known?.largest;
+    return (
+      this.#known && this.#sent.reduce((least, { largest }) => Math.min(least, largest), this.#known.largest)
+    );
   }
 
   /** Refilled units that no owner has acknowledged. */
@@ -111,6 +116,7 @@ export class ShareTotals {
     this.#sent.push({
       report,
       refundSinceMs: Math.min(this.#refundSinceMs, dropped?.refundSinceMs ?? NEVER),
+      largest: Math.min(report.largest, dropped?.largest ?? report.largest),
     });
     this.#refundSinceMs = NEVER;
     this.#last = report;

@@ -15,19 +15,24 @@
 //   30 s   an owner replies                             level 20   leasedTotal 100   refilled 50
 //
 // Further invariants, apart from what `failureMode` allows (see share-fallback.ts):
-// - While connected, at most one call or UNREPORTED_FRACTION of a budget's share is spent without an acknowledgement.
+// - While connected, at most the reported `largest` or UNREPORTED_FRACTION of a budget's share is spent without an
+//   acknowledgement.
+// - A call starts only if the share and its margin cover the maximum costs of the running calls (share-margin.ts).
 // - When the bucket's limit is lowered by d, d units of the share are frozen until the owner replies to a later report.
 //   The sum of all shares therefore falls by at least d, or to 0, whether or not their sidecars are connected.
 
 import { SLACK, UNREPORTED_FRACTION } from '../protocol/safety.ts';
 import type { ShareReply, ShareReport } from '../protocol/share-messages.ts';
 import { maxAllowanceUnits } from '../protocol/shared-limit.ts';
+import type { CallNeed } from './call-need.ts';
 import type { EqualAllowance } from './equal-allowance.ts';
 import { FallbackAllowance } from './fallback-allowance.ts';
+import { RecentPeak } from './recent-peak.ts';
 import type { ShareState } from './saved-share.ts';
 import { ShareBucket } from './share-bucket.ts';
 import type { ShareContext, ShareName } from './share-context.ts';
 import { ShareFallback } from './share-fallback.ts';
+import { ShareMargin } from './share-margin.ts';
 import { ShareSaver } from './share-saver.ts';
 import { ShareTotals } from './share-totals.ts';
 import { SidecarRound } from './sidecar-round.ts';
@@ -45,6 +50,9 @@ export class Share {
   readonly fallback: ShareFallback;
   readonly saver: ShareSaver;
   readonly #context: ShareContext;
+  readonly #margin: ShareMargin;
+  /** What calls have needed from a budget between two acknowledgements. */
+  readonly #unacknowledged: RecentPeak;
   /** The number of the last report before the limit was lowered. */
   #frozenSeq = 0;
   /** The units that the sidecar should hold, as of the last reply. */
@@ -53,6 +61,8 @@ export class Share {
   /** When the sidecar learned that the previous period had ended. */
   #periodSinceMs = Number.NEGATIVE_INFINITY;
   #typical = 0;
+  /** Whether a call has stopped waiting for the owner since its last reply. */
+  #hasGivenUp = false;
   /**
    * The total cost of calls that did not fit into the share. Up to this many units are returned with those calls'
    * reserve requests, so that the owner has enough to grant them.
@@ -70,11 +80,13 @@ export class Share {
     this.bucket = new ShareBucket(context, equal.rule, name.row);
     this.fallback = new ShareFallback(this, context.tuning);
     this.saver = new ShareSaver(this, context);
+    this.#margin = new ShareMargin(context, this.bucket, name.row);
+    this.#unacknowledged = new RecentPeak(context.tuning);
     this.calledAtMs = nowMs;
   }
 
   /** Records a new call and its size. */
-  count(units: number, nowMs: number): void {
+  count({ units, margin }: CallNeed, nowMs: number): void {
     const wasIdle = nowMs - this.calledAtMs >= this.#context.tuning.idleMs;
     this.calledAtMs = nowMs;
     if (this.equal.called(nowMs) || wasIdle) this.#hurry();
@@ -82,15 +94,28 @@ export class Share {
     if (units > this.bucket.limit.burst) return;
     this.#typical = this.#typical === 0 ? units : 0.9 * this.#typical + 0.1 * units;
     this.fallback.fit(units, nowMs);
+    if (!this.bucket.limit.isBudget) return;
+    this.#margin.count(margin, nowMs);
+    // In an outage nothing is acknowledged, which says nothing about the calls.
+    if (!this.fallback.isActive)
+      this.#unacknowledged.count(this.totals.spentUnknown(this.bucket.levelAt(nowMs)) + units, nowMs);
+  }
+
+  /** Records that the call that was just counted goes to the owner. */
+  countMiss({ units, margin }: CallNeed, nowMs: number): void {
+    this.#margin.peak.countMiss(margin, nowMs);
+    this.#unacknowledged.countMiss(units, nowMs);
   }
 
   /** Whether a call of this size is decided locally rather than reserved at the owner. */
-  isLocal(units: number, nowMs: number): boolean {
+  isLocal(need: CallNeed, nowMs: number): boolean {
+    const { units } = need;
     if (nowMs >= this.byUsage.validUntilMs) this.fallback.startIfExpired(nowMs);
     if (this.fallback.isActive) this.fallback.owe(units, nowMs);
     const level = this.bucket.levelAt(nowMs);
     if (this.bucket.usableOf(level) < units) return this.#isShortLocally(units, nowMs);
-    if (!this.#maySpend(units, level)) {
+    const isOwnerless = this.#hasGivenUp || this.fallback.isActive;
+    if (!this.#maySpend(units, level) || !this.#margin.covers(need, level, isOwnerless)) {
       this.#hurry();
       return false;
     }
@@ -102,12 +127,17 @@ export class Share {
    * Returns the time at which the call can be decided locally while the owner is unavailable. Returns Infinity if the
    * call should not wait for a local decision.
    */
-  localAtMs(units: number, nowMs: number): number {
+  localAtMs(need: CallNeed, nowMs: number): number {
+    const { units } = need;
+    this.#hasGivenUp = true;
     this.fallback.startIfExpired(nowMs);
     this.fallback.owe(units, nowMs);
     const level = this.bucket.levelAt(nowMs);
-    if (this.bucket.usableOf(level) >= units)
-      return this.#maySpend(units, level) ? nowMs : this.byUsage.validUntilMs;
+    if (this.bucket.usableOf(level) >= units) {
+      if (!this.#maySpend(units, level)) return this.byUsage.validUntilMs;
+      // A running call may end at any time, and free its margin.
+      return this.#margin.covers(need, level, true) ? nowMs : nowMs + this.#context.tuning.tickMs;
+    }
     const fillsAtMs = this.fallback.fillsAtMs(units, nowMs);
     return fillsAtMs === NEVER && this.fallback.isActive && !this.bucket.limit.isBudget ? nowMs : fillsAtMs;
   }
@@ -153,6 +183,7 @@ export class Share {
     const sinceMs = nowMs - this.byUsage.reportedMs;
     if (sinceMs < this.#context.tuning.topUpMs) return false;
     const level = this.bucket.levelAt(nowMs);
+    if (this.#margin.hasEnded(level)) return true;
     const isLow = 2 * level < this.#target;
     const mayGet = nowMs >= this.#denied.untilMs && !this.#round.isAhead(nowMs);
     return this.totals.hasChanged(level) && (sinceMs >= this.#context.tuning.reportMs || (isLow && mayGet));
@@ -182,6 +213,8 @@ export class Share {
     if (!this.bucket.isOpen) this.bucket.setRefill(0, this.bucket.limit.burst, nowMs);
     this.bucket.add(reply.leasedTotal - this.totals.leasedTotal);
     this.#target = reply.share;
+    this.#hasGivenUp = false;
+    if (this.#margin.applyReply(reply)) this.#hurry();
     this.totals.leasedTotal = reply.leasedTotal;
     if (this.bucket.periodEndMs > 0 && reply.periodEndMs > this.bucket.periodEndMs)
       this.#periodSinceMs = nowMs;
@@ -336,6 +369,7 @@ export class Share {
   #toReport(nowMs: number): ShareReport {
     const { session, acked, allowance } = this.byUsage;
     const level = this.bucket.levelAt(nowMs);
+    const margin = this.#margin.report(level);
     return {
       bucket: this.name.number,
       of: acked === 0 ? this.name.of : undefined,
@@ -343,7 +377,8 @@ export class Share {
       acked,
       allowance,
       typical: this.#typical,
-      largest: this.fallback.largest,
+      largest: Math.max(this.fallback.largest, this.#unacknowledged.value),
+      ...(margin && { margin }),
       periodEndMs: this.bucket.periodEndMs,
       isIdle: nowMs - this.calledAtMs >= this.#context.tuning.idleMs,
       persists: this.#context.persists(),

@@ -6,7 +6,8 @@ import type { LimitTables, SharedBuckets, SharedDemand } from '../../decide/shar
 import type { LimitRule } from '../../policy/plan.ts';
 import { shardOf } from '../protocol/shard.ts';
 import { hasLeasableSlots, isLeasable } from '../protocol/shared-limit.ts';
-import { type HolderTables, ShareHolder, unitsOf } from './share-holder.ts';
+import { needOf, unitsOf } from './call-need.ts';
+import { type HolderTables, ShareHolder } from './share-holder.ts';
 import { SIDECAR_TUNING, type SidecarTuning } from './tuning.ts';
 
 /** The shares of all shards. */
@@ -60,12 +61,11 @@ export class SidecarShares implements SharedBuckets {
     const share =
       this.#tables.shares[row] ?? this.#byRule.get(rule.id)?.open({ rule, row, call }, false, nowMs);
     if (share === undefined) return false;
-    const units = unitsOf(rule, cost);
-    if (isNew) share.count(units, nowMs);
-    // Only the owner sees the margins of all sidecars. If it is unavailable, the next attempt uses the share.
-    if (isNew && !share.fallback.isActive && this.#tables.buckets.margins.isNeededFor(row, rule, cost))
-      return false;
-    return share.isLocal(units, nowMs);
+    const need = needOf(this.#tables.buckets.margins, { rule, row }, cost);
+    if (isNew) share.count(need, nowMs);
+    const isLocal = share.isLocal(need, nowMs);
+    if (isNew && !isLocal) share.countMiss(need, nowMs);
+    return isLocal;
   }
 
   takeOver(row: BucketIndex, nowMs: number): void {

@@ -96,6 +96,10 @@ export const SIDECAR_TUNING = {
   reportMs: 1_000,
   /** How often a top-up is requested for a share that is more than half spent. */
   topUpMs: 200,
+  /** A recent peak of demand loses this fraction with each call, so it halves in about 700 calls. */
+  peakDecay: 0.001,
+  /** Calls that go to the owner within this time of each other count as one burst. */
+  burstMs: 250,
   /**
    * A share is closed after this long without a call. Once the open shares would fill half a report, `crowdedUnusedMs`
    * applies instead.

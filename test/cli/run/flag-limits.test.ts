@@ -22,13 +22,13 @@ it('prints a valid policy with every limit', async () => {
         name: 'run-budget',
         per: ['pod'],
         unit: 'USD',
-        budget: { limit: '2.50', period: 'Total', assumeMaxCost: 'Always' },
+        budget: { limit: '2.50', period: 'Total' },
       },
       {
         name: 'daily-budget',
         per: ['agent'],
         unit: 'USD',
-        budget: { limit: '5', period: 'Day', timeZone, assumeMaxCost: 'Always' },
+        budget: { limit: '5', period: 'Day', timeZone },
       },
       {
         name: 'calls',

@@ -33,13 +33,13 @@ const EARLIER_CALLS = 300;
 
 /**
  * The reservation strategy: one of Flyball's or, for comparison, reserving nothing or the model's maximum output.
- * `Always` and `Never` are `Learned` with that value of `assumeMaxCost`.
+ * `Learned` is what a policy gets by default. `WhenUncertain` and `Never` are those values of `assumeMaxCost`.
  */
 export type Law = keyof typeof LAWS;
 
 const LAWS = {
-  Learned: { reserve: 'Learned', assumeMaxCost: 'WhenUncertain' },
-  Always: { reserve: 'Learned', assumeMaxCost: 'Always' },
+  Learned: { reserve: 'Learned', assumeMaxCost: 'Always' },
+  WhenUncertain: { reserve: 'Learned', assumeMaxCost: 'WhenUncertain' },
   Never: { reserve: 'Learned' },
   Strict: { reserve: 'Strict' },
   afterwards: { reserve: 'Learned' },

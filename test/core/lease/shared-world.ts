@@ -3,6 +3,7 @@
 
 import type { BudgetAction, BudgetResult } from '../../../core/budgets/budget-action.ts';
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
+import { CEILING } from '../../../core/call/cost.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import type { BucketName, DueUsage, UsageRecord } from '../../../core/key/durable-usage.ts';
 import type { KeyLoss } from '../../../core/lease/owner/shard-books.ts';
@@ -66,6 +67,10 @@ export type Wish = {
   readonly lastsMs?: number;
   /** The estimate for non-strict limits. Defaults to `units`. */
   readonly learned?: number;
+  /** The call's maximum cost. Defaults to `units`. */
+  readonly most?: number;
+  /** Called when the call has ended or was denied. */
+  readonly onEnd?: (isAllowed: boolean) => void;
   /** The usage that the call reports one second after it is allowed. */
   readonly usedSoFar?: number;
 };
@@ -197,9 +202,11 @@ export class SharedWorld {
     const cameMs = this.nowMs;
     const hash = this.choices.between(0, 1e9);
     const call = createCall({ agent: `a${at}`, user, ...by });
+    const cost = Object.assign(costOf({ [unit]: units }), amounts({ [unit]: wish.learned ?? units }));
+    if (wish.most !== undefined) cost[CEILING + this.#rule.unitIndex] = wish.most;
     const request = {
       call,
-      cost: Object.assign(costOf({ [unit]: units }), amounts({ [unit]: wish.learned ?? units })),
+      cost,
       metering: 'complete',
       hold: { maxHoldMs: 60_000, hasKnownTimeout: prefersHold, prefersHold },
       callerHash: () => hash,
@@ -227,6 +234,7 @@ export class SharedWorld {
       });
       if (end === undefined) {
         sidecar.openCalls -= 1;
+        wish.onEnd?.(false);
         return;
       }
       if (usedSoFar !== undefined)
@@ -236,6 +244,7 @@ export class SharedWorld {
         sidecar.openCalls -= 1;
         ended();
         end(amounts({ [unit]: used }));
+        wish.onEnd?.(true);
       });
     });
   }
