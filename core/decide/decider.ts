@@ -34,6 +34,7 @@ import type { UsageTracker } from '../key/usage-tracker.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import { AdmissionQueue, type Attempt, type HeldAttempt, type Shortage } from '../queue/admission-queue.ts';
 import type { HeldCall } from '../queue/hold-queue.ts';
+import { slotsOf } from '../queue/priority-slots.ts';
 import { type KeyStatus, LimitStatusReader } from '../view/limit-status.ts';
 import { withSums } from './argument-sum.ts';
 import { ChainSelector, ungrantedRulesOf } from './chain-selector.ts';
@@ -147,6 +148,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     });
     this.ownerBuckets = new OwnerBuckets({
       ...tables,
+      prioritySlots: this.#queue.slots,
       marginOf: (row) => this.#engine.marginOf(row),
       isAwaited: (row) => this.#queue.isPinned(row),
       freed: (row, nowMs) => {
@@ -174,6 +176,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
         return { kind: 'needs-owner', rules: ungranted };
     }
 
+    this.#queue.arrived(chain, request, nowMs);
     const tried = this.#attempt(request, chain, nowMs);
     if (tried.kind === 'final') return tried.final;
 
@@ -198,18 +201,14 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   resume(request: DecideRequest, nowMs: number): Extract<FinalDecision, { kind: 'allow' }> {
     const chain = this.#selector.localChainOf(request, false, nowMs);
     this.#tracker?.touch(chain.rows);
-    return {
-      kind: 'allow',
-      reservation: this.#engine.resume(chain, withSums(request, chain).cost, nowMs),
-      chain,
-      cap: undefined,
-      shadow: undefined,
-    };
+    const reservation = this.#engine.resume(chain, withSums(request, chain).cost, nowMs);
+    this.#queue.slots.started(reservation, slotsOf(request, chain), nowMs);
+    return { kind: 'allow', reservation, chain, cap: undefined, shadow: undefined };
   }
 
   /** Decides a new call unless it must wait. A new call queues behind held calls even if it would fit. */
   #attempt(request: DecideRequest, chain: Chain, nowMs: number): Attempt<FinalDecision> {
-    if (!this.#queue.isAheadOf(chain, request.cost)) return this.#reserve(request, chain, nowMs);
+    if (!this.#queue.isAheadOf(chain, request.cost, nowMs)) return this.#reserve(request, chain, nowMs);
     const denial = findPermanentDenial(request, chain, 'Enforce');
     if (denial !== undefined) return { kind: 'final', final: { kind: 'deny', denial } };
     const demands = this.#engine.demands(chain, this.#fit(request, chain, nowMs).cost, nowMs);
@@ -218,6 +217,17 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
 
   /** Allows the call if it fits, denies it if it never can, and otherwise returns its shortages. */
   #reserve(request: DecideRequest, chain: Chain, nowMs: number): Attempt<FinalDecision> {
+    const slots = slotsOf(request, chain);
+    if (slots.length === 0) return this.#charge(request, chain, nowMs);
+    const kept = this.#queue.slots.keptFor(slots, nowMs);
+    const tried = this.ownerBuckets.withDeducted(kept, () => this.#charge(request, chain, nowMs));
+    if (tried.kind === 'final' && tried.final.kind === 'allow')
+      this.#queue.slots.started(tried.final.reservation, slots, nowMs);
+    return tried;
+  }
+
+  /** Like `#reserve`, without regard to priorities. */
+  #charge(request: DecideRequest, chain: Chain, nowMs: number): Attempt<FinalDecision> {
     const denial = findPermanentDenial(request, chain, 'Enforce');
     if (denial !== undefined) return { kind: 'final', final: { kind: 'deny', denial } };
 
@@ -313,7 +323,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   #preview(request: DecideRequest, chain: Chain, nowMs: number): Preview {
     const permanent = findPermanentDenial(request, chain, 'Enforce');
     if (permanent !== undefined) return { kind: 'deny', chain, denial: permanent };
-    const mustWait = this.#queue.isAheadOf(chain, request.cost);
+    const mustWait = this.#queue.isAheadOf(chain, request.cost, nowMs);
     const demands = this.#engine.demands(chain, this.#fit(request, chain, nowMs).cost, nowMs);
     const blocking = mustWait ? demands.shortages : demands.shortages.filter(({ missing }) => missing > 0);
     if (demands.kind === 'too-large') return { kind: 'deny', chain, denial: denyTooLarge(chain, blocking) };
@@ -386,6 +396,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     if (this.durable !== undefined) this.#countBudgetUsage(this.durable, reservation, chain, actual);
     this.#engine.settle(reservation, actual, nowMs);
     shares?.afterSettling(chain.rows, startedAtMs, nowMs);
+    this.#queue.slots.ended(reservation, nowMs);
     this.#queue.ended(chain, nowMs - startedAtMs, nowMs);
     this.#tracker?.touch(chain.rows);
     return true;

@@ -2,10 +2,12 @@
 
 import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { LimitRule } from '../policy/plan.ts';
+import type { PrioritySlots } from '../queue/priority-slots.ts';
 import type { LimitTables } from './shared-buckets.ts';
 
 /** The decider's tables, plus the queue and persistence operations that an owner needs. */
 export type DeciderTables = LimitTables & {
+  readonly prioritySlots: Pick<PrioritySlots, 'keptFrom' | 'addRunning'>;
   /** The units of a budget that running calls may still need. */
   marginOf(row: BucketIndex): number;
   /** True if calls are held on this bucket. */

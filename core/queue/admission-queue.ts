@@ -13,6 +13,7 @@ import { type HoldPolicy, longestBudgetWaitMs, longestWaitMs } from '../chain/ho
 import type { LimitRule } from '../policy/plan.ts';
 import { type HeldCall, HoldQueue } from './hold-queue.ts';
 import { NewCallWait, retryJitterMs } from './new-call-wait.ts';
+import { PrioritySlots, slotsOf } from './priority-slots.ts';
 import { RetryQueue } from './retry-queue.ts';
 
 /**
@@ -84,6 +85,8 @@ export type WokenCall<Final> = { readonly held: HeldCall; readonly decision: Fin
 
 /** The held calls and the promised retry times of all buckets. */
 export class AdmissionQueue {
+  /** The slots that lower priorities must leave to higher ones. */
+  readonly slots: PrioritySlots;
   readonly #retries = new RetryQueue();
   readonly #holds = new HoldQueue();
   readonly #turns = new WeakMap<HeldCall, Map<BucketIndex, Turn>>();
@@ -92,6 +95,7 @@ export class AdmissionQueue {
 
   constructor(buckets: BucketTable) {
     this.#buckets = buckets;
+    this.slots = new PrioritySlots(buckets);
     this.#newCalls = new NewCallWait(buckets, this.#holds);
   }
 
@@ -109,6 +113,7 @@ export class AdmissionQueue {
   forget(row: BucketIndex): void {
     this.#retries.forget(row);
     this.#newCalls.forget(row);
+    this.slots.forget(row);
   }
 
   /**
@@ -121,16 +126,23 @@ export class AdmissionQueue {
 
   /**
    * True if other calls are already held on an enforced bucket that this call would be charged to. This call must then
-   * queue even if it fits.
+   * queue even if it fits, unless the free slots are kept from all of those calls.
    */
-  isAheadOf(chain: Chain, cost: CallCost): boolean {
+  isAheadOf(chain: Chain, cost: CallCost, nowMs: number): boolean {
     if (this.#holds.size === 0) return false;
     return chain.rows.some(
       (row, at) =>
         this.#holds.hasQueue(row) &&
         !chain.rules[at]?.shadow &&
-        (cost[chain.chargeAt[at] as number] as number) > 0,
+        (cost[chain.chargeAt[at] as number] as number) > 0 &&
+        this.#nextOf(row, nowMs) !== undefined,
     );
+  }
+
+  /** Call for each new call before it is decided, so that slots are kept for its priority. */
+  arrived(chain: Chain, request: DecideRequest, nowMs: number): void {
+    for (const slot of slotsOf(request, chain))
+      this.slots.arrived(slot, this.#holds.lengthOf(slot.row, slot.weight), nowMs);
   }
 
   /**
@@ -234,7 +246,9 @@ export class AdmissionQueue {
     nowMs: number,
   ): HeldCall[] {
     const unholdable: HeldCall[] = [];
-    for (let held = this.#holds.head(row); held !== undefined; held = this.#holds.head(row)) {
+    // The head is tried even if the free slots are kept from it, because that schedules its next attempt.
+    const next = (): HeldCall | undefined => this.#nextOf(row, nowMs) ?? this.#holds.head(row);
+    for (let held = next(); held !== undefined; held = next()) {
       const tried = attempt(held);
       if (tried.kind === 'short') {
         if (this.#keepWaiting(row, held, tried, nowMs)) break;
@@ -249,6 +263,14 @@ export class AdmissionQueue {
       }
     }
     return unholdable;
+  }
+
+  /** The held call whose turn it is, skipping those from which the free slots are kept. Undefined if there is none. */
+  #nextOf(row: BucketIndex, nowMs: number): HeldCall | undefined {
+    const head = this.#holds.head(row);
+    const mayStart = (weight: number): boolean => !this.slots.isKeptFrom({ row, weight }, nowMs);
+    if (head === undefined || mayStart(this.#holds.weightOf(head))) return head;
+    return this.#holds.headWhere(row, mayStart);
   }
 
   #hold(
@@ -279,6 +301,8 @@ export class AdmissionQueue {
     if (this.#retries.size > 0) for (const row of rows) this.#retries.noteHeld(row, held.callerHash);
     this.#holds.join(binding.row, held, binding.amount, weightOf(held, rules[binding.at] as LimitRule));
     this.#tryHeadAt(held, binding, nowMs);
+    if (held !== this.#holds.head(binding.row) && held === this.#nextOf(binding.row, nowMs))
+      this.#holds.tryAt(binding.row, nowMs);
     return held;
   }
 
@@ -299,7 +323,7 @@ export class AdmissionQueue {
       this.#turns.set(held, turns.set(row, { waitedMs, keptUntilMs: nowMs + waitedMs }));
       held.deadlineMs = deadlineAfterMove(held, chain, { from: row, to: binding }, nowMs);
       const weight = weightOf(held, chain.rules[binding.at] as LimitRule);
-      if (turns.has(binding.row) && holds.mayJump(binding.row, held))
+      if (turns.has(binding.row) && holds.head(row) === held && holds.mayJump(binding.row, held))
         holds.jump(binding.row, held, binding.amount, weight);
       else holds.move(binding.row, held, binding.amount, weight);
     }
@@ -322,12 +346,13 @@ export class AdmissionQueue {
 
   /**
    * Schedules the next attempt if the call is at the head of the queue. A token bucket refills at a known time, whereas
-   * a concurrency gauge frees up only when a call ends.
+   * a concurrency gauge frees up only when a call ends, or when slots are no longer kept for higher priorities.
    */
   #tryHeadAt(held: HeldCall, { row, waitMs }: Demand, nowMs: number): void {
     if (this.#holds.head(row) !== held) return;
     this.#holds.headWaits(row, nowMs);
-    this.#holds.tryAt(row, nowMs + waitMs);
+    const expiryMs = this.slots.nextExpiryMs({ row, weight: this.#holds.weightOf(held) }, nowMs);
+    this.#holds.tryAt(row, Math.min(nowMs + waitMs, expiryMs));
   }
 
   /**

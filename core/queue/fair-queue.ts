@@ -28,6 +28,7 @@ export type Joining = {
 
 /** The position of a call in the queue. */
 export type QueuePosition<Item> = {
+  readonly party: Group<Item>;
   readonly session: Group<Item>;
   readonly tag: Tag<Item>;
   readonly amount: number;
@@ -66,6 +67,8 @@ class Group<Item> {
   head: Tag<Item> | undefined = undefined;
   first: Tag<Group<Item>> | undefined = undefined;
   last: Tag<Group<Item>> | undefined = undefined;
+  /** A waiting party's position among those of its weight. */
+  amongPeers: Tag<Group<Item>> | undefined = undefined;
 
   constructor(parent: Group<Item> | undefined, name: string, weight: number) {
     this.parent = parent;
@@ -121,11 +124,15 @@ class Group<Item> {
   }
 }
 
+/** The waiting parties of one weight, in fair order, and the number of their calls. */
+type Peers<Item> = { readonly parties: TagTree<Group<Item>>; length: number };
+
 /** A fair queue. Each operation takes O(log n) time for n calls. */
 export class FairQueue<Item> {
   readonly #all = new Group<Item>(undefined, '', 1);
   /** The groups without a waiting call, longest idle first. */
   readonly #idle = new Set<Group<Item>>();
+  readonly #byWeight = new Map<number, Peers<Item>>();
 
   /** The number of waiting calls. */
   get length(): number {
@@ -145,6 +152,19 @@ export class FairQueue<Item> {
   /** The call whose turn it is. */
   get head(): Item | undefined {
     return this.#all.firsts.first?.item.head?.item;
+  }
+
+  /** The call whose turn it would be if only the parties whose weight passes `test` were waiting. */
+  headWhere(test: (weight: number) => boolean): Item | undefined {
+    const firsts = [...this.#byWeight].flatMap(
+      ([weight, { parties }]) => (test(weight) && parties.first) || [],
+    );
+    return firsts.sort((a, b) => a.at - b.at || a.order - b.order)[0]?.item.head?.item;
+  }
+
+  /** The number of waiting calls whose party has this weight. */
+  lengthOf(weight: number): number {
+    return this.#byWeight.get(weight)?.length ?? 0;
   }
 
   /**
@@ -173,22 +193,36 @@ export class FairQueue<Item> {
       this.#idle.delete(group);
       group.requeue(group.parent);
     }
-    return { session, tag, amount };
+    this.#requeueAmongPeers(party, 1);
+    return { party, session, tag, amount };
   }
 
   /** Removes a call. A call that was not served does not count against its subject. */
-  leave({ session, tag, amount }: QueuePosition<Item>, wasServed: boolean): void {
-    const wasHead = this.head === tag.item;
+  leave({ party, session, tag, amount }: QueuePosition<Item>, wasServed: boolean): void {
+    // A call may be served before those of lower weights. Time advances then too, or new parties would gain credit.
+    const wasHead = this.#byWeight.get(party.weight)?.parties.first?.item.head === tag;
     session.calls.remove(tag);
     for (let group: Group<Item> | undefined = session; group !== undefined; group = group.parent) {
       group.amount -= amount;
       group.length -= 1;
       if (group.parent === undefined) break;
-      if (wasServed && wasHead) group.parent.virtualTime = group.startTag;
+      if (wasServed && wasHead) group.parent.virtualTime = Math.max(group.parent.virtualTime, group.startTag);
       if (wasServed) group.parent.charge(group, amount);
       group.requeue(group.parent);
       if (group.length === 0) this.#markIdle(group);
     }
+    this.#requeueAmongPeers(party, -1);
+  }
+
+  #requeueAmongPeers(party: Group<Item>, addedCalls: number): void {
+    const peers = this.#byWeight.getOrInsertComputed(party.weight, () => ({
+      parties: new TagTree(),
+      length: 0,
+    }));
+    peers.length += addedCalls;
+    peers.parties.remove(party.amongPeers);
+    party.amongPeers =
+      party.head && peers.parties.add(party, { at: party.startTag, order: party.head.order });
   }
 
   /** Members become idle before their group does, so they are also dropped before it. */

@@ -101,6 +101,11 @@ export class HoldQueue {
     return this.#queues.get(row)?.calls.length ?? 0;
   }
 
+  /** The number of calls of this weight that wait for this bucket. */
+  lengthOf(row: BucketIndex, weight: number): number {
+    return this.#queues.get(row)?.calls.lengthOf(weight) ?? 0;
+  }
+
   /** The total units of the calls that wait for this bucket. */
   heldAmount(row: BucketIndex): number {
     return this.#queues.get(row)?.calls.amount ?? 0;
@@ -177,6 +182,16 @@ export class HoldQueue {
   head(row: BucketIndex): HeldCall | undefined {
     const queue = this.#queues.get(row);
     return queue && headOf(queue);
+  }
+
+  /** The call whose turn it would be if only calls whose weight passes `test` were waiting. */
+  headWhere(row: BucketIndex, test: (weight: number) => boolean): HeldCall | undefined {
+    return this.#queues.get(row)?.calls.headWhere(test);
+  }
+
+  /** The weight with which a held call has joined its queue. */
+  weightOf(held: HeldCall): number {
+    return this.#entryOf(held).position.party.weight;
   }
 
   /**

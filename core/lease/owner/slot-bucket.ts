@@ -39,6 +39,9 @@ export type SlotAccount = {
   lastReplyNumber: number;
   /** The slots that views show as free. */
   idle: number;
+  /** The sidecar's namespace, and the weight of its priority as of the last report. */
+  readonly tenant: string;
+  weight: number;
 };
 
 export class SlotBucket {
@@ -48,6 +51,7 @@ export class SlotBucket {
   readonly accounts = new Set<SlotAccount>();
   readonly #tables: DeciderTables;
   readonly #tuning: OwnerTuning['slots'];
+  readonly #weightOf: OwnerContext['weightOf'];
   /** Accounts whose share was reduced. Each maps to the number of the first reply that announced the reduction. */
   readonly #unacknowledged = new Map<SlotAccount, number>();
   #leased = 0;
@@ -55,9 +59,10 @@ export class SlotBucket {
   #recalledMs = Number.NEGATIVE_INFINITY;
   #busyUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor({ decider, tuning }: OwnerContext, row: BucketIndex, name: BucketName) {
+  constructor({ decider, tuning, weightOf }: OwnerContext, row: BucketIndex, name: BucketName) {
     this.#tables = decider.ownerBuckets.tables;
     this.#tuning = tuning.slots;
+    this.#weightOf = weightOf;
     this.row = row;
     this.name = name;
   }
@@ -74,7 +79,7 @@ export class SlotBucket {
   }
 
   /** Opens an account from the first report of a share. Its slots were leased and persisted by an earlier owner. */
-  open(sidecar: string, report: SlotReport, nowMs: number): SlotAccount {
+  open(sidecar: string, tenant: string, report: SlotReport, nowMs: number): SlotAccount {
     const { leasedTotal, returned } = report;
     const leasedSlots = leasedTotal - returned;
     const totals = {
@@ -85,8 +90,9 @@ export class SlotBucket {
       lastReplyNumber: 0,
       idle: 0,
     };
-    const account = { sidecar, bucket: this, report, reportedMs: nowMs, ...totals };
+    const account = { sidecar, tenant, weight: 0, bucket: this, report, reportedMs: nowMs, ...totals };
     this.accounts.add(account);
+    this.#countRunning(account, 1, nowMs);
     this.charge(leasedSlots, nowMs);
     return account;
   }
@@ -94,7 +100,9 @@ export class SlotBucket {
   report(account: SlotAccount, report: SlotReport, nowMs: number): void {
     const returned = Math.min(account.leasedTotal, Math.max(account.returned, report.returned));
     this.charge(account.returned - returned, nowMs);
+    this.#countRunning(account, -1, nowMs);
     Object.assign(account, { report, reportedMs: nowMs, returned });
+    this.#countRunning(account, 1, nowMs);
     if (report.acked >= (this.#unacknowledged.get(account) ?? 0)) this.#unacknowledged.delete(account);
     this.#countIdle(account, nowMs);
   }
@@ -102,6 +110,7 @@ export class SlotBucket {
   /** Frees all slots of a share that is closed, or whose sidecar is dead. */
   close(account: SlotAccount, nowMs: number): void {
     this.charge(-leasedOf(account), nowMs);
+    this.#countRunning(account, -1, nowMs);
     account.returned = account.leasedTotal;
     this.#countIdle(account, nowMs);
     this.accounts.delete(account);
@@ -117,6 +126,11 @@ export class SlotBucket {
     if (isNew) this.#recalledMs = nowMs;
     this.#busyUntilMs = nowMs + this.#tuning.busyMs;
     return isNew;
+  }
+
+  /** The free slots that are not kept for priorities above this weight. */
+  freeFor(weight: number, nowMs: number): number {
+    return this.#free - this.#tables.prioritySlots.keptFrom({ row: this.row, weight }, nowMs);
   }
 
   /** The deadline for recalled slots to be returned. */
@@ -146,7 +160,8 @@ export class SlotBucket {
     // Do not lease if fewer than `room` slots are free. Granted calls then use over half of the limit, so a new lease
     // would soon be recalled.
     const isLeasing = mayLease && isConnected && this.#free >= room;
-    const more = isLeasing ? Math.max(0, Math.min(room, account.share - leasedOf(account))) : 0;
+    const unkept = this.freeFor(account.weight, nowMs);
+    const more = isLeasing ? Math.max(0, Math.min(room, unkept, account.share - leasedOf(account))) : 0;
     account.leasedTotal += more;
     this.charge(more, nowMs);
     this.#countIdle(account, nowMs);
@@ -170,6 +185,14 @@ export class SlotBucket {
     const rule = keys.ruleOf(this.name.ruleId);
     if (rule === undefined || !hasLeasableSlots(rule) || keys.isOverflow(this.row)) return 0;
     return Math.floor(keys.ruleAt(rule, this.row).shape.capacity / 2);
+  }
+
+  /** Adds the calls of the account's report to those of its priority, or removes them. */
+  #countRunning(account: SlotAccount, sign: 1 | -1, nowMs: number): void {
+    const rule = sign > 0 ? this.#tables.keys.ruleOf(this.name.ruleId) : undefined;
+    if (rule !== undefined) account.weight = this.#weightOf(account.sidecar, account.tenant, rule);
+    const slot = { row: this.row, weight: account.weight };
+    this.#tables.prioritySlots.addRunning(slot, sign * runningOf(account), nowMs);
   }
 
   /** A disconnected sidecar's slots cannot be recalled, so they are reported as in use. */

@@ -128,14 +128,15 @@ export class SlotLeases {
    * Recalls the shares of every bucket that has no free slot for the request. Returns the time at which the request
    * stops waiting for the slots.
    */
-  beforeRequest({ rules, call, cost }: CallAtOwner, nowMs: number): number {
+  beforeRequest({ sidecar, rules, call, cost }: CallAtOwner, nowMs: number): number {
     if (this.#buckets.size === 0) return nowMs;
-    const { keys, buckets } = this.#ownerBuckets.tables;
+    const { keys } = this.#ownerBuckets.tables;
     let comesByMs = nowMs;
     for (const rule of rules.flatMap((id) => this.#gaugeOf(id) ?? [])) {
       const bucket = this.#buckets.get(keys.rowOf(rule, call, nowMs));
       const units = cost[chargeAtOf(rule)] ?? 0;
-      if (bucket === undefined || units === 0 || units <= buckets.levelOf(bucket.row)) continue;
+      if (bucket === undefined || units === 0) continue;
+      if (units <= bucket.freeFor(this.#owner.weightOf(sidecar, call.tenant, rule), nowMs)) continue;
       if (bucket.recall(nowMs)) this.#adjust(bucket.accounts, nowMs);
       comesByMs = Math.max(comesByMs, bucket.comesByMs);
     }
@@ -220,7 +221,7 @@ export class SlotLeases {
     if (own.accounts.size >= REPORT_BOUNDS.slotShares) return undefined;
     const call = toFullCall(of.call);
     const row = this.#ownerBuckets.tables.keys.rowOf(rule, call, nowMs);
-    const account = this.#bucketAt(row, bucketOfCall(rule, call)).open(sidecar, report, nowMs);
+    const account = this.#bucketAt(row, bucketOfCall(rule, call)).open(sidecar, call.tenant, report, nowMs);
     own.accounts.set(report.bucket, account);
     return account;
   }

@@ -26,15 +26,22 @@ function callAtOnce(world, count, ms, wish = CALL) {
 }
 
 describe('while a shared budget is ample', () => {
-  it.each(['a fan-out', 'short calls', 'mostly idle'])('95 percent of the calls need no owner: %s', (name) => {
-    expect(measureFleet({ fleet: FLEETS[name], seed: 2 }).alone).toBeGreaterThanOrEqual(0.95);
-  });
+  it.each(['a fan-out', 'short calls', 'mostly idle'])(
+    '95 percent of the calls need no owner: %s',
+    (name) => {
+      expect(measureFleet({ fleet: FLEETS[name], seed: 2 }).alone).toBeGreaterThanOrEqual(0.95);
+    },
+  );
 
   it('calls need no owner if the budget can pay for little more than one maximum cost at each sidecar', () => {
     const [sidecars, rounds] = [40, 25];
     const wish = { units: 10, used: 1, most: 2_000, lastsMs: 100 };
     const limit = (10 + sidecars) * wish.most + sidecars * rounds * wish.used;
-    const world = new SharedWorld({ seed: 1, rule: createBudget(limit, { assumeMaxCost: 'Always' }), sidecars });
+    const world = new SharedWorld({
+      seed: 1,
+      rule: createBudget(limit, { assumeMaxCost: 'Always' }),
+      sidecars,
+    });
     for (let call = 0; call < sidecars * rounds; call++) {
       world.call(call % sidecars, wish);
       world.run(250);

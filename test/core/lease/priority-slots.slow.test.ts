@@ -1,0 +1,114 @@
+// How a full concurrency limit treats the calls of different priorities.
+
+import * as fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { MINUTE_MS } from '../../../core/common/time-units.ts';
+import { WEIGHTS } from '../../../core/policy/priority.ts';
+import { KEPT_MS } from '../../../core/queue/priority-slots.ts';
+import { createSlots } from './figures.ts';
+import { allowedOf } from './meter.ts';
+import { SharedWorld } from './shared-world.ts';
+
+const BATCH = { priority: 'Background', workers: 32, callMs: 6_000, pauseMs: 0 };
+const SERVICE = { priority: 'Critical', workers: 1, callMs: 300, pauseMs: 1_000 };
+
+/** One sidecar for each agent. `start(at)` makes its workers call in a loop, and returns the function that stops them. */
+function createWorld(max, agents, { maxWaitMs = 60_000, seed = 1 } = {}) {
+  const priorityOf = (at) => agents[at].priority;
+  const world = new SharedWorld({
+    seed,
+    rule: createSlots(max, { maxWaitMs }),
+    sidecars: agents.length,
+    priorityOf,
+  });
+  const start = (at) => {
+    const { workers, callMs, pauseMs } = agents[at];
+    let isStopped = false;
+    const next = (isAllowed) => {
+      const afterMs = isAllowed ? world.choices.between(pauseMs / 2, 1.5 * pauseMs) : 100;
+      const call = () => isStopped || world.call(at, { lastsMs: callMs, onEnd: next });
+      world.agenda.at(world.nowMs + afterMs, call);
+    };
+    for (let worker = 0; worker < workers; worker++) next(true);
+    return () => {
+      isStopped = true;
+    };
+  };
+  return { world, start };
+}
+
+const callsOf = (calls, at) => calls.filter(({ sidecar }) => sidecar === at);
+const waitsOf = (calls) => calls.map(({ cameMs, atMs }) => atMs - cameMs).sort((a, b) => a - b);
+
+/** The mean number of slots that these calls used in `ms`. */
+const slotsOf = (calls, ms) => allowedOf(calls).reduce((sum, { lastsMs }) => sum + lastsMs, 0) / ms;
+
+describe('under a batch', () => {
+  it.each([
+    ['one call at a time', 4, SERVICE],
+    ['three calls at a time', 4, { ...SERVICE, workers: 3 }],
+    ['a call every 20 s', 4, { ...SERVICE, pauseMs: 20_000 }],
+    ['ten workers', 64, { ...SERVICE, workers: 10 }],
+  ])('a service with %s waits for no call of the batch', (_, max, service) => {
+    const { world, start } = createWorld(max, [{ ...BATCH, workers: 8 * max }, service]);
+    start(0);
+    world.run(10_000);
+    start(1);
+    world.run(40_000);
+    const waits = waitsOf(callsOf(world.run(2 * MINUTE_MS), 1));
+    expect(waits[Math.floor(0.9 * waits.length)]).toBeLessThan(300);
+  });
+
+  it('a service that ran on leased slots is protected from the start', () => {
+    const { world, start } = createWorld(16, [BATCH, { ...SERVICE, callMs: 800 }]);
+    start(1);
+    expect(world.run(20_000).at(-1)).toMatchObject({ hasAsked: false });
+    start(0);
+    expect(waitsOf(callsOf(world.run(20_000), 1)).at(-1)).toBeLessThan(800);
+  });
+
+  it('a limit that holds no call denies the batch, and not the service', () => {
+    const { world, start } = createWorld(4, [BATCH, SERVICE], { maxWaitMs: 0 });
+    for (const at of [0, 1]) start(at);
+    world.run(10_000);
+    const calls = callsOf(world.run(30_000), 1);
+    expect(allowedOf(calls)).toEqual(calls);
+  });
+
+  it('the batch gets the slots that the service does not need, and all of them once it is idle', () => {
+    const { world, start } = createWorld(4, [BATCH, SERVICE]);
+    const [, stopService] = [0, 1].map(start);
+    world.run(10_000);
+    expect(slotsOf(callsOf(world.run(MINUTE_MS), 0), MINUTE_MS)).toBeCloseTo(3, 0);
+    stopService();
+    world.run(KEPT_MS + 1_000);
+    expect(slotsOf(world.run(2 * MINUTE_MS), 2 * MINUTE_MS)).toBeGreaterThan(0.9 * 4);
+  });
+
+  it('a waiting call gets a kept slot when that expires, although no call ends', () => {
+    const { world } = createWorld(2, [BATCH, SERVICE]);
+    world.call(1, { lastsMs: 100 });
+    world.run(1_000);
+    for (const lastsMs of [MINUTE_MS, MINUTE_MS]) world.call(0, { lastsMs });
+    expect(world.run(KEPT_MS - 2_000)).toHaveLength(1);
+    expect(world.run(2_000)).toMatchObject([{ reason: '' }]);
+  });
+});
+
+it('if every priority wants more than the limit, each gets a part of it, and all slots are used', async () => {
+  const priorities = fc.uniqueArray(fc.constantFrom(...Object.keys(WEIGHTS)), { minLength: 2, maxLength: 4 });
+  const property = fc.property(priorities, fc.integer({ min: 1, max: 12 }), fc.nat(), (chosen, max, seed) => {
+    const agents = chosen.map((priority) => ({ priority, workers: 2 * max + 2, callMs: 1_000, pauseMs: 0 }));
+    const { world, start } = createWorld(max, agents, { seed });
+    for (const at of agents.keys()) start(at);
+    world.run(5_000);
+    const calls = world.run(MINUTE_MS);
+    expect(slotsOf(calls, MINUTE_MS)).toBeGreaterThan(0.85 * max);
+    const sum = chosen.reduce((all, priority) => all + WEIGHTS[priority], 0);
+    for (const [at, priority] of chosen.entries()) {
+      const part = allowedOf(callsOf(calls, at)).length / allowedOf(calls).length;
+      expect(part).toBeGreaterThan((0.5 * WEIGHTS[priority]) / sum);
+    }
+  });
+  await fc.assert(property, { numRuns: 15 });
+});
