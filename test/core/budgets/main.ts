@@ -9,6 +9,7 @@ import {
   SITUATIONS,
   type Situation,
 } from '../decide/budget-run.ts';
+import { FLEETS, measureFleet } from '../lease/margin-figures.ts';
 import { readSeeds } from '../seeds.ts';
 import { WORKLOADS, type Workload } from '../workloads.ts';
 
@@ -74,11 +75,13 @@ for (const law of ['Learned', 'Strict'] as const) {
     const reached = law === 'Strict' ? Math.max(...over) : quantile(over, 0.95);
     const most = law === 'Strict' ? 0 : MOST_OVER[workload];
     const left = -quantile(over, 0.05);
-    isKept &&= reached <= most && left <= MOST_LEFT[law];
+    const largest = Math.max(...ends.map((end) => end.overLargest));
+    isKept &&= reached <= most && left <= MOST_LEFT[law] && largest <= 1;
     row(
       '',
       `${Math.max(0, reached).toFixed(1)} over (at most ${most})`,
       `${left.toFixed(1)} left (at most ${MOST_LEFT[law]})`,
+      `${Math.max(0, largest).toFixed(2)} largest calls over`,
     );
   }
 }
@@ -87,20 +90,22 @@ console.log('\nbudgets of 100 mean calls, 128 streams, by what a call is charged
 row('', 'nothing', "its model's maximum", 'Learned', 'Strict');
 for (const workload of WORKLOAD_NAMES) {
   const laws = ['afterwards', 'maximum', 'Learned', 'Strict'] as const;
-  row(workload, ...laws.map((law) => spreadOf(endsOf({ law, workload, calls: 100, streams: 128 }))));
+  const ends = laws.map((law) => endsOf({ law, workload, calls: 100, streams: 128 }));
+  isKept &&= ends[laws.indexOf('Learned')]?.every(({ overLargest }) => overLargest <= 1) === true;
+  row(workload, ...ends.map(spreadOf));
 }
 
 console.log(
   '\nbudgets of 500 mean calls, 32 streams, by `assumeMaxCost`: the worst overshoot in calls of the largest size,',
 );
 console.log('and the time to spend half of the budget, relative to Never');
-row('', '', 'Never', 'WhenUncertain', 'Always');
+row('', '', 'Never', 'WhenUncertain', 'the default');
 for (const situation of Object.keys(SITUATIONS) as Situation[])
   for (const workload of WORKLOAD_NAMES) {
-    const results = (['Never', 'Learned', 'Always'] as const).map((law) => {
+    const results = (['Never', 'WhenUncertain', 'Learned'] as const).map((law) => {
       const ends = endsOf({ law, workload, calls: 500, streams: 32, situation });
       const over = Math.max(...ends.map((end) => end.overLargest));
-      const isBounded = law === 'Always' || (law === 'Learned' && FORESEEN.has(situation));
+      const isBounded = law === 'Learned' || (law === 'WhenUncertain' && FORESEEN.has(situation));
       isKept &&= !isBounded || over <= 1;
       return { over, halfMs: meanOf(ends.map((end) => end.halfMs)) };
     });
@@ -111,7 +116,24 @@ for (const situation of Object.keys(SITUATIONS) as Situation[])
       ...results.map(({ over, halfMs }) => `${over.toFixed(1)} over, ${(halfMs / fastestMs).toFixed(1)} x`),
     );
   }
+
+console.log(
+  '\nshared budgets: the calls that are decided without the owner while the budget is ample, and afterwards;',
+);
+console.log(
+  'the overshoot in calls of the largest size if all turn long; the time for the last tenth, relative to Never',
+);
+row('', '', 'ample', 'afterwards', 'all turn long', 'last tenth');
+for (const [name, fleet] of Object.entries(FLEETS)) {
+  const run = { fleet, seed: SEEDS[0] ?? 1 };
+  const { alone, aloneLater, lastTenthMs, over } = measureFleet(run);
+  const long = measureFleet({ ...run, longFrom: 0.5 });
+  const fastestMs = measureFleet({ ...run, assumesMaxCost: false }).lastTenthMs;
+  isKept &&= alone >= 0.95 && Math.max(over, long.over) <= 1;
+  const percents = [alone, aloneLater].map((part) => `${(100 * part).toFixed(1)} %`);
+  row('', name, ...percents, `${long.over.toFixed(1)} over`, `${(lastTenthMs / fastestMs).toFixed(1)} x`);
+}
 if (!isKept) {
-  console.log('a budget ended further from its limit than is asked');
+  console.log('a budget ended further from its limit, or needed its owner more often, than is allowed');
   process.exitCode = 1;
 }

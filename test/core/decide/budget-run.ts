@@ -8,7 +8,8 @@ import type { Decider } from '../../../core/decide/decider.ts';
 import type { Decision } from '../../../core/decide/decision.ts';
 import type { CappedCall, SentCap } from '../../../core/decide/output-cap.ts';
 import { type EstimateInput, Estimator, INPUT_MARGIN } from '../../../core/estimate/estimator.ts';
-import type { LimitRule } from '../../../core/policy/plan.ts';
+import { assumedMaxCostOf, type LimitRule } from '../../../core/policy/plan.ts';
+import type { Limit } from '../../../core/policy/policy.ts';
 import type { HeldCall } from '../../../core/queue/hold-queue.ts';
 import { amounts, costOf as amountsOf, createCall, createRule } from '../sample-rules.ts';
 import {
@@ -37,8 +38,10 @@ const EARLIER_CALLS = 300;
  */
 export type Law = keyof typeof LAWS;
 
+const DEFAULT_BUDGET = { bound: { kind: 'budget' }, unit: 'USD', reserve: 'Learned' } as Limit;
+
 const LAWS = {
-  Learned: { reserve: 'Learned', assumeMaxCost: 'Always' },
+  Learned: { reserve: 'Learned', assumeMaxCost: assumedMaxCostOf(DEFAULT_BUDGET) },
   WhenUncertain: { reserve: 'Learned', assumeMaxCost: 'WhenUncertain' },
   Never: { reserve: 'Learned' },
   Strict: { reserve: 'Strict' },
