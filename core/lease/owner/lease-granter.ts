@@ -215,23 +215,7 @@ export class LeaseGranter {
     // requests more.
     const isLeased = this.#bucket.leased >= (this.#limit.isBudget ? 1 : missing) || this.margins.isAny;
     if (missing <= 0 || !isLeased) return { forOthers, comesByMs: nowMs, recalled: [] };
-    const limit = { isSlow: this.#limit.isSlow, queues: this.#queuesNow(request, missing, nowMs) };
-    const comesByMs = this.#recall.comesByMs(id, limit, nowMs);
-    if (comesByMs !== undefined) return { forOthers, comesByMs, recalled: [] };
-    const holding = [...this.#bucket.accounts.values()]
-      .filter((other) => other.leased > 0 || this.margins.isRecallable(other.id))
-      .filter((other) => !this.#bucket.isDisconnected(other.id))
-      .map((other) => ({ id: other.id, leased: other.leased, weight: this.#parties.weightOf(other.id) }));
-    const upTo = recalledUpTo(this.#limit, holding, missing + forOthers);
-    const recalled = holding
-      .filter(({ weight }) => weight <= upTo)
-      .slice(0, this.#limit.isSlow ? undefined : this.#tuning.recall.maxSidecars)
-      .map((other) => other.id);
-    return {
-      forOthers,
-      comesByMs: recalled.length === 0 ? nowMs : this.#recall.begin(id, limit, upTo, nowMs),
-      recalled,
-    };
+    return this.#recallFor(request, { missing, forOthers }, nowMs);
   }
 
   /** Recalls all shares. Returns false if no connected sidecar holds any units. */
@@ -323,6 +307,32 @@ export class LeaseGranter {
 
   get #limit(): SharedLimit {
     return this.#bucket.free.limit;
+  }
+
+  /** Recalls shares for a request that lacks `missing` units, unless a recall is already in progress. */
+  #recallFor(
+    request: RequestOrigin,
+    { missing, forOthers }: { readonly missing: number; readonly forOthers: number },
+    nowMs: number,
+  ): BucketOutlook {
+    const { sidecar: id } = request;
+    const limit = { isSlow: this.#limit.isSlow, queues: this.#queuesNow(request, missing, nowMs) };
+    const comesByMs = this.#recall.comesByMs(id, limit, nowMs);
+    if (comesByMs !== undefined) return { forOthers, comesByMs, recalled: [] };
+    const holding = [...this.#bucket.accounts.values()]
+      .filter((other) => other.leased > 0 || this.margins.isRecallable(other.id))
+      .filter((other) => !this.#bucket.isDisconnected(other.id))
+      .map((other) => ({ id: other.id, leased: other.leased, weight: this.#parties.weightOf(other.id) }));
+    const upTo = recalledUpTo(this.#limit, holding, missing + forOthers);
+    const recalled = holding
+      .filter(({ weight }) => weight <= upTo)
+      .slice(0, this.#limit.isSlow ? undefined : this.#tuning.recall.maxSidecars)
+      .map((other) => other.id);
+    return {
+      forOthers,
+      comesByMs: recalled.length === 0 ? nowMs : this.#recall.begin(id, limit, upTo, nowMs),
+      recalled,
+    };
   }
 
   /**

@@ -2,6 +2,7 @@
 // Invariant: the saved state is lowered before a call spends any units recorded in it.
 
 import { toFullCall } from '../protocol/shared-call.ts';
+import type { RecentPeak } from './recent-peak.ts';
 import {
   aheadOf,
   bucketOf,
@@ -13,7 +14,10 @@ import {
 import type { ShareContext } from './share-context.ts';
 import type { ShareComponents, ShareFallback } from './share-fallback.ts';
 
-type ShareToSave = ShareComponents & { readonly fallback: ShareFallback };
+type ShareToSave = ShareComponents & {
+  readonly fallback: ShareFallback;
+  readonly unacknowledged: RecentPeak;
+};
 
 export class ShareSaver {
   readonly #share: ShareToSave;
@@ -39,13 +43,12 @@ export class ShareSaver {
 
   /** Whether restarting from the saved state would restore much less than this sidecar has. */
   maySave(nowMs: number): boolean {
-    const { tuning } = this.#context;
-    return isTooLittle(this.#saved, aheadOf(this.#stateAt(nowMs), this.#share.bucket.limit, tuning), tuning);
+    return isTooLittle(this.#saved, this.#aheadAt(nowMs), this.#context.tuning);
   }
 
   /** Returns the state to save now, and remembers it; undefined if there is nothing to save. */
   save(nowMs: number): SavedShare | undefined {
-    const ahead = aheadOf(this.#stateAt(nowMs), this.#share.bucket.limit, this.#context.tuning);
+    const ahead = this.#aheadAt(nowMs);
     this.#saved = ahead.allowance + ahead.level + ahead.spent > 0 ? ahead : undefined;
     return (
       this.#saved && {
@@ -65,6 +68,15 @@ export class ShareSaver {
     if (name.isExtra) equal.spentInFallback(fallback.unacknowledged(level), bucket.limit);
     if (name.isExtra ? equal.mustSave : this.mustSave(nowMs)) this.#context.saveNow(nowMs);
     this.#charging = 0;
+  }
+
+  /** The state to save. It leaves out the rest of a burst, or each call of one would wait for a write of a small share. */
+  #aheadAt(nowMs: number): ShareState {
+    const { bucket, fallback, unacknowledged } = this.#share;
+    const state = this.#stateAt(nowMs);
+    const ahead = aheadOf(state, bucket.limit, this.#context.tuning);
+    const afterBurst = Math.floor(state.level - Math.max(0, unacknowledged.value - fallback.largest));
+    return { ...ahead, level: Math.max(0, Math.min(ahead.level, afterBurst)) };
   }
 
   #stateAt(nowMs: number): ShareState {

@@ -49,10 +49,10 @@ export class Share {
   readonly bucket: ShareBucket;
   readonly fallback: ShareFallback;
   readonly saver: ShareSaver;
+  /** What calls have needed from a budget between two acknowledgements. */
+  readonly unacknowledged: RecentPeak;
   readonly #context: ShareContext;
   readonly #margin: ShareMargin;
-  /** What calls have needed from a budget between two acknowledgements. */
-  readonly #unacknowledged: RecentPeak;
   /** The number of the last report before the limit was lowered. */
   #frozenSeq = 0;
   /** The units that the sidecar should hold, as of the last reply. */
@@ -81,7 +81,7 @@ export class Share {
     this.fallback = new ShareFallback(this, context.tuning);
     this.saver = new ShareSaver(this, context);
     this.#margin = new ShareMargin(context, this.bucket, name.row);
-    this.#unacknowledged = new RecentPeak(context.tuning);
+    this.unacknowledged = new RecentPeak(context.tuning);
     this.calledAtMs = nowMs;
   }
 
@@ -98,13 +98,13 @@ export class Share {
     this.#margin.count(margin, nowMs);
     // In an outage nothing is acknowledged, which says nothing about the calls.
     if (!this.fallback.isActive)
-      this.#unacknowledged.count(this.totals.spentUnknown(this.bucket.levelAt(nowMs)) + units, nowMs);
+      this.unacknowledged.count(this.totals.spentUnknown(this.bucket.levelAt(nowMs)) + units, nowMs);
   }
 
   /** Records that the call that was just counted goes to the owner. */
   countMiss({ units, margin }: CallNeed, nowMs: number): void {
     this.#margin.peak.countMiss(margin, nowMs);
-    this.#unacknowledged.countMiss(units, nowMs);
+    this.unacknowledged.countMiss(units, nowMs);
   }
 
   /** Whether a call of this size is decided locally rather than reserved at the owner. */
@@ -377,7 +377,7 @@ export class Share {
       acked,
       allowance,
       typical: this.#typical,
-      largest: Math.max(this.fallback.largest, this.#unacknowledged.value),
+      largest: Math.max(this.fallback.largest, this.unacknowledged.value),
       ...(margin && { margin }),
       periodEndMs: this.bucket.periodEndMs,
       isIdle: nowMs - this.calledAtMs >= this.#context.tuning.idleMs,
