@@ -87,7 +87,7 @@ function guessedCharge(limit: Pick<Limit, 'unit' | 'reserve'>, { trip, usage, se
 
 /** docs/explanation/limits.md#open-jobs: whether the limit charges an open job its maximum cost instead of an estimate. */
 const chargesMaximum = ({ reserve, budget }: Limit): boolean =>
-  reserve === 'Strict' || budget?.assumeMaxCost === 'Always';
+  reserve === 'Strict' || (budget !== undefined && (budget.assumeMaxCost ?? 'Always') === 'Always');
 
 /** The estimate with which a job was listed. A job that started during an outage may never have been listed. */
 function estimatedCharge(story: Story, limit: Limit, item: Item): Range {

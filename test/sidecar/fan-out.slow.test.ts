@@ -111,10 +111,12 @@ describe.each(Object.entries(MODES))('30 long parallel calls through %s', (_, st
 
   it.each([
     ['--budget, after many short parallel calls', flagPolicy('day', BUDGET_MICROS), rounds(6, 30)],
+    ['a policy file, after many short parallel calls', filePolicy(), rounds(6, 30)],
     ['a policy file, at a cold start', filePolicy(), []],
+    ['WhenUncertain, at a cold start', filePolicy(', assumeMaxCost: WhenUncertain'), []],
     [
-      'a policy file, just after the first long responses',
-      filePolicy(),
+      'WhenUncertain, just after the first long responses',
+      filePolicy(', assumeMaxCost: WhenUncertain'),
       [...rounds(6, 30), [LONG, LONG, LONG]],
     ],
   ])(
@@ -150,8 +152,8 @@ describe.each(Object.entries(MODES))('30 long parallel calls through %s', (_, st
   });
 });
 
-it('a policy file ends within one call if an agent with short responses suddenly fans out', async () => {
-  const sidecars = [await start({ policies: filePolicy() })];
+it('WhenUncertain ends within one call if an agent with short responses suddenly fans out', async () => {
+  const sidecars = [await start({ policies: filePolicy(', assumeMaxCost: WhenUncertain') })];
   for (let turn = 0; turn < 30; turn++) await burst(sidecars, [SHORT]);
   await burst(sidecars, Array(30).fill(LONG));
   expect(Math.abs(billOf(sidecars) - BUDGET_MICROS)).toBeLessThanOrEqual(microsOf(LONG));

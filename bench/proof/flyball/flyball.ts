@@ -12,7 +12,7 @@ import { type Command, outputOf } from '../program.ts';
  * The Flyball configurations under test. Their guarantees are documented in docs/explanation/performance.md#simulations.
  */
 export const FLYBALLS: readonly Gateway[] = [
-  { id: 'flyball', name: 'Flyball', promisedCalls: 3.5, versions, deploy: (site) => deploy(site, 'Learned') },
+  { id: 'flyball', name: 'Flyball', promisedCalls: 1, versions, deploy: (site) => deploy(site, 'Learned') },
   {
     id: 'flyball-strict',
     name: 'Flyball, Strict',

@@ -87,6 +87,19 @@ describe('if all calls reach their maximum cost', () => {
     await fc.assert(property, { numRuns: 10 });
   });
 
+  it('a crash of the owner adds at most one call for each sidecar', async () => {
+    const property = fc.property(runs, fc.constantFrom(0.05, 0.2, 0.5), (run, crashAt) => {
+      const fleet = new BusyFleet(run);
+      fleet.runUntil(crashAt);
+      fleet.world.killOwner();
+      fleet.world.run(7_000);
+      fleet.world.startOwner();
+      fleet.runUntil();
+      expect(fleet.over).toBeLessThanOrEqual(1 + run.fleet.sidecars);
+    });
+    await fc.assert(property, { numRuns: 10 });
+  });
+
   it('a sidecar cannot use the margin that it got before the budget was lowered', () => {
     const world = createWorld(8);
     world.deaf.add(0);
