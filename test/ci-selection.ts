@@ -118,6 +118,8 @@ export const KINDS = {
 const PROMISES = {
   'a shared limit is never exceeded': [
     'test/core/lease/faults.slow.test.ts',
+    'test/core/lease/margins.slow.test.ts',
+    'test/core/lease/priority-slots.slow.test.ts',
     'test/core/lease/slots.slow.test.ts',
     'test/core/lease/transcripts.slow.test.ts',
     'test/operator/failover.slow.test.ts',

@@ -132,6 +132,7 @@ describe('a report', () => {
         refilled: 1e15,
         refilledKnown: 1e15,
         spentUnknown: 1e15,
+        margin: { held: 1e15, typical: 1e15, peak: 1e15 },
         periodEndMs: 1e15,
         isIdle: true,
         isOver: true,

@@ -1,0 +1,60 @@
+// The slots that an owner's decider keeps for higher priorities.
+
+import { expect, it } from 'vitest';
+import { WEIGHTS } from '../../../core/policy/priority.ts';
+import { KEPT_MS } from '../../../core/queue/priority-slots.ts';
+import { allowedOf, createDecider, tokenRequest } from '../decide/obedient-callers.ts';
+import { createCall, createRule } from '../sample-rules.ts';
+
+function createLimit(max) {
+  const shape = { capacity: max, limit: 0, windowMs: 0 };
+  const decider = createDecider([createRule({ unit: 'Concurrency', shape, maxWaitMs: 60_000 })]);
+  const call = (priority, nowMs) => {
+    const given = { call: createCall({ agent: priority }), weightUnder: () => WEIGHTS[priority] };
+    return decider.decide(tokenRequest(1, 0, { ...given, hold: { maxHoldMs: 60_000 } }), nowMs);
+  };
+  /** Makes `count` calls, and returns those that are allowed. */
+  const flood = (priority, count, nowMs) =>
+    Array.from({ length: count }, () => call(priority, nowMs)).filter(({ kind }) => kind === 'allow');
+  const end = (calls, nowMs) => {
+    for (const { reservation } of calls) decider.settle(reservation, undefined, nowMs);
+  };
+  const woken = (nowMs) => decider.wake(nowMs).map(({ held }) => held.call.agent);
+  return { decider, call, flood, end, woken };
+}
+
+it.each([
+  [4, 'Critical', 1, 'Background', 3],
+  [4, 'Critical', 4, 'Background', 1],
+  [12, 'Critical', 12, 'High', 4],
+  [1, 'Critical', 1, 'Background', 1],
+  [4, 'Normal', 2, 'Normal', 4],
+  [4, 'Low', 2, 'Normal', 4],
+])('of %i slots, after %s has needed %i, %s gets %i', (max, first, needed, second, expected) => {
+  const { flood, end } = createLimit(max);
+  end(flood(first, needed, 0), 100);
+  expect(flood(second, max, 200)).toHaveLength(expected);
+});
+
+it('a call takes a kept slot although lower priorities are waiting', () => {
+  const { call, flood, end } = createLimit(4);
+  end(flood('Critical', 1, 0), 100);
+  flood('Background', 10, 200);
+  expect(call('Critical', 300).kind).toBe('allow');
+});
+
+it('waiting calls count as needed, and get the next slots ahead of an earlier call', () => {
+  const { flood, end, woken } = createLimit(4);
+  const running = flood('Background', 10, 0);
+  flood('Critical', 2, 100);
+  end(running, 200);
+  expect(woken(200).sort()).toEqual(['Background', 'Background', 'Critical', 'Critical']);
+});
+
+it('slots are kept from the end of the last call, however long it ran', () => {
+  const { decider, call, flood, end, woken } = createLimit(2);
+  end([allowedOf(call('High', 0))], 100_000);
+  flood('Low', 2, 100_000);
+  expect([woken(100_000), decider.nextWakeMs()]).toEqual([[], 100_000 + KEPT_MS]);
+  expect(woken(100_000 + KEPT_MS)).toEqual(['Low']);
+});
