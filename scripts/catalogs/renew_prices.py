@@ -16,7 +16,7 @@ import json
 import re
 import sys
 import tempfile
-from datetime import date, datetime
+from datetime import date, datetime, timedelta
 from importlib.metadata import distributions
 from pathlib import Path
 
@@ -149,6 +149,15 @@ def off_peak_days(entry, lacks_hours):
     return [day for window in windows if window["hours_utc"] == "00:00-00:00" for day in window["weekdays"]]
 
 
+def check_schedule(name, entry, published, today):
+    """Fails if LiteLLM announces a change of price, past or within a month, for which the `published` model has no date."""
+    horizon = (date.fromisoformat(today) + timedelta(days=31)).isoformat()
+    for change in entry.get("scheduled_pricing", []):
+        day = change["effective_at"][:10]
+        if day <= horizon and f'"start_date": "{day}"' not in json.dumps(published):
+            raise SystemExit(f"only LiteLLM has the prices of {name} from {day}: convert them in facts_of")
+
+
 def facts_of(entry, published):
     """What an entry says beyond the `published` model."""
     text = json.dumps(published)
@@ -243,6 +252,7 @@ def to_overlay(list_id, litellm, providers, today):
             overlay["additions"].append(model)
         else:
             continue
+        check_schedule(name, entry, model, today)
         facts = facts_of(entry, model)
         if list_id == "aws" and entry.get("mode") == "embedding":
             facts |= embedded_media(name, entry, litellm)

@@ -32,6 +32,18 @@ const DIFFERENCES: readonly (readonly [prices: RegExp, why: string])[] = [
     /^openai chatgpt-image-latest cache_read_input_image\w+_batches$/,
     'scales with the price of cached text, which is rounded to cents',
   ],
+  [
+    /^openai gpt-\S*(?:audio|realtime|transcribe)\S* input_cost_per_audio_token_batches$/,
+    'LiteLLM repeats the lower batch price of text',
+  ],
+  [
+    /^azure gpt-5\.6-luna\S* cache_creation_input_token_cost_above_12hr\w*_priority$/,
+    'LiteLLM has no priority surcharge on these cache writes, although it has one on all other tokens',
+  ],
+  [
+    /^openai ft:gpt-4o-2024-11-20 \w+_batches$/,
+    'genai-prices has one entry for all tuned gpt-4o models, which takes the higher batch price of 2024-08-06',
+  ],
 ];
 
 const RATES: Readonly<Record<string, (rates: Rates) => number>> = {

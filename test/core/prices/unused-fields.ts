@@ -13,6 +13,7 @@ const TIER = '_(batches|flex|priority|ultrafast)';
 const TEXT = '((in|out)put_cost_per_token|cache_read_input_token_cost)';
 const WRITE = 'cache_creation_input_token_cost(_above_12?hr)?';
 const MEDIA = '((in|out)put_cost_per_(audio|image|video)_token|cache_read_input_(audio|image)_token_cost)';
+const CONFIG = String.raw`\w+_(provider|model)_config\..*`;
 
 const withReason = (why: string, patterns: string): Reasons =>
   Object.fromEntries(patterns.split(/\s+/).map((pattern) => [pattern, why]));
@@ -44,8 +45,13 @@ export const UNUSED: Readonly<Record<string, Reasons>> = {
       default_reasoning_effort reasoning_(contexts|effort_levels|modes) thinking_(always_on|on_by_default)
       gemini_(audio_only_live|native_audio) output_vector_size prompt_cache_min_tokens use_openai_responses_path
       uses_embed_content vertex_ai_audio_api provider_specific_entry.(bedrock_invocation_schema|realtime_ga_only)
-      provider_specific_entry.transcription_(json_or_text_only|usage_duration)`,
+      provider_specific_entry.transcription_(json_or_text_only|usage_duration)
+      (bedrock|gemini)_supports_.* gemini_(max_image_size|requires_thought_signature|uses_(thinking_level|v1alpha_api))`,
     ),
+    [CONFIG]: 'describes the model, or repeats a price that its entry also has at the top level',
+    'scheduled_pricing.(?!effective_at).*': 'the generator fails if genai-prices lacks a change that is near',
+    'background_completion_window_discount_multiplier_[28]h':
+      'the discount is not applied, so such a call is charged the higher standard price',
     ...withReason(DERIVED, `${TEXT}${LONG}${TIER} (${WRITE}|${MEDIA})(${LONG}|${TIER}|${LONG}${TIER})`),
     ...withReason(
       'genai-prices has this price for the same models',
@@ -83,7 +89,7 @@ export const ONLY_ELSEWHERE: Reasons = {
   ...withReason(
     'the prices of these providers come from genai-prices and models.dev',
     `${TEXT}(${LONG}|_balanced) ${MEDIA}_priority citation_cost_per_token explicit_cache_read_input_token_cost
-    input_cost_per_request (in|out)put_dbu_cost_per_token off_peak_pricing.(hours_utc|weekday_timezone)
+    input_cost_per_request cost_per_additional_result (in|out)put_dbu_cost_per_token off_peak_pricing.(hours_utc|weekday_timezone)
     (scheduled|tiered)_pricing..*`,
   ),
   ...withReason(
@@ -91,6 +97,11 @@ export const ONLY_ELSEWHERE: Reasons = {
     String.raw`ocr_cost_per_credit output_cost_per_(billable_unit|pixel|video|video_clip..*|(image|second)_\d.*)
     provider_specific_entry.(dashscope_video|gnani|minimax_free|runwayml_image|volcengine_(image|video)).*`,
   ),
-  ...withReason(NO_PRICE, 'supports_.* metadata..* audio_transcription_config'),
+  ...withReason(
+    NO_PRICE,
+    `supports_.* metadata..* audio_transcription_config (elevenlabs|opencode)_supports_.* token_count_.*
+    provider_specific_entry.fal_ai_.*`,
+  ),
+  [CONFIG]: 'describes the model, or repeats a price that its entry also has at the top level',
   cost_per_second: "Bedrock's provisioned throughput is billed by time, regardless of calls",
 };

@@ -81,6 +81,7 @@ export const LITELLM_PROVIDERS: Readonly<Record<string, LitellmProvider>> = {
   bedrock_agentcore: { unread: { '(in|out)putTokens': unmetered('AgentCore') } },
   bedrock_invoke_agents: { unread: { '(in|out)putTokens|model': unmetered('Bedrock Agents') } },
   bigmodel: { apis: /Anthropic/ },
+  bivia: { unread: { billable_tokens: unmetered('the decisions API') } },
   claude_code: { unread: { pre_tokens: "in an agent's output, and not in a response" } },
   cohere: {
     unread: {
@@ -132,12 +133,11 @@ export const LITELLM_PROVIDERS: Readonly<Record<string, LitellmProvider>> = {
       web_search_requests_from_tool_usage: INTERNAL,
     },
   },
-  opencode: { unread: { opencode_go: INTERNAL } },
   perplexity: { unread: { 'citation_tokens|(num_)?search_queries': IN_COST, perplexity: INTERNAL } },
   predibase: { unread: { tokens: NATIVE } },
   replicate: { unread: { '(in|out)put_token_count': NATIVE } },
   scaledown: { unread: { original_prompt_tokens: NATIVE } },
-  soniox: { unread: { tokens: NATIVE } },
+  soniox: { unread: { 'seconds|tokens': NATIVE } },
   vertex_ai: {
     apis: /Gemini/,
     unread: {
