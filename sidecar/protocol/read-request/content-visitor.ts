@@ -2,17 +2,43 @@
 
 import { JsonKeyTable, NO_KEY } from '../json/json-keys.ts';
 import type { Item, JsonVisitor } from '../json/json-scan.ts';
+import { isEncodedFile } from './encoded-file.ts';
 import { DEFINITION_TYPES } from './other-models.ts';
 import { TextTally } from './text-tally.ts';
 
-/** How a key's value is counted in the token estimate. */
-type Treatment = 'text' | 'code' | 'media' | 'nothing' | 'type' | 'source' | 'field';
+/**
+ * How a key's value is counted in the token estimate. An `unlisted` string is text, unless it is an encoded file. A
+ * `literal` string is always text, and so are the unlisted strings in a `literal` object.
+ */
+type Treatment = 'text' | 'literal' | 'unlisted' | 'code' | 'media' | 'nothing' | 'type' | 'source' | 'field';
+
+/** How an API's content differs from that of the others. */
+export type ContentRules = {
+  /** The nesting depths at which a `data` member contains a file. */
+  readonly fileDepths?: readonly number[];
+  /** Whether a string without a key may be a file, as an input to embed may. */
+  readonly hasBareFiles?: boolean;
+  /** Whether `result` is a tool's output. Otherwise it may be a generated image. */
+  readonly hasTextResults?: boolean;
+};
 
 /**
- * How each key's value is counted. The keys of different APIs do not conflict. An unlisted key counts as text, so no
- * input goes uncounted.
+ * How each key's value is counted. The keys of different APIs do not conflict. An unlisted key counts too, so no input
+ * goes uncounted.
  */
-const TREATMENTS: readonly (readonly [key: string, treatment: Treatment | 'data'])[] = [
+const TREATMENTS: readonly (readonly [key: string, treatment: Treatment | 'data' | 'result'])[] = [
+  // The model reads these character by character, even if they are Base64.
+  ...[
+    'content',
+    'text',
+    'output',
+    'json',
+    'value',
+    'variables',
+    'thinking',
+    'reasoning_content',
+    'stdout',
+  ].map((key) => [key, 'literal'] as const),
   // These keys hold metadata, or content that is not billed.
   ['role', 'nothing'],
   ['type', 'type'],
@@ -50,6 +76,7 @@ const TREATMENTS: readonly (readonly [key: string, treatment: Treatment | 'data'
   ['source', 'source'],
   // An AI SDK file, or arbitrary text.
   ['data', 'data'],
+  ['result', 'result'],
 ];
 const KEYS = new JsonKeyTable(TREATMENTS.map(([key]) => key));
 const TREATMENT_OF = TREATMENTS.map(([, treatment]) => treatment);
@@ -90,10 +117,14 @@ export class ContentVisitor implements JsonVisitor {
   /** The number of objects that may define a provider tool. */
   definitions = 0;
   private readonly bytes: Buffer;
-  private readonly fileDepths: readonly number[];
+  private readonly rules: ContentRules;
   private depth = 0;
-  /** How the next value is counted. In an object, the key determines this. Array items count as text. */
-  private next: Treatment = 'text';
+  /** How the next value is counted. In an object, the key determines this. Otherwise `bare` does. */
+  private next: Treatment;
+  /** For each depth, how a value without a key is counted. The items of a list under an unlisted key are unlisted. */
+  private readonly bare: ('text' | 'unlisted')[];
+  /** The depth of the outermost open `literal` object; Infinity if there is none. */
+  private literalDepth = Number.POSITIVE_INFINITY;
   /**
    * The nesting depth inside a container whose strings are all counted the same way. It is 0 outside such containers.
    */
@@ -103,9 +134,10 @@ export class ContentVisitor implements JsonVisitor {
   private source: Source | undefined = undefined;
   private beforeItem: readonly number[] = [];
 
-  /** `fileDepths` lists the nesting depths at which a `data` member contains a file. */
-  constructor(bytes: Buffer, fileDepths: readonly number[] = []) {
-    this.fileDepths = fileDepths;
+  constructor(bytes: Buffer, rules: ContentRules = {}) {
+    this.rules = rules;
+    this.next = rules.hasBareFiles ? 'unlisted' : 'text';
+    this.bare = [this.next];
     this.bytes = bytes;
   }
 
@@ -114,7 +146,7 @@ export class ContentVisitor implements JsonVisitor {
     const source = this.openSource();
     if (source === undefined) {
       const index = KEYS.find(this.bytes, start, end);
-      this.next = index < 0 ? 'text' : this.treatmentOf(index);
+      this.next = index < 0 ? 'unlisted' : this.treatmentOf(index);
     } else {
       source.key = SOURCE_KEYS.find(this.bytes, start, end);
       this.next = source.key === SOURCE_CONTENT ? 'text' : 'field';
@@ -124,7 +156,12 @@ export class ContentVisitor implements JsonVisitor {
   string(start: number, end: number): void {
     if (this.sealed > 0) return;
     switch (this.next) {
+      case 'unlisted':
+        if (this.depth < this.literalDepth && isEncodedFile(this.bytes, start, end)) this.media += 1;
+        else this.tally.add(this.bytes, start, end, false);
+        break;
       case 'text':
+      case 'literal':
       case 'source':
         this.tally.add(this.bytes, start, end, false);
         break;
@@ -151,13 +188,12 @@ export class ContentVisitor implements JsonVisitor {
     }
     if (this.depth === 1 && this.bytes[start] === OPEN_OBJECT) this.items += 1;
     const treatment = this.next;
-    this.next = 'text';
-    if (treatment === 'text' || treatment === 'source') this.descend(treatment);
+    if (treatment === 'text' || treatment === 'literal' || treatment === 'unlisted' || treatment === 'source')
+      this.descend(treatment, start);
     else this.seal(treatment, start);
   }
 
   close(end: number): void {
-    this.next = 'text';
     if (this.sealed > 0) {
       this.sealed -= 1;
       if (this.sealed === 0 && this.codeStart >= 0) this.tally.add(this.bytes, this.codeStart, end, true);
@@ -165,7 +201,9 @@ export class ContentVisitor implements JsonVisitor {
     }
     const source = this.openSource();
     if (source !== undefined) this.closeSource(source);
+    if (this.depth === this.literalDepth) this.literalDepth = Number.POSITIVE_INFINITY;
     this.depth -= 1;
+    this.next = this.bare[this.depth] ?? 'text';
   }
 
   recall(item: Item, start: number): boolean {
@@ -193,8 +231,9 @@ export class ContentVisitor implements JsonVisitor {
 
   private treatmentOf(keyIndex: number): Treatment {
     const treatment = TREATMENT_OF[keyIndex] ?? 'text';
-    if (treatment !== 'data') return treatment;
-    return this.fileDepths.includes(this.depth) ? 'media' : 'text';
+    if (treatment === 'data') return this.rules.fileDepths?.includes(this.depth) ? 'media' : 'unlisted';
+    if (treatment === 'result') return this.rules.hasTextResults ? 'literal' : 'unlisted';
+    return treatment;
   }
 
   private counts(): number[] {
@@ -207,9 +246,13 @@ export class ContentVisitor implements JsonVisitor {
     else if (index !== NO_KEY) this.definitions += 1;
   }
 
-  private descend(treatment: 'text' | 'source'): void {
+  private descend(treatment: Treatment, start: number): void {
     this.depth += 1;
-    if (treatment === 'text') return;
+    this.next = treatment === 'unlisted' ? 'unlisted' : 'text';
+    this.bare[this.depth] = this.next;
+    if (treatment === 'literal' && this.bytes[start] === OPEN_OBJECT)
+      this.literalDepth = Math.min(this.literalDepth, this.depth);
+    if (treatment !== 'source') return;
     this.source = {
       depth: this.depth,
       outer: this.source,

@@ -7,11 +7,13 @@ import { consumeType } from '../json/json-fields.ts';
 import { type JsonKeyTable, NO_KEY } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import type { Classifier } from '../tool-calls/tool-types.ts';
-import { ContentVisitor } from './content-visitor.ts';
+import { type ContentRules, ContentVisitor } from './content-visitor.ts';
 import { type ModelPath, OtherModelReader, runsModel } from './other-models.ts';
 
 /** Whether the client runs a tool. The tool's JSON extends from `start` to the current scan position. */
 type RunnerTest = (type: string, start: number) => boolean;
+
+const CONTAINER_TOOLS = /^code_(?:execution|interpreter)/;
 
 const OPEN_ARRAY = 0x5b;
 const OPEN_OBJECT = 0x7b;
@@ -26,6 +28,8 @@ export class InputMeter {
   readonly itemBounds: number[] = [];
   /** Collects the models named by the tools that this meter reads. */
   readonly otherModels = new OtherModelReader();
+  /** Whether a tool runs code in a container of the provider, which may be billed by time. */
+  rentsContainer = false;
   private readonly scan: JsonScan;
   private readonly visitor: ContentVisitor;
   private messages = 0;
@@ -34,10 +38,9 @@ export class InputMeter {
   private references = 0;
   private repeatedBytes = 0;
 
-  /** `fileDepths` are the nesting depths at which a `data` member is a file. See `ContentVisitor`. */
-  constructor(scan: JsonScan, fileDepths?: readonly number[]) {
+  constructor(scan: JsonScan, rules?: ContentRules) {
     this.scan = scan;
-    this.visitor = new ContentVisitor(scan.bytes, fileDepths);
+    this.visitor = new ContentVisitor(scan.bytes, rules);
   }
 
   /**
@@ -232,6 +235,7 @@ export class InputMeter {
     const start = scan.pos;
     const type = yield* consumeType(scan);
     if (type === undefined) return 0;
+    if (CONTAINER_TOOLS.test(type)) this.rentsContainer = true;
     if (runsModel(type)) yield* this.otherModels.readTool(scan, start, type);
     return isRunByCaller === undefined || isRunByCaller(type, start) ? 0 : 1;
   }

@@ -76,7 +76,7 @@ class InteractionRequest implements RequestReader<Field> {
   constructor(scan: JsonScan, cap: number | undefined) {
     this.scan = scan;
     this.cap = cap;
-    this.input = new InputMeter(scan);
+    this.input = new InputMeter(scan, { hasTextResults: true });
   }
 
   read(field: Field): Steps<unknown> | undefined {

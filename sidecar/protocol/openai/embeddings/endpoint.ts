@@ -27,8 +27,14 @@ import { LastUsage, readInputMedia } from '../token-usage.ts';
 const FIELDS = new JsonKeyTable(['model', 'input', 'user']);
 type Field = (typeof FIELDS.names)[number];
 
-/** The shape of an embeddings response. The vectors do not count as output, because the model generates no text. */
-const RESPONSE_SHAPE = shapeOf({ data: 'result', usage: 'usage', model: 'model', error: 'error' });
+/** The shape of a response with vectors or scores. They do not count as output, because the model generates no text. */
+const RESPONSE_SHAPE = shapeOf({
+  data: 'result',
+  results: 'result',
+  usage: 'usage',
+  model: 'model',
+  error: 'error',
+});
 
 const COUNTS = new JsonKeyTable(['prompt_tokens', 'total_tokens', 'prompt_tokens_details', ...COST_FIELDS]);
 
@@ -40,7 +46,7 @@ class EmbeddingsRequest implements RequestReader<Field> {
 
   constructor(scan: JsonScan) {
     this.scan = scan;
-    this.input = new InputMeter(scan);
+    this.input = new InputMeter(scan, { hasBareFiles: true });
   }
 
   read(field: Field): Steps<unknown> | undefined {

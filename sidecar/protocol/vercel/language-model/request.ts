@@ -41,7 +41,7 @@ class LanguageModelRequest extends GenerationRequest implements RequestReader<Fi
   #tier: string | undefined;
 
   constructor(scan: JsonScan, model: string, stream: boolean) {
-    super(scan, new InputMeter(scan, FILE_DEPTHS));
+    super(scan, new InputMeter(scan, { fileDepths: FILE_DEPTHS }));
     this.model = model;
     this.stream = stream;
     this.cap.name = 'maxOutputTokens';
