@@ -18,6 +18,7 @@ import { describeAllowance, describeAmount } from '../../core/page/amount-words.
 import { describeCause } from '../../core/page/denial-cause.ts';
 import { WEIGHTS } from '../../core/policy/priority.ts';
 import { GUESS_FIX } from '../../core/prices/guess-words.ts';
+import { markUnknown } from '../../core/prices/unknown-words.ts';
 import { boolean, paths } from '../../lib/runtime/setting-parsers.ts';
 import { isDecisionId } from '../../sidecar/call/decision-id.ts';
 import type { LogEntry } from '../../sidecar/observe/records/decision-log.ts';
@@ -285,8 +286,12 @@ function describeSettle(settle: SettleLine): string {
       : 'the call ended early, and the provider may bill more than it sent';
   const source = settle.estimated ? ` (estimated: ${cause})` : '';
   const reason = settle.reason === '' ? '' : ` (${settle.reason})`;
+  const dollars = `${settle.priceGuessed ? '~' : ''}${toDollars(settle.costMicros)}`;
+  const cost = settle.costUnknown
+    ? `cost ${markUnknown(dollars, { spendMicros: settle.costMicros, unpricedCalls: 1 })}`
+    : dollars;
   const cut = settle.cut ? '; the response was truncated at that cap' : '';
-  return `ended ${settle.outcome} with status ${settle.status}${reason} after ${settle.durationMs} ms: ${tokens}, ${settle.priceGuessed ? '~' : ''}${toDollars(settle.costMicros)}${source}${cut}`;
+  return `ended ${settle.outcome} with status ${settle.status}${reason} after ${settle.durationMs} ms: ${tokens}, ${cost}${source}${cut}`;
 }
 
 function notSettled({ outcome, reason }: DecisionLine): string {

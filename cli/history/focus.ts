@@ -52,7 +52,15 @@ function toCharge(
     tool = '',
     ...custom
   ]: readonly string[],
-  { calls, inputTokens, outputTokens, spendMicros, guessedMicros, subscriptionMicros }: UsageAmounts,
+  {
+    calls,
+    inputTokens,
+    outputTokens,
+    spendMicros,
+    guessedMicros,
+    subscriptionMicros,
+    unpricedCalls,
+  }: UsageAmounts,
   boundsOf: (label: string) => readonly string[],
 ): Record<string, string> {
   const [ChargePeriodStart = '', ChargePeriodEnd = ''] = boundsOf(day);
@@ -96,5 +104,6 @@ function toCharge(
     x_OutputTokens: String(outputTokens),
     x_GuessedCost: toUsd(guessedMicros),
     x_SubscriptionCost: toUsd(subscriptionMicros),
+    x_UnpricedCalls: String(unpricedCalls),
   };
 }

@@ -8,6 +8,7 @@ import { type Now, parseSpan, spanAt } from '../../core/history/time-span.ts';
 import type { HistoryRow, Span } from '../../core/history/usage-history.ts';
 import { type ReportRow, toReport } from '../../core/history/usage-report.ts';
 import { markGuess, toGuessNote } from '../../core/prices/guess-words.ts';
+import { describeUnknown, markUnknown } from '../../core/prices/unknown-words.ts';
 import type { OutputStyle } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';
 import { tableLines } from '../terminal/table.ts';
@@ -48,6 +49,7 @@ export async function describeRecentSpending(
     ...(isAboveBudget ? [OUTSIDE_BUDGET] : []),
     ...(week.length > MAX_AGENTS ? [`The total covers all ${week.length} agents.`] : []),
     ...(total.guessedMicros > 0 ? [toGuessNote(toDollars(total.guessedMicros))] : []),
+    ...describeUnknown(total),
     ...describeCacheLoss(total),
     ...describeEquivalents(weekRows),
   ];
@@ -95,5 +97,5 @@ function toSessionLines(rows: readonly HistoryRow[], { timeZone }: Now, style: O
 
 function spendColumn(rows: readonly ReportRow[]): (amounts: UsageAmounts) => string {
   const format = dollarColumn([totalOf(rows).spendMicros, ...rows.map(({ amounts }) => amounts.spendMicros)]);
-  return ({ spendMicros, guessedMicros }) => markGuess(format(spendMicros), guessedMicros);
+  return (amounts) => markUnknown(markGuess(format(amounts.spendMicros), amounts.guessedMicros), amounts);
 }

@@ -10,6 +10,7 @@ import type { HistoryQuery } from '../../core/history/usage-history.ts';
 import { type ReportRow, toHistoryGroups, toReport } from '../../core/history/usage-report.ts';
 import type { OpenJob } from '../../core/jobs/open-job.ts';
 import { markGuess, toGuessNote } from '../../core/prices/guess-words.ts';
+import { describeUnknown, markUnknown } from '../../core/prices/unknown-words.ts';
 import { type PlanRow, toPlansField } from '../../core/subscriptions/plan-rows.ts';
 import { localTimeZone } from '../../lib/runtime/clock.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
@@ -124,6 +125,7 @@ function toUsageCsv(rows: readonly ReportRow[], { groups }: UsageRequest): strin
     guessedUsd: toUsd(amounts.guessedMicros),
     subscriptionUsd: toUsd(amounts.subscriptionMicros),
     ...(groups.includes('session') && toSessionFields(session)),
+    unpricedCalls: amounts.unpricedCalls,
   });
   return toCsv([
     [...groups, ...Object.keys(toFields({ amounts: NO_AMOUNTS }))],
@@ -141,7 +143,7 @@ function toNumberCells(amounts: UsageAmounts, format: UsdFormat): string[] {
     toCachedShare(amounts),
     String(amounts.cacheWriteTokens),
     String(outputTokens),
-    markGuess(format(amounts.spendMicros), amounts.guessedMicros),
+    markUnknown(markGuess(format(amounts.spendMicros), amounts.guessedMicros), amounts),
   ];
 }
 
@@ -163,6 +165,7 @@ function toJson(
     subscriptionMicros: amounts.subscriptionMicros,
     ...Object.fromEntries(CACHE_AMOUNTS.map((name) => [name, amounts[name]])),
     cacheWriteTokens: amounts.cacheWriteTokens,
+    unpricedCalls: amounts.unpricedCalls,
   });
   const report = {
     from: toTimestamp(span.fromMs),
@@ -242,5 +245,6 @@ function toTable(
     guessedMicros > 0
       ? wrapLine(toGuessNote(toDollars(guessedMicros), modelsOf(rows, groups)), style.columns)
       : [];
-  return `${[`Usage ${time}`, '', ...lines, ...note, ...guess].join('\n')}\n`;
+  const unknown = describeUnknown(total.amounts).flatMap((line) => wrapLine(line, style.columns));
+  return `${[`Usage ${time}`, '', ...lines, ...note, ...guess, ...unknown].join('\n')}\n`;
 }

@@ -5,6 +5,7 @@ import { sumAmounts } from '../../core/history/hour-sum.ts';
 import { spanAt } from '../../core/history/time-span.ts';
 import { toReport } from '../../core/history/usage-report.ts';
 import { markGuess, toGuessNote } from '../../core/prices/guess-words.ts';
+import { markUnknown } from '../../core/prices/unknown-words.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import type { HistorySource } from './history-source.ts';
 import { readNow } from './show-history.ts';
@@ -18,8 +19,10 @@ export type SpentToday = {
     readonly agent: string;
     readonly spendMicros: number;
     readonly guessedMicros: number;
+    readonly unpricedCalls?: number;
   }[];
   readonly guessedMicros: number;
+  readonly unpricedCalls?: number;
 };
 
 const MAX_AGENTS = 3;
@@ -31,7 +34,7 @@ export async function fetchSpentToday(source: HistorySource): Promise<SpentToday
   const [{ fromMs, toMs }, by] = [spanAt('day', now), ['namespace', 'agent'] as const];
   const rows = await source.query({ fromMs, toMs, by }).catch(() => undefined);
   if (rows === undefined) return undefined;
-  const { calls, spendMicros, guessedMicros } = sumAmounts(rows);
+  const { calls, spendMicros, guessedMicros, unpricedCalls } = sumAmounts(rows);
   const agents = toReport(rows, by, now.timeZone)
     .slice(0, MAX_AGENTS)
     .map(({ values: [namespace = '', agent = ''], amounts }) => ({
@@ -39,8 +42,9 @@ export async function fetchSpentToday(source: HistorySource): Promise<SpentToday
       agent,
       spendMicros: amounts.spendMicros,
       guessedMicros: amounts.guessedMicros,
+      unpricedCalls: amounts.unpricedCalls,
     }));
-  return { calls, spendMicros, agents, guessedMicros };
+  return { calls, spendMicros, agents, guessedMicros, unpricedCalls };
 }
 
 /** Adds a line with today's spend to the header of the `top` screen, unless nothing was spent. */
@@ -64,6 +68,6 @@ function nameOf({ namespace, agent }: SpentToday['agents'][number]): string {
   return namespace === 'default' ? name : `${toPrintable(namespace, MAX_NAME)}/${name}`;
 }
 
-function toSpend({ spendMicros, guessedMicros }: Pick<SpentToday, 'spendMicros' | 'guessedMicros'>): string {
-  return markGuess(toDollars(spendMicros), guessedMicros);
+function toSpend(spent: Pick<SpentToday, 'spendMicros' | 'guessedMicros' | 'unpricedCalls'>): string {
+  return markUnknown(markGuess(toDollars(spent.spendMicros), spent.guessedMicros), spent);
 }

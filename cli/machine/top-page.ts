@@ -7,6 +7,7 @@ import { limitLabel } from '../../core/denial/denial.ts';
 import { toSteps } from '../../core/page/shown-limits.ts';
 import { toGuessNote } from '../../core/prices/guess-words.ts';
 import { toSubscriptionNote } from '../../core/prices/subscription-words.ts';
+import { describeUnknown } from '../../core/prices/unknown-words.ts';
 import type { KeyView, LimitView } from '../../core/view/limit-view.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import type { ShareBound } from '../../operator/shares-view.ts';
@@ -47,6 +48,7 @@ export function topPage(view: MergedView, style = PLAIN, place: 'cluster' | 'mac
           style,
         )),
     ...describeGuesses(agents),
+    ...describeUnknown({ unpricedCalls: agents.reduce((sum, each) => sum + (each.unpricedCalls ?? 0), 0) }),
     ...describeSubscriptions(agents),
     ...planLines(view.plans ?? [], style),
     '',

@@ -206,6 +206,7 @@ function subtract(rows: readonly UsageRow[], earlier: readonly UsageRow[]): Usag
       estimatedCalls: growthOf(row.estimatedCalls, previous.estimatedCalls),
       callsWithoutPlanReading: growthOf(row.callsWithoutPlanReading, previous.callsWithoutPlanReading),
       subscriptionMicros: growthOf(row.subscriptionMicros, previous.subscriptionMicros),
+      unpricedCalls: growthOf(row.unpricedCalls, previous.unpricedCalls),
       guessedMicros: growthOf(row.guessedMicros, previous.guessedMicros),
       ...Object.fromEntries(CACHE_AMOUNTS.map((name) => [name, growthOf(row[name], previous[name])])),
     };

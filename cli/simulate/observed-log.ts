@@ -78,5 +78,6 @@ function toUsage(line: SettleLine): ObservedUsage {
     outputTokens: output,
     costMicros: line.costMicros,
     isPriceGuessed: line.priceGuessed === true,
+    isFree: line.free === true,
   };
 }

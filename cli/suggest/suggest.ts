@@ -182,7 +182,7 @@ function thinWarnings(seen: readonly UsageDistribution[]): string[] {
 }
 
 function meterWarnings(
-  { unreadable, unpriced, guessed }: ProfileCounts,
+  { unreadable, freeUnreadable, unpriced, guessed }: ProfileCounts,
   leftOut: ReadonlySet<Unit>,
 ): string[] {
   const treatmentOf = (unit: Unit): string => (leftOut.has(unit) ? 'omitted' : 'suggested anyway');
@@ -190,6 +190,11 @@ function meterWarnings(
   if (unreadable > 0) {
     warnings.push(
       `token and dollar limits are ${treatmentOf('TotalTokens')}: they deny calls to paid routes that Flyball cannot parse, and the log has ${unreadable} such calls`,
+    );
+  }
+  if (freeUnreadable > 0) {
+    warnings.push(
+      `token limits are ${treatmentOf('TotalTokens')}: they deny calls to free routes that Flyball cannot parse, and the log has ${freeUnreadable} such calls`,
     );
   }
   if (unpriced > 0) {

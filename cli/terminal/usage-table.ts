@@ -5,6 +5,7 @@ import { toDollars, type UsdFormat, usdColumn } from '../../core/call/dollars.ts
 import { type CacheAmounts, toCachedShare } from '../../core/history/cache-usage.ts';
 import { markGuess, toGuessNote } from '../../core/prices/guess-words.ts';
 import { toSubscriptionNote } from '../../core/prices/subscription-words.ts';
+import { describeUnknown, markUnknown } from '../../core/prices/unknown-words.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { sumUsage, type UsageRow, type UsageSum } from '../../sidecar/observe/records/usage-totals.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
@@ -64,13 +65,12 @@ function markEstimate({ estimatedCalls }: UsageSum, amount: string): string {
 
 /**
  * Formats the spend, prefixed with `~` if it includes an estimate or a guessed price. The zero cost of a free model is
- * always exact.
+ * always exact. See also `markUnknown`.
  */
 export function spendText(sum: UsageSum, format: UsdFormat): string {
   const usd = format(sum.spendMicros);
-  return sum.estimatedCalls && sum.spendMicros > 0
-    ? markEstimate(sum, usd)
-    : markGuess(usd, sum.guessedMicros);
+  const isEstimate = sum.estimatedCalls && sum.spendMicros > 0;
+  return markUnknown(isEstimate ? markEstimate(sum, usd) : markGuess(usd, sum.guessedMicros), sum);
 }
 
 function describeGuesses(rows: readonly UsageRow[], { guessedMicros }: UsageSum): string[] {
@@ -211,6 +211,7 @@ export function toUsageTable(usage: readonly UsageRow[]): Grid & { readonly note
     ...(hasModelTools ? [TOTAL_NOTE] : []),
     ...describeEstimates(total),
     ...describeGuesses(rows, total),
+    ...describeUnknown(total),
     ...describeCacheLoss(total),
     ...describeEquivalents(rows),
     ...describeDenials(rows),

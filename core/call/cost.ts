@@ -45,6 +45,8 @@ export type Metering =
   | 'complete'
   /** A model call whose model has no price: dollars are unknown. */
   | 'without-price'
+  /** A route whose requests cannot be parsed, at a server that bills nothing: tokens are unknown. */
+  | 'free-unreadable'
   /** A paid route whose requests cannot be parsed: tokens and dollars are unknown. */
   | 'unreadable';
 

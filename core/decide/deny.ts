@@ -135,11 +135,11 @@ export function denyUnmetered(
 ): Denial | undefined {
   if (metering === 'complete') return undefined;
   const isUnknown = (unit: Unit): boolean =>
-    metering === 'unreadable' ? METERED_UNITS.has(unit) : unit === 'USD';
+    unit === 'USD' ? metering !== 'free-unreadable' : metering !== 'without-price' && METERED_UNITS.has(unit);
   const rule = chain.rules.find(({ unit, shadow }) => shadow === (mode === 'Shadow') && isUnknown(unit));
   if (rule === undefined) return undefined;
   const violations = [toViolation(rule, 0, 0)];
-  return metering === 'unreadable'
+  return metering !== 'without-price'
     ? forbidden(
         'ROUTE_NOT_METERED',
         violations,

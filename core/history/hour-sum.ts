@@ -47,6 +47,7 @@ export const CACHE_AMOUNTS = ['cacheReadTokens', 'cacheUnknownTokens', 'cacheLos
  * - cacheLostMicros: the part of spendMicros that repeated cache misses caused.
  * - subscriptionMicros: the part of spendMicros that is a list-price equivalent, because a subscription paid.
  * - cacheWriteTokens: the part of inputTokens that is known to have been written to a prompt cache.
+ * - unpricedCalls: calls whose cost is unknown, in whole or in part. spendMicros lacks that cost.
  */
 export const AMOUNTS = [
   'calls',
@@ -60,6 +61,7 @@ export const AMOUNTS = [
   ...CACHE_AMOUNTS,
   'subscriptionMicros',
   'cacheWriteTokens',
+  'unpricedCalls',
 ] as const;
 
 /** When the first call was decided, and when the last one ended. Both are 0 if an earlier version recorded the calls. */
@@ -90,6 +92,7 @@ export const NO_AMOUNTS: UsageAmounts = {
   cacheLostMicros: 0,
   subscriptionMicros: 0,
   cacheWriteTokens: 0,
+  unpricedCalls: 0,
   firstMs: 0,
   lastMs: 0,
 };

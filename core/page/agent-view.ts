@@ -104,6 +104,7 @@ function toParts(parts: AgentParts, by: keyof AgentParts): PartRow[] {
       calls: row.calls + (by === 'tool' ? row.askedTools : 0),
       denied: row.denied,
       guessed: row.guessedMicros || undefined,
+      unpriced: row.unpricedCalls || undefined,
       cached: toCachedShare(row),
     }))
     .filter(({ name }) => name !== UNKNOWN)

@@ -233,6 +233,8 @@ export type SpendRow = {
   readonly limit: LimitRow | null;
   /** The portion of each amount that is based on guessed prices. Absent if there is none. */
   readonly guessed?: { readonly today: number; readonly week: number; readonly month: number } | undefined;
+  /** The number of calls in each period whose cost is unknown, in whole or in part. Absent if there are none. */
+  readonly unpriced?: SpendRow['guessed'];
 };
 
 /**
@@ -307,6 +309,8 @@ export type PartRow = {
   readonly session?: SessionSummary | undefined;
   /** The portion of `today` that is based on guessed prices. Absent if there is none. */
   readonly guessed?: number | undefined;
+  /** The number of calls whose cost is unknown, in whole or in part. Absent if there are none. */
+  readonly unpriced?: number | undefined;
   /** The proportion of input that was cached, formatted by `toCachedShare`. */
   readonly cached: string;
 };

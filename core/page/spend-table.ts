@@ -23,6 +23,8 @@ export type PastSpend = {
   month: number;
   guessedInWeek: number;
   guessedInMonth: number;
+  unpricedInWeek: number;
+  unpricedInMonth: number;
   subscriptionInWeek: number;
   subscriptionInMonth: number;
   sessionRows: SessionRows;
@@ -32,13 +34,23 @@ export type PastSpend = {
 export type SpanUsage = Pick<SpendRow, 'namespace' | 'name' | 'calls' | 'denied'> & {
   readonly spent: number;
   readonly guessed: number;
+  readonly unpriced: number;
   readonly subscription: number;
   readonly sessionRows?: SessionRows;
 };
 
 export type Tally = Pick<
   SpendRow,
-  'namespace' | 'name' | 'today' | 'week' | 'month' | 'calls' | 'denied' | 'guessed' | 'subscription'
+  | 'namespace'
+  | 'name'
+  | 'today'
+  | 'week'
+  | 'month'
+  | 'calls'
+  | 'denied'
+  | 'guessed'
+  | 'unpriced'
+  | 'subscription'
 > & {
   readonly past: readonly number[];
   readonly sessionRows?: SessionRows;
@@ -70,7 +82,7 @@ export function addPast(
   usages: readonly SpanUsage[],
   { day, isInMonth }: { readonly day: number | undefined; readonly isInMonth: boolean },
 ): void {
-  for (const { namespace, name, spent, guessed, subscription, sessionRows } of usages) {
+  for (const { namespace, name, spent, guessed, unpriced, subscription, sessionRows } of usages) {
     const place = toNameKey(namespace, name);
     const row = rows.getOrInsertComputed(place, () => ({
       namespace,
@@ -79,6 +91,8 @@ export function addPast(
       month: 0,
       guessedInWeek: 0,
       guessedInMonth: 0,
+      unpricedInWeek: 0,
+      unpricedInMonth: 0,
       subscriptionInWeek: 0,
       subscriptionInMonth: 0,
       sessionRows: undefined,
@@ -87,11 +101,13 @@ export function addPast(
     row.sessionRows = concat(row.sessionRows, sessionRows);
     if (day !== undefined && day >= WEEK_START) {
       row.guessedInWeek += guessed;
+      row.unpricedInWeek += unpriced;
       row.subscriptionInWeek += subscription;
     }
     if (isInMonth) {
       row.month += spent;
       row.guessedInMonth += guessed;
+      row.unpricedInMonth += unpriced;
       row.subscriptionInMonth += subscription;
     }
   }
@@ -117,7 +133,7 @@ export function toTallies(
 
 /** Returns a zero usage entry for a name that has no usage today. */
 export function toUnused({ namespace, name }: Pick<SpanUsage, 'namespace' | 'name'>): SpanUsage {
-  return { namespace, name, spent: 0, guessed: 0, subscription: 0, calls: 0, denied: 0 };
+  return { namespace, name, spent: 0, guessed: 0, unpriced: 0, subscription: 0, calls: 0, denied: 0 };
 }
 
 export function toTally(usage: SpanUsage, before?: PastSpend): Tally {
@@ -125,7 +141,7 @@ export function toTally(usage: SpanUsage, before?: PastSpend): Tally {
   const past = before?.days ?? NO_DAYS;
   let week = spent;
   for (let day = WEEK_START; day < PAST_DAYS; day++) week += past[day] ?? 0;
-  const guessed = toGuessed(
+  const guessed = toPeriods(
     usage.guessed,
     usage.guessed + (before?.guessedInWeek ?? 0),
     usage.guessed + (before?.guessedInMonth ?? 0),
@@ -140,6 +156,11 @@ export function toTally(usage: SpanUsage, before?: PastSpend): Tally {
     denied,
     past,
     guessed,
+    unpriced: toPeriods(
+      usage.unpriced,
+      usage.unpriced + (before?.unpricedInWeek ?? 0),
+      usage.unpriced + (before?.unpricedInMonth ?? 0),
+    ),
     subscription:
       usage.subscription + Math.max(before?.subscriptionInWeek ?? 0, before?.subscriptionInMonth ?? 0) ||
       undefined,
@@ -147,7 +168,7 @@ export function toTally(usage: SpanUsage, before?: PastSpend): Tally {
   };
 }
 
-function toGuessed(today: number, week: number, month: number): SpendRow['guessed'] {
+function toPeriods(today: number, week: number, month: number): SpendRow['guessed'] {
   return week + month > 0 ? { today, week, month } : undefined;
 }
 
@@ -221,9 +242,11 @@ function toSum(tallies: readonly Tally[]): SpendRow {
     sum.denied += tally.denied;
     for (let day = 0; day < PAST_DAYS; day++) past[day] = (past[day] ?? 0) + (tally.past[day] ?? 0);
   }
-  const guessedIn = (span: 'today' | 'week' | 'month'): number =>
-    tallies.reduce((total, { guessed }) => total + (guessed?.[span] ?? 0), 0);
-  const guessed = toGuessed(guessedIn('today'), guessedIn('week'), guessedIn('month'));
+  const sumOf = (name: 'guessed' | 'unpriced'): SpendRow['guessed'] => {
+    const within = (span: 'today' | 'week' | 'month'): number =>
+      tallies.reduce((total, tally) => total + (tally[name]?.[span] ?? 0), 0);
+    return toPeriods(within('today'), within('week'), within('month'));
+  };
   const subscription = tallies.reduce((total, tally) => total + (tally.subscription ?? 0), 0) || undefined;
   return {
     name: '',
@@ -232,7 +255,8 @@ function toSum(tallies: readonly Tally[]): SpendRow {
     limit: null,
     ...sum,
     days: [...past, sum.today],
-    guessed,
+    guessed: sumOf('guessed'),
+    unpriced: sumOf('unpriced'),
     subscription,
   };
 }

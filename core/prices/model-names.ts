@@ -56,3 +56,20 @@ function baseName(model: string): string {
     .toLowerCase()
     .replaceAll('.', '-');
 }
+
+/**
+ * Whether OpenRouter serves this name for free, or not at all. Its routers and presets are excluded, because they may
+ * choose a paid model whatever their suffix is.
+ */
+export function isFreeVariant(model: string, seller: string | undefined): boolean {
+  return seller === 'openrouter' && /^(?!openrouter\/)[\w.-]+\/[\w.-]+:free$/i.test(model);
+}
+
+/** Matches the open-weight families that have a list price by name alone, except names that only their makers' APIs use. */
+const OPEN_WEIGHTS =
+  /(?:^|\/)(?:gpt-oss|deepseek-(?!chat|reasoner)|kimi-|whisper-large|(?:mi|code|dev|magi|mini)stral(?!.*-latest))[^/]*$/i;
+
+/** Whether anyone can host this model, so that its name does not say who bills a call to it. */
+export function isOpenWeight(model: string): boolean {
+  return OPEN_WEIGHTS.test(model);
+}

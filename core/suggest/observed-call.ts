@@ -14,6 +14,8 @@ export type ObservedUsage = {
   readonly outputTokens: number;
   readonly costMicros: number;
   readonly isPriceGuessed?: boolean;
+  /** Whether a cost of 0 is known. Otherwise it may stand for a missing price. */
+  readonly isFree?: boolean;
 };
 
 /** A key part by which an agent's calls can be grouped; `agent` is the agent as a whole. */

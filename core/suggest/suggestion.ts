@@ -59,7 +59,8 @@ const DENIED_SHARE = 0.01;
 export function unitsLeftOut({ counts }: UsageProfile): ReadonlySet<Unit> {
   const most = counts.calls * DENIED_SHARE;
   if (counts.unreadable > most) return METERED_UNITS;
-  return new Set(counts.unpriced > most ? ['USD'] : []);
+  const denied = (unit: Unit): number => (unit === 'USD' ? counts.unpriced : counts.freeUnreadable);
+  return new Set([...METERED_UNITS].filter((unit) => denied(unit) > most));
 }
 
 /** Suggests limits from one tenant's usage profile. Per-agent limits come first. */

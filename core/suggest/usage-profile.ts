@@ -43,12 +43,14 @@ export type ProfileCounts = {
   readonly calls: number;
   /** Calls whose usage is not in the log. */
   readonly unsettled: number;
-  /** Calls that used tokens but have no cost. A USD limit would deny them, because their model has no price. */
+  /** Calls that used tokens, have no cost and are not free. A USD limit would deny them, because their model has no price. */
   readonly unpriced: number;
   /** Calls whose price was a guess. */
   readonly guessed: number;
   /** Calls to paid routes that Flyball does not parse. A token or dollar limit would deny them. */
   readonly unreadable: number;
+  /** Like `unreadable`, at a server that bills nothing. Only a token limit would deny them. */
+  readonly freeUnreadable: number;
   /** How often a call was omitted from a window that had too many keys. */
   readonly keysLeftOut: number;
 };
@@ -94,7 +96,15 @@ export class UsageProfile {
   readonly #kinds: readonly { readonly kind: KeyKind; readonly windows: readonly WindowSums[] }[];
   readonly #largest = createCostVector();
   readonly #callKinds = new Set<CallKind>();
-  readonly #counts = { calls: 0, unsettled: 0, unpriced: 0, guessed: 0, unreadable: 0, keysLeftOut: 0 };
+  readonly #counts = {
+    calls: 0,
+    unsettled: 0,
+    unpriced: 0,
+    guessed: 0,
+    unreadable: 0,
+    freeUnreadable: 0,
+    keysLeftOut: 0,
+  };
 
   constructor() {
     this.#kinds = KEY_KINDS.map((kind) => ({
@@ -175,9 +185,10 @@ export class UsageProfile {
     this.#counts.calls += 1;
     this.#callKinds.add(call.kind);
     if (use === undefined) this.#counts.unsettled += 1;
-    else if (use.costMicros === 0 && use.inputTokens + use.outputTokens > 0) this.#counts.unpriced += 1;
+    else if (!use.isFree && use.costMicros === 0 && use.inputTokens + use.outputTokens > 0)
+      this.#counts.unpriced += 1;
     if (use?.isPriceGuessed) this.#counts.guessed += 1;
-    if (call.model === UNREADABLE_MODEL) this.#counts.unreadable += 1;
+    if (call.model === UNREADABLE_MODEL) this.#counts[use?.isFree ? 'freeUnreadable' : 'unreadable'] += 1;
   }
 
   #addWindow(kind: KeyKind, windowMs: WindowMs, { group, key, used }: WindowUsage): void {

@@ -1,4 +1,4 @@
-// The schema and SQL statements for the usage history (format 6 in docs/reference/compatibility.md).
+// The schema and SQL statements for the usage history (format 7 in docs/reference/compatibility.md).
 
 import { DAY_MS } from '../../core/common/time-units.ts';
 import {
@@ -45,13 +45,19 @@ function lacking(missing: readonly string[]): EarlierFormat {
   };
 }
 
-const SINCE_FORMAT_5 = [...LOCAL_COLUMNS, ...TIMES, 'subscriptionMicros', 'cacheWriteTokens'];
+const SINCE_FORMAT_5 = [
+  ...LOCAL_COLUMNS,
+  ...TIMES,
+  'subscriptionMicros',
+  'cacheWriteTokens',
+  'unpricedCalls',
+];
 
 /** The format of the history file. `hour.grain` is the number of `GRAINS` steps applied to that hour. */
 export const FORMAT: Omit<SqlFile, 'path' | 'waitMs'> = {
   // "Flyh" in ASCII.
   applicationId: 0x46_6c_79_68,
-  version: 6,
+  version: 7,
   schema: `${SUM_TABLE}
     CREATE TABLE hour (hourMs INTEGER PRIMARY KEY, revision INTEGER NOT NULL, grain INTEGER NOT NULL) STRICT;`,
   earlier: {
@@ -59,7 +65,8 @@ export const FORMAT: Omit<SqlFile, 'path' | 'waitMs'> = {
     2: lacking([...SINCE_FORMAT_5, ...CACHE_AMOUNTS, ...CUSTOM_COLUMNS]),
     3: lacking([...SINCE_FORMAT_5, ...CACHE_AMOUNTS]),
     4: lacking(SINCE_FORMAT_5),
-    5: lacking(['policies']),
+    5: lacking(['policies', 'unpricedCalls']),
+    6: lacking(['unpricedCalls']),
   },
 };
 

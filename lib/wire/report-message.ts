@@ -236,7 +236,12 @@ function readOutput(message: OutputCapMessage): OutputCap {
   };
 }
 
-const METERINGS: ReadonlySet<string> = new Set<Metering>(['complete', 'without-price', 'unreadable']);
+const METERINGS: ReadonlySet<string> = new Set<Metering>([
+  'complete',
+  'without-price',
+  'free-unreadable',
+  'unreadable',
+]);
 
 /** Decodes a metering status. An unknown one, which a newer version may send, is treated as unreadable. */
 function readMetering(word: string): Metering {

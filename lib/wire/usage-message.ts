@@ -33,8 +33,8 @@ const STEP_ROWS = 500;
 export const MAX_AGE_MS = 7 * DAY_MS;
 
 /**
- * A row on the wire is its hour, then NAMED, COUNTED, CUSTOM_COLUMNS, CACHE_AMOUNTS, `subscriptionMicros`, TIMES
- * and `cacheWriteTokens`. The namespace and LOCAL_COLUMNS are not sent.
+ * A row on the wire is its hour, then NAMED, COUNTED, CUSTOM_COLUMNS, CACHE_AMOUNTS, `subscriptionMicros`, TIMES,
+ * `cacheWriteTokens` and `unpricedCalls`, which 0.7 omits. The namespace and LOCAL_COLUMNS are not sent.
  */
 const NAMED = ['agent', 'user', 'session', 'tool', 'model', 'upstream'] as const;
 const COUNTED = [
@@ -98,6 +98,7 @@ function toRow(sum: HourSum): (string | number)[] {
     toWhole('subscriptionMicros'),
     ...TIMES.map(toWhole),
     toWhole('cacheWriteTokens'),
+    toWhole('unpricedCalls'),
   ];
 }
 
@@ -128,6 +129,7 @@ function readRow(row: unknown): HourSum {
   includeTime(sum, whole(restAt + 1, 'firstMs'));
   includeTime(sum, whole(restAt + 2, 'lastMs'));
   sum.cacheWriteTokens = whole(restAt + 3, 'cacheWriteTokens');
+  if (values.length > restAt + 4) sum.unpricedCalls = whole(restAt + 4, 'unpricedCalls');
   return sum;
 }
 

@@ -13,7 +13,8 @@ type Column = Dimension | (typeof AMOUNTS)[number] | 'hour' | 'start' | 'seconds
 
 /**
  * A columnar table of usage sums. Empty CUSTOM_COLUMNS are omitted. Tables from earlier versions lack CUSTOM_COLUMNS,
- * `guessedMicros`, CACHE_AMOUNTS, `subscriptionMicros`, `cacheWriteTokens` and the times. No table has LOCAL_COLUMNS.
+ * `guessedMicros`, CACHE_AMOUNTS, `subscriptionMicros`, `cacheWriteTokens`, `unpricedCalls` and the times. No table has
+ * LOCAL_COLUMNS.
  */
 export type SumTable = {
   readonly names: Readonly<Partial<Record<Dimension, readonly string[]>>>;
@@ -91,6 +92,7 @@ export function toSums({ names, columns }: SumTable): HourSum[] {
     cacheLostMicros: amount(columns.cacheLostMicros, row),
     subscriptionMicros: amount(columns.subscriptionMicros, row),
     cacheWriteTokens: amount(columns.cacheWriteTokens, row),
+    unpricedCalls: amount(columns.unpricedCalls, row),
     firstMs: timeAfter(0, hour, row),
     lastMs: timeAfter(amount(columns.seconds, row), hour, row),
   }));

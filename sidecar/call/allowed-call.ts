@@ -15,6 +15,7 @@ import type { LimitRule } from '../../core/policy/plan.ts';
 import type { PendingCall } from './admission-step.ts';
 import type { CallContext } from './call-context.ts';
 import type { CallOutcome, DecidedCall, SettledCall } from './call-observer.ts';
+import { type CostKnowledge, toRecordedCost } from './cost-gap.ts';
 
 /** How a call ended, and what it used. */
 export type CallSettlement = Omit<SettledCall, 'id' | 'call' | 'chain' | 'durationMs'> & {
@@ -51,6 +52,7 @@ export class AllowedCall {
   readonly #reservations: (ReservedPart & { readonly id: ReservationId; readonly chain: Chain })[] = [];
   readonly #onEnd: PendingCall['onEnd'];
   readonly #isCoveredByPlan: PendingCall['isCoveredByPlan'];
+  readonly #pricing: CostKnowledge;
   readonly #allowedAtMs: number;
   #isRecorded = false;
   #keepsSlots = false;
@@ -96,6 +98,7 @@ export class AllowedCall {
         rules: decision.chain.rules,
       });
     this.#onEnd = onEnd;
+    this.#pricing = { metering: request.metering, gap: request.costGap, chain };
     this.#isCoveredByPlan = pending.isCoveredByPlan;
     this.#allowedAtMs = clock.nowMs();
     // Observe only the requested model, because the response says nothing about the health of models that did not run.
@@ -224,6 +227,7 @@ export class AllowedCall {
     this.#onEnd?.(settlement);
     this.#context.observer.settled({
       ...settlement,
+      ...toRecordedCost(settlement, this.#pricing),
       id: this.id,
       call: this.#isCoveredByPlan?.() === false ? { ...this.call, isSubscription: undefined } : this.call,
       chain: this.chain,

@@ -79,6 +79,8 @@ export type SettledCall = {
    * `call`.
    */
   readonly isPriceGuessed?: boolean | undefined;
+  /** Whether the call may have cost more than `spendMicros`, by an amount that Flyball cannot price. */
+  readonly isCostUnknown?: boolean | undefined;
   /**
    * `usage` and `spendMicros`, broken down by model. Set if the call could run several models and the response reports
    * which ones ran.

@@ -4,6 +4,7 @@ import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import type { MissingFacts } from '../../core/decide/missing-facts.ts';
 import type { ModelGroup, ModelRequest } from '../../core/decide/model-groups.ts';
 import type { Denial } from '../../core/denial/denial.ts';
+import type { CostGap } from './cost-gap.ts';
 import type { RepeatableCall } from './denied-callers.ts';
 
 /** What is known about a request that Flyball forwards. Clients that make their calls themselves have none of it. */
@@ -12,6 +13,7 @@ type Sent = {
   readonly sender?: { readonly credential: string } | undefined;
   /** What Flyball could not read. The call is denied if a rule needs any of it. */
   readonly missing?: MissingFacts | undefined;
+  readonly costGap?: CostGap | undefined;
 };
 
 /** A request that never enters the retry queue, so it needs no caller hash. */

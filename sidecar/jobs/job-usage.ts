@@ -40,8 +40,11 @@ export function reportJob(
 ): void {
   calls.forEach(({ decision, caller, estimate }, at) => {
     const used = usage[at];
+    const charged = used ?? fromEstimate(estimate);
     observer.settled({
-      ...(used ?? fromEstimate(estimate)),
+      ...charged,
+      // An estimate stores a missing price as 0.
+      isCostUnknown: charged.spendMicros === (used === undefined ? 0 : undefined),
       id: decision,
       call: toCall(caller),
       chain: NO_LIMITS,

@@ -1,4 +1,4 @@
-// Suggests an `--upstream` flag when the OpenAI or Anthropic base URL points to a local model server.
+// Suggests an `--upstream` flag when the OpenAI or Anthropic base URL may point to a self-hosted model server.
 
 import { isLoopback } from '../../lib/runtime/loopback.ts';
 
@@ -11,12 +11,13 @@ const APIS: ReadonlyMap<string, string> = new Map([
 
 /**
  * Returns the suggested flag for the server at `url`, and mentions other APIs that the server might use. Returns
- * undefined unless the URL is a loopback address.
+ * undefined if the server is remote and uses HTTPS, as a paid service does.
  */
 export function ownServerFlag(upstream: string, url: URL): string | undefined {
   const hasLocalModels = upstream === 'openai' || upstream === 'anthropic';
-  if (!hasLocalModels || !isLoopback(url.hostname.replace(/^\[|\]$/g, ''))) return undefined;
-  const likely = APIS.get(url.port) ?? 'ollama';
+  const isLocal = isLoopback(url.hostname.replace(/^\[|\]$/g, ''));
+  if (!hasLocalModels || (!isLocal && url.protocol === 'https:')) return undefined;
+  const likely = APIS.get(url.port) ?? (isLocal ? 'ollama' : 'vllm');
   const others = [...APIS.values()].filter((api) => api !== likely).map((api) => `${api}+`);
-  return `--upstream ${upstream}=${likely}+${url.href.replace(/\/+$/, '')} (or ${others.join(', ')})`;
+  return `--upstream ${upstream}=${likely}+${url.origin}${url.pathname.replace(/\/+$/, '')} (or ${others.join(', ')})`;
 }

@@ -151,6 +151,8 @@ export type RequestFacts = {
   readonly isRegional?: boolean;
   /** The output cap, which the sidecar can lower; absent if the body cannot be edited or the call has no output. */
   readonly output?: OutputField | undefined;
+  /** Whether the provider may bill a fee that the response does not report, such as for a container or a guardrail. */
+  readonly hasUnpricedFee?: boolean;
   /** The number of choices requested, summed over all prompts. Default: 1. */
   readonly answers?: number | undefined;
 };
@@ -381,6 +383,8 @@ export type Service = {
   readonly retryCountHeader: string;
   /** Headers in which clients ask for a service tier. */
   readonly tierHeaders?: readonly string[];
+  /** A header with which clients ask for a feature that has an unpriced fee. See `RequestFacts.hasUnpricedFee`. */
+  readonly feeHeader?: string;
   /** Headers that name the model or request streaming. Used by APIs that do not put these options in the body. */
   readonly modelHeaders?: readonly string[];
   /** Hosts that keep calls in one region, at a surcharge. Absent if the responses report the region themselves. */

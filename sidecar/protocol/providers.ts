@@ -88,6 +88,7 @@ const AT_AWS = {
   keyVariable: 'AWS_BEARER_TOKEN_BEDROCK',
   sessionNames: [CLAUDE_CODE, ...SESSION_HEADERS, IN_BODY, MCP],
   keyHeaders: ['authorization', 'x-api-key'],
+  feeHeader: 'x-amzn-bedrock-guardrailidentifier',
   genAiName: 'aws.bedrock',
   ...STAINLESS,
 } as const;
@@ -379,7 +380,7 @@ export const BUILT_IN_PROVIDERS: readonly Provider[] = [
     keyVariable: 'VLLM_API_KEY',
     freePosts: routePatterns('/tokenize', '/detokenize'),
     sellerAt: () => ({ name: 'vllm', billing: 'time' }),
-    protocol: compatible(),
+    protocol: compatible({ poolingPaths: ['/rerank', '/v2/rerank', '/score', '/classify', '/pooling'] }),
   },
   {
     name: 'llamacpp',
@@ -397,7 +398,7 @@ export const BUILT_IN_PROVIDERS: readonly Provider[] = [
     ),
     nativePosts: /^\/(?:completions|embeddings)$/,
     sellerAt: () => ({ name: 'llamacpp', billing: 'time' }),
-    protocol: compatible(),
+    protocol: compatible({ poolingPaths: ['/rerank', '/reranking'] }),
   },
 ];
 

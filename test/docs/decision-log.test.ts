@@ -53,6 +53,8 @@ const SETTLEMENT: Required<SettlementRecord> = {
   ...settlementOf(ID),
   cut: true,
   isPriceGuessed: true,
+  isCostUnknown: true,
+  isFree: true,
   isSubscription: true,
   host: 'api.openai.com',
 };

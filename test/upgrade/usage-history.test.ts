@@ -28,6 +28,7 @@ const GUESSED = sumOf({
 const SINCE_FORMAT_5 = {
   subscriptionMicros: 30,
   cacheWriteTokens: 7,
+  unpricedCalls: 2,
   firstMs: GUESSED.hourMs,
   lastMs: GUESSED.hourMs + 9_000,
 };
@@ -36,6 +37,9 @@ const BY_LABELS = { ...EVER, by: ['labels'] } as const;
 /** The released migration from format 1 to format 2. */
 const TO_FORMAT_2 =
   'ALTER TABLE hour_sum ADD COLUMN guessedMicros REAL NOT NULL DEFAULT 0; PRAGMA user_version = 2';
+
+const TO_FORMAT_6 =
+  "ALTER TABLE hour_sum ADD COLUMN policies TEXT NOT NULL DEFAULT ''; PRAGMA user_version = 6";
 
 it.each([1, 2])(
   'usage.db in format %i is read without modification and migrated on the first write, even with an open reader',
@@ -88,6 +92,7 @@ it.each([
   [3, '1e33acdf'],
   [4, 'b15f33cd'],
   [5, '7c1023e6/gateway-state'],
+  [6, '7c1023e6/gateway-state'],
 ])(
   'usage.db in format %i keeps every row, and accepts the columns of later formats',
   async (format, commit) => {
@@ -96,6 +101,7 @@ it.each([
     const [database, history] = [new DatabaseSync(file), openHistory(file)];
     onTestFinished(() => history.close().finally(() => database.close()));
     if (format === 2) database.exec(TO_FORMAT_2);
+    if (format === 6) database.exec(TO_FORMAT_6);
     const readFormat = () => database.prepare('PRAGMA user_version').get()?.user_version;
     const rows = database
       .prepare('SELECT * FROM hour_sum')
@@ -106,7 +112,7 @@ it.each([
     expect([await rowsOf(''), readFormat()]).toMatchObject([rows, format]);
     const added = { ...GUESSED, ...SINCE_FORMAT_5, project: 'shop', policies: '["/shop/limits.yaml"]' };
     await history.add([added]);
-    expect([await rowsOf(''), await rowsOf('shop'), readFormat()]).toMatchObject([rows, [added], 6]);
+    expect([await rowsOf(''), await rowsOf('shop'), readFormat()]).toMatchObject([rows, [added], 7]);
   },
 );
 

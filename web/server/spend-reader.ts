@@ -179,6 +179,7 @@ function toUsage(namespace: string, name: string, row: UsageAmounts): SpanUsage 
     name,
     spent: row.spendMicros,
     guessed: row.guessedMicros,
+    unpriced: row.unpricedCalls,
     subscription: row.subscriptionMicros,
     calls: row.calls,
     denied: row.denied,

@@ -2,6 +2,7 @@
 
 import { appendFileSync } from 'node:fs';
 import { toDollars } from '../../../core/call/dollars.ts';
+import { markUnknown } from '../../../core/prices/unknown-words.ts';
 import { PLAN_NOTE, type PlanRow } from '../../../core/subscriptions/plan-rows.ts';
 import { sumUsage, type UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import type { Terminal } from '../../command/command.ts';
@@ -47,6 +48,7 @@ export function renderJobSummary({ usage, plans = [], remarks }: EndedJob): stri
 function toHeadline(usage: EndedJob['usage']): string {
   if (usage === undefined) return 'Flyball: usage is unknown';
   const total = sumUsage(usage);
-  const spend = toDollars(total.spendMicros) + (total.subscriptionMicros ? ' at list prices' : '');
-  return `Flyball: ${total.estimatedCalls || total.guessedMicros ? 'about ' : ''}${spend} in ${counted(total.admitted, 'call')}, ${toCount(total.refused)} denied`;
+  const about = total.estimatedCalls || total.guessedMicros ? 'about ' : '';
+  const dollars = markUnknown(about + toDollars(total.spendMicros), total);
+  return `Flyball: ${dollars}${total.subscriptionMicros ? ' at list prices' : ''} in ${counted(total.admitted, 'call')}, ${toCount(total.refused)} denied`;
 }

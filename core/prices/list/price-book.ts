@@ -54,6 +54,22 @@ export class PriceBook {
     );
   }
 
+  /**
+   * Whether the user's table puts a price on any model that the list does not know, and that a self-hosted server may
+   * therefore run.
+   */
+  pricesOwnModels(wallMs: number): boolean {
+    const { models = [], prefixes = [] } = this.#table ?? {};
+    const isPaid = (entry: TableEntry): boolean => {
+      const price = this.#toDated(entry)?.at(wallMs);
+      return price !== undefined && sumOfRates(price) > 0;
+    };
+    return (
+      prefixes.some(([, entry]) => isPaid(entry)) ||
+      [...models].some(([name, entry]) => isPaid(entry) && this.listed(name) === undefined)
+    );
+  }
+
   /** Looks up the price in the price list. */
   listed(model: string, seller?: string): DatedPrice | undefined {
     const listing = this.#list?.find(model, seller);

@@ -2,7 +2,7 @@
 
 import { GOVERNED_CATALOG } from '../../providers/names.ts';
 import sources from '../data/sources.json' with { type: 'json' };
-import { bedrockNames, bedrockProfile, CODEX_RESERVE, undated } from '../model-names.ts';
+import { bedrockNames, bedrockProfile, CODEX_RESERVE, isFreeVariant, undated } from '../model-names.ts';
 import { mediaWordsOf, nearestRelatives, type Relative, toRelative } from '../relatives.ts';
 import { CATALOG_PRICES } from './catalog-data.ts';
 import type { Listing, ModelFacts } from './listed-price.ts';
@@ -114,6 +114,12 @@ const CATALOG_MAKERS: readonly (readonly [seller: string, names: RegExp])[] = [
   ['zai', /^glm-/],
 ];
 
+const FREE_MODEL: PublishedModel = {
+  id: 'free',
+  match: { equals: 'free' },
+  prices: { input_mtok: 0, output_mtok: 0 },
+};
+
 /** Maximum model name length; no listed name is longer. It bounds the run time of the published regular expressions. */
 const MAX_NAME_LENGTH = 256;
 
@@ -142,10 +148,11 @@ export class PriceList {
     // Skip Azure's entries for OpenAI's reasoning models, because they lack tier and search prices.
     if (seller === undefined || (seller === 'azure' && /^o\d/.test(name)))
       return findIn([this.#list(makerOf(name))], name);
+    const lists = this.#listsOf(seller);
+    if (isFreeVariant(name, seller)) return { model: FREE_MODEL, facts: findIn(lists, name)?.facts ?? {} };
     // Strip OpenRouter's variant suffix, as in `anthropic/claude-opus-4.5:nitro`. The cost reported in its response
     // corrects for the variant's price. Ollama's suffix sends the call to the same model at ollama.com.
     const plain = seller === 'ollama' ? name.replace(/[:-]cloud$/, '') : name.replace(/(\/[^:]*):.*/, '$1');
-    const lists = this.#listsOf(seller);
     return (
       findIn(lists, name) ??
       findIn(lists, plain) ??

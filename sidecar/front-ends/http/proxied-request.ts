@@ -1,7 +1,13 @@
 // The state of one request to an upstream: where it goes, what its calls cost, and the format of its denials.
 
 import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../../core/call/call.ts';
-import { createReportCost, createRequestCost, LEARNED, withComputeTime } from '../../../core/call/cost.ts';
+import {
+  createReportCost,
+  createRequestCost,
+  LEARNED,
+  type Metering,
+  withComputeTime,
+} from '../../../core/call/cost.ts';
 import type { OtherModel } from '../../../core/call/other-models.ts';
 import { UNIT_INDEX } from '../../../core/call/unit.ts';
 import type { Fact, MissingFacts } from '../../../core/decide/missing-facts.ts';
@@ -32,6 +38,7 @@ import type { UpstreamTarget } from '../../upstream/target.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import { toPricedBy } from './background-price.ts';
 import { holdOf, NO_FACTS, RequestCaller, retryCountOf } from './caller.ts';
+import { costGapOf, mayBeSelfHosted } from './cost-gap.ts';
 import { forOtherBody, type RequestHeaders } from './header-pass.ts';
 import { unknownRoute } from './http-denials.ts';
 import { describeNearMiss, repeatsVersion } from './near-miss.ts';
@@ -200,7 +207,18 @@ export class ProxiedRequest {
       request: {
         call: withGuessMarked(call, metered),
         cost: this.toolMessage?.toCost?.(cost) ?? cost,
-        metering: unread === undefined ? (metered?.metering ?? 'complete') : 'unreadable',
+        metering: this.#meteringOf(unread === undefined ? metered?.metering : 'unreadable'),
+        costGap:
+          metered &&
+          costGapOf(
+            this.upstream,
+            {
+              model: facts.model,
+              hasUnpricedFee: request.hasUnpricedFee,
+              fields: this.messages.request.fields,
+            },
+            metered,
+          ),
         why: unread === undefined ? metered?.why : unread.why,
         missing: this.#stillMissing(facts.missing ?? read.missing, call),
         nearMiss: isUnreadable ? this.#describeNearMiss() : undefined,
@@ -227,6 +245,11 @@ export class ProxiedRequest {
     };
   }
 
+  #meteringOf(metering: Metering = 'complete'): Metering {
+    const isFree = metering === 'unreadable' && this.#context.prices.billsNothing(this.upstream.seller);
+    return isFree ? 'free-unreadable' : metering;
+  }
+
   #meterOwn(facts: CallFacts, { facts: request, batch }: ReadRequest): MeteredModelCall | undefined {
     if (facts.kind !== 'LLM') return undefined;
     return batch?.meters?.get(facts.model) ?? this.#meterModel(facts, request);
@@ -234,7 +257,12 @@ export class ProxiedRequest {
 
   #meterModel(facts: CallFacts, request: ReadRequest['facts']): MeteredModelCall {
     const { isRegional, seller } = this.upstream;
-    const sent = { ...request, isRegional: request.isRegional ?? isRegional, seller };
+    const sent = {
+      ...request,
+      isRegional: request.isRegional ?? isRegional,
+      seller,
+      mayBeSelfHosted: mayBeSelfHosted(this.upstream),
+    };
     return this.#context.meter.open(withTier(this, facts), sent, this.caller.agent);
   }
 
@@ -321,11 +349,11 @@ export function withTier({ upstream, headers }: ProxiedRequest, facts: CallFacts
 }
 
 function ownServerFlagOf(
-  { target, upstream: { seller, origin, path } }: ProxiedRequest,
+  { target, upstream }: ProxiedRequest,
   metered: MeteredModelCall | undefined,
 ): string | undefined {
-  return metered?.metering === 'without-price' && seller === undefined
-    ? ownServerFlag(target.upstream, new URL(origin + path))
+  return metered?.metering === 'without-price' && mayBeSelfHosted(upstream)
+    ? ownServerFlag(target.upstream, new URL(upstream.origin + upstream.path))
     : undefined;
 }
 

@@ -84,6 +84,11 @@ export class CallHistory {
     this.#agentOf(call.agent).minute.add(wallMs, 0, inputTokens + usage.outputTokens);
   }
 
+  /** Counts a settled call whose cost is unknown, in whole or in part. */
+  unpriced(call: Call, wallMs: number): void {
+    this.#forwardedAmountsOf(call, wallMs).unpricedCalls += 1;
+  }
+
   /** Attributes `micros` of the settled spend to prompt cache misses. */
   lostToCache(call: Call, micros: number, wallMs: number): void {
     this.#forwardedAmountsOf(call, wallMs).cacheLostMicros += micros;

@@ -49,7 +49,7 @@ export type RecorderContext = {
   readonly decisionLogger: DecisionLogger;
   readonly metrics: Metrics;
   readonly totals: UsageTotals;
-  readonly history: Pick<CallHistory, 'decided' | 'settled'>;
+  readonly history: Pick<CallHistory, 'decided' | 'settled' | 'unpriced'>;
   readonly clock: Clock;
   /** Returns a warning for each limit in the chain that has just reached a `warnAt` threshold. */
   warnings(chain: Chain): readonly Warning[];
@@ -340,6 +340,10 @@ function recordSettlement(
   if (settled.byModel === undefined) recordUsage(records, counters, settled, wallMs);
   for (const { requested: model = call.model, usage, spendMicros } of settled.byModel ?? [])
     recordUsage(records, counters, { ...settled, call: { ...call, model }, usage, spendMicros }, wallMs);
+  if (settled.isCostUnknown) {
+    records.totals.unpriced(call);
+    records.history.unpriced(call, wallMs);
+  }
   if (!settled.isDeferred) logSettlement(decisionLogger, settled, wallMs);
   if (call.isSubscription) records.coveredByPlan?.();
   reportFailure(records, settled, wallMs);
@@ -358,6 +362,8 @@ function logSettlement(decisionLogger: DecisionLogger, settled: SettledCall, wal
       costMicros: settled.spendMicros ?? 0,
       estimated: settled.estimated,
       isPriceGuessed: guessedMicrosOf(settled) > 0,
+      isCostUnknown: settled.isCostUnknown,
+      isFree: settled.spendMicros === 0 && !settled.isCostUnknown,
       isSubscription: settled.call.isSubscription,
       cut: settled.isCut,
       durationMs: settled.durationMs,

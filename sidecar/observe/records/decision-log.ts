@@ -207,7 +207,15 @@ const COLUMNS = 10;
 /** The non-numeric fields of a settlement. There are few distinct combinations. */
 type SettlementKind = Pick<
   SettlementRecord,
-  'outcome' | 'reason' | 'estimated' | 'isPriceGuessed' | 'isSubscription' | 'cut' | 'origin'
+  | 'outcome'
+  | 'reason'
+  | 'estimated'
+  | 'isPriceGuessed'
+  | 'isCostUnknown'
+  | 'isFree'
+  | 'isSubscription'
+  | 'cut'
+  | 'origin'
 >;
 
 // Keeps the newest settlements as rows of numbers. Few are ever read, so they are formatted only on demand.
@@ -271,6 +279,8 @@ class SettlementTable {
     reason,
     estimated,
     isPriceGuessed,
+    isCostUnknown,
+    isFree,
     isSubscription,
     cut,
     origin,
@@ -281,12 +291,24 @@ class SettlementTable {
         other.reason === reason &&
         other.estimated === estimated &&
         other.isPriceGuessed === isPriceGuessed &&
+        other.isCostUnknown === isCostUnknown &&
+        other.isFree === isFree &&
         other.isSubscription === isSubscription &&
         other.cut === cut &&
         other.origin === origin,
     );
     return known >= 0
       ? known
-      : this.#endings.push({ outcome, reason, estimated, isPriceGuessed, isSubscription, cut, origin }) - 1;
+      : this.#endings.push({
+          outcome,
+          reason,
+          estimated,
+          isPriceGuessed,
+          isCostUnknown,
+          isFree,
+          isSubscription,
+          cut,
+          origin,
+        }) - 1;
   }
 }

@@ -161,6 +161,8 @@ export class LogFormat {
       (settlement.estimated ? ',"estimated":true' : ',"estimated":false') +
       (settlement.cut === true ? ',"cut":true' : ',"cut":false') +
       `,"durationMs":${number(settlement.durationMs)},"origin":"${settlement.origin}"` +
+      (settlement.isCostUnknown ? ',"costUnknown":true' : '') +
+      (settlement.isFree ? ',"free":true' : '') +
       lineEnd(settlement)
     );
   }

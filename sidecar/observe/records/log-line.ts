@@ -63,6 +63,9 @@ export type SettlementRecord = {
   /** True when the provider reported no usage and the estimate was charged. */
   readonly estimated: boolean;
   readonly isPriceGuessed?: boolean | undefined;
+  readonly isCostUnknown?: boolean | undefined;
+  /** Whether the call has a price, and cost nothing at that price. */
+  readonly isFree?: boolean | undefined;
   readonly isSubscription?: boolean | undefined;
   /** Whether the response was truncated at the output cap of a strict limit. */
   readonly cut?: boolean | undefined;
@@ -175,6 +178,10 @@ export type SettleLine = {
   readonly origin: 'upstream' | 'flyball';
   /** Present only if `costMicros` comes from a guessed price. */
   readonly priceGuessed?: true;
+  /** Present only if the call may have cost more than `costMicros`, by an amount that Flyball cannot price. */
+  readonly costUnknown?: true;
+  /** Present only if the call is known to have cost nothing. */
+  readonly free?: true;
   /** Present only if the call's dollars are list-price equivalents. */
   readonly subscription?: true;
 };
@@ -267,7 +274,10 @@ const CHANGE_FIELDS: Readonly<Record<Exclude<keyof ModelChange, 'spentPercent'>,
 };
 
 const SETTLE_FIELDS: Readonly<
-  Record<Exclude<keyof SettleLine, 'priceGuessed' | 'subscription' | 'host'>, FieldType>
+  Record<
+    Exclude<keyof SettleLine, 'priceGuessed' | 'costUnknown' | 'free' | 'subscription' | 'host'>,
+    FieldType
+  >
 > = {
   event: 'string',
   id: 'string',
@@ -308,6 +318,8 @@ export function toLogLine(raw: unknown): LogLine | undefined {
       ...line,
       ...pick(raw, { host: 'string' }),
       ...(raw.priceGuessed === true && { priceGuessed: true }),
+      ...(raw.costUnknown === true && { costUnknown: true }),
+      ...(raw.free === true && { free: true }),
       ...(raw.subscription === true && { subscription: true }),
     }
   );

@@ -47,6 +47,8 @@ export type UsageRow = CacheAmounts & {
   readonly estimatedCalls?: number | undefined;
   /** The part of `spendMicros` whose price is a guess. Absent if there is none. */
   readonly guessedMicros?: number | undefined;
+  /** The number of calls whose cost is unknown, in whole or in part. `spendMicros` lacks that cost. Omitted if 0. */
+  readonly unpricedCalls?: number | undefined;
   /** The part of `spendMicros` that is a list-price equivalent, because a subscription paid. Absent if there is none. */
   readonly subscriptionMicros?: number | undefined;
 };
@@ -80,6 +82,7 @@ export type UsageSum = Pick<
   | 'spendMicros'
   | 'estimatedCalls'
   | 'guessedMicros'
+  | 'unpricedCalls'
   | 'subscriptionMicros'
   | keyof CacheAmounts
 >;
@@ -100,6 +103,7 @@ export function sumUsage(rows: readonly UsageRow[]): UsageSum {
   };
   let estimatedCalls = 0;
   let guessedMicros = 0;
+  let unpricedCalls = 0;
   for (const row of rows) {
     sum.admitted += row.fromModel ? 0 : row.admitted;
     sum.held += row.held;
@@ -110,6 +114,7 @@ export function sumUsage(rows: readonly UsageRow[]): UsageSum {
     sum.spendMicros += row.spendMicros;
     estimatedCalls += row.estimatedCalls ?? 0;
     guessedMicros += row.guessedMicros ?? 0;
+    unpricedCalls += row.unpricedCalls ?? 0;
     addCacheAmounts(sum, row);
     addSubscription(sum, row.subscriptionMicros);
   }
@@ -117,6 +122,7 @@ export function sumUsage(rows: readonly UsageRow[]): UsageSum {
     ...sum,
     ...(estimatedCalls > 0 && { estimatedCalls }),
     ...(guessedMicros > 0 && { guessedMicros }),
+    ...(unpricedCalls > 0 && { unpricedCalls }),
   };
 }
 
@@ -194,6 +200,12 @@ export class UsageTotals {
   guessed(call: Call, micros: number): void {
     const row = this.#rowOf(call);
     row.guessedMicros = (row.guessedMicros ?? 0) + micros;
+  }
+
+  /** Counts a settled call whose cost is unknown, in whole or in part. */
+  unpriced(call: Call): void {
+    const row = this.#rowOf(call);
+    row.unpricedCalls = (row.unpricedCalls ?? 0) + 1;
   }
 
   /** Attributes this amount of the settled spend to prompt cache misses. */

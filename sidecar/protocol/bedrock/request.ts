@@ -36,6 +36,7 @@ const FIELDS = new JsonKeyTable([
   'inferenceConfig',
   'textGenerationConfig',
   'additionalModelRequestFields',
+  'guardrailConfig',
   'serviceTier',
   'performanceConfig',
   // Embedding inputs: two fields for Cohere, and one for Nova.
@@ -72,6 +73,7 @@ class BedrockRequest extends GenerationRequest implements RequestReader<Field> {
   readonly #called: CalledModel;
   readonly #isEmpty: boolean;
   #hasProviderTool = false;
+  #hasGuardrail = false;
   #embedded: Sold | undefined;
   readonly #tier: TierFields = {};
 
@@ -112,6 +114,10 @@ class BedrockRequest extends GenerationRequest implements RequestReader<Field> {
         return this.#readConfig();
       case 'additionalModelRequestFields':
         return readObjectInSteps(scan, MODEL_FIELDS, (name) => this.#readModelField(name));
+      case 'guardrailConfig':
+        this.#hasGuardrail = scan.peek() === OPEN_OBJECT;
+        scan.skip();
+        return undefined;
       case 'serviceTier':
       case 'performanceConfig':
         return readObjectInSteps(scan, TIER_KEYS, (name) => {
@@ -144,6 +150,8 @@ class BedrockRequest extends GenerationRequest implements RequestReader<Field> {
     });
     const facts = this.factsOf(call);
     facts.stream = stream;
+    // Bedrock's own tools have fees that no response reports.
+    if (this.#hasGuardrail || this.#hasProviderTool) facts.hasUnpricedFee = true;
     if (form !== 'converse' && cap.tokens === undefined) facts.output = undefined;
     return facts;
   }

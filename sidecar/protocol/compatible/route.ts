@@ -4,6 +4,7 @@ import { messages } from '../anthropic/messages/endpoint.ts';
 import { chat } from '../openai/chat/endpoint.ts';
 import { route as openaiRoute } from '../openai/route.ts';
 import type { Protocol, Route } from '../protocol.ts';
+import { pooling } from './pooling.ts';
 
 /** How a server differs from OpenAI. */
 export type ServerRoutes = {
@@ -14,24 +15,34 @@ export type ServerRoutes = {
   readonly hasOtherVersion?: boolean;
   /** Additional paths, without the version, that have the format of chat completions. */
   readonly chatPaths?: readonly string[];
+  /** The paths, without the version, that rerank, score or classify their input, and cost only its tokens. */
+  readonly poolingPaths?: readonly string[];
 };
 
 const FREE: Route = { kind: 'free' };
 const CHAT: Route = { kind: 'metered', endpoint: chat };
 const MESSAGES: Route = { kind: 'metered', endpoint: messages };
-const COUNTS: ReadonlySet<string> = new Set(['/messages/count_tokens', '/responses/input_tokens']);
+const POOLING: Route = { kind: 'metered', endpoint: pooling };
 
 const VERSION = /^\/v1(?=\/)/;
 
-export function createRoute({ hasOtherVersion, chatPaths = [] }: ServerRoutes): Protocol['route'] {
-  const completions = new Set(['/chat/completions', '/completions', ...chatPaths]);
+export function createRoute({
+  hasOtherVersion,
+  chatPaths = [],
+  poolingPaths = [],
+}: ServerRoutes): Protocol['route'] {
+  const posts = new Map<string, Route>([
+    ...['/chat/completions', '/completions', ...chatPaths].map((path) => [path, CHAT] as const),
+    ...poolingPaths.map((path) => [path, POOLING] as const),
+    ['/messages', MESSAGES],
+    ['/messages/count_tokens', FREE],
+    ['/responses/input_tokens', FREE],
+  ]);
   return (method, given) => {
     const path = hasOtherVersion ? given.replace(VERSION, '') : given;
     if (method !== 'POST') return openaiRoute(method, path);
-    if (completions.has(path)) return CHAT;
-    if (path === '/messages') return MESSAGES;
     // Videos are not metered, because each server uses different fields for their length and size.
     if (path === '/videos') return undefined;
-    return COUNTS.has(path) ? FREE : openaiRoute(method, path);
+    return posts.get(path) ?? openaiRoute(method, path);
   };
 }

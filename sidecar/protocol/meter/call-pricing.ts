@@ -22,17 +22,23 @@ export class CallPricing {
   readonly #models: readonly string[] | undefined;
   readonly #imageModel: string;
   readonly #seller: Seller | undefined;
+  readonly #mayBeSelfHosted: boolean | undefined;
   readonly #isRegional: boolean;
   readonly #unpriced: 'deny' | undefined;
   readonly #wallMs: number;
 
-  constructor(prices: PriceSource, call: CallFacts, { seller, isRegional }: MeterRequestFacts) {
+  constructor(
+    prices: PriceSource,
+    call: CallFacts,
+    { seller, isRegional, mayBeSelfHosted }: MeterRequestFacts,
+  ) {
     this.#prices = prices;
     this.#model = call.model;
     const others = modelsBeside(call);
     this.#models = others && [call.model, ...others.map(({ model }) => model)];
     this.#imageModel = call.imageModel ?? TOOL_IMAGE_MODEL;
     this.#seller = seller;
+    this.#mayBeSelfHosted = mayBeSelfHosted;
     this.#isRegional = isRegional;
     // Never guess a per-image or per-second price. The prices of related models are a poor guide, and the response will
     // not correct the guess.
@@ -42,7 +48,14 @@ export class CallPricing {
 
   /** Returns the price of the call for the given serving model and tier. */
   priceOf(served: string | undefined, tier: string | undefined): Price | undefined {
-    const call = { served, tier, seller: this.#seller, unpriced: this.#unpriced, wallMs: this.#wallMs };
+    const call = {
+      served,
+      tier,
+      seller: this.#seller,
+      mayBeSelfHosted: this.#mayBeSelfHosted,
+      unpriced: this.#unpriced,
+      wallMs: this.#wallMs,
+    };
     return this.#prices.of(this.#requestedAs(served) ?? this.#model, call);
   }
 

@@ -101,6 +101,8 @@ export type MeterRequestFacts = Pick<RequestFacts, 'stream' | 'background' | 'ou
   /** Whether the request goes to a regional endpoint, which has a surcharge. */
   readonly isRegional: boolean;
   readonly seller?: Seller | undefined;
+  /** See `PricedCall.mayBeSelfHosted`. */
+  readonly mayBeSelfHosted?: boolean | undefined;
 };
 
 /**

@@ -2,7 +2,12 @@
 
 import { UNREADABLE_MODEL } from '../../../core/call/call.ts';
 import { asGuess, type DatedPrice, type PriceBook } from '../../../core/prices/list/price-book.ts';
-import { bedrockNames } from '../../../core/prices/model-names.ts';
+import {
+  bedrockNames,
+  findRequested,
+  isFreeVariant,
+  isOpenWeight,
+} from '../../../core/prices/model-names.ts';
 import { ANY_VARIANT, FREE, lacksTier, type Price } from '../../../core/prices/price.ts';
 import type { Versions } from '../../../core/prices/relatives.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
@@ -28,6 +33,8 @@ export type PricedCall = {
   /** The model reported in the response. */
   readonly served?: string | undefined;
   readonly seller?: Seller | undefined;
+  /** Whether the server is an unknown one that may be self-hosted. The list price of an open model is then a guess. */
+  readonly mayBeSelfHosted?: boolean | undefined;
   /** The service tier, used only to log a warning if it has no price. */
   readonly tier?: string | undefined;
   /** Set if no price may be guessed. */
@@ -56,6 +63,8 @@ const ON_OWN_MACHINES: Price = {
 type Entry = {
   readonly own: DatedPrice | undefined;
   readonly listed: DatedPrice | undefined;
+  /** `listed` at a server that may be self-hosted. */
+  readonly listedIfHosted: DatedPrice | undefined;
   readonly isOnBedrock: boolean;
   /** The guessed price, computed lazily; null if there is none. */
   guess?: DatedPrice | null;
@@ -73,6 +82,7 @@ export class Prices {
   /** For each upstream, maps a deployment to the model that last served it. */
   readonly #deployments = new WeakMap<Seller, Map<string, string>>();
   readonly #logged = new Set<string>();
+  #pricesOwnModels: boolean | undefined;
 
   constructor(rules: PriceRules, clock: Clock, log: Log) {
     this.#rules = rules;
@@ -84,6 +94,17 @@ export class Prices {
   setRules(rules: PriceRules): void {
     this.#rules = rules;
     this.#entries.clear();
+    this.#pricesOwnModels = undefined;
+  }
+
+  /**
+   * Whether every call to this seller is free, whichever model it names. That is false if the server can forward calls to
+   * a paid service, or if the user has priced a model that it may run.
+   */
+  billsNothing(seller: Seller | undefined): boolean {
+    if (seller?.billing !== 'time' || seller.paidModels !== undefined) return false;
+    this.#pricesOwnModels ??= this.#rules.book.pricesOwnModels(this.wallMs());
+    return !this.#pricesOwnModels;
   }
 
   /** The wall-clock start time of a call that began `agoMs` ago. */
@@ -107,9 +128,10 @@ export class Prices {
         ? [requestedEntry, servedEntry]
         : [servedEntry, requestedEntry];
     const isFree = seller?.billing === 'time' && seller.paidModels?.test(model) !== true;
+    const listed = call.mayBeSelfHosted ? 'listedIfHosted' : 'listed';
     const price =
       (first.own ?? second.own)?.at(wallMs) ??
-      (isFree ? ON_OWN_MACHINES : (first.listed?.at(wallMs) ?? second.listed?.at(wallMs))) ??
+      (isFree ? ON_OWN_MACHINES : (first[listed]?.at(wallMs) ?? second[listed]?.at(wallMs))) ??
       this.#guess(served, call, wallMs) ??
       this.#guess(model, call, wallMs) ??
       this.#untilNotified(call, wallMs);
@@ -122,6 +144,8 @@ export class Prices {
    * Records which model serves a deployment, if the response names it. Returns the last known model of the deployment.
    */
   #servedModel(model: string, { served = model, seller }: PricedCall): string {
+    // A response may name a free variant without its suffix.
+    if (isFreeVariant(model, seller?.name)) return findRequested(served, [model]) ?? served;
     if (seller?.billing !== 'deployment') return served;
     const known = this.#deployments.getOrInsertComputed(seller, () => new Map<string, string>());
     if (served !== model && served !== '')
@@ -138,9 +162,11 @@ export class Prices {
     const { book } = this.#rules;
     const list = seller?.isGateway ? undefined : name;
     const isOnBedrock = bedrockNames(model).length > 0;
+    const listed = book.listed(model, list);
     return remember(entries, model, {
       own: book.own(model, list),
-      listed: book.listed(model, list),
+      listed,
+      listedIfHosted: listed && isOpenWeight(model) ? asGuess(listed, model) : listed,
       isOnBedrock,
     });
   }

@@ -31,6 +31,7 @@ export abstract class GenerationRequest {
       body: this.scan.bytes,
       itemBounds: this.input.itemBounds,
       output: this.cap,
+      ...(this.input.rentsContainer && { hasUnpricedFee: true }),
     };
   }
 }

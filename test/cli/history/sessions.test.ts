@@ -70,5 +70,7 @@ it('sessions show their cache writes', async () => {
 
 it('JSON and FOCUS mark the dollars that a subscription covers', async () => {
   expect(JSON.parse(await show('json', 'agent')).total.subscriptionMicros).toBe(3_000_000);
-  expect(await show('focus', ...FOCUS_GROUPS)).toMatch(/,x_SubscriptionCost\r\n.*,3\.0*\r\n/s);
+  expect(await show('focus', ...FOCUS_GROUPS)).toMatch(
+    /,x_SubscriptionCost,x_UnpricedCalls\r\n.*,3\.0*,0\r\n/s,
+  );
 });

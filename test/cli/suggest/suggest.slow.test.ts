@@ -248,6 +248,17 @@ describe('with an incomplete log, suggest', () => {
     expect(err).toContain('dollar limits are omitted: they deny calls to models without a price');
   });
 
+  it.each(['"costMicros":0,"free":true', '"costMicros":7,"costUnknown":true'])(
+    'suggests dollar limits if some calls have %s, which such limits allow',
+    async (cost) => {
+      const { out, err } = await suggest(
+        logOf(createTraffic(1, 1)).replaceAll(/"costMicros":\d*[1-5]\b/g, cost),
+      );
+      expect(out).toContain('unit: USD');
+      expect(err).not.toContain('without a price');
+    },
+  );
+
   it('warns if prices were guessed', async () => {
     const { err } = await suggest(
       logOf(createTraffic(1, 1)).replaceAll('"costMicros":', '"priceGuessed":true,"costMicros":'),
@@ -263,6 +274,16 @@ describe('with an incomplete log, suggest', () => {
     const { out, err } = await suggest(unreadable.replaceAll('"model":"unknown"', '"model":"unreadable"'));
     expect(out).not.toMatch(/unit: (?:USD|TotalTokens)/);
     expect(err).toContain('token and dollar limits are omitted: they deny calls to paid routes');
+  });
+
+  it('still suggests dollar limits if the routes that cannot be metered are free', async () => {
+    const log = logOf(createTraffic(1, 1))
+      .replaceAll('"model":"unknown"', '"model":"unreadable"')
+      .replaceAll('"costMicros":0,', '"costMicros":0,"free":true,');
+    const { out, err } = await suggest(log);
+    expect(out).toContain('unit: USD');
+    expect(out).not.toContain('unit: TotalTokens');
+    expect(err).toContain('warning: token limits are omitted');
   });
 
   it('reports a log that contains no allowed calls', async () => {

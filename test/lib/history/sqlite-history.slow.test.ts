@@ -162,9 +162,9 @@ it.each([
   ['is corrupt', (file: string) => writeFileSync(file, 'no database, and long enough. '.repeat(20))],
   ['belongs to another program', (file: string) => run(file, 'CREATE TABLE theirs (a)')],
   [
-    'has format 7, but this version of flyball reads format 6',
+    'has format 8, but this version of flyball reads format 7',
     (file: string) =>
-      run(file, 'CREATE TABLE t (a); PRAGMA application_id = 0x466c7968; PRAGMA user_version = 7'),
+      run(file, 'CREATE TABLE t (a); PRAGMA application_id = 0x466c7968; PRAGMA user_version = 8'),
   ],
 ])(
   'leaves an unusable file untouched, and creates a new file after the user removes it: file %s',
@@ -184,9 +184,9 @@ it('stops writing to an open file that a later version has migrated', async () =
   const file = newFile();
   const history = open(file);
   await history.add([sumOf()]);
-  run(file, 'PRAGMA user_version = 7');
+  run(file, 'PRAGMA user_version = 8');
   await expect(history.add([sumOf()])).rejects.toThrow(
-    'has format 7, but this version of flyball reads format 6: upgrade flyball',
+    'has format 8, but this version of flyball reads format 7: upgrade flyball',
   );
 });
 

@@ -67,6 +67,7 @@ export const anySum: fc.Arbitrary<HourSum> = fc
     cacheLostMicros: fc.nat(9),
     subscriptionMicros: fc.nat(9),
     cacheWriteTokens: fc.nat(9),
+    unpricedCalls: fc.nat(9),
     firstMs: fc.nat(9),
   })
   .map((sum) => sumOf({ ...sum, lastMs: sum.firstMs && sum.firstMs + sum.calls }));

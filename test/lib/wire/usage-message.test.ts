@@ -40,14 +40,16 @@ describe('a usage report', () => {
       cacheLostMicros: 2,
       subscriptionMicros: 6,
       cacheWriteTokens: 8,
+      unpricedCalls: 1,
       firstMs: 18_000_001,
       lastMs: 18_000_002,
       project: '',
       client: '',
       policies: '',
     };
-    expect(read([[...ROW, 'later']])).toEqual([sum]);
-    expect(toUsageMessage(1, [sum], 5 * HOUR_MS).sums).toBe(JSON.stringify([ROW]));
+    expect(read([[...ROW, 1, 'later']])).toEqual([sum]);
+    expect(read([ROW])).toEqual([{ ...sum, unpricedCalls: 0 }]);
+    expect(toUsageMessage(1, [sum], 5 * HOUR_MS).sums).toBe(JSON.stringify([[...ROW, 1]]));
   });
 
   it('never contains the name of a project', () => {

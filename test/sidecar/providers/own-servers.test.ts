@@ -172,10 +172,10 @@ describe('a URL without /v1', () => {
 });
 
 describe('llama.cpp support', () => {
-  it('does not let any paid route go uncharged under a USD limit', async () => {
-    const server = await startOwnServer(llamaServer, 'llamacpp=llamacpp+URL', USD);
+  it('does not let any route go uncounted under a token limit', async () => {
+    const server = await startOwnServer(llamaServer, 'llamacpp=llamacpp+URL', TOKENS);
     const passing = ['/v1/chat/completions', '/chat/completions', '/v1/completions', '/tokenize'];
-    const denied = ['/completion', '/completions', '/infill', '/embedding', '/embeddings', '/v1/rerank'];
+    const denied = ['/completion', '/completions', '/infill', '/embedding', '/embeddings'];
     for (const path of [...passing, ...denied]) await server.ask({}, `/llamacpp${path}`);
     expect(server.seen.map(({ path }) => path)).toEqual(passing);
     expect(server.usage()).toMatchObject([
@@ -196,6 +196,74 @@ it('the denial for an unpriced local model suggests the flag for declaring a sel
   expect((await server.ask({})).text).toContain(
     `--upstream openai=ollama+${server.origin}/v1 (or llamacpp+, vllm+)`,
   );
+});
+
+describe('a route that Flyball cannot read', () => {
+  const costing = (inputPerMTok: string) => ({ inputPerMTok, outputPerMTok: '0' });
+
+  it.each([
+    ['llamacpp', '/completion', undefined, 200],
+    ['llamacpp', '/infill', { 'llamacpp/*': costing('0') }, 200],
+    ['vllm', '/v1/videos', undefined, 200],
+    ['vllm', '/invocations', { 'gpt-4o': costing('2') }, 200],
+    ['vllm', '/invocations', { 'vllm/smol': costing('1') }, 403],
+    ['llamacpp', '/completion', { smol: 'gpt-4o' }, 403],
+    ['llamacpp', '/completion', { '*': costing('1') }, 403],
+    ['ollama', '/api/experimental/web_search', undefined, 403],
+    ['openai', '/v1/rerank', undefined, 403],
+  ])(
+    'passes a dollar budget only if nothing is billed: %s %s with prices %j',
+    async (api, path, models, status) => {
+      const server = await startOwnServer(() => ({}), `own=${api}+URL`, USD, models);
+      expect((await server.ask({}, `/upstream/own${path}`)).status).toBe(status);
+      expect(server.usage()[0]).not.toHaveProperty('unpricedCalls');
+    },
+  );
+
+  it('passes a dollar budget that is spent', async () => {
+    const server = await startOwnServer(llamaServer, 'own=llamacpp+URL', USD, { 'gpt-4o': costing('90000') });
+    const statuses = [];
+    for (const path of ['/v1/chat/completions', '/v1/chat/completions', '/completion'])
+      statuses.push((await server.ask({ model: 'gpt-4o' }, `/upstream/own${path}`)).status);
+    expect(statuses.map((status) => status === 200)).toEqual([true, false, true]);
+  });
+});
+
+describe('reranking, scoring and classification', () => {
+  const scorer: StandIn = () => ({
+    results: [{ index: 0, document: { text: 'a' } }],
+    usage: { total_tokens: 900 },
+  });
+
+  it.each([
+    ['vllm', '/v1/rerank', { query: 'a', documents: ['b', 'c'] }],
+    ['vllm', '/v2/rerank', { query: 'a', documents: [{ text: 'b' }] }],
+    ['vllm', '/score', { text_1: 'a', text_2: ['b'] }],
+    ['vllm', '/classify', { input: 'a' }],
+    ['vllm', '/pooling', { messages: [{ role: 'user', content: 'a' }] }],
+    ['llamacpp', '/reranking', { query: 'a', texts: ['b'] }],
+  ])('are charged the tokens that %s reports at %s', async (api, path, body) => {
+    const prices = { smol: { inputPerMTok: '2', outputPerMTok: '9' } };
+    for (const limit of [TOKENS, USD]) {
+      const server = await startOwnServer(scorer, `own=${api}+URL`, limit, prices);
+      expect((await server.ask(body, `/upstream/own${path}`)).status).toBe(200);
+      expect(server.usage()).toMatchObject([
+        { subject: 'smol', inputTokens: 900, outputTokens: 0, spendMicros: 1_800 },
+      ]);
+    }
+  });
+
+  it('are estimated with the query once for each document, if the server reports no usage', async () => {
+    const estimateFor = async (documents: number): Promise<number> => {
+      const server = await startOwnServer(() => ({ results: [] }), 'own=llamacpp+URL', TOKENS);
+      await server.ask(
+        { query: 'word '.repeat(1_000), texts: Array(documents).fill('b') },
+        '/upstream/own/rerank',
+      );
+      return server.usage()[0]?.inputTokens ?? 0;
+    };
+    expect((await estimateFor(10)) / (await estimateFor(1))).toBeCloseTo(10, 0);
+  });
 });
 
 describe('a copy of an Ollama model', () => {

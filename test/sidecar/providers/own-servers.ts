@@ -8,6 +8,7 @@ import { onTestFinished } from 'vitest';
 import { upstreams } from '../../../lib/runtime/name-parsers.ts';
 import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import { sendCall } from '../../send-call.ts';
+import { folderOf } from '../../temporary-folder.ts';
 import { untilNothingOpen } from '../front-ends/http/books.ts';
 import { policyOf, startGoverned } from '../governed.ts';
 import { post } from './world.ts';
@@ -72,10 +73,16 @@ export type OwnServer = {
 };
 
 /**
- * `named` is the value of `--upstream`, with URL as a placeholder for the fake server. Everything is stopped when the
+ * `named` is the value of `--upstream`, with URL as a placeholder for the fake server. `models` are the entries of
+ * a price table. Everything is stopped when the
  * test ends.
  */
-export async function startOwnServer(standIn: StandIn, named: string, limit: string): Promise<OwnServer> {
+export async function startOwnServer(
+  standIn: StandIn,
+  named: string,
+  limit: string,
+  models?: object,
+): Promise<OwnServer> {
   const seen: { path: string; body: Body }[] = [];
   const server = createServer(async (request, response) => {
     const decoded = request.headers['content-encoding'] === 'gzip' ? request.pipe(createGunzip()) : request;
@@ -96,9 +103,11 @@ export async function startOwnServer(standIn: StandIn, named: string, limit: str
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const parsed = upstreams().parse(named.replace('URL', origin));
   if (parsed.kind === 'invalid') throw new Error(parsed.problem);
+  const table = models && JSON.stringify({ extends: 'built-in', date: '2026-01-31', models });
+  const prices = table && folderOf({ 'prices.json': table }).pathOf('prices.json');
   const governed = await startGoverned({
     policies: policyOf([limit]),
-    settings: { grace: 0, upstreams: parsed.value },
+    settings: { grace: 0, upstreams: parsed.value, prices },
   });
   onTestFinished(() => governed.close());
   return {

@@ -4,7 +4,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { GROUPINGS, type Grouping, type Overview, type RowsReply } from '../../../core/page/page-api.ts';
 import { address, go } from '../data/address.ts';
 import { usePages } from '../data/pages.ts';
-import { GuessNote, SubscriptionNote } from '../parts/figures.tsx';
+import { GuessNote, SubscriptionNote, UnknownNote } from '../parts/figures.tsx';
 import { Note } from '../parts/note.tsx';
 import { Pager } from '../parts/pager.tsx';
 import { nameOf } from '../words/month.ts';
@@ -59,6 +59,7 @@ export function SpendPart({ overview }: { readonly overview: Overview }) {
       <Note text={value ? '' : problem} />
       {value && <SpendTable reply={value} url={url} month={nameOf(overview.month)} />}
       <GuessNote guessed={value?.sum.guessed} />
+      <UnknownNote unpriced={value?.sum.unpriced} />
       <SubscriptionNote micros={value?.sum.subscription} />
       {value && <Pager pages={pages} rows={value.rows.length} count={value.count} />}
     </section>

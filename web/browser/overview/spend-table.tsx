@@ -115,13 +115,17 @@ function columnsOf(by: Grouping, month: string, reply: RowsReply): Column[] {
       title: 'Today',
       class: 'num',
       order: 'today',
-      cell: (row) => <Usd isCell micros={row.today} guessed={row.guessed?.today} />,
+      cell: (row) => (
+        <Usd isCell micros={row.today} guessed={row.guessed?.today} unpriced={row.unpriced?.today} />
+      ),
     },
     {
       title: '7 days',
       class: 'num mid',
       order: 'week',
-      cell: (row) => <Usd isCell micros={row.week} guessed={row.guessed?.week} />,
+      cell: (row) => (
+        <Usd isCell micros={row.week} guessed={row.guessed?.week} unpriced={row.unpriced?.week} />
+      ),
     },
     { title: '14 days', class: 'wide', cell: (row) => <Spark days={row.days} /> },
     ...totalColumns(month, 'Calls today', reply),
@@ -145,7 +149,9 @@ function totalColumns(spent: string, calls: string, { sum, rows }: RowsReply): C
       title: spent,
       class: 'num',
       order: 'month',
-      cell: (row) => <Usd isCell micros={row.month} guessed={row.guessed?.month} />,
+      cell: (row) => (
+        <Usd isCell micros={row.month} guessed={row.guessed?.month} unpriced={row.unpriced?.month} />
+      ),
     },
     { title: 'Share', class: 'wide', cell: share },
     { title: calls, class: 'num mid', order: 'calls', cell: (row) => formatInteger(row.calls) },

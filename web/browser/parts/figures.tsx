@@ -6,6 +6,7 @@ import { limitLabel } from '../../../core/denial/denial.ts';
 import type { LimitRow, SpendRow } from '../../../core/page/page-api.ts';
 import { markGuess, toGuessNote } from '../../../core/prices/guess-words.ts';
 import { toSubscriptionNote } from '../../../core/prices/subscription-words.ts';
+import { describeUnknown, markUnknown } from '../../../core/prices/unknown-words.ts';
 import { exactUsd, usd } from '../words/amounts.ts';
 import { isFull, usedWords } from '../words/limits.ts';
 
@@ -14,6 +15,8 @@ const inCents = dollarColumn();
 type UsdProps = {
   readonly micros: number;
   readonly guessed: number | undefined;
+  /** The number of calls whose unknown cost the amount lacks. */
+  readonly unpriced?: number | undefined;
   /** Whether the amount is in a table, whose columns are all in cents. */
   readonly isCell?: boolean;
 };
@@ -22,9 +25,10 @@ type UsdProps = {
  * Shows a rounded dollar amount, with the exact amount as a tooltip. `guessed` is the portion that is based on guessed
  * prices.
  */
-export function Usd({ micros, guessed, isCell }: UsdProps) {
+export function Usd({ micros, guessed, unpriced, isCell }: UsdProps) {
   const title = exactUsd(micros) + (guessed ? `, of which ${exactUsd(guessed)} at a guessed price` : '');
-  return <span title={title}>{markGuess(isCell ? inCents(micros) : usd(micros), guessed)}</span>;
+  const amount = markGuess(isCell ? inCents(micros) : usd(micros), guessed);
+  return <span title={title}>{markUnknown(amount, { spendMicros: micros, unpricedCalls: unpriced })}</span>;
 }
 
 /**
@@ -34,6 +38,12 @@ export function Usd({ micros, guessed, isCell }: UsdProps) {
 export function GuessNote({ guessed }: Pick<SpendRow, 'guessed'>) {
   if (guessed === undefined) return null;
   return <p class="footnote">{toGuessNote(usd(Math.max(guessed.week, guessed.month)))}.</p>;
+}
+
+/** Like `GuessNote`, for amounts that lack an unknown cost. */
+export function UnknownNote({ unpriced }: Pick<SpendRow, 'unpriced'>) {
+  const [note] = describeUnknown({ unpricedCalls: unpriced && Math.max(unpriced.week, unpriced.month) });
+  return note === undefined ? null : <p class="footnote">{note}</p>;
 }
 
 /** The footnote for the part of the amounts above it that a subscription covers. */

@@ -7,7 +7,15 @@ import { go } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
 import { FAST_MS, usePolled } from '../data/polled.ts';
 import { Dialog } from '../parts/dialog.tsx';
-import { Fact, GuessNote, LimitName, LimitUsage, SubscriptionNote, Usd } from '../parts/figures.tsx';
+import {
+  Fact,
+  GuessNote,
+  LimitName,
+  LimitUsage,
+  SubscriptionNote,
+  UnknownNote,
+  Usd,
+} from '../parts/figures.tsx';
 import type { AgentRef } from '../parts/link.tsx';
 import { Note } from '../parts/note.tsx';
 import { NameOrSession } from '../parts/session-name.tsx';
@@ -44,7 +52,11 @@ const PARTS: readonly Column<PartRow>[] = [
   ['Name', ({ name, session }) => <NameOrSession name={name} session={session} />],
   ['Calls', (part) => <Calls part={part} />, 'num quiet narrow'],
   ['Cached input', ({ cached }) => cached && `cached: ${cached}`, 'num quiet narrow'],
-  ['Spent', ({ today, guessed }) => <Usd isCell micros={today} guessed={guessed} />, 'num narrow'],
+  [
+    'Spent',
+    ({ today, guessed, unpriced }) => <Usd isCell micros={today} guessed={guessed} unpriced={unpriced} />,
+    'num narrow',
+  ],
 ];
 const DECISIONS: readonly Column<DecisionRow>[] = [
   ['At', ({ at }) => clockTime(at, nowMs.peek(), 'second'), 'time'],
@@ -122,10 +134,10 @@ function AgentStatus({ agent }: { readonly agent: AgentReply }) {
       </div>
       <dl class="facts">
         <Fact name="Today">
-          <Usd micros={agent.today} guessed={agent.guessed?.today} />
+          <Usd micros={agent.today} guessed={agent.guessed?.today} unpriced={agent.unpriced?.today} />
         </Fact>
         <Fact name={monthOf(nowMs.peek())}>
-          <Usd micros={agent.month} guessed={agent.guessed?.month} />
+          <Usd micros={agent.month} guessed={agent.guessed?.month} unpriced={agent.unpriced?.month} />
         </Fact>
         <Fact name="Calls today">{formatInteger(agent.calls)}</Fact>
         <Fact name="Denied today">{formatInteger(agent.denied)}</Fact>
@@ -137,6 +149,7 @@ function AgentStatus({ agent }: { readonly agent: AgentReply }) {
         )}
       </dl>
       <GuessNote guessed={agent.guessed} />
+      <UnknownNote unpriced={agent.unpriced} />
       <SubscriptionNote micros={agent.subscription} />
     </>
   );

@@ -1745,7 +1745,7 @@ export type Ask = Message<"flyball.v1.Ask"> & {
   costAmounts: number[];
 
   /**
-   * How much of the call's cost could be determined: complete, without-price or unreadable.
+   * How much of the call's cost could be determined: complete, without-price, free-unreadable or unreadable.
    *
    * @generated from field: string metering = 15;
    */

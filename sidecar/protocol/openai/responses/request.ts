@@ -165,10 +165,14 @@ class ResponsesRequest extends GenerationRequest implements RequestReader<Field>
   private *readTools(): Steps {
     const { scan } = this;
     const isRunByCaller = (type: string, from: number): boolean => {
+      if (runnerOfTool(type) === 'agent') return true;
+      const isAgent =
+        scan.pos - from <= MAX_TOOL_BYTES &&
+        isAgentTool(mapOf(parseExactly(scan.bytes.toString('utf8', from, scan.pos))));
+      if (type !== 'shell') return isAgent;
+      if (!isAgent) this.input.rentsContainer = true;
       // A shell tool does not make the cost unbounded, wherever the shell runs.
-      if (type === 'shell' || runnerOfTool(type) === 'agent') return true;
-      if (scan.pos - from > MAX_TOOL_BYTES) return false;
-      return isAgentTool(mapOf(parseExactly(scan.bytes.toString('utf8', from, scan.pos))));
+      return true;
     };
     this.runsTools = (yield* this.input.readTools(isRunByCaller)) > 0;
   }

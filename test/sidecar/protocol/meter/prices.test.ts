@@ -200,3 +200,16 @@ describe('provider-specific pricing', () => {
     expect(inputDollars(prices.of('prod', { seller }))).toBe(0.1);
   });
 });
+
+test.each<[string, string, string | undefined, boolean]>([
+  ['openrouter', 'z-ai/glm-5.2:free', undefined, true],
+  ['openrouter', 'acme/unheard-of:free', undefined, true],
+  ['openrouter', 'openai/gpt-5:free', 'openai/gpt-5', true],
+  ['openrouter', 'acme/unheard-of:free', 'openai/gpt-5', false],
+  ['openrouter', 'openrouter/auto:free', undefined, false],
+  ['openrouter', '@preset/mine:free', undefined, false],
+  ['openrouter', 'openai/gpt-5:free:online', undefined, false],
+  ['groq', 'openai/gpt-5:free', undefined, false],
+])('at %s, %s served as %s is free: %s', (provider, model, served, isFree) => {
+  expect(lookUp()(sellerOf(provider), model, served) === 0).toBe(isFree);
+});
