@@ -2,24 +2,21 @@
 
 import { writeFileSync } from 'node:fs';
 import { basename, extname } from 'node:path';
-import { type MemberNode, parse as parseJson5, type ValueNode } from '@humanwhocodes/momoa';
-import { isAlias, isMap, isNode, isScalar, isSeq } from 'yaml';
-import { mapOf } from '../../core/common/plain-value.ts';
 import { oddCharacterHint } from '../../lib/runtime/odd-character.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { string } from '../../lib/runtime/setting-parsers.ts';
-import { toPlainText } from '../../lib/runtime/text-file.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { toShellWord } from '../command/shell-word.ts';
 import { renderComments, renderPolicies } from '../policy/policy-draft.ts';
 import { readFiles, readStandardInput, STANDARD_INPUT } from '../policy/policy-files.ts';
 import type { PolicyFile } from '../policy/policy-yaml.ts';
-import { errorsOf, findCause, readDocuments, type YamlDocument } from '../policy/yaml-document.ts';
+import { unwrapManifests } from './kubernetes-objects.ts';
 import { isLiteLlm, translateLiteLlm } from './litellm.ts';
 import { renderPrices } from './litellm-prices.ts';
 import { isOpenClaw, translateOpenClaw } from './openclaw.ts';
-import { MAX_DEPTH, type Place, SourceValue } from './source-value.ts';
+import { readSource } from './read-source.ts';
+import type { SourceValue } from './source-value.ts';
 import { Translation } from './translation.ts';
 
 const FORMATS = [
@@ -66,14 +63,6 @@ export const importLimits: Command<typeof TABLE> = {
   },
 };
 
-/** An explicit key always overrides one merged with `<<`. This matches LiteLLM but differs from kubectl. */
-const AS_TEXT = { schema: 'failsafe', customTags: [], merge: true };
-
-const MAX_ALIASES = 10_000;
-
-/** Matches an object that contains or follows a JSON5 comment. YAML would parse the comment as part of the next key. */
-const COMMENTED_OBJECT = /^\s*(?:\/[/*].*?\{|\{(?:.*?[\s,[{])?\/[/*])/s;
-
 async function read(path: string): Promise<PolicyFile> {
   const { files, problems } = await (path === '-' ? readStandardInput() : readFiles([path]));
   const file = files.find(({ name }) => name === path || name === STANDARD_INPUT);
@@ -82,19 +71,27 @@ async function read(path: string): Promise<PolicyFile> {
 }
 
 function translate({ name, text }: PolicyFile, pricesPath: string | undefined, terminal: Terminal): void {
-  const documents = readSource(text);
+  const documents = unwrapManifests(readSource(text), text);
   const formats = FORMATS.filter(({ isIn }) => documents.some(isIn));
   if (formats.length === 0) {
     const wanted = "OpenClaw's agents, tools or rate_limits nor LiteLLM's model_list or settings";
-    throw new Problem('INVALID', `has neither ${wanted} at its top level${oddCharacterHint(text)}`);
+    throw new Problem(
+      'INVALID',
+      `has neither ${wanted} at its top level or in a ConfigMap${oddCharacterHint(text)}`,
+    );
   }
   const translation = new Translation(pricesPath !== undefined);
   for (const format of formats)
     for (const root of documents.filter(format.isIn)) format.translate(root, translation);
   const { rules, prices, leftOut } = translation;
   const say = (line: string): void => terminal.err(`${toPrintable(line, MAX_LINE)}\n`);
-  const reasons = leftOut.map(({ line, path, reason }) => `${line}: ${path} was not imported: ${reason}`);
-  const unread = describeUnread(documents.flatMap((root) => translation.unreadIn(root)));
+  // Other documents are no configuration, and the words in a Secret must not be printed.
+  const configs = documents.filter((root) => formats.some(({ isIn }) => isIn(root)));
+  const reasons = leftOut.map(
+    ({ line, path, reason, isPartial }) =>
+      `${line}: ${path} was ${isPartial ? 'imported in part' : 'not imported'}: ${reason}`,
+  );
+  const unread = describeUnread(configs.flatMap((root) => translation.unreadIn(root)));
   for (const reason of reasons) say(`${name}:${reason}`);
   for (const line of unread) say(`${name}: ${line}`);
   if (rules.length + prices.size === 0)
@@ -113,7 +110,8 @@ function translate({ name, text }: PolicyFile, pricesPath: string | undefined, t
   if (rules.length > 0)
     terminal.out(renderComments(comments) + renderPolicies(basename(name, extname(name)), rules));
   const others = unread.length > 0 ? ', besides the other ignored settings above' : '';
-  say(`flyball import: rules written: ${rules.length}, settings not imported: ${leftOut.length}${others}`);
+  const skipped = leftOut.filter(({ isPartial }) => !isPartial).length;
+  say(`flyball import: rules written: ${rules.length}, settings not imported: ${skipped}${others}`);
 }
 
 /** Lists the ignored settings, in case one of them is a limit that the importer does not recognize. */
@@ -150,95 +148,4 @@ function writePrices(path: string, translation: Translation): string {
   const pricesHint = `run with --prices ${toShellWord(path)}`;
   translation.note(`Dollar limits use the imported prices only if you ${pricesHint}`);
   return `prices written: ${prices.size}; ${pricesHint}`;
-}
-
-// Reads a configuration in YAML, JSON or JSON5. Errors never quote the input, because it contains API keys.
-
-/** Parses the input into documents. Throws a Problem (INVALID). */
-function readSource(written: string): SourceValue[] {
-  const text = toPlainText(written);
-  const root = readJson5(text);
-  if (root === undefined) return readDocuments(text, AS_TEXT).map(readYaml);
-  return [new SourceValue(json5Data(root, text, 0), [], json5Place(root, 1))];
-}
-
-/** Parses JSON5. Returns undefined if the input may instead be YAML or a sequence of JSON objects. */
-function readJson5(text: string): ValueNode | undefined {
-  try {
-    return parseJson5(text, { mode: 'json5' }).body;
-  } catch (error) {
-    if (!COMMENTED_OBJECT.test(text)) return undefined;
-    const { line = 1 } = mapOf(error);
-    const hint =
-      oddCharacterHint(text) || ': check for a missing comma, quote or bracket on or before that line';
-    throw new Problem('INVALID', `line ${line} is not valid JSON5${hint}`);
-  }
-}
-
-function json5Data(node: ValueNode, text: string, depth: number): unknown {
-  if (depth > MAX_DEPTH) return undefined;
-  if (node.type === 'String') return node.value;
-  if (node.type === 'Array') return node.elements.map(({ value }) => json5Data(value, text, depth + 1));
-  if (node.type !== 'Object') return text.slice(node.loc.start.offset, node.loc.end.offset);
-  const fields = new Map<string, unknown>();
-  for (const member of node.members) {
-    if (fields.has(keyOf(member)))
-      throw new Problem(
-        'INVALID',
-        `line ${member.loc.start.line} has a duplicate key: remove one of the two`,
-      );
-    fields.set(keyOf(member), json5Data(member.value, text, depth + 1));
-  }
-  return Object.fromEntries(fields);
-}
-
-function keyOf({ name }: MemberNode): string {
-  return name.type === 'String' ? name.value : name.name;
-}
-
-function json5Place(node: ValueNode, line: number): Place {
-  const placeOf = (key: string | number): Place => {
-    const member = node.type === 'Object' ? node.members.find((each) => keyOf(each) === key) : undefined;
-    const child = node.type === 'Array' ? node.elements[Number(key)] : member;
-    return child === undefined ? { line, placeOf } : json5Place(child.value, child.loc.start.line);
-  };
-  return { line, placeOf };
-}
-
-function readYaml(document: YamlDocument): SourceValue {
-  const slip = findCause(document);
-  if (slip !== undefined) throw new Problem('INVALID', `line ${slip.line} has ${slip.description}`);
-  const [error] = errorsOf(document);
-  if (error !== undefined) {
-    const cause = error.code.toLowerCase().replaceAll('_', ' ');
-    const { line } = document.positionAt(error.pos[0]);
-    const hint = oddCharacterHint(document.text);
-    throw new Problem('INVALID', `line ${line} is not valid YAML or JSON (${cause})${hint}`);
-  }
-  return new SourceValue(yamlData(document), [], yamlPlace(document, document.parsed.contents, 1));
-}
-
-function yamlData({ parsed }: YamlDocument): unknown {
-  try {
-    return mapOf(parsed.toJS({ maxAliasCount: MAX_ALIASES }));
-  } catch {
-    throw new Problem(
-      'INVALID',
-      'an alias (*NAME) has no preceding anchor, cannot be merged, or is used too often',
-    );
-  }
-}
-
-function yamlPlace(document: YamlDocument, written: unknown, line: number): Place {
-  const placeOf = (key: string | number): Place => {
-    const node = isAlias(written) ? written.resolve(document.parsed) : written;
-    const pair = isMap(node)
-      ? node.items.find((item) => isScalar(item.key) && item.key.value === key)
-      : undefined;
-    const item = isSeq(node) ? node.items[Number(key)] : undefined;
-    const start = pair?.key ?? item;
-    const at = isNode(start) ? start.range?.[0] : undefined;
-    return yamlPlace(document, pair?.value ?? item, at === undefined ? line : document.positionAt(at).line);
-  };
-  return { line, placeOf };
 }

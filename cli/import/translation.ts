@@ -14,7 +14,13 @@ import {
 import type { SourceValue } from './source-value.ts';
 
 /** A setting that was not imported. `reason` never quotes a value that could be a credential. */
-export type LeftOutSetting = { readonly line: number; readonly path: string; readonly reason: string };
+export type LeftOutSetting = {
+  readonly line: number;
+  readonly path: string;
+  readonly reason: string;
+  /** Whether the setting still became a rule or a price, for another name of its model. */
+  readonly isPartial: boolean;
+};
 
 /** An entry in a price table. It is either a set of price fields or the name of another model with the same price. */
 export type DraftPrice = string | Readonly<Record<string, number | string | object>>;
@@ -38,6 +44,7 @@ export class Translation {
   readonly notes = new Set<string>();
   readonly #keepsPrices: boolean;
   readonly #used = new Set<SourceValue>();
+  readonly #imported = new Set<SourceValue>();
   readonly #reasons = new Map<SourceValue, string>();
 
   /** Prices are skipped unless `keepsPrices` is set. */
@@ -48,7 +55,12 @@ export class Translation {
   /** The skipped settings, sorted by line. */
   get leftOut(): LeftOutSetting[] {
     return [...this.#reasons]
-      .map(([{ line, path }, reason]) => ({ line, path, reason }))
+      .map(([value, reason]) => ({
+        line: value.line,
+        path: value.path,
+        reason,
+        isPartial: this.#imported.has(value),
+      }))
       .sort((a, b) => a.line - b.line);
   }
 
@@ -63,7 +75,7 @@ export class Translation {
       this.leaveOut(sources, `the rule would be invalid: ${problem}`);
       return;
     }
-    this.markHandled(...sources);
+    this.#markImported(sources);
     // Skip duplicates, because tool groups overlap and a policy may list a tool only once.
     if (this.rules.some(({ entry }) => entry === rule.entry)) return;
     const origins = sources.map(({ line, path }) => `line ${line}: ${path}`);
@@ -93,7 +105,7 @@ export class Translation {
   addPrice(model: string, price: DraftPrice, from: readonly SourceValue[]): void {
     if (price === model) this.markHandled(...from);
     else if (this.#keepsPrices) {
-      this.markHandled(...from);
+      this.#markImported(from);
       this.prices.set(model, price);
     } else
       this.leaveOut(from, `a policy cannot contain the price of "${model}": add --write-prices prices.json`);
@@ -131,6 +143,11 @@ export class Translation {
     return value.children.flatMap((child) =>
       child.isSet && child.key !== '' && this.#isUnread(child) ? [child] : this.unreadIn(child),
     );
+  }
+
+  #markImported(values: readonly SourceValue[]): void {
+    this.markHandled(...values);
+    for (const value of values) this.#imported.add(value);
   }
 
   #isSettled(value: SourceValue): boolean {

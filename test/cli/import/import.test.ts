@@ -258,6 +258,7 @@ it.each([
   [['openai/responses/gpt-5'], 'gpt-5'],
   [['gpt-4o-mini', 'azure/gpt-4o', 'ollama/llama3'], 'gpt-4o'],
   [['groq/llama-3.1-8b-instant'], { inputPerMTok: '0.05', outputPerMTok: '0.08' }],
+  [['openrouter/z-ai/glm-5.2:free'], { inputPerMTok: '0.00', outputPerMTok: '0.00' }],
   [['ollama_chat/llama3.1:8b'], { inputPerMTok: '0.00', outputPerMTok: '0.00' }],
 ])('an alias of %j has the price %j', async (models, own) => {
   const { prices, config } = await importAlias('own', models);
@@ -375,4 +376,50 @@ it('splits limits across several policies when they do not fit in one', async ()
 it.each(SAVED_FORMS)('produces the same result for a file in %s', async (_, save) => {
   for (const text of ['# YAML\ntools:\n  deny: [a]\n', "// JSON5\n{\n  tools: {deny: ['a']},\n}\n"])
     expect(await imported(save(text))).toEqual({ ...(await imported(text)), code: 0 });
+});
+
+const QUICK = 'model_list:\n- model_name: quick\n  litellm_params: {model: openai/gpt-4o-mini, rpm: 77}\n';
+const indented = (text: string): string => text.replaceAll(/^(?=.)/gm, '    ');
+const configMapOf = (data: object) => ({ apiVersion: 'v1', kind: 'ConfigMap', data });
+const CHART_VALUES = { proxy_config: { model_list: [{ model_name: 'quick', rpm: 77 }] } };
+
+it.each([
+  ['a ConfigMap with other files', configMapOf({ 'hook.py': 'def f(: {', LOG: 'x', config: QUICK })],
+  [
+    'a List',
+    { apiVersion: 'v1', kind: 'List', items: [{ kind: 'Service' }, configMapOf({ 'c.yml': QUICK })] },
+  ],
+  ['a Secret', { apiVersion: 'v1', kind: 'Secret', stringData: { 'config.yaml': QUICK } }],
+  ['an encoded Secret', { apiVersion: 'v1', kind: 'Secret', data: { 'config.yaml': btoa(QUICK), key: '!' } }],
+  ['a HelmRelease', { kind: 'HelmRelease', spec: { values: CHART_VALUES } }],
+  ['an Application', { kind: 'Application', spec: { source: { helm: { valuesObject: CHART_VALUES } } } }],
+  [
+    'an Application with several sources',
+    { kind: 'Application', spec: { sources: [{}, { helm: { values: JSON.stringify(CHART_VALUES) } }] } },
+  ],
+])('imports the configuration inside %s', async (_, object) => {
+  expect(await policiesOf(JSON.stringify(object))).toMatchObject([{ limits: [{ name: 'quick-rpm' }] }]);
+});
+
+it("imports OpenClaw's JSON5 from a ConfigMap", async () => {
+  const wrapped = await policiesOf(JSON.stringify(configMapOf({ 'openclaw.json': GATEWAY })));
+  expect(wrapped).toEqual(await policiesOf(GATEWAY));
+});
+
+it('reports the lines of a ConfigMap as they are in the manifest', async () => {
+  const head = 'kind: Service\n---\nkind: ConfigMap\ndata:\n  config.yaml: ';
+  expect((await imported(`${head}|\n${indented(QUICK)}`)).out).toContain('# line 8: model_list[0]');
+  expect((await imported(head + JSON.stringify(QUICK))).out).toContain('# line 5: model_list[0]');
+  expect(await imported(`${head}|-\n${indented(`${QUICK}model_list: []\n`)}`)).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('line 9 is not valid YAML'),
+  });
+});
+
+it('reports a limit as imported in part if it applies to only some names of its model', async () => {
+  const { out, err } = await imported(
+    `${QUICK}- {model_name: other, litellm_params: {model: openai/gpt-4o-mini}}`,
+  );
+  expect(out).toContain('limit: 77');
+  expect(err).toMatch(/rpm was imported in part: another deployment of gpt-4o-mini .*not imported: 0/s);
 });
