@@ -11,7 +11,9 @@ import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import type { AdaptiveTarget } from '../policy/policy.ts';
 import { NORMAL } from '../policy/priority.ts';
 import { hasWildcard, matchesGlob } from '../policy/value/glob.ts';
-import { type Adaptation, TargetWatch } from './target-watch.ts';
+import type { Target } from './target.ts';
+import type { Adaptation, TargetWatch } from './target-watch.ts';
+import { type CalledTargets, UpstreamTargets } from './upstream-targets.ts';
 import { WatchedCall } from './watched-call.ts';
 
 /** The interval at which `step` should be called. */
@@ -33,7 +35,7 @@ export class AdaptiveLimits {
   readonly #decider: Decider;
   #written: PolicySet = { revision: 0, rules: [], tools: [] };
   /** Keyed by adaptive rule id, then by upstream. */
-  #watches = new Map<string, Map<string, TargetWatch>>();
+  #upstreams = new Map<string, Map<string, UpstreamTargets>>();
   #changed: (adaptation: Adaptation) => void = () => undefined;
 
   constructor(decider: Decider) {
@@ -42,10 +44,10 @@ export class AdaptiveLimits {
 
   /** Whether any limit is adaptive. If not, `step` has nothing to do. */
   get isOn(): boolean {
-    return this.#watches.size > 0;
+    return this.#upstreams.size > 0;
   }
 
-  /** The state of each (limit, upstream) pair that has received a call. */
+  /** The state of each target that has received a call, and of each caller that has lately failed alone. */
   get adaptations(): Adaptation[] {
     return this.#all.map(({ adaptation }) => adaptation);
   }
@@ -57,16 +59,18 @@ export class AdaptiveLimits {
 
   /** Call this instead of `Decider.apply`. Measurements are preserved for targets that are still monitored. */
   apply(policySet: PolicySet, nowMs: number): void {
-    const before = this.#watches;
+    const before = this.#upstreams;
     this.#written = policySet;
-    this.#watches = new Map();
+    this.#upstreams = new Map();
     for (const rule of policySet.rules.filter(({ adaptive }) => adaptive !== undefined)) {
-      const watches = before.get(rule.id) ?? new Map<string, TargetWatch>();
-      this.#watches.set(rule.id, watches);
-      for (const [upstream, watch] of watches) {
+      const upstreams = before.get(rule.id) ?? new Map<string, UpstreamTargets>();
+      this.#upstreams.set(rule.id, upstreams);
+      for (const [upstream, { all }] of upstreams) {
         const target = targetOf(rule, upstream);
-        if (target === undefined) watches.delete(upstream);
-        else [watch.rule, watch.health.target] = [rule, target];
+        if (target === undefined) upstreams.delete(upstream);
+        else
+          for (const watch of all.flatMap(({ watches }) => watches))
+            [watch.rule, watch.health.target] = [rule, target];
       }
     }
     this.#enforce(nowMs);
@@ -78,15 +82,17 @@ export class AdaptiveLimits {
    */
   watch(call: Call, { rules }: Chain, cost: CallCost, nowMs: number): WatchedCall | undefined {
     if (!this.isOn || call.isFromModel === true) return undefined;
-    const watches: TargetWatch[] = [];
+    const targets: CalledTargets[] = [];
     for (const rule of rules) {
-      const watch = this.#watchOf(rule, call.upstream, nowMs);
-      if (watch === undefined) continue;
-      watch.cost(cost[TYPICAL + rule.unitIndex] ?? 0, true);
-      watches.push(watch);
+      const called = this.#targetsAt(rule, call.upstream, nowMs)?.of(call, nowMs);
+      if (called === undefined) continue;
+      const units = cost[TYPICAL + rule.unitIndex] ?? 0;
+      called.target.watch.cost(units, true);
+      called.others?.watch.cost(units, true);
+      targets.push(called);
     }
-    if (watches.length === 0) return undefined;
-    return new WatchedCall(call, watches, (watch, ms, atMs) => this.#pause(watch, call, ms, atMs), nowMs);
+    if (targets.length === 0) return undefined;
+    return new WatchedCall(call, targets, (watch, ms, atMs) => this.#pause(watch, call, ms, atMs), nowMs);
   }
 
   /** Evaluates the health of all targets. True if the enforced rules have changed. */
@@ -94,24 +100,31 @@ export class AdaptiveLimits {
     const { priorities = NORMAL } = this.#written;
     const isChanged = this.#all.filter((watch) => watch.step(priorities, nowMs)).length > 0;
     if (isChanged) this.#enforce(nowMs);
+    for (const target of this.#targets) target.sweep(nowMs);
     return isChanged;
   }
 
-  get #all(): TargetWatch[] {
-    return [...this.#watches.values()].flatMap((watches) => [...watches.values()]);
+  get #targets(): Target[] {
+    return [...this.#upstreams.values()].flatMap((upstreams) =>
+      [...upstreams.values()].flatMap(({ all }) => all),
+    );
   }
 
-  #watchOf(rule: LimitRule, upstream: string, nowMs: number): TargetWatch | undefined {
-    const watches = rule.adaptive && this.#watches.get(rule.id);
-    const known = watches?.get(upstream);
-    if (watches === undefined || known !== undefined) return known;
+  get #all(): TargetWatch[] {
+    return this.#targets.flatMap(({ watches }) => watches);
+  }
+
+  #targetsAt(rule: LimitRule, upstream: string, nowMs: number): UpstreamTargets | undefined {
+    const upstreams = rule.adaptive && this.#upstreams.get(rule.id);
+    const known = upstreams?.get(upstream);
+    if (upstreams === undefined || known !== undefined) return known;
     const target = targetOf(rule, upstream);
-    if (target === undefined || watches.size >= MAX_UPSTREAMS || hasWildcard(upstream)) return undefined;
+    if (target === undefined || upstreams.size >= MAX_UPSTREAMS || hasWildcard(upstream)) return undefined;
     // Look up the configured rule, because the amount in `rule` is specific to the caller's key.
     const written = this.#written.rules.find(({ id }) => id === rule.id) ?? rule;
-    const watch = new TargetWatch(written, upstream, target, nowMs);
-    watches.set(upstream, watch);
-    return watch;
+    const targets = new UpstreamTargets(written, upstream, target, nowMs);
+    upstreams.set(upstream, targets);
+    return targets;
   }
 
   #enforce(nowMs: number): void {
@@ -128,8 +141,7 @@ export class AdaptiveLimits {
     const ms = Math.min(Math.ceil(askedMs), LONGEST_PAUSE_MS);
     const before = watch.pausedUntilMs;
     // The policy may have changed while the call was open.
-    if (this.#watches.get(watch.rule.id)?.get(watch.upstream) !== watch || nowMs + ms <= (before ?? 0))
-      return;
+    if (nowMs + ms <= (before ?? 0) || !this.#all.includes(watch)) return;
     watch.pausedUntilMs = nowMs + ms;
     if (before === undefined) this.#enforce(nowMs);
     const terms = { kind: 'requested', rules: [watch.pausedRule.id] } as const;

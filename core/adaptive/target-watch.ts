@@ -1,18 +1,21 @@
-// Monitors one upstream of one limit: measures its health, and derives the rules that throttle or pause its calls.
+// Monitors one scope of one limit: measures the health of its calls, and derives the rules that throttle or pause them.
 
 import { smallestOf } from '../key/overrides.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { AdaptiveTarget } from '../policy/policy.ts';
 import { NORMAL, type Priorities, WEIGHTS, weightUnder } from '../policy/priority.ts';
-import { isOnlyReported, toPausedRule, toShrunkRule } from './added-rules.ts';
+import { isOnlyReported, type RestrictedCalls, toPausedRule, toShrunkRule } from './added-rules.ts';
 import { Pace, type PaceBounds, type TargetSample, type Trouble } from './pace.ts';
 import { ProviderHeadroom } from './provider-headroom.ts';
 import { TargetHealth } from './target-health.ts';
+import type { WatchScope } from './watch-scope.ts';
 
-/** The state of an adaptive limit for one upstream. */
+/** The state of an adaptive limit for some calls to one upstream. */
 export type Adaptation = {
   readonly rule: LimitRule;
   readonly upstream: string;
+  /** The model, tool or caller that those calls have in common, if any. */
+  readonly key: WatchScope['key'];
   readonly isShadow: boolean;
   /** The remaining fraction of the limit, from 0 to 1; see `Pace.fullPaceOf`. */
   readonly share: number;
@@ -23,12 +26,12 @@ export type Adaptation = {
 /** The mean cost is averaged over about this many calls. */
 const COSTED_CALLS = 50;
 
-/** Watches one upstream of one limit. Times are integer monotonic milliseconds. */
+/** Watches the calls in one scope. Times are integer monotonic milliseconds. */
 export class TargetWatch {
   readonly upstream: string;
+  readonly scope: WatchScope;
   readonly health: TargetHealth;
   readonly room = new ProviderHeadroom();
-  readonly keys = new ApiKeys();
   /** The end time of a pause requested by the upstream, or undefined if no pause is active. */
   pausedUntilMs: number | undefined;
   rule: LimitRule;
@@ -39,29 +42,41 @@ export class TargetWatch {
   #costed = 0;
   readonly #reported = new Set<Adaptation['cause']>();
 
-  constructor(rule: LimitRule, upstream: string, target: AdaptiveTarget, nowMs: number) {
+  constructor({ rule, upstream, scope }: RestrictedCalls, target: AdaptiveTarget, nowMs: number) {
     this.rule = rule;
+    this.scope = scope;
     this.upstream = upstream;
     this.#sinceMs = nowMs;
     this.health = new TargetHealth(target, nowMs);
+  }
+
+  /** Whether its calls are throttled or paused. */
+  get isRestricting(): boolean {
+    return this.#pace.calls !== undefined || this.pausedUntilMs !== undefined;
+  }
+
+  /** The mean cost of a call, in the limit's unit. */
+  get unitsPerCall(): number {
+    return this.#unitsPerCall;
   }
 
   /** The rules that are now enforced in addition to the limit. */
   get addedRules(): LimitRule[] {
     const { calls } = this.#pace;
     return [
-      ...(calls === undefined ? [] : [toShrunkRule(this.rule, this.upstream, calls)]),
+      ...(calls === undefined ? [] : [toShrunkRule(this, calls)]),
       ...(this.pausedUntilMs === undefined ? [] : [this.pausedRule]),
     ];
   }
 
   /** The rule that is enforced during a pause. */
   get pausedRule(): LimitRule {
-    return toPausedRule(this.rule, this.upstream, this.#sinceMs);
+    return toPausedRule(this, this.#sinceMs);
   }
 
   get adaptation(): Adaptation {
-    const of = { rule: this.rule, upstream: this.upstream, isShadow: isOnlyReported(this.rule) };
+    const { rule, upstream, scope } = this;
+    const of = { rule, upstream, key: scope.key, isShadow: isOnlyReported(rule) };
     if (this.pausedUntilMs !== undefined) return { ...of, share: 0, cause: 'paused' };
     const { calls, trouble } = this.#pace;
     if (calls === undefined) return { ...of, share: 1, cause: undefined };
@@ -116,7 +131,9 @@ export class TargetWatch {
   get #bounds(): PaceBounds {
     const { unit, quota, shape, shared, per, adaptive } = smallestOf(this.rule);
     const isAtOnce = unit === 'Concurrency';
-    const isOneKey = !this.rule.overrides && per.every((part) => part === 'upstream' || part === 'pod');
+    const isOneKey =
+      !this.rule.overrides &&
+      per.every((part) => part === 'upstream' || part === 'pod' || part in this.scope.key);
     return {
       isAtOnce,
       written: isAtOnce ? quota : (1_000 * quota) / shape.windowMs / this.#unitsPerCall,
@@ -124,56 +141,6 @@ export class TargetWatch {
       minPercent: adaptive?.minPercent ?? 100,
       depth: this.#backoff.depth,
     };
-  }
-}
-
-/** How long an API key is assumed to stay in its last observed state: ample quota or low quota. */
-const ROOMY_MS = 300_000;
-const SHORT_MS = 10_000;
-
-/** The two most recently recorded keys. */
-class LastKeys {
-  #key: number | undefined;
-  #atMs = Number.NEGATIVE_INFINITY;
-  #otherAtMs = Number.NEGATIVE_INFINITY;
-
-  note(key: number, nowMs: number): void {
-    if (key !== this.#key) this.#otherAtMs = this.#atMs;
-    this.#key = key;
-    this.#atMs = nowMs;
-  }
-
-  /** Returns the last time that a key other than `key` was recorded. */
-  otherAtMs(key: number): number {
-    return key === this.#key ? this.#otherAtMs : this.#atMs;
-  }
-}
-
-// Distinguishes an overloaded target from one exhausted API key. A caller with an exhausted key must not slow down
-// callers with other keys.
-
-/**
- * Tracks the API keys used to call one target. Each key is identified by a hash. Times are integer monotonic
- * milliseconds.
- */
-export class ApiKeys {
-  readonly #roomy = new LastKeys();
-  readonly #short = new LastKeys();
-
-  /** Records that a call with this key was served, with plenty of quota left. */
-  hasRoom(key: number, nowMs: number): void {
-    this.#roomy.note(key, nowMs);
-  }
-
-  /**
-   * Records a 429 response or low quota for this key. Returns true if only this key is affected, meaning that some
-   * other key has ample quota and no other key is low.
-   */
-  isShortAlone(key: number, nowMs: number): boolean {
-    this.#short.note(key, nowMs);
-    const roomyAtMs = this.#roomy.otherAtMs(key);
-    // Another key is assumed to remain low on quota until a subsequent call is served.
-    return nowMs - roomyAtMs < ROOMY_MS && this.#short.otherAtMs(key) < Math.min(roomyAtMs, nowMs - SHORT_MS);
   }
 }
 

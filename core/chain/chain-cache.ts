@@ -246,7 +246,7 @@ function conditionKeyOf({ match: { when = '' }, knownDomains }: LimitRule): stri
 export function matches(rule: LimitRule, call: Call): boolean {
   if (call.isFromModel === true && !countsAgentTools(rule, call.isWrapper ? 'Named' : rule.agentTools))
     return false;
-  if (!isInScope(rule, call.tenant) || !coversUser(rule, call.user)) return false;
+  if (!coversCaller(rule, call) || rule.appliesToTarget?.(call) === false) return false;
   const { agents, kinds, tools, models, upstreams } = rule.match;
   // A limit applies if the model is unknown. Otherwise a call that cannot be parsed would bypass the limit.
   const isUnreadable = call.model === UNREADABLE_MODEL;
@@ -257,6 +257,13 @@ export function matches(rule: LimitRule, call: Call): boolean {
     matchesAny(upstreams, call.upstream) &&
     matchesAgent(agents, call) &&
     matchesKeys(rule.match, call)
+  );
+}
+
+/** Whether the limit applies to the call's namespace and user, apart from its `match`. */
+export function coversCaller(rule: LimitRule, call: Call): boolean {
+  return (
+    isInScope(rule, call.tenant) && coversUser(rule, call.user) && rule.appliesToCaller?.(call) !== false
   );
 }
 

@@ -1,7 +1,7 @@
 // Turns valid policies into the flat rules that the engine enforces.
 
 import { BUDGET_WINDOW_MS, type BucketShape } from '../bucket/bucket-shape.ts';
-import type { CustomValues, KeyPart } from '../call/call.ts';
+import type { Call, CustomValues, KeyPart } from '../call/call.ts';
 import { METERED_UNITS, UNIT_INDEX, type Unit, WITH_CACHE_READS } from '../call/unit.ts';
 import { limitLabel, type PolicyName, policyLabel } from '../denial/denial.ts';
 import { adaptingAt } from './adapting-limits.ts';
@@ -88,6 +88,9 @@ export type LimitRule = TenantScope & {
   readonly isFallback?: true;
   /** Set if this rule is reduced while its target upstreams are unhealthy. Only one rule per limit has it. */
   readonly adaptive?: Adaptive;
+  /** These narrow a rule that an adaptive limit adds. They may read only the parts in the `per` of active rules. */
+  readonly appliesToTarget?: (call: Call) => boolean;
+  readonly appliesToCaller?: (call: Call) => boolean;
   /** Set if the rule belongs to another agent. It then applies only to calls made on that agent's behalf. */
   readonly isDelegated?: true;
   /** An enforced budget with scope AllClusters: a hub owns it, and clusters draw from it. */

@@ -107,7 +107,8 @@ export const METRICS = {
     labels: { policy: 'open', limit: 'open', upstream: 'open', mode: ['Enforce', 'Shadow'] },
     doc:
       'Current size of an adaptive limit, as a fraction of its configured size. The limit shrinks while its ' +
-      'upstream is overloaded. At 0, calls are paused',
+      'upstream is overloaded. At 0, calls are paused. If models, tools or callers are reduced separately, this is ' +
+      'the smallest of their fractions',
   },
   adaptations: {
     name: 'flyball_adaptations_total',

@@ -2,11 +2,11 @@
 
 import { type Call, type CallKeys, type KeyPart, UNKNOWN } from '../../../core/call/call.ts';
 import { isFixedPart } from '../../../core/call/custom-parts.ts';
-import { matchesKeys } from '../../../core/chain/chain-cache.ts';
+import { coversCaller, matchesKeys } from '../../../core/chain/chain-cache.ts';
 import { type Key, keyOf } from '../../../core/key/key.ts';
 import { OVERFLOW } from '../../../core/key/key-pool.ts';
 import { keyValueOf, memberRulesOf } from '../../../core/key/member-rules.ts';
-import { coversUser, ruleFor } from '../../../core/key/overrides.ts';
+import { ruleFor } from '../../../core/key/overrides.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { matchesAgent } from '../../../core/policy/value/glob.ts';
 import type { KeyStatus, LimitStatus } from '../../../core/view/limit-status.ts';
@@ -86,7 +86,7 @@ export function ownLimitStatuses(
   return source.rules
     .filter(isShown)
     .filter(({ match }) => matchesAgent(match.agents, requester.call) && matchesKeys(match, requester.call))
-    .filter((rule) => coversUser(rule, requester.call.user))
+    .filter((rule) => coversCaller(rule, requester.call))
     .flatMap((rule) => memberRulesOf(rule, requester.call))
     .filter(({ keyProblem }) => keyProblem === undefined)
     .flatMap((rule) => limitStatusesOfRule(source, rule, requester));

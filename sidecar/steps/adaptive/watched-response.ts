@@ -8,10 +8,14 @@ import type { UsageReader } from '../../protocol/protocol.ts';
 import type { OutgoingRequest } from '../../transport/http1/dispatcher.ts';
 import { type Fields, fieldValue } from '../../transport/http1/fields.ts';
 import { RpcFailureReader } from './rpc-failure-reader.ts';
+import { StatedWaitReader } from './stated-wait.ts';
 import { toTargetResponse } from './target-response.ts';
 
 /** The headers in which providers and most tools expect an API key. */
 const KEY_HEADERS = ['authorization', 'x-api-key', 'api-key', 'x-goog-api-key'];
+
+/** Other errors may quote the caller's input, in which a wait means nothing. */
+const OVERLOAD_STATUSES = [429, 503, 529];
 
 type MaybeWatched = { readonly allowed: Pick<AllowedCall, 'watched'> };
 
@@ -19,7 +23,7 @@ export class WatchedResponse {
   readonly #calls: readonly WatchedCall[];
   readonly #clock: Clock;
   readonly #isModelStream: boolean;
-  #rpcFailures: RpcFailureReader | undefined;
+  #body: RpcFailureReader | StatedWaitReader | undefined;
 
   /**
    * Starts observing a request's response; call it when the request is sent. Returns undefined if no adaptive limit
@@ -48,15 +52,19 @@ export class WatchedResponse {
     for (const call of this.#calls) call.recordResponse(response, key, this.#clock.nowMs());
     // As with an error status, a failure applies to all calls of a batch.
     if (request.method === 'POST' && status < 300 && !this.#isModelStream)
-      this.#rpcFailures = new RpcFailureReader(fields, () => this.#fail());
+      this.#body = new RpcFailureReader(fields, () => this.#fail());
+    if (response.retryAfterMs === 0 && OVERLOAD_STATUSES.includes(status))
+      this.#body = new StatedWaitReader(fields, (ms) => {
+        for (const call of this.#calls) call.recordWait(ms, this.#clock.nowMs());
+      });
     // A client that only listens on an event stream, as MCP clients do, may receive no event for hours.
     if (request.method === 'GET' && fieldValue(fields, 'content-type')?.startsWith('text/event-stream'))
       for (const call of this.#calls) call.served(this.#clock.nowMs());
   }
 
-  /** Call this with each chunk of the body, before `data` or `end`. JSON-RPC servers report overload with status 200. */
+  /** Call this with each chunk of the body, before `data` or `end`. A body may report overload, or ask for a wait. */
   push(chunk: Buffer): void {
-    this.#rpcFailures?.push(chunk);
+    this.#body?.push(chunk);
   }
 
   /**
@@ -70,12 +78,12 @@ export class WatchedResponse {
 
   /** Call this when the whole response is read. A model may report overload inside a stream. */
   end(reader: UsageReader | undefined): void {
-    this.#rpcFailures?.end();
+    this.#body?.end();
     if (this.#isModelStream && reader?.ending === 'failed') this.#fail();
   }
 
   #fail(): void {
-    for (const call of this.#calls) call.fail();
+    for (const call of this.#calls) call.fail(this.#clock.nowMs());
   }
 }
 

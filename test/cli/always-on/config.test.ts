@@ -5,6 +5,7 @@ import { withAlwaysOn } from '../../../cli/always-on/policy-source.ts';
 import { addMachineVariables, readServiceConfig, restoreBaseUrls } from '../../../cli/always-on/service.ts';
 import { planAlwaysOn } from '../../../cli/run/always-on.ts';
 import { toPausedRule, toShrunkRule } from '../../../core/adaptive/added-rules.ts';
+import { WHOLE_UPSTREAM } from '../../../core/adaptive/watch-scope.ts';
 import { planPolicySet } from '../../../core/policy/plan.ts';
 import type { PolicyLoad } from '../../../core/policy/policy-source.ts';
 import { CLIENTS } from '../../../lib/agent-env/clients.ts';
@@ -69,7 +70,10 @@ it('only always-on limits are machine-wide, and one warning names those that can
   const { rules } = planPolicySet(load.policies, { labels: {}, namespaceLabels: {} }, 1);
   const adapted = rules
     .slice(0, 1)
-    .flatMap((rule) => [toShrunkRule(rule, 'openai', 1), toPausedRule(rule, 'openai', 0)]);
+    .flatMap((rule) => [
+      toShrunkRule({ rule, upstream: 'openai', scope: WHOLE_UPSTREAM }, 1),
+      toPausedRule({ rule, upstream: 'openai', scope: WHOLE_UPSTREAM }, 0),
+    ]);
   expect([...rules, ...adapted].filter(({ isMachineWide }) => isMachineWide)).toMatchObject([
     { policy: 'test', limit: 'open' },
   ]);

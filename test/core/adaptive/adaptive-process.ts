@@ -32,7 +32,7 @@ export function planOf(spec: string, reach: LimitScope = 'process'): PolicySet {
 }
 
 /**
- * Each user has an API key. With a control plane, the owner grants every call, so only the process's local rules can
+ * By default, each user has an API key. With a control plane, the owner grants every call, so only the process's local rules can
  * throttle one.
  */
 export class AdaptiveProcess {
@@ -65,7 +65,7 @@ export class AdaptiveProcess {
     return this.adaptive.adaptations[0]?.share ?? 1;
   }
 
-  call(given: Partial<Call>, target: Target, done: (outcome: Outcome) => void): void {
+  call(given: Partial<Call>, target: Target, done: (outcome: Outcome) => void, apiKey?: string): void {
     const { agenda, choices } = this.#world;
     const call = createCall({ kind: 'HTTP', ...given });
     const hash = choices.between(0, 1e9);
@@ -77,7 +77,7 @@ export class AdaptiveProcess {
         if (decision.shadow !== undefined) this.shadowed += 1;
         const watched = this.adaptive.watch(call, decision.chain, COST, agenda.nowMs);
         target.take((answer) => {
-          watched?.recordResponse(answer, hashString(call.user), agenda.nowMs);
+          watched?.recordResponse(answer, hashString(apiKey ?? call.user), agenda.nowMs);
           watched?.end('served', ACTUAL, agenda.nowMs);
           this.decider.settle(decision.reservation, ACTUAL, agenda.nowMs);
           this.#wakeAt(agenda.nowMs);

@@ -1,5 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { Target } from '../../../core/adaptive/target.ts';
 import { TargetWatch } from '../../../core/adaptive/target-watch.ts';
+import { WHOLE_UPSTREAM } from '../../../core/adaptive/watch-scope.ts';
 import { type TargetResponse, WatchedCall } from '../../../core/adaptive/watched-call.ts';
 import type { Call } from '../../../core/call/call.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -18,14 +20,28 @@ const answerOf = (status: number, more: Partial<TargetResponse> = {}): TargetRes
 function createWatch(rule: Partial<LimitRule> = {}): TargetWatch {
   const shape = { capacity: 200, limit: 200, windowMs: 2_000 };
   const adaptive = { targets: [TARGET], minPercent: 10, mode: 'Enforce' } as const;
-  return new TargetWatch(createRule({ shape, adaptive, ...rule }), 'u', TARGET, 0);
+  return new TargetWatch(
+    { rule: createRule({ shape, adaptive, ...rule }), upstream: 'u', scope: WHOLE_UPSTREAM },
+    TARGET,
+    0,
+  );
 }
+
+const targets = new WeakMap<TargetWatch, Target>();
+const targetOf = (watch: TargetWatch): Target => targets.getOrInsertComputed(watch, () => new Target(watch));
 
 /** Sends ten sequential calls at time 0. Returns the pauses that they request. */
 function call(watch: TargetWatch, play: (call: WatchedCall) => void, given: Partial<Call> = {}): number[] {
   const pausesMs: number[] = [];
   for (let i = 0; i < 10; i++)
-    play(new WatchedCall(createCall({ kind: 'HTTP', ...given }), [watch], (_, ms) => pausesMs.push(ms), 0));
+    play(
+      new WatchedCall(
+        createCall({ kind: 'HTTP', ...given }),
+        [{ target: targetOf(watch) }],
+        (_, ms) => pausesMs.push(ms),
+        0,
+      ),
+    );
   return pausesMs;
 }
 
@@ -97,8 +113,8 @@ describe('a watched call', () => {
 
   it('counts as one failure even if reported repeatedly', () => {
     const watch = createWatch();
-    const failing = new WatchedCall(createCall(), [watch], () => undefined, 0);
-    for (let i = 0; i < 10; i++) failing.fail();
+    const failing = new WatchedCall(createCall(), [{ target: targetOf(watch) }], () => undefined, 0);
+    for (let i = 0; i < 10; i++) failing.fail(0);
     expect(watch.step(NORMAL, 5_000)).toBe(false);
   });
 
@@ -124,7 +140,7 @@ describe('a watched call', () => {
     ['while another key has quota left', true, undefined],
   ])('reports when a provider limit is nearly exhausted: %s', (_, hasOther, cause) => {
     const watch = createWatch();
-    if (hasOther) watch.keys.hasRoom(2, 0);
+    if (hasOther) targetOf(watch).apiKeys.served(2, 0);
     const plenty = { name: 'requests', perMinute: 60, remaining: 60 };
     const leaving = (remaining: number, atMs: number) =>
       answered(answerOf(200, { limits: [plenty, { name: 'tokens', perMinute: 6_000, remaining }] }), atMs);
@@ -207,7 +223,7 @@ describe('an upstream watcher', () => {
     const watch = createWatch();
     watch.pausedUntilMs = 300;
     expect([watch.step(NORMAL, 299), quotasOf(watch)]).toEqual([false, ['limit:paused 0']]);
-    const of = { rule: watch.rule, upstream: 'u', isShadow: false };
+    const of = { rule: watch.rule, upstream: 'u', key: {}, isShadow: false };
     expect([watch.consumeChange(), watch.consumeChange()]).toEqual([
       { ...of, share: 0, cause: 'paused' },
       undefined,
@@ -244,7 +260,12 @@ describe('an upstream watcher', () => {
     const causes = Array.from({ length: 25 }, (_, second) => {
       const sentMs = 1_000 * second + 1;
       for (let i = 0; i < 10; i++) {
-        const sent = new WatchedCall(createCall({ kind: 'HTTP' }), [watch], () => undefined, sentMs);
+        const sent = new WatchedCall(
+          createCall({ kind: 'HTTP' }),
+          [{ target: targetOf(watch) }],
+          () => undefined,
+          sentMs,
+        );
         sent.end('served', undefined, sentMs + (second < 15 ? 200 : 600));
       }
       watch.step(NORMAL, sentMs + 999);

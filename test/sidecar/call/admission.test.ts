@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { toShrunkRule } from '../../../core/adaptive/added-rules.ts';
+import { WHOLE_UPSTREAM } from '../../../core/adaptive/watch-scope.ts';
 import type { Call } from '../../../core/call/call.ts';
 import { createToolCost } from '../../../core/call/cost.ts';
 import { actualOf } from '../../../core/decide/settlement.ts';
@@ -93,7 +94,11 @@ describe('multiple calls in one request', () => {
   });
 
   it('are throttled rather than denied as too large when an adaptive limit has shrunk', () => {
-    context.governor.apply({ revision: 2, rules: [toShrunkRule(TWO_OF_EACH, 'openai', 1)], tools: [] });
+    context.governor.apply({
+      revision: 2,
+      rules: [toShrunkRule({ rule: TWO_OF_EACH, upstream: 'openai', scope: WHOLE_UPSTREAM }, 1)],
+      tools: [],
+    });
     expect(request('mail', 'search').results).toMatchObject([
       { recorded: { denial: { class: 'THROTTLED' } } },
     ]);

@@ -54,7 +54,9 @@ describe('a provider that sends Retry-After', () => {
     expect(metrics).toContain(`flyball_adaptive_limit_ratio{${NAMES},mode="Enforce"} 0`);
     expect(metrics).toContain(`flyball_adaptations_total{${NAMES},cause="paused"} 1`);
     const names = { policy: 'default/test', limit: 'calls', upstream: 'openai' };
-    expect(governed.lines).toEqual([['adaptive limit reduced', { ...names, reason: 'paused' }]]);
+    expect(governed.lines).toEqual([
+      ['adaptive limit reduced', { ...names, agent: expect.any(String), reason: 'paused' }],
+    ]);
     const entry = governed.sidecar.decision(headers.get('flyball-decision') ?? '');
     expect(entry && describeDecision(entry)).toMatch(
       /calls:paused: calls to the upstream are paused\nopenai was unhealthy/,
@@ -77,6 +79,22 @@ describe('a provider that sends Retry-After', () => {
     await call(governed);
     await call(governed);
     expect(governed.provider.meter.total().calls).toBe(3);
+  });
+});
+
+describe("one user's refused call", () => {
+  it('pauses that user, and other users neither wait nor see the pause', async () => {
+    const governed = await start(adaptiveOf(), {});
+    const refused = { 'x-provider-status': '429', 'x-provider-headers': '{"retry-after":"86400"}' };
+    await call(governed, { 'flyball-user': 'ann', ...refused });
+    expect((await call(governed, { 'flyball-user': 'ann' })).body).toContain('test/calls:paused');
+    expect((await call(governed, { 'flyball-user': 'bob' })).status).toBe(200);
+    const viewOf = (user: string): string =>
+      JSON.stringify(
+        governed.sidecar.limits({ agent: undefined, verifiedUser: undefined, user, session: undefined }),
+      );
+    expect(viewOf('ann')).toContain('calls:paused');
+    expect(viewOf('bob')).not.toContain('calls:paused');
   });
 });
 

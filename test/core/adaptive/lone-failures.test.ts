@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { ApiKeys } from '../../../core/adaptive/target-watch.ts';
+import { LoneFailures } from '../../../core/adaptive/lone-failures.ts';
 
 /** An API key and the time of its response. */
 type Answer = readonly [key: number, atMs: number];
 
 /** Returns whether key 1 is the only key that is low on quota. */
 function isShortAlone(nowMs: number, roomy: readonly Answer[], short?: Answer): boolean {
-  const keys = new ApiKeys();
-  for (const answer of roomy) keys.hasRoom(...answer);
-  if (short !== undefined) keys.isShortAlone(...short);
-  return keys.isShortAlone(1, nowMs);
+  const keys = new LoneFailures();
+  for (const answer of roomy) keys.served(...answer);
+  if (short !== undefined) keys.failsAlone(...short);
+  return keys.failsAlone(1, nowMs);
 }
 
 describe('a quota shortage is attributed to one API key instead of the whole provider', () => {
