@@ -1,99 +1,24 @@
-// Finds the script that an interpreter runs, including through runners such as `uv run` and `npx`.
+// Finds the script or program that a command line runs in the end, behind interpreters, runners such as `uv run` and
+// `npx`, and wrappers such as `timeout` and `sh -c`.
 
 import { basename, dirname, resolve } from 'node:path';
+import { readShellLine } from '../../core/action/shell-line.ts';
+import { commandWordsOf } from '../../core/action/started-commands.ts';
+import { clientOfWord } from '../../lib/agent-env/clients.ts';
+import { type Launcher, launcherOf, skipOptions } from './launchers.ts';
 
-/** Describes how to find the script in a launcher's command line. Each list is a space-separated string. */
-type Launcher = {
-  readonly names: RegExp;
-  /** The first argument must be one of these, unless `isDirect` is set. */
-  readonly subcommands?: string;
-  readonly isDirect?: true;
-  /** Options whose value is the next argument. */
-  readonly valued?: string;
-  /** Options and subcommands that mean that the command line has no script. */
-  readonly inline?: string;
-  /** Options whose value is the module to run. */
-  readonly module?: string;
-  /** Whether the remaining arguments are a command, which may itself be an interpreter. */
-  readonly startsCommand?: true;
-};
+/** Commands that prepare or accompany the agent in a shell script. */
+const HELPERS =
+  /^(?:|\.|:|\[\[?|\}|cat|cd|date|done|echo|esac|exit|export|fi|for|mkdir|printf|pushd|read|set|sleep|source|tee|test|trap|true|ulimit|umask|unset|wait)$/;
 
-const NODE_VALUED =
-  '-r --require --import --loader --experimental-loader -C --conditions --env-file --env-file-if-exists --title ' +
-  '--input-type --inspect-port --watch-path --disable-warning --unhandled-rejections --dns-result-order ' +
-  '--redirect-warnings --openssl-config --icu-data-dir --allow-fs-read --allow-fs-write --localstorage-file';
+/** Bounds the nesting of shell scripts, which parameters could make endless. */
+const MAX_SHELLS = 4;
 
-const UV_VALUED =
-  '-p --python -w --with --with-editable --with-requirements --from --project --directory --package --extra --group ' +
-  '--no-extra --no-group --only-group --env-file --index --default-index -i --index-url --extra-index-url -f ' +
-  '--find-links --cache-dir --config-file --color --exclude-newer --link-mode --prerelease --resolution -P ' +
-  '--upgrade-package --refresh-package --reinstall-package --python-platform --index-strategy';
-
-const PACKAGE_RUNNER = {
-  valued: '-p --package -w --workspace --registry --prefix --cache -C --dir -F --filter --cwd',
-  inline: '-c --call',
-  startsCommand: true,
-} as const;
-
-const LAUNCHERS: readonly Launcher[] = [
-  {
-    names: /^(?:(?:python|pypy)[\d.]*[tw]?|py)$/,
-    valued: '-W -X --check-hash-based-pycs',
-    inline: '-c',
-    module: '-m',
-  },
-  { names: /^(?:node|nodejs)$/, valued: NODE_VALUED, inline: '-e --eval -p --print --run --test' },
-  {
-    names: /^(?:tsx|ts-node(?:-esm)?|vite-node|jiti)$/,
-    subcommands: 'watch',
-    isDirect: true,
-    inline: '-e --eval -p --print --test',
-    valued: `${NODE_VALUED} --tsconfig -P --project -O --compilerOptions --include --exclude --ignore`,
-  },
-  {
-    names: /^deno$/,
-    subcommands: 'run serve task x',
-    isDirect: true,
-    inline: 'eval repl test --eval',
-    valued:
-      '-c --config --import-map --cert --location --seed --ext -L --log-level --preload --port --host --cwd',
-  },
-  {
-    names: /^bun$/,
-    subcommands: 'run x',
-    isDirect: true,
-    inline: '-e --eval -p --print repl test exec',
-    valued:
-      '-r --preload --require --import --env-file --cwd -d --define -l --loader -F --filter --conditions --port',
-    startsCommand: true,
-  },
-  {
-    names: /^(?:sh|bash|dash|zsh|ksh|fish)$/,
-    valued: '-o +o -O +O --rcfile --init-file',
-    inline: '-c -s --command',
-  },
-  { names: /^ruby[\d.]*$/, valued: '-I -r -C -E', inline: '-e' },
-  { names: /^perl[\d.]*$/, valued: '-I -M -m', inline: '-e -E' },
-  { names: /^php[\d.]*$/, valued: '-c -d -z', inline: '-r -a' },
-  {
-    names: /^uv$/,
-    subcommands: 'run tool',
-    inline: 'install uninstall upgrade list',
-    valued: UV_VALUED,
-    module: '-m --module',
-    startsCommand: true,
-  },
-  { names: /^uvx$/, valued: UV_VALUED, startsCommand: true },
-  {
-    names: /^(?:poetry|pipenv|pdm|hatch|pipx|pixi|conda|mamba|micromamba)$/,
-    subcommands: 'run',
-    startsCommand: true,
-    valued: '-C --directory -P --project -n --name -p --prefix -e --env --environment --spec --python --cwd',
-  },
-  { names: /^(?:npx|bunx|pnpx)$/, ...PACKAGE_RUNNER },
-  { names: /^(?:npm|pnpm|yarn)$/, subcommands: 'exec x dlx', ...PACKAGE_RUNNER },
-  { names: /^env$/, valued: '-u --unset -C --chdir', inline: '-S --split-string', startsCommand: true },
-];
+/**
+ * `name` may not be a valid agent name. `launchers` are the other names in the command line under which the agent's
+ * usage may have been saved: those of wrappers, and of its package.
+ */
+export type NameSource = { readonly name: string; readonly launchers: readonly string[] };
 
 /** Sanitizes a string into a valid agent name. */
 export function toAgentName(text: string): string {
@@ -106,22 +31,68 @@ export function commandName(path: string): string {
   return basename(path).replace(/\.[A-Za-z0-9]+$/, '');
 }
 
-/**
- * Returns the name of the script that an interpreter or runner executes, or undefined for other programs and for inline
- * code. The result may not be a valid agent name.
- */
-export function scriptName([program = '', ...args]: readonly string[]): string | undefined {
+/** Returns the name of the script that the command runs, or else of its program. `shells` counts enclosing scripts. */
+export function findNameSource([program = '', ...args]: readonly string[], shells = 0): NameSource {
+  const own = commandName(program);
   const launcher = launcherOf(program);
-  const rest = launcher && skipOptions(launcher, args);
-  if (launcher === undefined || rest === undefined) return undefined;
-  const [target = '', ...others] = rest.words;
-  if (rest.isModule) return target.replace(/\.__main__$/, '');
-  const bare = target.replace(/(?<=[^/:])(?:@|==)[^/]*$/, '');
-  return launcher.startsCommand && launcherOf(bare) ? scriptName([bare, ...others]) : nameOfFile(bare);
+  const launched = launcher && skipOptions(launcher, args);
+  if (launcher === undefined || launched === undefined) return { name: own, launchers: [] };
+  const { kind, words } = launched;
+  if (kind === 'module') return { name: words[0]?.replace(/\.__main__$/, '') ?? own, launchers: [] };
+  if (kind === 'command' && !launcher.isWrapper) return findInTarget(own, launcher, words, shells);
+  return behind(own, kind === 'line' ? findInShellLine(words, shells + 1) : findNameSource(words, shells));
 }
 
-function launcherOf(program: string): Launcher | undefined {
-  return LAUNCHERS.find(({ names }) => names.test(basename(program)));
+function behind(launcher: string, inner: NameSource | undefined): NameSource {
+  return inner ? { ...inner, launchers: [launcher, ...inner.launchers] } : { name: launcher, launchers: [] };
+}
+
+/** Names what the interpreter or runner `own` starts: a script, a package, or another launcher. */
+function findInTarget(
+  own: string,
+  { startsCommand }: Launcher,
+  [target = '', ...args]: readonly string[],
+  shells: number,
+): NameSource {
+  const bare = target.replace(/(?<=[^/:])(?:@|==)[^/]*$/, '');
+  if (startsCommand && launcherOf(bare)) {
+    const inner = findNameSource([bare, ...args], shells);
+    return inner.name === commandName(bare) ? behind(own, inner) : inner;
+  }
+  const name = nameOfFile(bare) ?? own;
+  const command = startsCommand && clientOfWord(bare)?.commands[0];
+  return command && command !== name ? { name: command, launchers: [name] } : { name, launchers: [] };
+}
+
+/** Returns the known agent that an inline script runs, or else its only script, or else its only program. */
+function findInShellLine(
+  [line = '', ...parameters]: readonly string[],
+  shells: number,
+): NameSource | undefined {
+  if (shells > MAX_SHELLS) return undefined;
+  const expand = (word: string): readonly string[] => {
+    if (word === '$@') return parameters.slice(1);
+    return [/^\$\d$/.test(word) ? (parameters[Number(word[1])] ?? '') : word];
+  };
+  const commands = (readShellLine(line) ?? [])
+    .filter(({ isSubstituted }) => !isSubstituted)
+    .map(({ words }) => commandWordsOf(words.flatMap(expand)))
+    .map((words) => ({
+      ...findNameSource(words, shells),
+      isLaunched: launcherOf(words[0] ?? '') !== undefined,
+    }))
+    .filter(({ name }) => !HELPERS.test(name));
+  const main =
+    commands.find(({ name }) => clientOfWord(name)) ??
+    onlyOf(commands.filter(({ isLaunched }) => isLaunched)) ??
+    onlyOf(commands);
+  return main === undefined || main.name.includes('$')
+    ? undefined
+    : { name: main.name, launchers: main.launchers };
+}
+
+function onlyOf(sources: readonly NameSource[]): NameSource | undefined {
+  return new Set(sources.map(({ name }) => name)).size === 1 ? sources[0] : undefined;
 }
 
 function nameOfFile(path: string): string | undefined {
@@ -129,44 +100,4 @@ function nameOfFile(path: string): string | undefined {
   if (/^\/(?:dev\/(?:fd\/|stdin$)|proc\/)/.test(path)) return undefined;
   const file = basename(path) === '__main__.py' ? dirname(path) : path.replace(/^(?:npm|jsr):/, '');
   return commandName(basename(resolve(file)).replace(/^[._]+/, ''));
-}
-
-type Target = { readonly words: readonly string[]; readonly isModule?: true };
-
-/**
- * Skips the launcher's options and returns the arguments starting at the script, or undefined if there is no script.
- */
-function skipOptions(launcher: Launcher, args: readonly string[]): Target | undefined {
-  const [word, ...rest] = args;
-  if (word === undefined || word === '-') return undefined;
-  const { option, value } = readOption(launcher, word);
-  if (has(launcher.inline, option)) return undefined;
-  if (has(launcher.module, option)) return toModule(value, rest);
-  if (has(launcher.subcommands, word)) return skipOptions({ ...launcher, isDirect: true }, rest);
-  if (has(launcher.valued, option) && value === '') return skipOptions(launcher, rest.slice(1));
-  if (/^[-+]|^\w+=(?!=)/.test(word)) return skipOptions(launcher, rest);
-  return launcher.subcommands === undefined || launcher.isDirect ? { words: args } : undefined;
-}
-
-function toModule(attached: string, words: readonly string[]): Target | undefined {
-  const name = attached || words.find((word) => !word.startsWith('-'));
-  return name === undefined ? undefined : { words: [name], isModule: true };
-}
-
-/**
- * Parses a group of short options such as `-uXdev`. Returns the first option that is not a plain switch, and its
- * attached value.
- */
-function readOption(launcher: Launcher, word: string): { readonly option: string; readonly value: string } {
-  if (!/^-[^-]/.test(word)) {
-    const [option = '', ...value] = word.split('=');
-    return { option, value: value.join('=') };
-  }
-  const known = `${launcher.valued} ${launcher.inline} ${launcher.module}`;
-  const at = word.split('').findIndex((letter, index) => index > 0 && has(known, `-${letter}`));
-  return at < 0 ? { option: word, value: '' } : { option: `-${word[at]}`, value: word.slice(at + 1) };
-}
-
-function has(list: string | undefined, word: string): boolean {
-  return list?.split(' ').includes(word) === true;
 }

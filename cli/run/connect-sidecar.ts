@@ -13,6 +13,7 @@ import { podName, type StandaloneOptions, startStandalone } from '../local-sidec
 import { usageOf } from '../local-sidecar/output/summary.ts';
 import { publishRunAddress } from '../machine/registry.ts';
 import { SavedDecisions } from '../machine/saved-decisions.ts';
+import { inheritFromLaunchers } from '../naming/copy-usage.ts';
 import { defaultAgentName } from '../naming/default-name.ts';
 import type { CommandSidecar, CommandSidecarOptions } from './command-sidecar.ts';
 import { toFlagRemedy } from './flag-limits/flag-remedy.ts';
@@ -33,11 +34,15 @@ export async function connectSidecar(options: CommandSidecarOptions, agent: stri
 }
 
 /** Like `connectSidecar`. Without --agent, the agent is named after the script or the command in `words`. */
-export function connectSidecarFor(
+export async function connectSidecarFor(
   options: CommandSidecarOptions,
   words: readonly string[],
 ): Promise<CommandSidecar> {
-  return connectSidecar(options, options.settings.agent ?? defaultAgentName(words));
+  const { agent } = options.settings;
+  const connected = await connectSidecar(options, agent ?? defaultAgentName(words));
+  const state = connected.kind === 'found' ? connected.sidecar?.state : undefined;
+  if (agent === undefined && state?.kind === 'folder') inheritFromLaunchers(state.folder, words);
+  return connected;
 }
 
 async function joinOrStart(options: CommandSidecarOptions, agent: string): Promise<CommandSidecar> {

@@ -30,6 +30,7 @@ async function machine(policy = policyOf([limit()])) {
     folder,
     env,
     run: (...flags: string[]) => flyball(runWords(policies, flags, command), { env }),
+    runBehind: (...launcher: string[]) => flyball(runWords(policies, [], [...launcher, ...command]), { env }),
     runJoined: async () => {
       const server = await startServe(['--policies', policies, '--page-port', 'off'], env);
       onTestFinished(() => server.stop());
@@ -44,6 +45,26 @@ it("a script is named after its file, even if usage, a policy or a stop has its 
   await invoke(stop, ['--agent', 'node'], env);
   expect((await run()).out).toBe('review 200\n');
   expect((await runJoined()).out).toBe('review 200\n');
+});
+
+it('a launcher gives its agent no new budget', async () => {
+  const { run, runBehind } = await machine();
+  const runs = [
+    await run(),
+    await runBehind('nice'),
+    await runBehind('nohup', 'nice'),
+    await runBehind('env', 'nohup'),
+  ];
+  expect(runs.map(({ out }) => out).join('')).toBe('review 200\nreview 200\nreview 200\nreview 429\n');
+});
+
+it("usage that was saved under a launcher's name counts for its agent, but only once", async () => {
+  const { run, runBehind } = await machine();
+  await run('--agent', 'nice');
+  const first = await runBehind('nice');
+  for (const _call of [1, 2]) await run('--agent', 'nice');
+  const runs = [first, await runBehind('nice'), await runBehind('nice')];
+  expect(runs.map(({ out }) => out).join('')).toBe('review 200\nreview 200\nreview 429\n');
 });
 
 it.each([

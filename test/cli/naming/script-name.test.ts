@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { scriptName } from '../../../cli/naming/script-name.ts';
+import { findNameSource } from '../../../cli/naming/script-name.ts';
 
 it.each([
   ...['python a.py', '/venv/bin/python3.12 -u -W ignore -X dev src/a.py -c b.py', 'python -Wignore -- a.py'],
@@ -32,8 +32,9 @@ it.each([
     'bun --hot run a.ts',
   ],
   ...['sh a.sh', 'bash -euo pipefail ./a.sh', 'ruby -I lib a.rb', 'npm exec -- a'],
+  ...['sh -c a', 'bash -lc a', 'bash -ce a', 'npx -c a'],
 ])('%s runs the script "a"', (line) => {
-  expect(scriptName(line.split(' '))).toBe('a');
+  expect(findNameSource(line.split(' ')).name).toBe('a');
 });
 
 it.each([
@@ -46,7 +47,7 @@ it.each([
     'deno eval a',
     'bun -e a',
   ],
-  ...['sh -c a', 'bash -lc a', 'npm start', 'npm run a', 'uv sync', 'uv run python -c a', 'npx -c a'],
-])('%s runs no script', (line) => {
-  expect(scriptName(line.split(' '))).toBeUndefined();
+  ...['npm start', 'npm run a', 'uv sync', 'sh -s a'],
+])('%s runs no script, and is named after its program', (line) => {
+  expect(findNameSource(line.split(' ')).name).toBe(line.split(' ')[0]);
 });
