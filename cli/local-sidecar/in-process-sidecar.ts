@@ -6,6 +6,7 @@ import type { Call } from '../../core/call/call.ts';
 import { formatRunName } from '../../core/call/pod-name.ts';
 import { namesAgent } from '../../core/policy/named-agent.ts';
 import type { Policy } from '../../core/policy/policy.ts';
+import { HOOK_FOLDER_PREFIX } from '../../lib/agent-env/capture-variables.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
 import { createLog } from '../../lib/runtime/log.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -17,14 +18,18 @@ import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { type Sidecar, startSidecar } from '../../sidecar/start/sidecar.ts';
 import type { SidecarParts } from '../../sidecar/start/sidecar-parts.ts';
 import { NO_STATE, toStatePlace } from '../../sidecar/state/open-state.ts';
+import { findProxy } from '../../sidecar/upstream/upstream-table.ts';
 import type { Terminal } from '../command/command.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import { type ConfirmationSetting, chooseConfirmation, describeCode } from '../confirm/shown-code.ts';
 import { savesIn } from '../machine/machine.ts';
 import {
+  followLimits,
+  type LocalSidecar,
   markOverlap,
   type Registration,
   registerApprovals,
+  registerLimits,
   registerPagePort,
   registerThisProcess,
 } from '../machine/registry.ts';
@@ -32,12 +37,14 @@ import type { PolicyFile } from '../policy/policy-yaml.ts';
 import { writerOf } from '../terminal/terminal-writer.ts';
 import { createTextLog } from '../terminal/text-log.ts';
 import { allUpstreams } from './environment.ts';
-import { describeOuter, findOuterSidecars, receives } from './outer-sidecars.ts';
+import { OuterLimits } from './outer-limits.ts';
+import { describeOuter, findOuterSidecars, type OuterSidecar, receives } from './outer-sidecars.ts';
 import { announcePolicies } from './output/policy-notes.ts';
 import { type ApprovalListener, reportEvent } from './output/sidecar-events.ts';
 import type { TopUpAdviser } from './output/usage-warning.ts';
 import type { PolicyMatches } from './policy-matches.ts';
 import { openPolicySource } from './policy-source.ts';
+import { formatPublishedLimits } from './published-limits.ts';
 import { probeStateFolder } from './state-probe.ts';
 
 /** The options of `startStandalone`. */
@@ -114,7 +121,7 @@ export async function startStandalone(standalone: StandaloneOptions): Promise<St
   const hang = await probeStateFolder(place.folder);
   if (hang !== undefined) return { kind: 'failed', problems: [hang] };
   const { terminal, settings, joined } = standalone;
-  if (joined !== undefined) return startOnFreePorts(standalone, toJoinedRoutes(joined, terminal.env));
+  if (joined !== undefined) return startOnFreePorts(standalone, toJoinedRoutes(joined, standalone, place));
   const outer = settings.podState ? [] : findOuterSidecars(terminal.env, upstreams.urls, settings.upstreams);
   const recording = place.kind === 'folder' ? outer.filter((each) => savesIn(each, place.folder)) : [];
   const routes = {
@@ -122,25 +129,53 @@ export async function startStandalone(standalone: StandaloneOptions): Promise<St
     isRecordedTwice: outer.length > recording.length,
     isRecordedElsewhere: (call: Call) => recording.some((sidecar) => receives(sidecar, call)),
     outerPids: outer.flatMap(({ pid, outerPids }) => [pid, ...outerPids]),
+    outerLimits: openOuterLimits(outer, standalone, place),
   };
   const started = await startOnFreePorts(standalone, routes);
   if (started.kind === 'started' && standalone.logForm === 'text')
-    for (const sidecar of outer)
-      terminal.err(describeOuter(sidecar, (settings.policies ?? standalone.alwaysOnFolder) !== undefined));
+    for (const sidecar of outer) terminal.err(describeOuter(sidecar));
   return started;
 }
 
 type Routes = Pick<SidecarParts, 'upstreams' | 'isRecordedElsewhere' | 'outerPids' | 'joined'> & {
   readonly isRecordedTwice?: boolean;
+  readonly outerLimits: OuterLimits | undefined;
 };
 
+type StatePlace = ReturnType<typeof toStatePlace>;
+
+/** Returns undefined unless one of the outer sidecars saves its usage in the same folder. */
+function openOuterLimits(
+  outer: readonly OuterSidecar[],
+  { terminal: { env }, settings, joined }: StandaloneOptions,
+  place: StatePlace,
+): OuterLimits | undefined {
+  const isSharing = (sidecar: LocalSidecar): boolean =>
+    place.kind === 'folder' && savesIn(sidecar, place.folder) && !sidecar.isGateway;
+  const sharing = outer.filter(isSharing).map(({ origin, captures }) => ({
+    port: Number(origin.port),
+    isJoined: joined !== undefined && origin.port === joined.url.port,
+    isHooked: captures && env.NODE_OPTIONS?.includes(HOOK_FOLDER_PREFIX) === true,
+    proxy: findProxy(settings),
+    read: followLimits(env, Number(origin.port), isSharing),
+  }));
+  // A joined run connects only to the sidecar that it has joined.
+  const reached = sharing.filter(({ isJoined }) => isJoined || joined === undefined);
+  return reached.length === 0 ? undefined : new OuterLimits(reached);
+}
+
 /** The settings already name all upstreams of the joined sidecar, which records the calls that it receives. */
-function toJoinedRoutes(joined: NonNullable<Routes['joined']>, env: NodeJS.ProcessEnv): Routes {
-  const outer = findOuterSidecars(env, new Map([['joined', joined.url]]));
+function toJoinedRoutes(
+  joined: NonNullable<Routes['joined']>,
+  standalone: StandaloneOptions,
+  place: StatePlace,
+): Routes {
+  const outer = findOuterSidecars(standalone.terminal.env, new Map([['joined', joined.url]]));
   return {
     joined,
     upstreams: new Map(),
     isRecordedElsewhere: () => true,
+    outerLimits: openOuterLimits(outer, standalone, place),
     outerPids: outer.flatMap(({ pid, outerPids }) => [pid, ...outerPids]),
   };
 }
@@ -169,6 +204,7 @@ async function startOnFreePorts(standalone: StandaloneOptions, routes: Routes): 
       const parts: SidecarParts = {
         ...toParts(standalone, routes, onEvent),
         confirmation,
+        findOuterCharges: routes.outerLimits?.toFinder(() => sidecar?.upstreams),
         namesAgent: standalone.settings.control
           ? undefined
           : (agent) => policies.some((policy) => namesAgent(policy, agent)),
@@ -225,6 +261,12 @@ function offer(
     outerPids,
   };
   const unlist = registerThisProcess(terminal.env, sidecar.port, self, settings.state !== NO_STATE);
+  const publish = (): void =>
+    registerLimits(terminal.env, formatPublishedLimits(sidecar, standalone.workload));
+  if (storage === 'folder') {
+    publish();
+    sidecar.active.onChange(publish);
+  }
   if (isRecordedTwice && storage !== 'control')
     markOverlap(terminal.env, folder === userFolderOf(standalone) ? outerPids : [process.pid]);
   const { close, servePage } = sidecar;

@@ -7,7 +7,6 @@ import type { NamedUpstreams } from '../../lib/agent-env/base-urls.ts';
 import { HOOK_FOLDER_PREFIX } from '../../lib/agent-env/capture-variables.ts';
 import { isSidecarAt } from '../../sidecar/upstream/forwarding-loop.ts';
 import { findLocalSidecars, type LocalSidecar } from '../machine/registry.ts';
-import { SERVE_NAME } from './shared-state.ts';
 
 export type OuterSidecar = LocalSidecar & {
   /** The upstreams that point at this sidecar. */
@@ -47,20 +46,22 @@ export function receives(
   return isSidecarAt(url, Number(origin.port)) || (captures && providerAtHost(url.hostname) !== undefined);
 }
 
-/**
- * Returns a one-line note on which calls also pass through this outer sidecar. If it is `flyball serve`, double charging is
- * mentioned only with policy files, because `serve` gets budgets only from those.
- */
-export function describeOuter(
-  { name, origin, upstreams, captures }: OuterSidecar,
-  hasPolicyFiles: boolean,
-): string {
-  const twice =
-    hasPolicyFiles || !name.startsWith(SERVE_NAME) ? '. A saved limit that both load is charged twice' : '';
+/** Returns a one-line note on which calls also pass through this outer sidecar. */
+export function describeOuter({ name, origin, upstreams, captures }: OuterSidecar): string {
   const route = captures
     ? `calls also pass through ${name}, so its limits apply too`
     : `the limits of ${name} apply only to calls that use the base URL of ${upstreams.join(', ')}`;
-  return `flyball: ${route}${twice}. To count each call there once, run with --join ${origin.origin}\n`;
+  return `flyball: ${route}. To count each call there once, run with --join ${origin.origin}\n`;
+}
+
+/** Whether an enclosing run has the always-on policies, but does not govern the calls to some of these addresses. */
+export function escapesAlwaysOn(env: NodeJS.ProcessEnv, urls: readonly URL[]): boolean {
+  const url = URL.parse(env.FLYBALL_URL ?? '');
+  const outers = url === null ? [] : findOuterSidecars(env, new Map([['enclosing', url]]));
+  const enclosing = outers.filter(({ isAlwaysOn }) => isAlwaysOn);
+  const isGoverned = ({ origin }: URL): boolean =>
+    enclosing.some((outer) => receives(outer, { origin, upstream: '' }));
+  return enclosing.length > 0 && !urls.every(isGoverned);
 }
 
 /** Returns a warning if an enclosing run does not govern the calls to some of these addresses. */
@@ -70,9 +71,8 @@ export function describeEscapes(env: NodeJS.ProcessEnv, urls: readonly URL[]): s
     const hosts = urls
       .filter(({ origin }) => !receives(outer, { origin, upstream: '' }))
       .map(({ host }) => host);
-    const limits = outer.isAlwaysOn ? 'its limits and the always-on policies' : 'its limits';
     return hosts.length === 0
       ? []
-      : `calls to ${[...new Set(hosts)].join(', ')} may bypass ${outer.name}, and so ${limits}: start this run outside it`;
+      : `calls to ${[...new Set(hosts)].join(', ')} may bypass ${outer.name}, and so its limits: start this run outside it`;
   });
 }

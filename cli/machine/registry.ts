@@ -74,6 +74,7 @@ export function registerThisProcess(
     '.overlaps': '',
     '.page': '',
     '.approvals': '',
+    '.limits': '',
     '': name,
   };
   if (maySave) attempt(() => makeFolderSync(join(home, FOLDER)));
@@ -99,6 +100,37 @@ export function registerPagePort(env: NodeJS.ProcessEnv, port: number): void {
  */
 export function registerApprovals(env: NodeJS.ProcessEnv, open: readonly Approval[]): void {
   updateEntries(env, [process.pid], { '.approvals': JSON.stringify(open.map(withoutArguments)) });
+}
+
+/** Records which saved limits this process charges: see cli/local-sidecar/published-limits.ts. */
+export function registerLimits(env: NodeJS.ProcessEnv, text: string): void {
+  updateEntries(env, [process.pid], { '.limits': text });
+}
+
+/**
+ * Returns a function that reads the limits of the sidecar at this port, or '' if `accepts` no sidecar there. It follows
+ * a restart of that sidecar.
+ */
+export function followLimits(
+  env: NodeJS.ProcessEnv,
+  port: number,
+  accepts: (sidecar: LocalSidecar) => boolean,
+): () => string {
+  const find = (): Entry | undefined =>
+    listEntries([userStateFolder(env)]).find((each) => {
+      const sidecar = Number(each.port) === port ? attempt(() => readEntry(each)) : undefined;
+      return sidecar !== undefined && accepts(sidecar);
+    });
+  let entry = find();
+  const read = (): string | undefined =>
+    attempt(() =>
+      entry && process.kill(entry.pid, 0) ? readFileSync(`${entry.path}.limits`, 'utf8') : undefined,
+    );
+  return () => {
+    const text = read();
+    if (text === undefined) entry = find();
+    return text ?? read() ?? '';
+  };
 }
 
 function updateEntries(env: NodeJS.ProcessEnv, pids: readonly number[], files: Record<string, string>): void {

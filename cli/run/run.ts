@@ -7,13 +7,21 @@ import { startCertifier } from '../../sidecar/front-ends/capture/certifier.ts';
 import { GATEWAY_CLIENT_SETTINGS, relayProblem } from '../../sidecar/front-ends/gateway/settings.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
-import { ALWAYS_ON, findAlwaysOnPolicies, hasWrappers, withoutWrappers } from '../always-on/config.ts';
+import {
+  ALWAYS_ON,
+  findAlwaysOnPolicies,
+  hasWrappers,
+  isInAlwaysOnRun,
+  withoutWrappers,
+} from '../always-on/config.ts';
 import { captureCommand } from '../capture/capture-command.ts';
 import { BASE_URLS, CAPTURE, goClientCheck } from '../capture/capture-setting.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
+import { ownUpstreams } from '../local-sidecar/environment.ts';
 import { logOf } from '../local-sidecar/in-process-sidecar.ts';
 import { OPEN, openPage, pageProblem } from '../local-sidecar/local-page.ts';
+import { escapesAlwaysOn } from '../local-sidecar/outer-sidecars.ts';
 import { RUN_SUMMARY, toSummaryForm } from '../local-sidecar/output/summary.ts';
 import { settingsProblem } from '../local-sidecar/settings-problem.ts';
 import { applySystemSettings } from '../macos/system-settings.ts';
@@ -235,10 +243,18 @@ async function withAlwaysOn(invocation: RunInvocation): Promise<RunInvocation> {
   const { settings, terminal } = invocation;
   const { env } = terminal;
   env.PATH &&= withoutWrappers(env.PATH);
-  const folder = settings.alwaysOn ? findAlwaysOnPolicies(env) : undefined;
+  const folder = settings.alwaysOn || escapesOuterRun(invocation) ? findAlwaysOnPolicies(env) : undefined;
   if (folder === undefined) return invocation;
   const alwaysOn = (await import('./always-on.ts')).planAlwaysOn(folder, invocation, env);
   return { ...invocation, settings: { ...settings, ...alwaysOn.settings }, alwaysOn };
+}
+
+/** Whether the run must enforce the always-on policies itself, although an enclosing run has taken them over. */
+function escapesOuterRun({ settings, terminal: { env } }: RunInvocation): boolean {
+  if (!isInAlwaysOnRun(env)) return false;
+  const own = ownUpstreams(env);
+  const urls = new Map([...(own.kind === 'found' ? own.urls : []), ...(settings.upstreams ?? [])]);
+  return escapesAlwaysOn(env, settings.join ? [settings.join] : [...urls.values()]);
 }
 
 /** Call it after `withAlwaysOn`, so that the service's proxy takes precedence over the system's. */

@@ -131,8 +131,15 @@ export type Call = {
   readonly model: string;
   /** Name of the upstream: openai, anthropic, or the name given by the user. */
   readonly upstream: string;
-  /** The scheme, host and port to which an HTTP call is forwarded. Ignored by decisions. */
+  /** The scheme, host and port to which an HTTP call is forwarded. No rule reads it. */
   readonly origin?: string | undefined;
+  /**
+   * The user and the session that the request still names once Flyball's own headers are removed. Set only in a sidecar
+   * that may leave charges to an outer one.
+   */
+  readonly forwarded?:
+    | { readonly user: string | undefined; readonly session: string | undefined }
+    | undefined;
   readonly pod: string;
   /**
    * The call's values for the labels, claims and tags that active policies and stops refer to. It is undefined if they

@@ -170,7 +170,7 @@ export function onCallEnd(call: PendingCall, listener: (end: CallEnd) => void): 
 /** A reservation granted by the governor. It records the request and the policy generation at the time of the grant. */
 type CallReservation = {
   readonly decision: Extract<FinalDecision, { kind: 'allow' }>;
-  readonly request: DecideRequest;
+  readonly request: DecideRequest & Pick<CallRequest, 'isProvisional'>;
   readonly generation: number;
   /**
    * The group of buckets that this reservation covers. Set only if the call can run several models, because such a call

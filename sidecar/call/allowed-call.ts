@@ -50,6 +50,8 @@ export class AllowedCall {
   readonly decided: DecidedCall;
   readonly #context: CallContext;
   readonly #reservations: (ReservedPart & { readonly id: ReservationId; readonly chain: Chain })[] = [];
+  /** Refunded when the call ends, because an outer sidecar charges their buckets. */
+  readonly #provisional: readonly ReservationId[];
   readonly #onEnd: PendingCall['onEnd'];
   readonly #isCoveredByPlan: PendingCall['isCoveredByPlan'];
   readonly #pricing: CostKnowledge;
@@ -86,7 +88,7 @@ export class AllowedCall {
       budgetNote: pending.budgetNote,
     };
     this.#context = context;
-    for (const { decision, group, request: reserved } of reservations)
+    for (const { decision, group, request: reserved } of reservations.filter(isCharged))
       this.#reservations.push({
         id: decision.reservation,
         group,
@@ -97,6 +99,9 @@ export class AllowedCall {
         cost: own.group === undefined ? cost : (decision.cap ?? reserved).cost,
         rules: decision.chain.rules,
       });
+    this.#provisional = reservations
+      .filter((each) => !isCharged(each))
+      .map(({ decision }) => decision.reservation);
     this.#onEnd = onEnd;
     this.#pricing = { metering: request.metering, gap: request.costGap, chain };
     this.#isCoveredByPlan = pending.isCoveredByPlan;
@@ -163,6 +168,7 @@ export class AllowedCall {
       if (countsRequestedModel(each)) governor.reportProgress(each.id, usedSoFar, toReserve);
       else governor.reportProgress(each.id, UNSENT);
     }
+    for (const id of this.#provisional) governor.reportProgress(id, UNSENT);
   }
 
   /** Renews the reservation without changing its amounts. */
@@ -173,6 +179,7 @@ export class AllowedCall {
   /** Settles at the reserved amount after `ttlMs`, unless progress is reported or the reservation is renewed first. */
   expireAfter(ttlMs: number): void {
     for (const { id } of this.#reservations) this.#context.governor.renew(id, ttlMs);
+    for (const id of this.#provisional) this.#context.governor.renew(id, ttlMs);
   }
 
   /**
@@ -249,11 +256,16 @@ export class AllowedCall {
   }
 
   #settleReservations(settlement: CallSettlement): void {
+    this.#refundProvisional();
     for (const { id, group } of this.#reservations)
       this.#context.governor.settle(
         id,
         group ? actualOfGroup(group, settlement.actual, settlement.byModel) : settlement.actual,
       );
+  }
+
+  #refundProvisional(): void {
+    for (const id of this.#provisional) this.#context.governor.settle(id, UNSENT);
   }
 
   /**
@@ -263,9 +275,14 @@ export class AllowedCall {
   abandon(): void {
     this.watched?.end('left', undefined, this.#context.clock.nowMs());
     for (const { id } of this.#reservations) this.#context.governor.settle(id, UNSENT);
+    this.#refundProvisional();
     this.#onEnd?.('abandoned');
     this.#context.observer.abandoned(this.decided);
   }
+}
+
+function isCharged({ request }: PendingCall['reservations'][number]): boolean {
+  return request.isProvisional !== true;
 }
 
 function countsRequestedModel({ group }: { readonly group: ModelGroup | undefined }): boolean {

@@ -35,6 +35,8 @@ export type CallRequest = Omit<DecideRequest, 'callerHash' | 'terms'> &
      * into groups.
      */
     readonly group?: ModelGroup | undefined;
+    /** Set if the reservation is refunded when the call ends: see `OuterCharge`. */
+    readonly isProvisional?: true;
     /** The path and query of a plain HTTP call. An approval of the call covers them too. */
     readonly target?: string | undefined;
     /** The denial of a Shadow rule that the front end has checked itself. */

@@ -8,6 +8,7 @@
 import { AdaptiveLimits, STEP_MS } from '../../core/adaptive/adaptive-limits.ts';
 import { type BudgetAction, type BudgetResult, isDone } from '../../core/budgets/budget-action.ts';
 import type { Correction } from '../../core/budgets/correction.ts';
+import type { Call } from '../../core/call/call.ts';
 import { LEARNED, NO_COST } from '../../core/call/cost.ts';
 import type { Delegation } from '../../core/call/delegation.ts';
 import { type CostVector, VECTOR_LENGTH } from '../../core/call/unit.ts';
@@ -27,6 +28,7 @@ import type { UnqueuedRequest } from './call-request.ts';
 import { CountedCalls } from './counted-calls.ts';
 import { DeciderClock } from './decider-clock.ts';
 import { LimitViews } from './limit-views.ts';
+import { type FindOuterCharges, type OuterCharge, withoutOuterCharges } from './outer-charges.ts';
 import type { SharedLimits } from './shared-limits.ts';
 import { ToolFacts } from './tool-facts.ts';
 import { UsagePersistence, type UsageStorage } from './usage-persistence.ts';
@@ -37,6 +39,8 @@ import { type Hold, WaitingCalls } from './waiting-calls.ts';
 type GovernorPorts = {
   /** Without it, all buckets start full. */
   readonly storage?: UsageStorage | undefined;
+  /** Set if calls may also pass through a sidecar that uses the same storage. */
+  readonly findOuterCharges?: FindOuterCharges | undefined;
   /** Required if a policy has limits that several sidecars share. */
   readonly shared?: SharedLimits | undefined;
   /**
@@ -45,6 +49,8 @@ type GovernorPorts = {
    */
   readonly Shares?: typeof SidecarShares | undefined;
 };
+
+const NO_CHARGES: readonly OuterCharge[] = [];
 
 /** How often overdue reservations are settled and full buckets evicted. */
 const SWEEP_INTERVAL_MS = 5_000;
@@ -68,6 +74,7 @@ export class Governor {
   readonly #persistence: UsagePersistence;
   readonly #waiting: WaitingCalls;
   readonly #owners: SharedLimits | undefined;
+  readonly #findOuterCharges: FindOuterCharges | undefined;
   readonly #adaptive: AdaptiveLimits;
   readonly #delegatedPolicies = new DelegatedPolicies();
 
@@ -78,6 +85,7 @@ export class Governor {
   constructor(bounds: DeciderBounds, clock: Clock, ports: GovernorPorts = {}) {
     this.#clock = clock;
     this.#owners = ports.shared;
+    this.#findOuterCharges = ports.findOuterCharges;
     this.#decider = new Decider(bounds, { Machine: ports.storage?.Machine }, ports.Shares);
     this.#deciderClock = new DeciderClock(clock, this.#decider);
     const clocked = { decider: this.#decider, clock, deciderClock: this.#deciderClock };
@@ -96,10 +104,21 @@ export class Governor {
 
   // Deciding
 
+  /** Whether an outer sidecar may charge some calls instead of this one. */
+  get hasOuter(): boolean {
+    return this.#findOuterCharges !== undefined;
+  }
+
+  /** The rules that the methods below skip for this call, because an outer sidecar charges their buckets. */
+  outerChargesOf(call: Call): readonly OuterCharge[] {
+    return this.#findOuterCharges?.(call, this.active.policies.rules) ?? NO_CHARGES;
+  }
+
   /**
    * Returns the decision if it is immediate. Otherwise returns a `Hold`, and calls `decided` once when the wait ends.
    */
-  decide(request: DecideRequest, decided: WaitingCall['decided']): FinalDecision | Hold {
+  decide(given: DecideRequest, decided: WaitingCall['decided']): FinalDecision | Hold {
+    const request = withoutOuterCharges(given, this.outerChargesOf(given.call));
     const nowMs = this.#now();
     const decision = this.#persistence.locked(() => this.#decider.decide(request, nowMs));
     if (isFinal(decision)) return this.#persistence.unlessUnsaved(decision, request.callerHash);
@@ -109,7 +128,10 @@ export class Governor {
   /** A dry run of `decide`: charges nothing, holds nothing and takes no queue position. */
   check(request: UnqueuedRequest): Preview {
     const { countedBy = this.countedCalls.peek(request.call) } = request;
-    const dryRun = { callerHash: () => 0, ...request, countedBy };
+    const dryRun = withoutOuterCharges(
+      { callerHash: () => 0, ...request, countedBy },
+      this.outerChargesOf(request.call),
+    );
     return this.#persistence.preview(() => this.#decider.check(dryRun, this.#now()), dryRun.callerHash);
   }
 
@@ -131,7 +153,8 @@ export class Governor {
   #chargeOne(request: UnqueuedRequest, calls: number): readonly LimitRule[] {
     const actual = Array.from(request.cost, (units) => units * calls).slice(LEARNED, LEARNED + VECTOR_LENGTH);
     // A zero-cost reservation is allowed at any bucket level. Settling it then charges the full usage.
-    const free = { ...request, cost: NO_COST, hold: NO_HOLD, callerHash: () => 0 };
+    const own = withoutOuterCharges(request, this.outerChargesOf(request.call));
+    const free = { ...own, cost: NO_COST, hold: NO_HOLD, callerHash: () => 0 };
     const chargeHere = (terms?: SharedTerms): void => {
       const { reservation } = this.#persistence.locked(() =>
         this.#decider.resume({ ...free, terms }, this.#now()),

@@ -63,6 +63,7 @@ export async function openGovernor(
   const control = await openControl(settings, parts, { clock, lifecycle }, { metrics, stopsChanged });
   const governor = new Governor(DECIDER_BOUNDS, clock, {
     storage: saved.storage,
+    findOuterCharges: parts.findOuterCharges,
     shared: control?.limits,
     Shares: control?.Shares,
   });

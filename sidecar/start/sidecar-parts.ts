@@ -7,6 +7,7 @@ import type { Clock } from '../../lib/runtime/clock.ts';
 import type { ReadinessCheck } from '../../lib/runtime/health-server.ts';
 import type { ConcludedCall } from '../call/call-observer.ts';
 import type { HostProgram } from '../call/host-program.ts';
+import type { FindOuterCharges } from '../call/outer-charges.ts';
 import type { CaptureOptions } from '../front-ends/capture/captured.ts';
 import type { JoinedAddress } from '../front-ends/join/joined-routes.ts';
 import type { AgentRoster } from '../identity/agent-roster.ts';
@@ -32,6 +33,8 @@ export type SidecarParts = HostProgram & {
   readonly policyPaths?: readonly string[] | undefined;
   /** Whether another sidecar saves this limit for the same calls. Saving it here too would charge them twice. */
   readonly isSavedElsewhere?: ((rule: LimitRule) => boolean) | undefined;
+  /** Set if calls may also pass through a sidecar that saves its usage in the same folder. */
+  readonly findOuterCharges?: FindOuterCharges | undefined;
   /** Measure the cost of cache misses even if no policy detects runaways. That takes some CPU time in each model call. */
   readonly measuresCacheLoss?: boolean | undefined;
   /** Whether a call also passes through another sidecar, which then adds it to the usage history. */

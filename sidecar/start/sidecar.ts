@@ -72,7 +72,7 @@ export type Sidecar = {
   readonly userTokens: UserTokens;
   readonly recordCapacityDenial: RecordCapacityDenial;
   readonly authFailures: Metrics['gatewayAuthFailures'];
-  readonly active: Pick<ActiveRules, 'stops' | 'onChange'>;
+  readonly active: Pick<ActiveRules, 'policies' | 'stops' | 'onChange'>;
   /** Calls in progress: being read, held, or waiting for the end of their response. */
   readonly openCalls: number;
   /** Finds and changes the budgets that this process manages. Needs no confirmation code. */

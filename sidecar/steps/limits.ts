@@ -138,7 +138,8 @@ class OwnReservationRun extends ReservationRun {
   protected next(call: PendingCall): CallRequest | undefined {
     const { request } = call;
     const ofGroup = request.otherModels && nextGroupRequest(this.governor, call);
-    if (ofGroup !== undefined || call.reservations.length > 0) return ofGroup;
+    if (ofGroup !== undefined) return ofGroup;
+    if (call.reservations.length > 0) return nextProvisional(this.governor, call);
     // If this call was denied or held earlier, it may still be matched to an already counted tool call. Undo that match
     // first.
     this.#removeMatch(call)?.();
@@ -166,7 +167,9 @@ class OwnReservationRun extends ReservationRun {
   decided(denial: Denial | undefined): void {
     if (denial !== undefined) return;
     for (const call of this.admission.calls) {
-      const rules = call.reservations[0]?.decision.chain.rules ?? [];
+      const own = call.reservations[0]?.decision.chain.rules ?? [];
+      const outer = this.governor.outerChargesOf(call.request.call);
+      const rules = outer.length === 0 ? own : [...own, ...outer.map(({ rule }) => rule)];
       const undo = this.#removeMatch(call) ?? this.governor.countedCalls.remember(call.request.call, rules);
       if (undo !== undefined) onCallEnd(call, undoUnlessRun(undo));
     }
@@ -177,6 +180,22 @@ class OwnReservationRun extends ReservationRun {
     this.#matches?.delete(call);
     return undo;
   }
+}
+
+/** Returns the request for the rules that an outer sidecar charges but enforces less strictly, unless that is reserved. */
+function nextProvisional(
+  governor: Governor,
+  { request, reservations }: PendingCall,
+): CallRequest | undefined {
+  const [charges, last] = [governor.outerChargesOf(request.call), reservations.at(-1)];
+  if (charges.length === 0 || last === undefined || last.request.isProvisional) return undefined;
+  const ids = charges.filter(({ isStricterHere }) => isStricterHere).map(({ rule }) => rule.id);
+  if (ids.length === 0) return undefined;
+  const { cost, output } = lowerOutput(request, last.decision.cap?.tokens ?? Infinity);
+  const countedBy = governor.views.rules.map(({ id }) => id).filter((id) => !ids.includes(id));
+  // The governor leaves nothing to an outer sidecar for a call that is not forwarded.
+  const call = { ...request.call, forwarded: undefined };
+  return { ...request, call, cost, output, countedBy, isProvisional: true };
 }
 
 function undoUnlessRun(undo: UndoMatch): (end: CallEnd) => void {

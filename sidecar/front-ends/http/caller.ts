@@ -216,6 +216,7 @@ export class RequestCaller {
       model: isUnreadable ? UNREADABLE_MODEL : cleanId(facts.model),
       upstream,
       origin,
+      forwarded: this.#forwardedNames(service, facts, member?.session),
       pod: workload.pod,
       keys: this.keys,
       method,
@@ -226,6 +227,23 @@ export class RequestCaller {
       args: facts.args,
     };
     return governor.toolFacts.addTo(this.trace === undefined ? call : { ...call, trace: this.trace });
+  }
+
+  /** See `Call.forwarded`. `ofFamily` is the session of the caller's main agent, if that is known. */
+  #forwardedNames(
+    { sessionNames }: CalledTarget['service'],
+    facts: CallFacts,
+    ofFamily?: string,
+  ): Call['forwarded'] {
+    if (!this.#context.governor.hasOuter) return undefined;
+    const headers = this.headers.single;
+    const names = sessionNames.filter((name) => name !== 'flyball-session');
+    const said = sessionOf(names, headers, facts.session);
+    const isUnchanged = said !== undefined && said === sessionOf(sessionNames, headers, facts.session);
+    return {
+      user: facts.user,
+      session: (isUnchanged ? ofFamily : undefined) ?? said ?? this.openClaw?.session,
+    };
   }
 }
 

@@ -11,7 +11,7 @@ import { type Fields, fieldValue } from '../../transport/http1/fields.ts';
 const MAX_BYTES = 16_384;
 
 const NUMBER = String.raw`\d{1,9}(?:\.\d{1,12})?`;
-const UNIT = String.raw`(?:milliseconds?|ms|seconds?|secs?|s|minutes?|mins?|m|hours?|h)(?![a-z])`;
+const UNIT = '(?:milliseconds?|ms|seconds?|secs?|s|minutes?|mins?|m|hours?|h)(?![a-z])';
 const AMOUNT = new RegExp(`(${NUMBER}) ?(${UNIT})`, 'gi');
 /** Such as `58.2s`, `1m26.4s` or `45 seconds`. */
 const DURATION = `(?:${NUMBER} ?${UNIT} ?){1,4}`;

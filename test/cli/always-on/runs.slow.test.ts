@@ -127,7 +127,18 @@ it('a nested run names the hosts at which the outer run cannot see its calls', a
     '--upstream',
     'gw=openai+https://gateway.test/v1',
   ]);
-  expect(err).toMatch(/warning: calls to gateway\.test .*always-on/);
+  expect(err).toMatch(/warning: calls to gateway\.test may bypass/);
+});
+
+it('a nested run charges the always-on budget for the calls that bypass the outer run', async () => {
+  const { home, run } = createMachine();
+  const inner = [...RUN, '--upstream', 'openai=https://gateway.test/v1'];
+  const calls = TWO_CALLS.map((word) => word.replace('api.openai.com', 'gateway.test'));
+  const env = { HOME: home.path, XDG_STATE_HOME: home.path, FLYBALL_ALWAYS_ON: undefined };
+  const { out } = await flyball([...RUN, '--', FLYBALL, ...inner, '--', ...calls], {
+    env: { ...env, HTTPS_PROXY: internet.proxyUrl, NODE_EXTRA_CA_CERTS: internet.caFile },
+  });
+  expect([out, (await run()).out]).toEqual(['200\n200\n', '200\n429\n']);
 });
 
 it('says how to start a wrapped agent with a feature that a run turns off', async () => {
