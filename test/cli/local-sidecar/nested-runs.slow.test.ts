@@ -4,7 +4,9 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { createProvider } from '../../../examples/provider/provider.ts';
 import { call } from '../../../examples/provider/script/script.ts';
 import { listUsage } from '../../../sidecar/state/usage/usage-list.ts';
+import { readStatus, sendCall } from '../../send-call.ts';
 import { policyOf } from '../../sidecar/governed.ts';
+import { until } from '../../sidecar/until.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { startInternet } from '../capture/internet.ts';
 import { FLYBALL, flyball, nodeCommand, startServe } from '../flyball.ts';
@@ -101,6 +103,36 @@ it('a run whose base URL is a server with the same file charges each call once',
   onTestFinished(() => server.stop());
   const more = { OPENAI_BASE_URL: `${server.url}/openai/v1` };
   expect(await served([...runOf('outer'), ...callsTo(BASE_URL)], more)).toBe(3);
+});
+
+it('three nested runs charge each call once', async () => {
+  const { runOf, served } = createMachine(budgetOf(3));
+  const run = runOf('outer');
+  expect(await served([...run, FLYBALL, ...run, FLYBALL, ...run, ...callsTo()])).toBe(3);
+});
+
+it('the inner sidecar charges a limit itself once the outer one has dropped it', async () => {
+  const { home, env, state } = createMachine(budgetOf(99));
+  const serve = async (name: string, ...flags: string[]) => {
+    const words = ['--policies', home.pathOf(`${name}.yaml`), '--page-port', 'off', ...flags];
+    const server = await startServe(words, env);
+    onTestFinished(() => server.stop());
+    return server;
+  };
+  const outer = await serve('outer', ...state);
+  const inner = await serve('inner', ...state, '--upstream', `openai=${outer.url}/openai/v1`);
+  const usedAfterCall = async (): Promise<number[]> => {
+    const body = { model: 'gpt-5-mini', messages: [{ role: 'user', content: 'hi' }] };
+    expect(await readStatus(sendCall(`${inner.url}/openai/v1/chat/completions`, body))).toBe(200);
+    return listUsage(home.pathOf('state')).map(({ used }) => used);
+  };
+  expect(await usedAfterCall()).toEqual([1]);
+  home.write('outer.yaml', limitOf('rates: [{limit: 99, window: 1s}]'));
+  await until(
+    async () => (await fetch(`${outer.url}/v1/limits`)).text(),
+    (limits) => limits.includes('"revision":2'),
+  );
+  expect(await usedAfterCall()).toEqual([2]);
 });
 
 it('a run that joins an outer run with the same daily budget charges each call once', async () => {
