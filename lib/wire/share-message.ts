@@ -44,9 +44,7 @@ export function toShareReportMessage(report: ShareReport): MessageInitShape<type
     spentUnknown: BigInt(report.spentUnknown),
     ...(report.settled !== undefined && { settled: BigInt(report.settled), open: BigInt(report.open ?? 0) }),
     ...(report.released !== undefined && { released: BigInt(report.released) }),
-    ...(margin && {
-      margin: { held: BigInt(margin.held), typical: BigInt(margin.typical), peak: BigInt(margin.peak) },
-    }),
+    ...(margin && { margin: { ...margin, held: BigInt(margin.held) } }),
     typical: report.typical,
     idle: report.isIdle,
     largest: report.largest,
@@ -89,8 +87,8 @@ export function readShareReport(message: ReportMessage): ShareReport {
     ...(margin && {
       margin: {
         held: readInteger('shares.margin.held', margin.held),
-        typical: readInteger('shares.margin.typical', margin.typical),
-        peak: readInteger('shares.margin.peak', margin.peak),
+        typical: readAmount('shares.margin.typical', margin.typical),
+        peak: readAmount('shares.margin.peak', margin.peak),
       },
     }),
     typical: readAmount('shares.typical', message.typical),

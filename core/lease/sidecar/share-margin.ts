@@ -11,6 +11,7 @@
 
 import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import type { Margins } from '../../bucket/margins.ts';
+import { toAmount } from '../../call/cost.ts';
 import type { MarginReport, ShareReply } from '../protocol/share-messages.ts';
 import type { CallNeed } from './call-need.ts';
 import { RecentPeak } from './recent-peak.ts';
@@ -61,8 +62,8 @@ export class ShareMargin {
     this.#reportedExcess = this.#excess(level);
     const held = this.#leased + this.#reportedExcess;
     if (held + this.peak.value === 0) return undefined;
-    // Sums of absurd output caps would not fit into a message.
-    const toUnits = (amount: number): number => Math.ceil(Math.min(amount, Number.MAX_SAFE_INTEGER));
+    // Sums of absurd output caps would not be valid in a message.
+    const toUnits = (amount: number): number => toAmount(amount, 0);
     return { held: toUnits(held), typical: toUnits(this.#typical), peak: toUnits(this.peak.value) };
   }
 

@@ -24,13 +24,14 @@ function createLimit(max) {
 }
 
 it.each([
-  [4, 'Critical', 1, 'Background', 3],
-  [4, 'Critical', 4, 'Background', 1],
-  [12, 'Critical', 12, 'High', 4],
-  [1, 'Critical', 1, 'Background', 1],
-  [4, 'Normal', 2, 'Normal', 4],
-  [4, 'Low', 2, 'Normal', 4],
-])('of %i slots, after %s has needed %i, %s gets %i', (max, first, needed, second, expected) => {
+  { max: 4, first: 'Critical', needed: 1, second: 'Background', expected: 3 },
+  { max: 4, first: 'Critical', needed: 4, second: 'Background', expected: 1 },
+  { max: 12, first: 'Critical', needed: 12, second: 'High', expected: 4 },
+  { max: 1, first: 'Critical', needed: 1, second: 'Background', expected: 1 },
+  { max: 4, first: 'Normal', needed: 2, second: 'Normal', expected: 4 },
+  { max: 4, first: 'Low', needed: 2, second: 'Normal', expected: 4 },
+])('of $max slots, after $first has needed $needed, $second gets $expected', (row) => {
+  const { max, first, needed, second, expected } = row;
   const { flood, end } = createLimit(max);
   end(flood(first, needed, 0), 100);
   expect(flood(second, max, 200)).toHaveLength(expected);

@@ -17,6 +17,7 @@ const anyWhole = fc.integer({ min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE
 const fraction = fc.double({ min: 0, max: 1, noNaN: true });
 const uint32 = fc.integer({ min: 0, max: 2 ** 32 - 1 });
 const amount = fc.integer({ min: 0, max: 1e15 });
+const estimate = amount.map(Math.fround);
 const left = fc.double({ min: -1e15, max: 1e15, noNaN: true });
 const id = fc.stringMatching(/^[a-zA-Zäöü0-9 /._-]{1,30}$/);
 const vector = fc.array(amount, { minLength: VECTOR_LENGTH, maxLength: VECTOR_LENGTH });
@@ -106,7 +107,7 @@ export const reports: fc.Arbitrary<SidecarReport> = fc.record({
       refilled: whole,
       refilledKnown: whole,
       spentUnknown: whole,
-      margin: fc.option(fc.record({ held: whole, typical: whole, peak: whole }), { nil: undefined }),
+      margin: fc.option(fc.record({ held: whole, typical: estimate, peak: estimate }), { nil: undefined }),
       isIdle: fc.boolean(),
       persists: fc.boolean(),
       isOver: fc.boolean(),

@@ -60,95 +60,108 @@ describe('a report', () => {
   });
 
   it.each([
-    [0, SENT_TOP_UPS],
-    [REPORT_BOUNDS.slotShares, SENT_TOP_UPS_WITH_SLOTS],
-  ])('fits in one message at its maximum size, with %i slot shares', (slots, running) => {
-    const id = 'ü'.repeat(256);
-    const names = {
-      tenant: id,
-      agent: id,
-      user: id,
-      session: id,
-      tool: id,
-      model: id,
-      upstream: id,
-      pod: id,
-    };
-    const [ask] = sample.reserveRequests as [SidecarReport['reserveRequests'][number]];
-    const vector = Array(11).fill(1e15);
-    const tokens = { input: 1e15, cacheReads: 0, output: 0 };
-    const estimate = { learned: tokens, typical: tokens, strict: tokens, known: tokens, outputBounded: true };
-    const spend = { learned: 0, strict: 0, knownLearned: 0, knownStrict: 0, typical: 0, prompt: 1e15 };
-    const cost = Array.from(createModelCost(estimate, spend)).fill(1e15, 0, PROMPT);
-    const longest = { ...ask, call: { ...ask.call, ...names }, cost };
-    const of = {
-      rule: 'x'.repeat(REPORT_BOUNDS.equalText / REPORT_BOUNDS.equalAllowances),
-      call: longest.call,
-    };
-    const most = Math.min(
-      REPORT_BOUNDS.reserveRequests,
-      Math.floor(REPORT_BOUNDS.text / textLengthOf(longest)),
-    );
-    const slotShares = Array.from({ length: slots }, (_, at) => ({
-      of: at * textLengthOf(longest) < REPORT_BOUNDS.slotText ? of : undefined,
-      bucket: 1e15,
-      seq: 1e15,
-      acked: 1e15,
-      leasedTotal: 1e15,
-      returned: 1e15 - 4_096,
-      level: 4_096,
-      largest: 1e15,
-      isOver: true,
-    }));
-    const full = {
-      ...sample,
-      decided: Array(REPORT_BOUNDS.decided).fill(1e15),
-      reserveRequests: Array(most).fill(longest),
-      ends: Array(REPORT_BOUNDS.ends).fill({ id: 1e15, used: vector }),
-      progress: Array(running).fill({ id: 1e15, usedSoFar: vector, held: vector }),
-      equalAllowances: Array(REPORT_BOUNDS.equalAllowances).fill({
-        rule: of.rule,
-        session: 1e15,
-        acked: 1e15,
-        allowance: 0.1,
-        isIdle: true,
-        silentMs: 1e15,
-        spentBefore: 1e15,
-      }),
-      shares: Array.from({ length: REPORT_BOUNDS.shares }, (_, at) => ({
-        of: at * textLengthOf(longest) < REPORT_BOUNDS.shareText ? of : undefined,
+    [0, 'rates', SENT_TOP_UPS],
+    [0, 'budgets', SENT_TOP_UPS],
+    [REPORT_BOUNDS.slotShares, 'rates', SENT_TOP_UPS_WITH_SLOTS],
+    [REPORT_BOUNDS.slotShares, 'budgets', SENT_TOP_UPS_WITH_SLOTS],
+  ])(
+    'fits in one message at its maximum size, with %i slot shares and shares of %s',
+    (slots, kind, running) => {
+      const margin = { held: 1e15, typical: Math.fround(1e15), peak: Math.fround(1e15) };
+      const ofBudget = { allowance: 0, refilled: 0, refilledKnown: 0, settled: 1e15, open: 1e15, margin };
+      const id = 'ü'.repeat(256);
+      const names = {
+        tenant: id,
+        agent: id,
+        user: id,
+        session: id,
+        tool: id,
+        model: id,
+        upstream: id,
+        pod: id,
+      };
+      const [ask] = sample.reserveRequests as [SidecarReport['reserveRequests'][number]];
+      const vector = Array(11).fill(1e15);
+      const tokens = { input: 1e15, cacheReads: 0, output: 0 };
+      const estimate = {
+        learned: tokens,
+        typical: tokens,
+        strict: tokens,
+        known: tokens,
+        outputBounded: true,
+      };
+      const spend = { learned: 0, strict: 0, knownLearned: 0, knownStrict: 0, typical: 0, prompt: 1e15 };
+      const cost = Array.from(createModelCost(estimate, spend)).fill(1e15, 0, PROMPT);
+      const longest = { ...ask, call: { ...ask.call, ...names }, cost };
+      const of = {
+        rule: 'x'.repeat(REPORT_BOUNDS.equalText / REPORT_BOUNDS.equalAllowances),
+        call: longest.call,
+      };
+      const most = Math.min(
+        REPORT_BOUNDS.reserveRequests,
+        Math.floor(REPORT_BOUNDS.text / textLengthOf(longest)),
+      );
+      const slotShares = Array.from({ length: slots }, (_, at) => ({
+        of: at * textLengthOf(longest) < REPORT_BOUNDS.slotText ? of : undefined,
         bucket: 1e15,
-        session: 1e15,
+        seq: 1e15,
         acked: 1e15,
         leasedTotal: 1e15,
-        returned: 1e15,
-        level: -1e15,
-        refunded: 1e15,
-        refundAgeMs: 1e15,
-        allowance: 0.1,
-        typical: 1e15,
+        returned: 1e15 - 4_096,
+        level: 4_096,
         largest: 1e15,
-        seq: 1e15,
-        refilled: 1e15,
-        refilledKnown: 1e15,
-        spentUnknown: 1e15,
-        margin: { held: 1e15, typical: 1e15, peak: 1e15 },
-        periodEndMs: 1e15,
-        isIdle: true,
         isOver: true,
-        persists: true,
-      })),
-      ...(slots > 0 && { slotShares }),
-    };
-    const value = toReportMessage(full);
-    const bytes = toBinary(
-      ConnectRequestSchema,
-      create(ConnectRequestSchema, { message: { case: 'report', value } }),
-    );
-    expect(bytes.length).toBeLessThan(MAX_REQUEST_BYTES);
-    expect(() => checkFields(bytes)).not.toThrow();
-    expect(overWire(full)).toEqual(full);
-  });
+      }));
+      const full = {
+        ...sample,
+        decided: Array(REPORT_BOUNDS.decided).fill(1e15),
+        reserveRequests: Array(most).fill(longest),
+        ends: Array(REPORT_BOUNDS.ends).fill({ id: 1e15, used: vector }),
+        progress: Array(running).fill({ id: 1e15, usedSoFar: vector, held: vector }),
+        equalAllowances: Array(REPORT_BOUNDS.equalAllowances).fill({
+          rule: of.rule,
+          session: 1e15,
+          acked: 1e15,
+          allowance: 0.1,
+          isIdle: true,
+          silentMs: 1e15,
+          spentBefore: 1e15,
+        }),
+        shares: Array.from({ length: REPORT_BOUNDS.shares }, (_, at) => ({
+          of: at * textLengthOf(longest) < REPORT_BOUNDS.shareText ? of : undefined,
+          bucket: 1e15,
+          session: 1e15,
+          acked: 1e15,
+          leasedTotal: 1e15,
+          returned: 1e15,
+          level: -1e15,
+          refunded: 1e15,
+          refundAgeMs: 1e15,
+          allowance: 0.1,
+          typical: 1e15,
+          largest: 1e15,
+          seq: 1e15,
+          refilled: 1e15,
+          refilledKnown: 1e15,
+          spentUnknown: 1e15,
+          periodEndMs: 1e15,
+          isIdle: true,
+          isOver: true,
+          persists: true,
+          ...(kind === 'budgets' && ofBudget),
+        })),
+        ...(slots > 0 && { slotShares }),
+      };
+      const value = toReportMessage(full);
+      const bytes = toBinary(
+        ConnectRequestSchema,
+        create(ConnectRequestSchema, { message: { case: 'report', value } }),
+      );
+      expect(bytes.length).toBeLessThan(MAX_REQUEST_BYTES);
+      expect(() => checkFields(bytes)).not.toThrow();
+      expect(overWire(full)).toEqual(full);
+    },
+  );
 
   it.each([
     ['asks', 3, 7],
