@@ -3,6 +3,12 @@
 /** English text has about four bytes a token, code and other scripts fewer: the guess errs towards charging more. */
 const BYTES_PER_TOKEN = 3;
 
+/**
+ * The size of streamed audio that counts like one byte of text. One output token is 50 ms of audio, or 3,200 characters
+ * of base64-encoded 24 kHz PCM, and about four bytes of text.
+ */
+export const AUDIO_BYTES_PER_TEXT_BYTE = 800;
+
 /** Whole tokens of this many bytes of generated text. */
 export function seenOutputTokens(outputBytes: number): number {
   return Math.ceil(outputBytes / BYTES_PER_TOKEN);

@@ -1,5 +1,6 @@
 // Measures the text in a streamed response, in case its usage is never reported.
 
+import { AUDIO_BYTES_PER_TEXT_BYTE } from '../../../core/estimate/seen-output.ts';
 import { JsonKeyTable, NO_KEY } from '../json/json-keys.ts';
 import { JsonScan, type JsonVisitor } from '../json/json-scan.ts';
 import { startsWith, stringEnd } from '../json/json-tokens.ts';
@@ -24,6 +25,8 @@ const CHOICES = new KeySearch('choices');
 const TEXT = new KeySearch('text');
 /** Strings in a delta that the model did not write. */
 const NOT_WRITTEN = new JsonKeyTable(['role', 'type', 'id', 'signature']);
+/** Strings in a delta that are encoded in base64: audio, images and encrypted reasoning. */
+const ENCODED = new JsonKeyTable(['data']);
 
 /**
  * Counts the bytes of the strings in each event's `delta`, or in a choice's `text` in older completions. In all APIs
@@ -36,6 +39,7 @@ export class OutputMeter implements JsonVisitor {
   /** The end offset of the current event. */
   private end = 0;
   private isWritten = false;
+  private isEncoded = false;
   /** The offset of the last delta in its event. The next event probably has the same layout. */
   private usualPlace = 0;
 
@@ -55,18 +59,22 @@ export class OutputMeter implements JsonVisitor {
 
   key(start: number, end: number): void {
     this.isWritten = NOT_WRITTEN.find(this.bytes, start, end) === NO_KEY;
+    this.isEncoded = ENCODED.find(this.bytes, start, end) !== NO_KEY;
   }
 
   string(start: number, end: number): void {
-    if (this.isWritten) this.add(start, end);
+    if (this.isEncoded) this.add(start, start + Math.ceil((end - start) / AUDIO_BYTES_PER_TEXT_BYTE));
+    else if (this.isWritten) this.add(start, end);
   }
 
   open(): void {
     this.isWritten = true;
+    this.isEncoded = false;
   }
 
   close(): void {
     this.isWritten = true;
+    this.isEncoded = false;
   }
 
   /** The fast path for a usual delta, without a scan. Returns false for any other. */

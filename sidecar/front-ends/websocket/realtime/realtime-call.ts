@@ -2,6 +2,7 @@
 
 import type { MediaTokens, Usage } from '../../../../core/call/usage.ts';
 import { type MissingFacts, TOOL_FACTS } from '../../../../core/decide/missing-facts.ts';
+import { AUDIO_BYTES_PER_TEXT_BYTE } from '../../../../core/estimate/seen-output.ts';
 import type { CallRequest } from '../../../call/call-request.ts';
 import { changeFacts } from '../../../protocol/changed-endpoint.ts';
 import { isMap, type JsonObject, mapOf, numberOf } from '../../../protocol/json/json.ts';
@@ -85,12 +86,6 @@ function isReadable({ context, request }: KnownSocket, { model, served }: KnownC
   const price = context.prices.of(model, { served, seller });
   return price === undefined || price.isWithoutTokens === true || price.media?.audio !== undefined;
 }
-
-/**
- * One output token is 50 ms of audio, or 3,200 characters of base64-encoded 24 kHz PCM. The estimator assumes about
- * four bytes of text per token.
- */
-const AUDIO_BYTES_PER_TEXT_BYTE = 800;
 
 /** Collects realtime usage. The session forwards events itself, and reports them to this reader. */
 export class RealtimeUsage implements UsageReader {
