@@ -16,14 +16,22 @@ type Sent = {
   readonly costGap?: CostGap | undefined;
 };
 
+/** What is known about a call that its client makes itself. */
+type Declared = {
+  /** True if the client has declared no cost in dollars, not even 0. It may still report one when the call ends. */
+  readonly isCostUndeclared?: boolean | undefined;
+};
+
 /** A request that never enters the retry queue, so it needs no caller hash. */
 export type UnqueuedRequest = Omit<DecideRequest, 'callerHash'> &
   Partial<Pick<DecideRequest, 'callerHash'>> &
-  Sent;
+  Sent &
+  Declared;
 
 /** A call that a front end submits for a decision. */
 export type CallRequest = Omit<DecideRequest, 'callerHash' | 'terms'> &
-  Sent & {
+  Sent &
+  Declared & {
     /** Describes the call so that its retry can be recognized. Called only if the call exceeds a limit. */
     toRepeatable(): RepeatableCall;
     /** For a tool call in a model's response: returns `Question.turn`. Called only if the call needs approval. */

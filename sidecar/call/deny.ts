@@ -2,6 +2,7 @@
 
 import type { BudgetNote } from '../../core/budget-notes/budget-note.ts';
 import type { Call } from '../../core/call/call.ts';
+import { LEAST_AMOUNT } from '../../core/call/least-cost.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { countedViolations } from '../../core/denial/violation.ts';
@@ -36,8 +37,18 @@ export function deny(
   const { revision } = governor.active.policies;
   observer.decided({ id, call, revision, denial, waited, decidingMs, modelChange, budgetNote, ...UNCHARGED });
   const remedy = remedyOf?.(denial, call);
-  const noted = withGuessedPriceNote(denial, call);
+  const noted = withUndeclaredCostNote(withGuessedPriceNote(denial, call), call);
   return { denial: remedy === undefined ? noted : { ...noted, remedy }, decisionId: id };
+}
+
+/** Adds the way out to the denial of a call that has declared no cost. See sidecar/steps/undeclared-costs.ts. */
+function withUndeclaredCostNote(denial: Denial, { kind }: Call): Denial {
+  const [binding] = countedViolations(denial);
+  if (kind === 'LLM' || binding?.unit !== 'USD' || binding.requested !== LEAST_AMOUNT) return denial;
+  return {
+    ...denial,
+    detail: `The call may cost money. If it is free, declare a cost of 0. ${denial.detail}`.trimEnd(),
+  };
 }
 
 /** Adds a note to the denial if the requested dollar amount is based on a guessed price. */

@@ -17,6 +17,7 @@ import { savedUsage } from './saved-usage.ts';
 import { sessionsAndStops } from './stops/stop-step.ts';
 import { planCeilings } from './subscriptions/ceiling-step.ts';
 import type { PlanWatch } from './subscriptions/plan-watch.ts';
+import { undeclaredCosts } from './undeclared-costs.ts';
 
 export type StepParts = {
   readonly governor: Governor;
@@ -58,6 +59,7 @@ export function createSteps({
     { begin: (admission) => admission.content.batch?.begin(admission) },
     ownLimits(governor),
     payerLimits(governor),
+    undeclaredCosts(governor),
     savedUsage(governor.persistence),
   ];
 }

@@ -53,6 +53,17 @@ describe.each(CLIENTS)('%s', (client) => {
   const run = (sidecar: Pick<Governed, 'url'>, calls: readonly DriverCall[]) =>
     resultsOf(begin(sidecar, calls));
 
+  it('without a cost is denied once a budget in dollars is spent, but runs with a cost of 0', async () => {
+    const governed = await govern([total('spend', 'USD', '"1.00"')]);
+    const paid = { tool: 'work', usage: { costUsd: 0.25 } };
+    expect(await run(governed, [paid, paid, paid, { tool: 'work', costUsd: 0 }])).toMatchObject([
+      DONE,
+      DONE,
+      { denied: { reason: 'BUDGET_EXHAUSTED' }, runs: 0 },
+      DONE,
+    ]);
+  });
+
   it('throws after one attempt for each non-retryable denial class, with a message for the model', async () => {
     const governed = await govern(
       [

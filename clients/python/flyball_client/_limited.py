@@ -79,7 +79,8 @@ def limited(
         user_token: A signed token that identifies the user, for a sidecar with `--user-keys`.
         session: The conversation or job. Default: the run or the pod.
         upstream: The service behind the tool, as referenced by a policy's `match.upstreams`.
-        cost_usd: The price of a call. It is reserved first, and charged unless `fn` reports its cost.
+        cost_usd: The price of a call. It is reserved first, and charged unless `fn` reports its cost. Without it,
+            the call is denied once a limit in dollars is spent, so pass 0 for a free function.
         timeout: The maximum time to wait before `fn` starts, in seconds. Does not limit its execution time.
         on_denied: Returns a fallback result for a denied call instead of raising. Pass `str` to return the message.
 

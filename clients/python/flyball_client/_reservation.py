@@ -31,7 +31,8 @@ class Reservation:
         if user_token and not (user_token.isascii() and user_token.isprintable()):
             raise ValueError("user_token must be printable ASCII")
         self._sidecar = sidecar
-        self._path = f"{_ROUTE}?{urlencode({name: value for name, value in query.items() if value})}"
+        given = {name: value for name, value in query.items() if value or value == 0}
+        self._path = f"{_ROUTE}?{urlencode(given)}"
         self._body = body
         self._identity = {"flyball-user-token": user_token} if user_token else {}
         self._deadline = time.monotonic() + timeout

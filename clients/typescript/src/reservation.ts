@@ -18,7 +18,10 @@ export type CallOptions = {
   readonly session?: string | undefined;
   /** The service behind the tool, as referenced by a policy's `match.upstreams`. */
   readonly upstream?: string | undefined;
-  /** The price of a call in dollars. It is reserved first, and charged unless the function reports its cost. */
+  /**
+   * The price of a call in dollars. It is reserved first, and charged unless the function reports its cost. Without it,
+   * the call is denied once a limit in dollars is spent, so pass 0 for a free function.
+   */
   readonly costUsd?: number | undefined;
   /** The maximum time to wait before the function starts. Does not limit its execution time. Default: 30,000. */
   readonly timeoutMs?: number | undefined;
@@ -74,7 +77,7 @@ export async function reserve(sidecarUrl: string, tool: string, options: CallOpt
 function toQuery(tool: string, { user, session, upstream, costUsd }: CallOptions): URLSearchParams {
   const query = new URLSearchParams({ tool });
   for (const [name, value] of Object.entries({ user, session, upstream, costUsd }))
-    if (value) query.set(name, String(value));
+    if (value || value === 0) query.set(name, String(value));
   return query;
 }
 

@@ -31,6 +31,8 @@ import type { ReservedAmounts } from './reservation.ts';
 export type RequestedCall = Pick<DeclaredCost, 'cost' | 'metering'> & {
   readonly call: Call;
   readonly reserved: ReservedAmounts;
+  /** See `CallRequest`. The cost of a model call follows from its tokens. */
+  readonly isCostUndeclared: boolean;
   /** For a tool call: the meter that records its run time. */
   readonly tool: MeteredTool | undefined;
 };
@@ -96,10 +98,18 @@ export function readCall(
   const price = kind === 'LLM' ? prices.of(call.model) : undefined;
   const { cost, metering, costMicros } = toDeclaredCost(kind, said, price, tool?.cost);
   const reserved = { inputTokens: said.inputTokens, outputTokens: said.maxOutputTokens, costMicros };
+  const isCostUndeclared = kind !== 'LLM' && costMicros === undefined;
   const isPriceGuessed = said.costMicros === undefined && price !== undefined && isGuess(price, undefined);
   return {
     kind: 'read',
-    requested: { call: isPriceGuessed ? { ...call, isPriceGuessed } : call, cost, metering, reserved, tool },
+    requested: {
+      call: isPriceGuessed ? { ...call, isPriceGuessed } : call,
+      cost,
+      metering,
+      reserved,
+      isCostUndeclared,
+      tool,
+    },
   };
 }
 

@@ -179,13 +179,20 @@ function check(
     return;
   }
   const { governor, admissions, clock, connections } = context;
-  const { call, cost, metering } = read.requested;
+  const { call, cost, metering, isCostUndeclared } = read.requested;
   // Called only if the call would be denied.
   const callerHash = (): number => {
     const connection = connections.find(rpc.getPeer()) ?? NO_CONNECTION;
     return admissions.deniedCallers.preview(repeatableOf(call, connection, undefined), clock.nowMs()) ?? 0;
   };
-  const preview = admissions.preview({ call, cost, metering, hold: DEFAULT_HOLD, callerHash });
+  const preview = admissions.preview({
+    call,
+    cost,
+    metering,
+    isCostUndeclared,
+    hold: DEFAULT_HOLD,
+    callerHash,
+  });
   reply(null, toCheckResponse(preview, governor));
 }
 

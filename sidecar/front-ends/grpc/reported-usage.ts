@@ -1,7 +1,8 @@
 // Computes what a call is charged when its reservation ends, from the client's report.
 
-import { writeInput, writeTotals } from '../../../core/call/cost.ts';
+import { LEARNED, writeInput, writeTotals } from '../../../core/call/cost.ts';
 import { countedTokens } from '../../../core/call/counted-tokens.ts';
+import { LEAST_AMOUNT } from '../../../core/call/least-cost.ts';
 import { type CostVector, createCostVector, UNIT_INDEX } from '../../../core/call/unit.ts';
 import type { Usage } from '../../../core/call/usage.ts';
 import { actualOf } from '../../../core/decide/settlement.ts';
@@ -59,6 +60,19 @@ export function asReserved(
     isPriceGuessed: allowed.call.isPriceGuessed,
     estimated: isMetered || spendMicros !== undefined,
   };
+}
+
+/**
+ * Returns the amounts to charge. A call that has neither declared nor reported a cost is charged no dollars, even if the
+ * sidecar has reserved the smallest amount for it (sidecar/steps/undeclared-costs.ts).
+ */
+export function toCharged(
+  { allowed }: Pick<Reservation, 'allowed'>,
+  { actual, spendMicros }: ReportedUsage,
+): CostVector | undefined {
+  const isRefunded =
+    spendMicros === undefined && allowed.decided.charged?.cost[LEARNED + UNIT_INDEX.USD] === LEAST_AMOUNT;
+  return isRefunded ? (actual ?? computeOnlyCost(Number.NaN)).with(UNIT_INDEX.USD, 0) : actual;
 }
 
 /** A client's report of how its call ended. */

@@ -6,7 +6,7 @@ import { randomFillSync } from 'node:crypto';
 import { fromBase32, PAIRS } from '../../../core/common/base32.ts';
 import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
 import { Ending } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
-import { asReserved, type ReportedUsage } from './reported-usage.ts';
+import { asReserved, type ReportedUsage, toCharged } from './reported-usage.ts';
 import type { GrpcConnection, Reservation } from './reservation.ts';
 
 /** Maximum open reservations, in total and per connection. A call claims capacity before it is decided. */
@@ -135,7 +135,13 @@ export class ReservationRegistry {
     if (ttlTimer === undefined) connection.bound.remove(reservation);
     else ttlTimer?.cancel();
     this.release(connection);
-    allowed.settle({ ...usage, status: 0, failure: undefined, estimateError: undefined });
+    allowed.settle({
+      ...usage,
+      actual: toCharged(reservation, usage),
+      status: 0,
+      failure: undefined,
+      estimateError: undefined,
+    });
   }
 }
 

@@ -36,7 +36,7 @@ type ReserveArguments = {
 /** Decides a call that has claimed capacity for a reservation, and responds immediately or after a hold. */
 export function reserveCall(context: ReserveContext, given: ReserveArguments): void {
   const { requested, connection, request, deadlineMs } = given;
-  const { call, cost, metering } = requested;
+  const { call, cost, metering, isCostUndeclared } = requested;
   const hasDeadline = deadlineMs < Number.POSITIVE_INFINITY;
   const timeoutMs = deadlineMs - context.clock.wallMs();
   const requestedHoldMs = request.maxHoldMs ?? Number.POSITIVE_INFINITY;
@@ -50,7 +50,7 @@ export function reserveCall(context: ReserveContext, given: ReserveArguments): v
   };
   const admission = new Admission(context);
   admission.submit({
-    requests: [{ call, cost, metering, hold, toRepeatable }],
+    requests: [{ call, cost, metering, isCostUndeclared, hold, toRepeatable }],
     decided: (result) => {
       if (result.kind === 'denied') sendDenial(context, given, result.recorded);
       else for (const allowed of result.allowed) sendAllowed(context, given, allowed);

@@ -45,7 +45,7 @@ import { describeNearMiss, repeatsVersion } from './near-miss.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import type { MeteredRequest, ReadRequest } from './read-request.ts';
 import type { ToolBody, ToolMessage } from './tool-protocol.ts';
-import { toolCostOf } from './tool-report.ts';
+import { isCostUndeclared, toolCostOf } from './tool-report.ts';
 import type { ToolRead } from './tool-servers.ts';
 import { requestUncompressed, toExactTarget } from './upstream-request.ts';
 
@@ -224,6 +224,7 @@ export class ProxiedRequest {
         nearMiss: isUnreadable ? this.#describeNearMiss() : undefined,
         ownServerFlag: ownServerFlagOf(this, metered),
         otherModels: metered && this.#meterOthers({ call, facts, metered, timed }, request),
+        isCostUndeclared: isCostUndeclared(facts),
         isWithoutTokens: metered?.isWithoutTokens,
         hold: this.toolMessage?.hold ?? holdOf(this.upstream.service, this.headers.single),
         output: metered?.output,

@@ -49,6 +49,11 @@ export function toolCostOf(tool: MeteredTool | undefined, { costUsd }: CallFacts
   return cost;
 }
 
+/** Whether the call's client may report a cost, but has declared none. */
+export function isCostUndeclared({ reported, costUsd }: CallFacts): boolean {
+  return reported !== undefined && costUsd === undefined;
+}
+
 function toMicros(usd: number): number {
   return Math.round(usd * 1e6);
 }

@@ -107,6 +107,7 @@ export type Call = Message<"flyball.v1.Call"> & {
 
   /**
    * Micro-dollars (1 USD = 1,000,000) that the call will cost; by default the price of the tokens in the price table.
+   * A call of another kind than LLM without this field is denied once a limit in dollars is spent, so send 0 if it is free.
    *
    * @generated from field: optional int64 cost_micros = 11;
    */
