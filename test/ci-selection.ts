@@ -126,6 +126,7 @@ const PROMISES = {
     'test/sidecar/control/shared-limit.slow.test.ts',
     'test/sidecar/control/failure-modes.slow.test.ts',
     'test/sidecar/state/shared-budgets.slow.test.ts',
+    'test/sidecar/call/overruns/shared.slow.test.ts',
   ],
   'saved state survives, or what depends on it is denied': [
     'test/cli/state/durability.slow.test.ts',

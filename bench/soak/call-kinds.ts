@@ -2,6 +2,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { chatRequest, turnsRequest } from '../prompt.ts';
+import { isComplete } from '../raw-client.ts';
 import type { Caller } from './caller.ts';
 import type { Behaviour, MeteredUpstream } from './metered-upstream.ts';
 
@@ -33,7 +34,7 @@ export type Scene = {
 export type CallKind = {
   /** The relative frequency of this kind of call. */
   readonly weight: number;
-  /** The expected result of `play`: a status from `Caller.answer`, or "left". */
+  /** The expected result of `play`: a status from `Caller.answer`, "left" or "ended". */
   readonly expected: string;
   play(scene: Scene): Promise<string>;
 };
@@ -105,6 +106,7 @@ function arriving(toText: Message): (scene: Scene) => Promise<unknown> {
 
 const LONG_HOLD = message('silent', asking('long-hold'), UNCERTAIN);
 const STALLED = sending(message('stalled-stream', FAULTY_STREAM));
+const ENDLESS = sending(message('endless-stream', asking('endless', STREAM)));
 const FINISHED = sending(message('late-usage', STREAM));
 const CONTINUED = sending(message('slow-stream', asking(AT_GROQ.model, STREAM), AT_GROQ));
 
@@ -131,6 +133,15 @@ export const CALL_KINDS = {
   'upstream resets': answered(25, '502', message('reset', FAULTY)),
   'upstream speaks no HTTP': answered(10, '502', message('not-http', FAULTY)),
   'upstream breaks its stream': answered(25, '200 broken', message('broken-stream', FAULTY_STREAM)),
+  'ended by its budget': {
+    weight: 2,
+    expected: 'ended',
+    play: async (scene) => {
+      await ENDLESS(scene);
+      const status = await scene.caller.answer((seen) => seen.includes('BUDGET_OVERRUN') && isComplete(seen));
+      return status === '200' ? 'ended' : status;
+    },
+  },
   'malformed head': answered(20, '400', message('complete', SMALL, { ending: 'content-length: -1\r\n\r\n' })),
   'malformed chunk': answered(
     20,

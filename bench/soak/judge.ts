@@ -13,7 +13,7 @@ const LATE_FILES = 8;
 
 /** Gauges that do not count in-flight work. All others, including any added later, must be zero. */
 const STANDING_GAUGES =
-  /^flyball_(buckets|policy_revision|priority_weight|limit_used_ratio|process_resident_memory_bytes|event_loop_delay_seconds)$/;
+  /^flyball_(buckets|policy_revision|priority_weight|(limit|budget)_used_ratio|process_resident_memory_bytes|event_loop_delay_seconds)$/;
 
 /** Open file descriptors. */
 export type Descriptors = { readonly sockets: number; readonly others: number };
@@ -102,7 +102,16 @@ export function toCounts({ metrics, meter, played }: Books): readonly Count[] {
     count('failures before an answer', calls('failed', '5xx'), metered('reset', 'not-http')),
     count('broken streams', calls('failed', '2xx'), metered('broken-stream')),
     count('calls left before their answer', calls('aborted', 'none'), metered('silent')),
-    count('calls left in their stream', calls('aborted', '2xx'), metered('stalled-stream')),
+    count(
+      'calls left or ended in their stream',
+      calls('aborted', '2xx'),
+      metered('stalled-stream', 'endless-stream'),
+    ),
+    count(
+      'calls ended by their budget',
+      sumOf(metrics, 'flyball_budget_overruns_total', {}),
+      metered('endless-stream'),
+    ),
     count('forbidden calls', decisions({ class: 'FORBIDDEN' }), got('403')),
     count(
       'calls denied after a hold',

@@ -17,6 +17,7 @@ export type Behaviour =
   | 'not-http'
   | 'broken-stream'
   | 'stalled-stream'
+  | 'endless-stream'
   | 'silent';
 
 /** Calls that may be aborted before they arrive use this path, and are counted separately. */
@@ -105,6 +106,11 @@ export class MeteredUpstream {
         return response.writeHead(200, STREAM_TYPE).write(WORDS, () => response.destroy());
       case 'stalled-stream':
         return response.writeHead(200, STREAM_TYPE).write(WORDS);
+      case 'endless-stream': {
+        response.writeHead(200, STREAM_TYPE);
+        const writer = setInterval(() => response.write(WORDS.repeat(16)), LATE_MS);
+        return response.on('close', () => clearInterval(writer));
+      }
       case 'silent':
         this.#awaited.get(number)?.();
         return this.#awaited.delete(number);

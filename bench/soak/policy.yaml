@@ -15,3 +15,4 @@ spec:
     - {name: queue, match: {models: [gpt-4o]}, unit: Concurrency, max: 1, onLimit: {maxWait: 60s}}
     - {name: short-hold, match: {models: [short-hold]}, unit: Concurrency, max: 1, onLimit: {maxWait: 5ms}}
     - {name: long-hold, match: {models: [long-hold]}, unit: Concurrency, max: 1, onLimit: {maxWait: 60s}}
+    - {name: endless, match: {models: [endless]}, per: [user], unit: OutputTokens, budget: {limit: 500, period: Day}}

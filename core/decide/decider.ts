@@ -85,7 +85,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   /** Resets and evicts keys under `resetAfterIdle`. */
   readonly idle: IdleBudgets;
   /** Operations on open reservations. A withheld reservation must be released before it is settled. */
-  readonly reservations: Pick<Engine, 'renew' | 'withhold' | 'release' | 'budgetChargeAt'> = this.#engine;
+  readonly reservations: Pick<Engine, 'renew' | 'withhold' | 'release' | 'budgetChargeAt' | 'chainOf'> =
+    this.#engine;
   /** The wall clock as of the last `setWallClock`. */
   readonly wallClock: Readonly<Pick<PolicyClock, 'wallMs' | 'nextResetWallMs' | 'nextExpiryWallMs'>> =
     this.#clock;

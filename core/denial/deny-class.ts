@@ -189,6 +189,11 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
     byNumbers: true,
     meaning: 'A budget is used up.',
   },
+  BUDGET_OVERRUN: {
+    classes: ['FORBIDDEN'],
+    byNumbers: false,
+    meaning: 'The call was ended, because it ran past its maximum cost while a budget was used up.',
+  },
   PACE_EXCEEDED: {
     classes: BY_WAIT,
     byNumbers: true,
@@ -394,11 +399,16 @@ export function httpStatusOf(denial: Pick<Denial, 'class' | 'reason'>): number {
 
 /**
  * Returns false if the call certainly did not reach an upstream, and null if that is unknown. It is unknown if the
- * request was already sent and then the upstream timed out or failed, or a stop ended the call. It never returns true,
+ * request was already sent and then the upstream timed out or failed, or Flyball ended the call. It never returns true,
  * because an executed call is not denied.
  */
 export function executedOf(reason: Reason): false | null {
-  return reason === 'UPSTREAM_TIMEOUT' || reason === 'UPSTREAM_BROKEN' || reason === 'INTERRUPTED'
+  return reason === 'UPSTREAM_TIMEOUT' || reason === 'UPSTREAM_BROKEN' || isInterruption(reason)
     ? null
     : false;
+}
+
+/** Whether Flyball gives this reason when it ends a call that is running. */
+export function isInterruption(reason: Reason): boolean {
+  return reason === 'INTERRUPTED' || reason === 'BUDGET_OVERRUN';
 }

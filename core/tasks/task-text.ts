@@ -18,6 +18,7 @@ const REASON_TEXTS: ReadonlyMap<string | undefined, string> = new Map([
   ['AWAITS_AUTH', 'The agent is waiting for credentials.'],
   ['REMOTE_REJECTED', 'The agent rejected the task.'],
   ['REMOTE_LOST', 'The agent can no longer find the task.'],
+  ['BUDGET_OVERRUN', 'The call was ended, because it ran too long and a budget is used up: report that.'],
   ['INTERRUPTED', 'A stop interrupted the call, or its token was revoked: report that.'],
   [
     'RESULT_TOO_LARGE',

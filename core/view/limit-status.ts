@@ -293,6 +293,14 @@ export class LimitStatusReader {
     return { capacity: this.#capacityOf(rule, row), left };
   }
 
+  /**
+   * The units of a budget that this process holds, and that no call is known to have used. For a shared budget, they are
+   * those of this process's share.
+   */
+  unspentOf(row: BucketIndex): number {
+    return this.#buckets.levelOf(row) + this.#returnableOf(row);
+  }
+
   /** Call when the bucket is evicted, so that the next key in this row gets its own warnings. */
   forget(row: BucketIndex): void {
     this.#bands.forget(row);

@@ -30,6 +30,8 @@ export type RemoteCall = Pick<TaskPlan, 'caller' | 'upstream' | 'tool'> & {
   readonly agent: Pick<RemoteAgent, 'sendRequest'>;
   isStopped(): boolean;
   renew(): void;
+  /** Calls `onOverrun`, now or later, if the call has overrun a budget of compute time. */
+  checkOverrun(onOverrun: () => void): void;
   /** Settles the call. Called once. `isOver` is true if the remote task is known to have reached a terminal state. */
   settle(isOver: boolean): void;
 };
@@ -137,6 +139,7 @@ class RemoteTask implements OpenTask {
     if (this.#saves === 0) void this.#save();
     if (this.#isSettled) return;
     this.#call.renew();
+    this.#call.checkOverrun(() => void this.abort({ state: 'failed', reason: 'BUDGET_OVERRUN' }));
     if (nowMs - this.#beganMs >= MAX_TTL_MS) {
       this.#cancel(TOO_OLD);
       this.#settle(TOO_OLD, false);

@@ -7,6 +7,7 @@ import { type CostVector, METERED_UNITS, UNIT_INDEX } from '../../core/call/unit
 import { type Chain, createChain } from '../../core/chain/chain.ts';
 import type { ReservationId } from '../../core/chain/reservation-table.ts';
 import { actualOfGroup, hasRequestedModel, type ModelGroup } from '../../core/decide/model-groups.ts';
+import { boundsRunningCalls } from '../../core/decide/overrun.ts';
 import { actualOf, UNSENT } from '../../core/decide/settlement.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { type CallProgress, type ReservedPart, toCharges, toEstimate } from '../../core/jobs/estimate.ts';
@@ -16,6 +17,7 @@ import type { PendingCall } from './admission-step.ts';
 import type { CallContext } from './call-context.ts';
 import type { CallOutcome, DecidedCall, SettledCall } from './call-observer.ts';
 import { type CostKnowledge, toRecordedCost } from './cost-gap.ts';
+import { OverrunWatch, type RunningCall } from './overrun-watch.ts';
 
 /** How a call ended, and what it used. */
 export type CallSettlement = Omit<SettledCall, 'id' | 'call' | 'chain' | 'durationMs'> & {
@@ -56,6 +58,8 @@ export class AllowedCall {
   readonly #isCoveredByPlan: PendingCall['isCoveredByPlan'];
   readonly #pricing: CostKnowledge;
   readonly #allowedAtMs: number;
+  /** Created on first use, because most calls end before they are checked. */
+  #overruns: OverrunWatch | undefined;
   #isRecorded = false;
   #keepsSlots = false;
   /** The settlement of a call whose reservations stay open until `releaseSlots`. */
@@ -126,6 +130,11 @@ export class AllowedCall {
     );
   }
 
+  /** Whether any budget could end the call while it runs. */
+  get mayOverrun(): boolean {
+    return this.#reservations.some(({ rules }) => rules.some(boundsRunningCalls));
+  }
+
   /** Whether the call counts in an enforced concurrency limit. */
   get hasSlots(): boolean {
     return this.#hasSlotIn(() => true);
@@ -176,6 +185,12 @@ export class AllowedCall {
     this.reportProgress(actualOf({ kind: 'counted' }));
   }
 
+  /** Checks whether the call must end because it overruns a budget. */
+  checkOverrun(running: RunningCall): void {
+    this.#overruns ??= new OverrunWatch(this.#context, this.#reservations.filter(countsRequestedModel));
+    this.#overruns.check(running);
+  }
+
   /** Settles at the reserved amount after `ttlMs`, unless progress is reported or the reservation is renewed first. */
   expireAfter(ttlMs: number): void {
     for (const { id } of this.#reservations) this.#context.governor.renew(id, ttlMs);
@@ -222,6 +237,7 @@ export class AllowedCall {
   /** Ends the call. Call either this, `defer` or `abandon`, once. The call is recorded even if its reservation has expired. */
   settle(settlement: CallSettlement): void {
     this.record();
+    this.#overruns?.close();
     const durationMs = this.ranMs;
     const ending = settlement.isUnseen ? 'left' : TARGET_ENDINGS[settlement.outcome];
     this.watched?.end(ending, settlement.actual, this.#allowedAtMs + durationMs);

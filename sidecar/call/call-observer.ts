@@ -52,7 +52,7 @@ export type CallOutcome =
   | 'upstream-broken'
   /** The upstream was unreachable, or failed before its first byte. */
   | 'upstream-failed'
-  /** The sidecar ended the call, because of a shutdown or a stop. */
+  /** The sidecar ended the call, because of a shutdown, a stop or an overrun of a budget. */
   | 'shutdown';
 
 /** The end of an allowed call, reported once. */
@@ -66,7 +66,7 @@ export type SettledCall = {
    * upstream failed before responding.
    */
   readonly status: number;
-  /** Why the upstream failed, if it did. */
+  /** Why the upstream failed, or why the sidecar ended the call. */
   readonly failure: Reason | undefined;
   /** The upstream's host and what went wrong there, if it failed before its response began. */
   readonly failedAt?: { readonly host: string; readonly detail: string } | undefined;

@@ -24,6 +24,7 @@ import type { SidecarShares } from '../../core/lease/sidecar/sidecar-shares.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import { ActiveRules, type PlannedPolicies } from './active-rules.ts';
+import { BudgetProbe } from './budget-probe.ts';
 import type { UnqueuedRequest } from './call-request.ts';
 import { CountedCalls } from './counted-calls.ts';
 import { DeciderClock } from './decider-clock.ts';
@@ -66,6 +67,7 @@ export class Governor {
   readonly adaptive: Omit<AdaptiveLimits, 'apply' | 'step'>;
   readonly active: ActiveRules;
   readonly views: LimitViews;
+  readonly budgetProbe: BudgetProbe;
   readonly persistence: Pick<UsagePersistence, 'isShared' | 'sync' | 'denyUnsaved'>;
 
   readonly #clock: Clock;
@@ -96,6 +98,7 @@ export class Governor {
     this.toolFacts = new ToolFacts(clock);
     this.active = new ActiveRules(clock);
     this.views = new LimitViews(clocked);
+    this.budgetProbe = new BudgetProbe(this.#decider, ports.shared);
     this.#adaptive = new AdaptiveLimits(this.#decider);
     this.adaptive = this.#adaptive;
     this.#sweepTimer = clock.every(SWEEP_INTERVAL_MS, () => this.#sweep());

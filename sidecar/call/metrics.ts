@@ -84,6 +84,13 @@ export const METRICS = {
     labels: { policy: 'open', limit: 'open', from: 'open', to: 'open', mode: ['Enforce', 'Shadow'] },
     doc: 'Allowed calls that `cheaperModels` switched to another model, or would have switched in Shadow mode',
   },
+  budgetOverruns: {
+    name: 'flyball_budget_overruns_total',
+    type: 'counter',
+    unit: '',
+    labels: { agent: 'open', upstream: 'open' },
+    doc: 'Running calls that were ended, because they had passed their maximum cost while a budget was used up',
+  },
   cutAnswers: {
     name: 'flyball_cut_answers_total',
     type: 'counter',

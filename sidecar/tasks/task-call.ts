@@ -3,7 +3,7 @@
 
 import { type CapacityShare, SharedCapacity } from '../../core/common/caller-share.ts';
 import type { Denial } from '../../core/denial/denial.ts';
-import { executedOf } from '../../core/denial/deny-class.ts';
+import { executedOf, isInterruption } from '../../core/denial/deny-class.ts';
 import type { OpenState } from '../../core/tasks/task.ts';
 import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import type { DenialOf } from '../call/open-calls.ts';
@@ -161,7 +161,7 @@ export class TaskCall {
 
 function toDenied({ class: denyClass, reason }: Denial): TaskOutcome {
   return {
-    state: denyClass === 'UPSTREAM_FAILED' || reason === 'INTERRUPTED' ? 'failed' : 'rejected',
+    state: denyClass === 'UPSTREAM_FAILED' || isInterruption(reason) ? 'failed' : 'rejected',
     executed: executedOf(reason),
     reason,
   };

@@ -23,7 +23,21 @@ const LEAVES = { ...LONG, thinkMs: 1_000, restMs: 3_000, leavesAfterMs: 2_345 };
 const TOKENS = { limit: 100_000, period: 'Month' };
 const ALWAYS = { ...TOKENS, assumeMaxCost: 'Always' };
 
+/** Each call has a budget of two seconds to itself, and would run for six. */
+const OVERRUNS: Scenario = {
+  policies: {
+    main: { limits: [budget('time', { limit: 2, period: 'Month' }, { unit: 'ComputeSeconds' })] },
+  },
+  steps: (['http', 'mcp', 'task'] as const).flatMap((via) =>
+    (['thinkMs', 'restMs'] as const).map((wait) =>
+      call(via, { uses: [{ tool: 'send_email', amount: 1 }], claim: [via + wait], [wait]: 6_000 }),
+    ),
+  ),
+};
+
 export const EXAMPLES: Record<string, Scenario> = {
+  'tool calls overrun a budget of compute time': OVERRUNS,
+  'tool calls overrun a shared budget of compute time': { ...OVERRUNS, hasControl: true },
   'clients leave calls under a strict budget': {
     policies: {
       main: { limits: [budget('strict', { limit: '0.50', period: 'Month' }, { reserve: 'Strict' })] },

@@ -198,8 +198,16 @@ it('every policy field is fuzzed or explicitly exempt', () => {
 it('the test oracle and the mock provider share no code with the sidecar', () => {
   const importsOf = (file: string) =>
     readFileSync(join(import.meta.dirname, file), 'utf8').match(/(?<=(from|import) ?\(?')[^']+/g) ?? [];
-  const files = ['judge', 'denials', 'ceilings', 'recount', 'story', 'rules', 'model', 'tariff'].map(
-    (name) => `./${name}.ts`,
-  );
+  const files = [
+    'judge',
+    'denials',
+    'ceilings',
+    'overruns',
+    'recount',
+    'story',
+    'rules',
+    'model',
+    'tariff',
+  ].map((name) => `./${name}.ts`);
   expect(files).toEqual(expect.arrayContaining(files.flatMap(importsOf)));
 });

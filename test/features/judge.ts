@@ -13,6 +13,7 @@ import {
   type Subject,
   UPSTREAMS,
 } from './model.ts';
+import { groundlessOverruns, unendedOverruns } from './overruns.ts';
 import { RECOUNTS } from './recount.ts';
 import {
   between,
@@ -403,6 +404,8 @@ const CHECKS = [
   exceededCeilings,
   earlyCeilings,
   unendedCalls,
+  groundlessOverruns,
+  unendedOverruns,
   longHolds,
   wrongAnswers,
   wrongSettlements,

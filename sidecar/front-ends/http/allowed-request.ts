@@ -17,16 +17,15 @@ import type { ProxiedRequest } from './proxied-request.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import type { AllowedRequest, MeteredRequest, ReadRequest } from './read-request.ts';
 import { ToolTransfer } from './tool-transfer.ts';
-import { toUpstreamRequest, withSplices, withUsageOption } from './upstream-request.ts';
+import { requestUncompressed, toUpstreamRequest, withSplices, withUsageOption } from './upstream-request.ts';
 
 /** Creates the `Forwarding` for an allowed request. Nothing is sent until its `start` method is called. */
 export function createForwarding(
   context: ProxyContext,
   proxied: ProxiedRequest,
-  { read, calls, result, begin, toDenialResponse }: AllowedRequest,
+  { read, calls, result, begin, toDenialResponse, onOverrun }: AllowedRequest,
 ): Forwarding {
-  const { messages, upstream, target, headers } = proxied;
-  const { trace } = proxied.caller;
+  const { messages, upstream, target, headers, caller } = proxied;
   const { facts, endpoint, job } = read;
   const { allowed, decisionId } = result;
   const { trial, splices, imposed, mostTokens } = planCapEdits(
@@ -37,9 +36,10 @@ export function createForwarding(
   );
   const keyPlace = headers.single.get(CLIENT_LIMITS);
   if (keyPlace !== undefined) restoreKey(headers.forwarded, keyPlace);
-  const isTraced = trace !== undefined && allowed.length > 0;
+  if (facts.stream) keepStreamInterruptible(headers, allowed);
+  const trace = allowed.length > 0 ? caller.trace : undefined;
   const sent = {
-    headers: isTraced ? withForwarded(headers, trace.passOn(decisionId, headers.forwarded)) : headers,
+    headers: trace ? withForwarded(headers, trace.passOn(decisionId, headers.forwarded)) : headers,
     body: facts.body,
     splices,
     idleTimeoutMs: idleTimeoutMs(upstream.service, headers.single),
@@ -76,8 +76,15 @@ export function createForwarding(
     keepBatch: read.batch?.keep,
     begin,
     toDenialResponse,
+    onOverrun,
   };
   return new Forwarding(context, forwarded, sending);
+}
+
+/** Asks for an uncompressed stream if a budget may end it, because no error event can be added to a compressed one. */
+function keepStreamInterruptible(headers: ProxiedRequest['headers'], allowed: readonly AllowedCall[]): void {
+  if (headers.acceptEncodingAt >= 0 && allowed.some(({ mayOverrun }) => mayOverrun))
+    requestUncompressed(headers);
 }
 
 function kindOf(

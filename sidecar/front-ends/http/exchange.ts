@@ -282,6 +282,7 @@ export class Exchange implements OpenCall {
         return request.messages.response;
       },
       toDenialResponse: (recorded) => this.#toDenialResponse(recorded),
+      onOverrun: this.#isInterruptible ? (denial) => this.#interruptIfOpen(denial) : undefined,
     });
     this.#forwarding.start();
   }
@@ -334,6 +335,7 @@ export class Exchange implements OpenCall {
   /** Call this every second, after `reportProgress`. */
   tick(): void {
     this.#model?.tick();
+    this.#forwarding?.tick();
   }
 
   /** Ends the exchange as if the client had disconnected, if the cancellation matches its request. */
@@ -349,18 +351,24 @@ export class Exchange implements OpenCall {
     return typeof name === 'string' && names.includes(name);
   }
 
-  /**
-   * Interrupts an in-flight call if `denialOf` now denies it, or if it can no longer be checked against a new rule. A
-   * call that the client runs itself cannot be interrupted.
-   */
+  /** Interrupts an in-flight call if `denialOf` now denies it, or if it can no longer be checked against a new rule. */
   interrupt(denialOf: DenialOf): void {
-    const forwarding = this.#forwarding;
-    const { isStdio, declared } = this.#request.upstream;
-    if (forwarding === undefined || !this.#response.isOpen || isStdio || declared !== undefined) return;
+    if (this.#forwarding === undefined || !this.#isInterruptible) return;
     const denial =
       [...this.sent, ...(this.#model?.providerCalls ?? [])].map(denialOf).find(Boolean) ??
       this.#denyUnchecked();
-    if (denial === undefined || forwarding.abortDrain()) return;
+    if (denial !== undefined) this.#interruptIfOpen(denial);
+  }
+
+  /** A call that the client runs itself cannot be interrupted. */
+  get #isInterruptible(): boolean {
+    const { isStdio, declared } = this.#request.upstream;
+    return !isStdio && declared === undefined;
+  }
+
+  #interruptIfOpen(denial: Denial): void {
+    const forwarding = this.#forwarding;
+    if (forwarding === undefined || forwarding.abortDrain(denial) || !this.#response.isOpen) return;
     this.#interruptWith(forwarding, denial);
   }
 

@@ -1,6 +1,7 @@
 // Charges and settles one allowed call, based on the usage in its response. It references neither the request body nor
 // the response body, so it can outlive its exchange.
 
+import { type CostVector, UNIT_INDEX } from '../../../core/call/unit.ts';
 import { actualOf, timedActualOf } from '../../../core/decide/settlement.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import type { CallProgress } from '../../../core/jobs/estimate.ts';
@@ -89,6 +90,32 @@ export class ForwardedCall {
     return { used: actualOf({ kind: 'used', ...used }), held: actualOf({ kind: 'used', ...held }) };
   }
 
+  /**
+   * Calls `onOverrun`, now or later, if the call must end (core/decide/overrun.ts). It is judged by `judgedBytes` of its
+   * output, and charged for all `outputBytes`.
+   */
+  checkOverrun(judgedBytes: number, outputBytes: number, onOverrun: (denial: Denial) => void): void {
+    this.allowed.checkOverrun({
+      produced: () => {
+        const output = this.#meters.metered?.produced?.(judgedBytes, this.#outputCap);
+        return this.#withRunTime(actualOf(output ? { kind: 'used', ...output } : { kind: 'counted' }));
+      },
+      charge: () => {
+        const progress = this.progressAt(outputBytes);
+        // Time that is not reported counts as refundable, so its budget would never be spent.
+        const used = this.#withRunTime(progress?.used ?? actualOf({ kind: 'counted' }));
+        this.allowed.reportProgress(used, progress?.held);
+        return used;
+      },
+      onOverrun,
+    });
+  }
+
+  #withRunTime(usage: CostVector): CostVector {
+    const { tool, timed } = this.#meters;
+    return (tool ?? timed) === undefined ? usage : usage.with(UNIT_INDEX.ComputeSeconds, this.allowed.ranMs);
+  }
+
   /** Renews the reservation of a call that is still running, even if its client has disconnected. */
   renew(): void {
     this.allowed.renew();
@@ -130,10 +157,13 @@ export class ForwardedCall {
     });
   }
 
-  #cutOffOf({ afterDisconnect }: ForwardedEnd): EndedCall['cutOff'] {
+  #cutOffOf({ afterDisconnect, failure }: ForwardedEnd): EndedCall['cutOff'] {
     if (afterDisconnect === undefined) return undefined;
     const { isReservedStrictly: isStrict, ranMs } = this.allowed;
-    return { mayContinue: afterDisconnect !== 'stops', isStrict, ranMs };
+    // The expected rest of an overrun is several budgets, which is too much to charge on a mere possibility.
+    const isGuessed = isStrict || failure?.reason !== 'BUDGET_OVERRUN';
+    const mayContinue = afterDisconnect === 'continues' || (afterDisconnect === 'unknown' && isGuessed);
+    return { mayContinue, isStrict, ranMs };
   }
 
   /** Brings the reservation of an interrupted call up to date, because it may lag the output by up to a second. */

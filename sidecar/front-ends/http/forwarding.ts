@@ -42,6 +42,9 @@ import { withClientUploadUrls } from './upload-urls.ts';
  */
 const MAX_INFORMATIONAL = 16;
 
+/** A fast stream is checked for an overrun after this much output, and not only every second. */
+const OVERRUN_CHECK_BYTES = 1_024;
+
 /** A speculative body edit. If the upstream rejects it, the request is resent without it. */
 type TrialEdit = {
   toRequest(plain: OutgoingRequest, requestsUsage: boolean): OutgoingRequest;
@@ -65,7 +68,7 @@ export type SendState = {
 };
 
 /** State that is needed for the lifetime of a forwarding. */
-export type ForwardedRequest = Pick<AllowedRequest, 'begin' | 'toDenialResponse'> & {
+export type ForwardedRequest = Pick<AllowedRequest, 'begin' | 'toDenialResponse' | 'onOverrun'> & {
   readonly kind: RedirectedRequest['kind'];
   readonly messages: Messages;
   readonly upstream: Upstream;
@@ -131,6 +134,10 @@ export class Forwarding implements ResponseHandler {
   readonly #isStreamed: boolean;
   /** Set once the client has disconnected and the rest of the response is read only for its usage. */
   #drain: Drain | undefined;
+  /** The size of the output after the last chunk, at the last check for an overrun, and when the next check is due. */
+  #outputBytes = 0;
+  #checkedBytes = 0;
+  #checkAtBytes = OVERRUN_CHECK_BYTES;
 
   constructor(context: ProxyContext, forwarded: ForwardedRequest, sending: SendState) {
     this.#context = context;
@@ -212,6 +219,37 @@ export class Forwarding implements ResponseHandler {
     for (const call of this.#forwarded.calls) call.reportProgress(this.#reader?.outputBytes ?? 0);
   }
 
+  /** Checks the running time for an overrun of a budget, and makes a check of the output due. Call this every second. */
+  tick(): void {
+    this.#checkAtBytes = 0;
+    this.#checkOverrun();
+  }
+
+  /** Judges the earlier output, and only if more has followed. Ending a model that has finished would save nothing. */
+  #noteOutput(outputBytes: number): void {
+    const earlierBytes = this.#outputBytes;
+    this.#outputBytes = outputBytes;
+    if (earlierBytes < this.#checkAtBytes || outputBytes <= earlierBytes) return;
+    this.#checkedBytes = earlierBytes;
+    this.#checkAtBytes = earlierBytes + OVERRUN_CHECK_BYTES;
+    this.#checkOverrun();
+  }
+
+  #checkOverrun(): void {
+    const { calls, onOverrun } = this.#forwarded;
+    if (onOverrun === undefined) return;
+    for (const call of calls) {
+      if (!this.#isRunning) return;
+      call.checkOverrun(this.#checkedBytes, this.#reader?.outputBytes ?? 0, (denial) => {
+        if (this.#isRunning) onOverrun(denial);
+      });
+    }
+  }
+
+  get #isRunning(): boolean {
+    return this.#state !== 'done' && this.#reader?.ending !== 'whole';
+  }
+
   /**
    * Call this before `end` when the client has disconnected. Returns true if the response is read further, because the
    * provider continues generating or the usage is about to arrive. The call keeps its reservation and concurrency slots
@@ -244,9 +282,13 @@ export class Forwarding implements ResponseHandler {
     return reader.outputBytes <= endBytes ? endBytes : undefined;
   }
 
-  /** Stops reading a response whose client has disconnected. Returns false if the client is still connected. */
-  abortDrain(): boolean {
+  /**
+   * Stops reading a response whose client has disconnected, and records `cause` as the reason. Returns false if the
+   * client is still connected.
+   */
+  abortDrain(cause?: Denial): boolean {
     if (this.#drain === undefined) return false;
+    if (cause !== undefined) this.#rejection ??= { reason: cause.reason, status: this.#status };
     if (this.#state !== 'done') this.#abort('client-abort');
     return true;
   }
@@ -412,6 +454,8 @@ export class Forwarding implements ResponseHandler {
     if (this.#drain === undefined) this.#write(data);
     else reader?.push(data);
     this.#watched?.data(reader);
+    if (reader !== undefined) this.#noteOutput(reader.outputBytes);
+    if (this.#state === 'done') return;
     if (this.#isClientBehind) {
       this.#transfer?.pause();
       this.#response.on('drain', () => this.#resume());

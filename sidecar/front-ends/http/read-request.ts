@@ -1,6 +1,7 @@
 // The stages of a request, as types: read, metered, allowed.
 
 import type { MissingFacts } from '../../../core/decide/missing-facts.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
 import type { CallsResult } from '../../call/admission.ts';
 import type { CallRequest } from '../../call/call-request.ts';
 import type { RecordedDenial } from '../../call/deny.ts';
@@ -71,4 +72,6 @@ export type AllowedRequest = MeteredCalls & {
   /** Starts the client's response with the upstream's status and headers. Returns the writer for the body. */
   begin(status: number, fields: Fields, reason: string): ResponseWriter;
   toDenialResponse(recorded: RecordedDenial): HttpResponse;
+  /** Ends the request because one of its calls overruns a budget. Undefined if the sidecar cannot end it. */
+  readonly onOverrun: ((denial: Denial) => void) | undefined;
 };

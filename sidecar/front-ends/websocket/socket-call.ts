@@ -192,7 +192,7 @@ export class SocketCall implements Dispatcher, Transfer {
 }
 
 /**
- * Marks the denial body that is sent when a stop interrupts a response. No server-sent event starts with this prefix.
+ * Marks the denial body that is sent when the sidecar interrupts a response. No server-sent event starts with this prefix.
  */
 const INTERRUPTION = 'interrupted: ';
 const INTERRUPTED = httpStatusOf({ class: 'FORBIDDEN', reason: 'INTERRUPTED' });

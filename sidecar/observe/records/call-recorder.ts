@@ -336,6 +336,7 @@ function recordSettlement(
   const failure = UPSTREAM_FAILURES.find(({ reason }) => reason === settled.failure);
   if (failure !== undefined) metrics.upstreamFailures.at({ upstream, reason: failure.label }).add(1);
   if (settled.estimateError !== undefined) recordEstimate(metrics, settled.estimateError);
+  if (settled.failure === 'BUDGET_OVERRUN') metrics.budgetOverruns.at({ agent: call.agent, upstream }).add(1);
   if (settled.isCut) metrics.cutAnswers.at({ agent: call.agent, upstream: call.upstream }).add(1);
   if (settled.byModel === undefined) recordUsage(records, counters, settled, wallMs);
   for (const { requested: model = call.model, usage, spendMicros } of settled.byModel ?? [])

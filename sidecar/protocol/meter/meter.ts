@@ -77,6 +77,11 @@ export interface MeteredModelCall {
    */
   progress(outputBytes: number, ranMs: number, mostOutput?: number): MeteredProgress;
   /**
+   * Returns the usage of the output alone, as far as it can justify ending the call. `imposedCap` is the output cap that
+   * a limit has set. Absent if ending the call would save nothing, because its output is not streamed as it is generated.
+   */
+  readonly produced?: ((outputBytes: number, imposedCap: number | undefined) => MeteredUsage) | undefined;
+  /**
    * Estimates the usage of a call without a complete report; `cut` is the partial report, if any.
    * - Input: as in `cut`, or else the whole estimate (p99), so that a caller gains nothing by disconnecting early.
    * - Output: the larger of the output in `cut` and the output seen. For a non-streaming or background response it is

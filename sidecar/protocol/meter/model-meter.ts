@@ -19,7 +19,7 @@ import { type ServiceClass, spendOf, strictPriceOf } from '../../../core/prices/
 import type { StrictCaps } from '../../../lib/agent-env/call-settings.ts';
 import type { OutputField } from '../protocol.ts';
 import { CallPricing } from './call-pricing.ts';
-import { guessUsage, obeyedCap } from './guessed-usage.ts';
+import { guessUsage, obeyedCap, producedTokens } from './guessed-usage.ts';
 import type { EstimateError, Meter, MeteredModelCall, MeteredUsage } from './meter.ts';
 import type { PriceSource } from './prices.ts';
 
@@ -124,6 +124,12 @@ function openCall(
         held: toLearnedUse(Math.min(estimator.outputToReserve(input, hiddenTokens + seen), most)),
       };
     },
+    produced: showsOutput
+      ? (outputBytes, imposedCap) => {
+          const usage = { ...NO_TOKENS, outputTokens: producedTokens(input, outputBytes, imposedCap) };
+          return pricing.toMeteredUsage(price ? atHighestRates(price, usage, false) : usage);
+        }
+      : undefined,
     guessed: (outputBytes, cut, mostOutput, cutOff) => {
       const call = { estimator, input, estimate, price, service, showsOutput, silentMs };
       return pricing.toMeteredUsage(guessUsage(call, { outputBytes, cut, mostOutput, cutOff }));

@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { dirname } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { pipeline } from 'node:stream/promises';
 import { decodeJwt, SignJWT } from 'jose';
 import OpenAI from 'openai';
 import { OpenAIRealtimeWebSocket } from 'openai/realtime/websocket';
@@ -32,10 +33,19 @@ import { CHAT, chat } from './gateway.ts';
 const PROVIDER_KEY = 'sk-the-key-of-the-gateway';
 const POLICY = policyOf(['{name: all, unit: Concurrency, max: 10}']);
 
+function* endlessEvents(): Generator<string> {
+  for (;;) yield `data: ${JSON.stringify({ choices: [{ delta: { content: 'and '.repeat(1_250) } }] })}\n\n`;
+}
+
 /** Each call costs $0.25 with gpt-5-mini. */
 const USAGE = { prompt_tokens: 0, completion_tokens: 125_000, total_tokens: 125_000 };
 const provider = createServer(async (request, response) => {
-  const { model } = JSON.parse(await text(request));
+  const { model, stream } = JSON.parse(await text(request));
+  if (stream) {
+    response.setHeader('content-type', 'text/event-stream');
+    await pipeline(endlessEvents(), response).catch(() => undefined);
+    return;
+  }
   response
     .setHeader('content-type', 'application/json')
     .end(JSON.stringify({ model, choices: [], usage: USAGE }));
@@ -174,6 +184,17 @@ describe.each(['machine', 'control'] as const)('with the records of a %s', (kind
       (status) => status === 200,
     );
     expect(await gateway.statusOf(second.token)).toBe(429);
+  });
+
+  it('a cap ends a stream that never ends by itself', async () => {
+    const { token } = await gateway.issue('ivy', '--budget', '0.05');
+    const endless = { model: CHAT.model, messages: CHAT.messages, stream: true };
+    const response = await chat(gateway.url, { authorization: `Bearer ${token}` }, endless);
+    expect((await response.text()).slice(-2_048)).toMatch(/ask the gateway's administrator.*BUDGET_OVERRUN/);
+    await until(
+      () => gateway.statusOf(token),
+      (status) => status === 429,
+    );
   });
 
   it('no token is issued if its cap would lose to one from a clock that is ahead', async () => {

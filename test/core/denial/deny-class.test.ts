@@ -60,6 +60,6 @@ describe('httpStatusOf', () => {
 describe('executedOf', () => {
   it('returns "not executed" unless the upstream received the call', () => {
     const unknown = REASONS.filter((reason) => executedOf(reason) !== false);
-    expect(unknown).toEqual(['INTERRUPTED', 'UPSTREAM_TIMEOUT', 'UPSTREAM_BROKEN']);
+    expect(unknown).toEqual(['BUDGET_OVERRUN', 'INTERRUPTED', 'UPSTREAM_TIMEOUT', 'UPSTREAM_BROKEN']);
   });
 });

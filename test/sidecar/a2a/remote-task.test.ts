@@ -44,6 +44,7 @@ function follow(answer: A2aUpdate | undefined) {
     agent: { sendRequest: ask },
     isStopped: () => false,
     renew: () => undefined,
+    checkOverrun: () => undefined,
     settle: () => ++seen.settled,
   });
   return { tasks, seen };
@@ -70,6 +71,7 @@ it('one gateway caller can use at most a quarter of the open tasks and of the wa
       agent: { sendRequest: async () => undefined },
       isStopped: () => false,
       renew: () => undefined,
+      checkOverrun: () => undefined,
       settle: () => undefined,
     });
   const BENS = 'b'.repeat(32);

@@ -20,6 +20,8 @@ async function start(options: AgentOptions = {}, binding: Binding = 'JSONRPC', l
   return { agent, governed, client: await connect(`${governed.url}/upstream/researcher`, binding) };
 }
 
+type Client = Awaited<ReturnType<typeof connect>>;
+
 async function readEnded({ url }: Governed) {
   await settled();
   const [task] = await listTasks(url);
@@ -119,6 +121,23 @@ it('a task is charged for its full run time even if the client abandons the stre
   agent.jobs[0]?.end('COMPLETED');
   await expectNothingOpen(governed);
 });
+
+it.each([
+  ['polls', (client: Client) => begin(client)],
+  [
+    'streams',
+    (client: Client) => Array.fromAsync(client.sendMessageStream(toMessage('go'))).catch(() => undefined),
+  ],
+])(
+  'a task that has used a whole budget of compute time is cancelled while its client %s',
+  async (_how, send) => {
+    const { agent, governed, client } = await start({}, 'JSONRPC', [TIME.replace('1000', '2')]);
+    await send(client);
+    expect(await readEnded(governed)).toMatchObject({ status: 'failed', reason: 'BUDGET_OVERRUN' });
+    await expectNothingOpen(governed);
+    expect(agent.jobs).toMatchObject([{ isCancelled: true }]);
+  },
+);
 
 it('a stop cancels a task, and the client can still read the cancelled task', async () => {
   const { governed, client } = await start();

@@ -93,6 +93,25 @@ describe('a realtime response', () => {
     expect(world.sidecar.usage()[0]?.outputTokens).toBeLessThan(50);
   });
 
+  it('is ended when its audio has used a whole budget', async () => {
+    const world = await startWorld({ policies: policyOf([TOKENS.replace('1000M', '2000')]) });
+    world.sockets.serve = (socket) =>
+      socket.once('message', () => {
+        socket.send(JSON.stringify({ type: 'response.created', response: { id: 'resp_1' } }));
+        const audio = {
+          type: 'response.output_audio.delta',
+          response_id: 'resp_1',
+          delta: 'A'.repeat(320_000),
+        };
+        for (let part = 0; part < 40; part++) socket.send(JSON.stringify(audio));
+      });
+    const agent = await connect(world, REALTIME);
+    expect((await agent.ask(CREATE)).error.flyball.reason).toBe('BUDGET_OVERRUN');
+    expect((await agent.closed)[0]).toBe(1008);
+    await untilNothingOpen(world);
+    expect((await readUsed(world)).tokens).toBeGreaterThan(2_000);
+  });
+
   it("is also charged for transcription, at the transcription model's price", async () => {
     const world = await startWorld();
     const agent = await connect(world, REALTIME);

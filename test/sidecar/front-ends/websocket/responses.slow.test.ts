@@ -257,6 +257,19 @@ describe('a WebSocket', () => {
     expect(world.provider.meter.total().cut).toBe(1);
   });
 
+  it('ends a response that has used a whole budget with an error, and closes', async () => {
+    const world = await startWorld({ policies: policyOf([TOKENS.replace('1000M', '1000')]) });
+    const endless = { 'x-provider-output-tokens': '5000', 'x-provider-event-delay-ms': '1' };
+    const agent = await connect(world, RESPONSES, endless);
+    expect(await agent.ask()).toMatchObject({
+      status: 403,
+      error: { flyball: { reason: 'BUDGET_OVERRUN' } },
+    });
+    await agent.closed;
+    await world.provider.meter.idle();
+    expect(world.provider.meter.total().cut).toBe(1);
+  });
+
   it('closes when its upstream disconnects, and the call is charged the observed usage', async () => {
     const world = await startWorld();
     const agent = await connect(world, RESPONSES, { 'x-provider-fault': 'abort:8' });
