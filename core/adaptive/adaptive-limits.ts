@@ -11,7 +11,7 @@ import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import type { AdaptiveTarget } from '../policy/policy.ts';
 import { NORMAL } from '../policy/priority.ts';
 import { hasWildcard, matchesGlob } from '../policy/value/glob.ts';
-import type { Target } from './target.ts';
+import type { WatchedTarget } from './target.ts';
 import type { Adaptation, TargetWatch } from './target-watch.ts';
 import { type CalledTargets, UpstreamTargets } from './upstream-targets.ts';
 import { WatchedCall } from './watched-call.ts';
@@ -104,7 +104,7 @@ export class AdaptiveLimits {
     return isChanged;
   }
 
-  get #targets(): Target[] {
+  get #targets(): WatchedTarget[] {
     return [...this.#upstreams.values()].flatMap((upstreams) =>
       [...upstreams.values()].flatMap(({ all }) => all),
     );

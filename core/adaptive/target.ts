@@ -18,7 +18,7 @@ type FailedCaller = { readonly watch: TargetWatch; failedAtMs: number; isRefused
 export type Pause = { readonly watch: TargetWatch; readonly ms: number };
 
 /** Times are integer monotonic milliseconds. A `caller` is a result of `callerOf`. */
-export class Target {
+export class WatchedTarget {
   /** Observes and throttles the calls of all callers. */
   readonly watch: TargetWatch;
   readonly apiKeys = new LoneFailures();

@@ -6,7 +6,7 @@
 import type { Call, KeyPart } from '../call/call.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { AdaptiveTarget } from '../policy/policy.ts';
-import { Target } from './target.ts';
+import { WatchedTarget } from './target.ts';
 import { TargetWatch } from './target-watch.ts';
 import { identify, targetPartsOf, toScopeKey, WHOLE_UPSTREAM } from './watch-scope.ts';
 
@@ -17,23 +17,23 @@ const MAX_TARGETS = 64;
 const IDLE_MS = 60_000;
 
 /** `target` throttles the call. `others` is set if the call is the first to its target, and only observes it. */
-export type CalledTargets = { readonly target: Target; readonly others?: Target };
+export type CalledTargets = { readonly target: WatchedTarget; readonly others?: WatchedTarget };
 
 /** Times are integer monotonic milliseconds. */
 export class UpstreamTargets {
   readonly #parts: readonly KeyPart[];
-  readonly #others: Target;
-  readonly #named = new Map<string, { readonly target: Target; calledAtMs: number }>();
+  readonly #others: WatchedTarget;
+  readonly #named = new Map<string, { readonly target: WatchedTarget; calledAtMs: number }>();
   #serial = 0;
 
   constructor(rule: LimitRule, upstream: string, objectives: AdaptiveTarget, nowMs: number) {
     this.#parts = targetPartsOf(rule.per);
     const appliesToTarget = (call: Call): boolean => !this.#named.has(identify(call, this.#parts));
     const scope = this.#parts.length === 0 ? WHOLE_UPSTREAM : { ...WHOLE_UPSTREAM, appliesToTarget };
-    this.#others = new Target(new TargetWatch({ rule, upstream, scope }, objectives, nowMs));
+    this.#others = new WatchedTarget(new TargetWatch({ rule, upstream, scope }, objectives, nowMs));
   }
 
-  get all(): Target[] {
+  get all(): WatchedTarget[] {
     return [this.#others, ...Array.from(this.#named.values(), ({ target }) => target)];
   }
 
@@ -55,7 +55,7 @@ export class UpstreamTargets {
       key: toScopeKey(call, this.#parts),
       appliesToTarget: (other: Call) => identify(other, this.#parts) === name,
     };
-    const target = new Target(new TargetWatch({ rule, upstream, scope }, health.target, nowMs));
+    const target = new WatchedTarget(new TargetWatch({ rule, upstream, scope }, health.target, nowMs));
     this.#named.set(name, { target, calledAtMs: nowMs });
     return { target, others };
   }

@@ -3,7 +3,7 @@
 import type { Call } from '../call/call.ts';
 import type { CostVector } from '../call/unit.ts';
 import { isLow, type ProviderLimit } from './provider-headroom.ts';
-import type { Target } from './target.ts';
+import type { WatchedTarget } from './target.ts';
 import type { SentCall } from './target-health.ts';
 import type { TargetWatch } from './target-watch.ts';
 import type { CalledTargets } from './upstream-targets.ts';
@@ -20,7 +20,7 @@ export type TargetResponse = {
 export type TargetEnding = 'served' | 'failed' | 'left';
 
 /** A target that observes the call. `caller` is the call's caller, as that target identifies it. */
-type Observer = { readonly target: Target; readonly caller: string; readonly mayPause: boolean };
+type Observer = { readonly target: WatchedTarget; readonly caller: string; readonly mayPause: boolean };
 
 /** A call to a watched target. Times are integer monotonic milliseconds. */
 export class WatchedCall implements SentCall {
@@ -56,7 +56,7 @@ export class WatchedCall implements SentCall {
     if (call.kind !== 'LLM') this.time();
   }
 
-  #addObserver(target: Target, mayPause: boolean): void {
+  #addObserver(target: WatchedTarget, mayPause: boolean): void {
     const caller = target.callerOf(this.#call);
     this.#observers.push({ target, caller, mayPause });
     this.#countIn(target.watch);

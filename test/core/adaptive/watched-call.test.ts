@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Target } from '../../../core/adaptive/target.ts';
+import { WatchedTarget } from '../../../core/adaptive/target.ts';
 import { TargetWatch } from '../../../core/adaptive/target-watch.ts';
 import { WHOLE_UPSTREAM } from '../../../core/adaptive/watch-scope.ts';
 import { type TargetResponse, WatchedCall } from '../../../core/adaptive/watched-call.ts';
@@ -27,8 +27,9 @@ function createWatch(rule: Partial<LimitRule> = {}): TargetWatch {
   );
 }
 
-const targets = new WeakMap<TargetWatch, Target>();
-const targetOf = (watch: TargetWatch): Target => targets.getOrInsertComputed(watch, () => new Target(watch));
+const targets = new WeakMap<TargetWatch, WatchedTarget>();
+const targetOf = (watch: TargetWatch): WatchedTarget =>
+  targets.getOrInsertComputed(watch, () => new WatchedTarget(watch));
 
 /** Sends ten sequential calls at time 0. Returns the pauses that they request. */
 function call(watch: TargetWatch, play: (call: WatchedCall) => void, given: Partial<Call> = {}): number[] {
