@@ -264,7 +264,7 @@ function describeCauses(limit: LimitLine, decision: DecisionLine): string[] {
   if (decision.outcome === 'hold' && limit.period && unit !== undefined && METERED_UNITS.has(unit))
     return [
       '  A budget holds a call while running calls could use up the rest at their maximum cost.',
-      '  To run more at once, set a lower max_tokens, raise the budget, or change assumeMaxCost: see docs/guides/limits-and-budgets.md#how-exactly-a-budget-ends',
+      '  To run more at once, set a lower max_tokens, raise the budget, or change assumeMaxCost: see docs/explanation/limits.md#maximum-costs',
     ];
   const isShort = decision.waitMs > 0 || decision.class === 'EXHAUSTED';
   if (unit === undefined || !isShort) return [];
