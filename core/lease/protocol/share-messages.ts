@@ -94,7 +94,7 @@ export type ShareReport = AllowanceReport & {
    */
   readonly largest: number;
   /** Absent unless the budget keeps margins for running calls, and the sidecar has or needs any. */
-  readonly margin?: MarginReport;
+  readonly margin?: MarginReport | undefined;
   /** The period end from the owner's last reply. */
   readonly periodEndMs: number;
   /** Whether the sidecar keeps its share across a restart. */
@@ -127,7 +127,7 @@ export type ShareReply = AllowanceReply & {
   /** The units that the sidecar should hold. It returns any excess. */
   readonly share: number;
   /** For a budget, the most that the sidecar's running calls may cost beyond its share. Absent if that is 0. */
-  readonly margin?: number;
+  readonly margin?: number | undefined;
   /** For a budget, the end of the period that these units belong to, by the owner's wall clock. For other limits, 0. */
   readonly periodEndMs: number;
   /** Units of the bucket that the owner and other sidecars have, as last reported. */

@@ -19,6 +19,8 @@ import type { Share } from './share.ts';
 export type BudgetCharge = {
   readonly rule: LimitRule;
   readonly reserved: number;
+  /** What the owner assumes the call to cost at most; Infinity if it assumes nothing. */
+  readonly maxCost: number;
   readonly periodEndMs: number;
   findShare(nowMs: number): Share | undefined;
 };
@@ -48,6 +50,14 @@ export class GrantTally {
 
   reportProgress(usedSoFar: CostVector): void {
     for (const entry of this.#entries) entry.held = Math.max(entry.held, unitsIn(usedSoFar, entry, 0));
+  }
+
+  /** Call this when the call ends. The owner has set nothing aside for a cost beyond the maximum, so the share does. */
+  ended(used: CostVector | undefined): void {
+    for (const entry of this.#entries) {
+      const excess = unitsIn(used, entry, 0) - entry.maxCost;
+      if (excess > 0) entry.findShare(this.#sinceMs)?.freeze(excess);
+    }
   }
 
   /**

@@ -138,6 +138,7 @@ export class ReserveClient {
     this.#window.remove(id);
     const open = this.#open.get(id);
     if (open === undefined) return;
+    open.tally?.ended(used);
     // Defer the completion until the new owner knows the call. Otherwise the owner would drop it, along with any usage
     // beyond the reservation.
     if (open.request.isRunning && !open.isGranted) {
@@ -426,7 +427,7 @@ export class ReserveClient {
     this.#decided.push(request.id);
     this.#waiting.delete(request.id);
     open.isGranted = true;
-    if (!request.isRunning) open.tally = this.#shares?.tallyOf(wanted.call, reserveReply.limits, nowMs);
+    if (!request.isRunning) open.tally = this.#shares?.tallyOf(wanted, reserveReply.limits, nowMs);
     if (open.over !== undefined) this.end(id, open.over.used);
     return request.isRunning ? undefined : { ...reserveReply, id };
   }

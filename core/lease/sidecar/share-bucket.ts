@@ -10,7 +10,7 @@ export class ShareBucket {
   /** The rule variant for this bucket, and its derived parameters. */
   rule: LimitRule;
   limit: SharedLimit;
-  /** The units that may not be spent because the limit was lowered. */
+  /** The units that may not be spent because the limit was lowered, or a granted call passed its maximum. */
   frozen = 0;
   /** The end of a budget's period as of the last reply; 0 before the first. */
   periodEndMs = 0;

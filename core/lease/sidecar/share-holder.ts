@@ -5,6 +5,7 @@
 
 import type { BucketIndex } from '../../bucket/bucket-shape.ts';
 import type { Call } from '../../call/call.ts';
+import { maxCostOf } from '../../call/cost.ts';
 import type { CostVector } from '../../call/unit.ts';
 import { chargeAtOf } from '../../chain/chain.ts';
 import type { DecideRequest } from '../../chain/decide-request.ts';
@@ -225,13 +226,19 @@ export class ShareHolder {
    * Creates a `GrantTally` for a call that was just granted. Returns undefined unless the call is charged to a leasable
    * budget.
    */
-  tallyOf(call: SharedCall, limits: readonly RemainingUnits[], nowMs: number): GrantTally | undefined {
+  tallyOf(
+    { call, cost }: Pick<ReserveRequest, 'call' | 'cost'>,
+    limits: readonly RemainingUnits[],
+    nowMs: number,
+  ): GrantTally | undefined {
     const charges = limits.flatMap(({ rule: id, charged, periodEndMs = 0 }) => {
       const rule = this.#limits.get(id)?.rule;
       if (rule === undefined || charged === undefined) return [];
       return {
         rule,
         reserved: charged,
+        maxCost:
+          rule.assumeMaxCost === undefined ? Number.POSITIVE_INFINITY : maxCostOf(cost, rule.unitIndex),
         periodEndMs,
         findShare: (atMs: number) => this.#findShare(id, call, atMs),
       };

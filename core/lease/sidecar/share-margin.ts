@@ -46,7 +46,7 @@ export class ShareMargin {
   /** Whether the call may start beside the running ones. A call that costs nothing always may. */
   covers({ units, margin }: CallNeed, level: number, isOwnerless: boolean): boolean {
     if (units === 0) return true;
-    // The margin was sized for the budget before it was lowered.
+    // The owner sized the margin when it thought that more was left.
     const leased = this.#bucket.frozen > 0 ? 0 : this.#leased;
     const needed = this.#margins.ownOf(this.#row) + units + (isOwnerless ? 0 : margin);
     return needed <= this.#bucket.usableOf(level) + leased;

@@ -53,7 +53,7 @@ export class Share {
   readonly unacknowledged: RecentPeak;
   readonly #context: ShareContext;
   readonly #margin: ShareMargin;
-  /** The number of the last report before the limit was lowered. */
+  /** The number of the last report before units were frozen. */
   #frozenSeq = 0;
   /** The units that the sidecar should hold, as of the last reply. */
   #target = 0;
@@ -163,6 +163,13 @@ export class Share {
     this.#hurry();
   }
 
+  /** Keeps calls from spending this many units of the share until the owner has replied to a later report. */
+  freeze(units: number): void {
+    this.bucket.frozen = Math.max(0, this.bucket.frozen + units);
+    this.#frozenSeq = this.totals.seq;
+    this.#hurry();
+  }
+
   /**
    * Forwards a refund to the owner when the refunded units are not in the share. `sinceMs` is the time at which the
    * call was allowed.
@@ -258,9 +265,7 @@ export class Share {
     this.bucket.setRule(this.equal.rule);
     const { burst, perMs, isBudget } = this.bucket.limit;
     if (burst === before.burst && perMs === before.perMs) return;
-    this.bucket.frozen = Math.max(0, this.bucket.frozen + before.burst - burst);
-    this.#frozenSeq = this.totals.seq;
-    this.#hurry();
+    this.freeze(before.burst - burst);
     // Budget units are only returned on request: if the owner has changed, the units would be lost for the period.
     if (!this.fallback.isActive && !isBudget) this.#giveBack(burst, nowMs);
     if (this.fallback.isActive && !isBudget) this.fallback.resize(nowMs);

@@ -8,9 +8,9 @@ import type { Decider } from '../../../core/decide/decider.ts';
 import type { Decision } from '../../../core/decide/decision.ts';
 import type { CappedCall, SentCap } from '../../../core/decide/output-cap.ts';
 import { type EstimateInput, Estimator, INPUT_MARGIN } from '../../../core/estimate/estimator.ts';
-import { assumedMaxCostOf, type LimitRule } from '../../../core/policy/plan.ts';
-import type { Limit } from '../../../core/policy/policy.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { HeldCall } from '../../../core/queue/hold-queue.ts';
+import { ruleOf } from '../policy/planned-rules.ts';
 import { amounts, costOf as amountsOf, createCall, createRule } from '../sample-rules.ts';
 import {
   type AgentName,
@@ -38,10 +38,14 @@ const EARLIER_CALLS = 300;
  */
 export type Law = keyof typeof LAWS;
 
-const DEFAULT_BUDGET = { bound: { kind: 'budget' }, unit: 'USD', reserve: 'Learned' } as Limit;
+const DEFAULT = ruleOf({
+  unit: 'USD',
+  rates: undefined,
+  budget: { limit: '1', period: 'Total' },
+}).assumeMaxCost;
 
 const LAWS = {
-  Learned: { reserve: 'Learned', assumeMaxCost: assumedMaxCostOf(DEFAULT_BUDGET) },
+  Learned: { reserve: 'Learned', ...(DEFAULT && { assumeMaxCost: DEFAULT }) },
   WhenUncertain: { reserve: 'Learned', assumeMaxCost: 'WhenUncertain' },
   Never: { reserve: 'Learned' },
   Strict: { reserve: 'Strict' },

@@ -5,7 +5,7 @@ import { STALLED_DETAIL } from '../../../core/decide/deny.ts';
 import { createBudget } from './figures.ts';
 import { BusyFleet, FLEETS, measureFleet, measureFleetOutage } from './margin-figures.ts';
 import { allowedOf, unitsOf } from './meter.ts';
-import { SharedWorld } from './shared-world.ts';
+import { SharedWorld, type Wish } from './shared-world.ts';
 
 const RULE = createBudget(100_000, { assumeMaxCost: 'Always', maxWaitMs: 2_000, maxEndWaitMs: 60_000 });
 const CALL = { units: 100, used: 50, most: 2_000, lastsMs: 1_000 };
@@ -18,7 +18,7 @@ function createWorld(parallel = 1, rule = RULE) {
 }
 
 /** Makes `count` calls at the first sidecar, and returns those that are decided within `ms`. */
-function callAtOnce(world, count, ms, wish = CALL) {
+function callAtOnce(world: SharedWorld, count: number, ms: number, wish: Wish = CALL) {
   const before = world.calls.length;
   for (let call = 0; call < count; call++) world.call(0, wish);
   world.run(ms);
@@ -26,7 +26,7 @@ function callAtOnce(world, count, ms, wish = CALL) {
 }
 
 describe('while a shared budget is ample', () => {
-  it.each(['a fan-out', 'short calls', 'mostly idle'])(
+  it.each(['a fan-out', 'short calls', 'mostly idle'] as const)(
     '95 percent of the calls need no owner: %s',
     (name) => {
       expect(measureFleet({ fleet: FLEETS[name], seed: 2 }).alone).toBeGreaterThanOrEqual(0.95);
@@ -108,6 +108,12 @@ describe('if all calls reach their maximum cost', () => {
   });
 });
 
+it('after a granted call has cost far more than its maximum, the next call does not start from the share', () => {
+  const world = new SharedWorld({ seed: 1, rule: RULE, sidecars: 1 });
+  world.call(0, { ...CALL, used: 100_000, onEnd: () => world.call(0, CALL) });
+  expect(world.run(5_000).map(({ reason }) => reason)).toEqual(['', 'BUDGET_EXHAUSTED']);
+});
+
 describe('a leased margin', () => {
   const LARGE = { units: 90_000, most: 90_000, prefersHold: true };
 
@@ -158,7 +164,9 @@ describe('without an owner', () => {
     const world = createWorld(1, createBudget(10_000, { assumeMaxCost: 'Always', maxWaitMs: 2_000 }));
     world.killOwner();
     world.run(15_000);
-    const [first, second, third] = allowedOf(callAtOnce(world, 3, 10_000)).map(({ atMs }) => atMs);
+    const [first = 0, second = 0, third = 0] = allowedOf(callAtOnce(world, 3, 10_000)).map(
+      ({ atMs }) => atMs,
+    );
     expect(Math.min(second - first, third - second)).toBeGreaterThanOrEqual(CALL.lastsMs);
   });
 });

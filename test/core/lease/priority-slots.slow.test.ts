@@ -3,28 +3,32 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MINUTE_MS } from '../../../core/common/time-units.ts';
+import type { Priority } from '../../../core/policy/policy.ts';
 import { WEIGHTS } from '../../../core/policy/priority.ts';
 import { KEPT_MS } from '../../../core/queue/priority-slots.ts';
 import { createSlots } from './figures.ts';
 import { allowedOf } from './meter.ts';
-import { SharedWorld } from './shared-world.ts';
+import { type DecidedCall, SharedWorld } from './shared-world.ts';
 
-const BATCH = { priority: 'Background', workers: 32, callMs: 6_000, pauseMs: 0 };
-const SERVICE = { priority: 'Critical', workers: 1, callMs: 300, pauseMs: 1_000 };
+type Agent = { priority: Priority; workers: number; callMs: number; pauseMs: number };
+type Calls = readonly DecidedCall[];
+
+const BATCH: Agent = { priority: 'Background', workers: 32, callMs: 6_000, pauseMs: 0 };
+const SERVICE: Agent = { priority: 'Critical', workers: 1, callMs: 300, pauseMs: 1_000 };
 
 /** One sidecar for each agent. `start(at)` makes its workers call in a loop, and returns the function that stops them. */
-function createWorld(max, agents, { maxWaitMs = 60_000, seed = 1 } = {}) {
-  const priorityOf = (at) => agents[at].priority;
+function createWorld(max: number, agents: readonly Agent[], { maxWaitMs = 60_000, seed = 1 } = {}) {
+  const priorityOf = (at: number) => (agents[at] as Agent).priority;
   const world = new SharedWorld({
     seed,
     rule: createSlots(max, { maxWaitMs }),
     sidecars: agents.length,
     priorityOf,
   });
-  const start = (at) => {
-    const { workers, callMs, pauseMs } = agents[at];
+  const start = (at: number) => {
+    const { workers, callMs, pauseMs } = agents[at] as Agent;
     let isStopped = false;
-    const next = (isAllowed) => {
+    const next = (isAllowed: boolean) => {
       const afterMs = isAllowed ? world.choices.between(pauseMs / 2, 1.5 * pauseMs) : 100;
       const call = () => isStopped || world.call(at, { lastsMs: callMs, onEnd: next });
       world.agenda.at(world.nowMs + afterMs, call);
@@ -37,11 +41,12 @@ function createWorld(max, agents, { maxWaitMs = 60_000, seed = 1 } = {}) {
   return { world, start };
 }
 
-const callsOf = (calls, at) => calls.filter(({ sidecar }) => sidecar === at);
-const waitsOf = (calls) => calls.map(({ cameMs, atMs }) => atMs - cameMs).sort((a, b) => a - b);
+const callsOf = (calls: Calls, at: number) => calls.filter(({ sidecar }) => sidecar === at);
+const waitsOf = (calls: Calls) => calls.map(({ cameMs, atMs }) => atMs - cameMs).sort((a, b) => a - b);
 
 /** The mean number of slots that these calls used in `ms`. */
-const slotsOf = (calls, ms) => allowedOf(calls).reduce((sum, { lastsMs }) => sum + lastsMs, 0) / ms;
+const slotsOf = (calls: Calls, ms: number) =>
+  allowedOf(calls).reduce((sum, { lastsMs }) => sum + lastsMs, 0) / ms;
 
 describe('under a batch', () => {
   it.each([
@@ -77,7 +82,8 @@ describe('under a batch', () => {
 
   it('the batch gets the slots that the service does not need, and all of them once it is idle', () => {
     const { world, start } = createWorld(4, [BATCH, SERVICE]);
-    const [, stopService] = [0, 1].map(start);
+    start(0);
+    const stopService = start(1);
     world.run(10_000);
     expect(slotsOf(callsOf(world.run(MINUTE_MS), 0), MINUTE_MS)).toBeCloseTo(3, 0);
     stopService();
@@ -96,7 +102,10 @@ describe('under a batch', () => {
 });
 
 it('if every priority wants more than the limit, each gets a part of it, and all slots are used', async () => {
-  const priorities = fc.uniqueArray(fc.constantFrom(...Object.keys(WEIGHTS)), { minLength: 2, maxLength: 4 });
+  const priorities = fc.uniqueArray(fc.constantFrom(...(Object.keys(WEIGHTS) as Priority[])), {
+    minLength: 2,
+    maxLength: 4,
+  });
   const property = fc.property(priorities, fc.integer({ min: 1, max: 12 }), fc.nat(), (chosen, max, seed) => {
     const agents = chosen.map((priority) => ({ priority, workers: 2 * max + 2, callMs: 1_000, pauseMs: 0 }));
     const { world, start } = createWorld(max, agents, { seed });

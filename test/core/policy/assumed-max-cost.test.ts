@@ -16,7 +16,7 @@ it.each([
 });
 
 it("a token's cap always assumes the maximum cost", () => {
-  const policies = toCapPolicies('agents', [{ user: 'ann', micros: 5e6 }]);
+  const policies = toCapPolicies('agents', [{ kind: 'cap', user: 'ann', micros: 5e6, atMs: 0 }]);
   const { rules } = planPolicySet(policies, { labels: {}, namespaceLabels: {} }, 1);
   const cap = rules.flatMap(variantsOf).find(({ quota }) => quota === 5e6);
   expect(cap?.assumeMaxCost).toBe('Always');

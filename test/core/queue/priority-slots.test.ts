@@ -1,25 +1,26 @@
 // The slots that an owner's decider keeps for higher priorities.
 
 import { expect, it } from 'vitest';
+import type { Priority } from '../../../core/policy/policy.ts';
 import { WEIGHTS } from '../../../core/policy/priority.ts';
 import { KEPT_MS } from '../../../core/queue/priority-slots.ts';
 import { allowedOf, createDecider, tokenRequest } from '../decide/obedient-callers.ts';
 import { createCall, createRule } from '../sample-rules.ts';
 
-function createLimit(max) {
+function createLimit(max: number) {
   const shape = { capacity: max, limit: 0, windowMs: 0 };
   const decider = createDecider([createRule({ unit: 'Concurrency', shape, maxWaitMs: 60_000 })]);
-  const call = (priority, nowMs) => {
+  const call = (priority: Priority, nowMs: number) => {
     const given = { call: createCall({ agent: priority }), weightUnder: () => WEIGHTS[priority] };
     return decider.decide(tokenRequest(1, 0, { ...given, hold: { maxHoldMs: 60_000 } }), nowMs);
   };
   /** Makes `count` calls, and returns those that are allowed. */
-  const flood = (priority, count, nowMs) =>
-    Array.from({ length: count }, () => call(priority, nowMs)).filter(({ kind }) => kind === 'allow');
-  const end = (calls, nowMs) => {
+  const flood = (priority: Priority, count: number, nowMs: number) =>
+    Array.from({ length: count }, () => call(priority, nowMs)).filter((each) => each.kind === 'allow');
+  const end = (calls: readonly { reservation: number }[], nowMs: number) => {
     for (const { reservation } of calls) decider.settle(reservation, undefined, nowMs);
   };
-  const woken = (nowMs) => decider.wake(nowMs).map(({ held }) => held.call.agent);
+  const woken = (nowMs: number) => decider.wake(nowMs).map(({ held }) => held.call.agent);
   return { decider, call, flood, end, woken };
 }
 
@@ -30,7 +31,7 @@ it.each([
   { max: 1, first: 'Critical', needed: 1, second: 'Background', expected: 1 },
   { max: 4, first: 'Normal', needed: 2, second: 'Normal', expected: 4 },
   { max: 4, first: 'Low', needed: 2, second: 'Normal', expected: 4 },
-])('of $max slots, after $first has needed $needed, $second gets $expected', (row) => {
+] as const)('of $max slots, after $first has needed $needed, $second gets $expected', (row) => {
   const { max, first, needed, second, expected } = row;
   const { flood, end } = createLimit(max);
   end(flood(first, needed, 0), 100);
