@@ -3,7 +3,7 @@
 //
 //   min(what higher priorities have lately needed at once, their part of the limit by weight) - what they are using
 //
-// The part by weight is rounded down, so lower priorities always keep at least one slot.
+// The part by weight is rounded down, so the lower priorities together always have at least one slot.
 //
 // Example: `max` is 4, and a Critical service has lately run one call at a time. A Background batch gets three slots. Half
 // a minute after the service's last call, it gets all four.
@@ -32,6 +32,11 @@ class PriorityDemand {
     this.#peaks.push({ slots, untilMs: nowMs + KEPT_MS });
   }
 
+  /** The slots that the priority has lately needed at once. */
+  neededAt(nowMs: number): number {
+    return Math.max(this.running, this.peakAt(nowMs)?.slots ?? 0);
+  }
+
   /** The highest peak that has not expired. */
   peakAt(nowMs: number): { readonly slots: number; readonly untilMs: number } | undefined {
     while ((this.#peaks[0]?.untilMs ?? Number.POSITIVE_INFINITY) <= nowMs) this.#peaks.shift();
@@ -52,16 +57,21 @@ export class PrioritySlots {
 
   /** The slots that a call of this weight must leave free. */
   keptFrom({ row, weight }: WeightedSlot, nowMs: number): number {
-    let [needed, running, weights] = [0, 0, 0];
-    for (const [higher, demand] of this.#demands.get(row) ?? []) {
-      const slots = higher > weight ? Math.max(demand.running, demand.peakAt(nowMs)?.slots ?? 0) : 0;
-      if (slots === 0) continue;
-      needed += slots;
+    const all = [...(this.#demands.get(row) ?? [])].sort(([a], [b]) => b - a);
+    const higher = all.filter(([each, demand]) => each > weight && demand.neededAt(nowMs) > 0);
+    let [kept, needed, running, weights] = [0, 0, 0, 0];
+    for (const [at, [each, demand]] of higher.entries()) {
+      needed += demand.neededAt(nowMs);
       running += demand.running;
-      weights += higher;
+      weights += each;
+      // What is kept from the next priority is kept from all below it too.
+      const nextWeight = higher[at + 1]?.[0] ?? weight;
+      const part = Math.floor((this.#buckets.capacityOf(row) * weights) / (weights + nextWeight));
+      kept = Math.max(kept, Math.min(needed, part) - running);
     }
-    const part = Math.floor((this.#buckets.capacityOf(row) * weights) / (weights + weight));
-    return Math.max(0, Math.min(needed, part) - running);
+    // A priority without any slot would otherwise wait for the long calls of lower ones, beside idle slots.
+    const highestRunning = all.find(([each, demand]) => each <= weight && demand.running > 0)?.[0] ?? weight;
+    return highestRunning < weight ? Math.min(kept, 1) : kept;
   }
 
   /** Whether the bucket has free slots, and all of them are kept from a call of this weight. */

@@ -101,6 +101,27 @@ describe('under a batch', () => {
   });
 });
 
+describe('with a third priority in between', () => {
+  const normal: Agent = { priority: 'Normal', workers: 4, callMs: 500, pauseMs: 0 };
+
+  it('the batch does not take the one slot that the service leaves to that priority', () => {
+    const agents = [{ ...BATCH, callMs: 20_000 }, { ...SERVICE, workers: 3, pauseMs: 100 }, normal];
+    const { world, start } = createWorld(4, agents);
+    for (const at of [0, 2]) start(at);
+    for (let second = 0; second < 240; second += 20)
+      world.agenda.at(second * 1_000, () => world.agenda.at(world.nowMs + 200, start(1)));
+    world.run(MINUTE_MS);
+    expect(slotsOf(callsOf(world.run(3 * MINUTE_MS), 2), 3 * MINUTE_MS)).toBeGreaterThan(0.7);
+  });
+
+  it.each([2, 4])('two batches together leave the service one of %i slots', (max) => {
+    const { world, start } = createWorld(max, [BATCH, SERVICE, { ...normal, callMs: 6_000 }]);
+    for (const at of [0, 1, 2]) start(at);
+    world.run(20_000);
+    expect(waitsOf(callsOf(world.run(2 * MINUTE_MS), 1)).at(-1)).toBeLessThan(300);
+  });
+});
+
 it('if every priority wants more than the limit, each gets a part of it, and all slots are used', async () => {
   const priorities = fc.uniqueArray(fc.constantFrom(...(Object.keys(WEIGHTS) as Priority[])), {
     minLength: 2,
