@@ -148,6 +148,15 @@ function measuredBy(...measures: readonly Measure[]): ReadonlySet<Unit> {
 /** The cost vector positions for token counts that include cache reads. */
 export const WITH_CACHE_READS = { InputTokens: 9, TotalTokens: 10 } as const;
 
+/** The positions of METERED_UNITS in a cost vector. */
+export const METERED_POSITIONS: readonly number[] = [
+  UNIT_INDEX.InputTokens,
+  UNIT_INDEX.OutputTokens,
+  UNIT_INDEX.TotalTokens,
+  UNIT_INDEX.USD,
+  ...Object.values(WITH_CACHE_READS),
+];
+
 /**
  * Sidecars send amounts to owners by position, so a new position must go at the end. The wire format has room for 32
  * (COST_BLOCK in lib/wire/report-message.ts).

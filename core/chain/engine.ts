@@ -7,7 +7,7 @@ import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import { chargeBudgetMore, isOfPeriod } from '../bucket/budget-rows.ts';
 import { withhold } from '../bucket/lease-rows.ts';
-import { type CallCost, FIRST_SUM, toAmount } from '../call/cost.ts';
+import { type CallCost, FIRST_SUM, maxCostOf, toAmount } from '../call/cost.ts';
 import { type CostVector, UNIT_INDEX } from '../call/unit.ts';
 import type { Chain } from './chain.ts';
 import { DemandCalculator, type Demands, type RoomTime } from './demand-calculator.ts';
@@ -136,7 +136,9 @@ export class Engine {
   #openMargins(row: ReservationRow, { rules, rows }: Chain, cost: CallCost): void {
     const margins = rules.map((rule, at) => {
       const charged = this.#reservations.chargedAt(row, at);
-      if (rule.assumeMaxCost === undefined || charged <= 0) return undefined;
+      // A call that continues under a new owner has a margin, although it is not charged again.
+      if (rule.assumeMaxCost === undefined || maxCostOf(cost, rule.unitIndex) + charged <= 0)
+        return undefined;
       return this.#buckets.margins.open(rows[at] as BucketIndex, rule, cost, charged);
     });
     this.#reservations.setMargins(row, margins);

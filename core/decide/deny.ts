@@ -32,7 +32,7 @@ export const OVERFLOW_DETAIL =
 
 /** The `detail` text for a call that cannot fit while stalled calls are open. */
 export const STALLED_DETAIL =
-  'A sidecar or gateway replica with running calls is not responding. What they may spend stays reserved until they expire, or until it reconnects or is known to be dead.';
+  'A sidecar or gateway replica is not responding. What its calls may spend stays reserved for now. If it is dead, `flyball forget` frees that amount.';
 
 const PROVIDER_TOOLS =
   'The limit is strict, but the output cap does not bound the cost of provider tools such as web search, compaction or `fallbacks`: remove them.';

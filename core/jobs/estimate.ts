@@ -3,7 +3,13 @@
 import { bucketOfCall } from '../budgets/budget-name.ts';
 import type { Call } from '../call/call.ts';
 import { type CallCost, KNOWN_LEARNED, LEARNED, maxCostOf, STRICT } from '../call/cost.ts';
-import { type CostVector, METERED_UNITS, UNIT_INDEX, WITH_CACHE_READS } from '../call/unit.ts';
+import {
+  type CostVector,
+  METERED_POSITIONS,
+  METERED_UNITS,
+  UNIT_INDEX,
+  WITH_CACHE_READS,
+} from '../call/unit.ts';
 import type { Usage } from '../call/usage.ts';
 import type { ModelGroup } from '../decide/model-groups.ts';
 import { actualOf } from '../decide/settlement.ts';
@@ -24,14 +30,6 @@ export type ReservedPart = {
  * learned limits.
  */
 export type CallProgress = { readonly used: CostVector; readonly held: CostVector };
-
-const METERED_POSITIONS = [
-  UNIT_INDEX.InputTokens,
-  UNIT_INDEX.OutputTokens,
-  UNIT_INDEX.TotalTokens,
-  UNIT_INDEX.USD,
-  ...Object.values(WITH_CACHE_READS),
-];
 
 /**
  * Computes the provisional charge: for each unit, the highest amount that any limit has reserved. Every limit is

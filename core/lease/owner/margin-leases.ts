@@ -22,6 +22,7 @@ import type { OwnerTuning } from './tuning.ts';
 type MarginBucket = {
   readonly free: FreeUnits;
   readonly limitShares: LimitShares;
+  readonly accounts: { readonly size: number };
   readonly left: number;
   isDisconnected(id: string): boolean;
 };
@@ -105,15 +106,19 @@ export class MarginLeases {
   }
 
   #sizeOf({ margin }: ShareReport, { aside }: MarginLease, nowMs: number): number {
-    const { maxCallFraction, maxFraction, keptFraction, plentyFraction, headroom } = this.#tuning.margins;
-    const { free, limitShares } = this.#bucket;
+    const { maxCallFraction, maxFraction, keptFraction, plentyFraction, headroom, idleFraction } =
+      this.#tuning.margins;
+    const { free, limitShares, accounts } = this.#bucket;
     const left = this.#bucket.left + free.outside;
     if (margin === undefined || margin.typical > maxCallFraction * left) return 0;
     // Sidecars that are still to report to a new owner may have margins of any size.
     const spare = nowMs < limitShares.owner.takeover.reportedByMs ? Math.min(0, free.spare) : free.spare;
-    const wanted = (spare > plentyFraction * left ? headroom : 1) * margin.peak;
+    // The margin of one call is taken back only if calls need its units, because a part of it would be useless.
     const available = aside + Math.min(spare, Math.max(0, spare - keptFraction * left));
-    return Math.max(0, Math.floor(Math.min(wanted, maxFraction * left, available)));
+    const forOneCall = Math.min(margin.typical, available);
+    const wanted = Math.max(headroom * margin.peak, (idleFraction * left) / accounts.size);
+    const forAll = Math.min(wanted, maxFraction * left, aside + spare - plentyFraction * left);
+    return Math.floor(Math.max(0, forOneCall, forAll));
   }
 
   #leaseOf(id: string, nowMs: number): MarginLease {

@@ -143,9 +143,11 @@ export const OWNER_TUNING = {
     maxFraction: 0.2,
     /** This much is left for top-ups of shares, and for calls that reserve at the owner. */
     keptFraction: 1 / 16,
-    /** While this much is spare, a sidecar gets `headroom` times its peak. */
+    /** A sidecar gets more than the margin of one call only while this much stays spare. */
     plentyFraction: 0.5,
+    /** It then gets this multiple of its peak, and at least its equal part of `idleFraction`, for bursts in an outage. */
     headroom: 2,
+    idleFraction: 0.05,
   },
   recall: {
     /** The maximum time that a call waits for recalled units. */

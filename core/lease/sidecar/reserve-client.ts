@@ -2,8 +2,21 @@
 // - Each request and its completion take effect once, even if messages are lost or the owner changes.
 // - A grant is used only within GRANT_MS of sending the report that the grant replies to.
 
-import { type CallCost, createRequestCost, NOTHING } from '../../call/cost.ts';
-import { type CostVector, createCostVector, UNIT_INDEX, VECTOR_LENGTH } from '../../call/unit.ts';
+import {
+  type CallCost,
+  CEILING,
+  createRequestCost,
+  IS_UNCERTAIN,
+  maxCostOf,
+  NOTHING,
+} from '../../call/cost.ts';
+import {
+  type CostVector,
+  createCostVector,
+  METERED_POSITIONS,
+  UNIT_INDEX,
+  VECTOR_LENGTH,
+} from '../../call/unit.ts';
 import { deductWait } from '../../chain/hold-policy.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { Priority } from '../../policy/policy.ts';
@@ -375,7 +388,7 @@ export class ReserveClient {
     isRunning: boolean,
   ): void {
     const { id, wanted } = known;
-    const cost = isRunning ? slotsOf(wanted.cost) : wanted.cost;
+    const cost = isRunning ? toRunningCost(wanted.cost, known.charged) : wanted.cost;
     const request = {
       ...wanted,
       cost,
@@ -492,11 +505,14 @@ function chargedOf(open: SentRequest): CostVector | undefined {
     : undefined;
 }
 
-/** Keeps only the concurrency slots of a cost. */
-function slotsOf(cost: CallCost): CallCost {
-  return Array.from(cost, (amount, at) =>
-    at < NOTHING && at % VECTOR_LENGTH === UNIT_INDEX.Concurrency ? amount : 0,
-  );
+/** What a new owner must know of a running call that was already `charged`: its slot, and its margins. */
+function toRunningCost(cost: CallCost, charged: CostVector = []): CallCost {
+  return Array.from(cost, (amount, at) => {
+    const unit = at % VECTOR_LENGTH;
+    if (at === IS_UNCERTAIN || (at < NOTHING && unit === UNIT_INDEX.Concurrency)) return amount;
+    const isMargin = at === CEILING + unit && METERED_POSITIONS.includes(unit);
+    return isMargin ? Math.max(0, maxCostOf(cost, unit) - (charged[unit] ?? 0)) : 0;
+  });
 }
 
 /** Whether a finished call used more than earlier owners charged. False for a call that never ran. */

@@ -100,6 +100,18 @@ describe('if all calls reach their maximum cost', () => {
     await fc.assert(property, { numRuns: 10 });
   });
 
+  it.each(['stopOwner', 'killOwner'] as const)('granted calls keep their margins after %s', (end) => {
+    const world = new SharedWorld({ seed: 1, rule: RULE, sidecars: 2 });
+    const long = { ...CALL, used: CALL.most, lastsMs: 40_000, prefersHold: true };
+    callAtOnce(world, 45, 3_000, long);
+    world[end]();
+    world.startOwner();
+    world.run(5_000);
+    for (let call = 0; call < 45; call++) world.call(1, long);
+    world.run(2 * MINUTE_MS);
+    expect(unitsOf(allowedOf(world.calls))).toBeLessThanOrEqual(RULE.quota + CALL.most);
+  });
+
   it('a sidecar cannot use the margin that it got before the budget was lowered', () => {
     const world = createWorld(8);
     world.deaf.add(0);
@@ -147,6 +159,19 @@ describe('a leased margin', () => {
     expect(world.lost.reduce((sum, { units }) => sum + units, 0)).toBeLessThanOrEqual(spent);
   });
 
+  it('leaves a third of the budget usable, however many busy sidecars are lost', () => {
+    const world = new SharedWorld({ seed: 1, rule: RULE, sidecars: 6 });
+    const lost = [0, 1, 2, 3, 4];
+    for (const at of [...lost, ...lost]) {
+      for (let call = 0; call < 10; call++) world.call(at, CALL);
+      world.run(5_000);
+    }
+    for (const at of lost) world.kill(at);
+    world.run(MINUTE_MS);
+    world.call(5, { units: Math.floor(RULE.quota / 3) });
+    expect(world.run(2_000)).toMatchObject([{ reason: '' }]);
+  });
+
   it('that goes silent while a call waits for it does not keep that call for its whole hold', () => {
     const world = createWorld(8);
     world.kill(0);
@@ -158,6 +183,14 @@ describe('a leased margin', () => {
 describe('without an owner', () => {
   it('as many calls pass as under a budget that assumes no maximum cost', () => {
     expect(measureFleetOutage(2, true, 1)).toBeGreaterThanOrEqual(measureFleetOutage(2, false, 1));
+  });
+
+  it('a sidecar under a large budget can start more calls at once than it ever has', () => {
+    const world = createWorld(1, createBudget(10_000_000, { assumeMaxCost: 'Always' }));
+    for (let round = 0; round < 30; round++) callAtOnce(world, 1, 2_000);
+    world.killOwner();
+    world.run(15_000);
+    expect(allowedOf(callAtOnce(world, 10, 0))).toHaveLength(10);
   });
 
   it('a share that covers no maximum cost is spent one call at a time', () => {
