@@ -7,18 +7,19 @@ import { totalInputTokens } from '../../core/call/counted-tokens.ts';
 import { toDollars } from '../../core/call/dollars.ts';
 import { toPartName } from '../../core/call/pod-name.ts';
 import { isUserName } from '../../core/call/short-ids.ts';
-import { METERED_UNITS, UNITS, type Unit } from '../../core/call/unit.ts';
+import { METERED_UNITS, UNIT_TABLE, UNITS, type Unit } from '../../core/call/unit.ts';
 import { PERIODS, periodWords } from '../../core/common/calendar.ts';
 import { toDuration } from '../../core/common/duration.ts';
 import { isUpstreamFailure, limitLabel, policyLabel, policyName } from '../../core/denial/denial.ts';
 import { executedOf } from '../../core/denial/deny-class.ts';
-import { explainNumbers } from '../../core/denial/message.ts';
+import { explainNumbers, toPauseWords } from '../../core/denial/message.ts';
 import { PAUSED } from '../../core/denial/violation.ts';
 import { describeAllowance, describeAmount } from '../../core/page/amount-words.ts';
 import { describeCause } from '../../core/page/denial-cause.ts';
 import { WEIGHTS } from '../../core/policy/priority.ts';
 import { GUESS_FIX } from '../../core/prices/guess-words.ts';
 import { markUnknown } from '../../core/prices/unknown-words.ts';
+import { KEPT_MS } from '../../core/queue/priority-slots.ts';
 import { boolean, paths } from '../../lib/runtime/setting-parsers.ts';
 import { isDecisionId } from '../../sidecar/call/decision-id.ts';
 import type { LogEntry } from '../../sidecar/observe/records/decision-log.ts';
@@ -248,7 +249,7 @@ function describeLimit(limit: LimitLine, { priceGuessed, pod }: DecisionLine): s
   const parts = limit.per.split(',').map((part) => toPartName(part, pod));
   const key = limit.per === '' ? 'one bucket for all calls' : `per ${parts.join()}`;
   const name = limitLabel(policyLabel({ namespace: limit.namespace, name: limit.policy }), limit.limit);
-  if (limit.limit.endsWith(PAUSED)) return `limit ${name}: calls to the upstream are paused`;
+  if (limit.limit.endsWith(PAUSED)) return `limit ${name}: ${toPauseWords(parts)}`;
   const bound = `limit ${name}: ${unit === undefined ? amount(limit.quota) : describeQuota(unit, limit)} (${key})`;
   if (unit === 'ArgumentSum') return `${bound}; arguments and their sums are not recorded`;
   // Omit the amounts if both are 0. In that case the call's cost in this unit was unknown, so the remaining amount was
@@ -261,14 +262,24 @@ function describeLimit(limit: LimitLine, { priceGuessed, pod }: DecisionLine): s
 /** Returns the sentences that explain this limit's amounts. For a denial, they are those of its message. */
 function describeCauses(limit: LimitLine, decision: DecisionLine): string[] {
   const unit = UNITS.find((known) => known === limit.unit);
-  if (decision.outcome === 'hold' && limit.period && unit !== undefined && METERED_UNITS.has(unit))
-    return [
-      '  A budget holds a call while running calls could use up the rest at their maximum cost.',
-      '  To run more at once, set a lower max_tokens, raise the budget, or change assumeMaxCost: see docs/explanation/limits.md#maximum-costs',
-    ];
+  if (unit === undefined) return [];
   const isShort = decision.waitMs > 0 || decision.class === 'EXHAUSTED';
-  if (unit === undefined || !isShort) return [];
-  return explainNumbers({ ...limit, unit }).map((sentence) => `  ${sentence}`);
+  const sentences = isShort ? explainNumbers({ ...limit, unit }) : [];
+  return [...sentences, ...describeSetAside(limit, unit, decision)].map((sentence) => `  ${sentence}`);
+}
+
+/** Explains why a call can wait although its limit has something left. */
+function describeSetAside({ period }: LimitLine, unit: Unit, decision: DecisionLine): string[] {
+  if (unit === 'Concurrency' && decision.priorities && decision.priorities.namespace !== 'Critical')
+    return [
+      `Free slots are kept for higher priorities that have needed them in the last ${KEPT_MS / 1_000} s.`,
+    ];
+  const isWaiting = decision.outcome === 'hold' || decision.reason === UNIT_TABLE[unit].reason;
+  if (!isWaiting || !period || !METERED_UNITS.has(unit)) return [];
+  return [
+    'A budget holds a call while running calls could use up the rest at their maximum cost.',
+    'To run more at once, set a lower max_tokens, raise the budget, or change assumeMaxCost: see docs/explanation/limits.md#maximum-costs',
+  ];
 }
 
 /** A budget is "per day" instead of "for today", because the decision may be old. */

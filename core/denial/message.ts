@@ -23,7 +23,6 @@ export const NOT_EXECUTED = 'The call was not executed.';
 const MAY_BE_EXECUTED = 'The upstream may have executed the call.';
 const PACE =
   'This budget is paced: it is released gradually over its period, so more will be available later.';
-const PAUSE = 'the upstream is failing or has asked for a pause, so calls to it are paused';
 const LOWERED =
   'This limit is currently lowered, because the upstream is slow, failing or near its own limit.';
 
@@ -129,12 +128,18 @@ export function explainNumbers(short: ShortLimit): string[] {
   return sentences.filter(([applies]) => applies).map(([, text]) => text);
 }
 
+/** Names what an adaptive limit with these key parts has paused, so that an agent knows whether a fallback can help. */
+export function toPauseWords(per: readonly string[]): string {
+  const part = per.find((each) => each === 'model' || each === 'tool');
+  return `the upstream is failing or has asked for a pause, so calls to ${part ? `this ${part}` : 'it'} are paused`;
+}
+
 /** Describes an additional limit that blocks the call, which may determine the announced wait. */
 function toOtherCause(denyClass: DenyClass, violation: Violation): string {
   const { limit, remaining, requested, ahead = 0, policy } = violation;
   const name = limitName(policy.name, limit);
   const named = denyClass === 'THROTTLED' && STOP_WORDS.test(name) ? 'another limit' : name;
-  if (limit.endsWith(PAUSED)) return `Under ${named}, ${PAUSE}.`;
+  if (limit.endsWith(PAUSED)) return `Under ${named}, ${toPauseWords(violation.per)}.`;
   const subject = `${named} (${toRateWords(violation)})${toMemberWords(denyClass, violation)}`;
   if (ahead === 0) return `The call would also exceed ${subject}.`;
   return `${toAheadWords(ahead)} under ${subject}${remaining < requested ? ', which the call would also exceed' : ''}.`;
@@ -185,7 +190,7 @@ function toLimitCause(denyClass: DenyClass, violation: Violation): string {
   const rate = isPause ? '' : ` (${toRateWords(violation)})`;
   const subject = name + rate;
   const numbers = isPause
-    ? PAUSE
+    ? toPauseWords(violation.per)
     : `limit ${toWords(unit, violation.quota)}, left ${toWords(unit, violation.remaining)}, ${requestedText}`;
   switch (denyClass) {
     case 'THROTTLED':

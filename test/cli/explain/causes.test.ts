@@ -30,6 +30,21 @@ it.each([
   expect(text.includes('running calls could use up the rest')).toBe(isExplained);
 });
 
+it.each([
+  ['SPEND_RATE_EXCEEDED', { unit: 'USD', period: 'Day' }, 'set a lower max_tokens'],
+  ['CONCURRENCY_EXCEEDED', { unit: 'Concurrency' }, 'slots are kept for higher priorities'],
+  ['REQUEST_RATE_EXCEEDED', { limit: 'calls:paused', per: 'model' }, 'calls to this model are paused'],
+] as const)('explain gives the cause of %s that the amounts do not show', (reason, given, words) => {
+  const line = parseLogLine(
+    new LogFormat().decision({ ...decisionOf('01MASJDKQXPNC96JYJ00000000'), denial: DENIAL }),
+  );
+  if (line?.event !== 'decision') throw new Error('the line of a decision was not parsed');
+  const limits = line.limits.map((limit) => ({ ...limit, ...given }));
+  const priorities = { namespace: 'Low', cluster: 'Low' } as const;
+  const decision = { ...line, reason, limits, priorities };
+  expect(describeDecision({ decision, settle: undefined })).toContain(words);
+});
+
 it("explain shows the end of a runaway's hold in local time", () => {
   const line = parseLogLine(new LogFormat().decision(decisionOf('01MASJDKQXPNC96JYJ00000000')));
   if (line?.event !== 'decision') throw new Error('the line of a decision was not parsed');

@@ -110,6 +110,11 @@ describe('toMessage', () => {
       { limit: 'q:paused', quota: 0, debt: 5 },
       'for code-review/q:paused: the upstream is failing or has asked for a pause, so calls to it are paused. The call was',
     ],
+    [
+      'the pause of one model',
+      { limit: 'q:paused', per: ['model'], quota: 0 },
+      'calls to this model are paused',
+    ],
   ])('explains the cause when it is %s', (_, changes, words) => {
     expect(toMessage(sampleDenial({ violations: [sampleViolation(changes)] }))).toContain(words);
   });

@@ -59,7 +59,7 @@ describe('a provider that sends Retry-After', () => {
     ]);
     const entry = governed.sidecar.decision(headers.get('flyball-decision') ?? '');
     expect(entry && describeDecision(entry)).toMatch(
-      /calls:paused: calls to the upstream are paused\nopenai was unhealthy/,
+      /calls:paused: .* so calls to it are paused\nopenai was unhealthy/,
     );
   });
 
