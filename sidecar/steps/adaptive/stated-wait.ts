@@ -10,11 +10,13 @@ import { type Fields, fieldValue } from '../../transport/http1/fields.ts';
 /** Errors are short, so the rest of a longer body is not buffered. */
 const MAX_BYTES = 16_384;
 
-const NUMBER = String.raw`\d{1,9}(?:\.\d{1,12})?`;
+const NUMBER = String.raw`\d{1,9}(?:\.\d{1,20})?`;
 const UNIT = '(?:milliseconds?|ms|seconds?|secs?|s|minutes?|mins?|m|hours?|h)(?![a-z])';
 const AMOUNT = new RegExp(`(${NUMBER}) ?(${UNIT})`, 'gi');
 /** Such as `58.2s`, `1m26.4s` or `45 seconds`. */
 const DURATION = `(?:${NUMBER} ?${UNIT} ?){1,4}`;
+/** A number that is not the start of a date, a time or an amount with an unknown unit. */
+const SECONDS = String.raw`${NUMBER}(?![\d:-]|\.\d| ?[a-z])`;
 /** The quotes and the colon between a field's name and its value. */
 const IS = String.raw`[\\"']{1,8}\s{0,2}:\s{0,2}[\\"']{0,8}`;
 
@@ -22,7 +24,7 @@ const IS = String.raw`[\\"']{1,8}\s{0,2}:\s{0,2}[\\"']{0,8}`;
 const STATEMENTS = [
   // Google's RetryInfo and ErrorInfo.
   `(?:retryDelay|quotaResetDelay)${IS}(${DURATION})`,
-  `(?:retry_?after(?:_?seconds)?|resets_in_seconds)${IS}(${NUMBER})(?![\\d:-])`,
+  `(?:retry_?after(?:_?seconds)?|resets_in_seconds)${IS}(${DURATION}|${SECONDS})`,
   // The messages of OpenAI, Azure OpenAI, Groq and Google.
   `(?:try again|retry) (?:in|after) (${DURATION})`,
   `wait (${DURATION})before`,
