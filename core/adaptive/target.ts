@@ -64,15 +64,17 @@ export class WatchedTarget {
 
   /**
    * Returns the pauses for a 429 response that asks for a wait. The response may concern only this call, so it pauses
-   * only its caller. All callers are paused once a second one is refused, with no call served in between.
+   * only its caller. All callers are paused once a second one is refused, with no call served in between, or if
+   * there is no room to pause this caller separately.
    */
   refused(call: Call, ms: number, nowMs: number): Pause[] {
     const [caller, earlier] = [this.callerOf(call), this.#refusal];
     const failed = this.#remember(call, nowMs);
-    const own = failed === undefined ? [] : [{ watch: failed.watch, ms }];
+    if (failed === undefined) return [{ watch: this.watch, ms }];
+    const own = [{ watch: failed.watch, ms }];
     // A caller that keeps repeating a hopeless call says nothing new about the target.
-    if (failed?.isRefused) return own;
-    if (failed !== undefined) failed.isRefused = true;
+    if (failed.isRefused) return own;
+    failed.isRefused = true;
     this.#refusal = { caller, atMs: nowMs, untilMs: nowMs + ms };
     if (earlier === undefined || earlier.caller === caller || earlier.untilMs <= nowMs) return own;
     return [...own, { watch: this.watch, ms: Math.min(ms, earlier.untilMs - nowMs) }];

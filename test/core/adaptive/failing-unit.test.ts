@@ -109,6 +109,20 @@ it('a wait pauses all callers once a second caller is told to wait too', () => {
   expect(callers.map(({ sent }) => sent)).toEqual([1, 1, 0, 0]);
 });
 
+it.each([
+  ['alone', undefined],
+  ['while another caller is served', 100],
+])('a wait pauses a caller that cannot be tracked separately, and that fails %s', (_, servedEveryMs) => {
+  const { send, run } = start('');
+  const once = Number.MAX_SAFE_INTEGER / 2;
+  for (let at = 0; at < 32; at++)
+    send(once, () => ({ agent: `early-${at}` }), { status: 429, retryAfterMs: 1 }, 1 + 1_000 * at);
+  if (servedEveryMs !== undefined) send(servedEveryMs, () => ({}), OK);
+  const late = send(100, () => ({ agent: 'late' }), { status: 429, retryAfterMs: 20_000 }, 40_000);
+  run(55_000);
+  expect(late.sent).toBe(1);
+});
+
 it('a model is tracked separately again once the models that filled the table are idle', () => {
   const { process, send, run } = start('model');
   const once = Number.MAX_SAFE_INTEGER / 2;
