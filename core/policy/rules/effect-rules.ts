@@ -1,6 +1,7 @@
 // Rejects limit fields that are valid by themselves but have no effect in combination with the limit's other fields, so
 // that users do not rely on them. The checks rely on these facts: LLM calls have a model, tokens and a price, but no
-// tool name. Tool and HTTP calls may have a tool name, but have no model, tokens or price.
+// tool name. Tool and HTTP calls may have a tool name, but have no model or tokens. They cost dollars only if
+// their client reports a cost, and a limit on those costs alone is not supported.
 
 import type { CallKind } from '../../call/call.ts';
 import { METERED_UNITS, UNIT_TABLE, type Unit, WITH_CACHE_READS } from '../../call/unit.ts';
@@ -25,17 +26,14 @@ function checkMatch(match: Fields, unit: Unit | undefined, path: Path): Finding[
   const findings: Finding[] = [];
   const isMetered = unit !== undefined && METERED_UNITS.has(unit);
   if (isMetered && match.tools !== undefined) {
-    const message = `has no effect with unit ${unit}, because tool calls do not consume that unit: remove it, or use unit ToolCalls`;
-    findings.push(invalid([...path, 'tools'], message));
+    findings.push(invalid([...path, 'tools'], explainTools(unit)));
   } else if (match.tools !== undefined && hasOnly(match.kinds, ['LLM'])) {
     const message =
       'has no effect unless match.kinds includes Tool: add Tool to match.kinds, or remove this field';
     findings.push(invalid([...path, 'tools'], message));
   }
-  if (isMetered && hasOnly(match.kinds, ['Tool', 'HTTP'])) {
-    const message = `matches no calls that consume ${unit}, because only LLM calls do: add LLM, or use unit Requests`;
-    findings.push(invalid([...path, 'kinds'], message));
-  }
+  if (isMetered && hasOnly(match.kinds, ['Tool', 'HTTP']))
+    findings.push(invalid([...path, 'kinds'], explainKinds(unit)));
   if (match.models !== undefined && hasOnly(match.kinds, ['Tool', 'HTTP'])) {
     const message =
       'has no effect unless match.kinds includes LLM, because only LLM calls have a model: add LLM, or remove this field';
@@ -46,6 +44,18 @@ function checkMatch(match: Fields, unit: Unit | undefined, path: Path): Finding[
     findings.push(invalid([...path, 'models'], message));
   }
   return findings;
+}
+
+function explainTools(unit: Unit): string {
+  return unit === 'USD'
+    ? 'is not supported with unit USD: remove it to limit the cost of model calls and tools together, or use unit ToolCalls'
+    : `has no effect with unit ${unit}, because tool calls do not consume that unit: remove it, or use unit ToolCalls`;
+}
+
+function explainKinds(unit: Unit): string {
+  return unit === 'USD'
+    ? 'must include LLM with unit USD: add LLM, or use unit Requests'
+    : `matches no calls that consume ${unit}, because only LLM calls do: add LLM, or use unit Requests`;
 }
 
 /** Whether `kinds` is set and is a subset of `these`. */

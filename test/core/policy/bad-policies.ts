@@ -169,11 +169,11 @@ const LIMIT_ROWS: readonly BadPolicy[] = [
 
 // biome-ignore format: one row per line
 const EFFECT_ROWS: readonly BadPolicy[] = [
-  ['a USD limit cannot match tools', withDollarsFor({ tools: ['x'] }), 'spec.limits[0].match.tools', '["x"]', 'has no effect with unit USD, because tool calls do not consume that unit: remove it, or use unit ToolCalls'],
+  ['a USD limit cannot match tools', withDollarsFor({ tools: ['x'] }), 'spec.limits[0].match.tools', '["x"]', 'is not supported with unit USD: remove it to limit the cost of model calls and tools together, or use unit ToolCalls'],
   ['a token limit cannot match tools', withLimit({ unit: 'TotalTokens', match: { kinds: ['HTTP', 'LLM'], tools: ['x'] } }), 'spec.limits[0].match.tools', '["x"]', 'has no effect with unit TotalTokens'],
   ['an input token limit cannot match tools', withLimit({ unit: 'InputTokens', match: { tools: ['x'] } }), 'spec.limits[0].match.tools', '["x"]', 'has no effect with unit InputTokens'],
   ['an output token limit cannot match tools', withLimit({ unit: 'OutputTokens', match: { tools: ['x'] } }), 'spec.limits[0].match.tools', '["x"]', 'has no effect with unit OutputTokens'],
-  ['only model calls cost dollars', withDollarsFor({ kinds: ['HTTP'] }), 'spec.limits[0].match.kinds', '["HTTP"]', 'matches no calls that consume USD, because only LLM calls do: add LLM, or use unit Requests'],
+  ['a USD limit must match model calls', withDollarsFor({ kinds: ['HTTP'] }), 'spec.limits[0].match.kinds', '["HTTP"]', 'must include LLM with unit USD: add LLM, or use unit Requests'],
   ['only model calls cost tokens', withLimit({ unit: 'OutputTokens', match: { kinds: ['HTTP'] } }), 'spec.limits[0].match.kinds', '["HTTP"]', 'matches no calls that consume OutputTokens'],
   ['a match on model calls cannot name tools', withLimit({ match: { kinds: ['LLM'], tools: ['x'] } }), 'spec.limits[0].match.tools', '["x"]', 'has no effect unless match.kinds includes Tool: add Tool to match.kinds, or remove this field'],
   ['only model calls have a model', withLimit({ match: { kinds: ['HTTP'], models: ['*'] } }), 'spec.limits[0].match.models', '["*"]', 'has no effect unless match.kinds includes LLM, because only LLM calls have a model: add LLM, or remove this field'],
