@@ -16,9 +16,11 @@ type Sent = {
   readonly costGap?: CostGap | undefined;
 };
 
-/** What is known about a call that its client makes itself. */
 type Declared = {
-  /** True if the client has declared no cost in dollars, not even 0. It may still report one when the call ends. */
+  /**
+   * True if the call is estimated at $0, but may report a cost when it ends. Either its client has declared no cost, not
+   * even 0, or it may add a fee to a free model.
+   */
   readonly isCostUndeclared?: boolean | undefined;
 };
 

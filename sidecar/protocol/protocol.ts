@@ -153,6 +153,8 @@ export type RequestFacts = {
   readonly output?: OutputField | undefined;
   /** Whether the provider may bill a fee that the response does not report, such as for a container or a guardrail. */
   readonly hasUnpricedFee?: boolean;
+  /** Whether the request asks a compatible server to run its own plugins or tools, which may have a fee. */
+  readonly hasExtensions?: boolean;
   /** The number of choices requested, summed over all prompts. Default: 1. */
   readonly answers?: number | undefined;
 };

@@ -1,5 +1,5 @@
 // The step that denies a call without a declared cost once a limit in dollars is spent. Such a call may report a cost
-// when it ends.
+// when it ends. A call to a free model that may have a fee is treated in the same way.
 //
 // While each of its limits has money left, the call reserves nothing, so it never waits for running calls. Otherwise it
 // asks for the smallest amount, and the limit steps decide on that like on any other cost.

@@ -38,7 +38,7 @@ import type { UpstreamTarget } from '../../upstream/target.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import { toPricedBy } from './background-price.ts';
 import { holdOf, NO_FACTS, RequestCaller, retryCountOf } from './caller.ts';
-import { costGapOf, mayBeSelfHosted } from './cost-gap.ts';
+import { costGapOf, mayBeSelfHosted, mayCostOnlyFees } from './cost-gap.ts';
 import { forOtherBody, type RequestHeaders } from './header-pass.ts';
 import { unknownRoute } from './http-denials.ts';
 import { describeNearMiss, repeatsVersion } from './near-miss.ts';
@@ -224,7 +224,7 @@ export class ProxiedRequest {
         nearMiss: isUnreadable ? this.#describeNearMiss() : undefined,
         ownServerFlag: ownServerFlagOf(this, metered),
         otherModels: metered && this.#meterOthers({ call, facts, metered, timed }, request),
-        isCostUndeclared: isCostUndeclared(facts),
+        isCostUndeclared: this.#isCostUndeclared(facts, request, metered),
         isWithoutTokens: metered?.isWithoutTokens,
         hold: this.toolMessage?.hold ?? holdOf(this.upstream.service, this.headers.single),
         output: metered?.output,
@@ -244,6 +244,14 @@ export class ProxiedRequest {
         pricedBy: toPricedBy(facts, request, this.upstream),
       },
     };
+  }
+
+  #isCostUndeclared(
+    facts: CallFacts,
+    request: ReadRequest['facts'],
+    metered: MeteredModelCall | undefined,
+  ): boolean {
+    return isCostUndeclared(facts) || mayCostOnlyFees(this.upstream, facts, request, metered);
   }
 
   #meteringOf(metering: Metering = 'complete'): Metering {

@@ -32,6 +32,7 @@ export abstract class GenerationRequest {
       itemBounds: this.input.itemBounds,
       output: this.cap,
       ...(this.input.rentsContainer && { hasUnpricedFee: true }),
+      ...(this.input.otherModels.mayRunPlugins && { hasExtensions: true }),
     };
   }
 }

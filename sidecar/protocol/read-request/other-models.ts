@@ -86,7 +86,7 @@ const TO_DEFINITIONS = new JsonKeyTable([
 const MAX_DEFINITION_DEPTH = 5;
 
 /** The top-level fields that `OtherModelReader.readField` reads. */
-export const OTHER_MODEL_FIELDS = ['models', 'fallbacks', 'preset', 'providerOptions'] as const;
+export const OTHER_MODEL_FIELDS = ['models', 'fallbacks', 'preset', 'plugins', 'providerOptions'] as const;
 
 /** Collects the other models of one request. */
 export class OtherModelReader {
@@ -95,11 +95,17 @@ export class OtherModelReader {
   /** Whether a tool runs a model, or a message defines a provider tool. The output cap then does not bound the cost. */
   isUnbounded = false;
   #hasPreset = false;
+  #hasPlugins = false;
   #models: OtherModel[] | undefined;
 
   /** The collected models, for `CallFacts.otherModels`. */
   get models(): readonly OtherModel[] | undefined {
     return this.#models;
+  }
+
+  /** Whether the request has plugins, or a preset that may add some. */
+  get mayRunPlugins(): boolean {
+    return this.#hasPlugins || this.#hasPreset;
   }
 
   /** What the request lacks because it names a preset, in a field or as one of its models. */
@@ -113,6 +119,7 @@ export class OtherModelReader {
   /** Consumes the value of a top-level field. */
   *readField(scan: JsonScan, field: (typeof OTHER_MODEL_FIELDS)[number]): Steps {
     if (field === 'providerOptions') yield* this.readPath(scan, GATEWAY_MODELS, 'fallback');
+    else if (field === 'plugins') this.#hasPlugins = readIsGiven(scan) || this.#hasPlugins;
     else if (field !== 'preset' && scan.peek() === OPEN_ARRAY)
       yield* readItems(scan, () => this.#readFallback(scan));
     // Only the provider knows which models these are. They come from a preset, or from the default list for `fallbacks:

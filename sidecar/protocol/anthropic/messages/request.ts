@@ -115,6 +115,7 @@ class MessagesRequest extends GenerationRequest implements RequestReader<Field> 
         return this.readFallbacks();
       case 'models':
       case 'preset':
+      case 'plugins':
       case 'providerOptions':
         return input.otherModels.readField(scan, field);
       case 'context_management':

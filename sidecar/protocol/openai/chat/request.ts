@@ -90,6 +90,7 @@ class ChatRequest extends GenerationRequest implements RequestReader<Field> {
   private echoes = false;
   private searches = false;
   private hasAgent = false;
+  private hasServerTool = false;
 
   constructor(scan: JsonScan) {
     super(scan);
@@ -153,7 +154,7 @@ class ChatRequest extends GenerationRequest implements RequestReader<Field> {
         return input.readText();
       case 'tools':
       case 'functions':
-        return input.readTools();
+        return this.readTools();
       case 'response_format':
         input.readCode();
         break;
@@ -192,7 +193,16 @@ class ChatRequest extends GenerationRequest implements RequestReader<Field> {
     const facts = this.factsOf(call);
     facts.usageSplice = this.stream ? this.usageSplice(closingBrace) : undefined;
     facts.answers = answers;
+    if (this.hasServerTool) facts.hasExtensions = true;
     return facts;
+  }
+
+  private readTools(): Steps<number> {
+    return this.input.readTools((type) => {
+      this.hasServerTool ||= type !== 'function' && type !== 'custom';
+      // Each compatible server defines its own types, so the estimate assumes nothing about their results.
+      return true;
+    });
   }
 
   private *readOptions(): Steps {
