@@ -44,7 +44,7 @@ import { type ApprovalListener, reportEvent } from './output/sidecar-events.ts';
 import type { TopUpAdviser } from './output/usage-warning.ts';
 import type { PolicyMatches } from './policy-matches.ts';
 import { openPolicySource } from './policy-source.ts';
-import { formatPublishedLimits } from './published-limits.ts';
+import { formatPublishedLimits, pricingOf } from './published-limits.ts';
 import { probeStateFolder } from './state-probe.ts';
 
 /** The options of `startStandalone`. */
@@ -204,7 +204,9 @@ async function startOnFreePorts(standalone: StandaloneOptions, routes: Routes): 
       const parts: SidecarParts = {
         ...toParts(standalone, routes, onEvent),
         confirmation,
-        findOuterCharges: routes.outerLimits?.toFinder(() => sidecar?.upstreams),
+        findOuterCharges: routes.outerLimits?.toFinder(
+          () => sidecar && { upstreams: sidecar.upstreams, pricing: pricingOf(sidecar, standalone.version) },
+        ),
         namesAgent: standalone.settings.control
           ? undefined
           : (agent) => policies.some((policy) => namesAgent(policy, agent)),
@@ -262,10 +264,11 @@ function offer(
   };
   const unlist = registerThisProcess(terminal.env, sidecar.port, self, settings.state !== NO_STATE);
   const publish = (): void =>
-    registerLimits(terminal.env, formatPublishedLimits(sidecar, standalone.workload));
+    registerLimits(terminal.env, formatPublishedLimits(sidecar, standalone.workload, standalone.version));
   if (storage === 'folder') {
     publish();
     sidecar.active.onChange(publish);
+    sidecar.priceIdentity.onChange(publish);
   }
   if (isRecordedTwice && storage !== 'control')
     markOverlap(terminal.env, folder === userFolderOf(standalone) ? outerPids : [process.pid]);

@@ -19,6 +19,9 @@ import {
 /** An outer sidecar that saves its usage in the same folder. `read` returns what it has published now, or ''. */
 export type SharingSidecar = OuterRoute & { read(): string };
 
+/** What this sidecar's decisions depend on now. `pricing` is a result of `pricingOf`. */
+export type OwnSidecar = { readonly upstreams: ReadonlyMap<string, Upstream>; readonly pricing: string };
+
 type OwnRule = PublishedRule & { readonly when: CallCondition | undefined };
 
 export class OuterLimits {
@@ -32,19 +35,23 @@ export class OuterLimits {
     this.#outers = outers;
   }
 
-  /** `upstreams` returns this sidecar's upstreams, once it has started. */
-  toFinder(upstreams: () => ReadonlyMap<string, Upstream> | undefined): FindOuterCharges {
-    return (call, rules) => this.#find(call, rules, upstreams()?.get(call.upstream));
+  /** `own` describes this sidecar, once it has started. */
+  toFinder(own: () => OwnSidecar | undefined): FindOuterCharges {
+    return (call, rules) => this.#find(call, rules, own());
   }
 
-  #find(call: Call, rules: readonly LimitRule[], upstream: Upstream | undefined): readonly OuterCharge[] {
+  #find(call: Call, rules: readonly LimitRule[], own: OwnSidecar | undefined): readonly OuterCharge[] {
     const saved = rules.filter(({ isMachineWide }) => isMachineWide);
     if (saved.length === 0) return [];
+    const upstream = own?.upstreams.get(call.upstream);
     return this.#charges.getOrInsertComputed(call, () =>
       this.#outers.flatMap((outer) => {
         const limits = this.#read(outer);
         const there = limits && toOuterCall(call, upstream && toPublishedUpstream(upstream), limits, outer);
-        return limits && there ? saved.flatMap((rule) => this.#chargeOf(rule, call, there, limits)) : [];
+        if (limits === undefined || there === undefined) return [];
+        // With other prices, the outer sidecar may charge fewer dollars, or none.
+        const same = limits.pricing === own?.pricing ? saved : saved.filter(({ unit }) => unit !== 'USD');
+        return same.flatMap((rule) => this.#chargeOf(rule, call, there, limits));
       }),
     );
   }

@@ -10,7 +10,7 @@ import type { Upstream } from '../../sidecar/upstream/upstream.ts';
 /** Raise it whenever a field changes its meaning. A reader ignores any other format, and charges the call itself. */
 const FORMAT = 1;
 
-/** Two rules with the same id and `counts` charge the same amounts for the same calls. */
+/** Two rules with the same id and `counts` charge the same amounts for the same calls, if their prices agree. */
 export type PublishedRule = {
   readonly id: string;
   readonly counts: string;
@@ -33,22 +33,31 @@ export type PublishedLimits = {
   readonly workload: Omit<Workload, 'agents'> & { readonly agents: readonly string[] | undefined };
   readonly labels: Selectable | undefined;
   readonly rules: readonly PublishedRule[];
+  /** A result of `pricingOf`. */
+  readonly pricing: string;
   readonly upstreams: readonly PublishedUpstream[];
   /** The capture port, and the `HOST:PORT` addresses that it captures. */
   readonly capture: { readonly port: number; readonly addresses: readonly string[] } | undefined;
 };
 
 /** Describes the sidecar under its active policies, as JSON. */
-export function formatPublishedLimits({ active, upstreams, captured }: Sidecar, workload: Workload): string {
+export function formatPublishedLimits(sidecar: Sidecar, workload: Workload, version: string): string {
+  const { active, upstreams, captured } = sidecar;
   const published: PublishedLimits = {
     format: FORMAT,
     workload: { ...workload, agents: workload.agents && [...workload.agents] },
     labels: active.policies.custom?.labels,
     rules: active.policies.rules.filter(({ isMachineWide }) => isMachineWide).map(toPublishedRule),
+    pricing: pricingOf(sidecar, version),
     upstreams: Array.from(upstreams.values(), toPublishedUpstream),
     capture: captured && { port: captured.port, addresses: captured.addresses },
   };
   return JSON.stringify(published);
+}
+
+/** Identifies how a sidecar prices calls. Its version counts too, because it determines the built-in prices. */
+export function pricingOf({ priceIdentity }: Sidecar, version: string): string {
+  return `${version} ${priceIdentity.digest}`;
 }
 
 /** Returns undefined unless the text is a complete result of `formatPublishedLimits`. */

@@ -4,7 +4,12 @@ import type { PriceUpdate } from '../../lib/prices/price-update.ts';
 import type { CachedSnapshot } from '../../lib/state-file/cached-snapshot.ts';
 import { openUserTokens } from '../identity/open-user-tokens.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
-import { openPrices, type PriceContext, type PriceParts } from '../protocol/meter/open-prices.ts';
+import {
+  openPrices,
+  type PriceContext,
+  type PriceIdentity,
+  type PriceParts,
+} from '../protocol/meter/open-prices.ts';
 import type { Prices } from '../protocol/meter/prices.ts';
 import type { SidecarSettings } from './settings.ts';
 
@@ -22,8 +27,12 @@ export async function openSettings(
   parts: PriceParts,
   control: SentByControl | undefined,
   context: PriceContext & { requirePolicy(needsPolicy: boolean): void },
-): Promise<{ readonly prices: Prices; readonly userTokens: UserTokens }> {
-  const { prices, mergeClusterPrices: takeSent } = await openPrices(own, parts, context);
+): Promise<{
+  readonly prices: Prices;
+  readonly priceIdentity: PriceIdentity;
+  readonly userTokens: UserTokens;
+}> {
+  const { prices, priceIdentity, mergeClusterPrices: takeSent } = await openPrices(own, parts, context);
   let fetching = new AbortController();
   context.lifecycle.onStop('user keys', () => fetching.abort(), 0);
   const tokenContext = () => ({
@@ -33,7 +42,7 @@ export async function openSettings(
     signal: fetching.signal,
   });
   const ownTokens = await openUserTokens(own, tokenContext());
-  if (control === undefined) return { prices, userTokens: ownTokens };
+  if (control === undefined) return { prices, priceIdentity, userTokens: ownTokens };
   const { parseClusterSettings, toClusterTokens } = await import('./cluster-settings.ts');
   let [tokens, userText] = [ownTokens, ''];
   control.prices.onChange((update) => takeSent({ update }));
@@ -57,5 +66,5 @@ export async function openSettings(
     },
     check: (token) => tokens.check(token),
   };
-  return { prices, userTokens };
+  return { prices, priceIdentity, userTokens };
 }

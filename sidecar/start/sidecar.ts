@@ -40,6 +40,7 @@ import type { LimitsView, OwnLimitStatus, ViewQuery } from '../observe/views/lim
 import type { OwnPageOptions } from '../observe/views/own-page.ts';
 import { createOwnViews } from '../observe/views/own-views.ts';
 import { createModelMeter } from '../protocol/meter/model-meter.ts';
+import type { PriceIdentity } from '../protocol/meter/open-prices.ts';
 import { ToolMeter } from '../protocol/meter/tool-meter.ts';
 import { openSettings } from '../settings/open-settings.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
@@ -73,6 +74,7 @@ export type Sidecar = {
   readonly recordCapacityDenial: RecordCapacityDenial;
   readonly authFailures: Metrics['gatewayAuthFailures'];
   readonly active: Pick<ActiveRules, 'policies' | 'stops' | 'onChange'>;
+  readonly priceIdentity: PriceIdentity;
   /** Calls in progress: being read, held, or waiting for the end of their response. */
   readonly openCalls: number;
   /** Finds and changes the budgets that this process manages. Needs no confirmation code. */
@@ -146,7 +148,7 @@ async function start(
   const governorParts = await openGovernor(settings, parts, { ...context, saved, notes });
   const { governor, control } = governorParts;
   const objectOwners = openGatewayStores(parts, control, context);
-  const { prices, userTokens } = await openSettings(settings, parts, control, {
+  const { prices, priceIdentity, userTokens } = await openSettings(settings, parts, control, {
     ...context,
     requirePolicy: (needsPolicy) => governor.active.requirePolicy(needsPolicy),
   });
@@ -258,6 +260,7 @@ async function start(
     recordCapacityDenial: shared.recordCapacityDenial,
     authFailures: metrics.gatewayAuthFailures,
     active: governor.active,
+    priceIdentity,
     healthPort,
     grpcTarget: grpc?.target,
     reopenLog: records.reopenLog,

@@ -10,6 +10,7 @@ import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Lifecycle } from '../../../lib/runtime/lifecycle.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import type { Egress } from '../../../lib/runtime/outbound/egress.ts';
+import { digestOf } from '../../../lib/wire/digest.ts';
 import { Prices, UNPRICED_MODELS, type UnpricedModels } from './prices.ts';
 import { readSavedPrices, savePrices, watchSavedPrices } from './saved-prices.ts';
 
@@ -33,8 +34,12 @@ export type PriceParts = {
   readonly state: { readonly folder?: string | undefined; readonly userFolder: string | undefined };
 };
 
+/** Identifies the prices in use. Two sidecars of one version with the same digest price every call identically. */
+export type PriceIdentity = { readonly digest: string; onChange(listener: () => void): void };
+
 type OpenPrices = {
   readonly prices: Prices;
+  readonly priceIdentity: PriceIdentity;
   /**
    * Merges prices from the control plane with earlier ones. The local price table overrides the received table, and a
    * received price list overrides the local list.
@@ -61,20 +66,25 @@ export async function openPrices(
   }
   let sent: ClusterPrices = {};
   const toUpdate = (): PriceUpdate | undefined => unlessOutdated(sent.update) ?? local.update;
+  const toUnpriced = (): UnpricedModels =>
+    UNPRICED_MODELS.findLast((way) => way === sent.unpricedModels || way === settings.unpricedModels) ??
+    'newest';
   const toRules = () => ({
     book: new PriceBook(new PriceList(toUpdate() ?? BUILT_IN), table ?? sent.table),
-    unpriced:
-      UNPRICED_MODELS.findLast((way) => way === sent.unpricedModels || way === settings.unpricedModels) ??
-      'newest',
+    unpriced: toUnpriced(),
   });
   const prices = new Prices(toRules(), clock, log);
   let used = toUpdate();
+  let digest: string | undefined;
+  const listeners: (() => void)[] = [];
   const apply = (): void => {
     const update = toUpdate();
     if (update?.changedMs !== used?.changedMs)
       log.info('list prices changed', { value: update?.date ?? 'built in' });
     used = update;
     prices.setRules(toRules());
+    digest = undefined;
+    for (const listener of listeners) listener();
   };
   lifecycle.onStop(
     'saved prices',
@@ -88,11 +98,30 @@ export async function openPrices(
   }
   return {
     prices,
+    priceIdentity: {
+      get digest() {
+        digest ??= digestOfPrices(used, table ?? sent.table, toUnpriced());
+        return digest;
+      },
+      onChange: (listener) => void listeners.push(listener),
+    },
     mergeClusterPrices: (more) => {
       sent = { ...sent, ...more };
       apply();
     },
   };
+}
+
+/** The date of a table, and the time at which an unchanged list was fetched, affect no price. */
+function digestOfPrices(
+  list: PriceUpdate | undefined,
+  table: PriceTable | undefined,
+  unpriced: UnpricedModels,
+): string {
+  const parts = [list?.source, list?.changedMs, table?.models, table?.prefixes, table?.extendsList, unpriced];
+  const text = JSON.stringify(parts, (_, value: unknown) => (value instanceof Map ? [...value] : value));
+  // Without a table the text is short, and hashing it would load node:crypto at every start.
+  return table === undefined ? text : digestOf([text]);
 }
 
 /** The newest prices on this machine. All of a user's processes share them through the state folder. */

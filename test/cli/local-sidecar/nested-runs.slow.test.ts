@@ -1,5 +1,8 @@
 // A run inside another run or behind a server, where both have the same saved limit.
 
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { createProvider } from '../../../examples/provider/provider.ts';
 import { call } from '../../../examples/provider/script/script.ts';
@@ -91,9 +94,9 @@ it('nested runs of one agent charge its daily budget once, and those of two agen
     await served([...runs.slice(1), ...callsTo()]);
     return listUsage(home.pathOf('flyball')).map(({ used }) => used);
   };
-  const [once] = await usedBy('a');
-  expect(once).toBeGreaterThan(0);
-  expect([await usedBy('a', 'a'), await usedBy('a', 'b')]).toEqual([[once], [once, once]]);
+  const [one] = await usedBy('a');
+  expect(one).toBeGreaterThan(0);
+  expect([await usedBy('a', 'a'), await usedBy('a', 'b')]).toEqual([[one], [one, one]]);
 });
 
 it('a run whose base URL is a server with the same file charges each call once', async () => {
@@ -186,4 +189,74 @@ it('the inner run charges a limit that the outer one only reports, or saves else
   const { runOf, served, state } = createMachine(budgetOf(3));
   expect(await served([...runOf('outer', ...state), FLYBALL, ...runOf('outer'), ...callsTo()])).toBe(3);
   expect(await served([...runOf('outer'), ...callsTo()])).toBe(0);
+});
+
+/** The budget and the flags of one server. */
+type Layer = { readonly usd: string; readonly more?: string; readonly flags?: readonly string[] };
+
+/**
+ * Starts servers that share a state folder, each behind the one before it. The provider bills 1,000 output tokens for each
+ * call. `served` makes calls one after another, and counts those that are allowed.
+ */
+async function startChain(api: string, layers: readonly (Layer | undefined)[]) {
+  const provider = createServer((request, response) => {
+    request.resume();
+    const usage = { prompt_tokens: 0, completion_tokens: 1_000 };
+    response
+      .writeHead(200, { 'content-type': 'application/json' })
+      .end(JSON.stringify({ choices: [], usage }));
+  });
+  await once(provider.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => provider.close().closeAllConnections());
+  const home = folderOf({});
+  // A TCP server's address is always an AddressInfo.
+  let url = `http://127.0.0.1:${(provider.address() as AddressInfo).port}/v1`;
+  for (const [at, layer] of layers.entries()) {
+    const limit = layer
+      ? `{name: usd, unit: USD, budget: {limit: "${layer.usd}", period: Total}${layer.more ?? ''}}`
+      : '{name: calls, unit: Requests, rates: [{limit: 99, window: 1s}]}';
+    home.write(`${at}.yaml`, policyOf([limit]));
+    const words = [
+      '--policies',
+      home.pathOf(`${at}.yaml`),
+      '--state',
+      home.pathOf('state'),
+      '--page-port',
+      'off',
+    ];
+    const upstream = ['--upstream', `openai=${api}+${url}`];
+    const server = await startServe([...words, ...upstream, ...(layer?.flags ?? [])], {
+      XDG_STATE_HOME: home.path,
+    });
+    onTestFinished(() => server.stop());
+    url = `${server.url}/openai/v1`;
+  }
+  const served = async (calls: number, body: object): Promise<number> => {
+    let allowed = 0;
+    for (let at = 0; at < calls; at++) {
+      const messages = [{ role: 'user', content: `call ${at}` }];
+      const status = await readStatus(sendCall(`${url}/chat/completions`, { messages, ...body }));
+      allowed += Number(status === 200);
+    }
+    return allowed;
+  };
+  return { served };
+}
+
+/** Returns the flags that price 1,000 output tokens of the model `own` at this many dollars. */
+function pricedAt(usd: number): string[] {
+  const models = { own: { inputPerMTok: '0', outputPerMTok: String(1_000 * usd) } };
+  const table = JSON.stringify({ extends: 'built-in', date: '2026-01-31', models });
+  return ['--prices', folderOf({ 'prices.json': table }).pathOf('prices.json')];
+}
+
+it.each([
+  ['only the inner server has its price', undefined, 0.1, 3],
+  ['only the outer server has its price', 0.1, undefined, 3],
+  ['both servers have the same price', 0.1, 0.1, 3],
+  ['the inner server has a higher price', 0.001, 0.099, 3],
+])('a call is charged if %s', async (_, outer, inner, expected) => {
+  const layers = [outer, inner].map((usd) => ({ usd: '0.3', flags: usd === undefined ? [] : pricedAt(usd) }));
+  const { served } = await startChain('vllm', layers);
+  expect(await served(6, { model: 'own', max_tokens: 1_000 })).toBe(expected);
 });

@@ -51,6 +51,7 @@ function chargerOf({ upstream = upstreamAt(BASE_URL), call, rule, route, outer }
     workload: { tenant: 'agents', agent: 'a', agents: undefined, user: undefined, pod: 'outer' },
     labels: undefined,
     rules: [toPublishedRule(own)],
+    pricing: 'list prices',
     upstreams: [toPublishedUpstream(upstreamAt(REAL))],
     capture: { port: 7001, addresses: ['api.openai.com:443'] },
     ...outer,
@@ -60,7 +61,10 @@ function chargerOf({ upstream = upstreamAt(BASE_URL), call, rule, route, outer }
     { port: 7000, isJoined: false, isHooked: false, proxy: undefined, read, ...route },
   ]);
   const forwarded = { user: undefined, session: undefined };
-  const find = limits.toFinder(() => new Map([['openai', upstream]]));
+  const find = limits.toFinder(() => ({
+    upstreams: new Map([['openai', upstream]]),
+    pricing: 'list prices',
+  }));
   const [charge] = find(createCall({ origin: upstream.origin, forwarded, ...call }), [own]);
   if (charge === undefined) return 'inner';
   return charge.isStricterHere ? 'outer, after a check here' : 'outer';
@@ -78,6 +82,8 @@ it.each<[string, Case]>([
     'names its session there too',
     { rule: { per: ['session'] }, call: { forwarded: { user: undefined, session: 's' } } },
   ],
+  ['costs the same dollars there', { rule: { unit: 'USD' } }],
+  ['has another price there, under a limit on requests', { outer: { pricing: 'other prices' } }],
   ['has a lower amount there', { outer: { rules: [toPublishedRule(ruleOf({}, 4))] } }],
 ])('the outer sidecar charges a call that %s', (_, given) => {
   expect(chargerOf(given)).toBe('outer');
@@ -110,6 +116,7 @@ it.each<[string, Case]>([
   ['has no tag there', { rule: { per: ['tag:task'] }, call: { keys: { 'tag:task': 'one' } } }],
   ['does not match there', { rule: { match: { agents: ['b'] } }, call: { agent: 'b' } }],
   ['fails the condition there', { rule: { match: { when: 'call.user == "ann"' } }, call: { user: 'ann' } }],
+  ['may cost other dollars there', { rule: { unit: 'USD' }, outer: { pricing: 'other prices' } }],
   ['has no such limit there', { outer: { rules: [] } }],
   ['is only reported there', { outer: { rules: [toPublishedRule(ruleOf({ shadow: true }))] } }],
   ['goes to a sidecar that has published nothing', { route: { read: () => '' } }],
