@@ -124,12 +124,15 @@ export async function startStandalone(standalone: StandaloneOptions): Promise<St
   if (joined !== undefined) return startOnFreePorts(standalone, toJoinedRoutes(joined, standalone, place));
   const outer = settings.podState ? [] : findOuterSidecars(terminal.env, upstreams.urls, settings.upstreams);
   const recording = place.kind === 'folder' ? outer.filter((each) => savesIn(each, place.folder)) : [];
+  const outerLimits = openOuterLimits(outer, standalone, place);
   const routes = {
     upstreams: upstreams.urls,
     isRecordedTwice: outer.length > recording.length,
     isRecordedElsewhere: (call: Call) => recording.some((sidecar) => receives(sidecar, call)),
     outerPids: outer.flatMap(({ pid, outerPids }) => [pid, ...outerPids]),
-    outerLimits: openOuterLimits(outer, standalone, place),
+    isForwarded: (call: Call) =>
+      outer.some((sidecar) => receives(sidecar, call)) || outerLimits?.captures(call) === true,
+    outerLimits,
   };
   const started = await startOnFreePorts(standalone, routes);
   if (started.kind === 'started' && standalone.logForm === 'text')
@@ -137,7 +140,10 @@ export async function startStandalone(standalone: StandaloneOptions): Promise<St
   return started;
 }
 
-type Routes = Pick<SidecarParts, 'upstreams' | 'isRecordedElsewhere' | 'outerPids' | 'joined'> & {
+type Routes = Pick<
+  SidecarParts,
+  'upstreams' | 'isRecordedElsewhere' | 'outerPids' | 'isForwarded' | 'joined'
+> & {
   readonly isRecordedTwice?: boolean;
   readonly outerLimits: OuterLimits | undefined;
 };
@@ -175,6 +181,7 @@ function toJoinedRoutes(
     joined,
     upstreams: new Map(),
     isRecordedElsewhere: () => true,
+    isForwarded: ({ origin }) => origin !== undefined,
     outerLimits: openOuterLimits(outer, standalone, place),
     outerPids: outer.flatMap(({ pid, outerPids }) => [pid, ...outerPids]),
   };

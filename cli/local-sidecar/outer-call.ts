@@ -101,7 +101,8 @@ function hasSameUpstream(
   return isModelCall && isUsual && providerAtHost(url.hostname)?.name === call.upstream;
 }
 
-function isCaptured(url: URL, { capture }: PublishedLimits, { isHooked, proxy }: OuterRoute): boolean {
+/** Whether the outer sidecar captures this process's connections to the address. */
+export function isCaptured(url: URL, { capture }: PublishedLimits, { isHooked, proxy }: OuterRoute): boolean {
   const isListed = (each: URL): boolean => {
     const { host, port } = hostAndPortOf(each);
     return coversHost(capture?.addresses ?? [], `${host}:${port}`);

@@ -7,7 +7,7 @@ import type { LimitRule } from '../../core/policy/plan.ts';
 import { type CallCondition, compileWhen } from '../../core/policy/when/when.ts';
 import type { FindOuterCharges, OuterCharge } from '../../sidecar/call/outer-charges.ts';
 import type { Upstream } from '../../sidecar/upstream/upstream.ts';
-import { type OuterRoute, toOuterCall } from './outer-call.ts';
+import { isCaptured, type OuterRoute, toOuterCall } from './outer-call.ts';
 import {
   type PublishedLimits,
   type PublishedRule,
@@ -38,6 +38,15 @@ export class OuterLimits {
   /** `own` describes this sidecar, once it has started. */
   toFinder(own: () => OwnSidecar | undefined): FindOuterCharges {
     return (call, rules) => this.#find(call, rules, own());
+  }
+
+  /** Whether an outer sidecar captures this call at its real address. */
+  captures({ origin = '' }: Call): boolean {
+    const url = URL.parse(origin);
+    return this.#outers.some((outer) => {
+      const limits = this.#read(outer);
+      return url !== null && limits !== undefined && isCaptured(url, limits, outer);
+    });
   }
 
   #find(call: Call, rules: readonly LimitRule[], own: OwnSidecar | undefined): readonly OuterCharge[] {

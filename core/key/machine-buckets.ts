@@ -31,6 +31,8 @@ export type StoredBudget = {
   readonly held: number | undefined;
   /** The margins of those calls. See core/bucket/margins.ts. */
   readonly margin: number;
+  /** The part of `saved` that inner sidecars have reserved for calls which they forward to this process. */
+  readonly incoming: number;
   /** True if the record of this process's open calls still exists. */
   readonly hasOwn: boolean;
 };
@@ -52,8 +54,14 @@ export type MachineReader = {
   slotsOf(name: BucketName): number | undefined;
 };
 
-/** What this process's open calls may refund under a budget, and their margins. `held` is undefined if none is open. */
-export type OpenUsage = { readonly held: number | undefined; readonly margin: number };
+/** The open calls of this process under one bucket. */
+export type OpenUsage = {
+  /** What they may refund; undefined if none is open. */
+  readonly held: number | undefined;
+  readonly margin: number;
+  /** True if some are forwarded to an outer sidecar. `held` is then what those calls have reserved. */
+  readonly isForwarded: boolean;
+};
 
 /** A change to save. `isRefund` means that losing it would only deny too much. A snapshot is obsolete after `ttlMs`. */
 export type MachineRecord = { readonly name: BucketName; readonly row: BucketIndex } & (
@@ -67,6 +75,7 @@ export type MachineTables = {
   readonly buckets: BucketTable;
   readonly calls: {
     refundableOf(row: BucketIndex): number | undefined;
+    budgetChargeAt(reservation: number, at: number): number;
     reservedOf(row: BucketIndex, sinceMs: number): number;
   };
 };
@@ -110,10 +119,19 @@ export abstract class MachineBucket {
   abstract written(record: MachineRecord): void;
 }
 
+/**
+ * The reservations for incoming calls (`StoredBudget.incoming`) stay in the storage, but are kept out of the bucket. This
+ * process reserves those calls again, and each of them would otherwise wait for its own end.
+ */
 export class MachineBudget extends MachineBucket {
+  /** The stored usage, without `#incoming`. */
   #saved: SavedUsage | undefined;
+  #incoming = 0;
   #held: number | undefined;
   #margin = 0;
+  #wasForwarded = false;
+  /** The reservations of forwarded calls, each with this bucket's position in its chain. */
+  readonly #forwarded = new Map<number, number>();
 
   /** `saved` is the usage from which the bucket was restored. */
   constructor(tables: MachineTables, row: BucketIndex, name: BucketName, saved: SavedUsage | undefined) {
@@ -127,10 +145,16 @@ export class MachineBudget extends MachineBucket {
     return extras !== undefined && extras !== this.#saved?.extras;
   }
 
+  /** See `MachineUsage.markForwarded`. */
+  markForwarded(reservation: number, at: number): void {
+    this.#forwarded.set(reservation, at);
+  }
+
   load(reader: MachineReader, nowMs: number): boolean {
     const stored = reader.budgetOf(this.name);
     if (stored === undefined) return false;
-    const [{ buckets }, { row }, { saved, earlier, past, held, margin }] = [this.tables, this, stored];
+    const [{ buckets }, { row }, { earlier, past, held, margin }] = [this.tables, this, stored];
+    const saved = this.#withoutIncoming(stored);
     const isFirst = this.version === undefined;
     // The open calls were charged to a record that no longer exists, so they must get no refund.
     const isLost = this.#held !== undefined && !stored.hasOwn;
@@ -154,22 +178,59 @@ export class MachineBudget extends MachineBucket {
 
   due(nowMs: number): MachineRecord | undefined {
     const [{ buckets, calls }, { row, name }, saved] = [this.tables, this, this.#saved];
+    const forwarded = this.#sumForwarded();
+    const isForwarded = forwarded > 0;
     const [usage, held, margin] = [
       usageOf(buckets, row, nowMs),
-      calls.refundableOf(row),
+      isForwarded ? forwarded : calls.refundableOf(row),
       buckets.margins.ownOf(row),
     ];
     const added = usage.used - (saved === undefined ? 0 : usedSince(buckets, row, saved, nowMs));
     const isSameTerms =
       !this.hasUnsavedExtras &&
       (saved === undefined || (saved.idleEnd?.atMs === usage.idleEnd?.atMs && !isMoved(buckets, row, saved)));
-    const isSameOpen = margin === this.#margin && (held === undefined) === (this.#held === undefined);
+    const isSameOpen = this.#isSameOpen({ held, margin, isForwarded });
     if (added === 0 && isSameTerms && isSameOpen) return undefined;
-    return { kind: 'budget', name, row, usage, held, margin, isRefund: added <= 0 && isSameTerms };
+    // Reservations end with their period.
+    if (saved === undefined || !buckets.budgetOf(row).isRunning(saved, usage.wallMs)) this.#incoming = 0;
+    const isRefund = added <= 0 && isSameTerms;
+    return {
+      kind: 'budget',
+      name,
+      row,
+      usage: plusUsed(usage, this.#incoming),
+      held,
+      margin,
+      isForwarded,
+      isRefund,
+    };
   }
 
-  written({ usage, held, margin }: MachineRecord & { readonly kind: 'budget' }): void {
-    [this.#saved, this.#held, this.#margin] = [usage, held, margin];
+  written({ usage, held, margin, isForwarded }: MachineRecord & { readonly kind: 'budget' }): void {
+    this.#saved = plusUsed(usage, -this.#incoming);
+    [this.#held, this.#margin, this.#wasForwarded] = [held, margin, isForwarded];
+  }
+
+  /** Returns the stored usage without the incoming reservations, and remembers their sum. */
+  #withoutIncoming({ saved, incoming }: StoredBudget): SavedUsage | undefined {
+    this.#incoming = Math.max(0, Math.min(incoming, saved?.used ?? 0));
+    return saved && plusUsed(saved, -this.#incoming);
+  }
+
+  #isSameOpen({ held, margin, isForwarded }: OpenUsage): boolean {
+    if (margin !== this.#margin || isForwarded !== this.#wasForwarded) return false;
+    return isForwarded ? held === this.#held : (held === undefined) === (this.#held === undefined);
+  }
+
+  /** Returns what the forwarded calls have reserved in this period, and forgets those that have ended. */
+  #sumForwarded(): number {
+    let sum = 0;
+    for (const [reservation, at] of this.#forwarded) {
+      const units = this.tables.calls.budgetChargeAt(reservation, at);
+      if (units === 0) this.#forwarded.delete(reservation);
+      sum += units;
+    }
+    return sum;
   }
 
   /** Usage from before the budget existed broke no limit, so it creates no debt, and does not use up a top-up. */
@@ -178,6 +239,10 @@ export class MachineBudget extends MachineBucket {
     const missing = Math.min(past, buckets.limitOf(row)) - usageOf(buckets, row, nowMs).used;
     if (missing > 0) buckets.chargeMore(row, missing);
   }
+}
+
+function plusUsed(usage: SavedUsage, units: number): SavedUsage {
+  return units === 0 ? usage : { ...usage, used: usage.used + units };
 }
 
 export class MachineRate extends MachineBucket {

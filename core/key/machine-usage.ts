@@ -79,6 +79,16 @@ export class MachineUsage implements UsageTracker {
     }
   }
 
+  /** Records that the call with this reservation and these buckets is forwarded to an outer sidecar. Call it during a step. */
+  markForwarded(reservation: number, rows: Int32Array): void {
+    for (const [at, row] of rows.entries()) {
+      const bucket = this.#tracked.get(row);
+      if (!(bucket instanceof MachineBudget)) continue;
+      bucket.markForwarded(reservation, at);
+      this.#touched.add(bucket);
+    }
+  }
+
   rewrite(row: BucketIndex): void {
     this.touch([row]);
   }

@@ -42,6 +42,8 @@ type GovernorPorts = {
   readonly storage?: UsageStorage | undefined;
   /** Set if calls may also pass through a sidecar that uses the same storage. */
   readonly findOuterCharges?: FindOuterCharges | undefined;
+  /** Whether a call also passes through an outer sidecar, which may use the same storage. */
+  readonly isForwarded?: ((call: Call) => boolean) | undefined;
   /** Required if a policy has limits that several sidecars share. */
   readonly shared?: SharedLimits | undefined;
   /**
@@ -77,6 +79,7 @@ export class Governor {
   readonly #waiting: WaitingCalls;
   readonly #owners: SharedLimits | undefined;
   readonly #findOuterCharges: FindOuterCharges | undefined;
+  readonly #isForwarded: GovernorPorts['isForwarded'];
   readonly #adaptive: AdaptiveLimits;
   readonly #delegatedPolicies = new DelegatedPolicies();
 
@@ -88,6 +91,7 @@ export class Governor {
     this.#clock = clock;
     this.#owners = ports.shared;
     this.#findOuterCharges = ports.findOuterCharges;
+    this.#isForwarded = ports.isForwarded;
     this.#decider = new Decider(bounds, { Machine: ports.storage?.Machine }, ports.Shares);
     this.#deciderClock = new DeciderClock(clock, this.#decider);
     const clocked = { decider: this.#decider, clock, deciderClock: this.#deciderClock };
@@ -126,6 +130,12 @@ export class Governor {
     const decision = this.#persistence.locked(() => this.#decider.decide(request, nowMs));
     if (isFinal(decision)) return this.#persistence.unlessUnsaved(decision, request.callerHash);
     return this.#waiting.add(request, decision, decided, nowMs);
+  }
+
+  /** Call before an allowed call is sent, so that it does not wait for this reservation at an outer sidecar. */
+  markIfForwarded(call: Call, { reservation, chain }: Extract<FinalDecision, { kind: 'allow' }>): void {
+    if (this.#isForwarded?.(call))
+      this.#persistence.locked(() => this.#decider.machine?.markForwarded(reservation, chain.rows));
   }
 
   /** A dry run of `decide`: charges nothing, holds nothing and takes no queue position. */

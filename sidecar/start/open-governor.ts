@@ -64,6 +64,7 @@ export async function openGovernor(
   const governor = new Governor(DECIDER_BOUNDS, clock, {
     storage: saved.storage,
     findOuterCharges: parts.findOuterCharges,
+    isForwarded: parts.isForwarded,
     shared: control?.limits,
     Shares: control?.Shares,
   });

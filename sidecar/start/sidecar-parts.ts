@@ -45,6 +45,8 @@ export type SidecarParts = HostProgram & {
   readonly joined?: JoinedAddress | undefined;
   /** This user's other sidecars that calls also pass through, by process id. They may use the same state folder. */
   readonly outerPids?: readonly number[] | undefined;
+  /** Whether a call passes through one of those sidecars. */
+  readonly isForwarded?: ((call: Call) => boolean) | undefined;
   /** Defaults to the process's memory limit. */
   readonly memoryLimitBytes?: number | undefined;
   /** Capture options. If undefined, nothing is captured. */

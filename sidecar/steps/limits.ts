@@ -116,6 +116,7 @@ abstract class ReservationRun implements StepRun {
     if (decision.kind === 'allow') {
       const { generation } = this.governor.active.policies;
       call.reservations.push({ decision, request, generation, group });
+      this.governor.markIfForwarded(call.request.call, decision);
       return;
     }
     const own = group === undefined ? decision.denial : toGroupDenial(decision.denial, group);

@@ -3,6 +3,9 @@
 //
 // The slots of a concurrency limit are saved as a margin (core/bucket/margins.ts), because the same rules apply: they
 // count only while their process is alive, and not at the outer sidecars of their calls.
+//
+// While a process has forwarded calls open under a budget, its row there lists the outer sidecars, and `held` is what
+// those calls have reserved. The outer sidecars then neither count that amount nor wait for it.
 
 import { randomUUID } from 'node:crypto';
 import { partsOfRule } from '../../../core/budgets/budget-name.ts';
@@ -51,12 +54,14 @@ const UPSERT_MAX_QUOTA = UPSERT.replace(
 // The parameters are a bucket's three values, this process, the time and this process's pid.
 const OF_BUCKET = 'rule_id = ?1 AND kind = ?2 AND key = ?3';
 const IS_OTHER = `process <> ?4 AND abs(?5 - seen_ms) < ${DEAD_AFTER_MS}`;
-const MARGIN = `SELECT total(margin) AS margin FROM open_margin JOIN open_call USING (rule_id, kind, key, process)
-  WHERE ${OF_BUCKET} AND ${IS_OTHER} AND ?6 NOT IN (SELECT value FROM json_each(outer_pids))`;
+const OPEN_CALLS = `open_call LEFT JOIN open_margin USING (rule_id, kind, key, process) WHERE ${OF_BUCKET} AND ${IS_OTHER}`;
+const IS_INCOMING = '?6 IN (SELECT value FROM json_each(outer_pids))';
+const MARGIN = `SELECT total(margin) AS margin FROM ${OPEN_CALLS} AND NOT ${IS_INCOMING}`;
 /** The last parameter is the key without its trust. */
 const BUDGET = `
   SELECT saved.*, past.used AS past_used, past.period_end_ms AS past_end_ms, (${MARGIN}) AS margin,
-    (SELECT sum(held) FROM open_call WHERE ${OF_BUCKET} AND ${IS_OTHER}) AS held,
+    (SELECT sum(held) FROM ${OPEN_CALLS} AND NOT ${IS_INCOMING}) AS held,
+    (SELECT total(held) FROM ${OPEN_CALLS} AND ${IS_INCOMING}) AS incoming,
     EXISTS (SELECT 1 FROM open_call WHERE ${OF_BUCKET} AND process = ?4) AS has_own
   FROM (SELECT 1)
   LEFT JOIN bucket_use AS saved ON saved.rule_id = ?1 AND saved.kind = ?2 AND saved.key = ?3
@@ -77,8 +82,8 @@ export class UsageStore {
   #hasSavedSincePruning = false;
 
   /**
-   * `outerPids` are the sidecars that this process's calls also pass through. They ignore its margins, or else a call
-   * would wait there for its own end.
+   * `outerPids` are the sidecars that this process's calls also pass through. They ignore the reservations and margins
+   * of those calls, or else a call would wait there for its own end.
    */
   constructor(file: SqliteFile, clock: Pick<Clock, 'wallMs'>, outerPids: readonly number[]) {
     this.rates = new RateTable(file);
@@ -118,6 +123,7 @@ export class UsageStore {
       past: row.past_used === null ? undefined : past,
       held: row.held === null ? undefined : Number(row.held),
       margin: Number(row.margin),
+      incoming: Number(row.incoming),
       hasOwn: row.has_own === 1,
     };
   }
@@ -225,22 +231,27 @@ export class UsageStore {
         this.rates.save(name, record.snapshot, record.ttlMs);
         return;
       case 'slots':
-        this.#saveOpen(name, { held: record.slots > 0 ? 0 : undefined, margin: record.slots }, wallMs);
+        this.#saveOpen(
+          name,
+          { held: record.slots > 0 ? 0 : undefined, margin: record.slots, isForwarded: record.slots > 0 },
+          wallMs,
+        );
     }
   }
 
-  #saveOpen(name: BucketName, { held, margin }: OpenUsage, wallMs: number): void {
+  #saveOpen(name: BucketName, { held, margin, isForwarded }: OpenUsage, wallMs: number): void {
     const [file, own] = [this.#file, [...toBucketValues(name), this.#self]];
     if (held === undefined)
       file.run(`DELETE FROM open_call WHERE ${BUCKET_CONDITION} AND process = ?`, ...own);
     else file.run('INSERT OR REPLACE INTO open_call VALUES (?, ?, ?, ?, ?, ?)', ...own, held, wallMs);
-    if (margin === 0) file.run(`DELETE FROM open_margin WHERE ${BUCKET_CONDITION} AND process = ?`, ...own);
+    if (margin === 0 && !isForwarded)
+      file.run(`DELETE FROM open_margin WHERE ${BUCKET_CONDITION} AND process = ?`, ...own);
     else
       file.run(
         'INSERT OR REPLACE INTO open_margin VALUES (?, ?, ?, ?, ?, ?)',
         ...own,
         margin,
-        this.#outerPids,
+        isForwarded ? this.#outerPids : '[]',
       );
   }
 

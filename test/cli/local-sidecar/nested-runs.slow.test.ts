@@ -191,8 +191,13 @@ it('the inner run charges a limit that the outer one only reports, or saves else
   expect(await served([...runOf('outer'), ...callsTo()])).toBe(0);
 });
 
-/** The budget and the flags of one server. */
-type Layer = { readonly usd: string; readonly more?: string; readonly flags?: readonly string[] };
+/** One server. `terms` are further fields of its budget, and `more` those of its limit. */
+type Layer = {
+  readonly usd: string;
+  readonly terms?: string;
+  readonly more?: string;
+  readonly flags?: readonly string[];
+};
 
 /**
  * Starts servers that share a state folder, each behind the one before it. The provider bills 1,000 output tokens for each
@@ -213,7 +218,7 @@ async function startChain(api: string, layers: readonly (Layer | undefined)[]) {
   let url = `http://127.0.0.1:${(provider.address() as AddressInfo).port}/v1`;
   for (const [at, layer] of layers.entries()) {
     const limit = layer
-      ? `{name: usd, unit: USD, budget: {limit: "${layer.usd}", period: Total}${layer.more ?? ''}}`
+      ? `{name: usd, unit: USD, budget: {limit: "${layer.usd}", period: Total${layer.terms ?? ''}}${layer.more ?? ''}}`
       : '{name: calls, unit: Requests, rates: [{limit: 99, window: 1s}]}';
     home.write(`${at}.yaml`, policyOf([limit]));
     const words = [
@@ -259,4 +264,30 @@ it.each([
   const layers = [outer, inner].map((usd) => ({ usd: '0.3', flags: usd === undefined ? [] : pricedAt(usd) }));
   const { served } = await startChain('vllm', layers);
   expect(await served(6, { model: 'own', max_tokens: 1_000 })).toBe(expected);
+});
+
+const UNCAPPED = { model: 'gpt-5' };
+const CAPPED = { model: 'gpt-5', max_tokens: 1_000 };
+const MODELS = ', match: {kinds: [LLM]}';
+
+// Each call costs $0.01, and its maximum without a cap is more than any of these budgets.
+it.each<[string, (Layer | undefined)[], object, number]>([
+  ['the inner budget is lower', [{ usd: '0.11' }, { usd: '0.10' }], UNCAPPED, 4],
+  ['their terms differ', [{ usd: '0.055' }, { usd: '0.055', more: ', reserve: Strict' }], CAPPED, 5],
+  [
+    'only the inner one assumes the maximum cost',
+    [{ usd: '0.055', terms: ', assumeMaxCost: Never' }, { usd: '0.055' }],
+    CAPPED,
+    5,
+  ],
+  ['both charge it', [{ usd: '0.10' }, { usd: '0.10', more: MODELS }], UNCAPPED, 4],
+  [
+    'a server without the budget lies between them',
+    [{ usd: '0.10' }, undefined, { usd: '0.10' }],
+    UNCAPPED,
+    4,
+  ],
+])('a call does not wait for itself at the outer server if %s', async (_, layers, body, calls) => {
+  const { served } = await startChain('openai', layers);
+  expect(await served(calls, body)).toBe(calls);
 });

@@ -3,7 +3,7 @@
 import { DatabaseSync } from 'node:sqlite';
 import * as fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { BucketShape } from '../../../core/bucket/bucket-shape.ts';
+import { BUDGET_WINDOW_MS, type BucketShape } from '../../../core/bucket/bucket-shape.ts';
 import { DAY_MS } from '../../../core/common/time-units.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
@@ -42,18 +42,24 @@ function createMachine() {
       wallMs: () => clock.wallMs() + skewMs,
     };
     const { storage } = openStorage(path, { clock: ownClock, outerPids });
-    const governor = new Governor(BOUNDS, ownClock, isShared ? { storage } : {});
+    const governor = new Governor(
+      BOUNDS,
+      ownClock,
+      isShared ? { storage, isForwarded: ({ model }) => outerPids.length > 0 && model !== 'direct' } : {},
+    );
     const apply = (rules: LimitRule[]) => governor.apply({ revision: 1, rules, tools: [] });
     apply(rules);
     const woken: string[] = [];
     /** Returns a function that settles the call, or undefined unless it is allowed at once. */
-    const call = (tokens = 1, user = 'ada', maxHoldMs = 0) => {
+    const call = (tokens = 1, user = 'ada', maxHoldMs = 0, model = 'forwarded') => {
+      const made = createCall({ user, model });
       const cost = costOf({ TotalTokens: tokens, Concurrency: 1 }, {});
       const decision = governor.decide(
-        { call: createCall({ user }), cost, metering: 'complete', hold: { maxHoldMs }, callerHash: () => 0 },
+        { call: made, cost, metering: 'complete', hold: { maxHoldMs }, callerHash: () => 0 },
         ({ kind }) => woken.push(kind),
       );
       if (!('kind' in decision) || decision.kind !== 'allow') return undefined;
+      governor.markIfForwarded(made, decision);
       return (used = tokens) => governor.settle(decision.reservation, amounts({ TotalTokens: used }));
     };
     const end = () => {
@@ -252,3 +258,58 @@ it('a call does not wait at an outer sidecar for its own slot', () => {
   const [inner, outer] = [start([slotsOf(1)], { outerPids: [process.pid] }), start([slotsOf(1)])];
   expect([inner.call(), outer.call(), outer.call()].map(Boolean)).toEqual([true, true, false]);
 });
+
+describe.each(['Learned', 'Strict'] as const)(
+  'a %s budget of 100 at an inner and an outer sidecar',
+  (reserve) => {
+    const shape = {
+      capacity: 100,
+      limit: 100,
+      windowMs: BUDGET_WINDOW_MS,
+      calendar: { period: 'Day', timeZone: 'UTC' },
+    } as const;
+    const rules = [ruleOf(shape, { reserve })];
+    function startNested(skewMs = 0) {
+      const { start, path } = createMachine();
+      const [inner, outer] = [start(rules, { outerPids: [process.pid], skewMs }), start(rules, { skewMs })];
+      return { inner, outer, used: () => listUsage(path).map(({ used }) => used) };
+    }
+
+    it('does not make a call wait for its own reservation, and loses no usage', () => {
+      const { inner, outer, used } = startNested();
+      const [atInner, atOuter] = [inner.call(100), outer.call(100)];
+      expect([atOuter !== undefined, outer.call(1), used()]).toEqual([true, undefined, [200]]);
+      atOuter?.(30);
+      atInner?.(20);
+      expect(used()).toEqual([50]);
+      expect([outer.call(51), outer.call(50)].map(Boolean)).toEqual([false, true]);
+    });
+
+    it('counts the reservation of a call that bypasses the outer sidecar', () => {
+      const { inner, outer } = startNested();
+      inner.call(60, 'ada', 0, 'direct');
+      expect(outer.call(41)).toBeUndefined();
+      inner.call(40);
+      expect([outer.call(41), outer.call(40)].map(Boolean)).toEqual([false, true]);
+    });
+
+    it('counts the reservation of an inner sidecar that has died', () => {
+      const { inner, outer } = startNested();
+      inner.call(60);
+      outer.call(1)?.(0);
+      inner.kill();
+      clock.advance(2 * DEAD_AFTER_MS);
+      expect([outer.call(41), outer.call(40)].map(Boolean)).toEqual([false, true]);
+    });
+
+    it('carries no reservation into the next period', () => {
+      const { inner, outer, used } = startNested(DAY_MS - (clock.wallMs() % DAY_MS) - 1_000);
+      const atInner = inner.call(60);
+      outer.call(10)?.();
+      clock.advance(2_000);
+      outer.call(5)?.();
+      atInner?.(0);
+      expect(used()).toEqual([5]);
+    });
+  },
+);
