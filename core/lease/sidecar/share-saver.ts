@@ -70,13 +70,13 @@ export class ShareSaver {
     this.#charging = 0;
   }
 
-  /** The state to save. It leaves out the rest of a burst, or each call of one would wait for a write of a small share. */
+  /** The state to save. It omits a burst, up to half of the share. Otherwise each call from a small share would need a write. */
   #aheadAt(nowMs: number): ShareState {
     const { bucket, fallback, unacknowledged } = this.#share;
     const state = this.#stateAt(nowMs);
     const ahead = aheadOf(state, bucket.limit, this.#context.tuning);
-    const afterBurst = Math.floor(state.level - Math.max(0, unacknowledged.value - fallback.largest));
-    return { ...ahead, level: Math.max(0, Math.min(ahead.level, afterBurst)) };
+    const omitted = Math.min(state.level / 2, unacknowledged.value - fallback.largest);
+    return { ...ahead, level: Math.max(0, Math.min(ahead.level, Math.floor(state.level - omitted))) };
   }
 
   #stateAt(nowMs: number): ShareState {
