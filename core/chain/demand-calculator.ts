@@ -8,6 +8,7 @@ import { isSpending } from '../bucket/bucket-usage.ts';
 import { waitMsFor } from '../bucket/bucket-waits.ts';
 import { BudgetPace } from '../bucket/budget-pace.ts';
 import { type CallCost, PROMPT, TYPICAL } from '../call/cost.ts';
+import { isLeastCost } from '../call/least-cost.ts';
 import { UNIT_TABLE } from '../call/unit.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { Chain } from './chain.ts';
@@ -98,7 +99,8 @@ export class DemandCalculator {
   /** The units that the call would lack if running calls used their margins. Not positive if they cannot block it. */
   missingForMargins(chain: Chain, cost: CallCost, at: number): number {
     const bucketRow = chain.rows[at] as number;
-    const margin = chain.rules[at]?.assumeMaxCost === undefined ? 0 : this.marginOf(bucketRow);
+    const rule = chain.rules[at] as LimitRule;
+    const margin = rule.assumeMaxCost === undefined || isLeastCost(cost, rule) ? 0 : this.marginOf(bucketRow);
     const amount = margin === 0 ? 0 : this.clampedAmount(chain, cost, at);
     return amount === 0 ? 0 : amount + margin - this.#buckets.levelOf(bucketRow);
   }

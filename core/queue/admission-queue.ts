@@ -5,6 +5,7 @@
 import type { BucketIndex } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import type { CallCost } from '../call/cost.ts';
+import { isLeastCost } from '../call/least-cost.ts';
 import { subjectOf } from '../call/subject.ts';
 import type { Chain } from '../chain/chain.ts';
 import { type DecideRequest, weightOf } from '../chain/decide-request.ts';
@@ -135,6 +136,7 @@ export class AdmissionQueue {
         this.#holds.hasQueue(row) &&
         !chain.rules[at]?.shadow &&
         (cost[chain.chargeAt[at] as number] as number) > 0 &&
+        !isLeastCost(cost, chain.rules[at] as LimitRule) &&
         this.#nextOf(row, nowMs) !== undefined,
     );
   }

@@ -13,7 +13,7 @@ import { chatBody } from '../front-ends/http/chat.ts';
 import { type Governed, policyOf } from '../governed.ts';
 import { start } from './model-tools/forms.ts';
 
-useVirtualTime();
+const clock = useVirtualTime();
 
 const dollars = (more = ''): string =>
   `{name: dollars, unit: USD, budget: {limit: "1.00", period: Total}${more}}`;
@@ -72,6 +72,26 @@ describe('a function without a declared cost', () => {
     const governed = await start({ policies: policyOf([dollars(), slot]) });
     const results = await Promise.all(Array.from({ length: 8 }, () => run(governed, 0.25)));
     expect(results.filter((result) => result === 'ran')).toHaveLength(4);
+  });
+
+  it.each([1, 12])('does not wait for %i long model calls of another sidecar', async (count) => {
+    const control = new ControlWorld();
+    onTestFinished(() => control.close());
+    const { address } = await control.start(policyOf([dollars()]));
+    const first = await startControlled([address], { workload: { pod: 'first' } });
+    const second = await startControlled([address], { workload: { pod: 'second' } });
+    await settled();
+    const body = chatBody({ model: 'gpt-5', max_completion_tokens: 128_000 });
+    const slow = () =>
+      sendCall(`${first.openaiBaseUrl}/chat/completions`, body, { 'x-provider-think-ms': '20000' });
+    const running = Promise.all(
+      Array.from({ length: count }, () => slow().then((response) => response.text())),
+    );
+    await settled();
+    const startMs = clock.nowMs();
+    expect(await run(second, 0)).toBe('ran');
+    expect(clock.nowMs() - startMs).toBeLessThan(2_000);
+    await running;
   });
 
   it('is denied at every sidecar once a shared budget is spent, including a new one', async () => {
