@@ -20,5 +20,7 @@ export type CallContext = {
   readonly gate?: CallGate;
   readonly tools: ToolMeter;
   readonly remedyOf?: HostProgram['remedyOf'];
+  /** Whether a budget may be charged for a job that this process has started. */
+  readonly hasStartedJobs?: (() => boolean) | undefined;
   nextDecisionId(): string;
 };

@@ -3,6 +3,7 @@
 import type { BudgetNote } from '../../core/budget-notes/budget-note.ts';
 import type { Call } from '../../core/call/call.ts';
 import { LEAST_AMOUNT } from '../../core/call/least-cost.ts';
+import { METERED_UNITS } from '../../core/call/unit.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { countedViolations } from '../../core/denial/violation.ts';
@@ -24,21 +25,35 @@ export type DenialToRecord = {
 /** The denial and decision id returned to the caller. */
 export type RecordedDenial = { readonly denial: Denial; readonly decisionId: string };
 
-type DenyContext = Pick<CallContext, 'governor' | 'observer' | 'nextDecisionId' | 'remedyOf'>;
+type DenyContext = Pick<
+  CallContext,
+  'governor' | 'observer' | 'nextDecisionId' | 'remedyOf' | 'hasStartedJobs'
+>;
 
 const UNCHARGED = { charged: undefined, shadow: undefined };
 
 /** Reports a denial to the observer. The call was not charged. */
 export function deny(
-  { governor, observer, nextDecisionId, remedyOf }: DenyContext,
+  { governor, observer, nextDecisionId, remedyOf, hasStartedJobs }: DenyContext,
   { call, denial, waited = NO_WAIT, decidingMs = 0, modelChange, budgetNote }: DenialToRecord,
 ): RecordedDenial {
   const id = nextDecisionId();
   const { revision } = governor.active.policies;
   observer.decided({ id, call, revision, denial, waited, decidingMs, modelChange, budgetNote, ...UNCHARGED });
   const remedy = remedyOf?.(denial, call);
-  const noted = withUndeclaredCostNote(withGuessedPriceNote(denial, call), call);
+  const priced = withUndeclaredCostNote(withGuessedPriceNote(denial, call), call);
+  const noted = hasStartedJobs?.() ? withOpenJobsNote(priced) : priced;
   return { denial: remedy === undefined ? noted : { ...noted, remedy }, decisionId: id };
+}
+
+/** Adds the way out to a denial by a budget that may be charged the maximum cost of open jobs. */
+function withOpenJobsNote(denial: Denial): Denial {
+  const [binding] = countedViolations(denial);
+  const isOverBudget = binding?.period !== undefined && METERED_UNITS.has(binding.unit);
+  if (!isOverBudget || denial.class === 'FORBIDDEN' || denial.class === 'TOO_LARGE') return denial;
+  const note =
+    'Fetch the results of your background responses and batches: until then, each counts with its maximum cost.';
+  return { ...denial, detail: `${denial.detail} ${note}`.trimStart() };
 }
 
 /** Adds the way out to the denial of a call that has declared no cost. See sidecar/steps/undeclared-costs.ts. */

@@ -80,6 +80,8 @@ export class JobSettlements {
   readonly #byKey = new Map<string, PendingWrites>();
   /** Notes whose write is in progress. */
   readonly #notes = new Map<string, string>();
+  /** The keys of the jobs that this process has started, and whose end it has not seen. The oldest come first. */
+  readonly #started = new Set<string>();
   #unsavedJobs = 0;
   #retryTimer: Timer | undefined;
   #isRetrying = false;
@@ -94,6 +96,11 @@ export class JobSettlements {
   /** The denial detail for a job if `hasRoom` has just resolved to false. */
   get whyNoRoom(): string {
     return this.#isLost ? JOBS_LOST : TOO_MANY_JOBS;
+  }
+
+  /** Whether a job of this process may still be open. Another process may have fetched its result. */
+  get hasStartedJobs(): boolean {
+    return this.#started.size > 0;
   }
 
   /** Whether another job may start. Also closes some expired jobs at their estimate. */
@@ -127,6 +134,8 @@ export class JobSettlements {
     const job = { id, calls, startedMs: Math.floor(this.#options.clock.wallMs() - ranMs) };
     const work = this.#add(key, this.#byKey.get(key)?.attempt);
     work.unsaved = job;
+    if (this.#started.add(key).size > MAX_OPEN_JOBS)
+      this.#started.delete(this.#started.values().next().value ?? key);
     this.#unsavedJobs += 1;
     this.#start(work);
   }
@@ -136,6 +145,7 @@ export class JobSettlements {
    * once, and must not throw.
    */
   settle(key: string, toUsage: Ending['toUsage'], live?: LiveCall): void {
+    this.#started.delete(key);
     const known = this.#byKey.get(key);
     // Limit the backlog during a store outage, because clients can add to it by fetching any finished response.
     const isFull = known === undefined && this.#work.size - this.#unsavedJobs >= MAX_OPEN_JOBS;

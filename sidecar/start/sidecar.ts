@@ -171,6 +171,7 @@ async function start(
     ...context,
     telemetry,
     records,
+    hasStartedJobs: (): boolean => settlements.hasStartedJobs,
   });
   const jobContext = { ...parts, ...shared, ...context };
   const { settlements, openJobs } =
@@ -408,6 +409,7 @@ type SharedForCalls = Pick<
   | 'tools'
   | 'roster'
   | 'remedyOf'
+  | 'hasStartedJobs'
   | 'nextDecisionId'
   | 'steps'
   | 'recordCapacityDenial'
@@ -417,7 +419,7 @@ type SharedForCalls = Pick<
 async function shareForCalls(
   settings: SidecarSettings,
   parts: SidecarParts,
-  given: OtlpContext & Pick<GrpcContext, 'steps'>,
+  given: OtlpContext & Pick<GrpcContext, 'steps' | 'hasStartedJobs'>,
 ): Promise<SharedForCalls> {
   const { governor, clock, steps } = given;
   const { workload } = parts;
@@ -433,6 +435,7 @@ async function shareForCalls(
     tools: new ToolMeter(),
     roster: parts.gateway?.roster ?? new AgentRoster(workload.agents, workload.claim),
     remedyOf: parts.remedyOf,
+    hasStartedJobs: given.hasStartedJobs,
     nextDecisionId: () => ids.next(),
   };
 }

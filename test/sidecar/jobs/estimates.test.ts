@@ -1,11 +1,12 @@
 // Tests what limits are charged for a job whose result has not been fetched yet, in combination with other features.
 
 import { expect, it, onTestFinished } from 'vitest';
+import { MINUTE_MS } from '../../../core/common/time-units.ts';
 import { createProvider } from '../../../examples/provider/provider.ts';
 import { listOpenJobs } from '../../../sidecar/jobs/sqlite-job-store.ts';
 import { sendCall } from '../../send-call.ts';
 import { temporaryFolder } from '../../temporary-folder.ts';
-import { idle, useVirtualTime } from '../../time/virtual-time.ts';
+import { advance, idle, useVirtualTime } from '../../time/virtual-time.ts';
 import { startAgent } from '../a2a/agent.ts';
 import { begin, connect } from '../a2a/world.ts';
 import { readLimits, readUsed } from '../front-ends/http/books.ts';
@@ -85,3 +86,19 @@ it('a job on a self-hosted server stays charged for its compute time', async () 
   const [gpu] = (await readLimits(await start({ policies, settings: { state } }))).limits;
   expect(gpu?.remaining).toBeLessThan(1_000);
 });
+
+it.each([1, 16])(
+  'a call that an open job blocks after %i minutes is told to fetch its result',
+  async (minutes) => {
+    const budget = '{name: day, unit: USD, budget: {limit: "1.00", period: Total}, onLimit: {action: Deny}}';
+    const { openaiBaseUrl } = await start({ policies: policyOf([budget]) });
+    const started = await postJob(openaiBaseUrl, {}, { 'x-provider-pending-polls': '0' });
+    const { id } = (await started.json()) as { id: string };
+    await advance(minutes * MINUTE_MS);
+    const call = () => sendCall(`${openaiBaseUrl}/responses`, { model: 'gpt-5', input: 'Hello.' });
+    expect(await (await call()).text()).toContain('Fetch the results');
+    await (await fetch(`${openaiBaseUrl}/responses/${id}`)).text();
+    await idle();
+    expect((await call()).status).toBe(200);
+  },
+);
