@@ -3,13 +3,25 @@
 /** English text has about four bytes a token, code and other scripts fewer: the guess errs towards charging more. */
 const BYTES_PER_TOKEN = 3;
 
-/**
- * The size of streamed audio that counts like one byte of text. One output token is 50 ms of audio, or 3,200 characters
- * of base64-encoded 24 kHz PCM, and about four bytes of text.
- */
-export const AUDIO_BYTES_PER_TEXT_BYTE = 800;
+/** One output token is 50 ms of audio, or this many characters of base64-encoded 24 kHz PCM. */
+export const AUDIO_BYTES_PER_TOKEN = 3_200;
+
+/** The size of streamed audio that counts like one byte of text, of which a token has about four. */
+export const AUDIO_BYTES_PER_TEXT_BYTE = AUDIO_BYTES_PER_TOKEN / 4;
+
+/** How far the estimate of an overrun may exceed the lower bound of its tokens. */
+const MAX_OVERRUN_RATIO = 1.25;
 
 /** Whole tokens of this many bytes of generated text. */
 export function seenOutputTokens(outputBytes: number): number {
   return Math.ceil(outputBytes / BYTES_PER_TOKEN);
+}
+
+/**
+ * Returns the size by which to charge a stream that a budget has ended. Copies, labels and escapes can make
+ * `outputBytes` several times too large, so the result stays near the lower bound of its tokens.
+ */
+export function overrunBytes(outputBytes: number, leastTokens: number): number {
+  const leastBytes = leastTokens * BYTES_PER_TOKEN;
+  return Math.max(leastBytes, Math.min(outputBytes, Math.floor(leastBytes * MAX_OVERRUN_RATIO)));
 }

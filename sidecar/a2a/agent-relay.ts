@@ -123,7 +123,7 @@ class AgentRelay implements CallRelay {
       agent: new RemoteAgent(upstream.dispatcher, a2a, sent, this.#context.clock),
       isStopped: () => governor.active.stopOf(allowed.call) !== undefined || isRevoked?.() === true,
       renew: () => call.renew(),
-      checkOverrun: (onOverrun) => call.checkOverrun(0, 0, onOverrun),
+      checkOverrun: (onOverrun) => call.checkOverrun(0, undefined, onOverrun),
       settle: (isOver) => {
         delegation.close(isOver);
         call.settle(end);

@@ -207,6 +207,8 @@ export interface UsageReader {
   usage(): Usage | undefined;
   /** Bytes of generated text seen so far, for the estimate when no usage comes. */
   readonly outputBytes: number;
+  /** A lower bound of the tokens in the output seen so far. Undefined if the reader cannot count them. */
+  readonly leastTokens?: number | undefined;
   /**
    * The value of `outputBytes` at the last point where the model may have finished, such as a finish reason, a tool
    * call or the end of a block, or undefined if there has been no such point.

@@ -187,6 +187,10 @@ class JobReader implements UsageReader {
     return this.#reader.outputBytes;
   }
 
+  get leastTokens(): number | undefined {
+    return this.#reader.leastTokens;
+  }
+
   get ending(): ResponseEnding {
     return this.#reader.ending ?? 'open';
   }

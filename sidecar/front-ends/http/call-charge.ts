@@ -4,6 +4,7 @@ import { isPlausible } from '../../../core/call/plausible-usage.ts';
 import type { Usage } from '../../../core/call/usage.ts';
 import type { CallEnding } from '../../../core/decide/settlement.ts';
 import type { Reason } from '../../../core/denial/denial.ts';
+import { overrunBytes } from '../../../core/estimate/seen-output.ts';
 import type { CallOutcome, SettledCall } from '../../call/call-observer.ts';
 import type { CutOff, EstimateError, MeteredModelCall, MeteredUsage } from '../../protocol/meter/meter.ts';
 import type { UsageReader } from '../../protocol/protocol.ts';
@@ -104,13 +105,33 @@ function guessCharge(
   // If the upstream ended the response normally, treat it as complete. A strict limit cannot rely on that, so it still
   // treats the response as cut off.
   const cutOff = ended.cutOff?.isStrict || wasInterrupted(ended) ? ended.cutOff : undefined;
-  const use = metered.guessed(ended.reader?.outputBytes ?? 0, usage, ended.mostOutput, cutOff);
+  const { outputBytes, mostOutput } = outputToCharge(ended);
+  const use = metered.guessed(outputBytes, usage, mostOutput, cutOff);
   const keepsReservation = staysAsReserved(ended) || (cutOff?.isStrict && cutOff.mayContinue);
   return {
     ending: keepsReservation ? undefined : toEnding(use),
     metered: use,
     estimated: !(metered.isExact && isSuccess(ended.status)),
   };
+}
+
+/** A call that a budget has ended is charged near the lower bound of its output, even if that is above its cap. */
+function outputToCharge({ reader, failure, mostOutput }: EndedCall) {
+  const outputBytes = reader?.outputBytes ?? 0;
+  const least = failure?.reason === 'BUDGET_OVERRUN' ? leastOutputOf(reader) : undefined;
+  if (!least) return { outputBytes, mostOutput };
+  const isCapIgnored = mostOutput !== undefined && least > mostOutput;
+  return { outputBytes: overrunBytes(outputBytes, least), mostOutput: isCapIgnored ? undefined : mostOutput };
+}
+
+/**
+ * Returns a lower bound of a response's output tokens so far: the reader's count, or the server's if that is higher.
+ * Returns undefined if the reader cannot count them.
+ */
+export function leastOutputOf(reader: UsageReader | undefined): number | undefined {
+  if (reader?.leastTokens === undefined) return undefined;
+  const usage = reader.usage();
+  return Math.max(reader.leastTokens, usage !== undefined && isPlausible(usage) ? usage.outputTokens : 0);
 }
 
 /** Returns the reported usage, ignoring an implausible report. */

@@ -9,10 +9,10 @@ import type { AfterDisconnect } from '../../../core/providers/disconnects.ts';
 import type { AllowedCall } from '../../call/allowed-call.ts';
 import type { MeteredModelCall } from '../../protocol/meter/meter.ts';
 import type { MeteredTool } from '../../protocol/meter/tool-meter.ts';
-import type { CallFacts } from '../../protocol/protocol.ts';
+import type { CallFacts, UsageReader } from '../../protocol/protocol.ts';
 import type { Dispatcher } from '../../transport/http1/dispatcher.ts';
 import type { PricedBy } from './background-price.ts';
-import { chargeOf, type EndedCall } from './call-charge.ts';
+import { chargeOf, type EndedCall, leastOutputOf } from './call-charge.ts';
 
 /** How the call ended. */
 export type ForwardedEnd = Omit<EndedCall, 'metered' | 'ranMs' | 'outputCap' | 'mostOutput' | 'cutOff'> & {
@@ -76,32 +76,36 @@ export class ForwardedCall {
   }
 
   /** Renews the reservation of a running call. Any output beyond the reserved amount is charged immediately. */
-  reportProgress(outputBytes: number): void {
-    const progress = this.progressAt(outputBytes);
+  reportProgress(outputBytes: number, leastTokens?: number): void {
+    const progress = this.progressAt(outputBytes, leastTokens);
     if (progress === undefined) this.allowed.renew();
     else this.allowed.reportProgress(progress.used, progress.held);
   }
 
   /** The progress of the call after `outputBytes` of output. Undefined if the call is counted only as a request. */
-  progressAt(outputBytes: number): CallProgress | undefined {
+  progressAt(outputBytes: number, leastTokens?: number): CallProgress | undefined {
     const { metered } = this.#meters;
     if (metered === undefined) return undefined;
-    const { used, held } = metered.progress(outputBytes, this.allowed.ranMs, this.#mostOutput);
+    const { used, held } = metered.progress(outputBytes, this.allowed.ranMs, this.#mostOutput, leastTokens);
     return { used: actualOf({ kind: 'used', ...used }), held: actualOf({ kind: 'used', ...held }) };
   }
 
   /**
-   * Calls `onOverrun`, now or later, if the call must end (core/decide/overrun.ts). It is judged by `judgedBytes` of its
-   * output, and charged for all `outputBytes`.
+   * Calls `onOverrun`, now or later, if the call must end (core/decide/overrun.ts). It is judged by `judgedTokens`, a
+   * lower bound of its output, and charged for all that `reader` has seen.
    */
-  checkOverrun(judgedBytes: number, outputBytes: number, onOverrun: (denial: Denial) => void): void {
+  checkOverrun(
+    judgedTokens: number,
+    reader: UsageReader | undefined,
+    onOverrun: (denial: Denial) => void,
+  ): void {
     this.allowed.checkOverrun({
       produced: () => {
-        const output = this.#meters.metered?.produced?.(judgedBytes, this.#outputCap);
+        const output = this.#meters.metered?.produced?.(judgedTokens);
         return this.#withRunTime(actualOf(output ? { kind: 'used', ...output } : { kind: 'counted' }));
       },
       charge: () => {
-        const progress = this.progressAt(outputBytes);
+        const progress = this.progressAt(reader?.outputBytes ?? 0, leastOutputOf(reader));
         // Time that is not reported counts as refundable, so its budget would never be spent.
         const used = this.#withRunTime(progress?.used ?? actualOf({ kind: 'counted' }));
         this.allowed.reportProgress(used, progress?.held);

@@ -20,7 +20,7 @@ import type { UpstreamTarget } from '../../upstream/target.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import { upstreamFailed } from '../../upstream/upstream-error.ts';
 import { MAX_TAIL_MS, MAX_TAIL_OUTPUT_BYTES } from './abandoned-calls.ts';
-import { isRedirect, type UpstreamFailure } from './call-charge.ts';
+import { isRedirect, leastOutputOf, type UpstreamFailure } from './call-charge.ts';
 import { showLimits } from './client-limits.ts';
 import type { CallRelay, ForwardedCall } from './forwarded-call.ts';
 import { ownFields, readResponseHeaders } from './header-pass.ts';
@@ -134,10 +134,12 @@ export class Forwarding implements ResponseHandler {
   readonly #isStreamed: boolean;
   /** Set once the client has disconnected and the rest of the response is read only for its usage. */
   #drain: Drain | undefined;
-  /** The size of the output after the last chunk, at the last check for an overrun, and when the next check is due. */
+  /** The size of the output after the last chunk, and the size at which the next check for an overrun is due. */
   #outputBytes = 0;
-  #checkedBytes = 0;
   #checkAtBytes = OVERRUN_CHECK_BYTES;
+  /** The lower bound of the output at the last check, and for the check that is due, if any. */
+  #checkedTokens = 0;
+  #dueTokens: number | undefined;
 
   constructor(context: ProxyContext, forwarded: ForwardedRequest, sending: SendState) {
     this.#context = context;
@@ -216,7 +218,9 @@ export class Forwarding implements ResponseHandler {
   /** Keeps the reservations of running calls up to date. Call this every second, even if no bytes arrive. */
   reportProgress(): void {
     if (this.#state === 'done') return;
-    for (const call of this.#forwarded.calls) call.reportProgress(this.#reader?.outputBytes ?? 0);
+    const reader = this.#reader;
+    for (const call of this.#forwarded.calls)
+      call.reportProgress(reader?.outputBytes ?? 0, leastOutputOf(reader));
   }
 
   /** Checks the running time for an overrun of a budget, and makes a check of the output due. Call this every second. */
@@ -226,12 +230,16 @@ export class Forwarding implements ResponseHandler {
   }
 
   /** Judges the earlier output, and only if more has followed. Ending a model that has finished would save nothing. */
-  #noteOutput(outputBytes: number): void {
-    const earlierBytes = this.#outputBytes;
+  #noteOutput(reader: UsageReader): void {
+    const { outputBytes } = reader;
+    if (outputBytes <= this.#outputBytes) return;
     this.#outputBytes = outputBytes;
-    if (earlierBytes < this.#checkAtBytes || outputBytes <= earlierBytes) return;
-    this.#checkedBytes = earlierBytes;
-    this.#checkAtBytes = earlierBytes + OVERRUN_CHECK_BYTES;
+    const dueTokens = this.#dueTokens;
+    const isDue = outputBytes >= this.#checkAtBytes;
+    this.#dueTokens = isDue ? leastOutputOf(reader) : undefined;
+    if (isDue) this.#checkAtBytes = outputBytes + OVERRUN_CHECK_BYTES;
+    if (dueTokens === undefined) return;
+    this.#checkedTokens = dueTokens;
     this.#checkOverrun();
   }
 
@@ -240,7 +248,7 @@ export class Forwarding implements ResponseHandler {
     if (onOverrun === undefined) return;
     for (const call of calls) {
       if (!this.#isRunning) return;
-      call.checkOverrun(this.#checkedBytes, this.#reader?.outputBytes ?? 0, (denial) => {
+      call.checkOverrun(this.#checkedTokens, this.#reader, (denial) => {
         if (this.#isRunning) onOverrun(denial);
       });
     }
@@ -454,7 +462,7 @@ export class Forwarding implements ResponseHandler {
     if (this.#drain === undefined) this.#write(data);
     else reader?.push(data);
     this.#watched?.data(reader);
-    if (reader !== undefined) this.#noteOutput(reader.outputBytes);
+    if (reader !== undefined) this.#noteOutput(reader);
     if (this.#state === 'done') return;
     if (this.#isClientBehind) {
       this.#transfer?.pause();

@@ -88,22 +88,6 @@ export function obeyedCap(cap: number | undefined, outputBytes: number): number 
 }
 
 /**
- * Returns the output tokens that a running stream is held to have produced, when deciding whether to end it. The usual
- * estimate is too high for most texts. So a stream that may be within its cap counts as the fewest tokens that it can
- * have, and one that may be within its model's maximum counts as no more than that.
- */
-export function producedTokens(
-  { maxOutputTokens, modelMaxOutputTokens, choices = 1 }: EstimateInput,
-  outputBytes: number,
-  imposedCap: number | undefined,
-): number {
-  if (obeyedCap(imposedCap ?? maxOutputTokens, outputBytes) < Number.POSITIVE_INFINITY)
-    return Math.floor(outputBytes / MAX_BYTES_PER_TOKEN);
-  const modelCap = modelMaxOutputTokens && choices * modelMaxOutputTokens;
-  return Math.min(seenOutputTokens(outputBytes), obeyedCap(modelCap, outputBytes));
-}
-
-/**
  * Estimates the output tokens of a response that may not show everything the model generated. Nothing is hidden if the
  * response merely lacks usage reports for some choices.
  */

@@ -73,14 +73,15 @@ export interface MeteredModelCall {
   ): { readonly use: MeteredUsage; readonly error: EstimateError | undefined };
   /**
    * Returns the progress of the call. `ranMs` is the time since the call was allowed, and `outputBytes` is the output
-   * seen so far. See also `guessed`.
+   * seen so far. With `leastTokens`, only that much output counts as used, and the rest of the estimate is only reserved,
+   * so that an estimate cannot exhaust a budget. See also `guessed`.
    */
-  progress(outputBytes: number, ranMs: number, mostOutput?: number): MeteredProgress;
+  progress(outputBytes: number, ranMs: number, mostOutput?: number, leastTokens?: number): MeteredProgress;
   /**
-   * Returns the usage of the output alone, as far as it can justify ending the call. `imposedCap` is the output cap that
-   * a limit has set. Absent if ending the call would save nothing, because its output is not streamed as it is generated.
+   * Returns the usage of this much output alone, at the price of text. Absent if ending the call would save nothing,
+   * because its output is not streamed as it is generated.
    */
-  readonly produced?: ((outputBytes: number, imposedCap: number | undefined) => MeteredUsage) | undefined;
+  readonly produced?: ((outputTokens: number) => MeteredUsage) | undefined;
   /**
    * Estimates the usage of a call without a complete report; `cut` is the partial report, if any.
    * - Input: as in `cut`, or else the whole estimate (p99), so that a caller gains nothing by disconnecting early.

@@ -19,7 +19,7 @@ import { type ServiceClass, spendOf, strictPriceOf } from '../../../core/prices/
 import type { StrictCaps } from '../../../lib/agent-env/call-settings.ts';
 import type { OutputField } from '../protocol.ts';
 import { CallPricing } from './call-pricing.ts';
-import { guessUsage, obeyedCap, producedTokens } from './guessed-usage.ts';
+import { guessUsage, obeyedCap } from './guessed-usage.ts';
 import type { EstimateError, Meter, MeteredModelCall, MeteredUsage } from './meter.ts';
 import type { PriceSource } from './prices.ts';
 
@@ -89,9 +89,12 @@ function openCall(
   { showsOutput, output, isUnbounded, why }: CallShape,
 ): MeteredModelCall {
   const estimate = estimator.estimate(input);
-  const toLearnedUse = (outputTokens: number): MeteredUsage => {
+  const withInput = (outputTokens: number) => {
     const { input: inputTokens, cacheReads: cacheReadTokens } = estimate.typical;
-    const usage = { inputTokens, cacheReadTokens, cacheWriteTokens: 0, outputTokens };
+    return { inputTokens, cacheReadTokens, cacheWriteTokens: 0, outputTokens };
+  };
+  const toLearnedUse = (outputTokens: number): MeteredUsage => {
+    const usage = withInput(outputTokens);
     return pricing.toMeteredUsage(price ? atHighestRates(price, usage, false) : usage);
   };
   let silentMs = 0;
@@ -112,7 +115,7 @@ function openCall(
         error: ratio === undefined ? undefined : toError(input.features, ratio, estimate, usage),
       };
     },
-    progress: (outputBytes, ranMs, mostOutput) => {
+    progress: (outputBytes, ranMs, mostOutput, leastTokens) => {
       const most = obeyedCap(mostOutput, outputBytes);
       const seen = Math.min(seenOutputTokens(outputBytes), most);
       // Hidden thinking can only be estimated from the elapsed time.
@@ -120,15 +123,12 @@ function openCall(
       const hiddenTokens = estimator.unseenOutput(input, silentMs);
       ranForMs = ranMs;
       return {
-        used: toLearnedUse(seen),
+        used: leastTokens === undefined ? toLearnedUse(seen) : pricing.toMeteredUsage(withInput(leastTokens)),
         held: toLearnedUse(Math.min(estimator.outputToReserve(input, hiddenTokens + seen), most)),
       };
     },
     produced: showsOutput
-      ? (outputBytes, imposedCap) => {
-          const usage = { ...NO_TOKENS, outputTokens: producedTokens(input, outputBytes, imposedCap) };
-          return pricing.toMeteredUsage(price ? atHighestRates(price, usage, false) : usage);
-        }
+      ? (outputTokens) => pricing.toMeteredUsage({ ...NO_TOKENS, outputTokens })
       : undefined,
     guessed: (outputBytes, cut, mostOutput, cutOff) => {
       const call = { estimator, input, estimate, price, service, showsOutput, silentMs };

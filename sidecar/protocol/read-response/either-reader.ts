@@ -50,6 +50,10 @@ class EitherReader implements UsageReader {
     return this.inner.outputBytes;
   }
 
+  get leastTokens(): number | undefined {
+    return this.inner.leastTokens;
+  }
+
   get possibleEndBytes(): number | undefined {
     return this.inner.possibleEndBytes;
   }

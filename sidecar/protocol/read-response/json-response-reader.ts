@@ -35,6 +35,9 @@ for (const byte of Buffer.from('"{}[]:,')) IS_STRUCTURE[byte] = 1;
 
 const WORDS: ReadonlySet<string> = new Set<Word>(['id', 'status', 'type', 'model', 'tier', 'finish']);
 
+/** The assumed maximum size of a token: five characters that are written as escapes. */
+const MAX_BYTES_PER_TOKEN = 30;
+
 /** The statuses of a job that has ended. */
 const OVER = new Set(['completed', 'incomplete', 'failed', 'cancelled']);
 
@@ -100,6 +103,11 @@ export class JsonResponseReader implements UsageReader {
     const { id, status } = this.words;
     if (this.isOver && status === undefined) return undefined;
     return toJobState(id, this.isOver ? status : undefined);
+  }
+
+  /** Only a list is a stream. Its strings are not buffered, so the bound rests on their size. */
+  get leastTokens(): number | undefined {
+    return this.isList ? Math.floor(this.outputBytes / MAX_BYTES_PER_TOKEN) : undefined;
   }
 
   get isBlank(): boolean {

@@ -5,6 +5,7 @@ import { JsonKeyTable, NO_KEY } from '../json/json-keys.ts';
 import { JsonScan, type JsonVisitor } from '../json/json-scan.ts';
 import { startsWith, stringEnd } from '../json/json-tokens.ts';
 import { KeySearch } from '../json/key-search.ts';
+import { leastTokensIn } from './least-tokens.ts';
 
 const QUOTE = 0x22;
 const OPEN_OBJECT = 0x7b;
@@ -32,12 +33,18 @@ const ENCODED = new JsonKeyTable(['data']);
  * Counts the bytes of the strings in each event's `delta`, or in a choice's `text` in older completions. In all APIs
  * that covers text, the model's refusals, thinking, and tool names and arguments. It is an approximation: escapes count
  * as written, and only the first delta in an event counts.
+ *
+ * For `leastTokens`, only the shortest string of a delta counts. Any other may be a copy, a label or an attachment.
  */
 export class OutputMeter implements JsonVisitor {
   outputBytes = 0;
+  leastTokens = 0;
   private bytes: Buffer = Buffer.alloc(0);
   /** The end offset of the current event. */
   private end = 0;
+  /** The shortest string of the current delta. Its size is Infinity until there is one. */
+  private shortestAt = 0;
+  private shortestBytes = 0;
   private isWritten = false;
   private isEncoded = false;
   /** The offset of the last delta in its event. The next event probably has the same layout. */
@@ -49,11 +56,14 @@ export class OutputMeter implements JsonVisitor {
     const value = this.deltaIn(bytes, start, end);
     if (value < 0 || value >= end) return false;
     this.end = end;
+    this.shortestBytes = Number.POSITIVE_INFINITY;
     if (bytes[value] === QUOTE) this.add(value + 1, stringEnd(bytes, value + 1, end));
     else if (bytes[value] === OPEN_OBJECT && !this.addUsual(bytes, value)) {
       this.bytes = bytes;
       new JsonScan(bytes, value, end).walk(this);
     }
+    if (this.shortestBytes < Number.POSITIVE_INFINITY)
+      this.leastTokens += leastTokensIn(bytes, this.shortestAt, this.shortestAt + this.shortestBytes);
     return this.outputBytes > before;
   }
 
@@ -63,7 +73,7 @@ export class OutputMeter implements JsonVisitor {
   }
 
   string(start: number, end: number): void {
-    if (this.isEncoded) this.add(start, start + Math.ceil((end - start) / AUDIO_BYTES_PER_TEXT_BYTE));
+    if (this.isEncoded) this.outputBytes += Math.ceil(this.sizeOf(start, end) / AUDIO_BYTES_PER_TEXT_BYTE);
     else if (this.isWritten) this.add(start, end);
   }
 
@@ -88,12 +98,20 @@ export class OutputMeter implements JsonVisitor {
     return true;
   }
 
+  private add(start: number, end: number): void {
+    const size = this.sizeOf(start, end);
+    this.outputBytes += size;
+    if (size === 0 || size >= this.shortestBytes) return;
+    this.shortestAt = start;
+    this.shortestBytes = size;
+  }
+
   /**
-   * Counts a string, but only up to the end of the event. If the event is truncated, the scan may have found the
+   * Measures a string, but only up to the end of the event. If the event is truncated, the scan may have found the
    * closing quote beyond it.
    */
-  private add(start: number, end: number): void {
-    this.outputBytes += Math.max(0, Math.min(end, this.end) - start);
+  private sizeOf(start: number, end: number): number {
+    return Math.max(0, Math.min(end, this.end) - start);
   }
 
   private deltaIn(bytes: Buffer, start: number, end: number): number {

@@ -95,6 +95,9 @@ export type ResponseFields = Readonly<Searches> & {
   readonly hasResult: boolean;
   /** The size of all the model's text, with escapes as written. */
   readonly textBytes: number;
+  /** The offsets of the longest string of that text. They are equal if there is none. */
+  readonly longestStart: number;
+  readonly longestEnd: number;
 };
 
 /** Reads a whole document. If it is not a complete JSON object, reports nothing and returns undefined. */
@@ -113,6 +116,8 @@ class Reading implements ResponseFields, JsonVisitor {
   hasError = false;
   hasResult = false;
   textBytes = 0;
+  longestStart = 0;
+  longestEnd = 0;
   webSearches = 0;
   fileSearches = 0;
   private readonly scan: JsonScan;
@@ -141,6 +146,9 @@ class Reading implements ResponseFields, JsonVisitor {
 
   string(start: number, end: number): void {
     this.textBytes += end - start;
+    if (end - start <= this.longestEnd - this.longestStart) return;
+    this.longestStart = start;
+    this.longestEnd = end;
   }
 
   key(): void {}

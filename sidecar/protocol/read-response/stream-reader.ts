@@ -10,6 +10,7 @@ import { type Served, servedUsage } from '../served-usage.ts';
 import type { UsageCollector } from '../usage-collector.ts';
 import { Echoes } from './echoes.ts';
 import { JsonResponseReader, toJobState } from './json-response-reader.ts';
+import { leastTokensIn } from './least-tokens.ts';
 import { OutputMeter } from './output-meter.ts';
 import {
   hasFailed,
@@ -109,8 +110,9 @@ export class StreamReader implements UsageReader {
   private readonly output = new OutputMeter();
   private readonly echoes = new Echoes();
   private readonly lastHead: LastHead = {};
-  /** The size of the text that `output` has not counted. */
+  /** The size of the text that `output` has not counted, and the lower bound of its tokens. */
   private textBytes = 0;
+  private textTokens = 0;
   private served: Served = {};
   /** The reader of the current event, if that is too long to buffer. */
   private long: JsonResponseReader | undefined = undefined;
@@ -131,6 +133,10 @@ export class StreamReader implements UsageReader {
 
   get outputBytes(): number {
     return this.output.outputBytes + this.textBytes;
+  }
+
+  get leastTokens(): number {
+    return this.output.leastTokens + this.textTokens;
   }
 
   usage(): Usage | undefined {
@@ -160,6 +166,7 @@ export class StreamReader implements UsageReader {
     const start = this.events.boundary;
     if (texts === undefined || start < 0 || !this.hadText) return;
     this.textBytes += texts.count(piece, start, this.lastHead);
+    this.textTokens += texts.leastTokens;
     this.events.skipTo(texts.end);
   }
 
@@ -174,6 +181,7 @@ export class StreamReader implements UsageReader {
     if (long !== undefined) {
       this.long = undefined;
       this.textBytes += long.outputBytes;
+      this.textTokens += Math.min(1, long.outputBytes);
       this.filterChunk(long);
     }
     const hasReport = long === undefined && this.readData(events.bytes, events.start, events.end);
@@ -205,6 +213,7 @@ export class StreamReader implements UsageReader {
     const found = readResponseFields(new JsonScan(bytes, start, end), event, this.report, this.echoes);
     if (found !== undefined) {
       this.textBytes += found.textBytes;
+      this.textTokens += leastTokensIn(bytes, found.longestStart, found.longestEnd);
       this.filterChunk(found);
     }
     if (hasReport) this.hasBegun = found?.words.type === FIRST_TYPE;

@@ -5,6 +5,8 @@
 // also compiles patterns to machine code on their second use, whereas other code stays unoptimized in a sidecar with
 // few calls.
 
+import { leastTokensOf } from './least-tokens.ts';
+
 const UNESCAPED = String.raw`[^"\\\0-\x1f]*`;
 
 /** The pattern for the text of an event: a non-empty JSON string. */
@@ -33,6 +35,8 @@ export type LastHead = { text?: string | undefined };
 export class TextEvents {
   /** The offset after the last event that `count` counted. */
   end = 0;
+  /** The lower bound of the tokens in the events that `count` counted. */
+  leastTokens = 0;
   private readonly headPattern: RegExp | undefined;
   private readonly pattern: RegExp;
 
@@ -55,6 +59,7 @@ export class TextEvents {
     const pattern = this.pattern;
     let textBytes = 0;
     this.end = start;
+    this.leastTokens = 0;
     while (this.end < piece.length) {
       const from = this.headEnd(piece, last);
       if (from < 0) break;
@@ -62,6 +67,7 @@ export class TextEvents {
       const text = pattern.exec(piece)?.[1];
       if (text === undefined) break;
       textBytes += text.length;
+      this.leastTokens += leastTokensOf(text);
       this.end = pattern.lastIndex;
     }
     return textBytes;

@@ -2,7 +2,7 @@
 
 import type { MediaTokens, Usage } from '../../../../core/call/usage.ts';
 import { type MissingFacts, TOOL_FACTS } from '../../../../core/decide/missing-facts.ts';
-import { AUDIO_BYTES_PER_TEXT_BYTE } from '../../../../core/estimate/seen-output.ts';
+import { AUDIO_BYTES_PER_TEXT_BYTE, AUDIO_BYTES_PER_TOKEN } from '../../../../core/estimate/seen-output.ts';
 import type { CallRequest } from '../../../call/call-request.ts';
 import { changeFacts } from '../../../protocol/changed-endpoint.ts';
 import { isMap, type JsonObject, mapOf, numberOf } from '../../../protocol/json/json.ts';
@@ -93,14 +93,22 @@ export class RealtimeUsage implements UsageReader {
   possibleEndBytes: number | undefined;
   ending: ResponseEnding = 'open';
   #usage: Usage | undefined;
+  #audioBytes = 0;
+  #textEvents = 0;
+
+  get leastTokens(): number {
+    return Math.max(this.#textEvents, Math.floor(this.#audioBytes / AUDIO_BYTES_PER_TOKEN));
+  }
 
   /** Counts an event with audio that is `eventBytes` long. */
   addAudio(eventBytes: number): void {
     this.outputBytes += Math.ceil(eventBytes / AUDIO_BYTES_PER_TEXT_BYTE);
+    this.#audioBytes += eventBytes;
   }
 
   addText(text: string): void {
     this.outputBytes += Buffer.byteLength(text);
+    if (text !== '') this.#textEvents += 1;
   }
 
   /** Records the final `usage` from a response or a transcription event. */

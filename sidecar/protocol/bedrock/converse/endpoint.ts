@@ -79,6 +79,10 @@ class ConverseEvents implements PayloadReader {
     return this.#json.outputBytes;
   }
 
+  get leastTokens(): number {
+    return this.#json.leastTokens;
+  }
+
   get isWhole(): boolean {
     return this.usage() !== undefined;
   }

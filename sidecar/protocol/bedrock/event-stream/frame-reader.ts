@@ -10,7 +10,7 @@ const MAX_BUFFERED_BYTES = 65_536;
 const EMPTY = Buffer.alloc(0);
 
 /** Reads the payloads of one API's events. Never throws. */
-export interface PayloadReader extends Pick<UsageReader, 'usage' | 'outputBytes'> {
+export interface PayloadReader extends Pick<UsageReader, 'usage' | 'outputBytes' | 'leastTokens'> {
   /** Whether the event with the final usage has been read. */
   readonly isWhole: boolean;
   /** Reads the payload `bytes[start, end)`. */
@@ -42,6 +42,10 @@ export class FrameReader implements UsageReader {
 
   get outputBytes(): number {
     return this.#payloads.outputBytes;
+  }
+
+  get leastTokens(): number | undefined {
+    return this.#payloads.leastTokens;
   }
 
   get ending(): ResponseEnding {

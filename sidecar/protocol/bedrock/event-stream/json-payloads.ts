@@ -3,6 +3,7 @@
 import type { Usage } from '../../../../core/call/usage.ts';
 import { JsonScan } from '../../json/json-scan.ts';
 import { JsonResponseReader } from '../../read-response/json-response-reader.ts';
+import { leastTokensIn } from '../../read-response/least-tokens.ts';
 import { OutputMeter } from '../../read-response/output-meter.ts';
 import { type ResponseShape, readResponseFields, type Words } from '../../read-response/response-shape.ts';
 import { type Served, servedUsage } from '../../served-usage.ts';
@@ -14,6 +15,7 @@ export class JsonPayloads {
   readonly #report: UsageCollector;
   readonly #deltas = new OutputMeter();
   #textBytes = 0;
+  #textTokens = 0;
   #served: Served = {};
 
   constructor(report: UsageCollector) {
@@ -22,6 +24,10 @@ export class JsonPayloads {
 
   get outputBytes(): number {
     return this.#deltas.outputBytes + this.#textBytes;
+  }
+
+  get leastTokens(): number {
+    return this.#deltas.leastTokens + this.#textTokens;
   }
 
   usage(): Usage | undefined {
@@ -35,7 +41,9 @@ export class JsonPayloads {
 
   parse(shape: ResponseShape, bytes: Buffer, start: number, end: number): void {
     const found = readResponseFields(new JsonScan(bytes, start, end), shape, this.#report);
-    if (found !== undefined) this.#record(found.words, found.textBytes);
+    if (found === undefined) return;
+    this.#record(found.words, found.textBytes);
+    this.#textTokens += leastTokensIn(bytes, found.longestStart, found.longestEnd);
   }
 
   /** Like `parse`, for a fragmented event. Returns the function that receives the fragments. */

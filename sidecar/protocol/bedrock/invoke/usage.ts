@@ -107,6 +107,10 @@ class Chunks implements PayloadReader {
     return this.#json.outputBytes;
   }
 
+  get leastTokens(): number {
+    return this.#json.leastTokens;
+  }
+
   get isWhole(): boolean {
     return this.#report.metrics.usage !== undefined || this.#json.lastType === 'message_stop';
   }

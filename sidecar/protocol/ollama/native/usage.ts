@@ -6,6 +6,7 @@ import { JsonKeyTable } from '../../json/json-keys.ts';
 import { isEscaped, MALFORMED, stringEnd } from '../../json/json-tokens.ts';
 import type { ResponseEnding, UsageReader } from '../../protocol.ts';
 import { ChunkSpan } from '../../read-response/chunk-span.ts';
+import { leastTokensIn } from '../../read-response/least-tokens.ts';
 
 const QUOTE = 0x22;
 const COMMA = 0x2c;
@@ -41,6 +42,7 @@ type Key = (typeof KEYS.names)[number];
  */
 export class LinesReader implements UsageReader {
   outputBytes = 0;
+  leastTokens = 0;
   possibleEndBytes: number | undefined = undefined;
   ending: ResponseEnding = 'open';
   isBlank = true;
@@ -57,6 +59,8 @@ export class LinesReader implements UsageReader {
   /** The counts of the current object; NaN if one is not a whole number. */
   private input = 0;
   private output = 0;
+  /** The lower bound of the tokens in the current object. It rests on one string, because others may be copies. */
+  private objectTokens = 0;
   private hasCounts = false;
   private isLast = false;
 
@@ -110,7 +114,10 @@ export class LinesReader implements UsageReader {
     const from = this.isInEscape ? start + 1 : start;
     const quote = stringEnd(chunk, from, chunk.length);
     const end = quote === MALFORMED ? chunk.length : quote;
-    if (this.isInText) this.outputBytes += end - start;
+    if (this.isInText) {
+      this.outputBytes += end - start;
+      this.objectTokens = Math.max(this.objectTokens, leastTokensIn(chunk, from, end));
+    }
     this.isInEscape = quote === MALFORMED && isEscaped(chunk, from, chunk.length);
     if (quote === MALFORMED) return end;
     this.isInString = false;
@@ -147,6 +154,8 @@ export class LinesReader implements UsageReader {
     if (isReport && Number.isSafeInteger(input) && Number.isSafeInteger(output))
       this.reported = { inputTokens: input, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: output };
     if (this.isLast && this.ending === 'open') this.ending = 'whole';
+    this.leastTokens += this.objectTokens;
+    this.objectTokens = 0;
     this.member = undefined;
     this.input = 0;
     this.output = 0;

@@ -10,7 +10,7 @@ import { sendCall } from '../../../send-call.ts';
 import { advance, useVirtualTime } from '../../../time/virtual-time.ts';
 import { readMetric, readRecord, readUsed, untilNothingOpen } from '../../front-ends/http/books.ts';
 import { policyOf } from '../../governed.ts';
-import { chat, endOf, MESSAGES as messages, startWorld, type World } from './world.ts';
+import { chat, EVENT_TOKENS, endOf, MESSAGES as messages, startWorld, type World } from './world.ts';
 
 useVirtualTime();
 
@@ -19,6 +19,12 @@ const tokens = (limit: number, more = '', inBudget = ''): string =>
 const seconds = (limit: number, more = ''): string =>
   `{name: time, unit: ComputeSeconds, budget: {limit: ${limit}, period: Day}${more}}`;
 const start = (limit: string, rest = ''): Promise<World> => startWorld({ policies: policyOf([limit], rest) });
+
+/** A stream is ended by the event after the one that passes the budget. */
+const LAG_TOKENS = 2 * EVENT_TOKENS;
+
+/** The most that a stream is charged if it is ended at `amount`: a quarter more, and its prompt. */
+const mostChargeAt = (amount: number): number => 1.25 * (amount + LAG_TOKENS) + 100;
 
 /** Returns how long the first call ran at the server. */
 const ranMs = ({ generations }: World) => generations[0]?.closed;
@@ -29,13 +35,13 @@ describe('a stream without an output cap', () => {
     const response = await chat(world);
     const text = await response.text();
     await ranMs(world);
-    expect(world.generations[0]?.tokens).toBeLessThanOrEqual(20_000);
+    expect(world.generations[0]?.tokens).toBeLessThanOrEqual(20_000 + LAG_TOKENS);
     expect(text).toContain('the budget test/daily is used up');
     const { settle } = await readRecord(world, response);
     expect(settle).toMatchObject({ outcome: 'aborted', reason: 'BUDGET_OVERRUN', estimated: true });
     const { daily } = await readUsed(world);
     expect(daily).toBeGreaterThanOrEqual(20_000);
-    expect(daily).toBeLessThan(22_000);
+    expect(daily).toBeLessThan(mostChargeAt(20_000));
     expect(await readMetric(world, 'flyball_budget_overruns_total', { upstream: 'gpu' })).toBe(1);
     const next = await chat(world);
     expect(next.headers.get('flyball-reason')).toBe('BUDGET_EXHAUSTED');
@@ -51,14 +57,14 @@ describe('a stream without an output cap', () => {
   ])('is ended %s', async (_how, limit, rest, headers) => {
     const world = await start(limit, rest);
     expect(await endOf(chat(world, { headers }))).toBe('BUDGET_OVERRUN');
-    expect(world.generations[0]?.tokens).toBeLessThanOrEqual(20_000);
+    expect(world.generations[0]?.tokens).toBeLessThanOrEqual(20_000 + LAG_TOKENS);
   });
 
   it('is ended under a budget in dollars', async () => {
     const world = await start('{name: dollars, unit: USD, budget: {limit: "0.10", period: Day}}');
     const call = { path: '/openai/v1/chat/completions', body: { model: 'gpt-5' } };
     expect(await endOf(chat(world, call))).toBe('BUDGET_OVERRUN');
-    expect((await readUsed(world)).dollars).toBeLessThan(120_000);
+    expect((await readUsed(world)).dollars).toBeLessThan(10 * mostChargeAt(10_000));
   });
 
   it("is ended in Bedrock's binary format", async () => {
@@ -72,8 +78,8 @@ describe('a stream without an output cap', () => {
       await endOf(chat(world, { path }));
       return (await readUsed(world)).daily;
     };
-    expect(await charged('/upstream/proxy/chat/completions')).toBeLessThan(22_000);
-    expect(await charged('/upstream/fast/openai/v1/chat/completions')).toBeGreaterThan(22_000);
+    expect(await charged('/upstream/proxy/chat/completions')).toBeLessThan(mostChargeAt(20_000));
+    expect(await charged('/upstream/fast/openai/v1/chat/completions')).toBeGreaterThan(mostChargeAt(20_000));
   });
 
   it('is ended beside another, when the two have spent the budget', async () => {
@@ -82,15 +88,15 @@ describe('a stream without an output cap', () => {
     expect(endings).toEqual(['BUDGET_OVERRUN', 'BUDGET_OVERRUN']);
     const { daily } = await readUsed(world);
     expect(daily).toBeGreaterThanOrEqual(400_000);
-    expect(daily).toBeLessThan(404_000);
+    expect(daily).toBeLessThan(2 * mostChargeAt(200_000));
   });
 
   it('runs past its maximum for as long as its budget has tokens left', async () => {
-    const world = await start(tokens(250_000));
+    const world = await start(tokens(200_000));
     expect(await endOf(chat(world))).toBe('BUDGET_OVERRUN');
     const { daily } = await readUsed(world);
-    expect(daily).toBeGreaterThanOrEqual(250_000);
-    expect(daily).toBeLessThan(252_000);
+    expect(daily).toBeGreaterThanOrEqual(200_000);
+    expect(daily).toBeLessThan(mostChargeAt(200_000));
   });
 
   it('may exceed a large budget by its maximum, and by no more', async () => {
@@ -99,7 +105,7 @@ describe('a stream without an output cap', () => {
     expect(await endOf(chat(world))).toBe('BUDGET_OVERRUN');
     const used = ((await readUsed(world)).daily ?? 0) - 140_000;
     expect(used).toBeGreaterThan(131_072);
-    expect(used).toBeLessThan(133_000);
+    expect(used).toBeLessThan(mostChargeAt(131_072));
   });
 
   it.each([
@@ -125,7 +131,7 @@ describe('a stream without an output cap', () => {
     const world = await start(tokens(20_000));
     const headers = {
       'x-tokens': '20000',
-      'x-delta': JSON.stringify({ audio: { data: 'A'.repeat(6_400) } }),
+      'x-event': JSON.stringify({ choices: [{ delta: { audio: { data: 'A'.repeat(6_400) } } }] }),
     };
     expect(await endOf(chat(world, { headers }))).toBe('complete');
   });
@@ -136,7 +142,7 @@ describe('a stream without an output cap', () => {
     await response.body?.cancel();
     await ranMs(world);
     expect(world.generations[0]?.tokens).toBeGreaterThan(10_000);
-    expect(world.generations[0]?.tokens).toBeLessThanOrEqual(20_000);
+    expect(world.generations[0]?.tokens).toBeLessThanOrEqual(20_000 + LAG_TOKENS);
     expect((await readRecord(world, response)).settle).toMatchObject({ reason: 'BUDGET_OVERRUN' });
   });
 });
@@ -159,13 +165,13 @@ describe('a stream with an output cap', () => {
   });
 
   it.each([
-    ['that its server ignores', tokens(20_000), { max_tokens: 1_000 }, 20_000],
-    ['from a strict budget that its server ignores', tokens(20_000, ', reserve: Strict'), {}, 20_000],
-    ['that is too large to bound anything', tokens(20_000), { max_tokens: 1_000_000 }, 82_000],
-  ])('is ended despite a cap %s', async (_which, limit, body, mostTokens) => {
+    ['that its server ignores', tokens(20_000), { max_tokens: 1_000 }],
+    ['from a strict budget that its server ignores', tokens(20_000, ', reserve: Strict'), {}],
+    ['that is too large to bound anything', tokens(20_000), { max_tokens: 1_000_000 }],
+  ])('is ended despite a cap %s', async (_which, limit, body) => {
     const world = await start(limit);
     expect(await endOf(chat(world, { body }))).toBe('BUDGET_OVERRUN');
-    expect(world.generations[0]?.tokens).toBeLessThanOrEqual(mostTokens);
+    expect(world.generations[0]?.tokens).toBeLessThanOrEqual(20_000 + LAG_TOKENS);
   });
 });
 

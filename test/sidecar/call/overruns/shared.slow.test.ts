@@ -12,8 +12,8 @@ const clock = useVirtualTime();
 const tokens = (limit: number, more = ''): string =>
   `{name: daily, unit: OutputTokens, budget: {limit: ${limit}, period: Day${more}}}`;
 
-/** The tokens of a sidecar's last call, as Flyball estimates them. */
-const estimatedTokens = ({ generations }: World): number => ((generations.at(-1)?.tokens ?? 0) * 4) / 3;
+/** The output tokens of a sidecar's last call. */
+const sentTokens = ({ generations }: World): number => generations.at(-1)?.tokens ?? 0;
 
 const SHORT = { headers: { 'x-tokens': '500' } };
 
@@ -54,13 +54,13 @@ describe.each([
     return { ...shared, world, ending: endOf(response) };
   };
 
-  it.each([100_000, 250_000])(
+  it.each([100_000, 200_000])(
     'is ended when a budget of %i tokens is spent, and no sooner',
     async (limit) => {
       const { world, ending } = await begin(limit);
       expect(await ending).toBe('BUDGET_OVERRUN');
-      expect(estimatedTokens(world)).toBeGreaterThanOrEqual(limit - (isOnShare ? 5_000 : 0));
-      expect(estimatedTokens(world)).toBeLessThan(limit + 4_000);
+      expect(sentTokens(world)).toBeGreaterThanOrEqual(limit - (isOnShare ? 5_000 : 0));
+      expect(sentTokens(world)).toBeLessThan(limit + 4_000);
     },
   );
 
@@ -71,16 +71,16 @@ describe.each([
     const action = { id: 'a', bucket, by: 'ann', reason: '', atMs: clock.wallMs() };
     await replica.admin.changeBudget({ ...action, kind: 'add', units: 40_000 });
     expect(await ending).toBe('BUDGET_OVERRUN');
-    expect(estimatedTokens(world)).toBeGreaterThanOrEqual(135_000);
-    expect(estimatedTokens(world)).toBeLessThan(144_000);
+    expect(sentTokens(world)).toBeGreaterThanOrEqual(135_000);
+    expect(sentTokens(world)).toBeLessThan(144_000);
   });
 
   it('is ended soon after it passes its maximum in an outage', async () => {
     const { control, world, ending } = await begin(200_000);
     await control.close();
     expect(await ending).toBe('BUDGET_OVERRUN');
-    expect(estimatedTokens(world)).toBeGreaterThan(131_072);
-    expect(estimatedTokens(world)).toBeLessThan(200_000);
+    expect(sentTokens(world)).toBeGreaterThan(131_072);
+    expect(sentTokens(world)).toBeLessThan(200_000);
   });
 
   it('continues past its maximum through a change of the owner', async () => {
@@ -110,6 +110,6 @@ it('a saved budget counts what another process spends while the stream runs', as
   const ending = endOf(chat(world));
   expect(await endOf(chat(other, { headers: { 'x-tokens': '50000' } }))).toBe('complete');
   expect(await ending).toBe('BUDGET_OVERRUN');
-  expect(estimatedTokens(world)).toBeGreaterThanOrEqual(200_000);
-  expect(estimatedTokens(world)).toBeLessThan(204_000);
+  expect(sentTokens(world)).toBeGreaterThanOrEqual(200_000);
+  expect(sentTokens(world)).toBeLessThan(204_000);
 });

@@ -19,7 +19,7 @@ const EVENT_MS = 250;
 /** The length of a response, unless `x-tokens` sets it. */
 const ENDLESS_TOKENS = 240_000;
 
-/** Four bytes per token, like English. Flyball's running estimate of such a text is a third too high. */
+/** Four bytes per token, like English. Flyball's estimate of such a text is a third too high, and its lower bound is exact. */
 const TEXT = 'and '.repeat(EVENT_TOKENS);
 
 export const MESSAGES = [{ role: 'user' as const, content: 'Go on.' }];
@@ -62,8 +62,8 @@ const FORMATS: readonly (readonly [path: RegExp, Format])[] = [
 type Generation = { tokens: number; readonly closed: Promise<number> };
 
 /**
- * Starts the server. With `x-silent-ms`, it sends a plain response after that time. `x-delta` replaces the text. With
- * `x-compresses`, it compresses its stream if the client accepts that.
+ * Starts the server. With `x-silent-ms`, it sends a plain response after that time. `x-event` replaces the event with
+ * URL-encoded JSON, which is sent `x-repeats` times at once. With `x-compresses`, it compresses its stream if the client accepts that.
  */
 export async function startServer() {
   const clock = testClock();
@@ -73,8 +73,9 @@ export async function startServer() {
     const generation = { tokens: 0, closed: once(response, 'close').then(() => clock.nowMs() - startMs) };
     generations.push(generation);
     const format = FORMATS.find(([path]) => path.test(url))?.[1] ?? CHAT;
-    const delta =
-      headers['x-delta'] && toEvent({ choices: [{ delta: JSON.parse(String(headers['x-delta'])) }] });
+    const events =
+      headers['x-event'] &&
+      `data: ${decodeURIComponent(String(headers['x-event']))}\n\n`.repeat(Number(headers['x-repeats'] ?? 1));
     const gzip =
       headers['x-compresses'] && headers['accept-encoding']?.includes('gzip')
         ? createGzip({ flush: constants.Z_SYNC_FLUSH })
@@ -87,7 +88,7 @@ export async function startServer() {
     const write = (): void => {
       if (!response.headersSent) response.writeHead(200, head);
       generation.tokens += EVENT_TOKENS;
-      (gzip ?? response).write(delta ?? format.text);
+      (gzip ?? response).write(events ?? format.text);
       if (generation.tokens < Number(headers['x-tokens'] ?? ENDLESS_TOKENS)) return;
       timer.cancel();
       (gzip ?? response).end(format.toEnd?.(generation.tokens));

@@ -109,7 +109,14 @@ function hasCall(dialect: ToolDialect | undefined, data: string): boolean {
 function read(endpoint: Endpoint, chunks: readonly Buffer[], usageSpliced: boolean): unknown {
   const reader = endpoint.createUsageReader({ stream: true, usageSpliced }, HEAD);
   const passed = Buffer.concat([...chunks.map((chunk) => reader.push(chunk)), reader.end()]);
-  return [passed.toString('latin1'), reader.outputBytes, reader.usage(), reader.ending, reader.job];
+  return [
+    passed.toString('latin1'),
+    reader.outputBytes,
+    reader.leastTokens,
+    reader.usage(),
+    reader.ending,
+    reader.job,
+  ];
 }
 
 describe.each(APIS)('a $name stream', ({ endpoint, texts, forms, members }) => {
