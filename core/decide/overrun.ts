@@ -52,5 +52,6 @@ export function denyOverrun(rule: LimitRule, used: number, cause: OverrunCause):
     waitMs: 0,
     violations: [toViolation(rule, 0, used)],
     detail: `The call was ended, because it ran too long and ${state}.`,
+    isUnconfirmed: cause === 'unknown',
   };
 }

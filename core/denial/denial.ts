@@ -173,6 +173,8 @@ export type Denial = {
    * message ends with it instead of referring the caller to the owner of the policy.
    */
   readonly remedy?: string | undefined;
+  /** True if a budget ended the call because its owner could not say whether it is spent. */
+  readonly isUnconfirmed?: boolean | undefined;
   /** A plain sentence for a person, with which the message then begins. See core/page/denial-lead.ts. */
   readonly lead?: string | undefined;
   /** The upstream's host, if its connection failed. It is recorded, but not sent to the caller. */

@@ -248,6 +248,7 @@ function adviceOf(denial: Denial): string {
 function forbiddenAdvice(denial: Denial): string {
   if (denial.reason === 'STOPPED' || denial.reason === 'INTERRUPTED')
     return 'Do not repeat it while the stop is active: report the stop.';
+  if (denial.isUnconfirmed) return 'Make it shorter, or repeat it once the control plane is available again.';
   if (denial.reason === 'BUDGET_OVERRUN')
     return `Do not repeat it unchanged: make it shorter, or ask ${ownerOf(denial)} to raise the budget.`;
   if (denial.reason === 'COST_NOT_BOUNDED') return 'Do not repeat it unchanged.';

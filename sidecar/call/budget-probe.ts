@@ -8,6 +8,7 @@ import type { BucketIndex } from '../../core/bucket/bucket-shape.ts';
 import type { Call } from '../../core/call/call.ts';
 import { NO_COST } from '../../core/call/cost.ts';
 import { withLeastCost } from '../../core/call/least-cost.ts';
+import type { Chain } from '../../core/chain/chain.ts';
 import { NO_HOLD } from '../../core/chain/hold-policy.ts';
 import type { ReservationId } from '../../core/chain/reservation-table.ts';
 import type { Decider } from '../../core/decide/decider.ts';
@@ -36,6 +37,14 @@ export class BudgetProbe {
   constructor(decider: Decider, owners: SharedLimits | undefined) {
     this.#decider = decider;
     this.#owners = owners;
+  }
+
+  /**
+   * Returns what is left of the shared budget at index `at` of the chain, according to its owner's last report and this
+   * process's usage. Returns undefined if that is no longer known.
+   */
+  lastKnownLeft(chain: Chain, at: number): number | undefined {
+    return this.#decider.statuses.balance(chain, at, 0)?.left;
   }
 
   /**

@@ -11,8 +11,11 @@ import type { Denial } from '../../core/denial/denial.ts';
 import type { CallBudget, ProbeResult } from './budget-probe.ts';
 import type { CallContext } from './call-context.ts';
 
-/** How long a call may run while its budget's state is unknown. That covers a takeover after a crash of the owner. */
+/** How long a budget's state must be unknown before that can end a call. It covers a takeover after a crash of the owner. */
 const MAX_UNKNOWN_MS = 20_000;
+
+/** How often a call within its maximum notes what is left of its shared budgets. */
+const NOTE_INTERVAL_MS = 10_000;
 
 /** One of a call's reservations. */
 type Reserved = {
@@ -24,6 +27,11 @@ type Reserved = {
 
 type WatchedBudget = CallBudget & {
   readonly cost: CallCost;
+  readonly chain: Chain;
+  /** The budget's index in `chain`. */
+  readonly at: number;
+  /** The last known rest of a shared budget, and how much the call had produced when that was noted. */
+  known?: { readonly left: number; readonly produced: number };
   /** Set while a request to the owner is open. */
   cancel?: (() => void) | undefined;
   unknownSinceMs?: number | undefined;
@@ -42,12 +50,15 @@ export interface RunningCall {
 export class OverrunWatch {
   readonly #context: Pick<CallContext, 'governor' | 'clock'>;
   readonly #budgets: readonly WatchedBudget[];
+  #noteAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: Pick<CallContext, 'governor' | 'clock'>, reservations: readonly Reserved[]) {
     this.#context = context;
-    this.#budgets = reservations.flatMap(({ id: reservation, call, chain: { rules, rows }, cost }) =>
-      rules.flatMap((rule, at) =>
-        boundsRunningCalls(rule) ? { rule, row: rows[at] as BucketIndex, call, cost, reservation } : [],
+    this.#budgets = reservations.flatMap(({ id: reservation, call, chain, cost }) =>
+      chain.rules.flatMap((rule, at) =>
+        boundsRunningCalls(rule)
+          ? { rule, row: chain.rows[at] as BucketIndex, chain, at, call, cost, reservation }
+          : [],
       ),
     );
   }
@@ -57,6 +68,7 @@ export class OverrunWatch {
     if (this.#budgets.length === 0) return;
     const produced = running.produced();
     const passed = this.#budgets.filter(({ rule, cost }) => isPastMaximum(rule, cost, produced));
+    this.#noteLeft(produced, passed.length > 0);
     if (passed.length === 0) return;
     const usage = running.charge();
     for (const budget of passed) {
@@ -65,7 +77,7 @@ export class OverrunWatch {
       let hasEnded = false;
       budget.cancel = this.#context.governor.budgetProbe.check(budget, used, (state) => {
         budget.cancel = undefined;
-        hasEnded = this.#mustEnd(budget, state);
+        hasEnded = this.#mustEnd(budget, state, produced[budget.rule.unitIndex] as number);
         if (state !== 'available' && hasEnded) running.onOverrun(denyOverrun(budget.rule, used, state));
       });
       if (hasEnded) return;
@@ -82,13 +94,31 @@ export class OverrunWatch {
     return this.#context.governor.active.policies.rules.some(({ id, shadow }) => id === rule.id && !shadow);
   }
 
-  #mustEnd(budget: WatchedBudget, state: ProbeResult): boolean {
+  /** The sidecar forgets the owner's last report during an outage, so the watch keeps it. */
+  #noteLeft(produced: CostVector, isUrgent: boolean): void {
+    const { clock, governor } = this.#context;
+    const nowMs = clock.nowMs();
+    if (!isUrgent && nowMs < this.#noteAtMs) return;
+    this.#noteAtMs = nowMs + NOTE_INTERVAL_MS;
+    for (const budget of this.#budgets) {
+      const { rule, chain, at, known, unknownSinceMs } = budget;
+      if (!rule.shared || unknownSinceMs !== undefined) continue;
+      const left = governor.budgetProbe.lastKnownLeft(chain, at);
+      // An unchanged amount is not a new report, so it does not include the call's further usage.
+      if (left !== undefined && left !== known?.left)
+        budget.known = { left, produced: produced[rule.unitIndex] as number };
+    }
+  }
+
+  #mustEnd(budget: WatchedBudget, state: ProbeResult, produced: number): boolean {
     if (state !== 'unknown') {
       budget.unknownSinceMs = undefined;
       return state === 'spent';
     }
     const nowMs = this.#context.clock.nowMs();
     budget.unknownSinceMs ??= nowMs;
-    return nowMs - budget.unknownSinceMs >= MAX_UNKNOWN_MS;
+    const { known } = budget;
+    const isCovered = known !== undefined && produced - known.produced < known.left;
+    return !isCovered && nowMs - budget.unknownSinceMs >= MAX_UNKNOWN_MS;
   }
 }

@@ -51,7 +51,7 @@ describe.each([
     const before = await asked();
     const response = await chat(world);
     expect((await asked()) - before).toBe(isOnShare ? 0 : 1);
-    return { ...shared, world, ending: endOf(response) };
+    return { ...shared, world, text: response.clone().text(), ending: endOf(response) };
   };
 
   it.each([100_000, 200_000])(
@@ -75,12 +75,19 @@ describe.each([
     expect(sentTokens(world)).toBeLessThan(144_000);
   });
 
-  it('is ended soon after it passes its maximum in an outage', async () => {
-    const { control, world, ending } = await begin(200_000);
+  it('is ended in an outage once it may have used what was left, with advice that fits', async () => {
+    const { control, world, text } = await begin(200_000);
     await control.close();
-    expect(await ending).toBe('BUDGET_OVERRUN');
-    expect(sentTokens(world)).toBeGreaterThan(131_072);
-    expect(sentTokens(world)).toBeLessThan(200_000);
+    expect(await text).toMatch(/cannot confirm.*once the control plane is available.*BUDGET_OVERRUN/);
+    expect(await text).not.toContain('raise the budget');
+    expect(sentTokens(world)).toBeGreaterThan(190_000);
+    expect(sentTokens(world)).toBeLessThan(204_000);
+  });
+
+  it('continues past its maximum in an outage while its budget is ample', async () => {
+    const { control, ending } = await begin(1_000_000);
+    await control.close();
+    expect(await ending).toBe('complete');
   });
 
   it('continues past its maximum through a change of the owner', async () => {
@@ -97,6 +104,16 @@ it('a shared budget of compute time ends a call', async () => {
   const world = await join('slow');
   expect(await endOf(chat(world, { headers: { 'x-silent-ms': '8000' } }))).toBe('BUDGET_OVERRUN');
   expect(await world.generations[0]?.closed).toBeLessThanOrEqual(3_000);
+});
+
+it("a sidecar's first call outlasts an outage under an ample budget of compute time", async () => {
+  const limit = '{name: time, unit: ComputeSeconds, budget: {limit: 1000000, period: Day}}';
+  const { control, join } = await startShared(limit);
+  const headers = { 'x-event-ms': '10000', 'x-tokens': '35000' };
+  const ending = endOf(chat(await join('slow'), { headers }));
+  await advance(605_000);
+  await control.close();
+  expect(await ending).toBe('complete');
 });
 
 it('a saved budget counts what another process spends while the stream runs', async () => {
