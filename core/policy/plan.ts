@@ -259,6 +259,11 @@ export function namespaceOfRule(id: string): string | undefined {
   return kind === 'RateLimitPolicy' ? namespace : undefined;
 }
 
+/** Whether the ids of two rules are equal except for their last part, the period or window. */
+export function differsOnlyInPeriod({ id }: LimitRule, other: LimitRule): boolean {
+  return id !== other.id && other.id.startsWith(id.slice(0, id.lastIndexOf('/') + 1));
+}
+
 /** The longest hold if a policy sets no `maxWait`. */
 const DEFAULT_MAX_WAIT_MS = 2_000;
 

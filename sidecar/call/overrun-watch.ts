@@ -8,6 +8,7 @@ import type { Chain } from '../../core/chain/chain.ts';
 import type { ReservationId } from '../../core/chain/reservation-table.ts';
 import { boundsRunningCalls, denyOverrun, isPastMaximum } from '../../core/decide/overrun.ts';
 import type { Denial } from '../../core/denial/denial.ts';
+import { differsOnlyInPeriod, type LimitRule } from '../../core/policy/plan.ts';
 import type { CallBudget, ProbeResult } from './budget-probe.ts';
 import type { CallContext } from './call-context.ts';
 
@@ -72,8 +73,13 @@ export class OverrunWatch {
     if (passed.length === 0) return;
     const usage = running.charge();
     for (const budget of passed) {
-      if (budget.cancel !== undefined || !this.#isEnforced(budget)) continue;
       const used = usage[budget.rule.unitIndex] as number;
+      const successor = this.#exceededSuccessorOf(budget, produced);
+      if (successor !== undefined) {
+        running.onOverrun(denyOverrun(successor, used, 'spent'));
+        return;
+      }
+      if (budget.cancel !== undefined || !this.#isEnforced(budget)) continue;
       let hasEnded = false;
       budget.cancel = this.#context.governor.budgetProbe.check(budget, used, (state) => {
         budget.cancel = undefined;
@@ -92,6 +98,18 @@ export class OverrunWatch {
   /** The budget may have been removed, or switched to Shadow mode, since the call was allowed. */
   #isEnforced({ rule }: WatchedBudget): boolean {
     return this.#context.governor.active.policies.rules.some(({ id, shadow }) => id === rule.id && !shadow);
+  }
+
+  /**
+   * Returns the budget that an edit of the period has put in this one's place, if the call alone has used all of it.
+   * The call is not charged to the new budget, so its level says nothing. The old amount includes the key's override.
+   */
+  #exceededSuccessorOf({ rule }: WatchedBudget, produced: CostVector): LimitRule | undefined {
+    const amount = produced[rule.unitIndex] as number;
+    if (amount <= rule.shape.capacity) return undefined;
+    return this.#context.governor.active.policies.rules.find(
+      (each) => boundsRunningCalls(each) && differsOnlyInPeriod(each, rule) && amount > each.shape.capacity,
+    );
   }
 
   /** The sidecar forgets the owner's last report during an outage, so the watch keeps it. */

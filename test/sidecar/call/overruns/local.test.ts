@@ -118,6 +118,7 @@ describe('a stream without an output cap', () => {
 
   it.each([
     ['raised', tokens(100_000)],
+    ['raised for a longer period', tokens(100_000).replace('Day', 'Month')],
     ['removed', seconds(1_000)],
     ['switched to Shadow', tokens(20_000, ', mode: Shadow')],
   ])('is not ended by a budget that was %s while it ran', async (_how, limit) => {
@@ -125,6 +126,14 @@ describe('a stream without an output cap', () => {
     const response = await chat(world, { headers: { 'x-tokens': '30000' } });
     world.change(policyOf([limit]));
     expect(await endOf(response)).toBe('complete');
+  });
+
+  it('is ended although the period of its budget was edited while it ran', async () => {
+    const world = await start(tokens(20_000));
+    const response = await chat(world);
+    world.change(policyOf([tokens(20_000).replace('Day', 'Month')]));
+    expect(await endOf(response)).toBe('BUDGET_OVERRUN');
+    expect(world.generations[0]?.tokens).toBeLessThanOrEqual(20_000 + LAG_TOKENS);
   });
 
   it('is not ended for the size of its audio', async () => {
