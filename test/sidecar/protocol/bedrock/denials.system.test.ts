@@ -39,7 +39,8 @@ async function startDenying(): Promise<string> {
   const handler: RequestHandler = {
     onRequest: ({ request: { target }, response }) => {
       const denyClass = target.split('/')[2] as DenyClass;
-      const reason = REASONS.find((each) => mayCarry(denyClass, each)) ?? 'STOPPED';
+      const reason =
+        REASONS.find((each) => mayCarry(denyClass, each) && each !== 'BUDGET_OVERRUN') ?? 'STOPPED';
       const denial = { class: denyClass, reason, waitMs: 100, violations: [], detail: '' };
       const answer = asked.has(target)
         ? toJsonResponse(200, { output: { message: { role: 'assistant', content: [] } }, content: [] })
