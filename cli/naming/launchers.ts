@@ -148,7 +148,7 @@ export function launcherOf(program: string): Launcher | undefined {
   return LAUNCHERS.find(({ names }) => names.test(basename(program)));
 }
 
-/** Skips the launcher's options, and returns the arguments from the script on. Undefined if there is no script. */
+/** Skips the launcher's options, and returns the arguments from the script on, or undefined without a script. */
 export function skipOptions(launcher: Launcher, args: readonly string[]): Launched | undefined {
   const [word, ...rest] = args;
   if (word === undefined || word === '-') return undefined;

@@ -267,7 +267,7 @@ export class AdmissionQueue {
     return unholdable;
   }
 
-  /** The held call whose turn it is, skipping those from which the free slots are kept. Undefined if there is none. */
+  /** The held call whose turn it is, skipping those from which the free slots are kept; undefined if none is left. */
   #nextOf(row: BucketIndex, nowMs: number): HeldCall | undefined {
     const head = this.#holds.head(row);
     const mayStart = (weight: number): boolean => !this.slots.isKeptFrom({ row, weight }, nowMs);

@@ -35,7 +35,7 @@ const WEIGHTS = new Uint8Array(256)
   .fill(IDEOGRAPH, IDEOGRAPH_LEAD);
 
 /**
- * Returns the fewest tokens that a text is likely to have, in any language. `text` is the content of a JSON string, as
+ * Returns the fewest tokens that a string is likely to have, in any language. `text` is the content of a JSON string, as
  * latin1. A word that contains encoded data counts as nothing, because its size says nothing about its tokens.
  */
 export function leastTokensOf(text: string): number {
