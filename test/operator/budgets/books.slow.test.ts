@@ -19,7 +19,7 @@ const clock = useVirtualTime();
 const LIMIT = 1_000_000;
 const SHARD = shardOf({ namespace: 'default', policy: 'test' });
 const POLICY = policyOf([`{name: all, per: [], unit: Requests, budget: {limit: ${LIMIT}, period: Total}}`]);
-const CALLS = 60;
+const CALLS = 56;
 
 let world: ControlWorld;
 let store: Store;
@@ -56,6 +56,9 @@ async function startFleet(ownerStore = createMemoryStore(clock, world.keys)) {
   const sidecar = await startControlled([owner.address, other.address]);
   await spend(sidecar);
   await expectBalanced(owner, CALLS);
+  const [saved] = await readSavedUsage(store, SHARD);
+  const [lease] = (await owner.shares()).leases;
+  expect(saved?.used).toBeGreaterThan(CALLS + Number(lease?.burst));
   return { owner, other, sidecar, names };
 }
 
