@@ -7,8 +7,8 @@ import { SESSION_COLUMNS } from '../../core/history/session-details.ts';
 import { type Now, parseSpan, spanAt } from '../../core/history/time-span.ts';
 import type { HistoryRow, Span } from '../../core/history/usage-history.ts';
 import { type ReportRow, toReport } from '../../core/history/usage-report.ts';
-import { markGuess, toGuessNote } from '../../core/prices/guess-words.ts';
-import { describeUnknown, markUnknown } from '../../core/prices/unknown-words.ts';
+import { toGuessNote } from '../../core/prices/guess-words.ts';
+import { describeUnknown, markSpend } from '../../core/prices/unknown-words.ts';
 import type { OutputStyle } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';
 import { tableLines } from '../terminal/table.ts';
@@ -97,5 +97,5 @@ function toSessionLines(rows: readonly HistoryRow[], { timeZone }: Now, style: O
 
 function spendColumn(rows: readonly ReportRow[]): (amounts: UsageAmounts) => string {
   const format = dollarColumn([totalOf(rows).spendMicros, ...rows.map(({ amounts }) => amounts.spendMicros)]);
-  return (amounts) => markUnknown(markGuess(format(amounts.spendMicros), amounts.guessedMicros), amounts);
+  return (amounts) => markSpend(format(amounts.spendMicros), amounts);
 }

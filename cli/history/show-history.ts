@@ -9,8 +9,8 @@ import { type Now, spanAt } from '../../core/history/time-span.ts';
 import type { HistoryQuery } from '../../core/history/usage-history.ts';
 import { type ReportRow, toHistoryGroups, toReport } from '../../core/history/usage-report.ts';
 import type { OpenJob } from '../../core/jobs/open-job.ts';
-import { markGuess, toGuessNote } from '../../core/prices/guess-words.ts';
-import { describeUnknown, markUnknown } from '../../core/prices/unknown-words.ts';
+import { toGuessNote } from '../../core/prices/guess-words.ts';
+import { describeUnknown, markSpend } from '../../core/prices/unknown-words.ts';
 import { type PlanRow, toPlansField } from '../../core/subscriptions/plan-rows.ts';
 import { localTimeZone } from '../../lib/runtime/clock.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
@@ -143,7 +143,7 @@ function toNumberCells(amounts: UsageAmounts, format: UsdFormat): string[] {
     toCachedShare(amounts),
     String(amounts.cacheWriteTokens),
     String(outputTokens),
-    markUnknown(markGuess(format(amounts.spendMicros), amounts.guessedMicros), amounts),
+    markSpend(format(amounts.spendMicros), amounts),
   ];
 }
 

@@ -4,8 +4,8 @@ import { toDollars } from '../../core/call/dollars.ts';
 import { sumAmounts } from '../../core/history/hour-sum.ts';
 import { spanAt } from '../../core/history/time-span.ts';
 import { toReport } from '../../core/history/usage-report.ts';
-import { markGuess, toGuessNote } from '../../core/prices/guess-words.ts';
-import { markUnknown } from '../../core/prices/unknown-words.ts';
+import { toGuessNote } from '../../core/prices/guess-words.ts';
+import { markSpend } from '../../core/prices/unknown-words.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import type { HistorySource } from './history-source.ts';
 import { readNow } from './show-history.ts';
@@ -69,5 +69,5 @@ function nameOf({ namespace, agent }: SpentToday['agents'][number]): string {
 }
 
 function toSpend(spent: Pick<SpentToday, 'spendMicros' | 'guessedMicros' | 'unpricedCalls'>): string {
-  return markUnknown(markGuess(toDollars(spent.spendMicros), spent.guessedMicros), spent);
+  return markSpend(toDollars(spent.spendMicros), spent);
 }
