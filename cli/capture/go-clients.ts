@@ -1,7 +1,7 @@
 // Recognizes the Go programs on macOS that would reject the sidecar's certificate. Before 1.27, Go follows HTTPS_PROXY
 // there, but trusts only the keychain.
 
-import { LSOF_OPTIONS, outputOf } from '../macos/system-tool.ts';
+import { LSOF_OPTIONS, outputOf } from '../../lib/runtime/system-tool.ts';
 import { runtimeOf } from './command-runtime.ts';
 
 /** Whether the program that connects from this local port ignores SSL_CERT_FILE. False if it cannot be found. */

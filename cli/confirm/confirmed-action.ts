@@ -2,8 +2,8 @@
 // argument would be visible in `ps` and in the shell history.
 
 import { toCodeHeader } from '../../lib/admin/code-header.ts';
+import { CODE_HEADER } from '../../lib/admin/confirmation.ts';
 import { postAction, type ViewResponse } from '../../lib/admin/view-client.ts';
-import { CODE_HEADER } from '../../sidecar/identity/confirmation.ts';
 import type { Terminal } from '../command/command.ts';
 import type { LocalSidecar } from '../machine/registry.ts';
 

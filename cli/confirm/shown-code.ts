@@ -1,8 +1,8 @@
 // Creates and displays the confirmation code of `run` or `serve`.
 
 import { hash } from 'node:crypto';
+import { type Confirmation, createCode } from '../../lib/admin/confirmation.ts';
 import type { SettingParser } from '../../lib/runtime/setting-parsers.ts';
-import { type Confirmation, createCode } from '../../sidecar/identity/confirmation.ts';
 import type { Terminal } from '../command/command.ts';
 
 export type ConfirmationSetting = 'code' | 'none' | `sha256:${string}`;

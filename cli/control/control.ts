@@ -3,6 +3,7 @@
 import { access, constants } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
+import type { Confirmation } from '../../lib/admin/confirmation.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { writeHostPort } from '../../lib/runtime/setting-parsers.ts';
@@ -12,7 +13,6 @@ import { PAGE_PORT as USUAL_PORT } from '../../operator/kube/page/page-settings.
 import { createOperatorLog } from '../../operator/operator-log.ts';
 import type { ReplicaPage } from '../../operator/page/replica-page.ts';
 import { ETCD_SETTINGS, toEtcdAddress } from '../../operator/store/etcd-settings.ts';
-import type { Confirmation } from '../../sidecar/identity/confirmation.ts';
 import { createLoopbackAccess } from '../../sidecar/identity/loopback-access.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { untilStopped } from '../command/stop-signal.ts';

@@ -6,7 +6,7 @@ import { execFile } from 'node:child_process';
 import { isIP } from 'node:net';
 import { promisify } from 'node:util';
 import { loopbackVariables } from '../../lib/agent-env/base-urls.ts';
-import { formatEndpoint } from '../../sidecar/observe/bypass/endpoint.ts';
+import { formatEndpoint } from '../../lib/runtime/sockets/endpoint.ts';
 
 const TIMEOUT_MS = 5_000;
 

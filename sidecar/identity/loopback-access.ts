@@ -2,10 +2,10 @@
 // confirmation code.
 
 import type { IncomingMessage } from 'node:http';
+import { CODE_HEADER, type Confirmation, isConfirmed } from '../../lib/admin/confirmation.ts';
 import { isLoopback } from '../../lib/runtime/loopback.ts';
 import type { AccessDenial, PageAccess, Viewer } from '../../web/server/access.ts';
 import { CodeSessions } from '../../web/server/code-sessions.ts';
-import { CODE_HEADER, type Confirmation, isConfirmed } from './confirmation.ts';
 
 const PROOFS = { code: 'code', hash: 'code', none: 'none', unseen: 'never' } as const;
 

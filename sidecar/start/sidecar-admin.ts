@@ -4,8 +4,8 @@ import type { HistoryReader } from '../../core/history/usage-history.ts';
 import type { OpenJob } from '../../core/jobs/open-job.ts';
 import { type AdminAction, adminRoutes, type SidecarAdmin } from '../../lib/admin/admin.ts';
 import type { ApprovalKeeper } from '../../lib/admin/approval-keeper.ts';
+import type { Confirmation } from '../../lib/admin/confirmation.ts';
 import type { SidecarAdminRoutes } from '../front-ends/http/admin-routes.ts';
-import type { Confirmation } from '../identity/confirmation.ts';
 import type { OwnBudgets } from '../state/usage/own-budgets.ts';
 import type { StopSources } from '../steps/stops/stop-sources.ts';
 

@@ -1,9 +1,9 @@
 // Terminal messages about a sidecar's events.
 
 import { matchesGlob } from '../../../core/policy/value/glob.ts';
+import type { Confirmation } from '../../../lib/admin/confirmation.ts';
 import type { LogLevel } from '../../../lib/runtime/log.ts';
 import type { LimitedCall, SidecarEvent } from '../../../sidecar/call/host-program.ts';
-import type { Confirmation } from '../../../sidecar/identity/confirmation.ts';
 import type { Workload } from '../../../sidecar/identity/identity.ts';
 import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { describeVerdict, describeWaiting, type VerdictRoute } from '../../approvals/approval-lines.ts';

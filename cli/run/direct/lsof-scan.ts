@@ -1,7 +1,7 @@
 // Scans the sockets of descendant processes with ps and lsof, on a system without /proc, such as macOS.
 
-import { toPlainAddress } from '../../../sidecar/observe/bypass/endpoint.ts';
-import { LSOF_OPTIONS, outputOf } from '../../macos/system-tool.ts';
+import { toPlainAddress } from '../../../lib/runtime/sockets/endpoint.ts';
+import { LSOF_OPTIONS, outputOf } from '../../../lib/runtime/system-tool.ts';
 import type { Connection, SocketScan } from './socket-scan.ts';
 
 /** Longer than on Linux, because each scan starts two programs. */

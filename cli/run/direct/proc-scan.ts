@@ -6,8 +6,8 @@ import { readFile } from 'node:fs/promises';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { attempt } from '../../../core/common/attempt.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
-import type { TcpEndpoint } from '../../../sidecar/observe/bypass/endpoint.ts';
-import { readSocketTable } from '../../../sidecar/observe/bypass/socket-table.ts';
+import type { TcpEndpoint } from '../../../lib/runtime/sockets/endpoint.ts';
+import { readSocketTable } from '../../../lib/runtime/sockets/socket-table.ts';
 import type { SocketScan } from './socket-scan.ts';
 
 const MIN_PAUSE_MS = 400;

@@ -1,6 +1,6 @@
 // The contract of a scan of the command's sockets, which each platform implements.
 
-import type { TcpEndpoint } from '../../../sidecar/observe/bypass/endpoint.ts';
+import type { TcpEndpoint } from '../../../lib/runtime/sockets/endpoint.ts';
 
 /** An outgoing TCP connection. */
 export type Connection = { readonly pid: number; readonly program: string; readonly remote: TcpEndpoint };

@@ -9,9 +9,9 @@ import { closestApi, findHost, type HostApi, isUnlistedHost } from '../../../cor
 import type { NamedUpstreams } from '../../../lib/agent-env/base-urls.ts';
 import { isLoopback } from '../../../lib/runtime/loopback.ts';
 import { toPrintable } from '../../../lib/runtime/printable.ts';
+import { formatEndpoint, toPlainAddress } from '../../../lib/runtime/sockets/endpoint.ts';
 import type { HostObserver, HostSighting } from '../../../sidecar/front-ends/capture/host-sighting.ts';
 import { hostOf, portOf } from '../../../sidecar/front-ends/hosts/destination.ts';
-import { formatEndpoint, toPlainAddress } from '../../../sidecar/observe/bypass/endpoint.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { toModelUpstream } from '../../capture/model-paths.ts';
 import { consumeHookReports } from './hook-reports.ts';

@@ -3,7 +3,7 @@
 import { UNKNOWN } from '../../../core/call/call.ts';
 import { abbreviateList } from '../../../core/common/abbreviate-list.ts';
 import { policyName } from '../../../core/denial/denial.ts';
-import { formatEndpoint } from '../../../sidecar/observe/bypass/endpoint.ts';
+import { formatEndpoint } from '../../../lib/runtime/sockets/endpoint.ts';
 import { sumUsage, type UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import { isFlagPolicy } from '../../policy/flag-policy-name.ts';
 import { count } from '../../policy/load-words.ts';

@@ -1,7 +1,7 @@
 // Reads a line that only the person at the terminal can have typed.
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { createCode, isConfirmed } from '../../../sidecar/identity/confirmation.ts';
+import { createCode, isConfirmed } from '../../../lib/admin/confirmation.ts';
 import type { Prompt } from './suspension.ts';
 
 /**

@@ -1,8 +1,8 @@
 // The admin routes of `flyball run` and `flyball serve`, for the user at the terminal. Routes that change state require
 // the confirmation code.
 
+import { CODE_HEADER, type Confirmation, isConfirmed } from '../../../lib/admin/confirmation.ts';
 import type { PrivateRoutes } from '../../../lib/runtime/health-server.ts';
-import { CODE_HEADER, type Confirmation, isConfirmed } from '../../identity/confirmation.ts';
 import { sendResponse, toJsonResponse } from '../../protocol/response/send-response.ts';
 import { fieldValue } from '../../transport/http1/fields.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';

@@ -3,10 +3,10 @@
 import { lookup, lookupService } from 'node:dns/promises';
 import { BlockList, isIP } from 'node:net';
 import type { Clock } from '../../../lib/runtime/clock.ts';
+import { formatEndpoint, type TcpEndpoint, toPlainAddress } from '../../../lib/runtime/sockets/endpoint.ts';
 import { sleep } from '../../../lib/runtime/wait.ts';
 import type { BypassConnection } from '../../../lib/wire/pod-traffic.ts';
 import type { Destination } from './destinations.ts';
-import { formatEndpoint, type TcpEndpoint, toPlainAddress } from './endpoint.ts';
 
 /** The system's DNS resolver. Both methods may reject. */
 export type DnsResolver = {

@@ -4,13 +4,13 @@ import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { isLoopback } from '../../../lib/runtime/loopback.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
+import { formatEndpoint, type TcpEndpoint } from '../../../lib/runtime/sockets/endpoint.ts';
+import { readSocketTable, type TcpSocket } from '../../../lib/runtime/sockets/socket-table.ts';
 import type { PodTraffic } from '../../../lib/wire/pod-traffic.ts';
 import type { Metrics } from '../../call/metrics.ts';
 import { AddressMatcher, SYSTEM_NAMES } from './address-matcher.ts';
 import type { PodRoutes } from './destinations.ts';
-import { formatEndpoint, type TcpEndpoint } from './endpoint.ts';
 import type { OwnConnections } from './own-connections.ts';
-import { readSocketTable, type TcpSocket } from './socket-table.ts';
 import type { Callers, TrafficRecord } from './traffic-record.ts';
 
 export type BypassWatchOptions = Pick<ForeignOptions, 'folder' | 'own' | 'ownPort'> & {

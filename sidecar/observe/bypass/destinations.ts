@@ -6,9 +6,9 @@ import { defaultOrigin } from '../../../core/providers/catalog.ts';
 import { providerOf, standardProviders } from '../../../lib/agent-env/base-urls.ts';
 import { isLoopback } from '../../../lib/runtime/loopback.ts';
 import type { ProxySettings } from '../../../lib/runtime/outbound/egress.ts';
+import { endpointOf } from '../../../lib/runtime/sockets/endpoint.ts';
 import type { Provider } from '../../protocol/providers.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
-import { endpointOf } from './endpoint.ts';
 
 export type Destination = {
   /** The name of the upstream, or of its provider. */

@@ -3,8 +3,8 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
 import type { Clock } from '../../../lib/runtime/clock.ts';
-import { formatEndpoint, toPlainAddress } from './endpoint.ts';
-import type { TcpSocket } from './socket-table.ts';
+import { formatEndpoint, toPlainAddress } from '../../../lib/runtime/sockets/endpoint.ts';
+import type { TcpSocket } from '../../../lib/runtime/sockets/socket-table.ts';
 
 /** Node announces every client socket on this channel, whichever library opens it. */
 const CHANNEL = 'net.client.socket';

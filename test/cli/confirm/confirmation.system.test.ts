@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { suspend } from '../../../e2e/suspend.ts';
 import { createProvider } from '../../../examples/provider/provider.ts';
-import { createCode, isConfirmed } from '../../../sidecar/identity/confirmation.ts';
+import { createCode, isConfirmed } from '../../../lib/admin/confirmation.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { FLYBALL, flyball, nodeCommand, runWords, startOnTerminal, startServe } from '../flyball.ts';

@@ -5,8 +5,8 @@ import { createServer } from 'node:http';
 import { expect, it, onTestFinished } from 'vitest';
 import { postConfirmed } from '../../../cli/confirm/confirmed-action.ts';
 import { CONFIRMATION, chooseConfirmation, describeCode } from '../../../cli/confirm/shown-code.ts';
+import { isConfirmed } from '../../../lib/admin/confirmation.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
-import { isConfirmed } from '../../../sidecar/identity/confirmation.ts';
 import { createLoopbackAccess } from '../../../sidecar/identity/loopback-access.ts';
 
 const CODE = 'Correct horse, battery-staple';

@@ -4,7 +4,6 @@
 import { createReadStream } from 'node:fs';
 import { endianness } from 'node:os';
 import { join } from 'node:path';
-import { isMissing } from '../../../lib/state-file/replace-file.ts';
 import { type TcpEndpoint, toPlainAddress } from './endpoint.ts';
 
 export type TcpSocket = {
@@ -42,9 +41,9 @@ const PIECE_BYTES = 16 * 1_024;
  */
 export async function readSocketTable(folder: string, isWanted: SocketFilter): Promise<readonly TcpSocket[]> {
   const ipv4 = await readFamily(join(folder, 'tcp'), isWanted);
-  const ipv6 = await readFamily(join(folder, 'tcp6'), isWanted).catch((error: unknown) => {
+  const ipv6 = await readFamily(join(folder, 'tcp6'), isWanted).catch((error: NodeJS.ErrnoException) => {
     // The tcp6 table is missing if the kernel has no IPv6 support.
-    if (isMissing(error)) return [];
+    if (error.code === 'ENOENT') return [];
     throw error;
   });
   return [...ipv4, ...ipv6];
