@@ -30,7 +30,9 @@ export const SETTINGS_IN_CLUSTER: Readonly<Record<keyof SidecarSettings, WayInCl
   agent: { annotation: 'agent' },
   agentAlias: { injected: 'the full name of the workload, if its [agent name](#agent-names) is different' },
   agents: { injected: "the name of the pod's agent, so that calls cannot name another agent" },
-  user: { none: 'it would let a pod pose as any verified user. Send a token or the header `flyball-user`' },
+  user: {
+    none: 'it would let a pod pose as any verified user. For `--user none`, set the chart value `sidecar.withoutToken`',
+  },
   userKeys: { value: 'sidecar.userKeys' },
   userTokenHeader: { value: 'sidecar.userTokenHeader' },
   userClaim: { value: 'sidecar.userClaim' },

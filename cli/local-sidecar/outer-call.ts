@@ -50,7 +50,7 @@ export function toOuterCall(
   return {
     ...call,
     ...agentOf(workload, arrival.agent),
-    ...userOf(workload, { said: call.forwarded.user }),
+    ...userOf(workload, { said: call.forwarded.user }, outer.withoutToken),
     tenant: workload.tenant,
     session: cleanId(call.forwarded.session ?? arrival.run ?? workload.pod),
     pod: workload.pod,

@@ -3,7 +3,7 @@
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import type { LimitRule, Selectable } from '../../core/policy/plan.ts';
-import type { Workload } from '../../sidecar/identity/identity.ts';
+import type { WithoutToken, Workload } from '../../sidecar/identity/identity.ts';
 import type { Sidecar } from '../../sidecar/start/sidecar.ts';
 import type { Upstream } from '../../sidecar/upstream/upstream.ts';
 
@@ -31,6 +31,7 @@ export type PublishedUpstream = {
 export type PublishedLimits = {
   readonly format: typeof FORMAT;
   readonly workload: Omit<Workload, 'agents'> & { readonly agents: readonly string[] | undefined };
+  readonly withoutToken?: WithoutToken | undefined;
   readonly labels: Selectable | undefined;
   readonly rules: readonly PublishedRule[];
   /** A result of `pricingOf`. */
@@ -46,6 +47,7 @@ export function formatPublishedLimits(sidecar: Sidecar, workload: Workload, vers
   const published: PublishedLimits = {
     format: FORMAT,
     workload: { ...workload, agents: workload.agents && [...workload.agents] },
+    withoutToken: sidecar.userTokens.withoutToken,
     labels: active.policies.custom?.labels,
     rules: active.policies.rules.filter(({ isMachineWide }) => isMachineWide).map(toPublishedRule),
     pricing: pricingOf(sidecar, version),

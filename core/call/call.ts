@@ -80,6 +80,11 @@ export type Call = {
   /** True if the user is verified, either by a signed token or because the process was started for this user alone. */
   readonly userVerified: boolean;
   /**
+   * The name that a call without a token gives, where users are verified. It never selects a bucket or a rule. It only
+   * restricts the call: a stop of that name applies, and other names' tasks and approvals do not.
+   */
+  readonly claimedUser?: string | undefined;
+  /**
    * The session, shared by an agent and all of its subagents. It is the id that the caller sends, falling back to the
    * run id and then the pod.
    */
@@ -181,3 +186,11 @@ export type Call = {
   /** Span data for observers, if the call is traced. Ignored by decisions. */
   readonly trace?: object | undefined;
 };
+
+/** The parts of a call that name its user. */
+export type CallUser = Pick<Call, 'user' | 'userVerified' | 'claimedUser'>;
+
+/** The user to whom the call's tasks and approvals belong. Unlike buckets, they are separate for each claimed name. */
+export function ownerOf(call: CallUser): Pick<Call, 'user' | 'userVerified'> {
+  return call.claimedUser === undefined ? call : { user: call.claimedUser, userVerified: false };
+}

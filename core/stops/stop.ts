@@ -43,7 +43,9 @@ function covers(target: StopTarget, call: Call): boolean {
   return (
     (namespace === undefined || matchesGlob(namespace, call.tenant)) &&
     (agent === undefined || matchesAgent([agent], call)) &&
-    (user === undefined || matchesGlob(user, call.user)) &&
+    (user === undefined ||
+      matchesGlob(user, call.user) ||
+      matchesGlob(user, call.claimedUser ?? call.user)) &&
     (session === undefined || matchesGlob(session, call.session)) &&
     (tool === undefined || matchesTool([tool], call.toolNames) || matchingActions([tool], call).length > 0) &&
     coversKeys(target, call.keys)

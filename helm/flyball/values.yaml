@@ -125,6 +125,9 @@ sidecar:
   # HTTPS URL of the identity provider's key set, which each sidecar fetches, as an alternative to userKeys. Requires
   # userAudience.
   userKeysUrl: ''
+  # What happens to calls without a token if there are user keys. share: they all count as the user `unknown`. deny: they
+  # get 401. [share|deny]
+  withoutToken: share
   # Issuer (iss) that user tokens must have; by default any.
   userIssuer: ''
   # Audience (aud) that user tokens must have; by default any.

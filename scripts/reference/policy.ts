@@ -19,8 +19,8 @@ const KEY_PART_NOTES: Readonly<Record<FixedPart, string>> = {
   tenant: 'the namespace of the agent',
   agent: 'the name of the agent',
   user:
-    'the user, from a verified token or as the client states it. A verified `ann` and an unverified ' +
-    '`ann` are counted separately',
+    'the user, from a verified token or as the client states it. Where users are verified, all calls ' +
+    'without a token have the same user',
   session:
     'the conversation, as the client names it. Two verified users never share a session, even if they use the same name',
   tool: 'the tool, or `unknown` for a model call',

@@ -1,6 +1,6 @@
 // Determines the agent and user of a call, from the process's settings and from the request.
 
-import { type Call, MAX_ID_LENGTH, UNKNOWN } from '../../core/call/call.ts';
+import { type Call, type CallUser, MAX_ID_LENGTH, UNKNOWN } from '../../core/call/call.ts';
 import type { PoolClaim } from './pool-claim.ts';
 
 /** The identity of the process, from its flags or from injection. */
@@ -48,16 +48,30 @@ export function agentOf(
 }
 
 /**
- * Returns the user of a call. A user in a verified token takes precedence. Next comes a client-supplied name, which is
- * unverified. The fallback is the user that the process was started with, which counts as verified.
+ * How a sidecar that verifies users treats the calls without a token.
+ * - share: they all count as one user, so that omitting a token yields no new bucket.
+ * - deny: they are denied.
+ */
+export type WithoutToken = 'share' | 'deny';
+
+/** The value of `--user` that denies calls without a token. */
+export const NO_USER = 'none';
+
+/**
+ * Returns the user of a call. A user in a verified token takes precedence. Next comes a client-supplied name, but only
+ * if users are not verified, in which case `withoutToken` is undefined. The fallback is the user that the process was
+ * started with, which counts as verified.
  */
 export function userOf(
   workload: Workload,
   { verifiedUser, said }: { readonly verifiedUser?: string | undefined; readonly said: string | undefined },
-): Pick<Call, 'user' | 'userVerified'> {
+  withoutToken: WithoutToken | undefined,
+): CallUser {
   if (verifiedUser !== undefined) return { user: verifiedUser, userVerified: true };
-  if (said !== undefined) return { user: cleanId(said), userVerified: false };
-  return { user: cleanId(workload.user), userVerified: workload.user !== undefined };
+  if (said !== undefined && withoutToken === undefined) return { user: cleanId(said), userVerified: false };
+  const own = withoutToken === 'deny' ? undefined : workload.user;
+  const fallback = { user: cleanId(own), userVerified: own !== undefined };
+  return said === undefined ? fallback : { ...fallback, claimedUser: cleanId(said) };
 }
 
 /**

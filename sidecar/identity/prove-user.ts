@@ -1,9 +1,9 @@
 // Verifies the user of a request by its token.
 
 import type { Authenticated } from '../transport/http1/head.ts';
-import type { TokenCheck, UserTokens } from './user-tokens.ts';
+import type { SidecarTokens, TokenCheck } from './user-tokens.ts';
 
-/** The result of verifying a request's user. `unproven` means that the request has no token. */
+/** The result of verifying a request's user. `unproven` means that the request has no token, and needs none. */
 export type UserProof = { readonly kind: 'unproven' } | TokenCheck;
 
 const UNPROVEN: UserProof = { kind: 'unproven' };
@@ -18,7 +18,7 @@ const CONTRADICTION: UserProof = {
  * token, because the gateway has authenticated it.
  */
 export function proveUser(
-  tokens: UserTokens,
+  tokens: SidecarTokens,
   headers: { get(name: string): string | undefined },
   authenticated: Authenticated | undefined,
   proven: (proof: UserProof) => void,
@@ -26,7 +26,7 @@ export function proveUser(
   const token = headers.get(tokens.header);
   const check = authenticated ? toVerified(authenticated) : token !== undefined && tokens.check(token);
   if (check === false) {
-    proven(UNPROVEN);
+    proven(tokens.withoutToken === 'deny' ? tokenRequired(tokens) : UNPROVEN);
     return;
   }
   const named = headers.get('flyball-user');
@@ -36,6 +36,10 @@ export function proveUser(
   };
   if (check instanceof Promise) void check.then(conclude);
   else conclude(check);
+}
+
+function tokenRequired({ header }: SidecarTokens): UserProof {
+  return { kind: 'refused', detail: `A user token is required: send it in the ${header} header.` };
 }
 
 function toVerified({ user, claims, recheck }: Authenticated): TokenCheck | Promise<TokenCheck> {

@@ -10,6 +10,7 @@ import { BUDGET_CLAIM } from '../../core/gateway/own-token.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { ReadinessCheck } from '../../lib/runtime/health-server.ts';
 import { type Claims, findClaim, toMember } from './claims.ts';
+import type { WithoutToken } from './identity.ts';
 import { findUnmetClaim, type RequiredClaims } from './required-claims.ts';
 import type { UserKeys } from './user-keys.ts';
 
@@ -39,6 +40,9 @@ export interface UserTokens {
    */
   check(token: string): TokenCheck | Promise<TokenCheck>;
 }
+
+/** A sidecar's verifier, and what happens to calls without a token. That is undefined if it does not verify users. */
+export type SidecarTokens = UserTokens & { readonly withoutToken: WithoutToken | undefined };
 
 export type TokenSettings = {
   readonly userTokenHeader: string;

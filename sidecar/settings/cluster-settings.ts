@@ -6,6 +6,7 @@ import type { PriceTable } from '../../core/prices/price-table.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { oneOf } from '../../lib/runtime/setting-parsers.ts';
 import { readSettings, type SettingsOf } from '../../lib/runtime/settings.ts';
+import type { WithoutToken } from '../identity/identity.ts';
 import { type ProviderContext, ProviderTokens } from '../identity/provider-tokens.ts';
 import { parseUserKeys, toKeysUrl, type UserKeys } from '../identity/user-keys.ts';
 import { createUserTokens, type UserTokens } from '../identity/user-tokens.ts';
@@ -29,8 +30,16 @@ const withoutPolicy = {
   default: 'allow',
   doc: 'How to handle calls from an agent that no policy selects.',
 } as const;
+/** The cluster's form of `--user none`. */
+const withoutToken = {
+  flag: '--without-token',
+  parser: oneOf(['share', 'deny'] as const),
+  default: 'share',
+  doc: 'How to handle calls without a user token.',
+} as const;
 const TEXT_SETTINGS = {
   withoutPolicy,
+  withoutToken,
   unpricedModels,
   userTokenHeader,
   userClaim,
@@ -45,7 +54,9 @@ const TEXT_SETTINGS = {
  */
 export const CLUSTER_SETTINGS = { prices, userKeys, userKeysUrl: userKeys, ...TEXT_SETTINGS };
 
-type ClusterSettings = SettingsOf<typeof TEXT_SETTINGS> & {
+type ClusterSettings = Omit<SettingsOf<typeof TEXT_SETTINGS>, 'withoutToken'> & {
+  /** Undefined if there are no user keys. */
+  readonly withoutToken: WithoutToken | undefined;
   readonly prices: PriceTable | undefined;
   readonly userKeys: UserKeys | undefined;
   /** Takes precedence over `userKeys`. */
@@ -66,11 +77,15 @@ export function parseClusterSettings(json: string): ClusterSettings {
   const read = readSettings(TEXT_SETTINGS, { flag, env: new Map() });
   if (read.kind === 'invalid') throw new Problem('INVALID', read.problems.map(toValueName).join('; '));
   const [table, keys, url] = [given.get('prices'), given.get('userKeys'), given.get('userKeysUrl')];
-  const needsKeys = Object.keys(TEXT_SETTINGS).find((name) => name.startsWith('user') && given.has(name));
-  if ((keys ?? url) === undefined && needsKeys !== undefined)
+  const hasKeys = (keys ?? url) !== undefined;
+  const needsKeys = Object.keys(TEXT_SETTINGS).find((name) =>
+    name === 'withoutToken' ? given.get(name) === 'deny' : name.startsWith('user') && given.has(name),
+  );
+  if (!hasKeys && needsKeys !== undefined)
     throw new Problem('INVALID', `sidecar.${needsKeys} requires sidecar.userKeys to verify users`);
   return {
     ...read.settings,
+    withoutToken: hasKeys ? read.settings.withoutToken : undefined,
     userText: JSON.stringify([...given].filter(([name]) => name.startsWith('user'))),
     prices: table === undefined ? undefined : parsePrices(table, 'in sidecar.prices'),
     userKeys: keys === undefined ? undefined : parseUserKeys(keys, 'in sidecar.userKeys'),

@@ -1,9 +1,11 @@
 // Loads a sidecar's prices and user keys. Local settings take precedence over those from the control plane.
 
 import type { PriceUpdate } from '../../lib/prices/price-update.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import type { CachedSnapshot } from '../../lib/state-file/cached-snapshot.ts';
+import { NO_USER, type WithoutToken } from '../identity/identity.ts';
 import { openUserTokens } from '../identity/open-user-tokens.ts';
-import type { UserTokens } from '../identity/user-tokens.ts';
+import type { SidecarTokens } from '../identity/user-tokens.ts';
 import {
   openPrices,
   type PriceContext,
@@ -30,8 +32,13 @@ export async function openSettings(
 ): Promise<{
   readonly prices: Prices;
   readonly priceIdentity: PriceIdentity;
-  readonly userTokens: UserTokens;
+  readonly userTokens: SidecarTokens;
 }> {
+  if (own.user === NO_USER && own.userKeys === undefined && control === undefined)
+    throw new Problem(
+      'INVALID',
+      `--user ${NO_USER} denies calls without a token, so it requires --user-keys`,
+    );
   const { prices, priceIdentity, mergeClusterPrices: takeSent } = await openPrices(own, parts, context);
   let fetching = new AbortController();
   context.lifecycle.onStop('user keys', () => fetching.abort(), 0);
@@ -42,13 +49,27 @@ export async function openSettings(
     signal: fetching.signal,
   });
   const ownTokens = await openUserTokens(own, tokenContext());
-  if (control === undefined) return { prices, priceIdentity, userTokens: ownTokens };
-  const { parseClusterSettings, toClusterTokens } = await import('./cluster-settings.ts');
   let [tokens, userText] = [ownTokens, ''];
+  let withoutToken = toWithoutToken(own, undefined);
+  const userTokens: SidecarTokens = {
+    get header() {
+      return tokens.header;
+    },
+    get readiness() {
+      return tokens.readiness;
+    },
+    get withoutToken() {
+      return withoutToken;
+    },
+    check: (token) => tokens.check(token),
+  };
+  if (control === undefined) return { prices, priceIdentity, userTokens };
+  const { parseClusterSettings, toClusterTokens } = await import('./cluster-settings.ts');
   control.prices.onChange((update) => takeSent({ update }));
   control.sent.onChange((text) => {
     const cluster = parseClusterSettings(text);
     context.requirePolicy(cluster.withoutPolicy === 'deny');
+    withoutToken = toWithoutToken(own, cluster.withoutToken);
     takeSent({ table: cluster.prices, unpricedModels: cluster.unpricedModels });
     // Keep the current verifier, because a new one would have no keys during an identity provider outage.
     if (own.userKeys !== undefined || cluster.userText === userText) return;
@@ -57,14 +78,11 @@ export async function openSettings(
     fetching = new AbortController();
     tokens = toClusterTokens(cluster, tokenContext()) ?? ownTokens;
   });
-  const userTokens: UserTokens = {
-    get header() {
-      return tokens.header;
-    },
-    get readiness() {
-      return tokens.readiness;
-    },
-    check: (token) => tokens.check(token),
-  };
   return { prices, priceIdentity, userTokens };
+}
+
+/** The stricter of the sidecar's own settings and the cluster's. */
+function toWithoutToken(own: SidecarSettings, cluster: WithoutToken | undefined): WithoutToken | undefined {
+  if (own.user === NO_USER) return 'deny';
+  return cluster ?? (own.userKeys === undefined ? undefined : 'share');
 }

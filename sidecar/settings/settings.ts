@@ -149,7 +149,9 @@ export const SIDECAR_SETTINGS = {
     flag: '--user',
     env: 'FLYBALL_USER',
     parser: string('USER'),
-    doc: 'The user for calls that do not specify one. Treated as verified.',
+    doc:
+      'The user for calls that do not specify one, or with --user-keys, for all calls without a token. Treated ' +
+      'as verified. With --user none, calls without a token are denied.',
   },
   userKeys: {
     flag: '--user-keys',

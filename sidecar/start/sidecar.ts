@@ -27,7 +27,7 @@ import type { NextSidecar } from '../front-ends/http/next-sidecar.ts';
 import type { RequestPath } from '../front-ends/http/request-router.ts';
 import type { OpenSockets } from '../front-ends/http/socket-front-end.ts';
 import { AgentRoster } from '../identity/agent-roster.ts';
-import type { UserTokens } from '../identity/user-tokens.ts';
+import type { SidecarTokens } from '../identity/user-tokens.ts';
 import { openLocalJobs, openSharedJobs } from '../jobs/open-jobs.ts';
 import { openBypassWatch } from '../observe/bypass/open-bypass-watch.ts';
 import { watchGrowth } from '../observe/notices/watch-growth.ts';
@@ -70,7 +70,7 @@ export type Sidecar = {
   readonly upstreams: UpstreamTable['upstreams'];
   readonly state: State;
   readonly requestPath: RequestPath;
-  readonly userTokens: UserTokens;
+  readonly userTokens: SidecarTokens;
   readonly recordCapacityDenial: RecordCapacityDenial;
   readonly authFailures: Metrics['gatewayAuthFailures'];
   readonly active: Pick<ActiveRules, 'policies' | 'stops' | 'onChange'>;
@@ -185,6 +185,7 @@ async function start(
     version: parts.version,
     governor,
     workload: parts.workload,
+    userTokens,
     clock,
     upstreams,
     providers,
@@ -248,7 +249,13 @@ async function start(
   const { port, captured } = await serveCalls(settings, parts, { clock, lifecycle }, { proxy, table });
   forward?.checkNextHop(port);
   const { limitStatuses } = own;
-  const grpc = await serveGrpc(settings, lifecycle, { ...shared, prices, upstreams, limitStatuses });
+  const grpc = await serveGrpc(settings, lifecycle, {
+    ...shared,
+    prices,
+    upstreams,
+    limitStatuses,
+    userTokens,
+  });
   // Registered last, so that it runs first, and its time counts towards the grace period.
   if (parts.gateway) lifecycle.onStop('gateway', parts.gateway.drain, settings.grace + CLOSE_GRACE_MS);
   return {

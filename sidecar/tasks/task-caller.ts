@@ -1,16 +1,12 @@
 // The owner of a task.
 
 import { hash } from 'node:crypto';
-import type { Call } from '../../core/call/call.ts';
+import { type Call, type CallUser, ownerOf } from '../../core/call/call.ts';
 
 /**
  * Returns the `caller` of a `TaskKey`. An unverified user and a verified user with the same name are different callers.
  */
-export function taskCallerOf({
-  tenant,
-  agent,
-  user,
-  userVerified,
-}: Pick<Call, 'tenant' | 'agent' | 'user' | 'userVerified'>): string {
-  return hash('sha256', JSON.stringify([tenant, agent, user, userVerified])).slice(0, 32);
+export function taskCallerOf(call: Pick<Call, 'tenant' | 'agent'> & CallUser): string {
+  const { user, userVerified } = ownerOf(call);
+  return hash('sha256', JSON.stringify([call.tenant, call.agent, user, userVerified])).slice(0, 32);
 }

@@ -5,7 +5,7 @@ import type { CallContext } from '../call/call-context.ts';
 import type { RecordCapacityDenial } from '../call/capacity-denials.ts';
 import { agentOf, userOf } from '../identity/identity.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';
-import type { UserTokens } from '../identity/user-tokens.ts';
+import type { SidecarTokens } from '../identity/user-tokens.ts';
 import { EditedResponse } from '../protocol/response/edited-response.ts';
 import { sendResponse } from '../protocol/response/send-response.ts';
 import { describeForCallers } from '../state/sqlite-problem.ts';
@@ -27,7 +27,7 @@ import type { Submission } from './tasks.ts';
 
 export type TaskRouterOptions = OpenedTasks &
   Pick<CallContext, 'governor' | 'workload'> & {
-    readonly userTokens: UserTokens;
+    readonly userTokens: SidecarTokens;
     readonly recordCapacityDenial: RecordCapacityDenial;
   };
 
@@ -132,9 +132,9 @@ export class TaskRouter {
     );
     if (proof.kind === 'refused') throw new Problem('UNAUTHENTICATED', proof.detail);
     const verifiedUser = proof.kind === 'verified' ? proof.user : undefined;
-    const { user, userVerified } = userOf(workload, { verifiedUser, said: get('flyball-user') });
+    const user = userOf(workload, { verifiedUser, said: get('flyball-user') }, userTokens.withoutToken);
     const { agent } = agentOf(workload, named);
-    return { caller: taskCallerOf({ tenant: workload.tenant, agent, user, userVerified }), user };
+    return { caller: taskCallerOf({ tenant: workload.tenant, agent, ...user }), user: user.user };
   }
 
   #callbackOf({ request }: Messages): string | undefined {

@@ -52,6 +52,7 @@ const VALUES = {
     prices: PRICES,
     unpricedModels: 'deny',
     withoutPolicy: 'deny',
+    withoutToken: 'deny',
     userKeys: JSON.stringify({ keys: [createIssuer('one').jwk] }),
     userKeysUrl: 'https://id.example/keys',
     userTokenHeader: 'x-who',

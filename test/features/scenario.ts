@@ -486,6 +486,10 @@ function addKeys(dice: Dice, { policies, steps }: Scenario): void {
     const [tag, claim] = [dice.usual('red', 'blue', undefined), call.via !== 'grpc' && claims[call.user]];
     Object.assign(call, tag && { tag }, claim && { claim });
   }
+  // Once users are verified, the calls without a token are all one user.
+  const calls = steps.flatMap((step) => (step.do === 'call' ? [step.call] : []));
+  if (calls.some(({ claim }) => claim !== undefined))
+    for (const call of calls) if (call.claim === undefined) call.user = 'unknown';
 }
 
 /** Gives most model responses a reading, and sets a ceiling that is reached, near or far. It may change later. */

@@ -72,12 +72,15 @@ export async function startProxy(dialect: string, url: URL, toolProtocols: reado
     prices,
     tools: new ToolMeter(),
     observer: { decided: () => undefined, abandoned: () => undefined, settled: () => undefined },
-    userTokens: await openUserTokens(defaultSettings(), {
-      egress: DIRECT,
-      clock,
-      log: SILENT,
-      signal: AbortSignal.abort(),
-    }),
+    userTokens: {
+      ...(await openUserTokens(defaultSettings(), {
+        egress: DIRECT,
+        clock,
+        log: SILENT,
+        signal: AbortSignal.abort(),
+      })),
+      withoutToken: undefined,
+    },
     workload: WORKLOAD,
     log: SILENT,
     maxBodyBytes: 2 ** 20,

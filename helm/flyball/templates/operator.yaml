@@ -95,6 +95,7 @@ spec:
         {{- end }}
         {{- $sent := pick .Values.sidecar "prices" "unpricedModels" "userKeys" "userKeysUrl" "userIssuer" "userAudience" "userRequiredClaims" "userClaim" "userTokenHeader" }}
         {{- if eq (toString .Values.sidecar.withoutPolicy) "deny" }}{{ $_ := set $sent "withoutPolicy" "deny" }}{{ end }}
+        {{- if eq (toString .Values.sidecar.withoutToken) "deny" }}{{ $_ := set $sent "withoutToken" "deny" }}{{ end }}
         {{- $sent = toJson $sent }}
         {{- if gt (len $sent) 130000 }}{{ fail "sidecar.prices and sidecar.userKeys exceed 127 KiB: list only your own prices, with \"extends\": \"built-in\"" }}{{ end }}
         - {name: FLYBALL_SIDECAR_SETTINGS, value: {{ $sent | replace "$" "$$" | quote }}}

@@ -21,6 +21,8 @@ import { CallKind, type Call as CallMessage } from '../../../proto/gen/flyball/v
 import type { WatchRequest } from '../../../proto/gen/flyball/v1/limits_service_pb.ts';
 import type { AgentRoster } from '../../identity/agent-roster.ts';
 import { agentOf, cleanId, userOf } from '../../identity/identity.ts';
+import type { UserProof } from '../../identity/prove-user.ts';
+import type { VerifiedUser } from '../../identity/user-tokens.ts';
 import type { ViewQuery } from '../../observe/views/limits-view.ts';
 import type { MeteredTool } from '../../protocol/meter/tool-meter.ts';
 import type { FieldProblems } from './field-problems.ts';
@@ -47,8 +49,8 @@ const KINDS: ReadonlyMap<number, Call['kind']> = new Map([
 export type ReadCall =
   | { readonly kind: 'read'; readonly requested: RequestedCall }
   | { readonly kind: 'invalid' }
-  /** The request is well-formed, but its agent is not governed here. */
-  | { readonly kind: 'foreign-agent'; readonly problem: string };
+  /** The request is well-formed, but its agent is not governed here, or its user is not accepted. */
+  | { readonly kind: 'foreign-caller'; readonly problem: string };
 
 /** The amounts that a caller declares for a call. Each is undefined if it is not given. */
 type DeclaredAmounts = {
@@ -71,6 +73,7 @@ const COUNTED: DeclaredCost = { cost: createRequestCost(), metering: 'complete',
 
 /** The dependencies for parsing a call. */
 export type ReadingContext = Pick<GrpcContext, 'workload' | 'roster' | 'prices' | 'tools'> & {
+  readonly userTokens: Pick<GrpcContext['userTokens'], 'withoutToken'>;
   readonly governor: Pick<GrpcContext['governor'], 'active' | 'toolFacts'>;
 };
 
@@ -79,6 +82,7 @@ export function readCall(
   request: { readonly call?: CallMessage | undefined },
   context: ReadingContext,
   problems: FieldProblems,
+  proof: UserProof,
 ): ReadCall {
   const { roster, prices, tools } = context;
   const message = request.call;
@@ -91,9 +95,10 @@ export function readCall(
   checkNames(message, problems);
   const said = readAmounts(message, problems);
   if (kind === undefined || problems.found.length > 0) return { kind: 'invalid' };
-  const agentProblem = agentProblemOf(message.agent, roster);
-  if (agentProblem !== undefined) return { kind: 'foreign-agent', problem: agentProblem };
-  const call = context.governor.toolFacts.addTo(toCall(kind, message, context, said));
+  const problem = callerProblemOf(message.agent, proof, roster);
+  if (problem !== undefined) return { kind: 'foreign-caller', problem };
+  const verified = proof.kind === 'verified' ? proof : undefined;
+  const call = context.governor.toolFacts.addTo(toCall(kind, message, context, { ...said, verified }));
   const tool = kind === 'Tool' ? tools.open(call.upstream, call.tool) : undefined;
   const price = kind === 'LLM' ? prices.of(call.model) : undefined;
   const { cost, metering, costMicros } = toDeclaredCost(kind, said, price, tool?.cost);
@@ -113,10 +118,9 @@ export function readCall(
   };
 }
 
-/**
- * Returns why this sidecar does not govern the agent. Returns undefined if it does, or if the request names no agent.
- */
-export function agentProblemOf(agent: string, roster: AgentRoster): string | undefined {
+/** Returns why this sidecar does not accept the user or the agent, or undefined if it does. `agent` may be empty. */
+export function callerProblemOf(agent: string, proof: UserProof, roster: AgentRoster): string | undefined {
+  if (proof.kind === 'refused') return proof.detail;
   return agent === '' ? undefined : roster.problemOf(agent);
 }
 
@@ -124,12 +128,13 @@ function toCall(
   kind: Call['kind'],
   message: CallNames,
   context: ReadingContext,
-  said: DeclaredAmounts,
+  { verified, ...said }: DeclaredAmounts & { readonly verified?: VerifiedUser | undefined },
 ): Call {
-  const { workload, governor } = context;
+  const { workload, governor, userTokens } = context;
   const tool = cleanId(message.tool);
   const { agent, agentAlias, agentListed } = agentOf(workload, givenText(message.agent));
-  const { user, userVerified } = userOf(workload, { said: givenText(message.user) });
+  const named = { verifiedUser: verified?.user, said: givenText(message.user) };
+  const { user, userVerified, claimedUser } = userOf(workload, named, userTokens.withoutToken);
   return {
     kind,
     tenant: workload.tenant,
@@ -138,13 +143,14 @@ function toCall(
     agentListed,
     user,
     userVerified,
+    claimedUser,
     session: cleanId(givenText(message.session) ?? workload.pod),
     tool,
     toolNames: tool === UNKNOWN ? NO_TOOLS : namesOfTool(tool),
     model: cleanId(message.model),
     upstream: cleanId(message.upstream),
     pod: workload.pod,
-    keys: governor.active.readKeys?.({ tags: message.tags }),
+    keys: governor.active.readKeys?.({ claims: verified?.claims, tags: message.tags }),
     method: '',
     path: '',
     inputTokens: said.inputTokens ?? 0,
@@ -186,14 +192,18 @@ function readAmounts(message: CallMessage, problems: FieldProblems): DeclaredAmo
 }
 
 /** Parses the selector of a Watch request. Undefined if the request could not be decoded. */
-export function readQuery(request: WatchRequest | undefined, problems: FieldProblems): ViewQuery | undefined {
+export function readQuery(
+  request: WatchRequest | undefined,
+  problems: FieldProblems,
+  proof: UserProof,
+): ViewQuery | undefined {
   if (request === undefined) return undefined;
   if (request.agent !== '' && !NAME.test(request.agent)) problems.add('agent', NO_NAME);
   problems.checkText('user', request.user);
   problems.checkText('session', request.session);
   return {
     agent: givenText(request.agent),
-    verifiedUser: undefined,
+    verifiedUser: proof.kind === 'verified' ? proof.user : undefined,
     user: givenText(request.user),
     session: givenText(request.session),
   };

@@ -34,8 +34,9 @@ import {
 import { DEFAULT_HOLD } from '../../call/deadline.ts';
 import { identityInvalid, malformed, stopping } from '../../call/denials.ts';
 import { deny } from '../../call/deny.ts';
+import { proveUser, type UserProof } from '../../identity/prove-user.ts';
 import { toBackpressureMessage } from './backpressure-message.ts';
-import { agentProblemOf, type ReadCall, readCall, readQuery, unreadCall } from './call-request.ts';
+import { callerProblemOf, type ReadCall, readCall, readQuery, unreadCall } from './call-request.ts';
 import type { Connections } from './connections.ts';
 import { type FieldProblem, FieldProblems } from './field-problems.ts';
 import { type GrpcDenial, toGrpcCapacityDenial, toGrpcDenial, toGrpcError } from './grpc-denial.ts';
@@ -63,20 +64,32 @@ export function createLimitsService(context: LimitsContext): Handlers<typeof Lim
   return {
     reserve: (rpc, reply) => {
       const { gate } = context;
-      if (gate?.isClosed) gate.hold(() => rpc.cancelled || reserve(context, rpc, reply));
-      else reserve(context, rpc, reply);
+      const start = () => withUser(context, rpc, (proof) => reserve(context, rpc, reply, proof));
+      if (gate?.isClosed) gate.hold(start);
+      else start();
     },
     settle: (rpc, reply) => settle(context, rpc.request.message, reply),
     renew: (rpc, reply) => renew(context, rpc.request.message, reply),
-    check: (rpc, reply) => check(context, rpc, reply),
-    watch: (stream) => watch(context, stream),
+    check: (rpc, reply) => withUser(context, rpc, (proof) => check(context, rpc, reply, proof)),
+    watch: (stream) => withUser(context, stream, (proof) => watch(context, stream, proof)),
   };
+}
+
+/** Verifies the token in the RPC's metadata. Calls `proceed` unless the RPC has been canceled by then. */
+function withUser(
+  { userTokens }: LimitsContext,
+  rpc: { readonly metadata: Metadata; readonly cancelled: boolean },
+  proceed: (proof: UserProof) => void,
+): void {
+  const get = (name: string): string | undefined => rpc.metadata.get(name).join(',') || undefined;
+  proveUser(userTokens, { get }, undefined, (proof) => rpc.cancelled || proceed(proof));
 }
 
 function reserve(
   context: LimitsContext,
   rpc: ServerUnaryCall<Received<typeof ReserveRequestSchema>, ReserveResponse>,
   reply: sendUnaryData<ReserveResponse>,
+  proof: UserProof,
 ): void {
   const request = rpc.request.message;
   const connection = context.connections.find(rpc.getPeer());
@@ -89,7 +102,7 @@ function reserve(
   }
   const problems = new FieldProblems();
   if (request.ttlMs !== undefined) problems.checkDuration('ttl_ms', request.ttlMs, MAX_TTL_MS);
-  const read = readCall(request, context, problems);
+  const read = readCall(request, context, problems, proof);
   if (read.kind !== 'read') {
     reply(denyEarly(context, denialOf(read), problems.found));
     return;
@@ -166,6 +179,7 @@ function check(
   context: LimitsContext,
   rpc: ServerUnaryCall<Received<typeof CheckRequestSchema>, CheckResponse>,
   reply: sendUnaryData<CheckResponse>,
+  proof: UserProof,
 ): void {
   const request = rpc.request.message;
   if (request === undefined) {
@@ -173,7 +187,7 @@ function check(
     return;
   }
   const problems = new FieldProblems();
-  const read = readCall(request, context, problems);
+  const read = readCall(request, context, problems, proof);
   if (read.kind !== 'read') {
     reply(rejected(denialOf(read), problems.found));
     return;
@@ -199,16 +213,17 @@ function check(
 function watch(
   { roster, governor, watchers, limitStatuses }: LimitsContext,
   stream: ServerWritableStream<Received<typeof WatchRequestSchema>, WatchResponse>,
+  proof: UserProof,
 ): void {
   const problems = new FieldProblems();
-  const query = readQuery(stream.request.message, problems);
+  const query = readQuery(stream.request.message, problems, proof);
   if (query === undefined || problems.found.length > 0) {
     stream.emit('error', invalid(problems.found));
     return;
   }
-  const agentProblem = agentProblemOf(query.agent ?? '', roster);
-  if (agentProblem !== undefined) {
-    stream.emit('error', rejected(identityInvalid(agentProblem)));
+  const callerProblem = callerProblemOf(query.agent ?? '', proof, roster);
+  if (callerProblem !== undefined) {
+    stream.emit('error', rejected(identityInvalid(callerProblem)));
     return;
   }
   watchers.add(WatchResponseSchema, stream, () =>
@@ -275,7 +290,7 @@ function retriesOf(metadata: Metadata): number {
 
 /** The denial for a call that could not be parsed. */
 function denialOf(read: Exclude<ReadCall, { kind: 'read' }>): Denial {
-  return read.kind === 'foreign-agent' ? identityInvalid(read.problem) : WRONG_FIELDS;
+  return read.kind === 'foreign-caller' ? identityInvalid(read.problem) : WRONG_FIELDS;
 }
 
 /** The error for a rejected request. It has no decision id, and the client should not retry. */

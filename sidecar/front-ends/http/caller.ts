@@ -15,7 +15,7 @@ import { CLIENT_HEADER, type HeaderRoles } from '../../identity/header-roles.ts'
 import { agentOf, cleanId, userOf } from '../../identity/identity.ts';
 import { proveUser } from '../../identity/prove-user.ts';
 import type { SubagentTree } from '../../identity/subagent-tree.ts';
-import type { UserTokens, VerifiedUser } from '../../identity/user-tokens.ts';
+import type { SidecarTokens, VerifiedUser } from '../../identity/user-tokens.ts';
 import { clientOfInstructions, type OutlinedBody } from '../../protocol/instructions.ts';
 import type { CallFacts, Service } from '../../protocol/protocol.ts';
 import { sessionOf } from '../../protocol/session.ts';
@@ -66,7 +66,7 @@ export type FindDelegation = (
 
 /** The sources used to identify callers on one port. */
 export type CallerSources = {
-  readonly userTokens: UserTokens;
+  readonly userTokens: SidecarTokens;
   readonly headerRoles: HeaderRoles;
   readonly families: SubagentTree;
   readonly findDelegation: FindDelegation | undefined;
@@ -184,10 +184,11 @@ export class RequestCaller {
     const delegation = this.#delegation;
     const tools = facts.tools.length === 0 ? NO_TOOLS : facts.tools.map(cleanId);
     const caller = agentOf(workload, agent);
-    const { user, userVerified } = userOf(workload, {
-      verifiedUser: this.#verified?.user,
-      said: headers.get('flyball-user') ?? facts.user,
-    });
+    const { user, userVerified, claimedUser } = userOf(
+      workload,
+      { verifiedUser: this.#verified?.user, said: headers.get('flyball-user') ?? facts.user },
+      callers.userTokens.withoutToken,
+    );
     // Use a different session from the calling agent's. The calling agent's messages may occupy all concurrency slots
     // of its own session.
     const served = delegation && `${delegation.payers[0].session}/${caller.agent}`;
@@ -202,6 +203,7 @@ export class RequestCaller {
       agentListed: caller.agentListed,
       user,
       userVerified,
+      claimedUser,
       session: member?.session ?? named,
       run,
       client: this.client?.commands[0],

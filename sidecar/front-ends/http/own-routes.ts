@@ -10,7 +10,7 @@ import {
 } from '../../../lib/agent-env/base-urls.ts';
 import { identityInvalid } from '../../call/denials.ts';
 import { proveUser, type UserProof } from '../../identity/prove-user.ts';
-import type { UserTokens } from '../../identity/user-tokens.ts';
+import type { SidecarTokens } from '../../identity/user-tokens.ts';
 import type { ViewQuery } from '../../observe/views/limits-view.ts';
 import type { OwnRoutes } from '../../observe/views/own-views.ts';
 import { PROVIDERS } from '../../protocol/providers.ts';
@@ -29,7 +29,7 @@ const OWN_PATHS =
 /** The data sources for these endpoints. */
 type OwnContext = {
   readonly own: OwnRoutes;
-  readonly userTokens: UserTokens;
+  readonly userTokens: SidecarTokens;
   readonly providers: readonly ProviderAddress[];
 };
 

@@ -311,8 +311,10 @@ export class ProxiedRequest {
   #stillMissing(missing: MissingFacts | undefined, call: Call): MissingFacts | undefined {
     if (missing === undefined) return undefined;
     const session = sessionOf(this.upstream.service.sessionNames, this.headers.single, undefined);
+    // Where users are verified, the body cannot change the user.
+    const hasUser = call.user !== UNKNOWN || this.#context.callers.userTokens.withoutToken !== undefined;
     const isNamed = (fact: Fact): boolean =>
-      (fact === 'user' && call.user !== UNKNOWN) || (fact === 'session' && session !== undefined);
+      (fact === 'user' && hasUser) || (fact === 'session' && session !== undefined);
     return { ...missing, facts: missing.facts.filter((fact) => !isNamed(fact)) };
   }
 

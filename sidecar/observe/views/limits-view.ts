@@ -11,7 +11,7 @@ import type { LimitRule } from '../../../core/policy/plan.ts';
 import { matchesAgent } from '../../../core/policy/value/glob.ts';
 import type { KeyStatus, LimitStatus } from '../../../core/view/limit-status.ts';
 import { isShown, type LimitsSource, type LimitView, toView } from '../../../core/view/limit-view.ts';
-import { agentOf, cleanId, userOf, type Workload } from '../../identity/identity.ts';
+import { agentOf, cleanId, userOf, type WithoutToken, type Workload } from '../../identity/identity.ts';
 
 export type LimitsView = {
   readonly agent: string;
@@ -33,6 +33,8 @@ export type ViewQuery = {
   /** The client-supplied user name; undefined if not given. The session is also client-supplied. */
   readonly user: string | undefined;
   readonly session: string | undefined;
+  /** See `userOf`. */
+  readonly withoutToken?: WithoutToken | undefined;
   /** The custom key values that the agent's calls would have. */
   readonly keys?: CallKeys | undefined;
 };
@@ -98,7 +100,7 @@ function toRequesterCall(workload: Workload, query: ViewQuery): Call {
     kind: 'HTTP',
     tenant: workload.tenant,
     ...agentOf(workload, query.agent),
-    ...userOf(workload, { verifiedUser: query.verifiedUser, said: query.user }),
+    ...userOf(workload, { verifiedUser: query.verifiedUser, said: query.user }, query.withoutToken),
     session: cleanId(query.session ?? workload.pod),
     tool: UNKNOWN,
     toolNames: [],

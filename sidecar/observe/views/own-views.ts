@@ -20,6 +20,7 @@ import type { Governor } from '../../call/governor.ts';
 import type { OpenCount } from '../../call/open-calls.ts';
 import { agentOf, type Workload } from '../../identity/identity.ts';
 import type { KeySources } from '../../identity/key-reader.ts';
+import type { SidecarTokens } from '../../identity/user-tokens.ts';
 import { OTHER_SERVICE, PROVIDERS, type Provider } from '../../protocol/providers.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import type { LogEntry } from '../records/decision-log.ts';
@@ -77,6 +78,7 @@ export type ViewSources = {
   readonly version: string;
   readonly governor: Governor;
   readonly workload: Workload;
+  readonly userTokens: Pick<SidecarTokens, 'withoutToken'>;
   readonly clock: Clock;
   readonly upstreams: ReadonlyMap<string, Upstream>;
   readonly providers: readonly Provider[];
@@ -127,10 +129,6 @@ export function createOwnViews(sources: ViewSources): OwnViews {
       UNREADABLE_MODEL,
       ...rowsOf(nameOf(named)).flatMap((row) => [row.upstream, row.subject]),
     ]);
-  const withKeys = (query: ViewQuery, given: KeySources = {}): ViewQuery => ({
-    keys: governor.active.readKeys?.(given),
-    ...query,
-  });
   let top: TopView | undefined;
   return {
     about: (named): AboutView => ({
@@ -152,9 +150,9 @@ export function createOwnViews(sources: ViewSources): OwnViews {
       catalog: Object.fromEntries(sources.providers.flatMap(toOriginEntry)),
     }),
     limits: (query, given) =>
-      toLimitsView(governor.views, workload, withKeys(query, given), namesOf(query.agent)),
+      toLimitsView(governor.views, workload, complete(sources, query, given), namesOf(query.agent)),
     limitStatuses: (query) =>
-      ownLimitStatuses(governor.views, workload, withKeys(query), namesOf(query.agent)),
+      ownLimitStatuses(governor.views, workload, complete(sources, query), namesOf(query.agent)),
     usage: (named, run): UsageView => {
       const agent = nameOf(named);
       return {
@@ -175,6 +173,15 @@ export function createOwnViews(sources: ViewSources): OwnViews {
       return top;
     },
   };
+}
+
+/** Adds what this sidecar knows about the requester. */
+function complete(
+  { governor, userTokens }: ViewSources,
+  query: ViewQuery,
+  given: KeySources = {},
+): ViewQuery {
+  return { keys: governor.active.readKeys?.(given), withoutToken: userTokens.withoutToken, ...query };
 }
 
 function toOriginEntry({ name, catalog }: Provider): [string, string][] {

@@ -4,7 +4,7 @@ import type { Question } from '../../../core/approvals/approval.ts';
 import type { ApprovalRule } from '../../../core/approvals/approval-rules.ts';
 import { showCall, showsValue, showWholeCall, toTooLongMark } from '../../../core/approvals/shown-call.ts';
 import { toTrustable } from '../../../core/approvals/trusted-addresses.ts';
-import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
+import { type Call, ownerOf, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { abbreviateList } from '../../../core/common/abbreviate-list.ts';
 import { policyLabel } from '../../../core/denial/denial.ts';
 import { digestArguments } from '../../call/argument-digest.ts';
@@ -49,20 +49,21 @@ export function toCallQuestion(
   const place =
     call.isFromModel === true || call.upstream === UNKNOWN ? '' : ` at ${toPlainName(call.upstream)}`;
   const what = `the tool ${toPlainName(call.tool)}${place}${labels.length > 0 ? ` (${labels.join(', ')})` : ''}`;
+  const { user, userVerified } = ownerOf(call);
   return {
     namespace: call.tenant,
     agent: call.agent,
-    user: call.user,
+    user,
     policy: policyLabel(policy),
     what,
-    digest: digestArguments([call.toolNames, call.userVerified, line, args]),
+    digest: digestArguments([call.toolNames, userVerified, line, args]),
     shown,
     session: call.session === UNKNOWN ? undefined : call.session,
     repeatKey: digestArguments([
       what,
       addresses,
       call.toolNames,
-      call.userVerified,
+      userVerified,
       line,
       withoutLabel(call, args),
     ]),

@@ -1,7 +1,7 @@
 // Carries the approval of a tool call in a model's response over to the agent's call to the tool's server. The person
 // saw no server, so the approval counts only at a server that the model's call must have meant.
 
-import { type Call, UNKNOWN } from '../../../core/call/call.ts';
+import { type Call, ownerOf, UNKNOWN } from '../../../core/call/call.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import { CountedCalls, type UndoMatch } from '../../call/counted-calls.ts';
@@ -64,6 +64,6 @@ function wordsOf(name: string): string {
   return name.toLowerCase().replace(/[-_.:/ ]+/g, ' ');
 }
 
-function pairOf({ agent, user, upstream }: Call, names: readonly string[]): string {
-  return JSON.stringify([agent, user, upstream, names]);
+function pairOf(call: Call, names: readonly string[]): string {
+  return JSON.stringify([call.agent, ownerOf(call).user, call.upstream, names]);
 }

@@ -1,7 +1,7 @@
 // Applies tool rules to one model request. It restores withheld calls in the history, and decides the tool calls in the
 // response. If all of them are withheld, it asks the model again.
 
-import type { Call } from '../../../core/call/call.ts';
+import { type Call, ownerOf } from '../../../core/call/call.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import type { AdmissionContext } from '../../call/admission.ts';
 import { denial, malformed } from '../../call/denials.ts';
@@ -287,7 +287,12 @@ export class ModelTurn implements ResponseGuard {
     const caller = this.#host.toCaller();
     // Do not store this in `#decisions`, because the final model has not been chosen yet.
     const decisions = new ToolDecisions(this.#context, caller);
-    const scope = JSON.stringify([this.dialect.name, this.#host.agent, caller.call.user, namedActions]);
+    const scope = JSON.stringify([
+      this.dialect.name,
+      this.#host.agent,
+      ownerOf(caller.call).user,
+      namedActions,
+    ]);
     const cached = offerCache.find(scope, this.#request);
     if (cached?.offers.every((offer) => decisions.denialOf(offer) === undefined)) {
       this.#learn(cached);

@@ -204,11 +204,12 @@ describe('a token with 200 long groups', async () => {
     );
   });
 
-  it('causes no error in a gRPC call, for which claims are not read', async () => {
+  it('is read from the metadata of a gRPC call', async () => {
     const world = await startWorld(POLICY, withKeys());
     const metadata = new Metadata();
     metadata.set('flyball-user-token', token);
     const reserve = () => world.client.reserve({ call: CHAT }, { metadata });
-    await expect(reserve().then(reserve)).resolves.toBeDefined();
+    await reserve();
+    await expect(reserve()).rejects.toThrow('Budget used up for test/last');
   });
 });

@@ -86,6 +86,22 @@ describe('prices from the control plane', () => {
   });
 });
 
+describe('calls without a token, where the cluster has user keys', () => {
+  const userKeys = JSON.stringify({ keys: [issuer.jwk] });
+
+  it.each([
+    [{}, 200],
+    [{ withoutToken: 'deny' }, 401],
+  ])('count as one user, and under %j get %i', async (sent, status) => {
+    const { replica } = await startReplica({ userKeys, ...sent });
+    const sidecar = await startControlled([replica.address]);
+    await idle();
+    const response = await askChat(sidecar, chatBody({}), { 'flyball-user': 'ann' });
+    expect(response.status).toBe(status);
+    expect((await readRecord(sidecar, response)).decision).toMatchObject({ user: 'unknown' });
+  });
+});
+
 describe('an agent that no policy selects', () => {
   const selecting = (app: string): string => `${POLICIES}  selector: {matchLabels: {app: ${app}}}\n`;
   const labels = new Map([['app', 'coder']]);
@@ -176,6 +192,7 @@ it.each([
     'sidecar.userTokenHeader: the value "authorization" is a reserved header',
   ],
   [{ userKeysUrl: 'https://id.example/keys' }, 'requires sidecar.userAudience'],
+  [{ withoutToken: 'deny' }, 'sidecar.withoutToken requires sidecar.userKeys'],
   [{ withoutPolicy: 'block' }, 'sidecar.withoutPolicy: the value "block"'],
   [{ prices: 1 }, 'must be a JSON object with string values'],
 ])('rejects %j and names the invalid value', (given, problem) => {

@@ -18,6 +18,7 @@ import { CallKind, type Call as CallMessage, CallSchema } from '../../../../prot
 import type { CallSettlement } from '../../../call/allowed-call.ts';
 import type { CallRequest } from '../../../call/call-request.ts';
 import { identityInvalid, malformed } from '../../../call/denials.ts';
+import type { UserProof } from '../../../identity/prove-user.ts';
 import { type ReadingContext, readCall } from '../call-request.ts';
 import { FieldProblems } from '../field-problems.ts';
 
@@ -65,18 +66,26 @@ type DescribedCall = {
   readonly hits: Hits;
 };
 
+/** Returns the user token, which is the descriptor entry whose key is `name`, the name of the token's header. */
+export function findToken(request: RateLimitRequest | undefined, name: string): string | undefined {
+  for (const { entries } of request?.descriptors ?? [])
+    for (const { key, value } of entries) if (key === name && value !== '') return value;
+  return undefined;
+}
+
 /** Never throws. `request` is undefined if its bytes could not be decoded. */
 export function readEnvoyCall(
   request: RateLimitRequest | undefined,
   context: ReadingContext,
+  proof: UserProof,
 ): EnvoyCall | InvalidCall {
   if (request === undefined) return invalid('the message is not a RateLimitRequest');
   const problems = new FieldProblems();
   const described = readDescriptors(request, problems);
   const { hits } = described;
   const usage = toUsage(hits);
-  const read = readCall({ call: toCallMessage(described, usage) }, context, problems);
-  if (read.kind === 'foreign-agent') return { kind: 'invalid', denial: identityInvalid(read.problem) };
+  const read = readCall({ call: toCallMessage(described, usage) }, context, problems, proof);
+  if (read.kind === 'foreign-caller') return { kind: 'invalid', denial: identityInvalid(read.problem) };
   if (read.kind === 'invalid') {
     const [{ field = '', description = '' } = {}] = problems.found;
     return invalid(`${field.replace('call.', '')} ${description}`);

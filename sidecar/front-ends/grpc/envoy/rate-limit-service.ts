@@ -30,6 +30,7 @@ import { holdBoundMs } from '../../../call/deadline.ts';
 import { stopping } from '../../../call/denials.ts';
 import type { CallerConnection } from '../../../call/denied-callers.ts';
 import { deny, type RecordedDenial } from '../../../call/deny.ts';
+import { proveUser, type UserProof } from '../../../identity/prove-user.ts';
 import { http } from '../../../protocol/http/protocol.ts';
 import type { HttpResponse } from '../../../protocol/protocol.ts';
 import { appendLimitHeaders } from '../../http/limit-headers.ts';
@@ -37,7 +38,7 @@ import { unreadCall } from '../call-request.ts';
 import type { LimitsContext } from '../limits-service.ts';
 import { remainingMsOf } from '../remaining-time.ts';
 import { repeatableOf } from '../reserve-call.ts';
-import { type EnvoyCall, readEnvoyCall } from './envoy-call.ts';
+import { type EnvoyCall, findToken, readEnvoyCall } from './envoy-call.ts';
 
 type Rpc = ServerUnaryCall<Received<typeof RateLimitRequestSchema>, RateLimitResponse>;
 
@@ -129,7 +130,12 @@ class RateLimitRpc {
   }
 
   start(): void {
-    const read = readEnvoyCall(this.#rpc.request.message, this.#context);
+    const get = (name: string): string | undefined => findToken(this.#rpc.request.message, name);
+    proveUser(this.#context.userTokens, { get }, undefined, (proof) => this.#serve(proof));
+  }
+
+  #serve(proof: UserProof): void {
+    const read = readEnvoyCall(this.#rpc.request.message, this.#context, proof);
     if (read.kind === 'invalid') {
       this.#deny(read.denial);
       return;

@@ -20,7 +20,8 @@ const VERIFIED_CALLS = 4;
 const MAX_GROWTH_BYTES = 2_000;
 
 const POLICIES = policyOf([
-  '{name: user, per: [user], unit: Requests, rates: [{limit: 10, window: 744h}], onLimit: {action: Deny}}',
+  // The flood is all one user, whose limit would deny it before it creates a bucket.
+  `{name: user, per: [user], match: {when: 'call.user != ""'}, unit: Requests, rates: [{limit: 10, window: 744h}], onLimit: {action: Deny}}`,
   '{name: session, per: [agent, session, tool], unit: Requests, rates: [{limit: 10, window: 744h}], onLimit: {action: Deny}}',
 ]);
 

@@ -48,7 +48,7 @@ describe('a verified user', () => {
     });
     const claimed = await ask({ 'flyball-user': 'alice' });
     expect((await readRecord(governed, claimed)).decision).toMatchObject({
-      user: 'alice',
+      user: 'unknown',
       userVerified: false,
     });
   });
@@ -73,7 +73,7 @@ describe('a verified user', () => {
     const claimed = await readLimits(governed, { 'flyball-user': 'alice' });
     expect(claimed).toMatchObject({
       userVerified: false,
-      limits: [{ key: { user: 'alice' }, remaining: 2 }],
+      limits: [{ key: { user: 'unknown' }, remaining: 2 }],
     });
     const bad = await fetch(`${governed.url}/v1/limits`, { headers: { 'flyball-user-token': 'x' } });
     expect([bad.status, bad.headers.get('flyball-reason')]).toEqual([401, 'IDENTITY_INVALID']);
@@ -152,7 +152,7 @@ describe('a user token', () => {
 describe('the user configured for a process', () => {
   it('is the default user, counts as verified, and is distinct from an unverified user with the same name', async () => {
     // The test workload has no user by default. In `flyball run`, it comes from the process's settings.
-    await start({ workload: { user: 'alice' } });
+    governed = await startGoverned({ policies: policyOf([PER_USER]), workload: { user: 'alice' } });
     const own = await ask({});
     expect((await readRecord(governed, own)).decision).toMatchObject({ user: 'alice', userVerified: true });
     const claimed = await ask({ 'flyball-user': 'alice' });

@@ -19,6 +19,7 @@ const active = new ActiveRules({ wallMs: () => 0 });
 active.setStops('machine', [actionOf({ key: 'tag:job=a' })]);
 
 const CONTEXT = {
+  userTokens: { withoutToken: undefined },
   workload: WORKLOAD,
   governor: { active, toolFacts: new ToolFacts(new VirtualClock()) },
   roster: new AgentRoster(undefined),
@@ -49,7 +50,9 @@ it('arbitrary descriptors yield either a denial or integer amounts, and duplicat
   await fc.assert(
     fc.property(fc.array(descriptor, { maxLength: 4 }), fc.nat(), (descriptors, hitsAddend) => {
       const read = (given: typeof descriptors) =>
-        readEnvoyCall(create(RateLimitRequestSchema, { descriptors: given, hitsAddend }), CONTEXT);
+        readEnvoyCall(create(RateLimitRequestSchema, { descriptors: given, hitsAddend }), CONTEXT, {
+          kind: 'unproven',
+        });
       const call = read(descriptors);
       expect(read([...descriptors, ...descriptors])).toEqual(call);
       if (call.kind === 'invalid') return;
