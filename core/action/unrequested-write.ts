@@ -2,7 +2,7 @@
 // what an injected instruction looks like, whatever the tool is called.
 
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
-import { namesOfTool } from '../call/tool-name.ts';
+import { namesOfTool, writtenToolOf } from '../call/tool-name.ts';
 import { isMap } from '../common/plain-value.ts';
 import type { Work } from '../common/work.ts';
 import { agentToolKindOf } from './agent-tool-kinds.ts';
@@ -47,7 +47,7 @@ const CHANGE_VERBS = [
 /** Whether the call is one that `call.isUnrequestedWrite` examines. Shells and file edits have their own rules. */
 export function mayBeUnrequested(call: Call): boolean {
   if (call.isFromModel !== true || runsCommands(call)) return false;
-  return agentToolKindOf(call) === undefined && mayWrite(call.tool);
+  return agentToolKindOf(call) === undefined && mayWrite(writtenToolOf(call));
 }
 
 /** The value of `call.isUnrequestedWrite`, or undefined if the arguments or the conversation cannot be read. */

@@ -8,6 +8,7 @@ import { ParseAllowance } from '../action/parse-allowance.ts';
 import { type ParsedRun, programsOfLine } from '../action/shell-programs.ts';
 import { toSnakeCase } from '../action/tool-words.ts';
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
+import { writtenToolOf } from '../call/tool-name.ts';
 import { isMap } from '../common/plain-value.ts';
 import { quoteForShell } from '../common/shell-quote.ts';
 import { accountNumbersIn } from './account-numbers.ts';
@@ -64,7 +65,7 @@ export function addressesOfCall(call: Call): readonly string[] | undefined {
 
 function search(call: Call, args: Arguments, values: readonly Value[], allowance: ParseAllowance): string[] {
   const { texts, runs } = commandsOfCall(call);
-  const isRead = !mayWrite(call.tool);
+  const isRead = !mayWrite(writtenToolOf(call));
   const searchValue = (value: Value): string[] => [
     ...addressesInValue(value, allowance),
     ...accountNumbersIn(value.key, value.text, isRead),

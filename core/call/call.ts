@@ -109,11 +109,12 @@ export type Call = {
    * `pod`.
    */
   readonly podSession?: boolean;
-  /** The tool name. For plain HTTP calls, see `toolOfPath`. For LLM calls, it is UNKNOWN. */
+  /** The tool name, which is safe to record. For plain HTTP calls, see `toolOfPath`. For LLM calls, it is UNKNOWN. */
   readonly tool: string;
   /**
    * Every tool name that this call could have. For an HTTP call, these are all of its path segments. Restrictions and
-   * `match.tools` check every name, so that a path prefix cannot bypass a rule.
+   * `match.tools` check every name, so that a path prefix cannot bypass a rule. A segment may be a secret: see
+   * `toRecordedName`.
    */
   readonly toolNames: readonly string[];
   /**

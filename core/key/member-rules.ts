@@ -6,6 +6,7 @@
 import { type Call, type CallKeys, type KeyPart, UNKNOWN } from '../call/call.ts';
 import { ClaimList, combinationsOf } from '../call/claim-list.ts';
 import { isFixedPart, valueOfPart } from '../call/custom-parts.ts';
+import { toRecordedName, writtenToolOf } from '../call/tool-name.ts';
 import { matchesTool } from '../policy/agent-tools.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import { matchesValue } from '../policy/value/glob.ts';
@@ -66,17 +67,33 @@ export function keyValueOf(rule: KeyedRule, call: Call, part: KeyPart): string {
 /**
  * The tool that a call counts as under a limit. If the limit matches only another segment of the path, it is that
  * segment, so that a caller cannot get a new bucket by varying the others. Likewise, it is the path's prefix if an
- * override names only that.
+ * override names only that. The result is safe to record.
  */
-export function countedToolOf({ match: { tools } = {}, overrides = [] }: KeyedRule, call: Call): string {
-  const { tool, toolNames, path, isNamedInBody } = call;
-  if (path === '' || isNamedInBody) return tool;
+export function countedToolOf(rule: KeyedRule, call: Call): string {
+  if (call.path === '' || call.isNamedInBody) return call.tool;
+  const segment = countedSegmentOf(rule, call);
+  if (segment === call.tool) return segment;
+  const recorded = toRecordedName(segment);
+  if (recorded === segment) return segment;
+  // Overrides are matched against a key, so the key of a redacted segment must match the same glob as the segment.
+  const glob = overriddenTools(rule)
+    .filter((each) => matchesTool([each], [segment]))
+    .reduce((longest, each) => (each.length > longest.length ? each : longest), '*');
+  return glob.replace('*', recorded).replaceAll('*', '').replaceAll('?', '_');
+}
+
+function countedSegmentOf(rule: KeyedRule, call: Call): string {
+  const [tool, { toolNames }, tools] = [writtenToolOf(call), call, rule.match?.tools];
   if (tools !== undefined && !matchesTool(tools, [tool]))
     return toolNames.find((name) => matchesTool(tools, [name])) ?? tool;
   const [prefix = tool] = toolNames;
   if (prefix === tool) return tool;
-  const overridden = overrides.flatMap(({ key }) => key.tool ?? []);
+  const overridden = overriddenTools(rule);
   return matchesTool(overridden, [prefix]) && !matchesTool(overridden, [tool]) ? prefix : tool;
+}
+
+function overriddenTools({ overrides = [] }: KeyedRule): string[] {
+  return overrides.flatMap(({ key }) => key.tool ?? []);
 }
 
 /**

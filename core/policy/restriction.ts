@@ -5,6 +5,7 @@ import { actionsOfCall, actionsOfMethod, unconditionalActionsOf } from '../actio
 import { hasUnparsedCommand } from '../action/call-commands.ts';
 import { markIfOnlyParameters } from '../call/arguments.ts';
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
+import { writtenToolOf } from '../call/tool-name.ts';
 import { coversCall, coversTool, matchesTool, mustBeNamed } from './agent-tools.ts';
 import type { ToolRule } from './plan.ts';
 import type { RestrictedCall } from './policy.ts';
@@ -51,8 +52,10 @@ function isUnlisted({ allowed, agentTools }: ToolRule, call: Call): boolean {
  * The names that `allowedTools` is checked against. A caller cannot get a tool allowed by putting an allowed name into
  * the path of an MCP call, or after the tool's own segment.
  */
-function ownNamesOf({ kind, tool, toolNames, isNamedInBody }: Call): readonly string[] {
+function ownNamesOf(call: Call): readonly string[] {
+  const { kind, toolNames, isNamedInBody } = call;
   if (isNamedInBody) return toolNames.slice(0, 2);
+  const tool = writtenToolOf(call);
   return kind === 'Tool' ? toolNames : [...toolNames.slice(0, Math.max(0, toolNames.indexOf(tool))), tool];
 }
 

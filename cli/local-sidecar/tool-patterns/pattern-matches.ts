@@ -1,5 +1,6 @@
 // Finds the tool patterns that match none of the tools that an agent offers or calls.
 
+import { abbreviateTokens } from '../../../core/call/plain-name.ts';
 import { namesOfTool } from '../../../core/call/tool-name.ts';
 import { matchesTool } from '../../../core/policy/agent-tools.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
@@ -81,7 +82,9 @@ export class ToolPatternMatches {
       if (name === undefined) continue;
       this.#matched.add(pattern);
       if (this.#warned.delete(pattern))
-        this.#options.show(`flyball: "${pattern}" now matches the tool ${toPlainName(name)}\n`);
+        this.#options.show(
+          `flyball: "${pattern}" now matches the tool ${abbreviateTokens(toPlainName(name))}\n`,
+        );
     }
     this.#unmatched = this.#unmatched.filter(({ pattern }) => !this.#matched.has(pattern));
   }

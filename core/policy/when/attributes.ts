@@ -4,6 +4,7 @@ import { deletesOnlyScratchFiles } from '../../action/scratch-files.ts';
 import { isUnrequestedWrite } from '../../action/unrequested-write.ts';
 import { unknownAddressesOf } from '../../address/unknown-addresses.ts';
 import { type Call, type CallKeys, UNKNOWN, UNREADABLE_ARGS, UNREADABLE_MODEL } from '../../call/call.ts';
+import { writtenToolOf } from '../../call/tool-name.ts';
 import { CelJson, ReadAllowance, toCel, UnreadableJson } from './json.ts';
 
 /** The CEL type and reference description of each attribute. The reference lists them in this order. */
@@ -90,7 +91,7 @@ export class CallAttributes {
       agent: known(call.agent),
       user: known(call.user),
       session: known(call.session),
-      tool: known(call.tool),
+      tool: known(writtenToolOf(call)),
       model: isReadable ? known(call.model) : null,
       upstream: known(call.upstream),
       method: call.method,

@@ -2,6 +2,7 @@
 // later segment. A condition is true if it is true for the call as sent or for any of these readings.
 
 import type { Call } from '../../call/call.ts';
+import { writtenToolOf } from '../../call/tool-name.ts';
 
 /** What an expression says about tools and paths. */
 export type WrittenNames = {
@@ -25,11 +26,12 @@ export function otherReadingsOf({
   const named = tools.map((tool) => ({ tool, lower: tool.toLowerCase() }));
   return (call) => {
     const path = readsPath ? respell(toPlainPath(call.path)) : call.path;
-    const ownTool = readsTool ? respell(call.tool) : call.tool;
+    const written = writtenToolOf(call);
+    const ownTool = readsTool ? respell(written) : written;
     // Only a call over HTTP has a path. Its segments are in lower case already.
     const segments = call.path === '' ? [] : named.filter(({ lower }) => call.toolNames.includes(lower));
     return [ownTool, ...segments.map(({ tool }) => tool)]
-      .filter((tool) => tool !== call.tool || path !== call.path)
+      .filter((tool) => tool !== written || path !== call.path)
       .map((tool) => ({ ...call, tool, path }));
   };
 }

@@ -211,7 +211,7 @@ export class RequestCaller {
       delegation,
       tool:
         facts.tool ??
-        (facts.kind === 'HTTP' && !facts.isNamedInBody ? toolOfPath(tools) : tools[0]) ??
+        (facts.kind === 'HTTP' && !facts.isNamedInBody && path !== '' ? toolOfPath(tools) : tools[0]) ??
         UNKNOWN,
       toolNames: tools,
       isNamedInBody: facts.isNamedInBody,

@@ -4,6 +4,7 @@
 import type { Attributes } from '@opentelemetry/api';
 import type { Call } from '../../../core/call/call.ts';
 import { totalInputTokens } from '../../../core/call/counted-tokens.ts';
+import { isRedacted } from '../../../core/call/tool-name.ts';
 import { MICROS_PER_USD } from '../../../core/call/unit.ts';
 import { policyLabel, type Violation } from '../../../core/denial/denial.ts';
 import { announcedWait } from '../../../core/denial/retry-after.ts';
@@ -19,12 +20,6 @@ import type { Provider } from '../../protocol/providers.ts';
 import { bindingOf, outcomeOf } from '../records/call-recorder.ts';
 import { errorOf, known, operationOf, providerOf } from './gen-ai-names.ts';
 import type { Transport } from './request-trace.ts';
-
-/**
- * Only path segments that are plain words are exported. A plain HTTP call's tool name is the start of its path, and
- * some APIs put their key there.
- */
-const PLAIN_SEGMENT = /^(?=.{1,40}$)[A-Za-z_.-]+\d{0,2}[A-Za-z_.-]*$/;
 
 /** Returns the span name and the attributes that do not depend on the call's outcome. */
 export function describeCall(
@@ -134,8 +129,8 @@ function addTool(attributes: Attributes, call: Call, transport: Transport): stri
     call.isNamedInBody || (call.kind === 'Tool' && !call.isFromModel && transport.upstream?.isStdio);
   const mcpMethod = isMcpTool ? 'tools/call' : transport.mcpMethod;
   set(attributes, 'mcp.method.name', mcpMethod);
-  const isTool =
-    isMcpTool || call.kind === 'Tool' || (mcpMethod === undefined && PLAIN_SEGMENT.test(call.tool));
+  // A digest would give each id in a path a span name of its own.
+  const isTool = isMcpTool || call.kind === 'Tool' || (mcpMethod === undefined && !isRedacted(call.tool));
   const tool = isTool ? known(call.tool) : undefined;
   if (tool === undefined) return mcpMethod ?? (call.method || 'HTTP');
   attributes['gen_ai.operation.name'] = 'execute_tool';

@@ -5,6 +5,7 @@ import type { ApprovalRule } from '../../../core/approvals/approval-rules.ts';
 import { showCall, showsValue, showWholeCall, toTooLongMark } from '../../../core/approvals/shown-call.ts';
 import { toTrustable } from '../../../core/approvals/trusted-addresses.ts';
 import { type Call, ownerOf, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
+import { abbreviateTokens } from '../../../core/call/plain-name.ts';
 import { abbreviateList } from '../../../core/common/abbreviate-list.ts';
 import { policyLabel } from '../../../core/denial/denial.ts';
 import { digestArguments } from '../../call/argument-digest.ts';
@@ -26,6 +27,7 @@ export function toCallQuestion(
   const { args = call.isFromModel === true ? UNREADABLE_ARGS : {} } = call;
   if (args === UNREADABLE_ARGS) return undefined;
   const line = requestLineOf({ call, target });
+  const shownLine = abbreviateTokens(line);
   const applying = rules.filter((rule) => !rule.isShadow && rule.appliesTo(call));
   const reasons = applying.map((rule) => rule.reasonsFor(call));
   const addresses = [...new Set(reasons.flatMap((each) => each.addresses))];
@@ -36,11 +38,11 @@ export function toCallQuestion(
   // Long arguments are cut, which could hide an address. It belongs in `shown`, because `what` outlives the verdict.
   const mark = addresses.length > 0 ? `[UNKNOWN: ${abbreviateList(addresses, MAX_SHOWN_ADDRESSES)}]` : '';
   const toMatched = (): string[] => applying.flatMap((rule) => rule.matchedPartsOf(call));
-  const tooLong = toTooLongMark(line, args);
+  const tooLong = toTooLongMark(shownLine, args);
   const unmarked = addresses.filter((address) => !mark.includes(address));
   if (tooLong !== '' && !showsReasons({ call, target }, applying, unmarked)) return undefined;
   const shown = showCall(
-    [tooLong, mark, line].filter((part) => part !== '').join(' '),
+    [tooLong, mark, shownLine].filter((part) => part !== '').join(' '),
     args,
     when,
     toMatched,
@@ -74,7 +76,7 @@ export function toCallQuestion(
 
 /** Formats the call of a question without shortening it. */
 export function showWholeCallOf(request: Pick<CallRequest, 'call' | 'target'>): string {
-  return showWholeCall(requestLineOf(request), request.call.args ?? {}) ?? '';
+  return showWholeCall(abbreviateTokens(requestLineOf(request)), request.call.args ?? {}) ?? '';
 }
 
 /** Whether the longest view of a call has these addresses, and all that the rules have read. */

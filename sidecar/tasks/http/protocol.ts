@@ -1,6 +1,7 @@
 // The task protocol for plain HTTP tools. A call requests a task with `Prefer: respond-async` or `wait=N`.
 
 import { hash } from 'node:crypto';
+import { toRecordedName } from '../../../core/call/tool-name.ts';
 import type { Task } from '../../../core/tasks/task.ts';
 import { toAcceptedText } from '../../../core/tasks/task-text.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
@@ -36,7 +37,9 @@ export const httpTasks: TaskProtocol = ({ tasks, governor, messages: { request }
     return {
       // For the tool name, use the path segment that a policy refers to. The other segments may be arguments.
       tool: cleanId(
-        names.find((name) => governor.active.policies.toolPolicies.longRunningOf([name]) !== undefined),
+        names
+          .filter((name) => governor.active.policies.toolPolicies.longRunningOf([name]) !== undefined)
+          .map(toRecordedName)[0],
       ),
       ttlMs: terms.resultTtlMs,
       waitMs: waitMs ?? terms.afterMs,
