@@ -11,21 +11,29 @@ import type { Clock } from '../../lib/runtime/clock.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { makeFolderSync } from '../../lib/runtime/make-folder.ts';
 import { replaceFileSync } from '../../lib/state-file/replace-file.ts';
-import { mapOf, parseExactly } from '../protocol/json/json.ts';
+import { mapOf, parseExactly, textOf } from '../protocol/json/json.ts';
+import { sealText, unsealText } from './sealed-text.ts';
 
 const FORMAT = 1;
+/** The format of a secret record's file. Its field `sealed` has the encrypted text in FORMAT. */
+const SEALED_FORMAT = 2;
+const SEALED = new RegExp(String.raw`^\{(?:"owner":"\w+",)?"format":${SEALED_FORMAT},`);
 
 /** The size limit, applied separately to memory and disk. The state volume of a pod has 64 MiB. */
 const MAX_BYTES = 16 * 1_024 * 1_024;
 /** Files are evicted down to this size, so that pruning is rare. */
 const PRUNED_BYTES = 0.9 * MAX_BYTES;
 const MAX_RECORD_BYTES = 1_024 * 1_024;
+/** Base64 adds a third. */
+const MAX_SEALED_BYTES = 1.34 * MAX_RECORD_BYTES;
 /** The disk space that a small file takes. */
 const BLOCK_BYTES = 4_096;
 /** The most records that fit into memory. */
 export const MAX_RECORDS = MAX_BYTES / BLOCK_BYTES;
 /** A record is deleted after this long without use. */
 const MAX_UNUSED_MS = 30 * 24 * 3_600_000;
+/** How often a store that is in use deletes such records. */
+const EXPIRY_INTERVAL_MS = 24 * 3_600_000;
 /** How often a record is marked as used, on disk and at other replicas. */
 const TOUCH_MS = 60_000;
 /** How often an empty store looks for the records of other processes. */
@@ -35,7 +43,12 @@ const SCAN_INTERVAL_MS = 1_000;
 const OWNER_LENGTH = 16;
 const OWNER = /^\{"owner":"(\w+)"/;
 
-type SetOptions = { readonly stored?: unknown; readonly user?: string | undefined };
+type GetOptions = {
+  /** Whether the record's file is encrypted with the record's key, which must then be unguessable. */
+  readonly isSecret?: boolean;
+};
+
+type SetOptions = GetOptions & { readonly stored?: unknown; readonly user?: string | undefined };
 
 /** A record as it is sent to another replica. `id` is the digest of its key, and a later write has a higher `version`. */
 export type RecordCopy = { readonly id: string; readonly text: string; readonly version: number };
@@ -43,7 +56,13 @@ export type RecordCopy = { readonly id: string; readonly text: string; readonly 
 /** Combines this replica's record with another replica's. */
 export type MergeRecords = (own: unknown, received: unknown) => unknown;
 
-type Entry = Omit<RecordCopy, 'id'> & { readonly owner: string; touchedWallMs: number; isSaved: boolean };
+type Entry = Omit<RecordCopy, 'id'> & {
+  readonly owner: string;
+  touchedWallMs: number;
+  isSaved: boolean;
+  /** True if `text` was read from a file that is not encrypted. */
+  isPlainFile?: boolean;
+};
 
 export class RecordStore {
   /** Describes the records in warning messages. */
@@ -55,6 +74,7 @@ export class RecordStore {
   #diskBytes = 0;
   #hasWarned = false;
   #scannedWallMs = 0;
+  #prunedWallMs = 0;
   #onUse: ((id: string) => void) | undefined;
 
   /** The folder is created when the first record is written. */
@@ -75,6 +95,7 @@ export class RecordStore {
    * True if the store has no records. If another process saves the first record, this may stay true for up to a second.
    */
   get isEmpty(): boolean {
+    this.#expire();
     if (this.#entries.weight > 0 || this.#diskBytes > 0) return false;
     if (this.#folder === undefined) return true;
     const wallMs = this.#clock.wallMs();
@@ -84,14 +105,19 @@ export class RecordStore {
     return this.#diskBytes === 0;
   }
 
-  /** Returns the record, or undefined. */
-  get(key: string): unknown {
+  /** Returns the record, or undefined. If an earlier release saved a secret record unencrypted, it is encrypted now. */
+  get(key: string, { isSecret }: GetOptions = {}): unknown {
+    this.#expire();
     const id = idOf(key);
     const entry = this.#entries.get(id) ?? this.#read(id);
     if (entry === undefined) return undefined;
     this.#entries.setNewest(id, entry);
     this.#touch(id, entry);
-    return parseRecord(entry.text);
+    if (isSecret && entry.isPlainFile) {
+      entry.isPlainFile = false;
+      this.#withFile(id, (file) => replaceFileSync(file, sealRecord(entry.text, key)));
+    }
+    return parseRecord(unsealRecord(entry.text, key));
   }
 
   /** Reloads the record from disk if it exists there, unless this process failed to save its own version. */
@@ -106,7 +132,8 @@ export class RecordStore {
    * Stores a record. `stored` is the version that is written to disk. If `record` is too large, `stored` is also used
    * in memory. `user` is the caller of a gateway whose share of the store the record uses.
    */
-  set(key: string, record: unknown, { stored = record, user }: SetOptions = {}): void {
+  set(key: string, record: unknown, { stored = record, user, isSecret }: SetOptions = {}): void {
+    this.#expire();
     const owner = user === undefined ? '' : idOf(user).slice(0, OWNER_LENGTH);
     const whole = formatRecord(record, owner);
     const text = formatRecord(stored, owner);
@@ -125,9 +152,10 @@ export class RecordStore {
     if (folder === undefined) return;
     this.#try(() => {
       makeFolderSync(folder);
-      replaceFileSync(fileOf(folder, id), text);
+      const saved = isSecret ? sealRecord(text, key) : text;
+      replaceFileSync(fileOf(folder, id), saved);
       entry.isSaved = true;
-      this.#diskBytes += sizeOf(text);
+      this.#diskBytes += sizeOf(saved);
       if (this.#diskBytes > MAX_BYTES) this.#prune(folder);
     });
   }
@@ -167,7 +195,7 @@ export class RecordStore {
       merge === undefined || own.text === copy.text
         ? newer.text
         : formatRecord(merge(parseRecord(own.text), parseRecord(copy.text)), ownerOf(newer.text));
-    if (text === '' || sizeOf(text) > MAX_RECORD_BYTES) return;
+    if (text === '' || sizeOf(text) > (SEALED.test(text) ? MAX_SEALED_BYTES : MAX_RECORD_BYTES)) return;
     this.#entries.setNewest(copy.id, {
       owner: ownerOf(text),
       text,
@@ -177,7 +205,12 @@ export class RecordStore {
     });
   }
 
+  #expire(): void {
+    if (this.#diskBytes > 0 && this.#clock.wallMs() - this.#prunedWallMs >= EXPIRY_INTERVAL_MS) this.#scan();
+  }
+
   #scan(): void {
+    this.#prunedWallMs = this.#clock.wallMs();
     const folder = this.#folder;
     if (folder !== undefined && existsSync(folder)) this.#try(() => this.#prune(folder));
   }
@@ -187,7 +220,14 @@ export class RecordStore {
       const text = readFileSync(file, 'utf8');
       // A file may lack tool arguments, so it ranks below every record that is still in a replica's memory.
       const version = statSync(file).mtimeMs - Number.MAX_SAFE_INTEGER;
-      return { owner: ownerOf(text), text, version, touchedWallMs: 0, isSaved: true };
+      return {
+        owner: ownerOf(text),
+        text,
+        version,
+        touchedWallMs: 0,
+        isSaved: true,
+        isPlainFile: !SEALED.test(text),
+      };
     });
   }
 
@@ -259,6 +299,20 @@ function listFiles(folder: string): string[] {
 
 function formatRecord(record: unknown, owner: string): string {
   return JSON.stringify({ owner: owner || undefined, format: FORMAT, record });
+}
+
+/** The owner stays readable, because eviction needs it. */
+function sealRecord(text: string, key: string): string {
+  return JSON.stringify({
+    owner: ownerOf(text) || undefined,
+    format: SEALED_FORMAT,
+    sealed: sealText(text, key),
+  });
+}
+
+/** Returns any record's text in FORMAT, or '' if it cannot be decrypted. */
+function unsealRecord(text: string, key: string): string {
+  return SEALED.test(text) ? (unsealText(textOf(mapOf(parseExactly(text)).sealed), key) ?? '') : text;
 }
 
 function ownerOf(text: string): string {

@@ -1,4 +1,5 @@
-// Remembers withheld tool calls, so that later requests can restore them in the history.
+// Remembers withheld tool calls, so that later requests can restore them in the history. A call's file is encrypted with
+// its notice's id or its thinking signature. Only the conversation has these, so the file is unreadable once that is gone.
 
 import { hash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
@@ -102,7 +103,7 @@ export class WithheldMemory implements WithheldCalls {
       part: this.#dialect.toStored(call.part, response),
     });
     for (const [key, calls] of records)
-      this.#store.set(key, calls, { stored: calls.map(toStored), user: this.#user });
+      this.#store.set(key, calls, { stored: calls.map(toStored), user: this.#user, isSecret: true });
     if (denied.some(({ notice }) => notice === undefined))
       this.#store.set(this.#keyOf('unmarked', this.#agent), true);
   }
@@ -119,7 +120,7 @@ export class WithheldMemory implements WithheldCalls {
   #takeCalls(key: string): WithheldCall[] {
     if (this.#given.has(key) || this.#given.size >= MAX_LOOKUPS) return [];
     this.#given.add(key);
-    return listOf(this.#store.get(key)).filter(isWithheldCall);
+    return listOf(this.#store.get(key, { isSecret: true })).filter(isWithheldCall);
   }
 
   #keyOf(kind: 'notice' | 'behind' | 'after' | 'allowed' | 'unmarked', id: string): string {

@@ -1,4 +1,5 @@
-import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { hash } from 'node:crypto';
+import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { DAY_MS } from '../../../core/common/time-units.ts';
@@ -17,7 +18,59 @@ function filesOf(folder: string): string[] {
   return readdirSync(folder).map((name) => join(folder, name));
 }
 
+describe('a secret record', () => {
+  const SECRET = { isSecret: true };
+  const readAll = (folder: string): string =>
+    filesOf(folder)
+      .map((file) => readFileSync(file, 'utf8'))
+      .join();
+
+  it('is encrypted on disk, and opens with its key in another process and at another replica', () => {
+    const folder = temporaryFolder();
+    open(folder).set('notice-id', 'rm -rf /payroll', { ...SECRET, user: 'ann' });
+    expect(JSON.parse(readAll(folder))).toEqual({
+      owner: expect.any(String),
+      format: 2,
+      sealed: expect.any(String),
+    });
+    expect(atob(JSON.parse(readAll(folder)).sealed)).not.toContain('payroll');
+    const [restarted, peer] = [open(folder), open(undefined)];
+    restarted.share(() => undefined);
+    for (const copy of [...restarted.ids].flatMap((id) => restarted.copyOf(id) ?? [])) peer.acceptCopy(copy);
+    expect([restarted, peer].map((each) => each.get('notice-id', SECRET))).toEqual([
+      'rm -rf /payroll',
+      'rm -rf /payroll',
+    ]);
+  });
+
+  it('is absent if its file is damaged', () => {
+    const folder = temporaryFolder();
+    open(folder).set('a', 'arguments', SECRET);
+    for (const file of filesOf(folder))
+      writeFileSync(file, readAll(folder).replace('"sealed":"', '"sealed":"AAAA'));
+    expect(open(folder).get('a', SECRET)).toBeUndefined();
+  });
+
+  it('that an earlier release saved unencrypted opens, and is then encrypted', () => {
+    const folder = temporaryFolder();
+    writeFileSync(join(folder, `${hash('sha256', 'a')}.json`), '{"format":1,"record":"payroll"}');
+    expect(open(folder).get('a', SECRET)).toBe('payroll');
+    expect(readAll(folder)).not.toContain('payroll');
+    expect(open(folder).get('a', SECRET)).toBe('payroll');
+  });
+});
+
 describe('a record', () => {
+  it('that is unused for 30 days is deleted without a restart', () => {
+    const folder = temporaryFolder();
+    let wallMs = clock.wallMs();
+    const store = new RecordStore(folder, { wallMs: () => wallMs }, SILENT);
+    store.set('old', 1);
+    wallMs += 31 * DAY_MS;
+    store.get('other');
+    expect(filesOf(folder)).toEqual([]);
+  });
+
   it('is kept in full in memory, and saved for other processes in an owner-only file', () => {
     const folder = temporaryFolder();
     const [first, other] = [open(folder), open(folder)];
