@@ -1,6 +1,7 @@
 // Defines the `Command`, `Invocation` and `Terminal` types, and the exit codes.
 
 import type { LogLevel } from '../../lib/runtime/log.ts';
+import type { Secret } from '../../lib/runtime/secret.ts';
 import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';
 
 /** Decides whether a message that a full-screen UI has delayed is still worth printing. */
@@ -65,6 +66,8 @@ export type Terminal = {
 
 /** The parsed command line after the name of the command. */
 export type Invocation<Table extends SettingsTable> = {
+  /** The variables with secrets. They have been removed from the environment, so that no child process inherits them. */
+  readonly secretEnv?: Secret<NodeJS.ProcessEnv>;
   readonly settings: SettingsOf<Table>;
   /** The positional arguments; see `Positionals`. */
   readonly words: readonly string[];

@@ -1,6 +1,8 @@
 // Runs a command line: finds the command, parses its settings and calls it.
 
 import { spellSetting } from '../../core/common/spelling.ts';
+import { removeSecretVariables } from '../../lib/agent-env/secret-variables.ts';
+import { Secret } from '../../lib/runtime/secret.ts';
 import { isGiven, readSettings, type SettingsTable } from '../../lib/runtime/settings.ts';
 import { parseArguments, suggestion } from './arguments.ts';
 import { EXIT, type Invocation, type Positionals, type Program, type Terminal } from './command.ts';
@@ -44,6 +46,7 @@ export async function runProgram(program: Program, args: readonly string[], host
     program: program.name,
     settings: read.settings,
     given,
+    secretEnv: new Secret(removeSecretVariables(terminal.env)),
     words: takesCommandLine ? parsed.words : [...parsed.words, ...parsed.rest],
     rest: takesCommandLine ? parsed.rest : [],
     fail: (message, exitCode) => {

@@ -21,8 +21,9 @@ import {
 import { knownEnvironments } from '../../lib/agent-env/container-variables.ts';
 import { proxyVariables, withDirectHosts } from '../../lib/agent-env/forward-proxy.ts';
 import { CALL_PORT } from '../../lib/agent-env/ports.ts';
-import { withoutNoticeSecrets } from '../../lib/notices/notice-settings.ts';
+import { showUpstreamUrl } from '../../lib/agent-env/upstream-url.ts';
 import { parseUpstreamUrl } from '../../lib/runtime/name-parsers.ts';
+import { isGenericPath } from '../../lib/runtime/url-secrets.ts';
 import { BUILT_IN_PROVIDERS, PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { isSidecarAt } from '../../sidecar/upstream/forwarding-loop.ts';
 
@@ -131,7 +132,7 @@ function findProblem(
 ): string | undefined {
   const { name, isSigned } = provider;
   const found = urlOf(provider, env);
-  const url = found.kind === 'valid' ? trimmed(found.url.href) : likelyUrl(provider, env);
+  const url = found.kind === 'valid' ? showUpstreamUrl(found.url.href, 'model') : likelyUrl(provider, env);
   const ungoverned = `calls to ${name} are not governed`;
   if (found.kind === 'invalid') return `${ungoverned}: ${found.problem}; or ${flagFix(name, url)}`;
   if (!isSigned || !isUsed(provider, env) || (isCaptured(reach) && !env.AWS_ENDPOINT_URL)) return undefined;
@@ -181,7 +182,7 @@ function likelyUrl({ name }: ProviderAddress, env: NodeJS.ProcessEnv): string {
   // AWS SDKs prefer this endpoint to the regional one.
   if (env.AWS_ENDPOINT_URL) {
     const parsed = parseUpstreamUrl(env.AWS_ENDPOINT_URL);
-    return parsed.kind === 'valid' ? trimmed(parsed.url.href) : 'URL';
+    return parsed.kind === 'valid' ? showUpstreamUrl(parsed.url.href, 'model') : 'URL';
   }
   const region = env.AWS_REGION || env.AWS_DEFAULT_REGION || '';
   const isPublic = /^(?!cn-)[a-z]{2}(?:-gov)?-[a-z]+-\d$/.test(region);
@@ -258,10 +259,7 @@ function isRoutedByHand(name: string, url: URL): boolean {
   return providerOf(BUILT_IN_PROVIDERS, name)?.usedIfSet !== undefined && isSidecarAt(url, CALL_PORT);
 }
 
-/**
- * Builds the command's environment. Points the base URLs at `base`, adds loopback addresses to NO_PROXY, and removes
- * the secrets used for sending notices.
- */
+/** Builds the command's environment. Points the base URLs at `base`, and adds loopback addresses to NO_PROXY. */
 export function governedEnvironment(
   env: NodeJS.ProcessEnv,
   base: string,
@@ -269,10 +267,22 @@ export function governedEnvironment(
   named?: NamedUpstreams,
 ): NodeJS.ProcessEnv {
   return {
-    ...withoutNoticeSecrets(env),
+    ...env,
     ...baseUrls(providers, base, usualAddresses(providers), { env, named }),
     ...loopbackVariables(env),
   };
+}
+
+/**
+ * Returns `upstreams` in the form of `--upstream`, for a nested run to inherit. One whose URL can be a credential gets its
+ * address at the sidecar `base` instead.
+ */
+export function toInheritedUpstreams(upstreams: NamedUpstreams, base: string): string {
+  const entries = [...upstreams].map(([name, { api, href, pathname }]) => {
+    const url = isGenericPath(pathname) ? href : `${base}/upstream/${name}`;
+    return `${name}=${api === undefined ? '' : `${api}+`}${url}`;
+  });
+  return entries.join(',');
 }
 
 /**

@@ -3,7 +3,6 @@
 import { isMap } from '../../core/common/plain-value.ts';
 import { describeTooOld } from '../../lib/admin/join-protocol.ts';
 import { getView } from '../../lib/admin/view-client.ts';
-import { withoutNoticeSecrets } from '../../lib/notices/notice-settings.ts';
 import { Relay } from '../../sidecar/mcp/stdio/relay.ts';
 import { SidecarClient } from '../../sidecar/mcp/stdio/sidecar-client.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
@@ -120,7 +119,7 @@ async function runServer(invocation: McpInvocation): Promise<number> {
   const sidecars = found.bases.map((base) => new SidecarClient(base, settings.name));
   const client = { from: process.stdin, to: process.stdout };
   let relayed: Promise<void> | undefined;
-  const end = await runChild(rest, withoutNoticeSecrets(terminal.env), {
+  const end = await runChild(rest, terminal.env, {
     attach: (to, from) => {
       relayed = new Relay({ client, server: { from, to }, sidecars, warn }).run();
     },

@@ -1,6 +1,8 @@
 // Prepares the command for `flyball run`: first the sidecar settings, then the command's arguments and environment.
 
 import type { BaseUrlMode, NamedUpstreams, ProviderAddress } from '../../lib/agent-env/base-urls.ts';
+import type { Secret } from '../../lib/runtime/secret.ts';
+import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { isSidecarAt } from '../../sidecar/upstream/forwarding-loop.ts';
 import type { CommandCapture } from '../capture/capture-command.ts';
 import { type CaptureMode, findAgentCas } from '../capture/capture-setting.ts';
@@ -11,6 +13,7 @@ import {
   governedEnvironment,
   grpcEnvironment,
   ownUpstreams,
+  toInheritedUpstreams,
   withForwardProxy,
 } from '../local-sidecar/environment.ts';
 import { describeGateways } from './clients/agent-gateways.ts';
@@ -36,6 +39,8 @@ const CLIENT_SETUPS: readonly ClientSetup[] = [
 
 /** Under `--capture off` these providers keep their base URLs, unless the user names them. */
 const ONLY_WITH_CAPTURE: ReadonlySet<string> = new Set(['aws-anthropic', 'azure-anthropic']);
+
+const UPSTREAMS_VARIABLE = SIDECAR_SETTINGS.upstreams.env;
 
 type SetupSettings = {
   readonly upstreams: NamedUpstreams | undefined;
@@ -69,10 +74,12 @@ export function setUpCommand(
   words: readonly string[],
   settings: SetupSettings,
   terminal: Terminal,
+  secretEnv?: Secret<NodeJS.ProcessEnv>,
 ): CommandSetup {
   const { env } = terminal;
   const { upstreams: named, clientLimits } = settings;
   const isJoined = settings.join !== undefined;
+  const hasHiddenUpstreams = UPSTREAMS_VARIABLE in (secretEnv?.reveal() ?? {});
   const { addresses, pipe, plan } = examine(words, settings, env);
   const isCaptured = plan.mode !== 'off';
   const { upstreams, apply } = setUpClients({
@@ -103,6 +110,8 @@ export function setUpCommand(
           connected.proxy,
         ),
         ...grpcEnvironment(connected.grpcTarget),
+        ...(hasHiddenUpstreams &&
+          named && { [UPSTREAMS_VARIABLE]: toInheritedUpstreams(named, connected.url) }),
         ...capture.variables,
       };
       const command = apply({ words, env: governed }, { url: connected.url, capture: capture.mode, keeps });

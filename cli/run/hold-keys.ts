@@ -5,7 +5,6 @@ import { OTHER_KEY_VARIABLES, publicPrefixOf } from '../../core/providers/api-ke
 import { CATALOG } from '../../core/providers/catalog.ts';
 import type { NamedUpstreams } from '../../lib/agent-env/base-urls.ts';
 import { KEY_PLACEHOLDER } from '../../lib/agent-env/key-placeholder.ts';
-import { withoutNoticeSecrets } from '../../lib/notices/notice-settings.ts';
 import { oddCharacterHint } from '../../lib/runtime/odd-character.ts';
 import { toPrintable } from '../../lib/runtime/printable.ts';
 import { PROVIDERS, type Provider } from '../../sidecar/protocol/providers.ts';
@@ -174,7 +173,7 @@ function isCapturedWithKey(provider: Provider, env: NodeJS.ProcessEnv): boolean 
 
 function warnAboutOtherCredentials(env: NodeJS.ProcessEnv): string[] {
   const ofCatalog = new Set(CATALOG.flatMap(({ keys = [] }) => keys));
-  const others = Object.entries(withoutNoticeSecrets(env))
+  const others = Object.entries(env)
     .filter(
       ([variable, value]) => (OTHER_CREDENTIAL.test(variable) || ofCatalog.has(variable)) && isSecret(value),
     )

@@ -10,6 +10,7 @@ import { CACHE_AMOUNTS } from '../../core/history/hour-sum.ts';
 import { describeTooOld, isJoinable } from '../../lib/admin/join-protocol.ts';
 import { getView } from '../../lib/admin/view-client.ts';
 import { agentUrl, type ProviderAddress, standardProviders } from '../../lib/agent-env/base-urls.ts';
+import { digestUpstreamUrl, showUpstreamUrl } from '../../lib/agent-env/upstream-url.ts';
 import { isLoopback } from '../../lib/runtime/loopback.ts';
 import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
 import type { AboutView, UsageView } from '../../sidecar/observe/views/own-views.ts';
@@ -69,11 +70,12 @@ export async function join(
   const fetched = await getView(asAgent, '/v1/about');
   if (fetched.kind === 'rejected' && fetched.status === 401)
     return rejected(describeRejectedAgent(server, agent));
-  const about = fetched.kind === 'answered' ? toAbout(fetched.body) : undefined;
-  if (about === undefined) {
+  const shown = fetched.kind === 'answered' ? toAbout(fetched.body) : undefined;
+  if (shown === undefined) {
     const fix = 'start one with flyball serve --policies PATH or as a service, or use https:// for a gateway';
     return rejected(`failed to reach a sidecar at ${server.origin}: ${fix}`);
   }
+  const about = withKnownUrls(shown, own.urls);
   const tooOld = describeTooOld(about);
   if (tooOld !== undefined) return rejected(`the sidecar at ${server.origin} ${tooOld}`);
   if (!isJoinable(about)) {
@@ -112,7 +114,7 @@ function describeRejectedAgent({ origin, protocol }: URL, agent: string): string
 }
 
 function describeUnserved(name: string, url: URL | undefined): string {
-  const fix = `start flyball serve with --upstream ${name}=${name}+${url?.href.replace(/\/+$/, '')}`;
+  const fix = `start flyball serve with --upstream ${name}=${name}+${url && showUpstreamUrl(url.href, 'model')}`;
   return `flyball: warning: calls to ${name} are not governed, because the sidecar uses a different address for this provider: ${fix}\n`;
 }
 
@@ -126,6 +128,18 @@ function toAbout(body: unknown): AboutView | undefined {
   return body as AboutView; // The cast is safe: the other fields are read only if the sidecar has a compatible version.
 }
 
+/** Fills in each URL that the sidecar hides, if the command is configured with the same one. */
+function withKnownUrls(about: AboutView, own: ReadonlyMap<string, URL>): AboutView {
+  const [upstreams, upstreamDigests] = [{ ...about.upstreams }, { ...about.upstreamDigests }];
+  for (const [name, { href }] of own) {
+    const url = href.replace(/\/+$/, '');
+    if (upstreamDigests[name] !== digestUpstreamUrl(url)) continue;
+    upstreams[name] = url;
+    delete upstreamDigests[name];
+  }
+  return { ...about, upstreams, upstreamDigests };
+}
+
 /** Returns an error if the joined sidecar would send this provider's calls to a different upstream. */
 function divertedTo(
   there: string | undefined,
@@ -133,12 +147,13 @@ function divertedTo(
   url: URL | undefined,
   server: URL,
 ): string[] {
-  const here = url?.href.replace(/\/+$/, '');
-  if (there === here && url !== undefined && isHere(url) && !isHere(server))
+  const isSame = there === url?.href.replace(/\/+$/, '');
+  const here = url && showUpstreamUrl(url.href, 'model');
+  if (isSame && url !== undefined && isHere(url) && !isHere(server))
     return [
       `calls to ${name} are configured for ${here} on this machine, but would be sent to ${server.host}: set ${variable} to an address that refers to the same server from both machines`,
     ];
-  if (there === here) return [];
+  if (isSame) return [];
   return [
     `calls to ${name} are configured for ${here}, but the sidecar would forward them to ${there}: set ${variable}=${there} to accept this, ` +
       `or start flyball serve with --upstream ${name}=${here}`,

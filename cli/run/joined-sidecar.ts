@@ -39,7 +39,7 @@ async function joinOverHttp(base: URL, request: JoinRequest, server?: URL): Prom
   const result = await join(base, agent, { env: terminal.env, version, needsProxy: forwardProxy, server });
   if (result.kind === 'rejected') return { kind: 'none', problems: result.problems };
   const { usage, currentUsage, providers, warnings, about } = result.joined;
-  const { upstreams, catalog } = about;
+  const { upstreams, upstreamDigests, catalog } = about;
   const hosts = new Set(providers.map(({ name }) => URL.parse(upstreams[name] ?? '')?.host));
   const route = `flyball: prompts, responses and API keys pass through ${server?.origin}, which forwards calls to ${[...hosts].join(', ')}\n`;
   const run = `run-${randomBytes(8).toString('hex')}`;
@@ -49,6 +49,7 @@ async function joinOverHttp(base: URL, request: JoinRequest, server?: URL): Prom
     url: new URL(url),
     proxy: URL.parse(proxy ?? '') ?? undefined,
     upstreams,
+    upstreamDigests,
     catalog,
     isGateway: server !== undefined,
     isLocal: isHere(server ?? base),
@@ -130,12 +131,12 @@ async function withOwnSidecar(
 }
 
 /** Returns the joined sidecar's upstreams in the form of `--upstream`. */
-function toNamedUpstreams({ upstreams, providers, apis }: AboutView): NamedUpstreams {
+function toNamedUpstreams({ upstreams, upstreamDigests, providers, apis }: AboutView): NamedUpstreams {
   const named = new Map<string, UpstreamUrl>();
   for (const [name, text] of Object.entries(upstreams)) {
     const url = URL.parse(text);
-    if (url !== null)
-      named.set(name, providers.includes(name) ? Object.assign(url, { api: apis[name] }) : url);
+    const api = providers.includes(name) ? { api: apis[name] } : {};
+    if (url !== null) named.set(name, Object.assign(url, api, { hiddenUrlDigest: upstreamDigests?.[name] }));
   }
   return named;
 }

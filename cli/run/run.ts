@@ -268,7 +268,7 @@ async function govern(
   held: HeldKeys | undefined,
 ): Promise<number> {
   const { terminal } = invocation;
-  const setup = setUpCommand(invocation.rest, invocation.settings, terminal);
+  const setup = setUpCommand(invocation.rest, invocation.settings, terminal, invocation.secretEnv);
   const { mode } = setup.plan;
   const hosts = new ContactedHosts(invocation.settings.upstreams);
   const isOldGoClient = goClientCheck(process.platform, invocation.settings.capture);

@@ -42,3 +42,11 @@ const ISSUED_KEYS: Readonly<Record<string, RegExp>> = {
 export function isForeignKey(provider: string, key: string): boolean {
   return ISSUED_KEYS[provider]?.test(key) === false;
 }
+
+/**
+ * Like `isForeignKey`, but only for a key with a known prefix. A provider may introduce new kinds of tokens, and an
+ * agent that holds one must keep working.
+ */
+export function isOtherIssuersKey(provider: string, key: string): boolean {
+  return isForeignKey(provider, key) && publicPrefixOf(key) !== '';
+}

@@ -80,11 +80,3 @@ export type NoticeSettings = Partial<SettingsOf<typeof NOTICE_SETTINGS>> & {
 export function hasReceivers({ noticeSlack, noticeAlertmanager }: NoticeSettings): boolean {
   return noticeSlack !== undefined || noticeAlertmanager !== undefined;
 }
-
-/** Returns the environment without the notice secrets, to be passed to the agent's command. */
-export function withoutNoticeSecrets(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
-  const secrets = Object.values(NOTICE_SETTINGS).flatMap(({ env, parser }): string[] =>
-    parser.secret ? [env] : [],
-  );
-  return Object.fromEntries(Object.entries(env).filter(([name]) => !secrets.includes(name)));
-}

@@ -1,6 +1,6 @@
 // The setting for price updates. It is the same for a standalone sidecar and for a replica.
 
-import { url } from '../runtime/setting-parsers.ts';
+import { credentialUrls, url } from '../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../runtime/settings.ts';
 
 /** Where genai-prices publishes its data. */
@@ -11,7 +11,7 @@ export const PRICE_SETTINGS = {
   pricesUrl: {
     flag: '--prices-url',
     env: 'FLYBALL_PRICES_URL',
-    parser: url(PUBLISHED_PRICES_URL),
+    parser: credentialUrls(url(PUBLISHED_PRICES_URL)),
     doc: 'Fetch new list prices from here once a day; by default nothing is fetched. A control plane fetches for all its sidecars. See docs/guides/prices.md#update-prices.',
   },
 } as const satisfies SettingsTable;

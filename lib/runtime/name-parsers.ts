@@ -1,6 +1,7 @@
 // Setting parsers for names and for lists of agents, labels and upstreams.
 
-import type { SettingParser } from './setting-parsers.ts';
+import { credentialUrls, type SettingParser } from './setting-parsers.ts';
+import { hideUrlSecrets } from './url-secrets.ts';
 
 /** The name of an agent or an upstream. It is safe to use in a base URL. */
 export const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
@@ -61,7 +62,11 @@ export function pairs(form: string, example: string): SettingParser<ReadonlyMap<
         const at = pair.indexOf('=');
         const key = at < 0 ? '' : pair.slice(0, at).trim();
         if (key === '') return { kind: 'invalid', problem: `must have the form ${form}, such as ${example}` };
-        if (map.has(key)) return { kind: 'invalid', problem: `specifies ${key} twice` };
+        if (map.has(key))
+          return {
+            kind: 'invalid',
+            problem: `specifies ${key.replace(/\w+:\/\/.*/s, hideUrlSecrets)} twice`,
+          };
         map.set(key, pair.slice(at + 1).trim());
       }
       return { kind: 'valid', value: map };
@@ -70,12 +75,16 @@ export function pairs(form: string, example: string): SettingParser<ReadonlyMap<
 }
 
 /** The URL of an upstream. If the user wrote `API+URL`, `api` names the provider API that the upstream implements. */
-export type UpstreamUrl = URL & { readonly api?: string };
+export type UpstreamUrl = URL & {
+  readonly api?: string | undefined;
+  /** Set if the path is a placeholder for one that a joined sidecar hides: the digest of the real URL. */
+  readonly hiddenUrlDigest?: string | undefined;
+};
 
 /** Comma-separated `name=URL` or `name=API+URL` pairs. */
 export function upstreams(): SettingParser<ReadonlyMap<string, UpstreamUrl>> {
   const inner = pairs('NAME=URL', 'mail=http://127.0.0.1:9000');
-  return {
+  return credentialUrls({
     ...inner,
     parse: (text) => {
       const parsed = inner.parse(text);
@@ -86,7 +95,7 @@ export function upstreams(): SettingParser<ReadonlyMap<string, UpstreamUrl>> {
         if (!NAME.test(key))
           return {
             kind: 'invalid',
-            problem: `contains the upstream name "${key}", which is not valid in a URL path`,
+            problem: `contains the upstream name "${hideUrlSecrets(key)}", which is not valid in a URL path`,
           };
         if (url.kind === 'invalid')
           return { kind: 'invalid', problem: `has an address for ${key} that ${url.problem}` };
@@ -94,7 +103,7 @@ export function upstreams(): SettingParser<ReadonlyMap<string, UpstreamUrl>> {
       }
       return { kind: 'valid', value: urls };
     },
-  };
+  });
 }
 
 function parseWithApi(text: string): ReturnType<typeof parseUpstreamUrl> {

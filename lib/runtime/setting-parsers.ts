@@ -17,8 +17,13 @@ export type SettingParser<T> = {
   readonly form: string;
   /** Describes the expected format, with an example. */
   readonly hint: string;
-  /** True when neither the text nor the value may be shown anywhere. */
+  /** True when neither the text nor the value may be shown anywhere, or be inherited by a child process. */
   readonly secret: boolean;
+  /**
+   * Set if the text has URLs. A message shows only what `hideUrlSecrets` leaves of them, because a mistyped URL may have
+   * a password. See `credentialUrls` for `credential`.
+   */
+  readonly urls?: 'address' | 'credential';
   /** The separator that joins the values of a repeated flag. Defaults to a comma. */
   readonly separator?: string;
   /**
@@ -166,7 +171,7 @@ export function url(example = 'https://api.example.com/v1'): SettingParser<URL> 
     const hasCredentials = parsed.username !== '' || parsed.password !== '';
     return hasCredentials ? invalid(`contains a user name or password; expected ${hint}`) : valid(parsed);
   };
-  return { form: 'URL', hint, secret: false, parse };
+  return { form: 'URL', hint, secret: false, urls: 'address', parse };
 }
 
 /** Comma-separated URLs. */
@@ -185,6 +190,7 @@ export function urls(example: string): SettingParser<readonly URL[]> {
     form: 'URL,...',
     hint: `${single.hint}; separate multiple URLs with commas`,
     secret: false,
+    urls: 'address',
     parse,
   };
 }
@@ -224,6 +230,11 @@ export function oneOf<const W extends string>(words: readonly W[]): SettingParse
     return word === undefined ? invalid(`must be ${hint}`) : valid(word);
   };
   return { form: words.join('|'), hint, secret: false, parse };
+}
+
+/** Marks a setting whose valid URLs can be credentials, as a webhook's is. No child process inherits such a value. */
+export function credentialUrls<T>(inner: SettingParser<T>): SettingParser<T> {
+  return { ...inner, urls: 'credential' };
 }
 
 /** Wraps a parser so that its input, value and error messages are never shown. */

@@ -4,6 +4,7 @@
 import { toPrintable } from './printable.ts';
 import { HIDDEN } from './secret.ts';
 import type { SettingParser } from './setting-parsers.ts';
+import { hideUrlSecrets } from './url-secrets.ts';
 
 /** One setting, with a `flag`, an `env` or both. A secret should have no flag, because other users can read flags. */
 export type SettingRow<T> = {
@@ -40,7 +41,7 @@ type SettingSpeller = (form: string, text: string) => readonly string[];
 
 /** Returns an error suffix that suggests valid alternatives to an invalid value, or '' if there are none. */
 export function describeFix(parser: SettingParser<unknown>, text: string, spell?: SettingSpeller): string {
-  const spellings = parser.secret ? [] : (spell?.(parser.form, text) ?? []);
+  const spellings = hideSecrets(text, parser) !== text ? [] : (spell?.(parser.form, text) ?? []);
   const valid = new Set(spellings.filter((each) => parser.parse(each).kind === 'valid'));
   return valid.size === 0 ? '' : `; try ${[...valid].join(' or ')}`;
 }
@@ -119,7 +120,13 @@ function isFileContent(text: string, { parser }: SettingRow<unknown>): boolean {
 }
 
 function toShown(text: string, { parser }: SettingRow<unknown>): string {
-  return parser.secret ? HIDDEN : toPrintable(text.replaceAll(parser.separator ?? ',', ','), MAX_SHOWN);
+  return toPrintable(hideSecrets(text, parser).replaceAll(parser.separator ?? ',', ','), MAX_SHOWN);
+}
+
+/** Returns the text of a setting without the parts that its parser marks as secret. */
+export function hideSecrets(text: string, { secret, urls }: SettingParser<unknown>): string {
+  if (secret) return HIDDEN;
+  return urls === undefined ? text : hideUrlSecrets(text);
 }
 
 const DEFAULT = 'default';

@@ -1,13 +1,13 @@
 // Settings for the approval webhook.
 
-import { hostPort, string, url } from '../../lib/runtime/setting-parsers.ts';
+import { credentialUrls, hostPort, string, url } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';
 
 export const WEBHOOK_SETTINGS = {
   approvalUrl: {
     flag: '--approval-url',
     env: 'FLYBALL_APPROVAL_URL',
-    parser: url('https://approvals.example.com/flyball'),
+    parser: credentialUrls(url('https://approvals.example.com/flyball')),
     doc: 'The URL to which each new approval request is sent, with the arguments of its call. Requires --approval-key-file.',
   },
   approvalListen: {

@@ -7,7 +7,7 @@ import { BASE_URL_MODES } from '../../lib/agent-env/base-urls.ts';
 import { CALL_SETTINGS, STANDARD_OUTPUT } from '../../lib/agent-env/call-settings.ts';
 import { name, upstreams } from '../../lib/runtime/name-parsers.ts';
 import { boolean, bytes, oneOf, type SettingParser, urls } from '../../lib/runtime/setting-parsers.ts';
-import { describeFix, type SettingRow, type SettingsOf } from '../../lib/runtime/settings.ts';
+import { describeFix, hideSecrets, type SettingRow, type SettingsOf } from '../../lib/runtime/settings.ts';
 import { configMapEntry } from './entry-reference.ts';
 import { INJECTION_SETTINGS } from './injection-settings.ts';
 import { keyEntries } from './key-entries.ts';
@@ -204,7 +204,7 @@ export function readPodKey<T>(
       ? parser.parse(text)
       : { kind: 'invalid' as const, problem: 'must be a string; put it in quotes' };
   if (parsed.kind === 'valid') return parsed;
-  const shown = typeof text === 'string' ? JSON.stringify(text) : text;
+  const shown = typeof text === 'string' ? JSON.stringify(hideSecrets(text, parser)) : text;
   const value = parser.secret ? 'the value' : `the value ${shown}`;
   return {
     kind: 'invalid',

@@ -1,5 +1,6 @@
 // Suggests an `--upstream` flag when the OpenAI or Anthropic base URL may point to a self-hosted model server.
 
+import { showUpstreamUrl } from '../../lib/agent-env/upstream-url.ts';
 import { isLoopback } from '../../lib/runtime/loopback.ts';
 
 /** The APIs of local model servers, by default port. */
@@ -19,5 +20,5 @@ export function ownServerFlag(upstream: string, url: URL): string | undefined {
   if (!hasLocalModels || (!isLocal && url.protocol === 'https:')) return undefined;
   const likely = APIS.get(url.port) ?? (isLocal ? 'ollama' : 'vllm');
   const others = [...APIS.values()].filter((api) => api !== likely).map((api) => `${api}+`);
-  return `--upstream ${upstream}=${likely}+${url.origin}${url.pathname.replace(/\/+$/, '')} (or ${others.join(', ')})`;
+  return `--upstream ${upstream}=${likely}+${showUpstreamUrl(url.href, 'model')} (or ${others.join(', ')})`;
 }

@@ -266,7 +266,8 @@ export const SIDECAR_SETTINGS = {
   taskWebhooks: {
     flag: '--task-webhook',
     env: 'FLYBALL_TASK_WEBHOOKS',
-    parser: urls('https://agent.example.com/hooks/tasks'),
+    // Always secret, because a nested run that inherited these URLs without their keys would not start.
+    parser: { ...urls('https://agent.example.com/hooks/tasks'), secret: true },
     doc:
       'The URLs at which clients may ask to be notified when a long tool call ends. See ' +
       'docs/reference/api.md#task-webhook.',

@@ -20,8 +20,6 @@ export type HeldKey = KeyUse & {
   readonly source: Pick<ProviderKey, 'read'>;
   /** The globs of --key-routes. */
   readonly openRoutes: readonly string[];
-  /** Set if nobody named the upstream's address, which is then this provider's default. */
-  readonly assumedProvider?: string | undefined;
 };
 
 /** Adds a key to each request that borrows it. Any other request is forwarded unchanged. */

@@ -6,8 +6,8 @@
 import { splitUrl } from '../../core/providers/catalog.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
+import type { SidecarSettings } from '../settings/settings.ts';
 import type { Dispatcher } from '../transport/http1/dispatcher.ts';
-import { type KeyRuleSettings, keyRulesOf } from './key-rules.ts';
 import { KeyedDispatcher } from './keyed-dispatcher.ts';
 import type { Upstream } from './upstream.ts';
 
@@ -32,7 +32,7 @@ const PLACEHOLDER_FORWARDED =
 
 export class StoredKeys {
   readonly #keys: readonly BoundKey[];
-  readonly #rulesOf: (upstream: Upstream) => ReturnType<typeof keyRulesOf>;
+  readonly #openRoutes: readonly string[];
   readonly #log: Pick<Log, 'warn'>;
   readonly #warned = new Set<string>();
 
@@ -42,10 +42,10 @@ export class StoredKeys {
       upstreams,
       providers,
     }: { readonly upstreams: ReadonlyMap<string, Upstream>; readonly providers: readonly Provider[] },
-    settings: KeyRuleSettings,
+    { keyRoutes = [] }: Pick<SidecarSettings, 'keyRoutes'>,
     log: Pick<Log, 'warn'>,
   ) {
-    this.#rulesOf = (upstream) => keyRulesOf(upstream, providers, settings);
+    this.#openRoutes = keyRoutes;
     this.#log = log;
     this.#keys = keys.map((key) => {
       const redirected = key.providers.flatMap((provider) => {
@@ -71,7 +71,7 @@ export class StoredKeys {
     const dispatcher = keys.reduce(
       (inner, { key, placeholder }) =>
         new KeyedDispatcher(inner, {
-          ...this.#rulesOf(upstream),
+          openRoutes: this.#openRoutes,
           service,
           placeholder,
           source: { read: () => ({ kind: 'key', key }) },

@@ -20,7 +20,6 @@ import type {
   Transfer,
 } from '../transport/http1/dispatcher.ts';
 import { dispatchWithFallback } from './fallback.ts';
-import { type KeyRuleSettings, keyRulesOf } from './key-rules.ts';
 import { KeyedDispatcher } from './keyed-dispatcher.ts';
 import { PodCas } from './pod-cas.ts';
 import { ProviderKey } from './provider-key.ts';
@@ -81,7 +80,13 @@ export function openUpstreams(
       dispatcher: dispatchers.get(pool),
     });
     dispatchers.set(pool, upstream.dispatcher);
-    upstreams.set(name, findingVersion(upstream));
+    const provider = providerOf(providers, name);
+    const isAssumed = provider?.url?.origin === url.origin && !settings.upstreams?.has(provider.name);
+    const assumedProvider = isAssumed ? provider.name : undefined;
+    upstreams.set(
+      name,
+      findingVersion({ ...upstream, assumedProvider, hiddenUrlDigest: url.hiddenUrlDigest }),
+    );
   }
   const isForwardProxy = settings.forwardProxy;
   const opened = new Map<string, Upstream>();
@@ -110,12 +115,13 @@ function addKeys(
   settings: SidecarSettings,
   log: Pick<Log, 'warn'>,
 ): void {
+  const { keyRoutes: openRoutes = [] } = settings;
   for (const [address, { form, file }] of readKeyFiles(settings)) {
     const provider = providerOf(providers, address);
     const meant = upstreams.get(address) ?? catalog.get(address);
     if (meant === undefined) throw invalidKeys(`${address} is not the address of a provider or an upstream`);
     const dispatcher = new KeyedDispatcher(meant.dispatcher, {
-      ...keyRulesOf(meant, providers, settings),
+      openRoutes,
       service: provider ?? meant.service,
       form,
       placeholder: KEY_PLACEHOLDER,
@@ -156,7 +162,7 @@ function onDemand(opened: Map<string, Upstream>, open: (name: string) => Upstrea
 export function withStoredKeys(
   table: UpstreamTable,
   keys: readonly StoredKey[],
-  settings: KeyRuleSettings,
+  settings: Pick<SidecarSettings, 'keyRoutes'>,
   log: Pick<Log, 'warn'>,
 ): UpstreamTable {
   const heldKeys = new StoredKeys(keys, table, settings, log);

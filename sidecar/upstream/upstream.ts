@@ -26,11 +26,15 @@ export type Upstream = {
   readonly host?: HostProvider | undefined;
   /** Whether its provider operates the host, as a regional one. False if any customer may own the name, as at Azure. */
   readonly isProviderHost?: boolean;
+  /** Set if nobody named its address, which is then this provider's default. */
+  readonly assumedProvider?: string | undefined;
   /** The scheme, host and port. */
   readonly origin: string;
   /** The path of its URL, exactly as configured. */
   readonly path: string;
   readonly paths: UpstreamPaths;
+  /** Set if a joined sidecar hides the URL's path. `path` and `paths` are then placeholders. */
+  readonly hiddenUrlDigest?: string | undefined;
   readonly timeouts: Pick<UpstreamTimeouts, 'headersMs' | 'bodyMs'>;
   /** Whether the provider bills a surcharge for keeping calls in one region. */
   readonly isRegional: boolean;
@@ -109,8 +113,6 @@ const MAX_CONNECTION_AGE_MS = 60_000;
 /** Creates an upstream. `url` must be http or https, without credentials, query or fragment. */
 export function createUpstream(name: string, url: URL, service: Service, options: UpstreamOptions): Upstream {
   const { timeouts, dispatcher = createRegional(url, service, options) } = options;
-  const base = url.pathname.replace(/\/+$/, '');
-  const root = base.endsWith(service.version) ? base.slice(0, base.length - service.version.length) : base;
   const host = service === OTHER_SERVICE ? undefined : findHostProvider(url);
   return {
     name,
@@ -120,13 +122,23 @@ export function createUpstream(name: string, url: URL, service: Service, options
     dispatcher,
     origin: url.origin,
     path: url.pathname,
-    paths: { base, root, origin: '' },
+    paths: toPaths(url.pathname, service),
     isRegional: isRegional(url, host?.provider ?? service),
     seller:
       service.sellerAt?.(url) ??
       (host === undefined ? gatewayAt(url, service) : host.provider.sellerAt?.(url)),
     isStdio: false,
     description: `${name} ${url.href}`,
+  };
+}
+
+/** Returns the prefixes of an upstream whose URL has this path. */
+export function toPaths(path: string, { version }: Service): UpstreamPaths {
+  const base = path.replace(/\/+$/, '');
+  return {
+    base,
+    root: base.endsWith(version) ? base.slice(0, base.length - version.length) : base,
+    origin: '',
   };
 }
 

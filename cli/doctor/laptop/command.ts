@@ -130,6 +130,7 @@ async function inspectLaptop(invocation: DoctorInvocation): Promise<Laptop> {
   return {
     settings,
     env,
+    secretEnv: invocation.secretEnv,
     version,
     join: settings.join ?? service,
     mayConnect: settings.connect,

@@ -86,8 +86,9 @@ export function readCertificates(file: string | undefined): X509Certificate[] {
 }
 
 /** The doctor accepts only some of the settings of `flyball serve`, so its own start does not validate the others. */
-function findInvalidVariables({ env }: Laptop): CheckFinding[] {
-  const source = { flag: { get: () => undefined }, env: { get: (name: string) => env[name] } };
+function findInvalidVariables({ env, secretEnv }: Laptop): CheckFinding[] {
+  const all = { ...env, ...secretEnv?.reveal() };
+  const source = { flag: { get: () => undefined }, env: { get: (name: string) => all[name] } };
   const read = readSettings({ ...SIDECAR_SETTINGS, ...GATEWAY_SETTINGS }, source);
   const fix = 'correct or unset the variable, because flyball serve does not start with it';
   return read.kind === 'invalid'

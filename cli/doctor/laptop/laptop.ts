@@ -1,6 +1,7 @@
 // The inputs to the `flyball doctor` checks.
 
 import type { PolicyLoad } from '../../../core/policy/policy-source.ts';
+import type { Secret } from '../../../lib/runtime/secret.ts';
 import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import type { CheckFinding } from '../check.ts';
 
@@ -23,6 +24,8 @@ export type LaptopSettings = Pick<
 export type Laptop = {
   readonly settings: LaptopSettings;
   readonly env: NodeJS.ProcessEnv;
+  /** See `Invocation.secretEnv`. */
+  readonly secretEnv?: Secret<NodeJS.ProcessEnv> | undefined;
   readonly version: string;
   /** The always-on policies and the named ones, where they exist. They are loaded separately. */
   readonly policies: readonly { readonly paths: readonly string[]; readonly load: PolicyLoad }[];

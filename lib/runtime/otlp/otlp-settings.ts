@@ -1,7 +1,7 @@
 // The settings for exporting to an OpenTelemetry collector. No OTEL_ variable enables the export, because under
 // `flyball run` those variables belong to the agent.
 
-import { oneOf, type SettingParser, url } from '../setting-parsers.ts';
+import { credentialUrls, oneOf, type SettingParser, url } from '../setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../settings.ts';
 
 /** A number from 0 to 1. */
@@ -46,7 +46,7 @@ export const OTLP_SETTINGS = {
   otlpEndpoint: {
     flag: '--otlp-endpoint',
     env: 'FLYBALL_OTLP_ENDPOINT',
-    parser: collectorUrl(),
+    parser: credentialUrls(collectorUrl()),
     doc: 'Export traces and metrics to this OpenTelemetry collector, by OTLP over HTTP (usually port 4318). See docs/guides/opentelemetry.md.',
   },
   otlpSignals: {

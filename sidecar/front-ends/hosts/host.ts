@@ -29,6 +29,7 @@ import type { UpstreamTable } from '../../upstream/upstream-table.ts';
 import { unknownRoute } from '../http/http-denials.ts';
 import { CLOSED_HOST, createGuardedLookup, isClosedHost } from './address-guard.ts';
 import { destinationOf, hostOf, portOf } from './destination.ts';
+import { revealPath } from './hidden-path.ts';
 import { dial } from './next-hop.ts';
 import { findDeclaredName } from './service-names.ts';
 
@@ -149,9 +150,9 @@ export class Host {
   #find(request: CapturedRequest): CallRoute | TunnelRoute {
     const { method, path } = request;
     const isOther = this.#otherPaths?.test(path) === true;
-    const { upstreams, ofCatalog, main } = this.#apis;
+    const { builtIn, ofCatalog, main } = this.#apis;
     const call = findCall(
-      upstreams.filter(({ service }) => !isOther || service === OTHER_SERVICE),
+      [...this.#namedAt(path), ...builtIn].filter(({ service }) => !isOther || service === OTHER_SERVICE),
       method,
       path,
     );
@@ -164,6 +165,14 @@ export class Host {
     if (kind === 'governed') return { kind: 'model', upstream, rest: path };
     if (kind === 'unknown') return { ...unread(), unknownAt: catalog };
     return unread(catalog?.isShared ? undefined : upstream);
+  }
+
+  /** The configured upstreams, with each hidden path that this or an earlier request has revealed. */
+  #namedAt(path: string): readonly Upstream[] {
+    const apis = this.#apis;
+    if (apis.named.some(({ hiddenUrlDigest }) => hiddenUrlDigest !== undefined))
+      apis.named = longestFirst(apis.named.map((each) => revealPath(each, path)));
+    return apis.named;
   }
 
   /** Returns a variant of the upstream that uses HTTP/2, for a request whose signature covers `:authority`. */
@@ -235,10 +244,16 @@ function openApis(host: Host, served: ModelHost | undefined, isListed: boolean, 
     const hasKey = usual?.origin === origin && usual.dispatcher instanceof KeyedDispatcher;
     return { ...api, upstream: hasKey ? { ...usual, proxiedHost } : open(name, '', provider) };
   });
-  const upstreams = [named, builtIn].flatMap((each) =>
-    each.toSorted((a, b) => prefixOf(b).length - prefixOf(a).length),
-  );
-  return { upstreams, ofCatalog, main: isOwn ? builtIn[0] : undefined };
+  return {
+    named: longestFirst(named),
+    builtIn: longestFirst(builtIn),
+    ofCatalog,
+    main: isOwn ? builtIn[0] : undefined,
+  };
+}
+
+function longestFirst(upstreams: readonly Upstream[]): Upstream[] {
+  return upstreams.toSorted((a, b) => prefixOf(b).length - prefixOf(a).length);
 }
 
 /** Chooses among the upstreams whose URL covers the path. One server may serve several APIs under the same base URL. */

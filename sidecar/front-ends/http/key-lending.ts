@@ -1,12 +1,14 @@
 // Decides whether a request may borrow a provider's key. A sidecar and a gateway allow the same routes.
+// It also keeps an LLM gateway's key from the provider whose address Flyball has put in that gateway's place.
 
 import type { Denial } from '../../../core/denial/denial.ts';
 import { deniedRouteOf } from '../../../core/denial/route.ts';
 import { matchesAny } from '../../../core/policy/value/glob.ts';
-import { isForeignKey } from '../../../core/providers/api-keys.ts';
+import { isForeignKey, isOtherIssuersKey } from '../../../core/providers/api-keys.ts';
+import { KEY_PLACEHOLDER } from '../../../lib/agent-env/key-placeholder.ts';
 import { denial } from '../../call/denials.ts';
 import { OTHER_SERVICE } from '../../protocol/providers.ts';
-import { selectFields } from '../../transport/http1/fields.ts';
+import { fieldValue, selectFields } from '../../transport/http1/fields.ts';
 import type { RequestHead } from '../../transport/http1/head.ts';
 import { METHOD_OVERRIDE } from '../../upstream/key-slot.ts';
 import { type HeldKey, KeyedDispatcher } from '../../upstream/keyed-dispatcher.ts';
@@ -65,11 +67,10 @@ export function routeNotAllowed(
   return denial('FORBIDDEN', 'ROUTE_NOT_ALLOWED', describe(route ?? 'this route'));
 }
 
-/** Returns a denial if an agent's request would borrow a provider's key that its sidecar may not lend to it. */
+/** Returns a denial if an agent's request would borrow a provider's key that its sidecar may not lend to it, or would send a key to the wrong host. */
 export function denyBorrowing(borrower: Borrower): Denial | undefined {
   const { request, target, upstream } = borrower;
-  if (upstream.service === OTHER_SERVICE || !(upstream.dispatcher instanceof KeyedDispatcher))
-    return undefined;
+  if (upstream.service === OTHER_SERVICE) return undefined;
   const keys = KeyedDispatcher.keysFor(upstream.dispatcher, {
     fields: request.fields,
     target: target.pathAndQuery,
@@ -81,12 +82,14 @@ export function denyBorrowing(borrower: Borrower): Denial | undefined {
         `Add the path to --key-routes (in a pod, flyball.dev/key-routes) if the sidecar should lend its API key for ${route}.`,
     );
   // A captured call names its own destination. Any other may be meant for a base URL that Flyball overrode unseen.
-  const provider = target.isAbsolute ? undefined : keys.find(isMisdirected)?.assumedProvider;
+  const provider = target.isAbsolute ? undefined : upstream.assumedProvider;
   if (provider === undefined) return undefined;
+  const isHeld = keys.some((key) => isMisdirected(key, provider));
+  if (!isHeld && !hasOtherIssuersKey(borrower, provider)) return undefined;
   return denial(
     'FORBIDDEN',
     'ROUTE_NOT_ALLOWED',
-    `The sidecar's key does not look like one from ${provider}, so it may be an LLM gateway's: name its server with --upstream ${provider}=URL (in a pod, flyball.dev/upstreams).`,
+    `${isHeld ? "The sidecar's" : 'The API'} key does not look like one from ${provider}, so it may be an LLM gateway's: name its server with --upstream ${provider}=URL (in a pod, flyball.dev/upstreams).`,
   );
 }
 
@@ -108,10 +111,17 @@ export function denyUnreadBorrowing(request: RequestHead, upstream: Upstream): D
   return denyBorrowing({ request, target, upstream, isSocket: false });
 }
 
-function isMisdirected({ assumedProvider, source }: HeldKey): boolean {
-  if (assumedProvider === undefined) return false;
+function isMisdirected({ source }: HeldKey, provider: string): boolean {
   const read = source.read();
-  return read.kind === 'key' && isForeignKey(assumedProvider, read.key);
+  return read.kind === 'key' && isForeignKey(provider, read.key);
+}
+
+/** A placeholder does not count, because an outer sidecar may still replace it. */
+function hasOtherIssuersKey({ request, upstream }: Borrower, provider: string): boolean {
+  return upstream.service.keyHeaders.some((header) => {
+    const key = fieldValue(request.fields, header)?.replace(/^Bearer +/i, '');
+    return key !== undefined && isOtherIssuersKey(provider, key) && !key.endsWith(KEY_PLACEHOLDER);
+  });
 }
 
 /** Whether the provider might serve another method than the request's, and so another route. */

@@ -45,7 +45,8 @@ export async function openJoinedCapture(
   const upstreams = new Map(
     routes.upstreams.map(([name, url]) => {
       const service = providerOf(BUILT_IN_PROVIDERS, name) ?? OTHER_SERVICE;
-      return [name, createUpstream(name, new URL(url), service, { ...options, dispatcher })];
+      const upstream = createUpstream(name, new URL(url), service, { ...options, dispatcher });
+      return [name, { ...upstream, hiddenUrlDigest: joined.upstreamDigests?.[name] }];
     }),
   );
   const render = (denial: Denial, request: Messages['request'] | undefined): HttpResponse =>

@@ -4,6 +4,7 @@
 
 import { isCustomerHost } from '../../../core/providers/hosts.ts';
 import { providerOf } from '../../../lib/agent-env/base-urls.ts';
+import { digestUpstreamUrl } from '../../../lib/agent-env/upstream-url.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { isLoopback } from '../../../lib/runtime/loopback.ts';
 import { OTHER_SERVICE, PROVIDERS } from '../../protocol/providers.ts';
@@ -22,6 +23,8 @@ export type JoinedAddress = {
   readonly proxy?: URL | undefined;
   /** The URL of each of the sidecar's upstreams, by name. */
   readonly upstreams: Readonly<Record<string, string>>;
+  /** The digest of each of `upstreams` whose path the run does not know. */
+  readonly upstreamDigests?: Readonly<Record<string, string>> | undefined;
   /** The origin of each catalog provider. An entry in `upstreams` with the same name takes precedence. */
   readonly catalog?: Readonly<Record<string, string>> | undefined;
   /** Whether the sidecar runs on this machine. */
@@ -42,11 +45,12 @@ export class JoinedRoutes {
   readonly #base: string;
   readonly #isGateway: boolean;
   readonly #urls: ReadonlyMap<string, string>;
+  readonly #digests: ReadonlyMap<string, string>;
   readonly #listeners: BypassListeners;
   readonly #reported = new Set<string>();
 
   constructor(
-    { url, upstreams, catalog, isLocal, isGateway = false }: JoinedAddress,
+    { url, upstreams, upstreamDigests = {}, catalog, isLocal, isGateway = false }: JoinedAddress,
     listeners: BypassListeners,
   ) {
     this.#base = url.pathname.replace(/\/$/, '');
@@ -56,6 +60,7 @@ export class JoinedRoutes {
       Object.entries({ ...catalog, ...upstreams }).filter(([, text]) => isSameServer(URL.parse(text))),
     );
     this.upstreams = Object.entries(upstreams).filter(([name]) => this.#urls.has(name));
+    this.#digests = new Map(Object.entries(upstreamDigests).filter(([name]) => this.#urls.has(name)));
     this.#isGateway = isGateway;
     this.#listeners = listeners;
   }
@@ -67,8 +72,8 @@ export class JoinedRoutes {
     upstream: Upstream,
   ): string | undefined {
     const { name, origin, service, paths } = upstream;
-    const url = this.#urls.get(name);
-    const isServed = url === origin + paths.root || url === origin + paths.root + service.version;
+    const isServed =
+      this.#isAt(name, origin + paths.root) || this.#isAt(name, origin + paths.root + service.version);
     if (isSigned(request, service) || (!isServed && upstream.host !== undefined))
       return this.#isPrivate(origin)
         ? undefined
@@ -79,6 +84,12 @@ export class JoinedRoutes {
     // The path of a captured model call starts at the API root, but that of a named upstream starts at its URL.
     const version = below === 'root' ? paths.base.slice(paths.root.length) : '';
     return isBelow(path, version) ? `${this.#base}/upstream/${name}${path.slice(version.length)}` : undefined;
+  }
+
+  /** Whether the joined sidecar's upstream of this name has this URL. */
+  #isAt(name: string, url: string): boolean {
+    const digest = this.#digests.get(name);
+    return digest === undefined ? this.#urls.get(name) === url : digest === digestUpstreamUrl(url);
   }
 
   /** Whether a gateway would refuse to relay to this origin: see capture/relayed-requests.ts. */

@@ -15,6 +15,7 @@ import {
 import type { PlanView } from '../../../core/subscriptions/plan-view.ts';
 import { toAllLimits } from '../../../core/view/limit-view.ts';
 import { JOIN_PROTOCOL } from '../../../lib/admin/join-protocol.ts';
+import { digestUpstreamUrl, showUpstreamUrl } from '../../../lib/agent-env/upstream-url.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Governor } from '../../call/governor.ts';
 import type { OpenCount } from '../../call/open-calls.ts';
@@ -46,8 +47,10 @@ export type AboutView = {
   readonly namespace: string;
   /** Identifies the process. Each process has its own buckets and totals. */
   readonly pod: string;
-  /** The URL of each upstream, by name, without credentials. */
+  /** The URL of each upstream, by name, in the form of `showUpstreamUrl`. */
   readonly upstreams: Readonly<Record<string, string>>;
+  /** The digest of each of `upstreams` whose path is hidden. Absent if there is none. */
+  readonly upstreamDigests?: Readonly<Record<string, string>>;
   /** The upstreams that speak the API of a model provider. */
   readonly providers: readonly string[];
   /** The API of each of `providers`, such as `vllm`. */
@@ -140,9 +143,7 @@ export function createOwnViews(sources: ViewSources): OwnViews {
       planCeilingPercent: lowestCeiling(governor.active.policies.ceilings, 'Enforce')?.percent,
       namespace: workload.tenant,
       pod: workload.pod,
-      upstreams: Object.fromEntries(
-        [...sources.upstreams].map(([name, { origin, paths }]) => [name, origin + paths.base]),
-      ),
+      ...showUpstreams(sources.upstreams),
       providers: [...sources.upstreams].flatMap(([name, { service }]) =>
         service === OTHER_SERVICE ? [] : name,
       ),
@@ -182,6 +183,20 @@ function complete(
   given: KeySources = {},
 ): ViewQuery {
   return { keys: governor.active.readKeys?.(given), withoutToken: userTokens.withoutToken, ...query };
+}
+
+function showUpstreams(all: ViewSources['upstreams']): Pick<AboutView, 'upstreams' | 'upstreamDigests'> {
+  const rows = [...all].map(([name, { origin, paths, service }]) => {
+    const url = origin + paths.base;
+    return { name, url, shown: showUpstreamUrl(url, service === OTHER_SERVICE ? 'tool' : 'model') };
+  });
+  const digests = rows
+    .filter(({ url, shown }) => shown !== url)
+    .map(({ name, url }) => [name, digestUpstreamUrl(url)]);
+  return {
+    upstreams: Object.fromEntries(rows.map(({ name, shown }) => [name, shown])),
+    ...(digests.length > 0 && { upstreamDigests: Object.fromEntries(digests) }),
+  };
 }
 
 function toOriginEntry({ name, catalog }: Provider): [string, string][] {

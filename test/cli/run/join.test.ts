@@ -59,6 +59,32 @@ async function spend(agent: string): Promise<void> {
 }
 
 describe('joining', () => {
+  it('compares a URL whose path is hidden by its digest', async () => {
+    const [url, other] = ['9f2c4e7a1b8d40c6', '71d0b3c95e2a48f6'].map(
+      (key) => `http://127.0.0.1:1/${key}/v1`,
+    );
+    const upstreams = new Map(
+      Object.entries({
+        openai: url,
+        chat: 'http://127.0.0.1:1/open-sesame',
+        kb: 'http://127.0.0.1:1/api/mcp',
+      }).map(([name, text = '']) => [name, new URL(text)]),
+    );
+    await governed.close();
+    governed = await startGoverned({ policies: '', settings: { upstreams } });
+    const about = await (await fetch(`${governed.url}/v1/about`)).text();
+    const hidden = 'http://127.0.0.1:1/[secret]';
+    expect(JSON.parse(about).upstreams).toMatchObject({
+      openai: hidden,
+      chat: hidden,
+      kb: 'http://127.0.0.1:1/api/mcp',
+    });
+    expect((await joinAs('coder', { env: { OPENAI_BASE_URL: url } })).kind).toBe('joined');
+    const rejected = await joinAs('coder', { env: { OPENAI_BASE_URL: other } });
+    expect(rejected.kind).toBe('rejected');
+    expect(about + JSON.stringify(rejected)).not.toMatch(/9f2c4e7a|71d0b3c9|sesame/);
+  });
+
   it("is rejected if it would change any provider's upstream", async () => {
     const elsewhere = 'https://gateway.example/v1';
     const results = await Promise.all([

@@ -176,6 +176,30 @@ describe("a provider's key", () => {
   );
 });
 
+it.each([
+  ['sk-ZmFrZS1saXRlbGxtLWtleQ', false, 403],
+  ['sk-or-v1-0123456789abcdef0123', false, 403],
+  ['sk-ZmFrZS1saXRlbGxtLWtleQ', true, 502],
+  ['sk-proj-0123456789abcdef0123', false, 502],
+  ['ek_0123456789abcdef0123', false, 502],
+  [`sk-0123456789abcdef0123-${KEY_PLACEHOLDER}`, false, 502],
+])(
+  "an agent's own key goes to the provider's default address unless another issuer has made it (%s, address named: %s)",
+  async (key, isNamed, status) => {
+    const governed = await startGoverned({
+      policies: '',
+      providers: KNOWN_PROVIDERS.map((each) =>
+        each.name === 'openai' ? { ...each, url: DEAD_UPSTREAM } : each,
+      ),
+      settings: isNamed ? { upstreams: new Map([['openai', DEAD_UPSTREAM]]) } : {},
+      parts: { upstreams: new Map() },
+    });
+    onTestFinished(() => governed.close());
+    const headers = { authorization: `Bearer ${key}` };
+    expect((await fetch(`${governed.openaiBaseUrl}/models`, { headers })).status).toBe(status);
+  },
+);
+
 it('the key is masked in a provider error that quotes it', async () => {
   const { chat, upstream } = await startScripted();
   const answer = chat();
