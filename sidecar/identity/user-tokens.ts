@@ -72,6 +72,9 @@ const CHARACTERS_PER_ENTRY = 4_096;
 /** Google documents both as the `iss` of its tokens. */
 const GOOGLE_ISSUERS = ['https://accounts.google.com', 'accounts.google.com'];
 
+const NO_AUDIENCE =
+  'names an audience, but none is configured: set --user-audience, or the chart value sidecar.userAudience in a cluster.';
+
 type KnownToken = { readonly verified: VerifiedUser; readonly endsMs: number; readonly weight: number };
 
 /** jose error codes that a key rotation can cause. */
@@ -194,13 +197,14 @@ class VerifiedTokens implements UserTokens {
 
 /**
  * Checks the token's audience. Cognito's access tokens have no `aud` claim, and identify their client in `client_id`
- * instead.
+ * instead. A token that names any application comes from an issuer that has several, so it is rejected unless an
+ * audience is configured (RFC 7519, 4.1.3).
  */
 function audienceProblem(
-  { aud, client_id: clientId }: Claims,
+  { aud, azp, client_id: clientId }: Claims,
   audience: string | undefined,
 ): string | undefined {
-  if (audience === undefined) return undefined;
+  if (audience === undefined) return (aud ?? clientId ?? azp) === undefined ? undefined : NO_AUDIENCE;
   if (aud === undefined && clientId === undefined) return 'is missing the claim aud.';
   const audiences = aud === undefined ? [clientId] : [aud].flat();
   return audiences.includes(audience) ? undefined : `is for another audience. Expected aud "${audience}".`;

@@ -186,7 +186,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--user-audience',
     env: 'FLYBALL_USER_AUDIENCE',
     parser: string('AUDIENCE'),
-    doc: 'Audience (aud) that user tokens must have; by default any. If a token has no aud, as with Cognito, its client_id must match instead.',
+    doc: 'Audience (aud) that user tokens must have. If a token has no aud, as with Cognito, its client_id must match instead. Without this flag, tokens that name an audience are rejected.',
   },
   userRequiredClaims: {
     flag: '--user-required-claim',

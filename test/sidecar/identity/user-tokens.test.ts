@@ -67,7 +67,7 @@ describe('a user token', () => {
     ['with a Bearer prefix', async () => `Bearer ${await issuer.sign()}`],
     ['just expired, within the allowed clock skew', () => issuer.sign({ exp: inSeconds(-20) })],
     ['not yet valid, within the allowed clock skew', () => issuer.sign({ nbf: inSeconds(20) })],
-    ['with any audience if none is required', () => issuer.sign({ iss: 'x', aud: 'y' })],
+    ['from any issuer if none is required', () => issuer.sign({ iss: 'x' })],
   ])('authenticates its user: %s', async (_, token) => {
     const { check } = await open();
     expect(await check(await token())).toMatchObject({ kind: 'verified', user: 'alice' });
@@ -175,6 +175,14 @@ describe('a user token', () => {
       {},
       { kind: 'refused', detail: 'The user token is missing the claim aud.' },
     ],
+    [
+      'audience',
+      {},
+      { aud: 'them' },
+      { kind: 'refused', detail: expect.stringContaining('set --user-audience') },
+    ],
+    ['audience', {}, { client_id: 'them' }, { kind: 'refused' }],
+    ['audience', {}, { azp: 'them' }, { kind: 'refused' }],
     ['audience', { userAudience: 'us' }, { aud: ['them', 'us'] }, { kind: 'verified' }],
     ['audience', { userAudience: 'us' }, { client_id: 'us' }, { kind: 'verified' }],
     ['audience', { userAudience: 'us' }, { client_id: 'them' }, { kind: 'refused' }],
