@@ -3,14 +3,19 @@
 // because a caller could then keep registering new ones.
 
 import { BoundedMap } from '../../core/common/bounded-map.ts';
-import { SharedCapacity } from '../../core/common/caller-share.ts';
 import type { PoolClaim } from './pool-claim.ts';
 
 /** Maximum number of unlisted names that one process accepts in its lifetime. */
 export const MAX_UNLISTED_AGENTS = 256;
 
-/** Verified names may be evicted, because each request registers its name again. */
-const MAX_VERIFIED_AGENTS = 8_192;
+/** Maximum number of names that one user of a gateway may introduce. They do not count toward MAX_UNLISTED_AGENTS. */
+export const MAX_AGENTS_OF_MEMBER = 64;
+
+/**
+ * Maximum number of names, and of users, that a gateway remembers. It may evict them, because each request registers
+ * its name again, and a caller cannot invent users.
+ */
+const MAX_REMEMBERED = 8_192;
 
 const UNLISTED = 'This sidecar does not govern this agent; add it with --agents.';
 const FULL = `This sidecar already governs the maximum of ${MAX_UNLISTED_AGENTS} agents; list the allowed agent names with --agents.`;
@@ -25,8 +30,9 @@ export class AgentRoster {
   readonly #listed: ReadonlySet<string> | undefined;
   readonly #claim: PoolClaim | undefined;
   readonly #registered = new Set<string>();
-  readonly #verified = new BoundedMap<true>(MAX_VERIFIED_AGENTS);
-  readonly #names = new SharedCapacity(MAX_UNLISTED_AGENTS);
+  /** The names that a gateway has accepted. */
+  readonly #verified = new BoundedMap<true>(MAX_REMEMBERED);
+  readonly #byMember = new BoundedMap<readonly string[]>(MAX_REMEMBERED, (names) => names.length);
 
   /**
    * `listed` is the set of allowed names. If undefined, any name is allowed, up to MAX_UNLISTED_AGENTS. The agent of
@@ -43,22 +49,26 @@ export class AgentRoster {
   problemOf(agent: string): string | undefined {
     if (agent === this.#claim?.names?.agent) return undefined;
     if (this.#listed !== undefined) return this.#listed.has(agent) ? undefined : UNLISTED;
-    return !this.#isNew(agent) || this.#names.used < MAX_UNLISTED_AGENTS ? undefined : FULL;
+    return !this.#isNew(agent) || this.#registered.size < MAX_UNLISTED_AGENTS ? undefined : FULL;
   }
 
   /** Registers the name of a calling agent. Call it only if `problemOf` accepted the name. */
   register(agent: string): void {
-    if (this.#isNew(agent)) this.#add(agent, undefined);
+    if (this.#isNew(agent)) this.#registered.add(agent);
   }
 
   /**
    * Registers a name to the gateway caller who uses it first. Returns an error message instead if that member's quota of
-   * names is exhausted. Does not repeat the checks of `problemOf`.
+   * names is exhausted. Other members' names never count toward it. Does not repeat the checks of `problemOf`.
    */
   registerFor(member: string, agent: string): string | undefined {
-    if (!this.#isNew(agent) || this.problemOf(agent) !== undefined) return undefined;
-    if (this.#names.shareOf(member).free === 0) return SHARE_USED;
-    this.#add(agent, member);
+    if (!this.#isNew(agent)) return undefined;
+    const own = this.#byMember.get(member) ?? [];
+    if (!own.includes(agent)) {
+      if (own.length >= MAX_AGENTS_OF_MEMBER) return SHARE_USED;
+      this.#byMember.setNewest(member, [...own, agent]);
+    }
+    this.registerVerified(agent);
     return undefined;
   }
 
@@ -71,10 +81,5 @@ export class AgentRoster {
     return (
       this.#listed === undefined && !this.#registered.has(agent) && this.#verified.get(agent) === undefined
     );
-  }
-
-  #add(agent: string, member: string | undefined): void {
-    this.#registered.add(agent);
-    this.#names.shareOf(member).acquire(1);
   }
 }

@@ -7,15 +7,17 @@ import { collect, type OutboundRequest, sendRequest } from '../../lib/runtime/ou
 import type { Egress } from '../../lib/runtime/outbound/egress.ts';
 import { isUntrustedCertificate } from '../../lib/runtime/outbound/untrusted.ts';
 import { decodeText } from '../../lib/runtime/text-file.ts';
+import { sleep } from '../../lib/runtime/wait.ts';
 import { parsePublishedKeys } from './user-keys.ts';
 import { createUserTokens, type TokenCheck, type TokenSettings, type UserTokens } from './user-tokens.ts';
 
 const REFRESH_MS = 300_000;
 /**
  * The minimum interval between key fetches that are triggered by an unknown key id. The limit is needed because any
- * client can send a token with an unknown key id.
+ * client can send a token with an unknown key id. Such a token waits for the next fetch, so that invalid tokens cannot
+ * cause one with a new key to be rejected.
  */
-const COOLDOWN_MS = 30_000;
+const COOLDOWN_MS = 5_000;
 const TIMEOUT_MS = 5_000;
 const MAX_BYTES = 2 ** 20;
 
@@ -54,6 +56,7 @@ export class ProviderTokens implements UserTokens {
   /** The current key set and its verifier. They are replaced together, so that no cached token outlives its key. */
   #current: { readonly text: string; readonly tokens: UserTokens } | undefined;
   #fetching: Promise<void> | undefined;
+  #demanded: Promise<void> | undefined;
   #demandedMs = Number.NEGATIVE_INFINITY;
   #problem: string | undefined;
 
@@ -87,15 +90,25 @@ export class ProviderTokens implements UserTokens {
     if (!(check instanceof Promise)) return check;
     return check.then(async (first) => {
       if (first.kind === 'refused' && first.lacksKey) await this.#demand();
-      return this.#current === used ? first : this.check(token);
+      return this.#current === used ? first : (this.#current?.tokens.check(token) ?? first);
     });
   }
 
-  #demand(): Promise<void> | undefined {
-    const nowMs = this.#context.clock.nowMs();
-    if (this.#fetching !== undefined || nowMs - this.#demandedMs < COOLDOWN_MS) return this.#fetching;
-    this.#demandedMs = nowMs;
-    return this.refresh();
+  /** Resolves after the fetch that is in progress, or else after the next one. */
+  #demand(): Promise<void> {
+    if (this.#fetching !== undefined) return this.#fetching;
+    this.#demanded ??= this.#fetchAfterCooldown().finally(() => {
+      this.#demanded = undefined;
+    });
+    return this.#demanded;
+  }
+
+  async #fetchAfterCooldown(): Promise<void> {
+    const { clock, signal } = this.#context;
+    const waitMs = this.#demandedMs + COOLDOWN_MS - clock.nowMs();
+    if (waitMs > 0) await sleep(clock, waitMs, { signal });
+    this.#demandedMs = clock.nowMs();
+    await this.refresh();
   }
 
   /** Fetches the key set, unless a fetch is in progress. Never rejects. */

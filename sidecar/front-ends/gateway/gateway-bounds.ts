@@ -41,7 +41,15 @@ export class GatewayBounds {
       if (this.#accepted.get(key) === socket) this.#accepted.delete(key);
       this.#protect(socket);
     });
-    if (this.#new.add(socket.remoteAddress ?? '', socket)) this.#record('TOO_MANY_CALLS');
+    this.#addNew(socket);
+  }
+
+  /** Keeps a new connection from being closed until `waiting` resolves. The caller must bound the number of waits. */
+  async keepWhile(socket: Socket, waiting: Promise<void>): Promise<void> {
+    const accepted = this.#accepted.get(keyOf(socket));
+    if (accepted !== undefined) this.#protect(accepted);
+    await waiting;
+    if (accepted !== undefined && !accepted.destroyed) this.#addNew(accepted);
   }
 
   /**
@@ -67,6 +75,10 @@ export class GatewayBounds {
   /** Whether the caller's WebSockets should close between calls, because it has borrowed places that others now need. */
   mustYieldSockets(caller: Pick<Caller, 'user' | 'agent'>): boolean {
     return this.#webSockets.mustYield(nameOf(caller));
+  }
+
+  #addNew(socket: Socket): void {
+    if (this.#new.add(socket.remoteAddress ?? '', socket)) this.#record('TOO_MANY_CALLS');
   }
 
   #protect(socket: Socket): void {

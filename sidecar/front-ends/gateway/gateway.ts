@@ -36,6 +36,7 @@ import type { Peers } from './peers/peers.ts';
 import type { Router } from './peers/router.ts';
 import type { Pems } from './pem-files.ts';
 import { isFromOldRelay, OLD_RELAY, withoutBuffering } from './proxy-headers.ts';
+import { SignIns } from './sign-ins.ts';
 
 /** How long slow clients have to finish reading their responses after the sidecar has stopped. */
 const LAST_BYTES_MS = 5_000;
@@ -80,6 +81,7 @@ const OTHER_KEYS =
 export class Gateway {
   readonly #parts: GatewayParts;
   readonly #listener: Listener;
+  readonly #signIns: SignIns;
   readonly #isTls: boolean;
   readonly #open = new Set<OpenRequest>();
   /** For each TLS connection, the digest of the client CAs that were used to verify it. */
@@ -92,6 +94,7 @@ export class Gateway {
   /** Serves plain HTTP if `pems` has no certificate. */
   constructor(parts: GatewayParts, pems: Pems) {
     this.#parts = parts;
+    this.#signIns = new SignIns(parts);
     this.#caDigest = toCaDigest(pems.ca);
     this.#isTls = pems.cert !== undefined;
     this.#listener = new Listener({
@@ -195,12 +198,12 @@ export class Gateway {
 
   async #serve(messages: Messages, socket: Socket): Promise<void> {
     const { request, response, connection } = messages;
-    const { access, clock, router } = this.#parts;
+    const { clock, router } = this.#parts;
     const caDigest = this.#caDigestOf.get(socket) ?? this.#caDigest;
-    const caller = await access.authenticate(request, () =>
+    const caller = await this.#signIns.authenticate(messages, socket, () =>
       socket instanceof TLSSocket ? readCertificate(socket, caDigest, clock.wallMs()) : undefined,
     );
-    if (!connection.isOpen) return;
+    if (caller === undefined || !connection.isOpen) return;
     const isOutdated = this.#isStopping || caDigest !== this.#caDigest;
     // A request that fails to authenticate gets its denial, and then its connection is closed.
     if (this.#isDraining || isOutdated || caller.kind === 'rejected') response.keepsAlive = false;

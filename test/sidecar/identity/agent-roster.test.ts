@@ -1,5 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { AgentRoster, MAX_UNLISTED_AGENTS } from '../../../sidecar/identity/agent-roster.ts';
+import {
+  AgentRoster,
+  MAX_AGENTS_OF_MEMBER,
+  MAX_UNLISTED_AGENTS,
+} from '../../../sidecar/identity/agent-roster.ts';
 
 describe('a roster with an allowlist', () => {
   it('accepts only listed agent names, regardless of the length of the list', () => {
@@ -27,5 +31,25 @@ describe('a roster without an allowlist', () => {
   it('does not register a name on lookup', () => {
     const roster = new AgentRoster(undefined);
     for (let i = 0; i < 2 * MAX_UNLISTED_AGENTS; i++) expect(roster.problemOf(`a${i}`)).toBeUndefined();
+  });
+});
+
+describe("a gateway's roster", () => {
+  const accepts = (roster: AgentRoster, user: string, agent: string): boolean =>
+    (roster.registerFor(user, agent) ?? roster.problemOf(agent)) === undefined;
+  const invent = (roster: AgentRoster, user: string): number =>
+    Array.from({ length: 100 }).filter((_, at) => accepts(roster, user, `${user}-${at}`)).length;
+
+  it('gives each user the same number of names, however many the others have invented', () => {
+    const roster = new AgentRoster(undefined);
+    const counts = Array.from({ length: 200 }, (_, at) => invent(roster, `user-${at}`));
+    expect(new Set(counts)).toEqual(new Set([MAX_AGENTS_OF_MEMBER]));
+    expect(accepts(roster, 'user-0', 'user-0-0')).toBe(true);
+  });
+
+  it('accepts a name from a user even if local programs have used up theirs', () => {
+    const roster = new AgentRoster(undefined);
+    for (let at = 0; at < MAX_UNLISTED_AGENTS; at++) roster.register(`local-${at}`);
+    expect(accepts(roster, 'ann', 'coder')).toBe(true);
   });
 });

@@ -58,14 +58,22 @@ async function start(answer: Answer) {
   return { provider, warnings, tokens, accepts };
 }
 
-it('a new key is fetched on first use, and unknown keys cause at most one fetch every 30 seconds', async () => {
+it('a new key is fetched on first use, and unknown keys cause at most one fetch every 5 seconds', async () => {
   const { provider, accepts } = await start(publishing(first.jwk));
   expect([await accepts(first), provider.requests]).toEqual([true, 1]);
   provider.answer = publishing(first.jwk, second.jwk);
   expect(await Promise.all([second, second, unlisted].map(accepts))).toEqual([true, true, false]);
-  expect([await accepts(unlisted), provider.requests]).toEqual([false, 2]);
-  clock.skip(30_000);
-  expect([await accepts(unlisted), await accepts(unlisted), provider.requests]).toEqual([false, false, 3]);
+  const startMs = clock.nowMs();
+  expect(await Promise.all([unlisted, unlisted, unlisted].map(accepts))).toEqual([false, false, false]);
+  expect([provider.requests, clock.nowMs() - startMs]).toEqual([3, 5_000]);
+});
+
+it('an invalid token does not cause a token with a new key to be rejected', async () => {
+  const { provider, accepts } = await start(publishing(first.jwk));
+  await accepts(first);
+  await accepts(unlisted);
+  provider.answer = publishing(first.jwk, second.jwk);
+  expect(await accepts(second)).toBe(true);
 });
 
 it('a withdrawn key invalidates its tokens after five minutes, including cached ones', async () => {

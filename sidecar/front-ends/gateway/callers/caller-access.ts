@@ -47,7 +47,7 @@ export type Rejection = {
 };
 
 /** Returns the client certificate of a request, an error message if it is not valid, or undefined if there is none. */
-type ReadCertificate = () => ClientCertificate | string | undefined;
+export type ReadCertificate = () => ClientCertificate | string | undefined;
 
 export type CallerAccess = {
   /** Never rejects. */
@@ -115,7 +115,8 @@ export async function openCallerAccess(
       update();
     },
     authenticate: async (request, readCertificate) => {
-      const caller = await identify(request, readCertificate, verify);
+      const found = findCredential(request, readCertificate);
+      const caller = typeof found === 'string' ? await callerFromToken(found, verify) : found;
       if (caller.kind === 'rejected') return caller;
       if (isRevoked(caller)) return REVOKED;
       // This includes certificates, because the records also have the caps of their users.
@@ -136,6 +137,11 @@ export async function openCallerAccess(
   };
 }
 
+/** Whether the gateway's state caused the rejection, and not the caller's credential. */
+export function isOwnFault({ reason }: Rejection): boolean {
+  return reason === 'cap_not_recorded' || reason === 'revocations_unknown';
+}
+
 /** The response to a rejected request. If the fault is the gateway's, the caller should retry. */
 export function toRejectionDenial({ reason, detail }: Rejection): Denial {
   if (reason === 'cap_not_recorded') return unavailable('STATE_NOT_SAVED', randomJitter(), detail);
@@ -151,20 +157,19 @@ function rejectionIn(result: Caller | Rejection): Rejection | undefined {
   return result.kind === 'rejected' ? result : undefined;
 }
 
-function identify(
+/** Returns the request's token, which is not verified yet. Without a token, returns the result of its certificate. */
+export function findCredential(
   request: RequestHead,
   readCertificate: ReadCertificate,
-  verify: VerifyToken,
-): Promise<Caller | Rejection> | Caller | Rejection {
+): string | Caller | Rejection {
   const inHeader = fieldValue(request.fields, TOKEN_HEADER);
-  if (inHeader !== undefined) return callerFromToken(inHeader.replace(/^Bearer +/i, ''), verify);
+  if (inHeader !== undefined) return inHeader.replace(/^Bearer +/i, '');
   // The API key comes last, because with another credential it belongs to the provider, and may be a JWT too.
   const certificate = readCertificate();
   if (typeof certificate === 'string') return reject('certificate', certificate);
   if (certificate !== undefined)
     return { kind: 'caller', user: certificate.user, id: certificate.serialNumber, claims: {}, certificate };
-  const asKey = findKeyToken(request);
-  return asKey === undefined ? NO_CREDENTIAL : callerFromToken(asKey, verify);
+  return findKeyToken(request) ?? NO_CREDENTIAL;
 }
 
 function callerFromToken(
