@@ -10,7 +10,6 @@ topologySpreadConstraints:
 - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule, nodeTaintsPolicy: Honor, matchLabelKeys: [pod-template-hash]}
 - {maxSkew: 1, topologyKey: topology.kubernetes.io/zone, whenUnsatisfiable: ScheduleAnyway}
 
-# List the groups whose members use kubectl flyball without port forwarding. The default, system:authenticated, includes
-# every Google account on GKE.
+# List the groups whose members use kubectl flyball without port forwarding. The default is system:authenticated.
 adminRequests:
   groups: []

@@ -130,7 +130,7 @@ sidecar:
   withoutToken: share
   # Issuer (iss) that user tokens must have; by default any.
   userIssuer: ''
-  # Audience (aud) that user tokens must have; by default any.
+  # Audience (aud, or else client_id) that user tokens must have. Without it, tokens that name an audience are rejected.
   userAudience: ''
   # Claims that user tokens must have, as comma-separated CLAIM=GLOB pairs, such as hd=example.com.
   userRequiredClaims: ''
@@ -170,6 +170,9 @@ webhook:
   # Port on which the API server calls the webhook. Use 10250 if the API server can reach only 443 and 10250, as in
   # some private clusters. [1..65535]
   port: 15594
+  # PEM certificate of the CA that signed the API server's client certificate. If it is set, the webhooks reject all other
+  # clients: see docs/kubernetes/security.md#authenticate-the-api-server.
+  clientCa: ''
 
 # The web UI, on port 15598 of the Service: see docs/kubernetes/access.md#web-ui-access.
 page:
@@ -180,7 +183,8 @@ page:
 # kubectl flyball commands that are sent without port forwarding: see
 # docs/kubernetes/access.md#who-may-use-kubectl-flyball.
 adminRequests:
-  # Groups that may send admin requests. Each user still needs permissions on policies. [texts]
+  # Groups that may send admin requests. Each user still needs permissions on policies. On GKE,
+  # system:authenticated is left out, because it includes every Google account. [texts]
   groups: ['system:authenticated']
 
 # The webhook for approval requests: see docs/reference/api.md#approval-webhook.

@@ -1,8 +1,15 @@
 // The settings of an operator, except those for etcd, the API server and injection.
 
+import { X509Certificate } from 'node:crypto';
 import { NOTICE_SETTINGS, type NoticeSettings } from '../../lib/notices/notice-settings.ts';
 import { PRICE_SETTINGS } from '../../lib/prices/price-settings.ts';
-import { boolean, hostPort, longText, string } from '../../lib/runtime/setting-parsers.ts';
+import {
+  boolean,
+  hostPort,
+  longText,
+  type SettingParser,
+  string,
+} from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';
 import { WEBHOOK_SETTINGS, type WebhookSettings } from '../approvals/webhook-settings.ts';
 import { CONTROL_SETTINGS } from '../control-settings.ts';
@@ -11,6 +18,21 @@ import { fences } from './fence-settings.ts';
 import { CLUSTER_PAGE_SETTINGS, type ClusterPageSettings } from './page/page-settings.ts';
 
 const { name, listen, advertise, health, budgetShares, concurrencyShares, hubUrl, hubTls } = CONTROL_SETTINGS;
+
+/** Parses PEM certificates. TLS would ignore invalid ones, and then reject every client. */
+function certificates(): SettingParser<string> {
+  return {
+    ...longText('PEM', 'one or more CA certificates'),
+    parse: (text) => {
+      try {
+        new X509Certificate(text);
+        return { kind: 'valid', value: text };
+      } catch {
+        return { kind: 'invalid', problem: 'must be one or more PEM certificates' };
+      }
+    },
+  };
+}
 
 export const OPERATOR_SETTINGS = {
   name,
@@ -23,6 +45,11 @@ export const OPERATOR_SETTINGS = {
     parser: hostPort(),
     default: '*:15594',
     doc: 'Where to serve the admission webhooks for new pods and changed policies.',
+  },
+  webhookClientCa: {
+    env: 'FLYBALL_WEBHOOK_CLIENT_CA',
+    parser: certificates(),
+    doc: "The CA of the API server's client certificate. If it is set, the admission webhooks reject all other clients.",
   },
   namespace: {
     flag: '--namespace',
@@ -76,9 +103,10 @@ type ReplicaKeys =
 
 export type OperatorSettings = Omit<
   SettingsOf<typeof OPERATOR_SETTINGS>,
-  keyof WebhookSettings | keyof ClusterPageSettings | keyof NoticeSettings | ReplicaKeys
+  keyof WebhookSettings | keyof ClusterPageSettings | keyof NoticeSettings | ReplicaKeys | 'webhookClientCa'
 > &
-  Pick<ReplicaSettings, ReplicaKeys> &
-  ClusterPageSettings &
+  Pick<ReplicaSettings, ReplicaKeys> & {
+    readonly webhookClientCa?: string | undefined;
+  } & ClusterPageSettings &
   NoticeSettings &
   WebhookSettings;

@@ -370,6 +370,7 @@ describe('the chart', () => {
   it.each([
     ['etcd.quota=4Gi', '--quota-backend-bytes=4294967296'],
     ['etcd.quota=512Mi,etcd.replicas=3', '--quota-backend-bytes=536870912'],
+    ['webhook.clientCa=PEM', 'FLYBALL_WEBHOOK_CLIENT_CA'],
     ['webhook.injectWithoutEtcd=false', 'FLYBALL_INJECT_WITHOUT_ETCD'],
   ])('passes %s to its pods', (value, expected) => {
     expect(template('--set', value)).toContain(expected);
@@ -452,4 +453,13 @@ describe('the chart', () => {
   ])('rejects %s', (value, problem) => {
     expect(() => render(value)).toThrow(problem);
   });
+});
+
+it.each([
+  [[], ['system:authenticated']],
+  [['--api-versions', 'networking.gke.io/v1'], []],
+  [['--api-versions', 'networking.gke.io/v1', '--set', 'adminRequests.groups={staff}'], ['staff']],
+])('with %j, admin requests are open to the groups %j', (flags, groups) => {
+  const { subjects = [] } = find(parse(template(...flags)), 'ClusterRoleBinding', 'limits-admin-requests');
+  expect(subjects).toMatchObject(groups.map((name) => ({ name })));
 });

@@ -62,6 +62,9 @@ spec:
         {{- if ne $webhookPort 15594 }}
         - {name: FLYBALL_WEBHOOK, value: '*:{{ $webhookPort }}'}
         {{- end }}
+        {{- with (.Values.webhook).clientCa }}
+        - {name: FLYBALL_WEBHOOK_CLIENT_CA, value: {{ quote . }}}
+        {{- end }}
         {{- if eq (toString (.Values.webhook).injectWithoutEtcd) "false" }}
         - {name: FLYBALL_INJECT_WITHOUT_ETCD, value: 'false'}
         {{- end }}

@@ -164,7 +164,11 @@ metadata:
   labels: {{- include "flyball.labels" . | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ .Release.Name }}-admin-requests}
 {{- /* The binding exists even without groups: `kubectl apply` would leave the subjects of an omitted binding in place. */}}
-{{- with (.Values.adminRequests).groups }}
+{{- $groups := (.Values.adminRequests).groups | default list }}
+{{- if .Capabilities.APIVersions.Has "networking.gke.io/v1" }}
+{{- $groups = without $groups "system:authenticated" }}
+{{- end }}
+{{- with $groups }}
 subjects:
 {{- range . }}
 - {apiGroup: rbac.authorization.k8s.io, kind: Group, name: {{ quote . }}}

@@ -7,6 +7,7 @@ const [GROUP, VERSION] = API_VERSION.split('/');
 
 export const ADMIN_REQUEST = { apiVersion: API_VERSION, kind: 'AdminRequest' } as const;
 export const ADMIN_REQUEST_PLURAL = 'adminrequests';
+export const ADMIN_REQUESTS_PATH = `/apis/${API_VERSION}/${ADMIN_REQUEST_PLURAL}`;
 export const ADMIN_REQUEST_TYPE = `${ADMIN_REQUEST_PLURAL}.${GROUP}`;
 
 /**

@@ -1,12 +1,8 @@
 // Serves AdminRequests, which carry the admin actions of users who may not port-forward to an operator.
 //
 // The API server authenticates the user, and passes their identity to a validating webhook. No credential reaches
-// Flyball. But any pod can call that webhook and name any user, so a call alone proves nothing.
-//
-// Invariant: a request runs only if its object did not exist during the webhook call, and exists afterwards with the
-// same uid. The API server generates the uid, and no user learns it before the object is stored. So only the API server
-// can have made that call. It also follows that each request runs once, at one replica, and that no request runs while
-// the webhook is not registered.
+// Flyball. But any pod can call that webhook, so nothing is checked, counted or run for a user until sender-proofs.ts has
+// shown that the API server made the call.
 
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
@@ -15,20 +11,14 @@ import { adminRoutes, type ReplicaAdmin } from '../../../lib/admin/admin.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
-import { sleep } from '../../../lib/runtime/wait.ts';
 import type { Viewer } from '../../../web/server/access.ts';
 import { type ApiClient, undefinedIfAbsent } from '../api/api-client.ts';
 import type { Resource } from '../api/resource.ts';
-import { type ClusterUser, isPod, readClusterUser } from '../page/cluster-user.ts';
+import { isPod, readClusterUser } from '../page/cluster-user.ts';
 import { UserRights, type UserRightsOptions } from '../page/user-rights.ts';
-import {
-  ADMIN_REQUEST,
-  ADMIN_REQUEST_NAME,
-  ADMIN_REQUEST_PLURAL,
-  type AdminRequestSpec,
-  type AdminRequestStatus,
-} from './admin-request.ts';
+import { ADMIN_REQUEST_NAME, ADMIN_REQUESTS_PATH, type AdminRequestStatus } from './admin-request.ts';
 import { REQUEST_BYTES, RequestAllowance } from './request-allowance.ts';
+import { type SenderClaim, SenderProofs } from './sender-proofs.ts';
 import { userAdmin } from './user-admin.ts';
 
 export type AdminRequestsParts = UserRightsOptions & {
@@ -40,15 +30,14 @@ export type AdminRequestsParts = UserRightsOptions & {
 /** The unverified contents of a webhook call. */
 type Review = { readonly object: Resource; readonly userInfo: unknown; readonly dryRun?: boolean };
 
-type Claim = AdminRequestSpec & { readonly name: string; readonly uid: string; readonly user: ClusterUser };
-
-const PATH = `/apis/${ADMIN_REQUEST.apiVersion}/${ADMIN_REQUEST_PLURAL}`;
-
-/** The maximum number of requests in flight, from webhook call to reply. */
+/** The maximum number of proven requests in flight. */
 const MAX_OPEN = 32;
 
-/** The delays between polls for the stored object, about 15 s in total. Other webhooks may delay or reject it. */
-const SEARCH_PAUSES_MS = [10, 40, 100, 200, 400, 800, 1_500, 2_000, 2_000, 4_000, 4_000];
+/** The maximum size of a user with their groups, as JSON. */
+const MAX_USER_BYTES = 256 * 1_024;
+
+const BUSY = 'the operator is busy: try again in a few seconds';
+const TOO_MANY = 'too many admin requests: try again in a minute';
 
 /** Kubernetes objects are limited to 1.5 MiB. */
 const MAX_REPLY_BYTES = 2 ** 20;
@@ -67,37 +56,32 @@ export class AdminRequests {
   admin: ReplicaAdmin | undefined;
   readonly #parts: AdminRequestsParts;
   readonly #rights: UserRights;
+  readonly #proofs: SenderProofs;
   readonly #allowance = new RequestAllowance();
   #open = 0;
 
   constructor(parts: AdminRequestsParts) {
     this.#parts = parts;
     this.#rights = new UserRights(parts);
+    this.#proofs = new SenderProofs(parts, (claim) => {
+      this.#serve(claim).catch((error: unknown) =>
+        parts.log.warn('failed to reply to an admin request', { error }),
+      );
+    });
   }
 
   /**
-   * The webhook handler. Denies requests from users with no permissions, so that they cannot store objects. The promise
-   * never rejects.
+   * The webhook handler. Its response reveals nothing about a user's permissions, because the caller may not be the API
+   * server. The promise never rejects.
    */
   async admit(review: Review): Promise<{ readonly problem?: string }> {
-    const { admin } = this;
-    if (admin === undefined || this.#open >= MAX_OPEN)
-      return { problem: 'the operator is busy: try again in a few seconds' };
-    this.#open += 1;
-    let served = Promise.resolve();
     try {
       const claim = readClaim(review);
-      const viewer = await this.#check(claim);
-      if (review.dryRun !== true) served = this.#serve(claim, userAdmin(admin, viewer, this.#parts.clock));
+      this.#checkRoom(claim);
+      if (review.dryRun !== true) await this.#proofs.expect(claim);
       return {};
     } catch (error) {
       return { problem: this.#toFailure(error).message };
-    } finally {
-      void served
-        .catch((error: unknown) => this.#parts.log.warn('failed to reply to an admin request', { error }))
-        .finally(() => {
-          this.#open -= 1;
-        });
     }
   }
 
@@ -111,19 +95,26 @@ export class AdminRequests {
     let next = '';
     do {
       const query = { limit: String(SWEEP_PAGE), ...(next !== '' && { continue: next }) };
-      const { items, metadata } = await client.send({ method: 'GET', path: PATH, query });
+      const { items, metadata } = await client.send({ method: 'GET', path: ADMIN_REQUESTS_PATH, query });
       for (const { name, creationTimestamp } of listOf(items).map((item) => mapOf(mapOf(item).metadata)))
         if (Date.parse(String(creationTimestamp)) + RETENTION_MS < clock.wallMs())
-          await client.send({ method: 'DELETE', path: `${PATH}/${name}` }).catch(undefinedIfAbsent);
+          await client
+            .send({ method: 'DELETE', path: `${ADMIN_REQUESTS_PATH}/${name}` })
+            .catch(undefinedIfAbsent);
       next = String(mapOf(metadata).continue ?? '');
     } while (next !== '');
   }
 
-  async #check({ name, user, namespace }: Claim): Promise<Viewer> {
+  /** Returns the admin interface if there is room for this request. */
+  #checkRoom({ user }: SenderClaim): ReplicaAdmin {
+    if (this.admin === undefined || this.#open >= MAX_OPEN) throw new Problem('EXHAUSTED', BUSY);
+    if (!this.#allowance.hasRoom(user.username, this.#parts.clock.nowMs()))
+      throw new Problem('EXHAUSTED', TOO_MANY);
+    return this.admin;
+  }
+
+  async #authorize({ user, namespace }: SenderClaim): Promise<Viewer> {
     const { username } = user;
-    if (!this.#allowance.hasRoom(username, this.#parts.clock.nowMs()))
-      throw new Problem('EXHAUSTED', 'too many admin requests: try again in a minute');
-    if ((await this.#read(name)) !== undefined) throw new Problem('CONFLICT', 'this request already exists');
     const rights = await (namespace === undefined
       ? this.#rights.of(user, { mayAct: true })
       : this.#rights.about(user, namespace));
@@ -135,33 +126,36 @@ export class AdminRequests {
     );
   }
 
-  async #serve(claim: Claim, admin: ReplicaAdmin): Promise<void> {
-    const stored = await this.#findStored(claim);
-    if (stored === undefined) return;
-    // Charge the quota only after verification, or a forged call could exhaust another user's quota.
-    const { username } = claim.user;
-    this.#allowance.charge(username, REQUEST_BYTES);
-    const status = await execute(claim.path, admin).catch((error: unknown) => this.#toFailure(error));
-    if ('reply' in status) this.#allowance.charge(username, Math.max(0, status.reply.length - REQUEST_BYTES));
-    const path = `${PATH}/${claim.name}/status`;
-    await this.#parts.client.send({ method: 'PUT', path, body: { ...stored, status } });
-  }
-
-  /** Returns the stored object for this request, or undefined if the API server has not stored it. */
-  async #findStored({ name, uid }: Claim): Promise<Resource | undefined> {
-    for (const pauseMs of SEARCH_PAUSES_MS) {
-      await sleep(this.#parts.clock, pauseMs, { ref: false });
-      const stored = await this.#read(name);
-      if (stored !== undefined) return mapOf(stored.metadata).uid === uid ? stored : undefined;
+  async #serve(claim: SenderClaim): Promise<void> {
+    const { client } = this.#parts;
+    const path = `${ADMIN_REQUESTS_PATH}/${claim.name}`;
+    const status = await this.#run(claim).catch((error: unknown) =>
+      this.#allowance.chargeDenied(claim.user.username) ? this.#toFailure(error) : undefined,
+    );
+    if (status === undefined) await client.send({ method: 'DELETE', path }).catch(undefinedIfAbsent);
+    else {
+      const stored = await client.send({ method: 'GET', path });
+      // The uid makes the write fail if another object has taken this name.
+      const metadata = { ...mapOf(stored.metadata), uid: claim.uid };
+      await client.send({ method: 'PUT', path: `${path}/status`, body: { ...stored, metadata, status } });
     }
-    return undefined;
   }
 
-  /**
-   * Reads the object directly from the API server. The invariant at the top of this file would not hold with a cache.
-   */
-  #read(name: string): Promise<Resource | undefined> {
-    return this.#parts.client.send({ method: 'GET', path: `${PATH}/${name}` }).catch(undefinedIfAbsent);
+  /** Rejects only if the request may not run. */
+  async #run(claim: SenderClaim): Promise<AdminRequestStatus> {
+    const whole = this.#checkRoom(claim);
+    const { username } = claim.user;
+    this.#open += 1;
+    try {
+      const admin = userAdmin(whole, await this.#authorize(claim), this.#parts.clock);
+      this.#allowance.charge(username, REQUEST_BYTES);
+      const status = await execute(claim.path, admin).catch((error: unknown) => this.#toFailure(error));
+      if ('reply' in status)
+        this.#allowance.charge(username, Math.max(0, status.reply.length - REQUEST_BYTES));
+      return status;
+    } finally {
+      this.#open -= 1;
+    }
   }
 
   #toFailure(error: unknown): Exclude<AdminRequestStatus, { reply: string }> {
@@ -172,7 +166,7 @@ export class AdminRequests {
 }
 
 /** Parses the unverified request in a webhook call. Throws a Problem (INVALID, FORBIDDEN). */
-function readClaim({ object, userInfo }: Review): Claim {
+function readClaim({ object, userInfo }: Review): SenderClaim {
   const { metadata, spec } = mapOf(object);
   const [{ name, uid }, { path, namespace }] = [mapOf(metadata), mapOf(spec)];
   const user = readClusterUser(userInfo);
@@ -181,6 +175,8 @@ function readClaim({ object, userInfo }: Review): Claim {
     throw new Problem('INVALID', 'invalid admin request: use kubectl flyball commands to create one');
   if (JSON.stringify(object).length > REQUEST_BYTES)
     throw new Problem('INVALID', `an admin request must be at most ${REQUEST_BYTES} bytes`);
+  if (JSON.stringify(user).length > MAX_USER_BYTES)
+    throw new Problem('INVALID', `a user's name and groups must be at most ${MAX_USER_BYTES} bytes`);
   // Reject finalizers: they would keep sweeps from deleting the object, and an uninstall from deleting its CRD.
   if (listOf(mapOf(metadata).finalizers).length > 0)
     throw new Problem('INVALID', 'an admin request may not have finalizers: remove them');

@@ -11,21 +11,38 @@ export const REQUEST_BYTES = 32 * 1_024;
 export class RequestAllowance {
   readonly #used = new Map<string, number>();
   #sum = 0;
+  #deniedSum = 0;
   #endMs = Number.NEGATIVE_INFINITY;
 
   hasRoom(username: string, nowMs: number): boolean {
     if (nowMs >= this.#endMs) {
       this.#used.clear();
       this.#sum = 0;
+      this.#deniedSum = 0;
       this.#endMs = nowMs + WINDOW_MS;
     }
     return this.#sum < MAX_BYTES && (this.#used.get(toKey(username)) ?? 0) < MAX_BYTES_OF_USER;
   }
 
   charge(username: string, bytes: number): void {
+    this.#chargeUser(username, bytes);
+    this.#sum += bytes;
+  }
+
+  /**
+   * Charges a request that may not run. Such requests have their own total, so that users without permissions cannot
+   * use up the quota of the others. Returns false if that total is used up, in which case the request must not be kept.
+   */
+  chargeDenied(username: string): boolean {
+    if (this.#deniedSum >= MAX_BYTES) return false;
+    this.#chargeUser(username, REQUEST_BYTES);
+    this.#deniedSum += REQUEST_BYTES;
+    return true;
+  }
+
+  #chargeUser(username: string, bytes: number): void {
     const key = toKey(username);
     this.#used.set(key, (this.#used.get(key) ?? 0) + bytes);
-    this.#sum += bytes;
   }
 }
 

@@ -4,6 +4,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import type { Readable } from 'node:stream';
 import { setImmediate as afterPendingIo } from 'node:timers/promises';
+import type { TLSSocket } from 'node:tls';
 import { parseJsonText } from '../../../core/common/json-text.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
@@ -48,6 +49,8 @@ export type WebhookPath = (typeof OPERATOR_METRICS.webhookRequests.labels.webhoo
 export type AdmissionServerOptions = {
   readonly handlers: Readonly<Record<WebhookPath, AdmissionHandler>>;
   readonly certificate: KeyPair;
+  /** If set, only clients with a certificate from one of these CAs (PEM) may call the webhooks. */
+  readonly clientCa?: string | undefined;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Pick<OperatorMetrics, 'webhookLatency' | 'webhookRequests'>;
@@ -75,6 +78,10 @@ export class AdmissionServer {
     this.#server = createServer(
       {
         ...options.certificate,
+        ca: options.clientCa,
+        // The certificate is checked per request instead of in the handshake, so that a rejection can state its reason.
+        requestCert: options.clientCa !== undefined,
+        rejectUnauthorized: false,
         minVersion: 'TLSv1.2',
         handshakeTimeout: TIMEOUT_MS,
         keepAliveTimeout: IDLE_MS,
@@ -101,7 +108,7 @@ export class AdmissionServer {
 
   /** Switches to a new certificate. */
   renew(certificate: KeyPair): void {
-    this.#server.setSecureContext(certificate);
+    this.#server.setSecureContext({ ...certificate, ca: this.#options.clientCa });
   }
 
   /**
@@ -143,6 +150,8 @@ export class AdmissionServer {
   }
 
   async #respond(request: IncomingMessage, admit: AdmissionHandler): Promise<WebhookResponse> {
+    // The cast is safe: this is an HTTPS server.
+    if (this.#options.clientCa !== undefined && !isVerified(request.socket as TLSSocket)) return UNVERIFIED;
     try {
       return await this.#memory.withBody(request, async (body) => {
         const review = readReview(body);
@@ -169,6 +178,23 @@ export class AdmissionServer {
 
 type WebhookResponse = { readonly status: number; readonly body: Resource };
 type Review = Resource & { readonly request: AdmissionRequest };
+
+/** The API server shows the message of a Status to the user whose request has failed. */
+const UNVERIFIED: WebhookResponse = {
+  status: 401,
+  body: {
+    apiVersion: 'v1',
+    kind: 'Status',
+    status: 'Failure',
+    code: 401,
+    message: 'the webhook requires a client certificate from the CA in the chart value webhook.clientCa',
+  },
+};
+
+/** `authorized` alone is also true for a resumed TLS 1.3 session that never had a certificate. */
+function isVerified(socket: TLSSocket): boolean {
+  return socket.authorized && socket.getPeerX509Certificate() !== undefined;
+}
 
 function isWebhook(path: string, handlers: AdmissionServerOptions['handlers']): path is WebhookPath {
   return Object.hasOwn(handlers, path);

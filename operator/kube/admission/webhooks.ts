@@ -38,7 +38,10 @@ import { PolicyAdmission } from './policy-admission.ts';
 import { admitUninstall } from './uninstall-admission.ts';
 
 export type WebhookParts = {
-  readonly settings: Pick<OperatorSettings, 'namespace' | 'service' | 'webhook' | 'ownEtcd' | 'fences'>;
+  readonly settings: Pick<
+    OperatorSettings,
+    'namespace' | 'service' | 'webhook' | 'webhookClientCa' | 'ownEtcd' | 'fences'
+  >;
   readonly injection: InjectionSettings;
   readonly client: ApiClient;
   readonly clock: Clock;
@@ -110,6 +113,7 @@ export async function serveWebhooks(parts: WebhookParts): Promise<() => Promise<
   });
   const server = new AdmissionServer({
     certificate: certificates.own,
+    clientCa: settings.webhookClientCa,
     clock,
     log,
     metrics,

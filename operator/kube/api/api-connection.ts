@@ -30,6 +30,8 @@ export type ApiRequest = {
   readonly body?: Resource;
   /** Makes a PATCH a strategic merge patch instead of a server-side apply. */
   readonly isMerge?: boolean;
+  /** Makes a list return only the metadata of its items. */
+  readonly isMetadataOnly?: boolean;
 };
 
 /**
@@ -92,6 +94,8 @@ export class ApiConnection {
   }
 }
 
+const METADATA_LIST = 'application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1';
+
 /** A placeholder object for `read` and `delete`, which locate the resource by an explicit path here. */
 const AT_PATH = { apiVersion: 'v1', kind: '', metadata: { name: '' } };
 
@@ -134,7 +138,8 @@ class PathObjectApi extends KubernetesObjectApi {
   }
 
   protected override requestPromise<T extends KubernetesObject>(context: RequestContext): Promise<T> {
-    const { method, query = {}, body } = this.#request;
+    const { method, query = {}, body, isMetadataOnly } = this.#request;
+    if (isMetadataOnly) context.setHeaderParam('Accept', METADATA_LIST);
     for (const [name, value] of Object.entries(query)) context.setQueryParam(name, value);
     if (method === 'DELETE' && body !== undefined) {
       context.setHeaderParam('content-type', 'application/json');

@@ -15,3 +15,10 @@ it("one namespace's service accounts cannot use up the overall per-minute reques
   expect(exhaust(allowance, () => 'ann', 59_999)).toBe(0);
   expect(exhaust(allowance, () => 'ann', 60_000)).toBe(128);
 });
+
+it('denied requests of many users are bounded, and leave the quota of the others', () => {
+  const allowance = new RequestAllowance();
+  allowance.hasRoom('ann', 0);
+  const kept = Array.from({ length: 2_000 }).filter((_, at) => allowance.chargeDenied(`stranger-${at}`));
+  expect([kept.length, allowance.hasRoom('ann', 0)]).toEqual([1_024, true]);
+});

@@ -1,5 +1,6 @@
 // Tests the webhook server against any client that can reach its port.
 
+import { readFileSync } from 'node:fs';
 import { Agent, request } from 'node:https';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { createClock } from '../../../../lib/runtime/clock.ts';
@@ -8,17 +9,20 @@ import { createTelemetry, type Telemetry } from '../../../../lib/runtime/telemet
 import { AdmissionServer } from '../../../../operator/kube/admission/admission-server.ts';
 import { createAuthority, issue } from '../../../../operator/kube/certificates/certificate-authority.ts';
 import { OPERATOR_METRICS } from '../../../../operator/kube/metrics.ts';
+import { createAuthority as createClientAuthority } from '../../../certificate.ts';
 import { SILENT } from '../../../silent-log.ts';
 
 let server: AdmissionServer;
 let telemetry: Telemetry;
 let port: number;
-beforeEach(async () => {
+
+async function start(clientCa?: string): Promise<void> {
   const clock = createClock();
   telemetry = createTelemetry(clock);
   const authority = await createAuthority(3_600_000, Date.now());
   server = new AdmissionServer({
     certificate: await issue(authority, { names: ['127.0.0.1'], lastsMs: 3_600_000 }, Date.now()),
+    clientCa,
     clock,
     log: SILENT,
     metrics: createInstruments(OPERATOR_METRICS, telemetry),
@@ -30,7 +34,9 @@ beforeEach(async () => {
     },
   });
   port = await server.listen({ host: '127.0.0.1', port: 0 });
-});
+}
+
+beforeEach(() => start());
 afterEach(() => server.close(0));
 
 type Answer = {
@@ -128,4 +134,21 @@ describe('a draining server', () => {
   it('stops immediately if it never received a request', async () => {
     await expect(server.drain({ quietMs: HOUR_MS, maxMs: HOUR_MS })).resolves.toBeUndefined();
   });
+});
+
+it('with a client CA, serves only its certificates, also in a resumed session and after a renewal', async () => {
+  const [own, other] = [await createClientAuthority(), await createClientAuthority()];
+  for (const each of [own, other]) onTestFinished(each.remove);
+  await server.close(0);
+  await start(readFileSync(own.certFile, 'utf8'));
+  server.renew(await createAuthority(3_600_000, Date.now()));
+  const statuses = [];
+  for (const files of [await own.issue('api'), await other.issue('api'), undefined]) {
+    // An agent resumes its TLS session on the second connection.
+    const agent = new Agent(
+      files && { cert: readFileSync(files.certFile), key: readFileSync(files.keyFile) },
+    );
+    for (const path of ['/pods', '/admin']) statuses.push((await post(path, REVIEW, agent)).status);
+  }
+  expect(statuses).toEqual([200, 200, 401, 401, 401, 401]);
 });

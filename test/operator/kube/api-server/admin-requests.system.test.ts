@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { Agent } from 'undici';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { listOf, mapOf } from '../../../../core/common/plain-value.ts';
 import { ROUTES } from '../../../../lib/admin/admin.ts';
 import { ApprovalKeeper } from '../../../../lib/admin/approval-keeper.ts';
@@ -261,6 +261,21 @@ describe('a namespace admin', () => {
   });
 });
 
+const MASTER = { username: 'admin', groups: ['system:masters'] };
+
+/** Returns a function that calls the webhook directly, and resolves to its response. */
+async function openForger(): Promise<(userInfo: object, object: object) => Promise<unknown>> {
+  const { body: configuration } = await server.call({ method: 'GET', path: `${VALIDATING}/limits` });
+  const { caBundle } = mapOf(mapOf(listOf(configuration.webhooks)[0]).clientConfig);
+  const client = new Agent({ connect: { ca: Buffer.from(String(caBundle), 'base64') } });
+  onTestFinished(() => client.close());
+  const { origin, pathname: path } = new URL(webhookUrl);
+  return async (userInfo, object) => {
+    const body = JSON.stringify({ request: { uid: '1', userInfo, object } });
+    return (await client.request({ origin, path, method: 'POST', body })).body.json();
+  };
+}
+
 describe('an admin request', () => {
   it.each([
     ['viewer', 'you may not make changes in this namespace'],
@@ -271,29 +286,32 @@ describe('an admin request', () => {
   );
 
   it('is ignored in a dry run or if its user was not set by the API server', async () => {
-    const { body: configuration } = await server.call({ method: 'GET', path: `${VALIDATING}/limits` });
-    const { caBundle } = mapOf(mapOf(listOf(configuration.webhooks)[0]).clientConfig);
-    const client = new Agent({ connect: { ca: Buffer.from(String(caBundle), 'base64') } });
+    const forge = await openForger();
     const path = ROUTES.stop.toPath(actionOf({ namespace: 'team-b', agent: 'unproven' }));
-    const review = async (metadata: object): Promise<unknown> => {
-      const userInfo = { username: 'admin', groups: ['system:masters'] };
-      const request = { uid: '1', userInfo, object: { ...requestOf('', path), metadata } };
-      const { origin, pathname } = new URL(webhookUrl);
-      const sent = { origin, path: pathname, method: 'POST', body: JSON.stringify({ request }) };
-      return mapOf(mapOf(await (await client.request(sent)).body.json()).response).allowed;
-    };
+    const review = (metadata: object) => forge(MASTER, { ...requestOf('', path), metadata });
     const name = `stops-${'1'.repeat(32)}`;
     await server.call({ method: 'POST', path: `${REQUESTS}?dryRun=All`, body: requestOf(name, path) });
     // The object's uid is unknown until it is stored, and by then it is too late to use it.
-    expect(await review({ name, uid: 'guessed' })).toBe(true);
+    await review({ name, uid: 'guessed' });
     const { body: stored } = await server.call({ method: 'POST', path: REQUESTS, body: requestOf(name) });
-    expect(await review(mapOf(stored.metadata))).toBe(false);
-    await client.close();
+    await review(mapOf(stored.metadata));
     await until(
       () => server.call({ method: 'GET', path: `${REQUESTS}/${name}` }),
       ({ body }) => body.status !== undefined,
     );
     expect(await outputOf('root', 'stops --history')).not.toContain('unproven');
+  });
+
+  it('that is forged reveals no permissions, and blocks no real request', async () => {
+    const forge = await openForger();
+    const send = (userInfo: object, at: number) =>
+      forge(userInfo, {
+        ...requestOf(''),
+        metadata: { name: `stops-${'3'.repeat(32)}`, uid: `guess-${at}` },
+      });
+    expect(await send({ username: 'stranger' }, 0)).toEqual(await send({ username: 'maria' }, 1));
+    await Promise.all(Array.from({ length: 100 }, (_, at) => send(MASTER, at)));
+    expect(await outputOf('root', 'stops -A')).toContain('agent-of-b');
   });
 
   it('is rejected if it has a finalizer, which would prevent its deletion and block an uninstall', async () => {
@@ -306,6 +324,8 @@ describe('an admin request', () => {
   it('cannot be listed by users, and is deleted after a minute', async () => {
     expect(() => server.kubectl('get', 'adminrequests', '--as', 'maria')).toThrow('cannot list');
     const { client, close } = await openClient(server);
+    const { items } = await client.send({ method: 'GET', path: REQUESTS, isMetadataOnly: true });
+    expect(Object.keys(mapOf(listOf(items)[0])).sort()).toEqual(['apiVersion', 'kind', 'metadata']);
     const sweepIn = async (laterMs: number): Promise<string> => {
       const clock = { ...createClock(), wallMs: () => Date.now() + laterMs };
       await new AdminRequests({ client, clock, log: SILENT, namespaces: () => [] }).sweep();

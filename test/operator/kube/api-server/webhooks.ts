@@ -47,7 +47,7 @@ export function webhooksAt(address: HostPort, trusted = ''): object {
 }
 
 /** Starts the operator's policy webhook and registers it with this API server. */
-export async function startWebhook(server: ApiServer): Promise<AdmissionServer> {
+export async function startWebhook(server: ApiServer, clientCa?: string): Promise<AdmissionServer> {
   const clock = createClock();
   const authority = await createAuthority(HOUR_MS, clock.wallMs());
   const deletions = { note: () => Promise.resolve() };
@@ -61,11 +61,12 @@ export async function startWebhook(server: ApiServer): Promise<AdmissionServer> 
   });
   const webhook = new AdmissionServer({
     certificate: await issue(authority, { names: ['127.0.0.1'], lastsMs: HOUR_MS }, clock.wallMs()),
+    clientCa,
     clock,
     log: SILENT,
     metrics: createInstruments(OPERATOR_METRICS, createTelemetry(clock)),
     handlers: {
-      '/pods': async () => ({}),
+      '/pods': async () => ({ warnings: ['reviewed'] }),
       '/policies': (request) => policies.admit(request),
       '/uninstall': async () => ({}),
       '/admin': async () => ({}),
