@@ -78,8 +78,8 @@ export const GATEWAY_SETTINGS = {
   forwardHeaders: {
     flag: '--forward-headers',
     env: 'FLYBALL_GATEWAY_FORWARD_HEADERS',
-    parser: globs('NAME', /^[\w*.-]+$/, 'x-tenant-*'),
-    doc: 'Further request headers that --listen forwards to upstreams. * forwards all, including those that an ingress adds.',
+    parser: globs('NAME', /^!?[\w*.-]+$/, 'x-tenant-*'),
+    doc: 'Further request headers that --listen forwards to upstreams. * forwards all, including those that an ingress adds. !NAME drops a header that your ingress adds.',
   },
   shareObjects: {
     flag: '--share-objects',

@@ -19,6 +19,7 @@ const OF_INGRESS = { cookie: 'sign-in', 'cf-access-jwt-assertion': 'a', 'x-forwa
 const sessions = new Set<string>();
 const toolServer = createServer(async (received, response) => {
   if (received.headers.authorization !== `Bearer ${ACCOUNT_KEY}`) return void response.writeHead(401).end();
+  response.setHeader('x-received', Object.keys(received.headers).join());
   if (received.method !== 'POST') return void response.writeHead(405).end();
   const { id, method, params } = (await json(received)) as { id?: number; method: string; params?: object };
   const session = method === 'initialize' ? randomUUID() : String(received.headers['mcp-session-id']);
@@ -101,6 +102,20 @@ describe("the provider's key", () => {
     expect(lastRequest()?.url).toBe('/v1beta/models?pageSize=1');
     await gateway.send('', CHAT_ROUTE, CHAT, { ...account, ...withOwnKey() });
     expect(lastRequest()?.headers).toMatchObject(account);
+  });
+
+  it('that lacks a scope gets a final denial, and both the caller and the operator learn the scope', async () => {
+    const { state } = gateway.account;
+    const message = `The key ${ACCOUNT_KEY} has insufficient permissions. Missing scopes: model.request.`;
+    Object.assign(state, { key: 'other', nextReply: JSON.stringify({ error: { message } }) });
+    onTestFinished(() => void Object.assign(state, { key: ACCOUNT_KEY }));
+    expect(await gateway.send(gateway.ann, CHAT_ROUTE, CHAT)).toMatchObject({
+      status: 403,
+      reason: 'ROUTE_NOT_ALLOWED',
+      text: expect.stringContaining('lacks the permission model.request:'),
+    });
+    const log = await gateway.server.said('key for openai lacks the permission model.request,');
+    expect(log).not.toMatch(new RegExp(`${ACCOUNT_KEY}|rejects this gateway's key`));
   });
 
   it.each([
@@ -196,6 +211,18 @@ it("a tool server gets the gateway's key, and a session works only for its creat
   expect([(await ping(gateway.ann)).status, (await ping(gateway.ben)).status]).toEqual([200, 404]);
   sessions.add('older');
   expect((await ping(gateway.ben, 'older')).headers.get('mcp-session-id')).toBe('older');
+});
+
+it("a tool server gets a caller's unknown header, but none that could select another user of the key", async () => {
+  const body = { jsonrpc: '2.0', id: 1, method: 'initialize' };
+  const send = (headers: Record<string, string>) =>
+    gateway.send(gateway.ann, 'POST /upstream/notes/mcp', body, headers);
+  const given = { ...OF_INGRESS, 'x-mcp-readonly': 'true' };
+  const received = (await send(given)).headers.get('x-received')?.split(',');
+  expect(Object.keys(given).filter((name) => received?.includes(name))).toEqual(['x-mcp-readonly']);
+  const denied = await send({ sudo: 'root' });
+  expect([denied.status, denied.headers.get('x-received')]).toEqual([400, null]);
+  expect(denied.text).toMatch(/header sudo .*--forward-headers/);
 });
 
 it('a denial at the boundary is recorded under its user and upstream', async () => {

@@ -10,6 +10,7 @@ const PREFIXES = [
   'ai-',
   'amz-sdk-',
   'anthropic-',
+  'cf-aig-',
   'chatgpt-',
   'flyball-',
   'mcp-',
@@ -88,6 +89,20 @@ const OF_CLIENTS = [
   'x-title',
 ];
 
+/** Providers document these, and users add them to a client themselves, so no SDK names them. */
+const DOCUMENTED = [
+  'extra-parameters', // Azure AI
+  'groq-model-version',
+  'x-affinity', // Mistral
+  'x-anthropic-beta', // OpenRouter
+  'x-client-name', // Cohere
+  'x-grok-conv-id',
+  'x-ms-client-request-id',
+  'x-ms-oai-image-generation-deployment',
+  'x-ms-useragent',
+  'x-session-id', // OpenRouter
+];
+
 const READ_BY_SIDECAR = [...PROVIDERS, OTHER_SERVICE].flatMap((service) => [
   ...service.keyHeaders,
   ...service.sessionNames,
@@ -96,7 +111,7 @@ const READ_BY_SIDECAR = [...PROVIDERS, OTHER_SERVICE].flatMap((service) => [
   ...(service.modelHeaders ?? []),
 ]);
 
-const NAMES = new Set([...STANDARD, ...OF_CLIENTS, ...READ_BY_SIDECAR, ...SUBAGENT_HEADERS]);
+const NAMES = new Set([...STANDARD, ...OF_CLIENTS, ...DOCUMENTED, ...READ_BY_SIDECAR, ...SUBAGENT_HEADERS]);
 
 /** Whether a client of an API sends this header itself. `name` is in lower case. */
 export function isApiHeader(name: string): boolean {

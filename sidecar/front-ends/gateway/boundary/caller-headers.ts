@@ -1,16 +1,20 @@
-// Selects the headers of a caller's request that an upstream may get. The gateway cannot tell any other header from one
-// that an ingress has added, such as the caller's sign-in.
+// Selects the headers of a caller's request that an upstream may get. Without a relay, the gateway cannot tell a caller's
+// own header from one that an ingress has added, such as the caller's sign-in.
+//
+// A provider's API is known, so any other header is dropped. A tool server's is not, and a dropped header might have
+// restricted the call, as `X-MCP-Readonly` does at GitHub. There, an unknown header passes, or the call is denied.
 
 import { hash } from 'node:crypto';
+import type { Denial } from '../../../../core/denial/denial.ts';
 import { matchesAny } from '../../../../core/policy/value/glob.ts';
+import { malformed } from '../../../call/denials.ts';
 import { HOP_BY_HOP_HEADERS } from '../../../identity/header-roles.ts';
 import { type Fields, fieldValue, selectFields } from '../../../transport/http1/fields.ts';
 import { AGENT_HEADERS } from '../hop.ts';
 import { isApiHeader } from './api-headers.ts';
-
-/** What proxies and HTTP libraries are known to add. Nobody misses these, so their removal is not reported. */
-const EXPECTED =
-  /^(?:(?:cf|sec|x-amzn|x-auth-request|x-b3|x-envoy|x-forwarded|x-goog-authenticated|x-goog-iap|x-original)-|(?:cdn-loop|cookie|origin|pragma|referer|via|x-cloud-trace-context|x-real-ip|x-request-id|x-scheme)$)/;
+import { maySelectIdentity } from './identity-headers.ts';
+import { isIngressHeader } from './ingress-headers.ts';
+import { isAccountHeader, withoutOwnKeys } from './lent-key.ts';
 
 /** Callers choose the names, so only this many are reported. */
 const MAX_REPORTED = 64;
@@ -20,56 +24,123 @@ const DIGEST_LENGTH = 16;
 /** Each comparison reads all headers, so their number is bounded. Further headers pass only all together. */
 const MAX_LISTED = 64;
 
+/** The headers that an agent has sent to its relay. If `areAll`, any other header was added after the relay. */
+type AgentHeaders = { readonly names: ReadonlySet<string>; readonly areAll: boolean };
+
+const NO_RELAY: AgentHeaders = { names: new Set(), areAll: false };
+
 export class CallerHeaders {
   readonly #added: readonly string[];
+  readonly #excluded: readonly string[];
   readonly #say: (sentence: string) => void;
   readonly #reported = new Set<string>();
 
-  /** `added` are the globs of --forward-headers. */
-  constructor(added: readonly string[], say: (sentence: string) => void) {
-    this.#added = added.map((glob) => glob.toLowerCase());
+  /** `given` are the globs of --forward-headers. */
+  constructor(given: readonly string[], say: (sentence: string) => void) {
+    const globs = given.map((glob) => glob.toLowerCase());
+    this.#added = globs.filter((glob) => !glob.startsWith('!'));
+    this.#excluded = globs.flatMap((glob) => (glob.startsWith('!') ? glob.slice(1) : []));
     this.#say = say;
   }
 
   /** Whether the operator has asked for this header to be forwarded. `name` is in lower case. */
   isAdded(name: string): boolean {
-    return matchesAny(this.#added, name);
+    return matchesAny(this.#added, name) && !matchesAny(this.#excluded, name);
   }
 
-  /** Returns the headers that may pass. Hop-by-hop headers stay, because the sidecar reads and removes them. */
-  select(fields: Fields): string[] {
-    const listed = new Set(fieldValue(fields, AGENT_HEADERS)?.split(',', MAX_LISTED));
-    const areAllListed = listed.size > 0 && listed.has(digestOfAll(fields));
-    const unknown = new Set<string>();
-    const selected = selectFields(fields, (name) => {
-      if (isKnown(name) || this.isAdded(name) || (areAllListed && !EXPECTED.test(name))) return true;
-      const mayBeListed = listed.size > 0 && unknown.size < MAX_LISTED && !unknown.has(name);
-      if (mayBeListed && listed.has(digestOf(name, fields))) return true;
-      unknown.add(name);
+  /** Returns the headers that a provider may get. Hop-by-hop headers stay, because the sidecar reads and removes them. */
+  select(fields: Fields): Fields {
+    const { names } = agentHeadersOf(fields);
+    return this.#selectAndReport(fields, (name) => this.#isAllowed(name) || names.has(name));
+  }
+
+  /** Like `select`, for a tool server. Returns a denial if a header can be neither forwarded nor dropped safely. */
+  selectForTool(fields: Fields): Fields | Denial {
+    const { names, areAll } = agentHeadersOf(fields);
+    const isVouched = (name: string): boolean => this.#isAllowed(name) || names.has(name);
+    const kept = selectFields(fields, (name) => isVouched(name) || !(areAll || this.#isOfIngress(name)));
+    const [doubtful] = selectFields(
+      kept,
+      (name, value) => !isVouched(name) && maySelectIdentity(name, value),
+    );
+    return doubtful === undefined ? kept : headerNotAllowed(doubtful);
+  }
+
+  /** Returns the selected headers that may travel beside a lent key. */
+  besideKey(selected: Fields): Fields {
+    return withoutOwnKeys(
+      this.#selectAndReport(selected, (name) => !isAccountHeader(name) || this.isAdded(name)),
+    );
+  }
+
+  /** Like `besideKey`, for a tool server. Without its header, a call would run with all rights of the key, so it is denied. */
+  besideToolKey(selected: Fields): Fields | Denial {
+    const [selecting] = selectFields(selected, (name, value) => {
+      if (this.isAdded(name) || name === 'cookie') return false;
+      return isAccountHeader(name) || (!isKnown(name) && maySelectIdentity(name, value));
+    });
+    return selecting === undefined ? this.besideKey(selected) : headerNotAllowed(selecting);
+  }
+
+  #isAllowed(name: string): boolean {
+    return isKnown(name) || this.isAdded(name);
+  }
+
+  #isOfIngress(name: string): boolean {
+    return isIngressHeader(name) || matchesAny(this.#excluded, name);
+  }
+
+  /** Nobody misses the headers of an ingress, so their removal is not reported. */
+  #selectAndReport(fields: Fields, isKept: (name: string) => boolean): Fields {
+    const fresh: string[] = [];
+    const kept = selectFields(fields, (name) => {
+      if (isKept(name)) return true;
+      const short = name.slice(0, MAX_NAME_LENGTH);
+      if (this.#reported.size < MAX_REPORTED && !this.#reported.has(short) && !this.#isOfIngress(name)) {
+        this.#reported.add(short);
+        fresh.push(short);
+      }
       return false;
     });
-    this.#report([...unknown]);
-    return selected;
-  }
-
-  #report(names: readonly string[]): void {
-    const fresh = [...new Set(names.map((name) => name.slice(0, MAX_NAME_LENGTH)))]
-      .filter((name) => !EXPECTED.test(name) && !this.#reported.has(name))
-      .slice(0, MAX_REPORTED - this.#reported.size);
-    for (const name of fresh) this.#reported.add(name);
     if (fresh.length > 0)
       this.#say(
-        `warning: removed unknown request headers: ${fresh.join(', ')}; if an upstream needs them, add them to --forward-headers`,
+        `warning: removed request headers: ${fresh.join(', ')}; if an upstream needs them, add them to --forward-headers`,
       );
+    return kept;
   }
+}
+
+function headerNotAllowed(given: string): Denial {
+  const name = given.toLowerCase().slice(0, MAX_NAME_LENGTH);
+  return malformed(
+    `The header ${name} may carry a credential or select an account, so the gateway does not forward it to a tool server: remove it, or ask the gateway's administrator to add it to --forward-headers (as !${name} if an ingress adds it).`,
+  );
+}
+
+function agentHeadersOf(fields: Fields): AgentHeaders {
+  const list = fieldValue(fields, AGENT_HEADERS);
+  if (list === undefined) return NO_RELAY;
+  const missing = new Set(list.split(',', MAX_LISTED).filter(Boolean));
+  const unusual = unusualNamesOf(fields);
+  const hasAll = missing.delete(digestOfAll(fields));
+  const compared = unusual.filter((name) => !hasAll || isIngressHeader(name)).slice(0, 2 * MAX_LISTED);
+  const names = new Set([
+    ...(hasAll ? unusual.filter((name) => !isIngressHeader(name)) : []),
+    ...compared.filter((name) => missing.delete(digestOf(name, fields))),
+  ]);
+  return { names, areAll: missing.size === 0 };
+}
+
+function unusualNamesOf(fields: Fields): string[] {
+  const names = new Set(fields.filter((_, at) => at % 2 === 0).map((name) => name.toLowerCase()));
+  return [...names].filter((name) => !isKnown(name));
 }
 
 /** Returns the value of AGENT_HEADERS for the request that an agent has sent to its relay. */
 export function listAgentHeaders(fields: Fields): string {
-  const names = new Set(fields.filter((_, at) => at % 2 === 0).map((name) => name.toLowerCase()));
-  const unusual = [...names].filter((name) => !isKnown(name));
+  const unusual = unusualNamesOf(fields);
   if (unusual.length <= MAX_LISTED) return unusual.map((name) => digestOf(name, fields)).join(',');
-  const single = unusual.filter((name) => EXPECTED.test(name)).slice(0, MAX_LISTED - 1);
+  const single = unusual.filter(isIngressHeader).slice(0, MAX_LISTED - 1);
   return [digestOfAll(fields), ...single.map((name) => digestOf(name, fields))].join(',');
 }
 
@@ -84,7 +155,7 @@ function digestOf(name: string, fields: Fields): string {
 
 /** Covers every unknown header, except those that proxies are known to add. */
 function digestOfAll(fields: Fields): string {
-  const own = selectFields(fields, (name) => !isKnown(name) && !EXPECTED.test(name));
+  const own = selectFields(fields, (name) => !isKnown(name) && !isIngressHeader(name));
   const lines = own.flatMap((text, at) => (at % 2 === 0 ? `${text.toLowerCase()}:${own[at + 1]}\n` : []));
   return toDigest(lines.sort().join(''));
 }

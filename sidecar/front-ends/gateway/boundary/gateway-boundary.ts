@@ -1,9 +1,9 @@
 // What passes between a gateway's callers and its upstreams. A call keeps only its API's headers. If it borrows the
 // gateway's key, it must also be on a known route, and may use only the stored objects of its caller.
 
-import type { Denial } from '../../../../core/denial/denial.ts';
+import { BoundedMap } from '../../../../core/common/bounded-map.ts';
 import type { Clock } from '../../../../lib/runtime/clock.ts';
-import { denial, identityInvalid } from '../../../call/denials.ts';
+import { identityInvalid } from '../../../call/denials.ts';
 import { OTHER_SERVICE } from '../../../protocol/providers.ts';
 import type { SidecarSettings } from '../../../settings/settings.ts';
 import { type Fields, fieldValue, withoutFields } from '../../../transport/http1/fields.ts';
@@ -16,10 +16,12 @@ import { AGENT_HEADERS } from '../hop.ts';
 import type { StoredObjects } from '../objects/stored-objects.ts';
 import type { GatewaySettings } from '../settings.ts';
 import { CallerHeaders } from './caller-headers.ts';
-import { borrowsKey, toKeyField, withoutAccountFields, withoutAccountParameters } from './lent-key.ts';
+import { describeRefusal, toRefusalDenial } from './key-refusal.ts';
+import { borrowsKey, toKeyField, withoutAccountParameters } from './lent-key.ts';
 import { KeyCheckedResponse } from './rejected-key.ts';
 
 const WARN_EVERY_MS = 60_000;
+const MAX_WARNINGS = 1_000;
 
 export type BoundaryParts = {
   readonly clock: Pick<Clock, 'nowMs'>;
@@ -32,8 +34,8 @@ export class GatewayBoundary implements Boundary {
   readonly #parts: BoundaryParts;
   readonly #headers: CallerHeaders;
   readonly #openRoutes: readonly string[];
-  /** When the operator was last told that an upstream rejects its key, by the upstream's name. */
-  readonly #warnedMs = new Map<string, number>();
+  /** When the operator last got each warning about a key. */
+  readonly #warnedMs = new BoundedMap<number>(MAX_WARNINGS);
 
   constructor(
     settings: Pick<GatewaySettings & SidecarSettings, 'forwardHeaders' | 'keyRoutes'>,
@@ -46,7 +48,13 @@ export class GatewayBoundary implements Boundary {
 
   cross(crossing: Crossing): void {
     const { caller, messages, upstream } = crossing;
-    const own = this.#headers.select(messages.request.fields);
+    const { fields } = messages.request;
+    const own =
+      upstream.service === OTHER_SERVICE ? this.#headers.selectForTool(fields) : this.#headers.select(fields);
+    if ('reason' in own) {
+      crossing.deny(messages, own);
+      return;
+    }
     const key = toKeyField(upstream, own, caller.tokenPlaces);
     if (typeof key === 'string') crossing.deny(messages, identityInvalid(key));
     else if (isBorrowing(crossing, [...own, ...key])) this.#lend(crossing, [...own, ...key]);
@@ -66,14 +74,19 @@ export class GatewayBoundary implements Boundary {
 
   #lend(crossing: Crossing, given: Fields): void {
     const { target, upstream } = crossing;
-    const fields = withoutAccountFields(given, (name) => this.#headers.isAdded(name));
+    const isTool = upstream.service === OTHER_SERVICE;
+    const fields = isTool ? this.#headers.besideToolKey(given) : this.#headers.besideKey(given);
+    if ('reason' in fields) {
+      crossing.deny(crossing.messages, fields);
+      return;
+    }
     const plain = withoutCookies(withFields(crossing.messages, fields));
-    const response = new KeyCheckedResponse(plain.response, () => {
-      this.#warnOfKey(upstream.name);
-      crossing.deny(plain, keyRejected(upstream.name));
+    const response = new KeyCheckedResponse(plain.response, (refusal) => {
+      this.#warn(describeRefusal(upstream.name, refusal));
+      crossing.deny(plain, toRefusalDenial(upstream.name, refusal));
     });
     const messages = { ...plain, response };
-    if (upstream.service === OTHER_SERVICE) {
+    if (isTool) {
       this.#passOwn({ ...crossing, messages });
       return;
     }
@@ -85,13 +98,11 @@ export class GatewayBoundary implements Boundary {
     else this.#parts.objects.passToProvider({ ...crossing, messages, target: cleaned }, route);
   }
 
-  #warnOfKey(upstream: string): void {
+  #warn(warning: string): void {
     const nowMs = this.#parts.clock.nowMs();
-    if (nowMs - (this.#warnedMs.get(upstream) ?? Number.NEGATIVE_INFINITY) < WARN_EVERY_MS) return;
-    this.#warnedMs.set(upstream, nowMs);
-    this.#parts.say(
-      `warning: ${upstream} rejects this gateway's key, so its callers' calls fail; replace the key in its file of FLYBALL_PROVIDER_KEYS`,
-    );
+    if (nowMs - (this.#warnedMs.get(warning) ?? Number.NEGATIVE_INFINITY) < WARN_EVERY_MS) return;
+    this.#warnedMs.setNewest(warning, nowMs);
+    this.#parts.say(warning);
   }
 }
 
@@ -119,12 +130,4 @@ function withoutCookies(messages: Messages): Messages {
 
 function describeClosedRoute(route: string): string {
   return `This gateway does not lend its API key for ${route}: use your own key, or ask its administrator to add the path to --key-routes (FLYBALL_GATEWAY_KEY_ROUTES).`;
-}
-
-function keyRejected(upstream: string): Denial {
-  return denial(
-    'UPSTREAM_FAILED',
-    'UPSTREAM_KEY_REJECTED',
-    `Your token is valid, but ${upstream} rejected the gateway's own API key: tell the gateway's administrator.`,
-  );
 }

@@ -17,10 +17,15 @@ import { TOKEN_HEADER } from '../hop.ts';
 
 const KEY_HEADERS = new Set(PROVIDERS.flatMap(({ keyHeaders }) => keyHeaders));
 
-/** These select an account. */
+/** These select an account, or change what it caches and records for all callers. */
 const ACCOUNT_HEADERS = new Set([
   'anthropic-organization-id',
   'anthropic-workspace-id',
+  'cf-aig-authorization',
+  'cf-aig-byok-alias',
+  'cf-aig-cache-key',
+  'cf-aig-custom-cost',
+  'cf-aig-gateway-id',
   'chatgpt-account-id',
   'cookie',
   'openai-organization',
@@ -68,19 +73,23 @@ export function borrowsKey(fields: Fields, pathAndQuery: string): boolean {
   );
 }
 
-/** Removes the caller's other keys, and its choice of an account unless `isAdded` allows that header. */
-export function withoutAccountFields(fields: Fields, isAdded: (name: string) => boolean): Fields {
-  const kept = selectFields(fields, (name, value) => {
-    if (KEY_HEADERS.has(name)) return hasPlaceholder(value, KEY_PLACEHOLDER);
-    return ACCOUNT_HEADERS.has(name) ? isAdded(name) : !METHOD_OVERRIDE.test(name);
-  });
+/** Whether a known API selects an account by this header. `name` is in lower case. */
+export function isAccountHeader(name: string): boolean {
+  return ACCOUNT_HEADERS.has(name);
+}
+
+/** Removes the caller's other keys, and its choice of another method. No setting allows these beside a lent key. */
+export function withoutOwnKeys(fields: Fields): Fields {
+  const kept = selectFields(fields, (name, value) =>
+    KEY_HEADERS.has(name) ? hasPlaceholder(value, KEY_PLACEHOLDER) : !METHOD_OVERRIDE.test(name),
+  );
   return selectProtocols(
     kept,
     (protocol) => !ACCOUNT_PROTOCOL.test(protocol) || protocol === KEY_PROTOCOL + KEY_PLACEHOLDER,
   );
 }
 
-/** Like `withoutAccountFields`, for the query of a request to a provider. */
+/** Removes the caller's other keys and its choice of an account from the query of a request to a provider. */
 export function withoutAccountParameters(pathAndQuery: string): string {
   const [path = '', query] = pathAndQuery.split(/\?(.*)/s);
   if (query === undefined) return path;

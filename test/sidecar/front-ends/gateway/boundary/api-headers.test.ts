@@ -57,6 +57,16 @@ describe('the headers of an API', () => {
     'tailscale-user-login',
   ])('do not include %s, which an ingress adds', (name) => {
     expect(isApiHeader(name)).toBe(false);
+    expect(new CallerHeaders([], () => undefined).selectForTool([name, 'a'])).toEqual([]);
+  });
+
+  it.each([
+    'x-ms-oai-image-generation-deployment',
+    'x-grok-conv-id',
+    'x-anthropic-beta',
+    'cf-aig-collect-log',
+  ])('include %s, which a provider documents', (name) => {
+    expect(isApiHeader(name)).toBe(true);
   });
 });
 
@@ -94,5 +104,61 @@ describe("a caller's other headers", () => {
   it('are reported under at most 64 names', () => {
     const { said } = select(Array.from({ length: 500 }, (_, at) => [`x-${at}`, '']).flat());
     expect(said.join().match(/x-\d+/g)).toHaveLength(64);
+  });
+});
+
+it('a header that selects an account is removed beside a lent key, and reported', () => {
+  const said: string[] = [];
+  const headers = new CallerHeaders([], (line) => said.push(line));
+  const kept = ['cf-aig-skip-cache', 'true'];
+  expect(headers.besideKey([...kept, 'cf-aig-authorization', 'Bearer own'])).toEqual(kept);
+  expect(said).toEqual([expect.stringContaining('headers: cf-aig-authorization;')]);
+});
+
+describe('an unknown header to a tool server', () => {
+  const create = (...globs: string[]) => new CallerHeaders(globs, () => undefined);
+  const fromRelay = (own: string[]) => ['flyball-agent-headers', listAgentHeaders(own), ...own];
+  const naming = (name: string) => ({ detail: expect.stringContaining(`header ${name.toLowerCase()} `) });
+
+  it.each(['X-MCP-Readonly', 'X-MCP-Toolsets', 'X-Dry-Run', 'Notion-Version', 'X-Idempotency-Key'])(
+    'passes, also beside a lent key: %s',
+    (name) => {
+      expect(create().selectForTool([name, 'a'])).toEqual([name, 'a']);
+      expect(create().besideToolKey([name, 'a'])).toEqual([name, 'a']);
+    },
+  );
+
+  it.each([
+    'Sudo',
+    'Impersonate-User',
+    'Stripe-Account',
+    'cf-account-id',
+    'X-Scope-OrgID',
+    'PRIVATE-TOKEN',
+    'CONTEXT7_API_KEY',
+    'X-HTTP-Method-Override',
+  ])('is denied by its name if it may select an identity, unless the operator allows it: %s', (name) => {
+    const fields = [name, 'a'];
+    expect(create().selectForTool(fields)).toMatchObject(naming(name));
+    expect(create(name).selectForTool(fields)).toEqual(fields);
+    expect(create().selectForTool(fromRelay(fields))).toEqual(fromRelay(fields));
+    expect(create().besideToolKey(fromRelay(fields))).toMatchObject(naming(name));
+  });
+
+  it('may have the placeholder of the lent key', () => {
+    const fields = ['X-Notes-Key', 'flyball-placeholder'];
+    expect([create().selectForTool(fields), create().besideToolKey(fields)]).toEqual([fields, fields]);
+  });
+
+  it('is dropped if the operator or the relay shows that an ingress has added it', () => {
+    const added = ['X-Origin-Secret', 'a', 'X-Origin-Region', 'b'];
+    expect(create('*', '!x-origin-*').selectForTool(added)).toEqual([]);
+    for (const own of [[], ['X-Dry-Run', 'a']])
+      expect(create().selectForTool([...fromRelay(own), ...added])).toEqual(fromRelay(own));
+  });
+
+  it('is not dropped if an ingress has changed its value after the relay', () => {
+    const changed = fromRelay(['X-Tools', 'a,b']).with(-1, 'a, b');
+    expect(create().selectForTool(changed)).toEqual(changed);
   });
 });
