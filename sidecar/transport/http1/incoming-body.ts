@@ -144,6 +144,13 @@ export class IncomingBody {
     return this.#pieces[0] ?? NO_BYTES;
   }
 
+  /** Returns all buffered bytes without taking them. */
+  peekAll(): readonly Buffer[] {
+    return this.#preallocated === undefined
+      ? [...this.#pieces]
+      : [this.#preallocated.subarray(0, this.#waitingBytes)];
+  }
+
   /** Takes all buffered bytes as one piece, which may be empty. */
   take(): Buffer {
     return runToCompletion(this.takeInSteps());

@@ -3,7 +3,6 @@
 import type { Denial } from '../../../../core/denial/denial.ts';
 import { inSlices, type Steps } from '../../../../lib/runtime/slices.ts';
 import { denial, malformed } from '../../../call/denials.ts';
-import { spaceEnd } from '../../../protocol/json/json-tokens.ts';
 import type { ResponseMemory } from '../../../protocol/response/response-memory.ts';
 import { NO_BYTES } from '../../../transport/http1/body-piece.ts';
 import { fieldValue, withoutFields } from '../../../transport/http1/fields.ts';
@@ -13,7 +12,8 @@ import type { Crossing } from '../../http/boundary.ts';
 import { BODY_HEADERS } from '../../http/header-pass.ts';
 import type { KeyRoute } from '../../http/key-routes.ts';
 import { readWholeBody } from '../../http/parsed-body.ts';
-import { findInForm, findInJson, isStrictlyQuoted, MAX_REFERENCES, type References } from './references.ts';
+import { isGoogle, isJsonStart, StrictQuoting } from './readable-json.ts';
+import { findInForm, findInJson, MAX_REFERENCES, type References } from './references.ts';
 
 export const NOT_READABLE = malformed(
   `The gateway must check which stored objects a request refers to: send JSON in UTF-8 as application/json, or a multipart form without encoded parts, and name at most ${MAX_REFERENCES.sealable} objects.`,
@@ -34,7 +34,7 @@ export type CheckedRequest = {
 const NO_BODY: CheckedBody = {
   kind: 'read',
   decoded: NO_BYTES,
-  references: { sealable: [], owned: new Set(), runsCode: false },
+  references: { sealable: [], owned: new Set(), runsCode: false, runsInBackground: false },
 };
 
 /** Calls `done` once, unless the request has ended first. The body can then be read again from `messages`. */
@@ -72,18 +72,12 @@ export function withBody(messages: Messages, bytes: Buffer): Messages {
 
 function* find(bytes: Buffer, { caller, messages, upstream }: Crossing): Steps<References | undefined> {
   const contentType = fieldValue(messages.request.fields, 'content-type') ?? '';
-  const isGoogle = upstream.service.keyHeaders.includes('x-goog-api-key');
   const startsAsJson = isJsonStart(bytes);
-  if (/^multipart\//i.test(contentType) && !startsAsJson) return yield* findInForm(bytes, caller.user);
+  if (/^multipart\//i.test(contentType) && !startsAsJson)
+    return yield* findInForm(bytes, contentType, caller.user);
   const isJson = bytes.length === 0 || (startsAsJson && !/urlencoded|utf-?7/i.test(contentType));
-  const isReadable = isJson && (!isGoogle || (yield* isStrictlyQuoted(bytes.toString('latin1'))));
+  const isReadable = isJson && (!isGoogle(upstream) || (yield* new StrictQuoting().read(bytes)));
   return isReadable ? yield* findInJson(bytes, caller.user) : undefined;
-}
-
-/** Whether a JSON object in UTF-8 starts here. Some servers would also read UTF-16, in which no reference could be found. */
-function isJsonStart(bytes: Buffer): boolean {
-  const at = spaceEnd(bytes, bytes.toString('utf8', 0, 3) === '\ufeff' ? 3 : 0, bytes.length);
-  return /^\{[^\0]/.test(bytes.toString('latin1', at, at + 2));
 }
 
 function tooLarge(maxBytes: number): Denial {

@@ -24,13 +24,14 @@ const ESCAPE = '\\\\u00[\\da-f]{2}';
 const ESCAPED_NAME = `\\w{0,32}${ESCAPE}(?:\\w|${ESCAPE}){0,32}`;
 
 const [QUOTE, COLON, OPEN_ARRAY] = Buffer.from('":[');
+const TRUE = 'true';
 /** A server might ignore what else a list contains, such as `null`, so only these bytes end it. */
 const ENDS_LIST = new Set(Buffer.from(']}{:'));
 
 /** A string in a body. `from` and `to` include its quotes. */
 export type Located = { readonly id: string; readonly from: number; readonly to: number };
 
-/** A field's name, and one of its strings. */
+/** A field's name, and one of its strings. The value `true` counts as an empty string. */
 export type FoundValue = readonly [field: string, value: Located];
 
 /** `end` is the offset in the window after the name's closing quote. */
@@ -52,22 +53,28 @@ export class FieldSearch {
 
   /**
    * Yields each string of each field, also in a list, in linear time. Yields undefined wherever it may be paused. Only the
-   * same user's windows are recognized, so that the duration reveals nothing about the prompts of others.
+   * same user's windows are recognized, so that the duration reveals nothing about the prompts of others. Without a
+   * `user`, no window is remembered. Returns the offset from which more bytes could complete a name or a value.
    */
-  *valuesIn(bytes: Buffer, user: string): Generator<FoundValue | undefined> {
+  *valuesIn(bytes: Buffer, user: string | undefined): Generator<FoundValue | undefined, number> {
     let readUntil = 0;
+    let lastNameEnd = 0;
     for (let start = 0; start < bytes.length; start += WINDOW_BYTES) {
       const [offset, limit] = [Math.max(0, start - OVERLAP_BYTES), start + WINDOW_BYTES];
       const window = bytes.subarray(offset, limit + OVERLAP_BYTES);
-      const names = limit < bytes.length ? this.#recall(window, user) : this.#namesIn(window);
+      const names =
+        user !== undefined && limit < bytes.length ? this.#recall(window, user) : this.#namesIn(window);
       for (const { field, end } of names) {
         const nameEnd = offset + end;
-        if (nameEnd > Math.max(start, readUntil) && nameEnd <= limit)
+        if (nameEnd > Math.max(start, readUntil) && nameEnd <= limit) {
+          lastNameEnd = nameEnd;
           readUntil = yield* stringsAfter(bytes, nameEnd, field);
+        }
         yield undefined;
       }
       yield undefined;
     }
+    return Math.max(0, (readUntil < bytes.length ? bytes.length : lastNameEnd) - OVERLAP_BYTES);
   }
 
   #recall(window: Buffer, user: string): readonly Name[] {
@@ -92,11 +99,14 @@ function* stringsAfter(bytes: Buffer, nameEnd: number, field: string): Generator
   const colon = spaceEnd(bytes, nameEnd, bytes.length);
   if (bytes[colon] !== COLON) return colon;
   let at = spaceEnd(bytes, colon + 1, bytes.length);
+  if (bytes[at] !== QUOTE && bytes.toString('latin1', at, at + TRUE.length) === TRUE)
+    yield [field, { id: '', from: at, to: at + TRUE.length }];
   const isList = bytes[at] === OPEN_ARRAY;
   do {
     const from = isList ? nextInList(bytes, at) : at;
-    const to = bytes[from] === QUOTE ? stringEnd(bytes, from + 1, bytes.length) + 1 : MALFORMED;
-    if (to >= MALFORMED) return from;
+    if (bytes[from] !== QUOTE) return from;
+    const to = stringEnd(bytes, from + 1, bytes.length) + 1;
+    if (to >= MALFORMED) return bytes.length;
     yield [field, { id: decode(bytes.toString('latin1', from + 1, to - 1)), from, to }];
     at = to;
   } while (isList);

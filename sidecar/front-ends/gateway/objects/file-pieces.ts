@@ -1,5 +1,6 @@
 // Reads the requests of a resumable upload at Gemini, which all have the same path.
 
+import { hash } from 'node:crypto';
 import { mapOf, parseExactly } from '../../../protocol/json/json.ts';
 import { fieldValue } from '../../../transport/http1/fields.ts';
 import type { Crossing } from '../../http/boundary.ts';
@@ -8,12 +9,21 @@ import { idOf } from './object-fields.ts';
 /** The request that starts an upload only describes the file, so a larger body is content. */
 const MAX_DESCRIPTION_BYTES = 64 * 1_024;
 
-/** Whether the request continues an upload, and may therefore lack some of the file's content. */
-export function isPieceOfFile({ messages: { request }, target }: Crossing): boolean {
-  const isWhole =
-    fieldValue(request.fields, 'x-goog-upload-offset') === '0' &&
-    fieldValue(request.fields, 'x-goog-upload-command') === 'upload, finalize';
-  return continuesUpload(target) && !isWhole;
+/** `upload` identifies the upload, and has a bounded length. */
+type FilePiece = { readonly upload: string; readonly offset: string | undefined; readonly isLast: boolean };
+
+/** Describes a request that continues an upload; undefined for any other, and for one that has the whole file. */
+export function pieceOf({
+  caller,
+  messages: { request },
+  target,
+  upstream,
+}: Crossing): FilePiece | undefined {
+  const offset = fieldValue(request.fields, 'x-goog-upload-offset');
+  const command = fieldValue(request.fields, 'x-goog-upload-command') ?? '';
+  if (!continuesUpload(target) || (offset === '0' && command === 'upload, finalize')) return undefined;
+  const upload = hash('sha256', JSON.stringify([caller.user, upstream.name, uploadIdsOf(target)]));
+  return { upload, offset, isLast: command.includes('finalize') };
 }
 
 /** Whether the request adds content to an upload without finishing it, and so creates no file. */
@@ -27,6 +37,10 @@ export function chosenIdOf({ target }: Crossing, body: Buffer): string | undefin
   return idOf(mapOf(mapOf(parseExactly(body.toString())).file));
 }
 
-function continuesUpload({ pathAndQuery }: Crossing['target']): boolean {
-  return new URLSearchParams(pathAndQuery.replace(/^[^?]*/, '')).has('upload_id');
+function continuesUpload(target: Crossing['target']): boolean {
+  return uploadIdsOf(target).length > 0;
+}
+
+function uploadIdsOf({ pathAndQuery }: Crossing['target']): string[] {
+  return new URLSearchParams(pathAndQuery.replace(/^[^?]*/, '')).getAll('upload_id');
 }

@@ -14,7 +14,7 @@ export const NOT_OWNED = denial(
 export const INPUT_NOT_CHECKED = denial(
   'FORBIDDEN',
   'OBJECT_NOT_OWNED',
-  "The batch's input refers to another user's stored objects, or was too large to check: upload it with POST /files, in files no larger than --max-body (FLYBALL_MAX_BODY), or 8 MiB at Gemini.",
+  "The batch's input refers to another user's stored objects, or the gateway could not check it: upload it again, as uncompressed JSON Lines with the Files API.",
 );
 
 /** `cause` is an error message, without a final period. */

@@ -6,11 +6,12 @@ import type { JsonObject } from '../../../protocol/json/json.ts';
 import type { Crossing } from '../../http/boundary.ts';
 import type { KeyRouteKind } from '../../http/key-routes.ts';
 import type { CheckedRequest } from './checked-body.ts';
-import { chosenIdOf, isMiddleOfFile, isPieceOfFile } from './file-pieces.ts';
+import { chosenIdOf, isMiddleOfFile, pieceOf } from './file-pieces.ts';
 import { INPUT_NOT_CHECKED, NOT_OWNED } from './object-denials.ts';
 import { createdIdsOf, obsoleteMsOf, resultFilesOf } from './object-fields.ts';
 import { OwnedResponses } from './owned-responses.ts';
 import type { Owners } from './owners.ts';
+import { PassingUploads } from './passing-uploads.ts';
 
 const MAX_BUFFERED_BYTES = 64 * 2 ** 20;
 const CREATING: ReadonlySet<KeyRouteKind> = new Set(['create', 'upload', 'complete', 'batch']);
@@ -18,6 +19,7 @@ const CREATING: ReadonlySet<KeyRouteKind> = new Set(['create', 'upload', 'comple
 /** Each method rejects with a Problem if it needs a record while the store is unavailable. */
 export class OwnedObjects {
   readonly #owners: Owners;
+  readonly #uploads = new PassingUploads();
   readonly #memory = new SharedCapacity(MAX_BUFFERED_BYTES);
 
   constructor(owners: Owners) {
@@ -70,13 +72,18 @@ export class OwnedObjects {
   async #passCreation(crossing: Crossing, request: CheckedRequest, responses: OwnedResponses): Promise<void> {
     const { user } = crossing.caller;
     const { kind } = request.route;
-    const isUnchecked = await this.#isUnchecked(crossing, request);
-    const records = isUnchecked ? 2 : 1;
+    const isPassing =
+      kind === 'upload' && (request.body.kind === 'unreadable' || pieceOf(crossing) !== undefined);
+    const finishSearch = isPassing ? await this.#uploads.follow(crossing) : undefined;
+    const mayBeUnchecked = isPassing || (await this.#isUnchecked(user, request));
+    const records = mayBeUnchecked ? 2 : 1;
     const reservation = await this.#owners.reserve(user, isMiddleOfFile(crossing) ? 0 : records);
     const record = async (response: JsonObject): Promise<void> => {
+      const named = finishSearch?.();
       const ids = createdIdsOf(response);
       const created = ids.at(-1);
       if (created === undefined) return;
+      const isUnchecked = named === undefined ? mayBeUnchecked : await this.#mayHaveForeign(user, named);
       // The mark comes first, so that a file never has an owner without it.
       const keys = [...(isUnchecked ? [toUncheckedKey(created)] : []), ...ids, ...resultFilesOf(response)];
       const obsoleteMs = kind === 'upload' || kind === 'complete' ? obsoleteMsOf(response) : undefined;
@@ -94,15 +101,19 @@ export class OwnedObjects {
     }
   }
 
+  /** Never rejects, because a new file needs its owner even if this lookup fails. */
+  #mayHaveForeign(user: string, ids: ReadonlySet<string>): Promise<boolean> {
+    return this.hasForeign(user, [...ids]).catch(() => true);
+  }
+
   async #release(id: string): Promise<void> {
     await Promise.all([id, toUncheckedKey(id)].map((key) => this.#owners.release(key)));
   }
 
   /** Whether the request creates a file whose content may refer to the objects of other users. */
-  async #isUnchecked(crossing: Crossing, { route: { kind }, body }: CheckedRequest): Promise<boolean> {
+  async #isUnchecked(user: string, { route: { kind }, body }: CheckedRequest): Promise<boolean> {
     if (kind !== 'upload') return kind === 'complete';
-    if (body.kind === 'unreadable' || isPieceOfFile(crossing)) return true;
-    return this.hasForeign(crossing.caller.user, [...body.references.owned]);
+    return body.kind === 'unreadable' || this.hasForeign(user, [...body.references.owned]);
   }
 }
 

@@ -75,7 +75,7 @@ export class OwnedResponses {
       // The steps of a resumable upload have no body, except for the last one.
       const body = isSuccess(response) && response.body.length > 0 ? parseBody(response) : {};
       if (hasOverflowed || !isMap(body)) throw new Problem('UNAVAILABLE', UNREADABLE);
-      await record(body);
+      if (isSuccess(response)) await record(body);
       response.sendTo(messages.response);
     } finally {
       response.release();

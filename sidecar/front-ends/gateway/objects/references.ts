@@ -2,7 +2,9 @@
 // reference, because its quotes are escaped. A test fails if an official SDK has such a field that is missing here.
 
 import type { Steps } from '../../../../lib/runtime/slices.ts';
+import { detached } from '../../../transport/http1/fields.ts';
 import { FieldSearch, type Located } from './field-search.ts';
+import { delimiterOf, ENCODED_PART, NESTED_PART, partHeadersIn } from './form-parts.ts';
 import { isSealed, SEALED_KIND } from './id-seal.ts';
 
 /** The fields whose values may be sealed. */
@@ -16,22 +18,19 @@ const ID_FIELDS =
 const NAME_FIELDS = '(?:file_?)?uri|file_?name|cached_?content|operation_?name';
 
 const CODE_TOOL = 'code_execution';
+const BACKGROUND = 'background';
 
 const SEARCH = new FieldSearch(
-  `${SEALED_FIELDS}|${ID_FIELDS}|${NAME_FIELDS}|type(?="\\s*:\\s*"${CODE_TOOL})`,
+  `${SEALED_FIELDS}|${ID_FIELDS}|${NAME_FIELDS}|type(?="\\s*:\\s*"${CODE_TOOL})|${BACKGROUND}(?="\\s*:\\s*true)`,
 );
 const [IS_SEALED, IS_ID, IS_NAME] = [SEALED_FIELDS, ID_FIELDS, NAME_FIELDS].map(
   (names) => new RegExp(`^(?:${names})$`, 'i'),
 ) as [RegExp, RegExp, RegExp];
 
-const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|(?:[\t\n\r \d{}[\],:.+\-eE]|true|false|null){1,4096}|^\xef\xbb\xbf/y;
 const RESOURCE = /(?:^|\/)(?:files|cachedContents|operations)\/([\w-]{1,200})(?![\w-])/;
 
 /** A part of a form that consists of an id. */
 const FORM_VALUE = /\n\r?\n((?:file|assistant|video)[-_][\w-]{1,200})(?=\r?\n)/g;
-/** A part of a form that a server might decode before it reads it. */
-const ENCODED_PART =
-  /^content-(?:transfer-encoding:\s*(?:base64|quoted)|type:.*charset="?utf-?(?:7|16|32))/im;
 
 const OBJECT_ID = /^[\w-]{1,200}$/;
 
@@ -47,6 +46,8 @@ export type References = {
   readonly owned: ReadonlySet<string>;
   /** Whether the body offers Anthropic's tool for code execution, which creates a container. */
   readonly runsCode: boolean;
+  /** Whether the body asks for a background response, whose end the provider may announce with a webhook. */
+  readonly runsInBackground: boolean;
 };
 
 /** Reads a JSON body, or JSON Lines, in linear time. Returns undefined if it has too many references. */
@@ -54,6 +55,7 @@ export function* findInJson(bytes: Buffer, user: string): Steps<References | und
   const sealable: Located[] = [];
   const owned = new Set<string>();
   let runsCode = false;
+  let runsInBackground = false;
   for (const found of SEARCH.valuesIn(bytes, user)) {
     yield;
     if (found === undefined) continue;
@@ -62,15 +64,17 @@ export function* findInJson(bytes: Buffer, user: string): Steps<References | und
     if (id !== undefined) owned.add(id);
     if (isSealable(field, value.id)) sealable.push(value);
     runsCode ||= value.id.startsWith(CODE_TOOL);
+    runsInBackground ||= field === BACKGROUND;
     if (owned.size > MAX_REFERENCES.owned || sealable.length > MAX_REFERENCES.sealable) return undefined;
   }
-  return { sealable, owned, runsCode };
+  return { sealable, owned, runsCode, runsInBackground };
 }
 
 /** Like `findInJson`, for a multipart form and any JSON in it. Also returns undefined if a part is encoded. */
-export function* findInForm(bytes: Buffer, user: string): Steps<References | undefined> {
+export function* findInForm(bytes: Buffer, contentType: string, user: string): Steps<References | undefined> {
   const text = bytes.toString('latin1');
-  const inJson = ENCODED_PART.test(text) ? undefined : yield* findInJson(bytes, user);
+  const isEncoded = yield* hasEncodedPart(text, delimiterOf(contentType));
+  const inJson = isEncoded ? undefined : yield* findInJson(bytes, user);
   if (inJson === undefined) return undefined;
   const owned = new Set(inJson.owned);
   for (const [, id = ''] of text.matchAll(FORM_VALUE)) {
@@ -80,15 +84,28 @@ export function* findInForm(bytes: Buffer, user: string): Steps<References | und
   return { ...inJson, owned };
 }
 
-/** Whether all text outside double quotes is that of JSON. Google also accepts single quotes, and names without any. */
-export function* isStrictlyQuoted(text: string): Steps<boolean> {
-  for (let at = 0; at < text.length;) {
-    TOKEN.lastIndex = at;
-    if (!TOKEN.test(text)) return false;
-    at = TOKEN.lastIndex;
+function* hasEncodedPart(form: string, delimiter: string | undefined): Steps<boolean> {
+  if (delimiter === undefined) return ENCODED_PART.test(form);
+  for (const { text } of partHeadersIn(form, delimiter)) {
+    if (NESTED_PART.test(text)) return ENCODED_PART.test(form);
+    if (ENCODED_PART.test(text)) return true;
     yield;
   }
-  return true;
+  return false;
+}
+
+/**
+ * Adds the objects that a piece of JSON text names to `owned`. Returns the offset from which the piece must be searched
+ * again, together with the next one.
+ */
+export function* findInPiece(bytes: Buffer, owned: Set<string>): Steps<number> {
+  const values = SEARCH.valuesIn(bytes, undefined);
+  for (let next = values.next(); ; next = values.next()) {
+    if (next.done) return next.value;
+    const id = next.value && ownedIdOf(next.value[0], next.value[1].id);
+    if (id !== undefined) owned.add(detached(id));
+    yield;
+  }
 }
 
 function isSealable(field: string, value: string): boolean {

@@ -39,7 +39,7 @@ export async function withSealedIds(
   const opensIds = hasSealed && isRequestBody(kind, decoded);
   const ids = opensIds || returnsIds ? await seals.idsOf(caller.user, hasSealed) : undefined;
   if (ids === undefined) return crossing;
-  if (CREATES.test(target.path)) ids.expectCreated();
+  if (CREATES.test(target.path)) ids.expectCreated(references.runsInBackground);
   const opened = ids.openIn(decoded, references.sealable);
   const sent = opened === decoded ? messages : withBody(messages, opened);
   const kinds = kind === 'call' ? CONTAINER : undefined;

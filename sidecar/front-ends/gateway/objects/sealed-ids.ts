@@ -4,6 +4,7 @@ import { BoundedMap } from '../../../../core/common/bounded-map.ts';
 import { detached } from '../../../transport/http1/fields.ts';
 import type { Located } from './field-search.ts';
 import { type IdSeal, SEALED_KIND } from './id-seal.ts';
+import { JsonPosition } from './json-position.ts';
 import { SEALED_FIELDS } from './references.ts';
 
 /** LiteLLM's ids are long, and in base64. Like `FieldSearch`, this finds the end of a name first. */
@@ -11,6 +12,14 @@ const VALUE = new RegExp(`"(?=\\s*:)(?<="(${SEALED_FIELDS})")\\s*:\\s*"([\\w=+/-
 
 /** The number of ids that are remembered. A request has a few, and a WebSocket gets one for each response. */
 const MAX_IDS = 1_024;
+
+/** Where a message has the object that it is about: at its top, or in one of these fields of an event. */
+const OWN_PATHS = ['', 'response', 'interaction'];
+/** These fields hold a caller's or a model's own data, in which nothing is an id of the provider. */
+const DATA_FIELDS = new Set(['args', 'arguments', 'input', 'metadata', 'parameters', 'result', 'schema']);
+
+/** The field that is added beside a sealed id, with the provider's own. */
+const PLAIN_ID_FIELD = 'upstream_id';
 
 export class SealedIds {
   readonly #seal: IdSeal;
@@ -22,6 +31,7 @@ export class SealedIds {
    */
   readonly #names = new BoundedMap<string>(MAX_IDS);
   #isNextCreated = false;
+  #showsPlainId = false;
 
   /** Unless `mayCreate` is true, only ids that arrived sealed are sealed again. */
   constructor(seal: IdSeal, user: string, mayCreate: boolean) {
@@ -57,24 +67,39 @@ export class SealedIds {
     return name;
   }
 
-  /** Declares that the first id in the response is that of a new object, whatever its form. */
-  expectCreated(): void {
+  /**
+   * Declares that the response describes a new object, whose id is sealed whatever its form. With `showsPlainId`, the
+   * caller also gets the provider's id, which is the one that the provider's webhooks carry.
+   */
+  expectCreated(showsPlainId: boolean): void {
     this.#isNextCreated = true;
+    this.#showsPlainId = showsPlainId;
   }
 
   /** Returns JSON text of the provider with its ids of these kinds sealed; the same buffer if it has none. */
   sealIn(message: Buffer, kinds = SEALED_KIND): Buffer {
     const pieces: Buffer[] = [];
+    const position = new JsonPosition(message);
     let at = 0;
-    for (const { 0: whole, 1: field, 2: id = '', index } of message.toString('latin1').matchAll(VALUE)) {
-      const isCreated = this.#isNextCreated && field === 'id';
-      if (isCreated) this.#isNextCreated = false;
-      const name = isCreated || this.#names.has(id) || kinds.test(id) ? this.seal(id) : id;
-      if (name === id) continue;
+    for (const { 0: whole, 1: field = '', 2: id = '', index } of message.toString('latin1').matchAll(VALUE)) {
+      const text = this.#toText(field, id, kinds, () => position.pathAt(index));
+      if (text === id) continue;
       const end = index + whole.length;
-      pieces.push(message.subarray(at, end - id.length), Buffer.from(name, 'latin1'));
+      pieces.push(message.subarray(at, end - id.length), Buffer.from(text, 'latin1'));
       at = end;
     }
     return at === 0 ? message : Buffer.concat([...pieces, message.subarray(at)]);
+  }
+
+  /** Returns what the caller gets between the quotes of a value. Most values need no path, which takes time to find. */
+  #toText(field: string, id: string, kinds: RegExp, toPath: () => readonly string[]): string {
+    const mayBeOwn = field === 'id' && (this.#isNextCreated || this.#showsPlainId);
+    if (mayBeOwn && OWN_PATHS.includes(toPath().join())) {
+      this.#isNextCreated = false;
+      const name = this.seal(id);
+      return this.#showsPlainId && name !== id ? `${name}","${PLAIN_ID_FIELD}":"${id}` : name;
+    }
+    const isId = this.#names.has(id) || (kinds.test(id) && !toPath().some((name) => DATA_FIELDS.has(name)));
+    return isId ? this.seal(id) : id;
   }
 }

@@ -137,13 +137,26 @@ describe('a batch', () => {
     expect(await idsOf(openai('ben').files.list())).not.toContain(id);
   });
 
-  it("cannot run a file that refers to another caller's, or that is too large to check", async () => {
-    const line = JSON.stringify({ body: { model, input: withFile(await upload('ann', 'a')) } });
-    for (const content of [line, `${' '.repeat(2 ** 20)}{}`])
+  it.each([0, 2])(
+    "runs its owner's file with %d MiB more, unless that refers to another caller's",
+    async (mib) => {
+      const line = JSON.stringify({ body: { model, input: withFile(await upload('ann', 'a')) } });
+      const content = `${'{"body":{}}\n'.repeat((mib * 2 ** 20) / 12)}${line}`;
       await expect(startBatch('ben', await upload('ben', content, 'batch'))).rejects.toThrow(
         /403 .*input refers/,
       );
-    expect(await startBatch('ann', await upload('ann', line, 'batch'))).toHaveProperty('id');
+      expect(await startBatch('ann', await upload('ann', content, 'batch'))).toHaveProperty('id');
+    },
+  );
+
+  it('is checked from its first byte if its upload has a declared length too', async () => {
+    const line = JSON.stringify({ body: { model, input: withFile(await upload('ann', 'a')) } });
+    const form = new FormData();
+    form.set('file', new Blob([line, '\n{}'.repeat(2 ** 20)]));
+    const start = async (user: User) =>
+      startBatch(user, (await gateway.send(gateway[user], 'POST /openai/v1/files', form)).json().id);
+    await expect(start('ben')).rejects.toThrow(/403 .*input refers/);
+    expect(await start('ann')).toHaveProperty('id');
   });
 
   it("can continue its owner's response, whereas any other file is stored unchanged", async () => {
@@ -207,6 +220,20 @@ describe('a response', () => {
     await expect(
       openai('ben').responses.create({ model, input: 'b', previous_response_id: id }),
     ).rejects.toMatchObject({ status: 404 });
+  });
+
+  it("also has the id of the provider's webhook, if it runs in the background", async () => {
+    const { responses } = openai('ann');
+    const started = await responses.create({ model, input: 'a', background: true });
+    expect(started).toHaveProperty('upstream_id', gateway.account.objects[0]?.id);
+    expect(started.id).not.toBe(gateway.account.objects[0]?.id);
+    const [first] = await Array.fromAsync(
+      await responses.create({ model, input: 'a', background: true, stream: true }),
+    );
+    expect(first).toHaveProperty('response.upstream_id', gateway.account.objects[0]?.id);
+    expect(await responses.create({ model, input: 'a', background: false })).not.toHaveProperty(
+      'upstream_id',
+    );
   });
 
   it('that is older keeps its id', async () => {

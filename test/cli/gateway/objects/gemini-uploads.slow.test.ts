@@ -74,7 +74,9 @@ describe('an uploaded file', () => {
     };
     expect(await startBatch('ann', line)).toBe(200);
     expect(await startBatch('ben', line)).toBe(403);
-    expect(await startBatch('ben', `${line.padEnd(CHUNK_BYTES)}{"key":"last"}`)).toBe(403);
+    const divided = `${'{}'.padEnd(CHUNK_BYTES - line.length + 20)}${line}`;
+    expect(await startBatch('ann', divided)).toBe(200);
+    expect(await startBatch('ben', divided)).toBe(403);
   });
 
   it('that was made elsewhere is listed for everyone, unlike a file that a model has generated', async () => {

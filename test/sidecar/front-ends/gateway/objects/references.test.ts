@@ -1,11 +1,8 @@
 import { globSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { runToCompletion } from '../../../../../lib/runtime/slices.ts';
-import {
-  findInForm,
-  findInJson,
-  isStrictlyQuoted,
-} from '../../../../../sidecar/front-ends/gateway/objects/references.ts';
+import { StrictQuoting } from '../../../../../sidecar/front-ends/gateway/objects/readable-json.ts';
+import { findInForm, findInJson } from '../../../../../sidecar/front-ends/gateway/objects/references.ts';
 
 const find = (text: string) =>
   runToCompletion(findInJson(Buffer.from(text), 'ann')) ?? expect.unreachable('too many references');
@@ -58,13 +55,22 @@ describe('a reference to an object with an owner', () => {
     expect(found).toEqual([[], ['ID'], ['ID']]);
   });
 
+  const findInPart = (header: string, content: string, type = 'multipart/form-data; boundary=b') => {
+    const form = `--b\r\nContent-Disposition: form-data; name="file"\r\n${header}\r\n${content}\r\n--b--\r\n`;
+    return runToCompletion(findInForm(Buffer.from(form), type, 'ann'))?.owned;
+  };
+  const ENCODED = 'Content-Transfer-Encoding: base64\r\n';
+  const MAIL = `Subject: a\r\n\r\n--mail\r\n${ENCODED}\r\nYQ==\r\n--mail--`;
+
   it('is found in a form, unless a part is encoded', () => {
-    const form = (header: string) =>
-      Buffer.from(
-        `--b\r\nContent-Disposition: form-data; name="input_reference[file_id]"\r\n${header}\r\nfile-a\r\n--b--\r\n`,
-      );
-    expect(runToCompletion(findInForm(form(''), 'ann'))?.owned).toEqual(new Set(['file-a']));
-    expect(runToCompletion(findInForm(form('Content-Transfer-Encoding: base64\r\n'), 'ann'))).toBeUndefined();
+    expect(findInPart('', 'file-a')).toEqual(new Set(['file-a']));
+    expect(findInPart(ENCODED, 'file-a')).toBeUndefined();
+  });
+
+  it('is not hidden by an encoding inside a file, unless a server might read that file as parts', () => {
+    expect(findInPart('', MAIL)).toEqual(new Set());
+    expect(findInPart('Content-Type: multipart/mixed; boundary=mail\r\n', MAIL)).toBeUndefined();
+    expect(findInPart('', MAIL, 'multipart/form-data; boundary=b; boundary=mail')).toBeUndefined();
   });
 });
 
@@ -76,7 +82,8 @@ it("Anthropic's tool for code execution is found wherever a window of the search
 it.each(['\f', '\v', '\xa0'])(
   'a body for Google is unreadable if it has a space that JSON lacks (%#)',
   (space) => {
-    const isStrict = (gap: string) => runToCompletion(isStrictlyQuoted(`{"fileUri":${gap}"files/a"}`));
+    const isStrict = (gap: string) =>
+      runToCompletion(new StrictQuoting().read(Buffer.from(`{"fileUri":${gap}"files/a"}`)));
     expect([isStrict(' '), isStrict(space)]).toEqual([true, false]);
   },
 );
