@@ -21,7 +21,7 @@ export function createBoundary(
   // With --share-objects, ids that were sealed earlier still open.
   const seals = new Seals(store, { ...parts, maySeal: !shareObjects });
   const objects = new StoredObjects(
-    shareObjects ? undefined : new OwnedObjects(new Owners(store, parts)),
+    shareObjects ? undefined : new OwnedObjects(new Owners(store, parts), parts.clock),
     seals,
   );
   const uploads = new UploadSessions(store);

@@ -2,11 +2,13 @@
 
 import { SharedCapacity } from '../../../../core/common/caller-share.ts';
 import type { Denial } from '../../../../core/denial/denial.ts';
+import type { Clock } from '../../../../lib/runtime/clock.ts';
 import type { JsonObject } from '../../../protocol/json/json.ts';
 import type { Crossing } from '../../http/boundary.ts';
 import type { KeyRouteKind } from '../../http/key-routes.ts';
 import type { CheckedRequest } from './checked-body.ts';
 import { chosenIdOf, isMiddleOfFile, pieceOf } from './file-pieces.ts';
+import { OwnedLists } from './lists/owned-lists.ts';
 import { INPUT_NOT_CHECKED, NOT_OWNED } from './object-denials.ts';
 import { createdIdsOf, obsoleteMsOf, resultFilesOf } from './object-fields.ts';
 import { OwnedResponses } from './owned-responses.ts';
@@ -19,11 +21,13 @@ const CREATING: ReadonlySet<KeyRouteKind> = new Set(['create', 'upload', 'comple
 /** Each method rejects with a Problem if it needs a record while the store is unavailable. */
 export class OwnedObjects {
   readonly #owners: Owners;
+  readonly #lists: OwnedLists;
   readonly #uploads = new PassingUploads();
   readonly #memory = new SharedCapacity(MAX_BUFFERED_BYTES);
 
-  constructor(owners: Owners) {
+  constructor(owners: Owners, clock: Clock) {
     this.#owners = owners;
+    this.#lists = new OwnedLists(owners, clock);
   }
 
   /** Whether one of these objects belongs to another user. */
@@ -59,9 +63,9 @@ export class OwnedObjects {
     const { user } = crossing.caller;
     const { kind, id = '' } = request.route;
     const owners = this.#owners;
-    const toResponses = () => new OwnedResponses(crossing, owners, this.#memory.shareOf(user));
+    const toResponses = () => new OwnedResponses(crossing, this.#memory.shareOf(user));
     if (CREATING.has(kind)) return this.#passCreation(crossing, request, toResponses());
-    if (kind === 'list') return toResponses().passList();
+    if (kind === 'list') return this.#lists.pass(crossing, this.#memory.shareOf(user));
     if (kind === 'delete') return toResponses().passAndRecord(() => this.#release(id));
     // The results of a shared batch are shared too.
     if (kind === 'poll' && (await owners.find([id])).has(id))
@@ -76,6 +80,7 @@ export class OwnedObjects {
       kind === 'upload' && (request.body.kind === 'unreadable' || pieceOf(crossing) !== undefined);
     const finishSearch = isPassing ? await this.#uploads.follow(crossing) : undefined;
     const mayBeUnchecked = isPassing || (await this.#isUnchecked(user, request));
+    const createsFile = kind === 'upload' || kind === 'complete';
     const records = mayBeUnchecked ? 2 : 1;
     const reservation = await this.#owners.reserve(user, isMiddleOfFile(crossing) ? 0 : records);
     const record = async (response: JsonObject): Promise<void> => {
@@ -86,13 +91,13 @@ export class OwnedObjects {
       const isUnchecked = named === undefined ? mayBeUnchecked : await this.#mayHaveForeign(user, named);
       // The mark comes first, so that a file never has an owner without it.
       const keys = [...(isUnchecked ? [toUncheckedKey(created)] : []), ...ids, ...resultFilesOf(response)];
-      const obsoleteMs = kind === 'upload' || kind === 'complete' ? obsoleteMsOf(response) : undefined;
-      try {
-        await this.#owners.claimCreated(keys, { user, obsoleteMs }, reservation);
-      } catch (error) {
-        if (await responses.remove(created)) void this.#release(created);
-        throw error;
-      }
+      const obsoleteMs = createsFile ? obsoleteMsOf(response) : undefined;
+      await this.#owners
+        .claimCreated(keys, { user, obsoleteMs }, reservation)
+        .catch(async (error: unknown) => {
+          if (await responses.remove(created)) void this.#release(created);
+          throw error;
+        });
     };
     try {
       await responses.passCreation(record);
