@@ -3,7 +3,7 @@
 import { SharedCapacity } from '../../../../core/common/caller-share.ts';
 import type { Denial } from '../../../../core/denial/denial.ts';
 import type { Clock } from '../../../../lib/runtime/clock.ts';
-import type { JsonObject } from '../../../protocol/json/json.ts';
+import { type JsonObject, mapOf } from '../../../protocol/json/json.ts';
 import type { Crossing } from '../../http/boundary.ts';
 import type { KeyRouteKind } from '../../http/key-routes.ts';
 import type { CheckedRequest } from './checked-body.ts';
@@ -11,6 +11,7 @@ import { chosenIdOf, isMiddleOfFile, pieceOf } from './file-pieces.ts';
 import { OwnedLists } from './lists/owned-lists.ts';
 import { INPUT_NOT_CHECKED, NOT_OWNED } from './object-denials.ts';
 import { createdIdsOf, obsoleteMsOf, resultFilesOf } from './object-fields.ts';
+import { findInJoinedFile } from './joined-file.ts';
 import { OwnedResponses } from './owned-responses.ts';
 import type { Owners } from './owners.ts';
 import { PassingUploads } from './passing-uploads.ts';
@@ -98,12 +99,20 @@ export class OwnedObjects {
           if (await responses.remove(created)) void this.#release(created);
           throw error;
         });
+      await this.#checkJoinedFile(crossing, created, response);
     };
     try {
       await responses.passCreation(record);
     } finally {
       void reservation.release();
     }
+  }
+
+  /** Removes the mark of a batch's input that was uploaded in parts, if it refers to no other user's objects. */
+  async #checkJoinedFile(crossing: Crossing, id: string, { file }: JsonObject): Promise<void> {
+    const named = mapOf(file).purpose === 'batch' ? await findInJoinedFile(crossing, id) : undefined;
+    if (named !== undefined && !(await this.#mayHaveForeign(crossing.caller.user, named)))
+      await this.#owners.release(toUncheckedKey(id));
   }
 
   /** Never rejects, because a new file needs its owner even if this lookup fails. */

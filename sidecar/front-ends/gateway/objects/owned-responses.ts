@@ -7,7 +7,7 @@ import { isMap, type JsonObject, mapOf } from '../../../protocol/json/json.ts';
 import { BufferedResponse, MAX_RESULT_BYTES } from '../../../transport/buffered-response.ts';
 import type { Crossing } from '../../http/boundary.ts';
 import { fetchBuffered, isSuccess, parseBody } from './buffered-fetch.ts';
-import { toRemoval } from './removal.ts';
+import { toRemoval } from './follow-ups.ts';
 
 const UNREADABLE = `the provider's response is not a JSON object of at most ${MAX_RESULT_BYTES} bytes; use your own API key for this call`;
 
@@ -79,6 +79,7 @@ export class OwnedResponses {
     this.#crossing.pass({ ...removal.messages, response }, removal.target);
     await ended.promise;
     response.release();
-    return removal.deletes && isSuccess(response);
+    // An object that is only cancelled stays at the provider.
+    return removal.messages.request.method === 'DELETE' && isSuccess(response);
   }
 }

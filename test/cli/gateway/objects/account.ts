@@ -111,7 +111,12 @@ export async function startAccount() {
   function use(method: string, path: string, object: Stored): object | string {
     if (method === 'DELETE' && path.endsWith(object.id)) objects.splice(objects.indexOf(object), 1);
     if (path.endsWith('/content')) return object.content;
-    if (path.endsWith('/complete')) return { ...object.json, file: create('/files', '').json };
+    if (path.endsWith('/complete')) {
+      const parts = received.filter(({ url }) => url.endsWith(`${object.id}/parts`));
+      const content = parts.map(({ body }) => /\r\n\r\n(.*)\r\n--/s.exec(body)?.[1]).join('');
+      const purpose = /"purpose":"(\w+)"/.exec(object.content)?.[1];
+      return { ...object.json, file: create('/files', content, { purpose }).json };
+    }
     if (object.collection !== 'batches' || 'output_file_id' in object.json) return object.json;
     const results = create('/files', `results of ${object.content}`, { purpose: 'batch_output' });
     return Object.assign(object.json, { output_file_id: results.id });

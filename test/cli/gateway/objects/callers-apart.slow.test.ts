@@ -159,6 +159,19 @@ describe('a batch', () => {
     expect(await start('ann')).toHaveProperty('id');
   });
 
+  it('is checked if its input is uploaded in parts', async () => {
+    const line = JSON.stringify({ body: { model, input: withFile(await upload('ann', 'a')) } });
+    const start = async (user: User) => {
+      const { uploads } = openai(user);
+      const { id } = await uploads.create({ bytes: line.length, filename: 'a', mime_type: 'text/jsonl', purpose: 'batch' });
+      for (const part of [line.slice(0, -20), line.slice(-20)])
+        await uploads.parts.create(id, { data: await toFile(Buffer.from(part), 'part') });
+      return startBatch(user, (await uploads.complete(id, { part_ids: [] })).file?.id ?? '');
+    };
+    await expect(start('ben')).rejects.toThrow(/403 .*input refers/);
+    expect(await start('ann')).toHaveProperty('id');
+  });
+
   it("can continue its owner's response, whereas any other file is stored unchanged", async () => {
     const { id } = await openai('ann').responses.create({ model, input: 'a' });
     const stored = gateway.account.objects[0]?.id;

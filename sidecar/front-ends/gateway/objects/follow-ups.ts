@@ -1,4 +1,4 @@
-// Builds the request that undoes a creation at the provider.
+// Builds the requests that the gateway sends after a creation: to undo it, or to read the new file.
 
 import { NO_BYTES } from '../../../transport/http1/body-piece.ts';
 import { withoutFields } from '../../../transport/http1/fields.ts';
@@ -7,8 +7,13 @@ import type { Messages } from '../../../transport/http1/request-handler.ts';
 import type { Crossing } from '../../http/boundary.ts';
 import { BODY_HEADERS } from '../../http/header-pass.ts';
 
-/** The end of a creation's path, and the method and the path that replace it. The first match wins. */
-const REMOVALS: readonly (readonly [ending: RegExp, method: 'DELETE' | 'POST', path: string])[] = [
+/** The end of a creation's path, and the method and the path that replace it. */
+type Route = readonly [ending: RegExp, method: 'DELETE' | 'GET' | 'POST', path: string];
+
+const DOWNLOADS: readonly Route[] = [[/\/uploads\/[\w-]+\/complete$/, 'GET', '/files/ID/content']];
+
+/** The first match wins. */
+const REMOVALS: readonly Route[] = [
   [/\/upload(\/v\d\w*)\/files$/, 'DELETE', '$1/files/ID'],
   [/\/uploads\/[\w-]+\/complete$/, 'DELETE', '/files/ID'],
   [/\/videos(?:\/[\w-]+){0,2}$/, 'DELETE', '/videos/ID'],
@@ -25,17 +30,24 @@ const CREATION_HEADERS = [
 ];
 const CREATION_PARAMETER = /^upload(?:_id|_protocol|Type)=/;
 
-/** `deletes` is false if the object is only cancelled, and so stays at the provider. */
-export type Removal = {
+export type FollowUp = {
   readonly messages: Omit<Messages, 'response'>;
   readonly target: Crossing['target'];
-  readonly deletes: boolean;
 };
 
 /** Returns the request that deletes or cancels the object that `crossing` has created; undefined if there is none. */
-export function toRemoval({ messages, target }: Crossing, id: string): Removal | undefined {
+export function toRemoval(crossing: Crossing, id: string): FollowUp | undefined {
+  return toFollowUp(crossing, id, REMOVALS);
+}
+
+/** Returns the request for the content of the file that `crossing` has joined from parts; undefined if it has not. */
+export function toDownload(crossing: Crossing, id: string): FollowUp | undefined {
+  return toFollowUp(crossing, id, DOWNLOADS);
+}
+
+function toFollowUp({ messages, target }: Crossing, id: string, routes: readonly Route[]): FollowUp | undefined {
   const [sent = '', query = ''] = target.pathAndQuery.split(/\?(.*)/s);
-  const found = REMOVALS.find(([ending]) => ending.test(target.path) && ending.test(sent));
+  const found = routes.find(([ending]) => ending.test(target.path) && ending.test(sent));
   if (found === undefined) return undefined;
   const [ending, method, template] = found;
   const toPath = (path: string): string => path.replace(ending, template.replace('ID', id));
@@ -54,6 +66,5 @@ export function toRemoval({ messages, target }: Crossing, id: string): Removal |
       path: toPath(target.path),
       pathAndQuery: toPath(sent) + (kept.length > 0 ? `?${kept.join('&')}` : ''),
     },
-    deletes: method === 'DELETE',
   };
 }
