@@ -10,6 +10,8 @@ metadata:
   name: flyball-gateway
   namespace: agents
   annotations:
+    # With the default, `internal`, only callers in your VPC can connect.
+    alb.ingress.kubernetes.io/scheme: internet-facing
     alb.ingress.kubernetes.io/target-type: ip
     alb.ingress.kubernetes.io/listen-ports: '[{"HTTPS": 443}]'
     alb.ingress.kubernetes.io/backend-protocol: HTTPS

@@ -62,9 +62,10 @@ export class Events {
 
   /** Records an event, unless it is a recent duplicate or exceeds a quota. Best effort: a failure is only logged. */
   record(involvedObject: EventObject, event: EventText, bounds: EventBounds = {}): void {
-    const { kind, namespace, name } = involvedObject;
+    const { kind, namespace, name, uid } = involvedObject;
     const { subject = event.message, quotas = [SHARED_QUOTA] } = bounds;
-    const text = [kind, namespace, name, event.reason, subject].join(' ');
+    // kubectl selects events by uid, and a StatefulSet's new pod has the name of the old one.
+    const text = [kind, namespace, name, uid, event.reason, subject].join(' ');
     const nowMs = this.#clock.nowMs();
     this.#forget(nowMs - DEDUPLICATE_MS);
     if (this.#recent.has(text)) return;

@@ -21,6 +21,13 @@ it('deduplicates an event for ten minutes, but emits a different one immediately
   expect(api.requests.length).toBe(4);
 });
 
+it('emits an event again for a pod that replaces another of the same name', () => {
+  const api = new FakeApi();
+  const events = new Events(api, new VirtualClock(), SILENT);
+  for (const uid of ['old', 'old', 'new']) events.record({ ...ABOUT, uid }, TEXT);
+  expect(api.requests.length).toBe(2);
+});
+
 it('limits a flood of distinct events', () => {
   const [api, clock] = [new FakeApi(), new VirtualClock()];
   const events = new Events(api, clock, SILENT);
