@@ -19,6 +19,7 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import { boolean, type SettingParser, string } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import { EXIT } from '../command/command.ts';
+import { userName } from '../command/user-name.ts';
 import { describeDone, describeFailure, toBucketArguments, withoutProcess } from './budget-words.ts';
 import { listHistory } from './history.ts';
 import type { BudgetActor } from './machine-budgets.ts';
@@ -47,7 +48,7 @@ const CUSTOM_VALUES: SettingParser<readonly (readonly string[])[]> = {
 
 export const BUDGET_FLAGS = {
   agent: keyFlag('agent'),
-  user: keyFlag('user'),
+  user: { ...keyFlag('user'), parser: userName('NAME') },
   session: keyFlag('session'),
   tool: keyFlag('tool'),
   model: keyFlag('model'),

@@ -25,8 +25,9 @@ export type Terminal = {
   readonly env: NodeJS.ProcessEnv;
   /**
    * Writes results to standard output. With `prose`, documentation paths are converted to URLs, as they are in `err`.
+   * Control characters outside ASCII are escaped, except in a `file`, which is made from the user's own.
    */
-  out(text: string, form?: 'prose'): void;
+  out(text: string, form?: 'prose' | 'file'): void;
   /** Writes a message for the user. In a pod it becomes a log line, with the level `info` by default. */
   err(text: string, level?: LogLevel, relevance?: Relevance): void;
   /**

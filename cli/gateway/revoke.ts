@@ -6,10 +6,10 @@ import { type KeyRecord, parseKeyRecord } from '../../core/gateway/key-record.ts
 import { toClaimMs } from '../../core/gateway/own-token.ts';
 import { toApproverName } from '../../lib/admin/admin.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
-import { string } from '../../lib/runtime/setting-parsers.ts';
 import { peekClaims } from '../../sidecar/front-ends/gateway/callers/caller-token.ts';
 import { EXIT } from '../command/command.ts';
 import { adminCommand } from '../command/target.ts';
+import { userName } from '../command/user-name.ts';
 import {
   CLUSTER_PLACE_FLAGS,
   gatewayNamespace,
@@ -25,7 +25,7 @@ import {
 const USER_FLAG = {
   user: {
     flag: '--user',
-    parser: string('NAME'),
+    parser: userName('NAME'),
     doc: 'Revoke all tokens that were issued to this user until now. Later tokens are valid.',
   },
 } as const;
@@ -71,8 +71,6 @@ export const revoke = adminCommand({
         'INVALID',
         `specify one ID, one TOKEN, or --user NAME. To list the ids: ${program} tokens`,
       );
-    if (user !== undefined && !CLEAN_ID.test(user))
-      throw new Problem('INVALID', '--user is not a valid user name');
     const namespace = await gatewayNamespace(settings.namespace, at);
     const state = stateOf(settings);
     const by = toApproverName(await at.user());

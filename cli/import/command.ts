@@ -108,7 +108,7 @@ function translate({ name, text }: PolicyFile, pricesPath: string | undefined, t
   ];
   // Name the policy after the file, so that several imported policies can be active together.
   if (rules.length > 0)
-    terminal.out(renderComments(comments) + renderPolicies(basename(name, extname(name)), rules));
+    terminal.out(renderComments(comments) + renderPolicies(basename(name, extname(name)), rules), 'file');
   const others = unread.length > 0 ? ', besides the other ignored settings above' : '';
   const skipped = leftOut.filter(({ isPartial }) => !isPartial).length;
   say(`flyball import: rules written: ${rules.length}, settings not imported: ${skipped}${others}`);

@@ -121,7 +121,7 @@ export async function injectFile(
   for (const line of [...describeOddCharacter(text), ...messages])
     terminal.err(`flyball inject: ${toPrintable(line, MAX_LINE)}\n`);
   if (injected.kind === 'invalid' || injected.pods.some(isRejected)) return EXIT.problems;
-  terminal.out(injected.text);
+  terminal.out(injected.text, 'file');
   return EXIT.ok;
 }
 

@@ -11,6 +11,7 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import { boolean, duration, string } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import type { Positionals } from '../command/command.ts';
+import { userName } from '../command/user-name.ts';
 
 const YEAR_MS = 366 * 24 * 3_600_000;
 
@@ -20,7 +21,7 @@ export const TARGET_FLAGS = {
     parser: string('GLOB'),
     doc: 'The agent name. For `flyball run -- ./coder.py`, the name is coder.',
   },
-  user: { flag: '--user', parser: string('GLOB'), doc: 'The user, verified or client-supplied.' },
+  user: { flag: '--user', parser: userName('GLOB'), doc: 'The user, verified or client-supplied.' },
   session: { flag: '--session', parser: string('GLOB'), doc: 'The session, as `flyball explain` shows it.' },
   tool: {
     flag: '--tool',

@@ -11,6 +11,9 @@ import { queueMessage } from './shared-output.ts';
 /** The error codes that a write returns after the reader has closed the pipe or socket. */
 const READER_LEFT: ReadonlySet<string | undefined> = new Set(['EPIPE', 'ECONNRESET']);
 
+/** A user's name may contain these, and a terminal would obey them: one-byte escapes, changes of direction, and line breaks. */
+const CONTROLS = /[\x7f-\x9f\p{Bidi_Control}\p{Zl}\p{Zp}]/gu;
+
 const PREFIX = /(?<=^\n?)(?:kubectl )?flyball(?: [a-z-]+)?:(?: warning:)?/;
 
 /**
@@ -24,7 +27,7 @@ export function createProcessTerminal(packageRoot?: URL): Terminal {
   const link = (text: string): string =>
     packageRoot === undefined || text.startsWith('{') ? text : linkPages(text, packageRoot);
   const err: Terminal['err'] = (text, level) => {
-    const message = paintMessage(link(text), level);
+    const message = paintMessage(escapeControls(link(text)), level);
     if (!queueMessage(message)) write(process.stderr, message, ignore);
   };
   const outFailed = ({ code, message }: NodeJS.ErrnoException): void => {
@@ -39,7 +42,10 @@ export function createProcessTerminal(packageRoot?: URL): Terminal {
   let lines: AsyncIterator<string> | undefined;
   return {
     env: process.env,
-    out: (text, form) => write(process.stdout, form === 'prose' ? link(text) : text, outFailed),
+    out: (text, form) => {
+      const linked = form === 'prose' ? link(text) : text;
+      write(process.stdout, form === 'file' ? text : escapeControls(linked), outFailed);
+    },
     err,
     isErrOnScreen: () => process.stderr.isTTY === true,
     errColumns,
@@ -62,6 +68,11 @@ export function createProcessTerminal(packageRoot?: URL): Terminal {
 
 function errColumns(): number | undefined {
   return process.stderr.isTTY ? process.stderr.columns : undefined;
+}
+
+/** In JSON, the escapes keep each value as it is. */
+function escapeControls(text: string): string {
+  return text.replace(CONTROLS, (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
 /** Colors only the start of a message, since the rest may not come from Flyball. */

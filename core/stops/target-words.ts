@@ -3,8 +3,12 @@
 import { quoteForShell } from '../common/shell-quote.ts';
 import { type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
 
-/** Matches a run of the characters that are removed from a message before it is printed. */
-const INVISIBLE = /([\p{Cc}\p{Cf}\p{Zl}\p{Zp}]+)/u;
+/** These characters are removed from a message before it is printed, or are easily lost when it is copied. */
+const INVISIBLE = /[\p{Cc}\p{Cf}\p{DI}]|(?! )\p{Z}/u;
+/** A notice for Slack has a zero-width space after each of these signs of a mention or a link. */
+const MARKUP = /(?<![a-z0-9])@|@(?=everyone|here)|\](?=\()/iu;
+/** Matches a run of the characters that would not survive in a message. */
+const FRAGILE = new RegExp(`((?:${INVISIBLE.source}|${MARKUP.source})+)`, 'iu');
 
 /** Formats a stop's target, such as `agent coder, tool Bash` or `everything`. */
 export function targetInWords(target: StopTarget): string {
@@ -37,12 +41,13 @@ export function toFlag(name: string, value: string): string {
   return `--${name}${value.startsWith('--') ? '=' : ' '}${quoted(value)}`;
 }
 
-/** Quotes one word for a POSIX shell, if needed. Invisible characters are escaped, so that it can be pasted. */
+/** Quotes one word for a POSIX shell, if needed. Fragile characters are escaped, so that it can be pasted. */
 export function quoted(word: string): string {
-  if (/^[\w.@:/-]+$/.test(word)) return word;
+  if (/^[\w.@:/-]+$/.test(word) && !FRAGILE.test(word)) return word;
   // The separators are at the odd indexes.
   const parts = word
-    .split(INVISIBLE)
+    .replace(/\p{Cs}/gu, '\ufffd')
+    .split(FRAGILE)
     .map((part, at) => (at % 2 === 1 ? toEscaped(part) : part && quoteForShell(part)));
   return parts.join('') || "''";
 }

@@ -117,5 +117,5 @@ function toLines(from: string, notice: Notice, origin: Origin): string[] {
 function toText(line: string): string {
   return toPrintable(line, MAX_LINE)
     .replace(/[&<>]/g, (sign) => ENTITIES[sign] ?? '')
-    .replace(/(?<![a-z0-9])@|@(?=everyone|here)|\](?=\()/gi, '$&\u200b');
+    .replace(/(?<![a-z0-9])@|@(?=everyone|here)|\](?=\()/giu, '$&\u200b');
 }

@@ -45,7 +45,11 @@ export function toDownload(crossing: Crossing, id: string): FollowUp | undefined
   return toFollowUp(crossing, id, DOWNLOADS);
 }
 
-function toFollowUp({ messages, target }: Crossing, id: string, routes: readonly Route[]): FollowUp | undefined {
+function toFollowUp(
+  { messages, target }: Crossing,
+  id: string,
+  routes: readonly Route[],
+): FollowUp | undefined {
   const [sent = '', query = ''] = target.pathAndQuery.split(/\?(.*)/s);
   const found = routes.find(([ending]) => ending.test(target.path) && ending.test(sent));
   if (found === undefined) return undefined;

@@ -11,7 +11,10 @@ import { UploadSearch } from './upload-search.ts';
 const MAX_BYTES = 2 ** 30;
 
 /** Downloads the file that `crossing` has created. Returns the objects that it refers to, or undefined if they are unknown. */
-export async function findInJoinedFile(crossing: Crossing, id: string): Promise<ReadonlySet<string> | undefined> {
+export async function findInJoinedFile(
+  crossing: Crossing,
+  id: string,
+): Promise<ReadonlySet<string> | undefined> {
   const download = toDownload(crossing, id);
   if (download === undefined) return undefined;
   const search = new UploadSearch({ isStrict: false });
@@ -19,7 +22,9 @@ export async function findInJoinedFile(crossing: Crossing, id: string): Promise<
   const response = new SearchedResponse(search, ended.resolve);
   crossing.pass({ ...download.messages, response }, download.target);
   await ended.promise;
-  return response.status === 200 && response.isWhole && search.length > 0 ? runToCompletion(search.flush()) : undefined;
+  return response.status === 200 && response.isWhole && search.length > 0
+    ? runToCompletion(search.flush())
+    : undefined;
 }
 
 /** Searches its body instead of buffering it. */

@@ -163,7 +163,12 @@ describe('a batch', () => {
     const line = JSON.stringify({ body: { model, input: withFile(await upload('ann', 'a')) } });
     const start = async (user: User) => {
       const { uploads } = openai(user);
-      const { id } = await uploads.create({ bytes: line.length, filename: 'a', mime_type: 'text/jsonl', purpose: 'batch' });
+      const { id } = await uploads.create({
+        bytes: line.length,
+        filename: 'a',
+        mime_type: 'text/jsonl',
+        purpose: 'batch',
+      });
       for (const part of [line.slice(0, -20), line.slice(-20)])
         await uploads.parts.create(id, { data: await toFile(Buffer.from(part), 'part') });
       return startBatch(user, (await uploads.complete(id, { part_ids: [] })).file?.id ?? '');

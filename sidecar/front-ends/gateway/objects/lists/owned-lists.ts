@@ -36,7 +36,7 @@ export class OwnedLists {
       get: (id) => this.#createdMs.get(keyOf(id)),
       set: (id, createdMs) => this.#createdMs.setNewest(keyOf(id), createdMs),
     };
-    const largeSize = largePageSizeOf(upstream.service.name, target.path);
+    const largeSize = largePageSizeOf(upstream.service.name ?? '', target.path);
     try {
       source.send(
         await new OwnList({ source, owners: this.#owners, times, user: caller.user, largeSize }).read(),

@@ -77,13 +77,13 @@ async function list(api: Api, account: Account) {
   const clock = testClock();
   const stopped = new AbortController();
   onTestFinished(() => stopped.abort());
-  const store = {
+  const store: Pick<OwnerStore, 'ownersOf' | 'keysOf'> = {
     ownersOf: async (keys) => keys.map((key) => (own.includes(positionOf(key)) ? 'ann' : 'ben')),
     keysOf: (_) =>
       hasIndex ? Promise.resolve(['vs_1', ...own.map((at) => api.prefix + at)]) : Promise.reject(new Error()),
-  } as OwnerStore;
+  };
   const lists = new OwnedLists(
-    new Owners(store, { clock, signal: stopped.signal, say: () => undefined }),
+    new Owners(store as OwnerStore, { clock, signal: stopped.signal, say: () => undefined }),
     clock,
   );
   const requestsMs: number[] = [];
