@@ -4,7 +4,7 @@
 import type { Clock, Timer } from '../../../../lib/runtime/clock.ts';
 
 /** A failure costs about 3 ms of CPU time, most of it for the TLS handshake of its connection. */
-const BOUNDS = { perSecond: 100, burst: 200, waiting: 1_024 };
+const BOUNDS = { perSecond: 50, burst: 200, waiting: 1_024 };
 
 type Waiter = {
   readonly address: string;
