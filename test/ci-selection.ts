@@ -156,6 +156,7 @@ const PROMISES = {
     'test/cli/gateway/objects/every-route.slow.test.ts',
     'test/cli/gateway/objects/gemini-uploads.slow.test.ts',
   ],
+  'no secret leaves in any mode': ['test/modes/secrets/secrets.system.test.ts'],
   'git works with a password that only the sidecar has': ['test/sidecar/upstream/git-key.slow.test.ts'],
   'bad input ends no process': [
     'test/operator/sidecars/hostile-sidecar.slow.test.ts',

@@ -9,7 +9,7 @@ import { agentOf, cleanId, userOf } from '../../sidecar/identity/identity.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { isSidecarAt } from '../../sidecar/upstream/forwarding-loop.ts';
 import { parseTarget } from '../../sidecar/upstream/target.ts';
-import type { PublishedLimits, PublishedUpstream } from './published-limits.ts';
+import { type PublishedLimits, type PublishedUpstream, toSavedPath } from './published-limits.ts';
 
 /** How this process's connections may lead to an outer sidecar. */
 export type OuterRoute = {
@@ -92,7 +92,7 @@ function hasSameUpstream(
 ): boolean {
   const there = upstreams.filter(({ origin }) => origin === url.origin);
   if (upstream !== undefined) {
-    const samePath = there.filter(({ path }) => path === upstream.path);
+    const samePath = there.filter(({ path }) => path === toSavedPath(upstream));
     if (samePath.length > 0)
       return samePath.every(({ name, api }) => name === upstream.name && api === upstream.api);
   }

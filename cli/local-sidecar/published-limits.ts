@@ -3,6 +3,8 @@
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import type { LimitRule, Selectable } from '../../core/policy/plan.ts';
+import { digestUpstreamUrl } from '../../lib/agent-env/upstream-url.ts';
+import { isGenericPath } from '../../lib/runtime/url-secrets.ts';
 import type { WithoutToken, Workload } from '../../sidecar/identity/identity.ts';
 import type { Sidecar } from '../../sidecar/start/sidecar.ts';
 import type { Upstream } from '../../sidecar/upstream/upstream.ts';
@@ -36,6 +38,7 @@ export type PublishedLimits = {
   readonly rules: readonly PublishedRule[];
   /** A result of `pricingOf`. */
   readonly pricing: string;
+  /** Their paths are in the form of `toSavedPath`. */
   readonly upstreams: readonly PublishedUpstream[];
   /** The capture port, and the `HOST:PORT` addresses that it captures. */
   readonly capture: { readonly port: number; readonly addresses: readonly string[] } | undefined;
@@ -51,7 +54,10 @@ export function formatPublishedLimits(sidecar: Sidecar, workload: Workload, vers
     labels: active.policies.custom?.labels,
     rules: active.policies.rules.filter(({ isMachineWide }) => isMachineWide).map(toPublishedRule),
     pricing: pricingOf(sidecar, version),
-    upstreams: Array.from(upstreams.values(), toPublishedUpstream),
+    upstreams: Array.from(upstreams.values(), toPublishedUpstream).map((each) => ({
+      ...each,
+      path: toSavedPath(each),
+    })),
     capture: captured && { port: captured.port, addresses: captured.addresses },
   };
   return JSON.stringify(published);
@@ -87,6 +93,11 @@ export function toPublishedRule(rule: LimitRule): PublishedRule {
     capacity,
     limit,
   };
+}
+
+/** Returns an upstream's path, or a digest if the path can be a credential. */
+export function toSavedPath({ origin, path }: PublishedUpstream): string {
+  return isGenericPath(path) ? path : digestUpstreamUrl(origin + path);
 }
 
 export function toPublishedUpstream({ name, origin, paths, service }: Upstream): PublishedUpstream {

@@ -40,9 +40,9 @@ const LONG_WORD = /[\w-]{20,}/g;
 /** Longer than any part of a UUID or of a date. */
 const UNBROKEN = /[A-Za-z\d]{13}/;
 
-/** Returns a path and query for a person to review. Of each long random token, only the first four characters remain. */
-export function abbreviateTokens(target: string): string {
-  return target.replace(LONG_WORD, (word) =>
+/** Returns the text with only the first four characters of each long random token. */
+export function abbreviateTokens(text: string): string {
+  return text.replace(LONG_WORD, (word) =>
     UNBROKEN.test(word) && !isPlainName(word.toLowerCase()) ? `${word.slice(0, 4)}[redacted]` : word,
   );
 }

@@ -31,6 +31,11 @@ const PATH_PREFIX = /^(?:api|v\d{1,3}(?:(?:alpha|beta)\d?)?)$/;
 /** The name of a tool below a prefix, as opposed to the id of an object. */
 const WORDS = /^[a-z]{1,24}\d?(?:[-_.:][a-z]{1,24}\d?){0,7}$/;
 
+/** Whether this path segment comes before the names of all tools. */
+export function isPathPrefix(segment: string): boolean {
+  return PATH_PREFIX.test(segment);
+}
+
 const REDACTED = 'redacted-';
 
 /**

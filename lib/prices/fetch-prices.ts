@@ -1,6 +1,8 @@
 // Fetches published prices from a URL or file, and applies them to the current prices.
 
 import { createReadStream } from 'node:fs';
+import { isPlainName } from '../../core/call/plain-name.ts';
+import { toRecordedName } from '../../core/call/tool-name.ts';
 import type { PriceChange } from '../../core/prices/list/draft.ts';
 import { BUILT_IN } from '../../core/prices/list/price-list.ts';
 import { type Revision, revisePrices } from '../../core/prices/list/revise.ts';
@@ -23,10 +25,18 @@ export type FetchOptions = {
 export type FetchedPrices = { readonly update: PriceUpdate; readonly changes: readonly PriceChange[] };
 
 /**
- * The name of a source in messages and in saved prices. The query string is omitted, because it may contain a secret.
+ * The name of a source in messages and in saved prices. A URL has no query, and no path segment that may be a
+ * token.
  */
 export function nameOfSource(source: URL | string): string {
-  return typeof source === 'string' ? source : source.origin + source.pathname;
+  if (typeof source === 'string') return source;
+  const segments = source.pathname.split('/');
+  return (
+    source.origin +
+    segments
+      .map((each) => (isPlainName(each.toLowerCase()) ? each : toRecordedName(each.toLowerCase())))
+      .join('/')
+  );
 }
 
 /**

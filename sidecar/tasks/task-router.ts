@@ -15,6 +15,7 @@ import { pathPrefixOf } from '../transport/http1/head.ts';
 import type { IncomingBody } from '../transport/http1/incoming-body.ts';
 import type { Messages } from '../transport/http1/request-handler.ts';
 import type { OwnTarget, UpstreamTarget } from '../upstream/target.ts';
+import { toCallbackId } from './callback-id.ts';
 import { httpTasks } from './http/protocol.ts';
 import { toProblemResponse } from './http/task-responses.ts';
 import { handleTaskRoute } from './http/task-routes.ts';
@@ -141,7 +142,7 @@ export class TaskRouter {
     const named = fieldValue(request.fields, 'flyball-callback');
     if (named === undefined) return undefined;
     const href = URL.parse(named)?.href ?? '';
-    if (this.#options.callbacks.includes(href)) return href;
+    if (this.#options.callbacks.includes(href)) return toCallbackId(href);
     throw new Problem(
       'FORBIDDEN',
       'the URL in flyball-callback is not allowed; add the exact URL to --task-webhook',

@@ -6,6 +6,7 @@ import type { StoredTask } from '../../core/tasks/task-store.ts';
 import type { Egress } from '../../lib/runtime/outbound/egress.ts';
 import type { Secret } from '../../lib/runtime/secret.ts';
 import { postWebhook, signWebhook, type WebhookResult } from '../../lib/runtime/webhook.ts';
+import { toCallbackId } from './callback-id.ts';
 import type { TaskRecordsContext } from './store/task-records.ts';
 import type { Tasks } from './tasks.ts';
 
@@ -28,6 +29,8 @@ const CLOSE_MS = 1_000;
 
 export class Webhooks {
   readonly #tasks: Tasks;
+  /** Each allowed URL, by its id. A task of 0.7 has the URL in place of the id. */
+  readonly #urls: ReadonlyMap<string, string>;
   readonly #options: WebhookOptions;
   readonly #sending = new Set<Promise<void>>();
   /** The tasks whose webhook is queued, by id. */
@@ -37,6 +40,11 @@ export class Webhooks {
   constructor(tasks: Tasks, options: WebhookOptions) {
     this.#tasks = tasks;
     this.#options = options;
+    const { callbacks } = options;
+    this.#urls = new Map([
+      ...callbacks.map((url) => [toCallbackId(url), url] as const),
+      ...callbacks.map((url) => [url, url] as const),
+    ]);
     tasks.records.events.on('ended', (stored) => this.#notify(stored));
   }
 
@@ -46,7 +54,7 @@ export class Webhooks {
    */
   async sweep(): Promise<void> {
     const { store, worker } = this.#tasks.records.storage;
-    const due = await store.due({ worker, callbacks: this.#options.callbacks });
+    const due = await store.due({ worker, callbacks: [...this.#urls.keys()] });
     for (const stored of due) this.#notify(stored);
     // Reading a task marks it as failed if its worker is dead.
     await Promise.allSettled(due.filter(({ task }) => isOpen(task)).map(({ task }) => this.#tasks.get(task)));
@@ -80,8 +88,8 @@ export class Webhooks {
 
   async #attempt({ task, revision }: StoredTask): Promise<void> {
     const { records } = this.#tasks;
-    const { callbacks, clock, metrics, log } = this.#options;
-    const url = callbacks.find((allowed) => allowed === task.callback);
+    const { clock, metrics, log } = this.#options;
+    const url = this.#urls.get(task.callback ?? '');
     const next = claim(task, records.storage.worker, clock.wallMs());
     if (url === undefined || next === undefined) return;
     const claimed = await records.write('claim', { task: next, revision });

@@ -3,9 +3,9 @@
 import type { Question } from '../../../core/approvals/approval.ts';
 import type { ApprovalRule } from '../../../core/approvals/approval-rules.ts';
 import { showCall, showsValue, showWholeCall, toTooLongMark } from '../../../core/approvals/shown-call.ts';
+import { withoutCredentials } from '../../../core/approvals/shown-request.ts';
 import { toTrustable } from '../../../core/approvals/trusted-addresses.ts';
 import { type Call, ownerOf, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
-import { abbreviateTokens } from '../../../core/call/plain-name.ts';
 import { abbreviateList } from '../../../core/common/abbreviate-list.ts';
 import { policyLabel } from '../../../core/denial/denial.ts';
 import { digestArguments } from '../../call/argument-digest.ts';
@@ -27,7 +27,7 @@ export function toCallQuestion(
   const { args = call.isFromModel === true ? UNREADABLE_ARGS : {} } = call;
   if (args === UNREADABLE_ARGS) return undefined;
   const line = requestLineOf({ call, target });
-  const shownLine = abbreviateTokens(line);
+  const [shownLine, shownArgs] = toShownRequest({ call, target }, args);
   const applying = rules.filter((rule) => !rule.isShadow && rule.appliesTo(call));
   const reasons = applying.map((rule) => rule.reasonsFor(call));
   const addresses = [...new Set(reasons.flatMap((each) => each.addresses))];
@@ -38,12 +38,12 @@ export function toCallQuestion(
   // Long arguments are cut, which could hide an address. It belongs in `shown`, because `what` outlives the verdict.
   const mark = addresses.length > 0 ? `[UNKNOWN: ${abbreviateList(addresses, MAX_SHOWN_ADDRESSES)}]` : '';
   const toMatched = (): string[] => applying.flatMap((rule) => rule.matchedPartsOf(call));
-  const tooLong = toTooLongMark(shownLine, args);
+  const tooLong = toTooLongMark(shownLine, shownArgs);
   const unmarked = addresses.filter((address) => !mark.includes(address));
   if (tooLong !== '' && !showsReasons({ call, target }, applying, unmarked)) return undefined;
   const shown = showCall(
     [tooLong, mark, shownLine].filter((part) => part !== '').join(' '),
-    args,
+    shownArgs,
     when,
     toMatched,
   );
@@ -76,7 +76,7 @@ export function toCallQuestion(
 
 /** Formats the call of a question without shortening it. */
 export function showWholeCallOf(request: Pick<CallRequest, 'call' | 'target'>): string {
-  return showWholeCall(abbreviateTokens(requestLineOf(request)), request.call.args ?? {}) ?? '';
+  return showWholeCall(...toShownRequest(request, request.call.args ?? {})) ?? '';
 }
 
 /** Whether the longest view of a call has these addresses, and all that the rules have read. */
@@ -91,6 +91,16 @@ function showsReasons(
     paths.every((path) => showsValue(whole, call.args ?? {}, path)) &&
     addresses.every((address) => whole.includes(address))
   );
+}
+
+/** Returns the request line and the arguments as a person may see them. */
+function toShownRequest(
+  { call, target }: Pick<CallRequest, 'call' | 'target'>,
+  args: NonNullable<Call['args']>,
+): [line: string, args: NonNullable<Call['args']>] {
+  if (target === undefined) return ['', args];
+  const shown = withoutCredentials(target, args);
+  return [requestLineOf({ call, target: shown.target }), shown.args];
 }
 
 function requestLineOf({ call, target }: Pick<CallRequest, 'call' | 'target'>): string {

@@ -1,4 +1,5 @@
 import { createHmac } from 'node:crypto';
+import { DatabaseSync } from 'node:sqlite';
 import { expect, test } from 'vitest';
 import { Secret } from '../../../lib/runtime/secret.ts';
 import { webhookKeys } from '../../../lib/runtime/webhook-keys.ts';
@@ -52,6 +53,26 @@ test('a redirect is not followed, and the same event is sent again later', async
   expect((await receiver.call(1)).body).toBe((await receiver.call()).body);
   expect(other.calls).toHaveLength(0);
 });
+
+test.each(['a digest', 'the URL, as 0.7 saved it'])(
+  'a webhook with a secret path is retried from %s',
+  async (form) => {
+    const receiver = await startRecorder((response) => response.writeHead(500).end());
+    const url = new URL('/hooks/9f2c4e7a', receiver.url);
+    const settings = { ...allowing(url), state: createState() };
+    const { submit, cancel, sidecar } = await startWorld({ settings });
+    await cancel((await submit({ 'flyball-callback': url.href })).task);
+    await idle();
+    await sidecar.close();
+    const database = new DatabaseSync(`${settings.state}/tasks.db`);
+    expect(database.prepare("SELECT json ->> 'callback' AS id FROM task").get()?.id).toMatch(/^sha256:\w+$/);
+    if (form !== 'a digest')
+      database.prepare("UPDATE task SET json = json_set(json, '$.callback', ?)").run(url.href);
+    database.close();
+    await startWorld({ settings });
+    expect((await receiver.call(1)).body).toBe((await receiver.call()).body);
+  },
+);
 
 test('the warning for a failed delivery names its task', async () => {
   const receiver = await startRecorder((response) => response.writeHead(500).end());

@@ -6,8 +6,15 @@ import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { describeDecision } from '../../../../cli/explain/explain.ts';
 import { call, inTurn, say, think } from '../../../../examples/provider/script/script.ts';
+import { createClock } from '../../../../lib/runtime/clock.ts';
 import { readLogFile } from '../../../../sidecar/observe/records/log-file.ts';
 import { sumUsage } from '../../../../sidecar/observe/records/usage-totals.ts';
+import { tools as anthropic } from '../../../../sidecar/protocol/anthropic/messages/tools/dialect.ts';
+import { tools as chat } from '../../../../sidecar/protocol/openai/chat/tools/dialect.ts';
+import { tools as responses } from '../../../../sidecar/protocol/openai/responses/tools/dialect.ts';
+import { WithheldMemory } from '../../../../sidecar/steps/model-tools/withheld-memory.ts';
+import { RecordStore } from '../../../../sidecar/steps/record-store.ts';
+import { SILENT } from '../../../silent-log.ts';
 import { temporaryFolder } from '../../../temporary-folder.ts';
 import { readUsed, untilClear, untilHeld } from '../../front-ends/http/books.ts';
 import { type Governed, policyOf } from '../../governed.ts';
@@ -188,11 +195,23 @@ describe('a withheld tool call', () => {
   it('is stored without its arguments unless a signature may cover them', async () => {
     const state = temporaryFolder();
     const governed = await start({ settings: { state }, provider: { script: inTurn([DELETE, MAIL]) } });
-    for (const form of [PLAIN.chat, PLAIN.responses, PLAIN.anthropic]) await ask(governed, form);
     const folder = join(state, 'withheld');
-    const stored = readdirSync(folder)
-      .map((name) => readFileSync(join(folder, name), 'utf8'))
-      .join();
+    let stored = '';
+    for (const [form, dialect] of [
+      [PLAIN.chat, chat],
+      [PLAIN.responses, responses],
+      [PLAIN.anthropic, anthropic],
+    ] as const) {
+      const [, notice = ''] = /\(flyball (\w{24})/.exec(await ask(governed, form)) ?? [];
+      const memory = new WithheldMemory(new RecordStore(folder, createClock(), SILENT), dialect, 'agent');
+      stored += JSON.stringify(memory.findByNotice(notice));
+    }
+    // Only the notice's id opens a call.
+    expect(
+      readdirSync(folder)
+        .map((name) => readFileSync(join(folder, name), 'utf8'))
+        .join(),
+    ).not.toMatch(/"name":"delete_file"|§/);
     expect(stored.match(/"name":"delete_file"/g)).toHaveLength(3);
     expect(stored).not.toContain('§');
   });
