@@ -3,6 +3,7 @@
 
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
+import { sendCall } from '../../send-call.ts';
 
 /** What the agent has from elsewhere than Flyball. */
 export type Secrets = Readonly<
@@ -21,10 +22,8 @@ export async function makeCalls(base: string, secrets: Secrets, credentials: Hea
   const outcomes: Record<string, string> = {};
   let seen = '';
   const call = async (name: string, path: string, body?: object, headers: Headers = {}): Promise<void> => {
-    const response = await fetch(`${base}${path}?key=${secrets.query}`, {
-      ...(body && { method: 'POST', body: JSON.stringify(body) }),
-      headers: { 'content-type': 'application/json', ...credentials, ...headers },
-    });
+    const [url, sent] = [`${base}${path}?key=${secrets.query}`, { ...credentials, ...headers }];
+    const response = await (body ? sendCall(url, body, sent) : fetch(url, { headers: sent }));
     const text = await response.text();
     const reason = response.ok ? '' : (/"reason":"(\w+)"/.exec(text)?.[1] ?? '');
     outcomes[name] = `${response.status} ${reason}`.trim();
