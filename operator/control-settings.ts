@@ -34,7 +34,7 @@ export const CONTROL_SETTINGS = {
     env: 'FLYBALL_LISTEN',
     parser: hostPort(),
     default: '127.0.0.1:15590',
-    doc: 'Where to listen for sidecars; port 0 picks a free port. A non-loopback address requires certificates.',
+    doc: 'Where to listen for sidecars; port 0 picks a free port. Without --token-file or --tls-ca, it must be a loopback address, and only your own account may connect.',
   },
   advertise: {
     flag: '--advertise',
@@ -47,7 +47,7 @@ export const CONTROL_SETTINGS = {
     env: 'FLYBALL_HEALTH',
     parser: hostPort(),
     default: '127.0.0.1:15592',
-    doc: 'Where to serve /healthz, /readyz and /metrics; port 0 picks a free port. Clients on this machine also get the administrative routes there, such as those for stops, approvals and budgets.',
+    doc: 'Where to serve /healthz, /readyz and /metrics; port 0 picks a free port. Your own account on this machine also gets the administrative routes there, such as those for stops, approvals and budgets.',
   },
   tlsCert: {
     flag: '--tls-cert',

@@ -16,6 +16,7 @@ import type { Log } from '../lib/runtime/log.ts';
 import { type HostPort, writeHostPort } from '../lib/runtime/setting-parsers.ts';
 import { createTelemetry, type Telemetry } from '../lib/runtime/telemetry.ts';
 import type { PageSource } from '../web/server/page-source.ts';
+import { type Admins, toAdminAccess } from './admin-access.ts';
 import type { WebhookSettings } from './approvals/webhook-settings.ts';
 import { observeBackups } from './backup-status.ts';
 import { type CertificateSources, observeCertificates } from './certificate-metrics.ts';
@@ -64,6 +65,8 @@ export type ReplicaParts = Pick<
   readonly checks?: (state: ReplicaState) => readonly ReadinessCheck[];
   /** The web UI. If omitted, it is disabled. */
   readonly page?: ReplicaPage | undefined;
+  /** Who may use the admin routes. By default the owning account may, without a code. */
+  readonly admins?: Admins | undefined;
   /** Called with every load of the policy source. */
   policiesRead(load: PolicyLoad): void;
 };
@@ -172,6 +175,7 @@ async function start(
     readiness: () => checks(replica.state),
     scrape: () => usage.refresh().then(() => telemetry.scrape()),
     ...toRoutes(replica, store, page?.routes ?? {}),
+    ...toAdminAccess(parts.admins, replica.admin),
     clock: scrapeClock,
     onError: (error) => log.warn('the health server failed', { error }),
   });
@@ -232,7 +236,7 @@ function feedSidecars(
   hub.sidecarSettings = settings.sidecarSettings ?? '';
 }
 
-/** The routes of the health port for local programs, including `more`. */
+/** The routes of the health port for the owning account, including `more`. */
 function toRoutes(replica: ControlReplica, store: Store, more: PrivateRoutes): PrivateRoutes {
   const admin = adminRoutes(replica.admin);
   return {

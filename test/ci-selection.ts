@@ -157,6 +157,9 @@ const PROMISES = {
     'test/cli/gateway/objects/gemini-uploads.slow.test.ts',
   ],
   'no secret leaves in any mode': ['test/modes/secrets/secrets.system.test.ts'],
+  'another account can read nothing, decide nothing, and borrow no key': [
+    'test/cli/accounts/every-route.system.test.ts',
+  ],
   'git works with a password that only the sidecar has': ['test/sidecar/upstream/git-key.slow.test.ts'],
   'bad input ends no process': [
     'test/operator/sidecars/hostile-sidecar.slow.test.ts',

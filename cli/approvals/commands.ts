@@ -50,7 +50,8 @@ const DENIES =
   "Denies the call, and its retries until the user's next message. Overrides an earlier unused approval,\n" +
   'and withdraws a remembered one. Exits with 1 if the request has expired or its approval was already used.';
 
-const CODE = '\nflyball run and serve require their confirmation code, which is read from standard input.';
+const CODE =
+  '\nflyball run, serve and control require their confirmation code, which is read from standard input.';
 
 export const approvals = adminCommand({
   name: 'approvals',

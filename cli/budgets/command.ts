@@ -39,7 +39,7 @@ export const budget = adminCommand({
   exitCodes: { 1: 'the change was rejected' },
   flyball: {
     usage: toUsage('[--control URL]'),
-    description: `${BUDGET_DESCRIPTION}\nIf a flyball run or serve uses the budget, its confirmation code is read from standard input.`,
+    description: `${BUDGET_DESCRIPTION}\nIf a flyball run, serve or control uses the budget, its confirmation code is read from standard input.`,
     examples: [
       ['flyball budget add daily-budget 2.50 --agent coder', '$2.50 more for coder today'],
       ['flyball budget reset daily-budget --agent coder', 'restore the full limit'],

@@ -5,8 +5,9 @@ import type { Admin } from '../../lib/admin/admin.ts';
 import { adminClient } from '../../lib/admin/client.ts';
 import { url } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsTable } from '../../lib/runtime/settings.ts';
-import type { Command, Invocation, Positionals } from './command.ts';
+import type { Command, Invocation, Positionals, Terminal } from './command.ts';
 import { reportingProblems } from './problem-command.ts';
+import { postToReplica } from './replica-code.ts';
 import { systemUser } from './system-user.ts';
 
 /**
@@ -73,18 +74,22 @@ export function adminCommand<Own extends ReturnType<typeof controlFlag>, Cluster
   definition: Definition<Own, Cluster>,
 ): AdminCommand<Own, Cluster> {
   const run = async (invocation: Invocation<Own>): Promise<number> =>
-    definition.run(invocation, toTarget(invocation.settings.control));
+    definition.run(invocation, toTarget(invocation.settings.control, invocation.terminal));
   return { ...reportingProblems({ ...definition, ...definition.flyball, run }), definition };
 }
 
 /** The control plane at --control, or this machine without it. */
-export function toTarget(control: URL | undefined): Target {
+export function toTarget(control: URL | undefined, terminal: Terminal): Target {
   return {
     kind: control === undefined ? 'machine' : 'control',
     control,
     user: async () => systemUser(),
     namespace: async () => undefined,
     withAdmin: async (onMachine, callback) =>
-      callback(control === undefined ? onMachine() : adminClient(control)),
+      callback(
+        control === undefined
+          ? onMachine()
+          : adminClient(control, { confirm: (post) => postToReplica(control, terminal, post) }),
+      ),
   };
 }

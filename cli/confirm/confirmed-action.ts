@@ -2,7 +2,7 @@
 // argument would be visible in `ps` and in the shell history.
 
 import { toCodeHeader } from '../../lib/admin/code-header.ts';
-import { CODE_HEADER } from '../../lib/admin/confirmation.ts';
+import { CODE_HEADER, NO_CODE } from '../../lib/admin/confirmation.ts';
 import { postAction, type ViewResponse } from '../../lib/admin/view-client.ts';
 import type { Terminal } from '../command/command.ts';
 import type { LocalSidecar } from '../machine/registry.ts';
@@ -15,11 +15,6 @@ export type ConfirmedResults = { readonly answers: readonly unknown[]; readonly 
 
 const NO_TERMINAL =
   'has no confirmation code, because it was started without a terminal. Shut it down first. To run it without a terminal, use --confirmation sha256:HASH or --confirmation none: see docs/guides/stops-and-runaways.md#the-confirmation-code';
-
-/**
- * A placeholder that is never a valid confirmation code. A process accepts it only if that process requires no code.
- */
-const NO_CODE = '-';
 
 /** Needs the code, and changes nothing because it names no stop. */
 const PROBE_PATH = '/v1/resume';

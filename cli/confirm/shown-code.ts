@@ -1,4 +1,4 @@
-// Creates and displays the confirmation code of `run` or `serve`.
+// Creates and displays the confirmation code of a process.
 
 import { hash } from 'node:crypto';
 import { type Confirmation, createCode } from '../../lib/admin/confirmation.ts';
@@ -16,7 +16,7 @@ const HINT = 'code, none, or sha256: followed by the hash of your own code (64 h
  */
 const EMPTY_CODES = ['', '\n'];
 
-/** Any local program can cause the code to be displayed, so this bounds how often it disturbs the screen. */
+/** An agent can cause the code to be displayed, so this bounds how often it disturbs the screen. */
 const SHOW_EVERY_MS = 5_000;
 
 const parse: SettingParser<ConfirmationSetting>['parse'] = (text) => {
@@ -33,7 +33,7 @@ export const CONFIRMATION = {
   env: 'FLYBALL_CONFIRMATION',
   parser: { form: 'code|none|sha256:HASH', hint: HINT, secret: false, parse },
   default: 'code',
-  doc: 'How to confirm lifting a stop or allowing more usage: with the code shown in the terminal of this process (code), with the code that has this SHA-256 hash (sha256:HASH, for a service), or not at all, so that any program on this machine can do it (none).',
+  doc: 'How to confirm lifting a stop or allowing more usage: with the code shown in the terminal of this process (code), with the code that has this SHA-256 hash (sha256:HASH, for a service), or not at all, so that any program under this account can do it (none).',
 } as const;
 
 /**

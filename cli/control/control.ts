@@ -14,6 +14,7 @@ import { createOperatorLog } from '../../operator/operator-log.ts';
 import type { ReplicaPage } from '../../operator/page/replica-page.ts';
 import { ETCD_SETTINGS, toEtcdAddress } from '../../operator/store/etcd-settings.ts';
 import { createLoopbackAccess } from '../../sidecar/identity/loopback-access.ts';
+import { ACCOUNTS } from '../command/accounts.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 import { systemUser } from '../command/system-user.ts';
@@ -33,7 +34,11 @@ export const CONTROL_PAGE_SETTINGS = {
   },
   confirmation: {
     ...CONFIRMATION,
-    doc: 'How you confirm an action in the web UI. With code, you enter the code that is printed at startup. With sha256:HASH, you enter a code of your own, whose hash is HASH. With none, no code is needed, so any program on this machine can perform actions.',
+    doc: 'How you confirm an approval, a resume or a change of a budget. With code, you enter the code that is printed at startup. With sha256:HASH, you enter a code of your own, whose hash is HASH. With none, no code is needed, so any program under this account can perform actions.',
+  },
+  accounts: {
+    ...ACCOUNTS,
+    doc: 'The accounts that may use the web UI and the commands, besides your own and root. See docs/guides/shared-machine.md.',
   },
 } as const;
 
@@ -95,7 +100,7 @@ export const control: Command<typeof TABLE> = {
       terminal.err(
         `flyball control: listening for ${clients} on ${replica.address}, metrics on http://${health}/metrics\n`,
       );
-      terminal.err(describePage(replica.pagePort, confirmation));
+      terminal.err(describePage(replica.pagePort) + describeCode(confirmation));
       await stopped;
       await close();
       return EXIT.ok;
@@ -145,7 +150,8 @@ async function start({ settings, terminal }: Control, confirmation: Confirmation
       certificates: { ...fileAccess.certificates, ...etcd.certificates },
       source: withCheckedEdits(createPolicyDirectory(policies, createProcessParser())),
       log,
-      page: toControlPage(settings.pagePort, confirmation),
+      page: toControlPage(settings, confirmation),
+      admins: { confirmation, accounts: settings.accounts },
       policiesRead: (load) => terminal.err(describeLoad(load)),
     },
   ).catch(async (error: unknown) => {
@@ -174,20 +180,19 @@ function describe(error: unknown): string {
   return error instanceof Error ? error.message : 'failed to start';
 }
 
-// The web UI of `flyball control`. As with `serve`, it listens on loopback and requires the confirmation code.
+// The web UI of `flyball control`. As with `serve`, it serves the owning account, and requires the confirmation code.
 
 /** Returns the web UI's settings. `port` is undefined if the user has not set one. */
 function toControlPage(
-  port: number | 'off' | undefined,
+  { pagePort: port, accounts }: Control['settings'],
   confirmation: Confirmation,
 ): ReplicaPage | undefined {
   if (port === 'off') return undefined;
-  const access = createLoopbackAccess(confirmation, systemUser());
+  const access = createLoopbackAccess(confirmation, systemUser(), accounts);
   return { address: { host: HOST, port: port ?? USUAL_PORT }, mayMove: port === undefined, access };
 }
 
 /** Returns the startup message for the web UI, or '' if it is disabled. */
-function describePage(port: number | undefined, confirmation: Confirmation): string {
-  if (port === undefined) return '';
-  return `flyball control: the web UI is at http://${HOST}:${port}/\n${describeCode(confirmation)}`;
+function describePage(port: number | undefined): string {
+  return port === undefined ? '' : `flyball control: the web UI is at http://${HOST}:${port}/\n`;
 }

@@ -3,13 +3,14 @@
 
 import { toDuration } from '../../core/common/duration.ts';
 import { isMap } from '../../core/common/plain-value.ts';
-import { postAction } from '../../lib/admin/view-client.ts';
+import { isForeign, OTHER_ACCOUNT, postAction } from '../../lib/admin/view-client.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { string, url } from '../../lib/runtime/setting-parsers.ts';
 import type { ForgetReply, SidecarRun } from '../../operator/sidecars/forget-sidecar.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { outStyle } from '../command/output-style.ts';
 import { reportingProblems } from '../command/problem-command.ts';
+import { postToReplica } from '../command/replica-code.ts';
 import { tableLines } from '../terminal/table.ts';
 
 /** A setting of both `flyball forget` and `kubectl flyball forget`. */
@@ -23,7 +24,7 @@ const TABLE = {
   control: {
     flag: '--control',
     parser: url('http://127.0.0.1:15592'),
-    doc: 'The health address of any control replica. The replica accepts this request only from its own machine.',
+    doc: 'The health address of any control replica. The replica accepts this request only from its own account, with its confirmation code.',
   },
   instance: INSTANCE_SETTING,
 } as const;
@@ -72,12 +73,19 @@ export const forget: Command<typeof TABLE> = reportingProblems({
  * @throws Problem (UNAVAILABLE) if the request fails.
  */
 export async function forgetAt(control: URL, fetched: ForgetTarget, terminal: Terminal): Promise<number> {
-  return show(await postForget(control, fetched.sidecar, fetched.instance), fetched, terminal);
+  return show(await postForget(control, fetched, terminal), fetched, terminal);
 }
 
-async function postForget(control: URL, sidecar: string, instance: string | undefined): Promise<ForgetReply> {
+async function postForget(
+  control: URL,
+  { sidecar, instance }: ForgetTarget,
+  terminal: Terminal,
+): Promise<ForgetReply> {
   const query = new URLSearchParams({ sidecar, ...(instance === undefined ? {} : { instance }) });
-  const fetched = await postAction(control, `/v1/forget?${query}`);
+  const fetched = await postToReplica(control, terminal, (headers) =>
+    postAction(control, `/v1/forget?${query}`, headers),
+  );
+  if (isForeign(fetched)) throw new Problem('UNAVAILABLE', `${control.origin} ${OTHER_ACCOUNT}`);
   if (fetched.kind === 'answered' && isForgetReply(fetched.body)) return fetched.body;
   if (fetched.kind === 'rejected' && fetched.status === 500)
     throw new Problem(

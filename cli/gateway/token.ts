@@ -47,7 +47,7 @@ export const token: Command<typeof TABLE> = {
         EXIT.usage,
       );
     try {
-      const at = toTarget(settings.control);
+      const at = toTarget(settings.control, terminal);
       const namespace = await gatewayNamespace(settings.namespace, at);
       const signed = await signToken({ ...settings, user }, await readKey(key), key);
       const lines = await recordToken(

@@ -7,6 +7,7 @@ import type { OpenJob } from '../../core/jobs/open-job.ts';
 import type { PlanRow } from '../../core/subscriptions/plan-rows.ts';
 import { type Admin, ROUTES } from '../../lib/admin/admin.ts';
 import { adminClient, fetchUsage } from '../../lib/admin/client.ts';
+import { isForeign, OTHER_ACCOUNT } from '../../lib/admin/view-client.ts';
 import { HISTORY_FILE, openHistory } from '../../lib/history/sqlite-history.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { listOpenJobs } from '../../sidecar/jobs/sqlite-job-store.ts';
@@ -114,7 +115,10 @@ function whyLeftOut({ sidecar: { storage, overlaps, origin, pid }, body }: Sidec
 export function controlHistory(control: URL, timeoutMs?: number): HistorySource {
   const elsewhere =
     'A hub does not record calls: run flyball top with the same --control to see spend by cluster.';
-  return { ...adminHistory('in the control plane', adminClient(control, timeoutMs)), elsewhere };
+  return {
+    ...adminHistory('in the control plane', adminClient(control, { usageTimeoutMs: timeoutMs })),
+    elsewhere,
+  };
 }
 
 /** The history of the control plane behind `admin`. */
@@ -127,6 +131,7 @@ export function sidecarHistory(sidecar: URL, timeoutMs?: number): HistorySource 
   const read: HistorySource['query'] = async (query) => {
     const fetched = await fetchUsage(new URL('/', sidecar), query, timeoutMs);
     if (fetched.kind === 'answered') return ROUTES.usage.parseBody(fetched.body, query, sidecar);
+    if (isForeign(fetched)) throw new Problem('UNAVAILABLE', `${sidecar.origin} ${OTHER_ACCOUNT}`);
     const cause =
       fetched.kind === 'unavailable'
         ? 'is not responding: check that flyball serve is running at that address'

@@ -11,6 +11,7 @@ import { HOOK_FOLDER_PREFIX } from '../../lib/agent-env/capture-variables.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
 import { createLog } from '../../lib/runtime/log.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
+import type { Accounts } from '../../lib/runtime/sockets/local-peer.ts';
 import type { LimitedCall, OnEvent, SidecarEvent } from '../../sidecar/call/host-program.ts';
 import type { Workload } from '../../sidecar/identity/identity.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
@@ -50,10 +51,15 @@ import { probeStateFolder } from './state-probe.ts';
 /** The options of `startStandalone`. */
 export type StandaloneOptions = {
   /**
-   * Without `confirmation`, the user cannot lift stops or top up budgets in this process. `flyball mcp` omits it, since
-   * it has no terminal.
+   * Without `confirmation`, this process has no admin routes, and follows the user's files. `flyball mcp` omits it
+   * behind the agent's own sidecar, which asks for its code.
    */
-  readonly settings: SidecarSettings & { readonly confirmation?: ConfirmationSetting };
+  readonly settings: SidecarSettings & {
+    readonly confirmation?: ConfirmationSetting | undefined;
+    readonly accounts?: Accounts | undefined;
+  };
+  /** Passed to the sidecar: see `HostProgram`. */
+  readonly lacksApprover?: boolean | undefined;
   /** The name of the process in messages, such as `flyball serve`. */
   readonly name: string;
   readonly workload: Workload;
@@ -305,7 +311,8 @@ function toParts(standalone: StandaloneOptions, routes: Routes, onEvent: OnEvent
     ...routes,
     userFolder: userFolderOf(standalone),
     policyPaths: settings.policies?.map((path) => resolve(path)),
-    lacksApprover: (settings.confirmation ?? settings.control ?? settings.podState) === undefined,
+    lacksApprover: standalone.lacksApprover,
+    accounts: settings.accounts,
     onEvent,
     onDecided:
       (matches ?? standalone.onCall) &&

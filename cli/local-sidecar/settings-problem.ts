@@ -21,7 +21,7 @@ export function settingsProblem(
   given: ReadonlyMap<string, string>,
   needsPolicies = true,
 ): string | undefined {
-  return sourceProblem(given, needsPolicies) ?? tokenProblem(given);
+  return sourceProblem(given, needsPolicies) ?? tokenProblem(given) ?? grpcProblem(given);
 }
 
 function sourceProblem(given: ReadonlyMap<string, string>, needsPolicies: boolean): string | undefined {
@@ -51,6 +51,13 @@ function tokenProblem(given: ReadonlyMap<string, string>): string | undefined {
   return given.has('userKeys') || ineffective === ''
     ? undefined
     : `${ineffective}: requires --user-keys FILE, without which users are not verified`;
+}
+
+function grpcProblem(given: ReadonlyMap<string, string>): string | undefined {
+  const grpc = originsOf(given, new Set(['grpcPort', 'grpcSocket']));
+  return given.has('listen') && grpc !== ''
+    ? `${grpc}: cannot be combined with --listen, because a gateway serves only callers with a token or a certificate`
+    : undefined;
 }
 
 function originsOf(given: ReadonlyMap<string, string>, names: ReadonlySet<string>): string {

@@ -1,5 +1,6 @@
 // Finds decisions in running processes and in decision logs.
 
+import { isForeign, OTHER_ACCOUNT } from '../../lib/admin/view-client.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { LAST_DENIAL, type LogEntry } from '../../sidecar/observe/records/decision-log.ts';
 import { readLogFile, readLogLines } from '../../sidecar/observe/records/log-file.ts';
@@ -39,6 +40,8 @@ export async function findDecision(machine: Machine, id?: string): Promise<LogEn
   const found = replies.map(({ body }) => body as LogEntry | undefined).reduce(later, saved);
   if (id === undefined || found === undefined) checkResponded(replies);
   const [first] = replies;
+  if (found === undefined && first !== undefined && isForeign(first.fetched))
+    throw new Problem('UNAVAILABLE', `the sidecar at ${first.sidecar.name} ${OTHER_ACCOUNT}`);
   if (
     found !== undefined ||
     first === undefined ||

@@ -2,11 +2,12 @@
 
 import { isMap } from '../../core/common/plain-value.ts';
 import { describeTooOld } from '../../lib/admin/join-protocol.ts';
-import { getView } from '../../lib/admin/view-client.ts';
+import { getView, isForeign } from '../../lib/admin/view-client.ts';
 import { Relay } from '../../sidecar/mcp/stdio/relay.ts';
 import { SidecarClient } from '../../sidecar/mcp/stdio/sidecar-client.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import { NO_STATE } from '../../sidecar/state/open-state.ts';
+import { serverAccountProblem } from '../command/accounts.ts';
 import { type Command, EXIT } from '../command/command.ts';
 import { findRunAddress } from '../machine/registry.ts';
 import { exitCodeOf, runChild } from '../run/child.ts';
@@ -14,9 +15,15 @@ import { loopbackUrl } from '../run/join-url.ts';
 import { MCP_SETTINGS, type McpInvocation, OWN_STATE } from './settings.ts';
 
 /** Settings that apply only if the command starts its own sidecar. */
-const WITH_POLICIES = ['user', 'labels', 'namespace', 'state'];
+const WITH_POLICIES = ['user', 'labels', 'namespace', 'state', 'confirmation'];
 
-const WRAP_FLAGS: ReadonlySet<string> = new Set(['--policies', '--join', '--agent']);
+const WRAP_FLAGS: ReadonlySet<string> = new Set([
+  '--policies',
+  '--join',
+  '--agent',
+  '--confirmation',
+  '--accounts',
+]);
 
 type FoundSidecars =
   /** Sidecar URLs, in the order in which they check a call. Each may include an agent name in its path. */
@@ -158,7 +165,7 @@ async function findSidecars(invocation: McpInvocation): Promise<FoundSidecars> {
 }
 
 async function findOfServer(invocation: McpInvocation, ofAgent: URL | undefined): Promise<FoundSidecars> {
-  const { policies, join, agent } = invocation.settings;
+  const { policies, join, agent, accounts } = invocation.settings;
   if (policies !== undefined) {
     // Loaded lazily: a client starts many servers, and a server that joins an existing sidecar does not need this
     // module.
@@ -171,7 +178,9 @@ async function findOfServer(invocation: McpInvocation, ofAgent: URL | undefined)
       `connecting to a gateway requires a relay: start the client under flyball run --join ${join.origin}`,
     );
   const origin = join?.origin ?? DEFAULT_ORIGIN;
-  return connect(agent === undefined ? origin : `${origin}/@${agent}`);
+  const found = await connect(agent === undefined ? origin : `${origin}/@${agent}`);
+  const problem = found.kind === 'found' && (await serverAccountProblem(new URL(origin), accounts));
+  return problem ? none(problem) : found;
 }
 
 async function connect(address: string): Promise<FoundSidecars> {
@@ -184,6 +193,8 @@ async function connect(address: string): Promise<FoundSidecars> {
     if (tooOld !== undefined) return none(`the sidecar at ${base.origin} ${tooOld}`);
     return { kind: 'found', bases: [base], leave: () => Promise.resolve() };
   }
+  if (isForeign(fetched))
+    return none(`the sidecar at ${base.origin} belongs to another account: add your uid to its --accounts`);
   return fetched.kind === 'rejected' && fetched.status === 401
     ? none(`the sidecar at ${base.origin} does not serve this agent: add the agent to the sidecar's --agents`)
     : none(

@@ -59,11 +59,19 @@ function describeSidecar({ policies, join }: McpInvocation['settings']): string 
     : `Rate limits reset each time a server starts. To persist those that take over a minute to refill, ${OWN_STATE}.\n`;
 }
 
-function toWrapper({ policies = [], join, agent }: McpInvocation['settings']): Wrapper {
+function toWrapper({
+  policies = [],
+  join,
+  agent,
+  confirmation,
+  accounts,
+}: McpInvocation['settings']): Wrapper {
   const flags = [
     ...policies.flatMap((path) => ['--policies', resolve(path)]),
     ...(join === undefined ? [] : ['--join', join.origin]),
     ...(agent === undefined ? [] : ['--agent', agent]),
+    ...(confirmation === 'code' || policies.length === 0 ? [] : ['--confirmation', confirmation]),
+    ...(accounts === undefined ? [] : ['--accounts', accounts === 'any' ? accounts : [...accounts].join()]),
   ];
   return { command: FLYBALL, flags };
 }

@@ -22,7 +22,17 @@ export async function startOwnSidecar(
 ): Promise<CommandSidecar> {
   const defaults = readSettings(SIDECAR_SETTINGS, { flag: new Map(), env: new Map() });
   if (defaults.kind === 'invalid') return { kind: 'none', problems: defaults.problems };
-  const settings = { ...defaults.settings, ...given, port: 0, healthPort: 0, summary: 'text' } as const;
+  const lacksApprover = given.confirmation === 'code';
+  // The agent's sidecar already holds every stop of that agent until a person confirms the resume.
+  const confirmation = lacksApprover && ofAgent !== undefined ? undefined : given.confirmation;
+  const settings = {
+    ...defaults.settings,
+    ...given,
+    confirmation,
+    port: 0,
+    healthPort: 0,
+    summary: 'text',
+  } as const;
   const { tools } = await readRules(settings);
   for (const rule of tools.filter(({ longRunning }) => longRunning.length > 0))
     terminal.err(
@@ -30,11 +40,11 @@ export async function startOwnSidecar(
         'serve the tool over HTTP: docs/guides/long-tools.md\n',
     );
   for (const rule of tools.filter(
-    ({ requireApproval = [], shadow }) => requireApproval.length > 0 && !shadow,
+    ({ requireApproval = [], shadow }) => lacksApprover && requireApproval.length > 0 && !shadow,
   ))
     terminal.err(
       `flyball mcp: warning: ${policyName(policyLabel(policyOf(rule)))}: requireApproval denies its calls here, because nobody can approve them; ` +
-        'to be asked, pass --policies to flyball run instead, or use --join\n',
+        'to be asked, pass --policies to flyball run instead, or use --join or --confirmation sha256:HASH\n',
     );
   const there = ofAgent === undefined || given.state !== undefined ? [] : await fetchLimits(ofAgent);
   if (there === undefined)
@@ -46,10 +56,13 @@ export async function startOwnSidecar(
   const { HOME, XDG_STATE_HOME } = terminal.env;
   return connectSidecar(
     {
+      name: `flyball mcp of ${given.name}`,
       settings,
+      lacksApprover,
       isSavedElsewhere: (rule) =>
         there.some((other) => isSameLimit(toView(rule, rule.per, undefined), other)),
-      terminal: { ...terminal, env: { HOME, XDG_STATE_HOME } },
+      // The client owns this process's standard error, even if that is a terminal, so no code may appear there.
+      terminal: { ...terminal, env: { HOME, XDG_STATE_HOME }, isErrOnScreen: () => false },
       version,
     },
     given.agent ?? 'mcp',

@@ -2,7 +2,9 @@
 
 import { name } from '../../lib/runtime/name-parsers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
+import { ACCOUNTS } from '../command/accounts.ts';
 import type { Invocation } from '../command/command.ts';
+import { CONFIRMATION } from '../confirm/shown-code.ts';
 import { joinUrl, loopbackUrl } from '../run/join-url.ts';
 
 const { policies, agent, user, labels, namespace, state } = SIDECAR_SETTINGS;
@@ -30,6 +32,11 @@ export const MCP_SETTINGS = {
   labels,
   namespace,
   state,
+  confirmation: {
+    ...CONFIRMATION,
+    doc: 'How to confirm an approval, a resume or a top-up with --policies: with the code that has this SHA-256 hash (sha256:HASH), or not at all (none). This command has no terminal to show a code in, so with code, a stop lasts until it restarts.',
+  },
+  accounts: ACCOUNTS,
 } as const;
 
 /** A hint that explains how to persist a wrapped server's rate limits across client restarts. */

@@ -5,7 +5,7 @@ import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { valuesOf } from '../../core/budgets/budget-search.ts';
 import type { BucketName } from '../../core/key/durable-usage.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
-import { checkHost, WRONG_CODE } from '../../sidecar/identity/loopback-access.ts';
+import { checkOwner, WRONG_CODE } from '../../sidecar/identity/loopback-access.ts';
 import { CodeRequired, type PageAccess, type Viewer } from '../../web/server/access.ts';
 import { CodeSessions } from '../../web/server/code-sessions.ts';
 import type { PageActions } from '../../web/server/page-source.ts';
@@ -30,7 +30,7 @@ const READ_ONLY =
 
 type Codes = ReadonlyMap<string, string>;
 
-/** Any local user may read. An action needs the code of a running process. `state` is the value of --state. */
+/** The owning account may read. An action needs the code of a running process. `state` is the value of --state. */
 export function createMachineAccess(terminal: Terminal, state: string | undefined): PageAccess {
   const sessions = new CodeSessions();
   const running = () => findMachine(terminal.env, state).sidecars;
@@ -41,15 +41,15 @@ export function createMachineAccess(terminal: Terminal, state: string | undefine
   });
   return {
     proof: 'code',
-    viewer: async (request) => checkHost(request) ?? toViewer(),
+    viewer: async (request) => (await checkOwner(request)) ?? toViewer(),
     actor: async (request) => {
-      const denial = checkHost(request);
+      const denial = await checkOwner(request);
       if (denial !== undefined) return denial;
       if (running().length === 0) return { status: 403, detail: READ_ONLY };
       return { ...toViewer(), actions: createActions(terminal, state, sessions.codesOf(request)) };
     },
     enterCode: async (request, code, process) => {
-      const denial = checkHost(request);
+      const denial = await checkOwner(request);
       if (denial !== undefined) return denial;
       const sidecar = running().find((each) => idOf(each) === process);
       if (sidecar === undefined)
@@ -82,7 +82,8 @@ function createActions(terminal: Terminal, state: string | undefined, codes: Cod
     );
     return toConfirmedResults(new Map(await Promise.all(sent)));
   };
-  // Commands change some files without a code, because only the user can write them. But any user can reach this port.
+  // Commands change some files without a code, because only the user can write them. But an agent that cannot
+  // write files may still reach this port.
   const authenticate = async (isPreferred: (sidecar: LocalSidecar) => boolean): Promise<void> => {
     if (codes.size > 0) return;
     const { sidecars } = findMachine(terminal.env, state);

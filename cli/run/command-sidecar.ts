@@ -61,7 +61,10 @@ export type CommandSidecarOptions = Pick<
   | 'joined'
   | 'onCall'
   | 'showsCodeOnDemand'
+  | 'lacksApprover'
 > & {
+  /** The name of the process in messages, unless it is a run. */
+  readonly name?: string;
   readonly settings: StandaloneOptions['settings'] &
     Partial<GatewayClientSettings & SettingsOf<typeof LIMIT_FLAGS>> & {
       readonly join: URL | undefined;

@@ -64,8 +64,8 @@ async function startOwn(options: CommandSidecarOptions, agent: string): Promise<
   const { topUps, approvals, remedyOf, ...prompts } = openPrompts(options, () => sidecar);
   const workload = workloadOf(settings, agent);
   const started = await startStandalone({
-    ...options,
     ...describeRun(workload, findProject(terminal.env)),
+    ...options,
     ports: portChoices(settings),
     logForm: settings.summary === 'json' ? 'json' : 'text',
     isForOneCommand: true,

@@ -1,6 +1,6 @@
 // `flyball run --join URL`: uses the sidecar of a running `flyball serve`. That sidecar receives the command's prompts
 // and API keys, so it must meet three conditions:
-// - It is on this machine or behind a relay.
+// - It is behind a relay, or on this machine under a trusted account.
 // - It is a Flyball sidecar.
 // - It forwards to the same upstreams that the command would otherwise call.
 
@@ -8,13 +8,15 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { isMap } from '../../core/common/plain-value.ts';
 import { CACHE_AMOUNTS } from '../../core/history/hour-sum.ts';
 import { describeTooOld, isJoinable } from '../../lib/admin/join-protocol.ts';
-import { getView } from '../../lib/admin/view-client.ts';
+import { getView, isForeign } from '../../lib/admin/view-client.ts';
 import { agentUrl, type ProviderAddress, standardProviders } from '../../lib/agent-env/base-urls.ts';
 import { digestUpstreamUrl, showUpstreamUrl } from '../../lib/agent-env/upstream-url.ts';
 import { isLoopback } from '../../lib/runtime/loopback.ts';
+import type { Accounts } from '../../lib/runtime/sockets/local-peer.ts';
 import type { UsageRow } from '../../sidecar/observe/records/usage-totals.ts';
 import type { AboutView, UsageView } from '../../sidecar/observe/views/own-views.ts';
 import { isSidecarAt } from '../../sidecar/upstream/forwarding-loop.ts';
+import { serverAccountProblem } from '../command/accounts.ts';
 import { joinedProviders, ownUpstreams } from '../local-sidecar/environment.ts';
 import type { RunUsage } from '../local-sidecar/output/summary.ts';
 
@@ -50,16 +52,14 @@ type JoinOptions = {
   readonly env: NodeJS.ProcessEnv;
   readonly version: string;
   readonly needsProxy?: boolean;
+  readonly accounts?: Accounts | undefined;
   /** If `base` is a relay, the gateway that it forwards to. */
   readonly server?: URL | undefined;
 };
 
 /** Joins the sidecar at `base` as this agent, with the upstreams configured in the environment. */
-export async function join(
-  base: URL,
-  agent: string,
-  { env: given, version, needsProxy, server = base }: JoinOptions,
-): Promise<JoinResult> {
+export async function join(base: URL, agent: string, options: JoinOptions): Promise<JoinResult> {
+  const { env: given, server = base } = options;
   // A base URL that `serve` printed already points at this sidecar, so it must not be treated as an upstream.
   const isJoined = (variable: string): boolean =>
     isSidecarAt(URL.parse(given[variable] ?? ''), Number(base.port));
@@ -67,25 +67,9 @@ export async function join(
   const own = ownUpstreams(env);
   if (own.kind === 'invalid') return rejected(...own.problems);
   const asAgent = new URL(`/@${agent}`, base);
-  const fetched = await getView(asAgent, '/v1/about');
-  if (fetched.kind === 'rejected' && fetched.status === 401)
-    return rejected(describeRejectedAgent(server, agent));
-  const shown = fetched.kind === 'answered' ? toAbout(fetched.body) : undefined;
-  if (shown === undefined) {
-    const fix = 'start one with flyball serve --policies PATH or as a service, or use https:// for a gateway';
-    return rejected(`failed to reach a sidecar at ${server.origin}: ${fix}`);
-  }
+  const shown = await readAbout(base, agent, options);
+  if (typeof shown === 'string') return rejected(shown);
   const about = withKnownUrls(shown, own.urls);
-  const tooOld = describeTooOld(about);
-  if (tooOld !== undefined) return rejected(`the sidecar at ${server.origin} ${tooOld}`);
-  if (!isJoinable(about)) {
-    const fix = server === base ? 'restart it with this version' : 'install that version';
-    return rejected(
-      `the sidecar at ${server.origin} runs flyball ${about.flyball}, but this is version ${version}: ${fix}`,
-    );
-  }
-  if (needsProxy && !about.forwardProxy)
-    return rejected(`the sidecar at ${base.origin} is not a forward proxy: restart it with --forward-proxy`);
   const diverted = (provider: ProviderAddress): string[] =>
     provider.baseUrlVariables.some(isJoined) && !provider.baseUrlVariables.some((variable) => env[variable])
       ? []
@@ -105,6 +89,32 @@ export async function join(
   const usage = async (run: string) => usageSince(await readSettledUsage(asRun(run)), before);
   const currentUsage = async (run: string) => usageSince(await readUsage(asRun(run)), before);
   return { kind: 'joined', joined: { providers, about, warnings, usage, currentUsage } };
+}
+
+/** Resolves to the sidecar's description of itself, or to the reason why it cannot be joined. */
+async function readAbout(
+  base: URL,
+  agent: string,
+  { version, needsProxy, accounts, server = base }: JoinOptions,
+): Promise<AboutView | string> {
+  const fetched = await getView(new URL(`/@${agent}`, base), '/v1/about');
+  if (fetched.kind === 'rejected' && fetched.status === 401) return describeRejectedAgent(server, agent);
+  if (isForeign(fetched))
+    return `the sidecar at ${server.origin} belongs to another account: add your uid to its --accounts`;
+  const about = fetched.kind === 'answered' ? toAbout(fetched.body) : undefined;
+  if (about === undefined) {
+    const fix = 'start one with flyball serve --policies PATH or as a service, or use https:// for a gateway';
+    return `failed to reach a sidecar at ${server.origin}: ${fix}`;
+  }
+  const tooOld = describeTooOld(about);
+  if (tooOld !== undefined) return `the sidecar at ${server.origin} ${tooOld}`;
+  if (!isJoinable(about)) {
+    const fix = server === base ? 'restart it with this version' : 'install that version';
+    return `the sidecar at ${server.origin} runs flyball ${about.flyball}, but this is version ${version}: ${fix}`;
+  }
+  if (needsProxy && !about.forwardProxy)
+    return `the sidecar at ${base.origin} is not a forward proxy: restart it with --forward-proxy`;
+  return (await serverAccountProblem(base, accounts)) ?? about;
 }
 
 function describeRejectedAgent({ origin, protocol }: URL, agent: string): string {

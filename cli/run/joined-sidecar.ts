@@ -35,8 +35,9 @@ export function joinSidecar(url: URL, request: JoinRequest): Promise<CommandSide
 async function joinOverHttp(base: URL, request: JoinRequest, server?: URL): Promise<CommandSidecar> {
   const { options, agent } = request;
   const { settings, terminal, version } = options;
-  const { forwardProxy } = settings;
-  const result = await join(base, agent, { env: terminal.env, version, needsProxy: forwardProxy, server });
+  const { forwardProxy, accounts } = settings;
+  const asked = { env: terminal.env, version, needsProxy: forwardProxy, server, accounts };
+  const result = await join(base, agent, asked);
   if (result.kind === 'rejected') return { kind: 'none', problems: result.problems };
   const { usage, currentUsage, providers, warnings, about } = result.joined;
   const { upstreams, upstreamDigests, catalog } = about;
@@ -64,10 +65,7 @@ async function joinOverHttp(base: URL, request: JoinRequest, server?: URL): Prom
     providers,
     warnings: server === undefined ? warnings : route + warnings,
     heading: `usage summary for ${agent}`,
-    upstreams: Object.entries(upstreams).flatMap(([name, text]) => {
-      const at = URL.parse(text);
-      return at === null ? [] : { name, origin: at.origin, paths: { root: at.pathname.replace(/\/$/, '') } };
-    }),
+    upstreams: toConfiguredUpstreams(about),
     policies: [],
     leave: () => usage(run),
   };
@@ -84,6 +82,13 @@ async function joinOverHttp(base: URL, request: JoinRequest, server?: URL): Prom
     ...connected,
     leave: () => connected.leave().finally(stopWatch).finally(stopApprovals).finally(removeProject),
   };
+}
+
+function toConfiguredUpstreams({ upstreams }: AboutView): ConnectedSidecar['upstreams'] {
+  return Object.entries(upstreams).flatMap(([name, text]) => {
+    const at = URL.parse(text);
+    return at === null ? [] : { name, origin: at.origin, paths: { root: at.pathname.replace(/\/$/, '') } };
+  });
 }
 
 /**
@@ -176,7 +181,7 @@ async function joinGateway(server: URL, request: JoinRequest): Promise<CommandSi
   const relay = await startRelay(
     server,
     { ...settings, env: terminal.env },
-    { clock: createClock(), say },
+    { clock: createClock(), say, accounts: settings.accounts },
   ).catch(toProblem);
   if (relay instanceof Error) return { kind: 'none', problems: [relay.message] };
   const connected = await joinOverHttp(relay.url, request, server);

@@ -16,6 +16,7 @@ import {
 } from '../always-on/config.ts';
 import { captureCommand } from '../capture/capture-command.ts';
 import { BASE_URLS, CAPTURE, goClientCheck } from '../capture/capture-setting.ts';
+import { ACCOUNTS } from '../command/accounts.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
 import { ownUpstreams } from '../local-sidecar/environment.ts';
@@ -89,6 +90,7 @@ const TABLE = {
   },
   open: OPEN,
   confirmation: CONFIRMATION,
+  accounts: ACCOUNTS,
   summary: RUN_SUMMARY,
   quiet: QUIET,
 } as const;
@@ -103,6 +105,7 @@ type HeldKeys = Extract<KeyHolding, { kind: 'held' }>;
 /** The settings that are allowed with --join. All others belong to the joined sidecar. */
 const JOIN_SETTINGS: ReadonlySet<keyof SettingsOf<typeof TABLE>> = new Set([
   'join',
+  'accounts',
   'alwaysOn',
   'budget',
   'planCeiling',

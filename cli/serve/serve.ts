@@ -15,6 +15,7 @@ import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import type { Sidecar } from '../../sidecar/start/sidecar.ts';
 import { toStatePlace } from '../../sidecar/state/open-state.ts';
 import { ALWAYS_ON, findAlwaysOnPolicies } from '../always-on/config.ts';
+import { ACCOUNTS } from '../command/accounts.ts';
 import { type Command, EXIT, type Invocation, type Terminal } from '../command/command.ts';
 import { errStyle } from '../command/output-style.ts';
 import { userStateFolder } from '../command/state-folder.ts';
@@ -36,6 +37,7 @@ const TABLE = {
   ...GATEWAY_SETTINGS,
   pagePort: PAGE_PORT,
   confirmation: CONFIRMATION,
+  accounts: ACCOUNTS,
   summary: SUMMARY,
 } as const;
 

@@ -134,7 +134,7 @@ export const resume = adminCommand({
     description:
       'Lifts only the stop that was created with the same TARGET: after resume --everything, an agent that was stopped by\n' +
       'name remains stopped. Exits with 1 if no stop matches. To lift a stop defined in a policy, edit the policy.\n' +
-      'If a flyball run or serve enforces the stop, its confirmation code is read from standard input.',
+      'If a flyball run, serve or control enforces the stop, its confirmation code is read from standard input.',
     examples: [['flyball resume --agent claude', 'allow its calls again']],
     table: { ...TARGET_FLAGS, ...CONTROL },
   },

@@ -2,6 +2,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { toPlansField } from '../../core/subscriptions/plan-rows.ts';
+import { getView, isForeign, OTHER_ACCOUNT } from '../../lib/admin/view-client.ts';
 import { boolean, urls } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
@@ -69,7 +70,7 @@ export const top: Command<typeof TABLE> = {
       ? (style) => pollControlPlane(control, json, style, control[0])
       : watchMachine(find, json);
     if (await showTop(watch, settings, terminal)) return EXIT.ok;
-    return fail(control === undefined ? await noSidecar(find()) : noReplica(control), EXIT.failed);
+    return fail(control === undefined ? await noSidecar(find()) : await noReplica(control), EXIT.failed);
   },
 };
 
@@ -138,12 +139,16 @@ export async function pollControlPlane(
 }
 
 async function noSidecar(machine: Machine): Promise<string> {
-  const tooOld = (await askForViews(machine)).flatMap((reply) => reply.tooOld ?? []);
-  if (tooOld.length > 0) return tooOld.join('; ');
+  const causes = (await askForViews(machine)).flatMap(({ sidecar, fetched, tooOld }) =>
+    isForeign(fetched) ? `the sidecar at ${sidecar.name} ${OTHER_ACCOUNT}` : (tooOld ?? []),
+  );
+  if (causes.length > 0) return causes.join('; ');
   return `no sidecar responded at ${machine.sidecars.map(({ name }) => name).join(', ')}; start or resume one, or specify its address with --url`;
 }
 
-function noReplica(addresses: readonly URL[]): string {
+async function noReplica(addresses: readonly URL[]): Promise<string> {
+  for (const address of addresses)
+    if (isForeign(await getView(address, '/v1/control'))) return `${address.origin} ${OTHER_ACCOUNT}`;
   const origins = addresses.map(({ origin }) => origin).join(', ');
   return `no control replica responded at ${origins}; check that it is running, and use its --health address, not its address for sidecars`;
 }

@@ -83,6 +83,7 @@ export const REASONS = [
   'OBJECT_NOT_OWNED',
   'OWNERS_UNAVAILABLE',
   'UPSTREAM_KEY_REJECTED',
+  'ACCOUNT_NOT_ALLOWED',
 ] as const;
 export type Reason = (typeof REASONS)[number];
 

@@ -361,6 +361,11 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
     byNumbers: false,
     meaning: "A sidecar or a gateway does not lend the provider's key on this route.",
   },
+  ACCOUNT_NOT_ALLOWED: {
+    classes: ['FORBIDDEN'],
+    byNumbers: false,
+    meaning: 'The call comes from another account on the machine, and the port lends a key or a token.',
+  },
   OBJECT_NOT_OWNED: {
     classes: ['FORBIDDEN'],
     byNumbers: false,

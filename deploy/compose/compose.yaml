@@ -8,6 +8,8 @@ services:
       XDG_STATE_HOME: /var/lib
       # sha256:HASH enables approvals and top-ups: docs/guides/stops-and-runaways.md#the-confirmation-code.
       FLYBALL_CONFIRMATION: ${FLYBALL_CONFIRMATION:-code}
+      # Only the agent shares this container's 127.0.0.1, whatever its user id is.
+      FLYBALL_ACCOUNTS: any
     volumes:
       - ./policies:/etc/flyball/policies:ro
       - flyball:/var/lib/flyball

@@ -8,7 +8,7 @@ services:
       dockerfile: Containerfile
     user: "65532:65532"
     env_file: /etc/flyball/flyball.env
-    # Publish only the TLS port. The other ports need no token, and stay inside the container.
+    # Publish only the TLS port. The other ports stay inside the container.
     ports:
       - "15443:15443"
     # Mount folders rather than files, so that the container sees replaced files.

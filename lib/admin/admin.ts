@@ -149,7 +149,7 @@ export type StopResult = {
   readonly reach?: Reach;
 };
 
-/** The admin interface of a replica. It needs no confirmation code, so its `stop` method also lifts stops. */
+/** The admin interface of a replica. Its `stop` method also lifts stops. */
 export type ReplicaAdmin = Omit<Admin, 'resume'>;
 
 /** The admin interface of `flyball run` and `flyball serve`. */

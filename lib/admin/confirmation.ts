@@ -4,8 +4,12 @@
 
 import { hash, randomInt, timingSafeEqual } from 'node:crypto';
 import { ALPHABET } from '../../core/common/base32.ts';
+import type { RouteDenial } from '../runtime/health-server.ts';
 
 export const CODE_HEADER = 'flyball-code';
+
+/** A placeholder that is never a valid code. A process accepts it only if it requires none, and otherwise shows its code. */
+export const NO_CODE = '-';
 
 /**
  * The code has 50 bits, so it cannot be guessed. Wrong attempts do not trigger a lockout, because an agent could abuse
@@ -48,6 +52,23 @@ export function isConfirmed(confirmation: Confirmation, typed: string): boolean 
   const isRight = right.length === given.length && timingSafeEqual(right, given);
   if (!isRight) confirmation.onMismatch?.();
   return isRight;
+}
+
+/**
+ * Returns the response to an admin request whose `CODE_HEADER` is missing or wrong, or undefined if it is confirmed. The
+ * status is 403 if the process has no code that a person could know.
+ */
+export function denyUnconfirmed(
+  confirmation: Confirmation,
+  typed: string | undefined,
+): RouteDenial | undefined {
+  if (typed !== undefined && isConfirmed(confirmation, typed)) return undefined;
+  return confirmation.kind === 'unseen'
+    ? { status: 403, detail: 'No confirmation code is available, because this process has no terminal.' }
+    : {
+        status: 401,
+        detail: `This action requires the confirmation code: send it in the ${CODE_HEADER} header.`,
+      };
 }
 
 function toPlain(code: string): Buffer {

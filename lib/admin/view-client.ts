@@ -6,6 +6,7 @@ import { request as httpsRequest } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { isMap } from '../../core/common/plain-value.ts';
 import { toPrintable } from '../runtime/printable.ts';
+import { ACCOUNT_NOT_ALLOWED } from '../runtime/sockets/local-peer.ts';
 
 const TIMEOUT_MS = 5_000;
 
@@ -18,10 +19,13 @@ const MAX_TEXT = 1_024;
 /** The result of a request. */
 export type ViewResponse =
   | { readonly kind: 'answered'; readonly body: unknown }
-  /** The server responded with a status other than 200. */
-  | { readonly kind: 'rejected'; readonly status: number }
+  /** The server responded with a status other than 200. `isForeign` is set if it belongs to another account. */
+  | { readonly kind: 'rejected'; readonly status: number; readonly isForeign?: true }
   /** There was no readable response. `isLate` is set if the request timed out. */
   | { readonly kind: 'unavailable'; readonly isLate?: true };
+
+/** Follows the name of a server that has denied this account. */
+export const OTHER_ACCOUNT = 'belongs to another account: run this command as that account, or as root';
 
 type SendOptions = {
   readonly method?: 'POST';
@@ -42,8 +46,9 @@ export function postAction(
   base: URL,
   path: string,
   headers: SendOptions['headers'] = {},
+  timeoutMs = TIMEOUT_MS,
 ): Promise<ViewResponse> {
-  return fetchJson(base, path, printable, { method: 'POST', headers });
+  return fetchJson(base, path, printable, { method: 'POST', headers, timeoutMs });
 }
 
 /** Like `getView`, but leaves strings unchanged, as is needed to verify their digests or to send them back. */
@@ -52,8 +57,18 @@ export function getRawView(base: URL, path: string, timeoutMs = TIMEOUT_MS): Pro
 }
 
 /** Like `getRawView`, but sends a POST. */
-export function postRawAction(base: URL, path: string, timeoutMs = TIMEOUT_MS): Promise<ViewResponse> {
-  return fetchJson(base, path, undefined, { method: 'POST', timeoutMs });
+export function postRawAction(
+  base: URL,
+  path: string,
+  headers: SendOptions['headers'] = {},
+  timeoutMs = TIMEOUT_MS,
+): Promise<ViewResponse> {
+  return fetchJson(base, path, undefined, { method: 'POST', headers, timeoutMs });
+}
+
+/** Whether the server has denied this account. */
+export function isForeign(fetched: ViewResponse): boolean {
+  return fetched.kind === 'rejected' && fetched.isForeign === true;
 }
 
 async function fetchJson(
@@ -71,7 +86,8 @@ async function fetchJson(
     const { statusCode: status = 0 } = response;
     if (status === 200) return { kind: 'answered', body: JSON.parse(await text(response), revive) };
     response.destroy();
-    return { kind: 'rejected', status };
+    const isDenied = response.headers['flyball-reason'] === ACCOUNT_NOT_ALLOWED;
+    return { kind: 'rejected', status, ...(isDenied && { isForeign: true }) };
   } catch {
     return { kind: 'unavailable', ...(signal.aborted && { isLate: true }) };
   }

@@ -1,7 +1,7 @@
 // The port for kubelet and Prometheus. Other machines get only /healthz, /readyz and /metrics. The server may listen on
 // all addresses of the pod, so it takes no request bodies and has short timeouts.
 
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from './clock.ts';
 import { closeServer } from './close-server.ts';
 import { listen } from './listen.ts';
@@ -9,6 +9,13 @@ import { createServer } from './node-http.ts';
 import { Problem } from './problem.ts';
 import { requestProblem } from './request-problem.ts';
 import { writeHostPort } from './setting-parsers.ts';
+import {
+  ACCOUNT_NOT_ALLOWED,
+  type Accounts,
+  describeOwner,
+  LocalPeer,
+  OWNER_ONLY,
+} from './sockets/local-peer.ts';
 
 /** One condition for the process to be ready. */
 export type ReadinessCheck = {
@@ -28,14 +35,27 @@ export type HealthServerOptions = {
   readonly readiness: () => readonly ReadinessCheck[];
   /** The text of `/metrics`. */
   readonly scrape: () => Promise<string>;
-  /** GET routes for programs on this machine only, by path. The result is awaited and returned as JSON. */
+  /** GET routes for the owning account only, by path. The result is awaited and returned as JSON. */
   readonly views?: Readonly<Record<string, (query: URLSearchParams) => unknown>>;
-  /** POST routes for programs on this machine only, by path. They take no body and return JSON. */
+  /** POST routes for the owning account only, by path. They take no body and return JSON. */
   readonly actions?: Readonly<Record<string, (query: URLSearchParams) => Promise<unknown>>>;
+  /** The accounts that may use `views` and `actions` too. */
+  readonly accounts?: Accounts | undefined;
+  /** Resolves to a denial if a POST needs more than the owning account. */
+  readonly denyAction?: ((action: ActionRequest) => Promise<RouteDenial | undefined>) | undefined;
   readonly clock: Clock;
   /** Called with the cause of each 500 response, and with socket errors. */
   readonly onError: (error: unknown) => void;
 };
+
+export type ActionRequest = {
+  readonly path: string;
+  readonly query: URLSearchParams;
+  readonly headers: IncomingHttpHeaders;
+};
+
+/** `detail` is a sentence with the fix. */
+export type RouteDenial = { readonly status: 401 | 403; readonly detail: string };
 
 export type PrivateRoutes = Pick<HealthServerOptions, 'views' | 'actions'>;
 
@@ -66,9 +86,9 @@ const MAX_REUSE_MS = 1_000;
  * @throws Problem (UNAVAILABLE) if the address is in use or not on this machine.
  */
 export async function createHealthServer(options: HealthServerOptions): Promise<HealthServer> {
-  const { readiness } = options;
+  const { readiness, accounts, denyAction } = options;
   const scrape = reuseWhileCheap(options.scrape, options.clock);
-  const sources = { readiness, scrape, private: toPrivatePaths(options) };
+  const sources = { readiness, scrape, accounts, denyAction, private: toPrivatePaths(options) };
   const server = createServer(
     {
       maxHeaderSize: MAX_HEADER_BYTES,
@@ -108,14 +128,13 @@ type HealthResponse = {
   readonly body: string;
   /** True if the request was rejected or failed. */
   readonly isError: boolean;
-  /** The allowed methods, for a 405 response. */
-  readonly allow?: string;
+  readonly headers?: Readonly<Record<string, string>>;
 };
 
-/** A route for programs on this machine only. */
+/** A route for the owning account only. */
 type PrivatePath = { readonly methods: readonly string[]; respond(query: URLSearchParams): unknown };
 
-type Sources = Pick<HealthServerOptions, 'readiness' | 'scrape'> & {
+type Sources = Pick<HealthServerOptions, 'readiness' | 'scrape' | 'accounts' | 'denyAction'> & {
   readonly private: ReadonlyMap<string, PrivatePath>;
 };
 
@@ -146,10 +165,16 @@ async function toReply(
   if (!methods.includes(request.method ?? ''))
     return {
       ...errorResponse(405, `method not allowed; use ${methods.join(' or ')}`),
-      allow: methods.join(', '),
+      headers: { allow: methods.join(', ') },
     };
   if (hasBody(request)) return errorResponse(400, 'the request must not have a body');
-  if (own !== undefined) return toPrivate(request, () => own.respond(new URLSearchParams(query)));
+  if (own !== undefined)
+    return toPrivate(
+      request,
+      own,
+      { path, query: new URLSearchParams(query), headers: request.headers },
+      sources,
+    );
   if (path === '/healthz') return respond(200, TEXT, 'ok\n');
   if (path === '/metrics') return respond(200, PROMETHEUS, await scrape());
   return toReadinessReply(readiness());
@@ -160,16 +185,29 @@ function toReadinessReply(checks: readonly ReadinessCheck[]): HealthResponse {
   return respond(checks.every(({ ok, advisory }) => ok || advisory) ? 200 : 503, JSON_LINES, lines);
 }
 
-async function toPrivate(request: IncomingMessage, read: () => unknown): Promise<HealthResponse> {
-  const { remoteAddress = '' } = request.socket;
-  const isOwnProgram =
-    /^(?:::ffff:)?127\.|^::1$/.test(remoteAddress) && requestProblem(request.rawHeaders) === undefined;
-  return isOwnProgram
-    ? respond(200, JSON_TYPE, `${JSON.stringify(await read())}\n`)
-    : errorResponse(403, FOREIGN);
+async function toPrivate(
+  request: IncomingMessage,
+  route: PrivatePath,
+  action: ActionRequest,
+  { accounts = OWNER_ONLY, denyAction }: Pick<Sources, 'accounts' | 'denyAction'>,
+): Promise<HealthResponse> {
+  const { socket, headers, rawHeaders, method } = request;
+  const isLocal = /^(?:::ffff:)?127\.|^::1$/.test(socket.remoteAddress ?? '');
+  // The owner's browser would also send the requests of a page that another account serves on this machine.
+  if (!isLocal || requestProblem(rawHeaders) !== undefined || headers.origin !== undefined)
+    return errorResponse(403, FOREIGN);
+  if (!(await LocalPeer.of(socket).isTrusted(accounts)))
+    return {
+      ...errorResponse(403, `only ${describeOwner()} may use this route`),
+      headers: { 'flyball-reason': ACCOUNT_NOT_ALLOWED },
+    };
+  const denial = method === 'POST' ? await denyAction?.(action) : undefined;
+  return denial === undefined
+    ? respond(200, JSON_TYPE, `${JSON.stringify(await route.respond(action.query))}\n`)
+    : errorResponse(denial.status, denial.detail);
 }
 
-const FOREIGN = 'only local requests to localhost or 127.0.0.1 are allowed';
+const FOREIGN = 'only local requests to localhost or 127.0.0.1 are allowed, and none from a web page';
 
 function respond(status: number, contentType: string, body: string): HealthResponse {
   return { status, contentType, body, isError: false };
@@ -188,8 +226,7 @@ function send(response: ServerResponse, reply: HealthResponse): void {
   response.setHeader('content-type', reply.contentType);
   response.setHeader('content-length', Buffer.byteLength(reply.body));
   response.setHeader('cache-control', 'no-store');
-  if (reply.allow !== undefined) response.setHeader('allow', reply.allow);
-  response.writeHead(reply.status);
+  response.writeHead(reply.status, reply.headers);
   response.end(reply.body);
 }
 

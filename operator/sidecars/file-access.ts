@@ -1,4 +1,4 @@
-// Authenticates sidecars outside Kubernetes: by certificate, by token, or by a loopback address.
+// Authenticates sidecars outside Kubernetes: by certificate, by token, or by their account on this machine.
 
 import { hash, timingSafeEqual } from 'node:crypto';
 import { createServer as createTcpServer, type Server, type Socket } from 'node:net';
@@ -9,6 +9,7 @@ import type { Log } from '../../lib/runtime/log.ts';
 import { isLoopback } from '../../lib/runtime/loopback.ts';
 import { describeFirstOdd, oddCharacterHint } from '../../lib/runtime/odd-character.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
+import { LocalPeer, OWNER_ONLY } from '../../lib/runtime/sockets/local-peer.ts';
 import { readTextFile } from '../../lib/runtime/text-file.ts';
 import type { CertificateSources } from '../certificate-metrics.ts';
 import type { HubSettings } from '../clusters/hub-settings.ts';
@@ -20,6 +21,9 @@ const RELOAD_MS = 30_000;
 
 /** The minimum token length. Shorter tokens could be guessed. */
 const MIN_TOKEN = 16;
+
+const OTHER_ACCOUNT =
+  'rejected a connection from another account: to accept its sidecars, set --token-file here and --control-token there';
 
 export type AccessSettings = Pick<ControlSettings, 'listen' | 'tlsCert' | 'tlsKey' | 'tlsCa' | 'tokenFile'> &
   Pick<HubSettings, 'clusters'>;
@@ -38,6 +42,7 @@ export class FileAccess implements SidecarAccess {
   readonly #reloadTimer: Timer;
   #credentials: Credentials;
   #server: Server | undefined;
+  #hasRejected = false;
 
   private constructor(settings: AccessSettings, credentials: Credentials, log: Log, clock: Clock) {
     this.#settings = settings;
@@ -71,10 +76,21 @@ export class FileAccess implements SidecarAccess {
 
   createServer(accept: (socket: Socket) => void): Server {
     const { tls } = this.#credentials;
-    if (tls === undefined) return createTcpServer({ noDelay: true }, accept);
-    const server = createTlsServer({ ...TLS_PORT, ...tls }, accept);
+    const hasCredentials = (this.#settings.tlsCa ?? this.#settings.tokenFile) !== undefined;
+    const admit = hasCredentials ? accept : (socket: Socket) => void this.#admitOwner(socket, accept);
+    if (tls === undefined) return createTcpServer({ noDelay: true }, admit);
+    const server = createTlsServer({ ...TLS_PORT, ...tls }, admit);
     this.#server = server;
     return server;
+  }
+
+  async #admitOwner(socket: Socket, accept: (socket: Socket) => void): Promise<void> {
+    const isTrusted = await LocalPeer.of(socket.on('error', () => undefined)).isTrusted(OWNER_ONLY);
+    if (socket.destroyed) return;
+    if (isTrusted) return accept(socket);
+    socket.destroy();
+    if (!this.#hasRejected) this.#log.warn(OTHER_ACCOUNT);
+    this.#hasRejected = true;
   }
 
   async identify(metadata: Metadata): Promise<'anybody'> {

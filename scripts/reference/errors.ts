@@ -56,6 +56,8 @@ const EXPLANATIONS: Readonly<Partial<Record<Reason, string>>> = {
     'Usage of your [subscription plan](../guides/subscription.md) has reached the percentage that a policy allows.',
   ROUTE_NOT_ALLOWED:
     'The API key that the sidecar or the gateway holds may not be used on this route, or lacks a permission for it at the provider.',
+  ACCOUNT_NOT_ALLOWED:
+    'The request comes from [another account on the machine](../guides/shared-machine.md).',
   OBJECT_NOT_OWNED: 'Another user of the gateway owns the file or other object that the request refers to.',
   OWNERS_UNAVAILABLE:
     'The gateway cannot look up or record which user owns a file or other object at the provider.',

@@ -1,9 +1,10 @@
-// Access control for the web UI of `flyball run` and `flyball serve`: any local user may read, and changes require the
-// confirmation code.
+// Access control for the web UI of `flyball run` and `flyball serve`: the owning account may read, and changes also
+// require the confirmation code.
 
 import type { IncomingMessage } from 'node:http';
 import { CODE_HEADER, type Confirmation, isConfirmed } from '../../lib/admin/confirmation.ts';
 import { isLoopback } from '../../lib/runtime/loopback.ts';
+import { describeOwner, LocalPeer, OWNER_ONLY } from '../../lib/runtime/sockets/local-peer.ts';
 import type { AccessDenial, PageAccess, Viewer } from '../../web/server/access.ts';
 import { CodeSessions } from '../../web/server/code-sessions.ts';
 
@@ -17,6 +18,10 @@ const DENIALS = {
     status: 403,
     detail: 'This page is available only from this machine: open it at 127.0.0.1 or localhost.',
   },
+  account: {
+    status: 403,
+    detail: `This page is available only to ${describeOwner()}. To allow yours, start Flyball with --accounts UID.`,
+  },
   unseen: {
     status: 403,
     detail: 'The page is read-only: no confirmation code is available, because this process has no terminal.',
@@ -24,8 +29,12 @@ const DENIALS = {
   missing: { status: 401, detail: 'This action requires the confirmation code.' },
 } as const satisfies Record<string, AccessDenial>;
 
-/** Creates the access check. Changes made with the confirmation code are attributed to `name`. */
-export function createLoopbackAccess(confirmation: Confirmation, name: string): PageAccess {
+/** Creates the access check. Changes made with the confirmation code are attributed to `name`. `accounts` are trusted like the owner. */
+export function createLoopbackAccess(
+  confirmation: Confirmation,
+  name: string,
+  accounts = OWNER_ONLY,
+): PageAccess {
   const viewer: Viewer = { name, reads: 'all', acts: confirmation.kind === 'unseen' ? new Set() : 'all' };
   const checkCode = (code: string | string[] | undefined): AccessDenial | undefined => {
     if (confirmation.kind === 'none') return undefined;
@@ -36,21 +45,29 @@ export function createLoopbackAccess(confirmation: Confirmation, name: string): 
   const sessions = new CodeSessions();
   return {
     proof: PROOFS[confirmation.kind],
-    viewer: async (request) => checkHost(request) ?? viewer,
+    viewer: async (request) => (await checkOwner(request, accounts)) ?? viewer,
     actor: async (request) =>
-      checkHost(request) ??
+      (await checkOwner(request, accounts)) ??
       checkCode(request.headers[CODE_HEADER] ?? sessions.codesOf(request).get('')) ??
       viewer,
     enterCode: async (request, code) =>
-      checkHost(request) ?? checkCode(code) ?? sessions.add(request, '', code),
+      (await checkOwner(request, accounts)) ?? checkCode(code) ?? sessions.add(request, '', code),
   };
+}
+
+/** Resolves to a denial unless the request comes from the owner or from `accounts`, and is meant for this machine. */
+export async function checkOwner(
+  request: IncomingMessage,
+  accounts = OWNER_ONLY,
+): Promise<AccessDenial | undefined> {
+  return (await LocalPeer.of(request.socket).isTrusted(accounts)) ? checkHost(request) : DENIALS.account;
 }
 
 /**
  * Guards against DNS rebinding, in which a website's host name resolves to 127.0.0.1 and the browser sends that name as
  * the Host. Any port is accepted, because the port may be forwarded.
  */
-export function checkHost({ headers: { host = '' } }: IncomingMessage): AccessDenial | undefined {
+function checkHost({ headers: { host = '' } }: IncomingMessage): AccessDenial | undefined {
   const name = host
     .toLowerCase()
     .replace(/:\d+$/, '')

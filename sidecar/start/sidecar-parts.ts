@@ -5,6 +5,7 @@ import type { LimitRule } from '../../core/policy/plan.ts';
 import type { PolicySource } from '../../core/policy/policy-source.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { ReadinessCheck } from '../../lib/runtime/health-server.ts';
+import type { Accounts } from '../../lib/runtime/sockets/local-peer.ts';
 import type { ConcludedCall } from '../call/call-observer.ts';
 import type { HostProgram } from '../call/host-program.ts';
 import type { FindOuterCharges } from '../call/outer-charges.ts';
@@ -47,6 +48,8 @@ export type SidecarParts = HostProgram & {
   readonly outerPids?: readonly number[] | undefined;
   /** Whether a call passes through one of those sidecars. */
   readonly isForwarded?: ((call: Call) => boolean) | undefined;
+  /** The accounts that are trusted besides the owner's. See port-access.ts. */
+  readonly accounts?: Accounts | undefined;
   /** Defaults to the process's memory limit. */
   readonly memoryLimitBytes?: number | undefined;
   /** Capture options. If undefined, nothing is captured. */

@@ -54,6 +54,7 @@ import { openUpstreams, toEgress, type UpstreamTable, withStoredKeys } from '../
 import { createGate } from './create-gate.ts';
 import { followLocalRestrictions, openGatewayStores } from './gateway-stores.ts';
 import { openGovernor, watchPolicies } from './open-governor.ts';
+import { toPortAccess } from './port-access.ts';
 import { serveCalls, serveGrpc, serveHealth, servePage } from './side-servers.ts';
 import { toAdminRoutes } from './sidecar-admin.ts';
 import type { OpenedParts, SidecarParts } from './sidecar-parts.ts';
@@ -199,6 +200,7 @@ async function start(
     openByAgent: () => proxy.openByAgent(),
     activity,
   });
+  const access = toPortAccess(settings, parts);
   const proxy = new HttpProxy({
     ...shared,
     meter: createModelMeter(saved.estimator, prices, settings.strictCaps),
@@ -223,6 +225,7 @@ async function start(
     signing: settings,
     clientSeen: bypass?.clientSeen,
     admin: toAdminRoutes({ ...governorParts, openJobs }, records.history, parts.confirmation),
+    access,
     withheld,
     ...openTools(settings, control?.tasks, {
       ...shared,
@@ -286,7 +289,15 @@ async function start(
     limitStatuses,
     decision: records.decision,
     servePage: (options) =>
-      servePage(options, lifecycle, { ...governorParts, openJobs, parts, clock, records, proxy }),
+      servePage(options, lifecycle, {
+        ...governorParts,
+        openJobs,
+        parts,
+        clock,
+        records,
+        proxy,
+        accounts: access.admins,
+      }),
     close: () => stop(settings, parts, lifecycle),
   };
 }

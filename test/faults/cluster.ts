@@ -121,7 +121,7 @@ export class Cluster {
 
   #startReplica(name: string, machine: Machine, { certFile, keyFile, caFile }: Tls): Running {
     return startOn(machine, [
-      ...['control', '--policies', this.#policies.path, '--name', name],
+      ...['control', '--policies', this.#policies.path, '--name', name, '--confirmation', 'none'],
       ...['--etcd', this.etcd.map(({ url }) => url.origin).join()],
       ...['--listen', `${machine.address}:${CONTROL_PORT}`],
       ...['--tls-cert', certFile, '--tls-key', keyFile, '--tls-ca', caFile],

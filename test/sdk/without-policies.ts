@@ -43,6 +43,7 @@ export async function startProxy(dialect: string, url: URL, toolProtocols: reado
   const metrics = createMetrics(createTelemetry(clock));
   const { prices } = startPrices();
   const proxy = new HttpProxy({
+    access: { callers: 'any', agents: 'any', admins: 'any', servesCalls: true },
     withheld: new RecordStore(undefined, clock, SILENT),
     ...openTasks(defaultSettings(), undefined, {
       egress: DIRECT,

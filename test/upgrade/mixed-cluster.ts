@@ -54,7 +54,7 @@ export class MixedCluster {
         '--etcd',
         this.#etcdUrl,
       ],
-      ...['--listen', '127.0.0.1:0', '--health', '127.0.0.1:0'],
+      ...['--listen', '127.0.0.1:0', '--health', '127.0.0.1:0', '--confirmation', 'none'],
     ];
     this.#replicas.set(
       name,

@@ -42,6 +42,8 @@ spec:
         - --listen=*:15590
         - --health=*:15592
         - --page-port=off
+        # No agent runs in this pod, and kubectl exec has its own authorization.
+        - --confirmation=none
         - --tls-cert=/etc/hub/tls.crt
         - --tls-key=/etc/hub/tls.key
         - --tls-ca=/etc/hub/ca.crt

@@ -39,18 +39,22 @@ const PIECE_BYTES = 16 * 1_024;
  * Reads the sockets that match `isWanted` from the tables in `folder`.
  * @throws Error (as a rejection) from the file system if the tables cannot be read.
  */
-export async function readSocketTable(folder: string, isWanted: SocketFilter): Promise<readonly TcpSocket[]> {
-  const ipv4 = await readFamily(join(folder, 'tcp'), isWanted);
-  const ipv6 = await readFamily(join(folder, 'tcp6'), isWanted).catch((error: NodeJS.ErrnoException) => {
-    // The tcp6 table is missing if the kernel has no IPv6 support.
-    if (error.code === 'ENOENT') return [];
-    throw error;
-  });
-  return [...ipv4, ...ipv6];
+export function readSocketTable(folder: string, isWanted: SocketFilter): Promise<readonly TcpSocket[]> {
+  return Array.fromAsync(streamSockets(folder, isWanted));
 }
 
-async function readFamily(path: string, isWanted: SocketFilter): Promise<readonly TcpSocket[]> {
-  const sockets: TcpSocket[] = [];
+/** Like `readSocketTable`, but reads only as far as the caller does. The kernel takes milliseconds for each table. */
+export async function* streamSockets(folder: string, isWanted: SocketFilter): AsyncIterable<TcpSocket> {
+  yield* readFamily(join(folder, 'tcp'), isWanted);
+  try {
+    yield* readFamily(join(folder, 'tcp6'), isWanted);
+  } catch (error) {
+    // The tcp6 table is missing if the kernel has no IPv6 support.
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+  }
+}
+
+async function* readFamily(path: string, isWanted: SocketFilter): AsyncIterable<TcpSocket> {
   const addresses = new Map<string, string>();
   const toEndpoint = (hex = '', port: number): TcpEndpoint => {
     const address = addresses.getOrInsertComputed(hex, () => decodeAddress(hex));
@@ -64,10 +68,9 @@ async function readFamily(path: string, isWanted: SocketFilter): Promise<readonl
       const [localPort, remotePort] = [Number.parseInt(localHex, 16), Number.parseInt(remoteHex, 16)];
       if (state === undefined || !isWanted(state, localPort, remotePort)) continue;
       const ends = { local: toEndpoint(local, localPort), remote: toEndpoint(remote, remotePort) };
-      sockets.push({ state, ...ends, uid: Number(uid), inode });
+      yield { state, ...ends, uid: Number(uid), inode };
     }
   }
-  return sockets;
 }
 
 async function* readWholeLines(path: string): AsyncIterable<string> {

@@ -16,6 +16,7 @@ import type { TLSSocket, Server as TlsServer } from 'node:tls';
 import { DATABASES_PAGE } from '../../../lib/agent-env/databases-page.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
+import { type Accounts, LocalPeer } from '../../../lib/runtime/sockets/local-peer.ts';
 import { disown } from '../../observe/bypass/own-connections.ts';
 import { fieldValue, NO_FIELDS } from '../../transport/http1/fields.ts';
 import { parseRequestHead, type RequestHead } from '../../transport/http1/head.ts';
@@ -40,6 +41,8 @@ export type CapturePortOptions = {
   readonly proxy: { accept(open: OpenSocket, requests: CapturedRequests): void };
   readonly requests: Readonly<Record<'http' | 'https', CapturedRequests>>;
   readonly others: OtherHostHandler;
+  /** Who may connect, besides the owner. */
+  readonly accounts: Accounts;
   readonly isOldGoClient: CaptureOptions['isOldGoClient'];
   /** The options for tunnels that are not inspected. Their proxy is the forward proxy if that is on. */
   readonly tunnelOptions: UpstreamOptions;
@@ -80,6 +83,9 @@ const CERTIFICATE_ALERT = /_ALERT_(?:UNKNOWN_CA|\w*CERTIFICATE)/;
 const NOT_HTTP = 'a captured connection does not use HTTP, and cannot be forwarded';
 
 const RELAYED = `connections to this upstream are not governed, because they use another protocol than its URL declares: correct the URL or, for a database, limit the tool that sends the queries (${DATABASES_PAGE})`;
+
+const OTHER_ACCOUNT =
+  'rejected a captured connection from another account: to run an agent under another account, pass --capture off';
 
 const GRPC = 'gRPC calls to this host are not governed: switch the client to its REST transport';
 
@@ -131,11 +137,18 @@ export class CapturePort {
   }
 
   #listen(host: string, port: number, onConnection: (socket: Socket) => void): Promise<number> {
-    const listener = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
-      this.#sockets.add(socket);
-      socket.on('error', () => undefined).once('close', () => this.#sockets.delete(socket));
-      onConnection(socket);
-    });
+    const listener = createServer(
+      { noDelay: true, allowHalfOpen: true, pauseOnConnect: true },
+      async (socket) => {
+        this.#sockets.add(socket);
+        socket.on('error', () => undefined).once('close', () => this.#sockets.delete(socket));
+        const isTrusted = await LocalPeer.of(socket).isTrusted(this.#options.accounts);
+        if (socket.destroyed) return;
+        if (isTrusted) return onConnection(socket);
+        this.#warnOnce(OTHER_ACCOUNT, host);
+        socket.destroy();
+      },
+    );
     this.#listeners.push(listener);
     return listen(listener, host, port);
   }

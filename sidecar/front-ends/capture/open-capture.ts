@@ -4,6 +4,7 @@ import { abbreviateList } from '../../../core/common/abbreviate-list.ts';
 import { providerOf } from '../../../lib/agent-env/base-urls.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { toProxyUrl } from '../../../lib/runtime/outbound/egress.ts';
+import { OWNER_ONLY } from '../../../lib/runtime/sockets/local-peer.ts';
 import { hostOf, portOf } from '../hosts/destination.ts';
 import type { HostSources } from '../hosts/host.ts';
 import { HostTable } from '../hosts/host-table.ts';
@@ -61,6 +62,8 @@ export async function openCapture(
       https: new CapturedRequests('https', hosts, listeners),
     },
     others: ownProxy?.take ?? observed(others, observer),
+    // A tunnel uses the owner's proxy, and reaches the owner's other ports under the owner's account.
+    accounts: portInPod === undefined ? OWNER_ONLY : 'any',
     isOldGoClient,
     tunnelOptions: { ...options, proxy: viaOwn ?? options.proxy },
     isOwnHost: (authority) => ownProxy !== undefined && authority.endsWith(`:${ownProxy.url.port}`),

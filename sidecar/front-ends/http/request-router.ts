@@ -39,7 +39,7 @@ import {
 } from '../../upstream/target.ts';
 import { type Upstream, withDispatchHook } from '../../upstream/upstream.ts';
 import type { UpstreamTable } from '../../upstream/upstream-table.ts';
-import { type SidecarAdminRoutes, serveAdminRoute } from './admin-routes.ts';
+import { findAdminRoute, type SidecarAdminRoutes } from './admin-routes.ts';
 import { BodyClaim } from './body-claim.ts';
 import type { Boundary } from './boundary.ts';
 import { NO_FACTS, RequestCaller } from './caller.ts';
@@ -58,6 +58,15 @@ import { SOCKETS_NOT_LOADED, unknownRoute, upgradeNotForwarded } from './http-de
 import { denyBorrowing } from './key-lending.ts';
 import type { NextSidecar } from './next-sidecar.ts';
 import { DECISIONS_PATH, serveOwnRoute } from './own-routes.ts';
+import {
+  accountNotAllowed,
+  accountsFor,
+  checkAccount,
+  denyView,
+  isPartOfCall,
+  NOT_THE_GATEWAY_PORT,
+  type PortAccess,
+} from './port-access.ts';
 import { ProxiedRequest } from './proxied-request.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { RESERVATIONS_PATH, type ReservationActions, ReservationRoutes } from './reservation-routes.ts';
@@ -67,6 +76,7 @@ import type { OpenSockets, SocketEventFilter, SocketFrontEnd, SocketRequest } fr
 export type RouterOptions = TaskRouterOptions & {
   readonly own: OwnRoutes;
   readonly admin?: SidecarAdminRoutes | undefined;
+  readonly access: PortAccess;
   readonly providers: readonly Provider[];
   readonly upstreams: ReadonlyMap<string, Upstream>;
   /** Fallback for names that are not in `upstreams`. */
@@ -130,7 +140,18 @@ export class RequestRouter implements RequestHandler {
   }
 
   onRequest(messages: Messages): void {
-    this.#receive(this.#options.forward, messages);
+    const { access, forward } = this.#options;
+    checkAccount(
+      messages,
+      access.callers,
+      () => this.#receive(access.servesCalls ? forward : undefined, messages),
+      () => this.#denyAccount(messages),
+    );
+  }
+
+  #denyAccount(messages: Messages): void {
+    if (this.#readsOwnRoute(messages.request)) denyView(messages);
+    else this.#deny(messages, this.#options.access.servesCalls ? accountNotAllowed() : NOT_THE_GATEWAY_PORT);
   }
 
   /**
@@ -219,13 +240,18 @@ export class RequestRouter implements RequestHandler {
       return;
     }
     const { agent } = target;
+    const isCall = target.kind !== 'own' || isPartOfCall(target.path);
+    if (isCall && !this.#options.access.servesCalls && messages.request.authenticated === undefined) {
+      this.#deny(messages, NOT_THE_GATEWAY_PORT);
+      return;
+    }
     const rosterProblem = agent && this.#options.roster.problemOf(agent);
     if (rosterProblem !== undefined) {
       this.#deny(messages, identityInvalid(rosterProblem));
       return;
     }
     if (target.kind === 'own') {
-      this.#serveOwn(messages, target);
+      this.#serveOwnIfAllowed(messages, target);
       return;
     }
     const upstream = standIn?.upstream ?? this.#upstreamAt(target);
@@ -372,9 +398,19 @@ export class RequestRouter implements RequestHandler {
     return isSigned(request, service) ? undefined : socketKindOf(service, target.path);
   }
 
+  #serveOwnIfAllowed(messages: Messages, target: OwnTarget): void {
+    const { admin, access } = this.#options;
+    const serveAdmin = admin && findAdminRoute(admin, messages);
+    checkAccount(
+      messages,
+      serveAdmin === undefined ? accountsFor(access, target.path) : access.admins,
+      serveAdmin ?? (() => this.#serveOwn(messages, target)),
+      () => denyView(messages),
+    );
+  }
+
   #serveOwn(messages: Messages, target: OwnTarget): void {
-    const { admin, next, relay } = this.#options;
-    if (admin !== undefined && serveAdminRoute(admin, messages)) return;
+    const { next, relay } = this.#options;
     const deny = (reason: Denial): void => this.#deny(messages, reason, target.agent);
     const start: ReservationActions['start'] = (to, standIn, watch) => {
       if (to.agent !== undefined) this.#options.roster.register(to.agent);

@@ -9,6 +9,7 @@ import { toPlanRows } from '../../../core/subscriptions/plan-rows.ts';
 import type { SidecarAdmin } from '../../../lib/admin/admin.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
+import type { Accounts } from '../../../lib/runtime/sockets/local-peer.ts';
 import { LimitSampler } from '../../../web/server/limit-sampler.ts';
 import { createPageServer, type PageServer } from '../../../web/server/page-server.ts';
 import type { PageSource } from '../../../web/server/page-source.ts';
@@ -27,6 +28,8 @@ export type OwnPageOptions = { readonly port: number; readonly person: string };
 
 export type OwnPageParts = {
   readonly parts: Pick<HostProgram, 'log' | 'confirmation' | 'workload'>;
+  /** Who may use the web UI, besides the owner. */
+  readonly accounts: Accounts;
   readonly clock: Clock;
   readonly governor: Governor;
   readonly stops: StopSources;
@@ -48,7 +51,7 @@ export async function serveOwnPage(
   page: OwnPageParts,
 ): Promise<PageServer> {
   const { clock, parts } = page;
-  const access = createLoopbackAccess(parts.confirmation ?? { kind: 'unseen' }, person);
+  const access = createLoopbackAccess(parts.confirmation ?? { kind: 'unseen' }, person, page.accounts);
   const limits = new LimitSampler(page.governor.views, clock);
   const source = toSource(page, limits);
   const server = await createPageServer({ host: '127.0.0.1', port, source, access, clock, log: parts.log });

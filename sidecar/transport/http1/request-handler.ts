@@ -3,6 +3,7 @@
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { MAX_HEAD_BYTES } from '../../../lib/runtime/head-size.ts';
+import type { LocalPeer } from '../../../lib/runtime/sockets/local-peer.ts';
 import type { Fields } from './fields.ts';
 import type { RequestHead } from './head.ts';
 import type { IncomingBody } from './incoming-body.ts';
@@ -20,6 +21,8 @@ export type Messages = {
   readonly connection: {
     readonly id: number;
     readonly isOpen: boolean;
+    /** The program at the other end. Undefined if the request did not arrive on a socket. */
+    readonly peer?: LocalPeer;
     /** Set for the call of a task, which has no real connection. */
     readonly isTask?: boolean;
   };
@@ -69,6 +72,7 @@ export interface RequestHandler {
  */
 export type Handover = {
   readonly id: number;
+  readonly peer: LocalPeer;
   readonly bytes: Buffer;
   readonly handler: RequestHandler;
   readonly bounds: ServerBounds;

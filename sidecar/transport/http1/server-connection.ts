@@ -2,6 +2,7 @@
 
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { LocalPeer } from '../../../lib/runtime/sockets/local-peer.ts';
 import { createBodyDecoder } from './body-decoder.ts';
 import { type BodyDecoder, NO_BYTES } from './body-piece.ts';
 import { NO_DEADLINE, type TimedConnection, uptimeMs } from './connection-set.ts';
@@ -46,7 +47,7 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
   deadlineMs: number;
   readonly #handler: RequestHandler;
   readonly #bounds: ServerBounds;
-  readonly #named: { readonly id: number; isOpen: boolean };
+  readonly #named: { readonly id: number; readonly peer: LocalPeer; isOpen: boolean };
   readonly #heads: HeadReader;
   /** When the first byte of the request was read; undefined between requests. */
   #startMs: number | undefined;
@@ -72,7 +73,7 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
     this.deadlineMs = uptimeMs() + bounds.headMs;
     this.#handler = handler;
     this.#bounds = bounds;
-    this.#named = { id, isOpen: true };
+    this.#named = { id, peer: LocalPeer.of(socket), isOpen: true };
     this.#heads = new HeadReader(bounds.maxHeadBytes);
     const close = (): void => this.#close();
     // A client that half-closes cannot be distinguished from one that has disconnected. In a tunnel, the remote host
@@ -147,8 +148,9 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
     }
     this.socket.pause().removeAllListeners('data');
     const bytes = Buffer.concat([Buffer.from(HTTP2_HEAD), rest]);
+    const { id, peer } = this.#named;
     try {
-      this.#http2 = await handler.onHttp2(this.socket, { id: this.#named.id, bytes, handler, bounds });
+      this.#http2 = await handler.onHttp2(this.socket, { id, peer, bytes, handler, bounds });
       this.deadlineMs = NO_DEADLINE;
     } catch {
       // The client has disconnected meanwhile.

@@ -55,9 +55,9 @@ export class Http2Connection implements HandedOverConnection {
   }
 
   #serve(stream: ServerHttp2Stream, raw: readonly string[]): void {
-    const { id, handler, bounds } = this.#handover;
+    const { id, peer, handler, bounds } = this.#handover;
     // A stream reset by the client is treated like a closed connection in HTTP/1.1.
-    const connection = { id, isOpen: true };
+    const connection = { id, peer, isOpen: true };
     const request = toRequestHead(raw, stream.endAfterHeaders);
     let isDropped = false;
     const response = new StreamResponse(stream, () => {

@@ -143,7 +143,7 @@ describe('joining', () => {
   });
 
   it('does not count towards the cap on unlisted agents', async () => {
-    for (let i = 0; i < 300; i++) await joinAs(`agent-${i}`);
+    await Promise.all(Array.from({ length: 300 }, (_, i) => joinAs(`agent-${i}`)));
     expect((await joinAs('one-more')).kind).toBe('joined');
   });
 });

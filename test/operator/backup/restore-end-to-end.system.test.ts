@@ -33,7 +33,16 @@ class World {
   }
 
   async startReplica(): Promise<void> {
-    const places = ['--etcd', this.etcd.url.origin, '--listen', this.#address, '--health', '127.0.0.1:0'];
+    const places = [
+      '--etcd',
+      this.etcd.url.origin,
+      '--listen',
+      this.#address,
+      '--health',
+      '127.0.0.1:0',
+      '--confirmation',
+      'none',
+    ];
     this.#replica = startFlyball(['control', '--policies', this.folder.pathOf('policy.yaml'), ...places]);
     await this.#replica.said('listening');
   }

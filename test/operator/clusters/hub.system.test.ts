@@ -37,6 +37,8 @@ async function createWorld() {
       '127.0.0.1:0',
       '--page-port',
       'off',
+      '--confirmation',
+      'none',
     ];
     const running = startFlyball(['control', ...usual, ...storeOf(name), ...words]);
     onTestFinished(() => running.stop('SIGKILL'));

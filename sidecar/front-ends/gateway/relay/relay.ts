@@ -4,10 +4,12 @@
 import { unavailable } from '../../../../core/decide/deny.ts';
 import type { Clock } from '../../../../lib/runtime/clock.ts';
 import { requestProblem } from '../../../../lib/runtime/request-problem.ts';
+import { type Accounts, OWNER_ONLY } from '../../../../lib/runtime/sockets/local-peer.ts';
 import { sleep } from '../../../../lib/runtime/wait.ts';
 import { malformed, randomJitter } from '../../../call/denials.ts';
 import { type Fields, fieldValue, withoutFields } from '../../../transport/http1/fields.ts';
 import type { Messages } from '../../../transport/http1/request-handler.ts';
+import { accountNotAllowed, checkAccount } from '../../http/port-access.ts';
 import { listAgentHeaders } from '../boundary/caller-headers.ts';
 import { AGENT_HEADERS, denyHop, RELAY_HOST_HEADER } from '../hop.ts';
 import { Listener } from '../listener.ts';
@@ -29,6 +31,8 @@ export type RunningRelay = { readonly url: URL; close(): void };
 export type RelayOptions = {
   readonly clock: Clock;
   readonly maxWaitMs?: number | undefined;
+  /** Who may call with the token, besides the owner. */
+  readonly accounts?: Accounts | undefined;
   /** Receives a line for the user. */
   say(sentence: string): void;
 };
@@ -49,7 +53,7 @@ type RelayContext = {
 export async function startRelay(
   gateway: URL,
   settings: LinkSettings,
-  { clock, say, maxWaitMs = MAX_WAIT_MS }: RelayOptions,
+  { clock, say, maxWaitMs = MAX_WAIT_MS, accounts = OWNER_ONLY }: RelayOptions,
 ): Promise<RunningRelay> {
   const stopped = new AbortController();
   const link = await openGatewayLink(gateway, settings, { clock, signal: stopped.signal, say });
@@ -61,7 +65,13 @@ export async function startRelay(
   };
   const context = { link, clock, room: { freeBytes: MAX_KEPT_BYTES }, maxWaitMs, waiting };
   const listener = new Listener({
-    serve: (messages) => void relay(messages, context).catch(() => messages.response.destroy()),
+    serve: (messages) =>
+      checkAccount(
+        messages,
+        accounts,
+        () => void relay(messages, context).catch(() => messages.response.destroy()),
+        () => denyHop(messages, accountNotAllowed()),
+      ),
   });
   const port = await listener.listen({ host: '127.0.0.1', port: 0 });
   const close = (): void => {

@@ -7,7 +7,7 @@ import { createServer } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { listen } from '../../../../lib/runtime/listen.ts';
 import { createAuthority } from '../../../certificate.ts';
-import { flyball, nodeCommand, startFlyball } from '../../flyball.ts';
+import { flyball, nodeCommand, startFlyball, startServe } from '../../flyball.ts';
 import { type SharedAccount, startSharedAccount } from './shared-account.ts';
 
 const ROOT = `${import.meta.dirname}/../../../..`;
@@ -75,7 +75,14 @@ describe.each(Object.entries(AGENTS))('%s', (_, command) => {
   }
 
   it('uploads through a sidecar', async () => {
-    await expectUpload(() => runAt(`${gateway.server.url}/@coder/gemini`, 'own-key'));
+    const sidecar = await startServe(['--policies', gateway.folder.pathOf('policy.yaml')], {
+      GOOGLE_GEMINI_BASE_URL: gateway.account.url,
+    });
+    onTestFinished(() => sidecar.stop());
+    await expectUpload(() => runAt(`${sidecar.url}/@coder/gemini`, 'own-key'), 0);
+    expect(await (await fetch(`${sidecar.url}/@coder/v1/usage`)).json()).toMatchObject({
+      usage: [{ admitted: 2 }],
+    });
   });
 
   it('uploads under flyball run', async () => {

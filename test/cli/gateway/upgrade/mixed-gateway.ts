@@ -79,7 +79,7 @@ export async function prepareMixedGateway(policy: string) {
         await stop(name);
         const words = [
           ...['control', '--name', name, '--policies', folder.pathOf('policy.yaml'), '--etcd', etcd.url],
-          ...['--listen', `127.0.0.1:${ports[name]}`, '--health', '127.0.0.1:0'],
+          ...['--listen', `127.0.0.1:${ports[name]}`, '--health', '127.0.0.1:0', '--confirmation', 'none'],
         ];
         const control = startFlyball(words, { file: program });
         running.set(name, control);

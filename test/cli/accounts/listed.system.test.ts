@@ -1,0 +1,117 @@
+// --accounts, and the commands of another account.
+
+import { createServer } from 'node:net';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { createProvider } from '../../../examples/provider/provider.ts';
+import { listen } from '../../../lib/runtime/listen.ts';
+import { streamLsofSockets } from '../../../lib/runtime/sockets/lsof-table.ts';
+import { SocketAccounts } from '../../../lib/runtime/sockets/socket-accounts.ts';
+import { createFolder, type Folder } from '../../folder.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { flyball, nodeCommand, startFlyball, startServe } from '../flyball.ts';
+import { get, modelCall, NOBODY, sendAs } from './probe.ts';
+
+let folder: Folder;
+let provider: Awaited<ReturnType<typeof createProvider>>;
+beforeAll(async () => {
+  provider = await createProvider({});
+  folder = createFolder({
+    'p.yaml': policyOf(['{name: calls, unit: Requests, rates: [{limit: 1M, window: 1s}]}']),
+    key: 'sk-dummy-provider-key-0123456789',
+  });
+});
+afterAll(async () => {
+  await provider.close();
+  folder.remove();
+});
+
+/** Resolves to the statuses of a call, an agent's view and an admin view for another account. */
+async function statusesAt(words: readonly string[], env: NodeJS.ProcessEnv): Promise<unknown[]> {
+  const server = await startServe(['--policies', folder.pathOf('p.yaml'), '--page-port', 'off', ...words], {
+    OPENAI_BASE_URL: provider.openaiBaseUrl,
+    ...env,
+  });
+  onTestFinished(() => server.stop());
+  const port = Number(new URL(server.url).port);
+  const probes = [modelCall(port), get(port, '/v1/limits'), get(port, '/v1/approvals')];
+  const results = await sendAs(NOBODY, probes);
+  return probes.map(({ path }) => results.find((each) => each.path === path)?.status);
+}
+
+it.each([
+  ['nothing', [], {}, [200, 403, 403]],
+  ["a proxy's password", [], { HTTPS_PROXY: 'http://ann:secret@127.0.0.1:1' }, [403, 403, 403]],
+  [
+    'a URL with a token',
+    ['--upstream', 'zap=http://127.0.0.1:1/s/9f86d081884c7d659a2feaa0c55ad015/mcp'],
+    {},
+    [403, 403, 403],
+  ],
+  ['an AWS role', ['--aws-signing', 'any'], {}, [403, 403, 403]],
+])('a sidecar that lends %s', async (_, words, env, expected) => {
+  expect(await statusesAt(words, env)).toEqual(expected);
+});
+
+it.each([
+  [
+    ['--accounts', '1000'],
+    [403, 403, 403],
+  ],
+  [
+    ['--accounts', `1000,${NOBODY}`],
+    [200, 200, 200],
+  ],
+  [
+    ['--accounts', 'any', '--confirmation', 'none'],
+    [200, 200, 403],
+  ],
+])('a sidecar with a key and %j', async (words, expected) => {
+  expect(await statusesAt(words, { FLYBALL_PROVIDER_KEYS: `openai=${folder.pathOf('key')}` })).toEqual(
+    expected,
+  );
+});
+
+/** Starts a server of another account that describes itself as a sidecar, and resolves to its port. */
+async function startImpostor(): Promise<number> {
+  const real = await startServe(['--policies', folder.pathOf('p.yaml'), '--page-port', 'off']);
+  const about = await (await fetch(`${real.url}/v1/about`)).text();
+  await real.stop();
+  const [, ...words] = nodeCommand(`
+    import { createServer } from 'node:http';
+    process.setuid(${NOBODY});
+    const respond = ({ url }, response) => response.writeHead(url.endsWith('/about') ? 200 : 404).end(${JSON.stringify(about)});
+    const server = createServer(respond).listen(0, '127.0.0.1', () => console.log(server.address().port));`);
+  const impostor = startFlyball(words, { file: process.execPath });
+  onTestFinished(() => impostor.stop());
+  return Number(await impostor.printed('\n'));
+}
+
+it("run and mcp join another account's server only if it is listed, or is their pod's sidecar", async () => {
+  const url = `http://127.0.0.1:${await startImpostor()}`;
+  const join = (command: string, more: string[] = [], env = {}) =>
+    flyball([command, '--join', url, ...more, '--', 'true'], { env });
+  const refused = { code: 125, err: expect.stringContaining('belongs to another account') };
+  const inPod = { FLYBALL_URL: url, KUBERNETES_SERVICE_HOST: '10.96.0.1' };
+  expect(
+    await Promise.all([
+      join('run'),
+      join('mcp'),
+      join('run', ['--accounts', `${NOBODY}`]),
+      join('run', [], inPod),
+    ]),
+  ).toMatchObject([refused, refused, { code: 0 }, { code: 0 }]);
+});
+
+it('lsof, which macOS uses, finds the account of a connection', async () => {
+  const accounts = new SocketAccounts(streamLsofSockets);
+  const found = Promise.withResolvers();
+  const server = createServer(async (socket) => {
+    const far = { address: '127.0.0.1', port: socket.remotePort ?? 0 };
+    found.resolve(await accounts.uidOf(far, { address: '127.0.0.1', port }));
+    socket.destroy();
+  });
+  onTestFinished(() => void server.close());
+  const port = await listen(server, '127.0.0.1', 0);
+  await sendAs(NOBODY, [get(port, '/')]);
+  expect(await found.promise).toBe(NOBODY);
+});
