@@ -1,13 +1,11 @@
 // The other accounts that a process on a shared machine trusts.
 
 import { readFileSync } from 'node:fs';
-import { get } from 'node:http';
 import { attempt } from '../../core/common/attempt.ts';
+import { isTrustedServer } from '../../lib/admin/view-client.ts';
 import type { SettingParser } from '../../lib/runtime/setting-parsers.ts';
-import { type Accounts, LocalPeer, OWNER_ONLY } from '../../lib/runtime/sockets/local-peer.ts';
+import { type Accounts, OWNER_ONLY } from '../../lib/runtime/sockets/local-peer.ts';
 import { readProcStat } from './proc-stat.ts';
-
-const TIMEOUT_MS = 5_000;
 
 const HINT = 'any, or numeric user ids separated by commas, as printed by id -u NAME';
 
@@ -34,21 +32,6 @@ export async function serverAccountProblem(url: URL, accounts = OWNER_ONLY): Pro
   return (await isTrustedServer(url, accounts)) || isInAgentPod()
     ? undefined
     : `the server at ${url.origin} belongs to another account: if you trust that account, pass its uid in --accounts`;
-}
-
-/** A connection has an account only once its server has accepted it, which a response proves. */
-function isTrustedServer(url: URL, accounts: Accounts): Promise<boolean> {
-  const options = {
-    agent: false,
-    headers: { connection: 'keep-alive' },
-    signal: AbortSignal.timeout(TIMEOUT_MS),
-  };
-  return new Promise((resolve) => {
-    get(new URL('/v1/about', url), options, async (response) => {
-      resolve(await LocalPeer.of(response.socket).isTrusted(accounts));
-      response.destroy();
-    }).on('error', () => resolve(false));
-  });
 }
 
 /**

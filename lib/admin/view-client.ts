@@ -6,7 +6,7 @@ import { request as httpsRequest } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { isMap } from '../../core/common/plain-value.ts';
 import { toPrintable } from '../runtime/printable.ts';
-import { ACCOUNT_NOT_ALLOWED } from '../runtime/sockets/local-peer.ts';
+import { ACCOUNT_NOT_ALLOWED, type Accounts, LocalPeer } from '../runtime/sockets/local-peer.ts';
 
 const TIMEOUT_MS = 5_000;
 
@@ -69,6 +69,17 @@ export function postRawAction(
 /** Whether the server has denied this account. */
 export function isForeign(fetched: ViewResponse): boolean {
   return fetched.kind === 'rejected' && fetched.isForeign === true;
+}
+
+/** Resolves to whether the sidecar at this loopback URL belongs to this account, root or `accounts`. Never rejects. */
+export async function isTrustedServer(base: URL, accounts: Accounts): Promise<boolean> {
+  // A connection has an account only from when its server accepts it, which a response proves, until it is closed.
+  const options = { headers: { connection: 'keep-alive' }, signal: AbortSignal.timeout(TIMEOUT_MS) };
+  const response = await send(new URL('/v1/about', base), options).catch(() => undefined);
+  if (response === undefined) return false;
+  return LocalPeer.of(response.socket)
+    .isTrusted(accounts)
+    .finally(() => response.destroy());
 }
 
 async function fetchJson(

@@ -8,6 +8,7 @@ import { CONFIRMATION, chooseConfirmation, describeCode } from '../../../cli/con
 import { isConfirmed } from '../../../lib/admin/confirmation.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
 import { createLoopbackAccess } from '../../../sidecar/identity/loopback-access.ts';
+import type { PageAccess } from '../../../web/server/access.ts';
 
 const CODE = 'Correct horse, battery-staple';
 const parse = (text: string) => CONFIRMATION.parser.parse(text);
@@ -26,10 +27,21 @@ it('accepts only the exact code, and not its hash', () => {
   expect(describeCode(confirmation)).toBe('');
 });
 
+/** Serves the web UI's check of an action, and resolves to its address. */
+async function serveActor(access: PageAccess): Promise<URL> {
+  const server = createServer(async (request, response) => {
+    const actor = await access.actor(request);
+    response.writeHead('status' in actor ? actor.status : 200).end(JSON.stringify(actor));
+  });
+  onTestFinished(() => void server.close());
+  return new URL(`http://127.0.0.1:${await listen(server, '127.0.0.1', 0)}`);
+}
+
 it("authorizes actions in a service's web UI with the confirmation code", async () => {
   const access = createLoopbackAccess(confirmationOf(`sha256:${hash('sha256', CODE)}`), 'ann');
-  const act = (code?: string) =>
-    access.actor({ headers: { host: 'localhost', 'flyball-code': code } } as never);
+  const origin = await serveActor(access);
+  const act = async (code?: string) =>
+    (await fetch(origin, { headers: code ? { 'flyball-code': code } : {} })).json();
   expect(access.proof).toBe('code');
   expect(await Promise.all([CODE, 'wrong', undefined].map(act))).toMatchObject([
     { name: 'ann', acts: 'all' },
@@ -44,16 +56,11 @@ it.each([
   ['a trailing newline from `echo` in its hash', CODE, '\n'],
 ])('the CLI can confirm with a code that has %s', async (_, code, newline) => {
   const access = createLoopbackAccess(confirmationOf(`sha256:${hash('sha256', code + newline)}`), 'ann');
-  const server = createServer(async (request, response) => {
-    const actor = await access.actor(request);
-    response.writeHead('status' in actor ? actor.status : 200).end('{}');
-  });
-  onTestFinished(() => void server.close());
-  const origin = new URL(`http://127.0.0.1:${await listen(server, '127.0.0.1', 0)}`);
+  const origin = await serveActor(access);
   const lines = [`${code}\r`];
   const terminal = { readLine: async () => lines.shift() ?? '', err: () => undefined };
   expect(await postConfirmed([{ name: 'serve', origin } as never], '/', terminal as never)).toEqual({
-    answers: [{}],
+    answers: [{ name: 'ann', reads: 'all', acts: 'all' }],
     problems: [],
   });
 });

@@ -14,7 +14,7 @@ import type { Store } from '../../../operator/store/store.ts';
 import { GatewayStoreRequestSchema } from '../../../proto/gen/flyball/v1/gateway_store_pb.ts';
 import { GatewayKeys } from '../../../sidecar/state/gateway-keys.ts';
 import { readStatus, sendCall } from '../../send-call.ts';
-import { gatewayPartsOf, startControlled } from '../../sidecar/control/controlled.ts';
+import { gatewayPartsOf, openCallerPort, startControlled } from '../../sidecar/control/controlled.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { advance, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';
@@ -56,13 +56,14 @@ async function startGateway(keys = new GatewayKeys('default', clock), replicas =
     replicas.map(({ address }) => address),
     { parts: { gateway: gatewayPartsOf(keys) } },
   );
+  const { openaiBaseUrl } = await openCallerPort(governed);
   const body = {
     model: 'gpt-5-mini',
     max_completion_tokens: 8,
     messages: [{ role: 'user', content: 'hello' }],
   };
   const statusOf = (user: string) =>
-    readStatus(sendCall(`${governed.openaiBaseUrl}/chat/completions`, body, { 'flyball-user': user }));
+    readStatus(sendCall(`${openaiBaseUrl}/chat/completions`, body, { 'flyball-user': user }));
   return { keys, statusOf };
 }
 

@@ -2,9 +2,12 @@
 
 import { onTestFinished } from 'vitest';
 import { CallerTotals } from '../../../sidecar/front-ends/gateway/callers/caller-totals.ts';
+import { Listener } from '../../../sidecar/front-ends/gateway/listener.ts';
+import type { Boundary } from '../../../sidecar/front-ends/http/boundary.ts';
 import { AgentRoster } from '../../../sidecar/identity/agent-roster.ts';
 import type { SidecarParts } from '../../../sidecar/start/sidecar-parts.ts';
 import type { GatewayKeys } from '../../../sidecar/state/gateway-keys.ts';
+import { fieldValue } from '../../../sidecar/transport/http1/fields.ts';
 import { type Governed, type GovernedOptions, startGoverned } from '../governed.ts';
 import { ScriptedControl } from './scripted-control.ts';
 
@@ -42,8 +45,30 @@ export function gatewayPartsOf(keys: GatewayKeys): NonNullable<SidecarParts['gat
   };
 }
 
+/** Opens a port in place of a gateway's own, which takes each caller's name from `flyball-user` without a token. */
+export async function openCallerPort({ sidecar }: Governed): Promise<Pick<Governed, 'openaiBaseUrl'>> {
+  const boundary: Boundary = { cross: ({ pass, messages, target }) => pass(messages, target) };
+  const listener = new Listener({
+    serve: (messages) => {
+      const user = fieldValue(messages.request.fields, 'flyball-user') ?? '';
+      const authenticated = { user, claims: {}, tokenPlaces: [], address: undefined };
+      sidecar.requestPath.serveAuthenticated(
+        { ...messages, request: { ...messages.request, authenticated } },
+        boundary,
+      );
+    },
+  });
+  onTestFinished(() => listener.close());
+  return {
+    openaiBaseUrl: `http://127.0.0.1:${await listener.listen({ host: '127.0.0.1', port: 0 })}/openai/v1`,
+  };
+}
+
 /** Makes one call and returns the response, with its body read. */
-export async function call({ openaiBaseUrl }: Governed, headers: Record<string, string> = {}) {
+export async function call(
+  { openaiBaseUrl }: Pick<Governed, 'openaiBaseUrl'>,
+  headers: Record<string, string> = {},
+) {
   const response = await fetch(`${openaiBaseUrl}/models`, { headers });
   return { status: response.status, headers: response.headers, body: await response.text() };
 }

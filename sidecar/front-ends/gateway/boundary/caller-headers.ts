@@ -113,7 +113,7 @@ export class CallerHeaders {
 function headerNotAllowed(given: string): Denial {
   const name = given.toLowerCase().slice(0, MAX_NAME_LENGTH);
   return malformed(
-    `The header ${name} may carry a credential or select an account, so the gateway does not forward it to a tool server: remove it, or ask the gateway's administrator to add it to --forward-headers (as !${name} if an ingress adds it).`,
+    `The header ${name} may carry a credential or select an account: remove it, or have it added to the gateway's --forward-headers.`,
   );
 }
 

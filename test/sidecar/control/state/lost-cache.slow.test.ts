@@ -15,7 +15,7 @@ import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { advance, idle, settled, useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf } from '../../governed.ts';
-import { call, gatewayPartsOf, readiness, startControlled } from '../controlled.ts';
+import { call, gatewayPartsOf, openCallerPort, readiness, startControlled } from '../controlled.ts';
 
 const clock = useVirtualTime();
 
@@ -89,8 +89,9 @@ async function crashInOutage() {
       workload: { pod },
       parts: { gateway: gatewayPartsOf(keys) },
     });
+    const port = await openCallerPort(governed);
     const reasonOf = async (user: string) =>
-      (await call(governed, { 'flyball-user': user })).headers.get('flyball-reason');
+      (await call(port, { 'flyball-user': user })).headers.get('flyball-reason');
     const reasons = async () =>
       Object.fromEntries(
         await Promise.all(Object.keys(ENFORCED).map(async (user) => [user, await reasonOf(user)])),
