@@ -1,8 +1,8 @@
 // Serves AdminRequests, which carry the admin actions of users who may not port-forward to an operator.
 //
 // The API server authenticates the user, and passes their identity to a validating webhook. No credential reaches
-// Flyball. But any pod can call that webhook, so nothing is checked, counted or run for a user until sender-proofs.ts has
-// shown that the API server made the call.
+// Flyball. But any pod can call that webhook, so no permission is checked, and nothing is charged or run, until
+// sender-proofs.ts has shown that the API server made the call.
 
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';

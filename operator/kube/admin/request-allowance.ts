@@ -4,7 +4,7 @@ const WINDOW_MS = 60_000;
 const MAX_BYTES = 32 * 2 ** 20;
 const MAX_BYTES_OF_USER = 4 * 2 ** 20;
 
-/** The minimum size charged per request. This also bounds the number of requests and tracked users. */
+/** The minimum size charged per request. This also bounds the number of requests. */
 export const REQUEST_BYTES = 32 * 1_024;
 
 /** The per-replica quota, which resets every minute. */
@@ -34,8 +34,8 @@ export class RequestAllowance {
    * use up the quota of the others. Returns false if that total is used up, in which case the request must not be kept.
    */
   chargeDenied(username: string): boolean {
-    if (this.#deniedSum >= MAX_BYTES) return false;
     this.#chargeUser(username, REQUEST_BYTES);
+    if (this.#deniedSum >= MAX_BYTES) return false;
     this.#deniedSum += REQUEST_BYTES;
     return true;
   }

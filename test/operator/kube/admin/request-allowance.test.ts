@@ -22,3 +22,11 @@ it('denied requests of many users are bounded, and leave the quota of the others
   const kept = Array.from({ length: 2_000 }).filter((_, at) => allowance.chargeDenied(`stranger-${at}`));
   expect([kept.length, allowance.hasRoom('ann', 0)]).toEqual([1_024, true]);
 });
+
+it('a user whose denied requests are no longer kept still uses up their own quota', () => {
+  const allowance = new RequestAllowance();
+  allowance.hasRoom('ann', 0);
+  for (let at = 0; at < 1_024; at++) allowance.chargeDenied(`stranger-${at}`);
+  for (let at = 0; at < 128; at++) allowance.chargeDenied('mallory');
+  expect([allowance.hasRoom('mallory', 0), allowance.hasRoom('ann', 0)]).toEqual([false, true]);
+});
