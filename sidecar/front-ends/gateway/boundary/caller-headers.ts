@@ -12,7 +12,7 @@ import { HOP_BY_HOP_HEADERS } from '../../../identity/header-roles.ts';
 import { type Fields, fieldValue, selectFields } from '../../../transport/http1/fields.ts';
 import { AGENT_HEADERS } from '../hop.ts';
 import { isApiHeader } from './api-headers.ts';
-import { maySelectIdentity } from './identity-headers.ts';
+import { isAnonymous, maySelectIdentity } from './identity-headers.ts';
 import { isIngressHeader } from './ingress-headers.ts';
 import { isAccountHeader, withoutOwnKeys } from './lent-key.ts';
 
@@ -69,15 +69,18 @@ export class CallerHeaders {
   /** Returns the selected headers that may travel beside a lent key. */
   besideKey(selected: Fields): Fields {
     return withoutOwnKeys(
-      this.#selectAndReport(selected, (name) => !isAccountHeader(name) || this.isAdded(name)),
+      this.#selectAndReport(selected, (name, value) => !isAccountHeader(name, value) || this.isAdded(name)),
     );
   }
 
-  /** Like `besideKey`, for a tool server. Without its header, a call would run with all rights of the key, so it is denied. */
+  /**
+   * Like `besideKey`, for a tool server. Any unknown header might carry a key, or restrict a call that would otherwise run
+   * with all rights of the lent one. So it can be neither forwarded nor dropped, and the call is denied.
+   */
   besideToolKey(selected: Fields): Fields | Denial {
     const [selecting] = selectFields(selected, (name, value) => {
       if (this.isAdded(name) || name === 'cookie') return false;
-      return isAccountHeader(name) || (!isKnown(name) && maySelectIdentity(name, value));
+      return isAccountHeader(name, value) || !(isKnown(name) || isAnonymous(name, value));
     });
     return selecting === undefined ? this.besideKey(selected) : headerNotAllowed(selecting);
   }
@@ -91,10 +94,10 @@ export class CallerHeaders {
   }
 
   /** Nobody misses the headers of an ingress, so their removal is not reported. */
-  #selectAndReport(fields: Fields, isKept: (name: string) => boolean): Fields {
+  #selectAndReport(fields: Fields, isKept: (name: string, value: string) => boolean): Fields {
     const fresh: string[] = [];
-    const kept = selectFields(fields, (name) => {
-      if (isKept(name)) return true;
+    const kept = selectFields(fields, (name, value) => {
+      if (isKept(name, value)) return true;
       const short = name.slice(0, MAX_NAME_LENGTH);
       if (this.#reported.size < MAX_REPORTED && !this.#reported.has(short) && !this.#isOfIngress(name)) {
         this.#reported.add(short);

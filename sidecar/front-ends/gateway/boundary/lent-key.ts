@@ -35,6 +35,9 @@ const ACCOUNT_HEADERS = new Set([
   'x-goog-user-project',
 ]);
 
+/** A provider's namespace may have further headers for keys, such as `x-openai-api-key`. */
+const OTHER_KEY = /(?:api[-_]?key|(?:access|auth|bearer)[-_]token|secret)$/;
+
 /** Google accepts these in the query. */
 const ACCOUNT_PARAMETER = /^\$?(?:key|access_token|oauth_token|userProject|httpMethod)=/i;
 
@@ -73,9 +76,16 @@ export function borrowsKey(fields: Fields, pathAndQuery: string): boolean {
   );
 }
 
-/** Whether a known API selects an account by this header. `name` is in lower case. */
-export function isAccountHeader(name: string): boolean {
-  return ACCOUNT_HEADERS.has(name);
+/** Whether this header selects an account at a known API, or has a key in an unusual place. `name` is in lower case. */
+export function isAccountHeader(name: string, value: string): boolean {
+  return (
+    ACCOUNT_HEADERS.has(name) || (OTHER_KEY.test(name) && !KEY_HEADERS.has(name) && !isPlaceholder(value))
+  );
+}
+
+/** Whether a header's value only asks for the lent key. */
+export function isPlaceholder(value: string): boolean {
+  return value === KEY_PLACEHOLDER || value === `Bearer ${KEY_PLACEHOLDER}`;
 }
 
 /** Removes the caller's other keys, and its choice of another method. No setting allows these beside a lent key. */

@@ -115,12 +115,21 @@ it('a header that selects an account is removed beside a lent key, and reported'
   expect(said).toEqual([expect.stringContaining('headers: cf-aig-authorization;')]);
 });
 
+it.each(['x-openai-api-key', 'x-gemini-api-key', 'mcp-auth-token'])(
+  "a caller's key in the namespace of an API never travels beside a lent one: %s",
+  (name) => {
+    const headers = new CallerHeaders([], () => undefined);
+    expect(headers.besideKey([name, 'own'])).toEqual([]);
+    expect(headers.besideToolKey([name, 'own'])).toHaveProperty('reason');
+  },
+);
+
 describe('an unknown header to a tool server', () => {
   const create = (...globs: string[]) => new CallerHeaders(globs, () => undefined);
   const fromRelay = (own: string[]) => ['flyball-agent-headers', listAgentHeaders(own), ...own];
   const naming = (name: string) => ({ detail: expect.stringContaining(`header ${name.toLowerCase()} `) });
 
-  it.each(['X-MCP-Readonly', 'X-MCP-Toolsets', 'X-Dry-Run', 'Notion-Version', 'X-Idempotency-Key'])(
+  it.each(['X-MCP-Readonly', 'X-MCP-Toolsets', 'Sentry-Trace', 'Notion-Version', 'X-Idempotency-Key'])(
     'passes, also beside a lent key: %s',
     (name) => {
       expect(create().selectForTool([name, 'a'])).toEqual([name, 'a']);
@@ -143,6 +152,22 @@ describe('an unknown header to a tool server', () => {
     expect(create(name).selectForTool(fields)).toEqual(fields);
     expect(create().selectForTool(fromRelay(fields))).toEqual(fromRelay(fields));
     expect(create().besideToolKey(fromRelay(fields))).toMatchObject(naming(name));
+  });
+
+  it.each(['X-Dry-Run', 'X-Figma-PAT', 'X-Session', 'X-Database-Uri', 'X-MCP-Bearer'])(
+    'whose name reveals nothing is denied beside a lent key, unless the operator allows it: %s',
+    (name) => {
+      const fields = [name, 'a'];
+      expect(create().selectForTool(fields)).toEqual(fields);
+      expect(create().besideToolKey(fields)).toMatchObject(naming(name));
+      expect(create().besideToolKey(fromRelay(fields))).toMatchObject(naming(name));
+      expect(create(name).besideToolKey(fields)).toEqual(fields);
+    },
+  );
+
+  it('passes beside a lent key if HTTP libraries add it', () => {
+    const fields = fromRelay(['Sec-Fetch-Mode', 'cors', 'X-Request-Id', 'a']);
+    expect(create().besideToolKey(fields)).toEqual(fields);
   });
 
   it('may have the placeholder of the lent key', () => {
