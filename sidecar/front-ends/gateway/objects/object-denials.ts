@@ -14,7 +14,7 @@ export const NOT_OWNED = denial(
 export const INPUT_NOT_CHECKED = denial(
   'FORBIDDEN',
   'OBJECT_NOT_OWNED',
-  "The batch's input refers to another user's stored objects, or the gateway could not check it: upload it again, as uncompressed JSON Lines with the purpose batch.",
+  "The batch's input refers to another user's stored objects, or the gateway could not check it: upload it again in one request, as uncompressed JSON Lines with the purpose batch. If it names earlier responses or conversations, split it into files below the gateway's --max-body.",
 );
 
 /** `cause` is an error message, without a final period. */

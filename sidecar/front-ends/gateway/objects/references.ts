@@ -96,15 +96,18 @@ function* hasEncodedPart(form: string, delimiter: string | undefined): Steps<boo
 
 /**
  * Adds the objects that a piece of JSON text names to `owned`. Returns the offset from which the piece must be searched
- * again, together with the next one.
+ * again, together with the next one; undefined if it has a sealed id, which nothing would open for the provider.
  */
-export function* findInPiece(bytes: Buffer, owned: Set<string>): Steps<number> {
+export function* findInPiece(bytes: Buffer, owned: Set<string>): Steps<number | undefined> {
   const values = SEARCH.valuesIn(bytes, undefined);
   for (let next = values.next(); ; next = values.next()) {
     if (next.done) return next.value;
-    const id = next.value && ownedIdOf(next.value[0], next.value[1].id);
-    if (id !== undefined) owned.add(detached(id));
     yield;
+    if (next.value === undefined) continue;
+    const [field, value] = next.value;
+    if (IS_SEALED.test(field) && isSealed(value.id)) return undefined;
+    const id = ownedIdOf(field, value.id);
+    if (id !== undefined) owned.add(detached(id));
   }
 }
 

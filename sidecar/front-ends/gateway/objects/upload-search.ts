@@ -73,10 +73,10 @@ export class UploadSearch {
     const isForeign = !this.#hasSearched && this.#delimiter === undefined && !isJsonStart(bytes);
     this.#hasSearched = true;
     const headersFrom = isForeign ? undefined : this.#openHeadersIn(bytes);
-    const from =
-      headersFrom === undefined ? 0 : Math.min(headersFrom, yield* findInPiece(bytes, this.#owned));
+    const fieldFrom = headersFrom === undefined ? undefined : yield* findInPiece(bytes, this.#owned);
+    const from = Math.min(headersFrom ?? 0, fieldFrom ?? 0);
     const isTooMuch = bytes.length - from > BUFFER_BYTES / 2 || this.#owned.size > MAX_REFERENCES.owned;
-    if (headersFrom === undefined || isTooMuch) this.#owned = undefined;
+    if (fieldFrom === undefined || isTooMuch) this.#owned = undefined;
     else this.#filled = bytes.copy(this.#buffer, 0, from);
   }
 

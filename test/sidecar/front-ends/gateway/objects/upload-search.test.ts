@@ -38,6 +38,12 @@ describe('wherever a file is divided', () => {
     expect(findAtEachCut(LINES, `{"a":"\\"'",${field}}\n`)).toEqual(['ID']);
   });
 
+  it('a sealed id, which the provider would not find, makes it unreadable', () => {
+    const sealed = `resp_fb1h${'a'.repeat(40)}`;
+    expect(findAtEachCut(LINES, `{"previous_response_id":"${sealed}"}`)).toEqual([undefined]);
+    expect(findAtEachCut(LINES, `{"previous_response_id":"resp_1","input":"${sealed}"}`)).toEqual(['']);
+  });
+
   it("Google's single quotes make it unreadable", () => {
     expect(findAtEachCut(LINES, `{"a":"\\\\",'file_uri':'files/ID'}`)).toEqual([undefined]);
   });
