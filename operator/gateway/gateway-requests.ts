@@ -41,8 +41,6 @@ async function perform(
     }
     case 'ownersOf':
       return { owners: (await owners.ownersOf(scope, operation.value.keys)).map((user) => user ?? '') };
-    case 'keysOf':
-      return { keys: await owners.keysOf(scope, operation.value) };
     case 'release':
       await owners.release(scope, operation.value);
       return {};

@@ -1,14 +1,11 @@
 // The owners of stored objects in etcd, below /flyball/v1/gateway/objects/. Each value is JSON with a `format`. GATEWAY
 // is NAMESPACE/SERVICE_ACCOUNT, and names are replaced by digests, so that no key is a prefix of another.
 //
-//   of/GATEWAY/owner/KEY        the user who owns an object, and when the record is obsolete, if ever
-//   of/GATEWAY/index/USER/KEY   the object's own key, so that a user's objects can be listed
-//   of/GATEWAY/user/USER        the number of that user's objects, and whether the index has them all
-//   of/GATEWAY/count            the number of the gateway's objects
-//   of/GATEWAY/secret           the gateway's secret
-//   count                       the number of all objects
-//
-// Version 0.7 writes no index, and drops `isIndexed` when it changes a count. So an incomplete index is always noticed.
+//   of/GATEWAY/owner/KEY   the user who owns an object, and when the record is obsolete, if ever
+//   of/GATEWAY/user/USER   the number of that user's objects
+//   of/GATEWAY/count       the number of the gateway's objects
+//   of/GATEWAY/secret      the gateway's secret
+//   count                  the number of all objects
 
 import { randomBytes } from 'node:crypto';
 import { CLEAN_ID } from '../../core/call/call.ts';
@@ -36,8 +33,8 @@ const PARALLEL_READS = 50;
 /** A search for obsolete records reads all records of a gateway, so it runs only if one is full, and at most this often. */
 const SWEEP_EVERY_MS = 60_000;
 const MAX_SWEPT = 1_000;
-/** Each takes two operations, and a write must stay below etcd's maximum of 128. */
-const DELETES_PER_WRITE = 50;
+/** It is below etcd's maximum number of operations. */
+const DELETES_PER_WRITE = 100;
 
 /** The sidecars that share records. `serviceAccount` is undefined outside Kubernetes. */
 export type GatewayScope = { readonly namespace: string; readonly serviceAccount: string | undefined };
@@ -94,7 +91,7 @@ export class SharedOwners {
       const [own = 0, gateway = 0, all = 0] = counts.map(countOf);
       const problem = objectRoomProblem({ user: own, gateway, all }, this.#bounds);
       if (problem !== undefined) throw new Problem('EXHAUSTED', problem);
-      const changes = [put, toPut(indexKeyOf(scope, user, owner), { key }), ...toCounted(counts, 1)];
+      const changes = [put, ...counts.map((count) => toCounted(count, 1))];
       return { read: [owner, ...counts], changes };
     };
     await this.#update(plan).catch(async (error: unknown) => {
@@ -117,14 +114,6 @@ export class SharedOwners {
     return found.map(({ fields }) =>
       fields === undefined || this.#isObsolete(fields) ? undefined : String(fields.user),
     );
-  }
-
-  async keysOf(scope: GatewayScope, user: string): Promise<string[]> {
-    const [count] = await this.#readCounts(scope, user);
-    if (!isIndexed(count))
-      throw new Problem('UNSUPPORTED', "some of the user's objects were recorded by an earlier version");
-    const { entries } = await this.#store.read(indexPrefixOf(scope, user));
-    return entries.map(({ value }) => String(parseJsonMap(value).key));
   }
 
   async release(scope: GatewayScope, key: string): Promise<void> {
@@ -164,12 +153,10 @@ export class SharedOwners {
 
   async #toDeletion(scope: GatewayScope, user: string, owners: readonly ReadKey[]): Promise<Update> {
     const counts = await this.#readCounts(scope, user);
-    const deletions = owners
-      .flatMap((owner) => [owner.key, indexKeyOf(scope, user, owner)])
-      .map((key): StoreChange => ({ kind: 'delete', key }));
+    const deletions = owners.map(({ key }): StoreChange => ({ kind: 'delete', key }));
     return {
       read: [...owners, ...counts],
-      changes: [...deletions, ...toCounted(counts, -owners.length)],
+      changes: [...deletions, ...counts.map((count) => toCounted(count, -owners.length))],
     };
   }
 
@@ -214,18 +201,6 @@ function prefixOf({ namespace, serviceAccount = '' }: GatewayScope): string {
   return `${PREFIX}of/${encodeURIComponent(namespace)}/${encodeURIComponent(serviceAccount)}/`;
 }
 
-function indexPrefixOf(scope: GatewayScope, user: string): string {
-  return `${prefixOf(scope)}index/${toDigest(user)}/`;
-}
-
-function indexKeyOf(scope: GatewayScope, user: string, owner: ReadKey): string {
-  return indexPrefixOf(scope, user) + owner.key.slice(owner.key.lastIndexOf('/') + 1);
-}
-
-function isIndexed(userCount: ReadKey | undefined): boolean {
-  return userCount?.fields === undefined || userCount.fields.isIndexed === true;
-}
-
 function toDigest(name: string): string {
   return digestOf([name]).slice(0, 32);
 }
@@ -238,13 +213,9 @@ function countOf({ fields }: ReadKey): number {
   return Number(fields?.count ?? 0);
 }
 
-/** The first of `counts` is the user's. */
-function toCounted(counts: readonly ReadKey[], added: number): StoreChange[] {
-  return counts.map((read, at) => {
-    const count = countOf(read) + added;
-    const index = at === 0 && isIndexed(read) ? { isIndexed: true } : {};
-    return count > 0 ? toPut(read.key, { count, ...index }) : { kind: 'delete', key: read.key };
-  });
+function toCounted(read: ReadKey, added: number): StoreChange {
+  const count = countOf(read) + added;
+  return count > 0 ? toPut(read.key, { count }) : { kind: 'delete', key: read.key };
 }
 
 function checkKeys(keys: readonly string[]): void {

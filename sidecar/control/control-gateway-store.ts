@@ -65,10 +65,6 @@ export class ControlGatewayStore {
     return owners.map((user) => user || undefined);
   }
 
-  async keysOf(user: string): Promise<readonly string[]> {
-    return (await this.#requests.request({ case: 'keysOf', value: user })).keys;
-  }
-
   async release(key: string): Promise<void> {
     await this.#requestAbout([key], { case: 'release', value: key });
   }

@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file flyball/v1/gateway_store.proto.
  */
 export const file_flyball_v1_gateway_store: GenFile = /*@__PURE__*/
-  fileDesc("Ch5mbHliYWxsL3YxL2dhdGV3YXlfc3RvcmUucHJvdG8SCmZseWJhbGwudjEi2AEKE0dhdGV3YXlTdG9yZVJlcXVlc3QSDgoGbnVtYmVyGAEgASgNEigKBWNsYWltGAIgASgLMhcuZmx5YmFsbC52MS5PYmplY3RPd25lckgAEisKCW93bmVyc19vZhgDIAEoCzIWLmZseWJhbGwudjEuT2JqZWN0S2V5c0gAEhEKB3JlbGVhc2UYBCABKAlIABIQCgZzZWNyZXQYBSABKAhIABIVCgtyZWNvcmRfa2V5cxgGIAEoCUgAEhEKB2tleXNfb2YYByABKAlIAEILCglvcGVyYXRpb24icAoRR2F0ZXdheVN0b3JlUmVwbHkSDgoGbnVtYmVyGAEgASgNEg8KB3Byb2JsZW0YAiABKAkSDAoEY29kZRgDIAEoCRIOCgZvd25lcnMYBCADKAkSDgoGc2VjcmV0GAUgASgMEgwKBGtleXMYBiADKAkiPQoLT2JqZWN0T3duZXISCwoDa2V5GAEgASgJEgwKBHVzZXIYAiABKAkSEwoLb2Jzb2xldGVfbXMYAyABKAQiGgoKT2JqZWN0S2V5cxIMCgRrZXlzGAEgAygJIkUKCktleVJlY29yZHMSDwoHcmVjb3JkcxgBIAEoCRITCgtpc19jb21wbGV0ZRgCIAEoCBIRCgljb250aW51ZXMYAyABKAhiBnByb3RvMw");
+  fileDesc("Ch5mbHliYWxsL3YxL2dhdGV3YXlfc3RvcmUucHJvdG8SCmZseWJhbGwudjEixQEKE0dhdGV3YXlTdG9yZVJlcXVlc3QSDgoGbnVtYmVyGAEgASgNEigKBWNsYWltGAIgASgLMhcuZmx5YmFsbC52MS5PYmplY3RPd25lckgAEisKCW93bmVyc19vZhgDIAEoCzIWLmZseWJhbGwudjEuT2JqZWN0S2V5c0gAEhEKB3JlbGVhc2UYBCABKAlIABIQCgZzZWNyZXQYBSABKAhIABIVCgtyZWNvcmRfa2V5cxgGIAEoCUgAQgsKCW9wZXJhdGlvbiJiChFHYXRld2F5U3RvcmVSZXBseRIOCgZudW1iZXIYASABKA0SDwoHcHJvYmxlbRgCIAEoCRIMCgRjb2RlGAMgASgJEg4KBm93bmVycxgEIAMoCRIOCgZzZWNyZXQYBSABKAwiPQoLT2JqZWN0T3duZXISCwoDa2V5GAEgASgJEgwKBHVzZXIYAiABKAkSEwoLb2Jzb2xldGVfbXMYAyABKAQiGgoKT2JqZWN0S2V5cxIMCgRrZXlzGAEgAygJIkUKCktleVJlY29yZHMSDwoHcmVjb3JkcxgBIAEoCRITCgtpc19jb21wbGV0ZRgCIAEoCBIRCgljb250aW51ZXMYAyABKAhiBnByb3RvMw");
 
 /**
  * From a gateway to any replica. If 16 requests have no reply yet, later ones are dropped.
@@ -74,14 +74,6 @@ export type GatewayStoreRequest = Message<"flyball.v1.GatewayStoreRequest"> & {
      */
     value: string;
     case: "recordKeys";
-  } | {
-    /**
-     * Lists the objects of the user with this name. The reply returns them in `keys`.
-     *
-     * @generated from field: string keys_of = 7;
-     */
-    value: string;
-    case: "keysOf";
   } | { case: undefined; value?: undefined };
 };
 
@@ -132,13 +124,6 @@ export type GatewayStoreReply = Message<"flyball.v1.GatewayStoreReply"> & {
    * @generated from field: bytes secret = 5;
    */
   secret: Uint8Array;
-
-  /**
-   * The keys of all of the user's objects, in any order. Some may have been deleted.
-   *
-   * @generated from field: repeated string keys = 6;
-   */
-  keys: string[];
 };
 
 /**

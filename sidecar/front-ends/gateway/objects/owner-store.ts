@@ -19,11 +19,6 @@ export interface OwnerStore {
   claim(key: string, user: string, obsoleteMs?: number): Promise<void>;
   /** The owner of each object, undefined if it has none. At most 1,000 keys. */
   ownersOf(keys: readonly string[]): Promise<readonly (string | undefined)[]>;
-  /**
-   * The keys of all of a user's records, which may include some that no longer count. It also rejects if the store cannot
-   * tell, as in etcd for a user whose records version 0.7 has changed.
-   */
-  keysOf(user: string): Promise<readonly string[]>;
   /** Forgets a deleted object. */
   release(key: string): Promise<void>;
   /** 32 random bytes, created once and then stable for all replicas and across restarts. */

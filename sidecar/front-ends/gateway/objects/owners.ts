@@ -72,13 +72,6 @@ export class Owners {
     return new Map([...owners].flatMap(([id, owner]) => (owner ? [[id, owner]] : [])));
   }
 
-  /** The ids of all of a user's objects, and perhaps of some deleted ones; undefined if the store cannot tell. */
-  async idsOf(user: string): Promise<string[] | undefined> {
-    const keys = await this.#store.keysOf(user).catch(() => undefined);
-    // The keys of reservations and marks have a slash.
-    return keys?.filter((key) => !key.includes('/'));
-  }
-
   /** Whether this replica has yet to record the owner of this new object. */
   isUnsaved(id: string): boolean {
     return this.#unsaved.has(id);

@@ -64,10 +64,6 @@ export class SqliteOwnerStore implements OwnerStore {
     return keys.map((key) => owners.get(key));
   }
 
-  async keysOf(user: string): Promise<readonly string[]> {
-    return this.#file.run('SELECT key FROM owner WHERE user = ?', user).map(({ key }) => String(key));
-  }
-
   async release(key: string): Promise<void> {
     checkKeys([key]);
     this.#file.inTransaction(() => this.#file.run('DELETE FROM owner WHERE key = ?', key));

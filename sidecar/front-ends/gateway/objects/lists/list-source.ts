@@ -1,25 +1,18 @@
-// Reads the pages and the objects of one caller's list from the provider.
+// Reads the pages of one caller's list from the provider.
 
 import type { CapacityShare } from '../../../../../core/common/caller-share.ts';
 import { Problem } from '../../../../../lib/runtime/problem.ts';
 import { isMap, type JsonObject } from '../../../../protocol/json/json.ts';
 import { type BufferedResponse, MAX_RESULT_BYTES } from '../../../../transport/buffered-response.ts';
 import { NO_BYTES } from '../../../../transport/http1/body-piece.ts';
-import { type Fields, fieldValue, NO_FIELDS, withoutFields } from '../../../../transport/http1/fields.ts';
+import { type Fields, NO_FIELDS, withoutFields } from '../../../../transport/http1/fields.ts';
 import { IncomingBody } from '../../../../transport/http1/incoming-body.ts';
 import type { Crossing } from '../../../http/boundary.ts';
 import { fetchBuffered, isSuccess, parseBody } from '../buffered-fetch.ts';
 import type { ListPace } from './list-pace.ts';
 import { type Page, toPage } from './pages.ts';
 
-/** The parameters of a list that a request for one object needs too. */
-const COMMON_PARAMETER = /^(?:api-version|beta|key)$/;
-
-/** The statuses for an id that a collection does not have. Gemini uses all three. */
-const ABSENT = [400, 403, 404];
-
-/** The error for a response that the gateway cannot hold. */
-export const TOO_LARGE = `the provider's list is not a JSON object of at most ${MAX_RESULT_BYTES} bytes; request a smaller page`;
+const TOO_LARGE = `the provider's list is not a JSON object of at most ${MAX_RESULT_BYTES} bytes; request a smaller page`;
 
 /** Ends a list whose caller has disconnected, or has been sent the provider's error. */
 export class ListEnded extends Error {}
@@ -46,24 +39,19 @@ export class ListSource {
     return new URLSearchParams(this.#search);
   }
 
-  /** Passes the caller's own request, with another query if one is given. */
-  async firstPage(query: URLSearchParams | undefined): Promise<Page> {
-    const { messages, target } = this.#crossing;
-    const pathAndQuery = query === undefined ? target.pathAndQuery : withQuery(this.#path, query);
-    return this.#toPage(await this.#fetch({ messages, target: { ...target, pathAndQuery } }));
+  /** Passes the caller's own request. */
+  async firstPage(): Promise<Page> {
+    return this.#toPage(await this.#fetch(this.#crossing));
   }
 
   async page(query: URLSearchParams): Promise<Page> {
-    return this.#toPage(await this.#fetchFurther('', query));
+    return this.#toPage(await this.#fetchFurther(query));
   }
 
-  /** Resolves to undefined if the list has no such object. `bytes` is the size of its text. */
-  async object(id: string): Promise<{ readonly object: JsonObject; readonly bytes: number } | undefined> {
-    const query = new URLSearchParams([...this.query].filter(([name]) => COMMON_PARAMETER.test(name)));
-    const response = await this.#fetchFurther(`/${id}`, query);
-    if (ABSENT.includes(response.status) && fieldValue(response.fields, 'flyball-origin') !== 'flyball')
-      return undefined;
-    return { object: this.#toBody(response), bytes: response.body.length };
+  /** Like `page`, but resolves to undefined instead of sending an error to the caller. */
+  async tryPage(query: URLSearchParams): Promise<Page | undefined> {
+    const response = await this.#fetchFurther(query);
+    return isSuccess(response) ? this.#toPage(response) : undefined;
   }
 
   /** Responds to the caller, with the headers of the latest page. */
@@ -78,12 +66,12 @@ export class ListSource {
     response.end(body);
   }
 
-  async #fetchFurther(suffix: string, query: URLSearchParams): Promise<BufferedResponse> {
+  async #fetchFurther(query: URLSearchParams): Promise<BufferedResponse> {
     const { messages, target, upstream } = this.#crossing;
     await this.#pace.wait(upstream.name, messages.connection);
     return this.#fetch({
       messages: { ...messages, body: IncomingBody.of(NO_BYTES) },
-      target: { ...target, path: target.path + suffix, pathAndQuery: withQuery(this.#path + suffix, query) },
+      target: { ...target, pathAndQuery: `${this.#path}?${query}` },
     });
   }
 
@@ -95,21 +83,13 @@ export class ListSource {
   }
 
   #toPage(response: BufferedResponse): Page {
-    this.#fields = response.fields;
-    return toPage(this.#toBody(response));
-  }
-
-  #toBody(response: BufferedResponse): JsonObject {
     if (!isSuccess(response)) {
       response.sendTo(this.#crossing.messages.response);
       throw new ListEnded();
     }
     const body = parseBody(response);
     if (!isMap(body)) throw new Problem('UNAVAILABLE', TOO_LARGE);
-    return body;
+    this.#fields = response.fields;
+    return toPage(body);
   }
-}
-
-function withQuery(path: string, query: URLSearchParams): string {
-  return query.size === 0 ? path : `${path}?${query}`;
 }

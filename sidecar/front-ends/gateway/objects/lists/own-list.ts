@@ -1,49 +1,53 @@
 // Reduces a provider's list of objects to those that a caller may see.
 //
-// SDKs stop at an empty page, so the gateway requests further pages itself until one has an object to show. If other
-// users have many objects, that would take up to 1,000 requests. The gateway then fetches the caller's remaining objects by
-// their ids instead, as soon as that takes no more requests than it has already spent. Shared objects have no records, so
-// the rest of such a list lacks them.
+// SDKs stop at an empty page, so the gateway requests further pages itself until one has an object to show. Only the
+// provider knows the shared objects, so a page is skipped only if this replica has read it before.
 
 import { MAX_OBJECTS } from '../../../../../core/gateway/owner-bounds.ts';
 import { Problem } from '../../../../../lib/runtime/problem.ts';
 import type { JsonObject } from '../../../../protocol/json/json.ts';
 import { createdMsOf, idOf, mayBeUnrecorded, resultFilesOf } from '../object-fields.ts';
 import type { Owners } from '../owners.ts';
-import { isUnfiltered, type ListPosition, positionAfter, takePosition, toToken } from './list-position.ts';
 import type { ListSource } from './list-source.ts';
 import {
   COMMON_PAGE_SIZE,
+  type Cursor,
   continuesById,
-  nextQueryOf,
+  cursorOf,
   type Page,
-  toComposedPage,
+  queryAt,
   toOwnPage,
   withSize,
 } from './pages.ts';
-import { type CreationTimes, RecordedList } from './recorded-list.ts';
+import type { SeenList } from './seen-list.ts';
 
-/** This many further pages are read in any case, so that shared objects are found in all but the largest accounts. */
-const MIN_PAGES = 10;
 /** This covers all objects that a gateway has room for, and as many that it has not recorded. */
 const MAX_PAGES = (2 * MAX_OBJECTS.gateway) / COMMON_PAGE_SIZE;
+/** After this many failed shortcuts, the others have probably expired too. Reading the pages renews them. */
+const MAX_MISSES = 3;
 
 const TOO_LONG = `the next ${MAX_PAGES} pages of the list have only objects of other users; fetch your objects by id`;
-const NO_RECORDS =
-  'the records of your objects are unavailable; try again, or start the list from its first page';
 
 export type OwnListParts = {
   readonly source: ListSource;
   readonly owners: Owners;
-  readonly times: CreationTimes;
+  readonly seen: SeenList | undefined;
   readonly user: string;
   /** The size of the further pages. */
   readonly largeSize: number;
 };
 
+/** `shown` are the caller's own objects, and those that all callers share. */
+type ReadPage = {
+  readonly page: Page;
+  readonly query: URLSearchParams;
+  readonly shown: readonly JsonObject[];
+};
+
 /** One request for a page. */
 export class OwnList {
   readonly #parts: OwnListParts;
+  #misses = 0;
 
   constructor(parts: OwnListParts) {
     this.#parts = parts;
@@ -52,94 +56,60 @@ export class OwnList {
   /** Returns the body for the caller. Rejects as ListSource does, and with a Problem if the owners are unavailable. */
   async read(): Promise<JsonObject> {
     const { source } = this.#parts;
-    const { query } = source;
-    const position = takePosition(query);
-    // Even after a token of the gateway, this page shows the form of the list, and the size that the caller gets.
-    const first = await source.firstPage(position && query);
-    if (position !== undefined) {
-      const recorded = await this.#toRecorded(first);
-      if (recorded === undefined) throw new Problem('UNAVAILABLE', NO_RECORDS);
-      return this.#readRecorded(recorded, position, first);
+    let read = await this.#select(await source.firstPage(), source.query);
+    const size = Math.max(1, read.page.items.length);
+    for (let pages = 0; read.shown.length === 0; pages++) {
+      const cursor = cursorOf(read.page, read.query);
+      if (cursor === undefined) break;
+      if (pages === MAX_PAGES) throw new Problem('UNAVAILABLE', TOO_LONG);
+      const last = read.page.items.at(-1);
+      read = (await this.#skipAfter(last)) ?? (await this.#continueAfter(last, cursor));
     }
-    const shown = await this.#shownOf(first.items);
-    return shown.length > 0
-      ? toOwnPage(first, shown, { query, size: shown.length })
-      : this.#search(first, query);
+    const { page, query, shown } = await this.#shorten(read, size);
+    return toOwnPage(page, shown, { query, size });
   }
 
-  async #search(first: Page, asked: URLSearchParams): Promise<JsonObject> {
+  async #skipAfter(last: JsonObject | undefined): Promise<ReadPage | undefined> {
+    const { source, seen, user, largeSize } = this.#parts;
+    for (; last !== undefined && this.#misses < MAX_MISSES; this.#misses++) {
+      const shortcut = seen?.shortcutAfter(last, user);
+      if (shortcut === undefined) break;
+      const query = queryAt(shortcut.cursor, source.query, largeSize);
+      const page = await source.tryPage(query);
+      if (shortcut.verify(page)) return this.#select(page, query);
+    }
+    return undefined;
+  }
+
+  async #continueAfter(last: JsonObject | undefined, cursor: Cursor): Promise<ReadPage> {
     const { source, largeSize } = this.#parts;
-    const size = Math.max(1, first.items.length);
-    const ends: JsonObject[] = [];
-    let recorded: RecordedList | undefined;
-    for (let page = first; ends.length <= MAX_PAGES;) {
-      const query = nextQueryOf(page, asked, largeSize);
-      if (query === undefined) return toOwnPage(page, [], { query: asked, size });
-      if (ends.length === MIN_PAGES && isUnfiltered(asked)) recorded = await this.#toRecorded(page);
-      ends.push(page.items.at(-1) ?? {});
-      const rest = await this.#readRestIfCheaper(recorded, ends, { ...page, items: first.items });
-      if (rest !== undefined) return rest;
-      page = await source.page(query);
-      const shown = await this.#shownOf(page.items);
-      if (shown.length > 0) return this.#toSize(page, shown, query, size);
-    }
-    throw new Problem('UNAVAILABLE', TOO_LONG);
-  }
-
-  /** `ends` has the last object of each page that has been read. */
-  async #readRestIfCheaper(
-    recorded: RecordedList | undefined,
-    ends: readonly JsonObject[],
-    model: Page,
-  ): Promise<JsonObject | undefined> {
-    if (recorded === undefined || recorded.cost >= ends.length) return undefined;
-    const position = positionAfter(ends);
-    return position && this.#readRecorded(recorded, position, model);
+    const query = queryAt(cursor, source.query, largeSize);
+    return this.#select(await source.page(query), query, last);
   }
 
   /** A token points to the end of its page, so a page with too many objects is requested again, with a smaller size. */
-  async #toSize(
-    page: Page,
-    shown: readonly JsonObject[],
-    query: URLSearchParams,
-    size: number,
-  ): Promise<JsonObject> {
-    const surplus = shown[size];
-    if (surplus === undefined || continuesById(page)) return toOwnPage(page, shown, { query, size });
-    const shorter = await this.#parts.source.page(withSize(query, page.items.indexOf(surplus)));
-    const kept = await this.#shownOf(shorter.items);
+  async #shorten(read: ReadPage, size: number): Promise<ReadPage> {
+    const surplus = read.shown[size];
+    if (surplus === undefined || continuesById(read.page)) return read;
+    const query = withSize(read.query, read.page.items.indexOf(surplus));
+    const shorter = await this.#select(await this.#parts.source.page(query), query);
     // The list may have changed in the meantime.
-    return kept.length > 0
-      ? toOwnPage(shorter, kept, { query, size })
-      : toOwnPage(page, shown, { query, size });
+    return shorter.shown.length > 0 ? shorter : read;
   }
 
-  async #toRecorded({ items }: Page): Promise<RecordedList | undefined> {
-    const { source, owners, times, user } = this.#parts;
-    const ids = await owners.idsOf(user);
-    return ids && new RecordedList(source, times, ids, items);
-  }
-
-  /** Returns a page with the form and the size of `model`. */
-  async #readRecorded(recorded: RecordedList, position: ListPosition, model: Page): Promise<JsonObject> {
-    const { items, next } = await recorded.pageAt(position, model.items.length, (objects) =>
-      this.#shownOf(objects),
-    );
-    return toComposedPage(model, items, next && toToken(next));
-  }
-
-  /** The caller's own objects, and those that all callers share. */
-  async #shownOf(listed: readonly JsonObject[]): Promise<JsonObject[]> {
-    const { owners, times, user } = this.#parts;
-    const items = listed.filter((item) => !owners.isUnsaved(idOf(item) ?? ''));
-    const found = await owners.find(items.flatMap((item) => idOf(item) ?? []));
+  /** `previous` is the object before the page, if it is known. */
+  async #select(page: Page, query: URLSearchParams, previous?: JsonObject): Promise<ReadPage> {
+    const { owners, seen, user } = this.#parts;
+    const neighbors = [...(previous === undefined ? [] : [previous]), ...page.items];
+    const isSaved = (item: JsonObject): boolean => !owners.isUnsaved(idOf(item) ?? '');
+    const items = page.items.filter(isSaved);
+    const found = await owners.find(neighbors.filter(isSaved).flatMap((item) => idOf(item) ?? []));
     const ownerOf = (item: JsonObject) => found.get(idOf(item) ?? '');
-    const own = items.filter((item) => ownerOf(item) === user);
-    // Google lets a caller omit the time from a list.
-    for (const item of own.filter((each) => createdMsOf(each) > 0))
-      times.set(idOf(item) ?? '', createdMsOf(item));
-    await owners.claimUnowned(own.flatMap(resultFilesOf), user);
-    return items.filter((item) => this.#isVisible(item, ownerOf(item)));
+    seen?.add(neighbors, cursorOf(page, query), (item) =>
+      owners.isRecent(createdMsOf(item)) ? undefined : ownerOf(item),
+    );
+    await owners.claimUnowned(items.filter((item) => ownerOf(item) === user).flatMap(resultFilesOf), user);
+    return { page, query, shown: items.filter((item) => this.#isVisible(item, ownerOf(item))) };
   }
 
   #isVisible(item: JsonObject, owner: string | undefined): boolean {

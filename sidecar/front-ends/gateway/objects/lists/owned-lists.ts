@@ -1,6 +1,5 @@
-// Serves the lists of a gateway's callers, and keeps what they share: their pace, and when objects were created.
+// Serves the lists of a gateway's callers, and keeps what they share: their pace, and the pages that have been read.
 
-import { hash } from 'node:crypto';
 import { BoundedMap } from '../../../../../core/common/bounded-map.ts';
 import type { CapacityShare } from '../../../../../core/common/caller-share.ts';
 import { MAX_OBJECTS } from '../../../../../core/gateway/owner-bounds.ts';
@@ -11,12 +10,12 @@ import { ListPace } from './list-pace.ts';
 import { ListEnded, ListSource } from './list-source.ts';
 import { OwnList } from './own-list.ts';
 import { largePageSizeOf } from './pages.ts';
-import type { CreationTimes } from './recorded-list.ts';
+import { SeenList, type SeenObject } from './seen-list.ts';
 
 export class OwnedLists {
   readonly #owners: Owners;
   readonly #pace: ListPace;
-  readonly #createdMs = new BoundedMap<number>(MAX_OBJECTS.gateway);
+  readonly #seen = new BoundedMap<SeenObject>(MAX_OBJECTS.gateway);
 
   constructor(owners: Owners, clock: Clock) {
     this.#owners = owners;
@@ -31,15 +30,11 @@ export class OwnedLists {
   async pass(crossing: Crossing, memory: CapacityShare): Promise<void> {
     const { caller, target, upstream } = crossing;
     const source = new ListSource(crossing, memory, this.#pace);
-    const keyOf = (id: string): string => hash('sha256', `${upstream.name} ${target.path} ${id}`, 'base64');
-    const times: CreationTimes = {
-      get: (id) => this.#createdMs.get(keyOf(id)),
-      set: (id, createdMs) => this.#createdMs.setNewest(keyOf(id), createdMs),
-    };
+    const seen = SeenList.of(this.#seen, `${upstream.name} ${target.path}`, source.query);
     const largeSize = largePageSizeOf(upstream.service.name ?? '', target.path);
     try {
       source.send(
-        await new OwnList({ source, owners: this.#owners, times, user: caller.user, largeSize }).read(),
+        await new OwnList({ source, owners: this.#owners, seen, user: caller.user, largeSize }).read(),
       );
     } catch (error) {
       if (!(error instanceof ListEnded)) throw error;

@@ -20,6 +20,9 @@ export type Page = {
   readonly items: readonly JsonObject[];
 };
 
+/** The query parameter and the value that request a page. */
+export type Cursor = readonly [name: string, value: string];
+
 /** Google omits the array of an empty list. */
 export function toPage(body: JsonObject): Page {
   const field = Array.isArray(body.data)
@@ -33,17 +36,20 @@ export function largePageSizeOf(service: string, path: string): number {
   return LARGE_PAGES.find(([list]) => list.test(`${service} ${path}`))?.[1] ?? COMMON_PAGE_SIZE;
 }
 
-/** Returns the query of the page that follows, with this size, or undefined if this is the last page. */
-export function nextQueryOf(page: Page, query: URLSearchParams, size: number): URLSearchParams | undefined {
-  const cursor = tokenOf(page.body) ?? idCursorOf(page, query);
-  if (cursor === undefined) return undefined;
+/** Returns the cursor of the page that follows, or undefined if this is the last page. */
+export function cursorOf(page: Page, query: URLSearchParams): Cursor | undefined {
+  return tokenOf(page.body) ?? idCursorOf(page, query);
+}
+
+/** Returns the query for the page at this cursor, with this size. */
+export function queryAt(cursor: Cursor, query: URLSearchParams, size: number): URLSearchParams {
   const next = new URLSearchParams(query);
   next.delete('page_token');
   next.set(...cursor);
   return withSize(next, size);
 }
 
-/** Returns a query from `nextQueryOf` with another page size. */
+/** Returns a query from `queryAt` with another page size. */
 export function withSize(query: URLSearchParams, size: number): URLSearchParams {
   const sized = new URLSearchParams(query);
   sized.delete('page_size');
@@ -69,20 +75,6 @@ export function toOwnPage(
   };
 }
 
-/** Returns a body in the form of `page`, with other objects. It is the last page unless there is a `token`. */
-export function toComposedPage(
-  page: Page,
-  items: readonly JsonObject[],
-  token: string | undefined,
-): JsonObject {
-  const body = {
-    ...withItems(page, items),
-    ...('has_more' in page.body && { has_more: token !== undefined }),
-  };
-  if (continuesById(page)) return body;
-  return 'next_page' in body ? { ...body, next_page: token ?? null } : { ...body, nextPageToken: token };
-}
-
 function withItems({ body, field }: Page, items: readonly JsonObject[]): JsonObject {
   return {
     ...body,
@@ -92,13 +84,13 @@ function withItems({ body, field }: Page, items: readonly JsonObject[]): JsonObj
   };
 }
 
-/** The query parameter and the value with which Anthropic's and Google's lists continue. */
-function tokenOf({ next_page: page, nextPageToken: token }: JsonObject): [string, string] | undefined {
+/** Anthropic's and Google's lists continue with a token. */
+function tokenOf({ next_page: page, nextPageToken: token }: JsonObject): Cursor | undefined {
   if (textOf(page) !== '') return ['page', textOf(page)];
   return textOf(token) === '' ? undefined : ['pageToken', textOf(token)];
 }
 
-function idCursorOf({ body, items }: Page, query: URLSearchParams): [string, string] | undefined {
+function idCursorOf({ body, items }: Page, query: URLSearchParams): Cursor | undefined {
   const isBackward = goesBackward(query);
   const id = idOf(items.at(isBackward ? 0 : -1) ?? {});
   if (body.has_more !== true || id === undefined) return undefined;

@@ -62,26 +62,26 @@ const range = (from: number, length: number) => Array.from({ length }, (_, at) =
 const positionOf = (text: string) => Number(/\d+$/.exec(text)?.[0]);
 
 type Account = {
-  /** The positions of ann's objects in the list, which begins with the newest. All others are ben's. */
+  /** The positions of ann's objects in the list, which begins with the newest. All but these and `shared` are ben's. */
   readonly own: readonly number[];
+  readonly shared?: readonly number[];
   readonly total?: number;
-  readonly deleted?: readonly number[];
-  readonly hasIndex?: boolean;
   readonly secondsAt?: (position: number) => number;
 };
 
-/** Reads ann's list as an SDK does. */
-async function list(api: Api, account: Account) {
-  const { own, total = TOTAL, deleted = [], hasIndex = true, secondsAt = (at) => 1e9 - at } = account;
+/** Returns one replica's view of an account. `provider` changes how later requests are served. */
+function open(api: Api, { own, shared = [], total = TOTAL, secondsAt = (at) => 1e9 - at }: Account) {
   const [sizeName, cursorName] = api.parameters;
+  const provider = {
+    total,
+    isValid: (_cursor: string) => true,
+    fromOf: (cursor: string) => positionOf(cursor) + 1,
+  };
   const clock = testClock();
   const stopped = new AbortController();
   onTestFinished(() => stopped.abort());
-  const store: Pick<OwnerStore, 'ownersOf' | 'keysOf'> = {
-    ownersOf: async (keys) => keys.map((key) => (own.includes(positionOf(key)) ? 'ann' : 'ben')),
-    keysOf: (_) =>
-      hasIndex ? Promise.resolve(['vs_1', ...own.map((at) => api.prefix + at)]) : Promise.reject(new Error()),
-  };
+  const ownerAt = (at: number) => (shared.includes(at) ? undefined : own.includes(at) ? 'ann' : 'ben');
+  const store: Pick<OwnerStore, 'ownersOf'> = { ownersOf: async (keys) => keys.map(positionOf).map(ownerAt) };
   const lists = new OwnedLists(
     new Owners(store as OwnerStore, { clock, signal: stopped.signal, say: () => undefined }),
     clock,
@@ -89,20 +89,16 @@ async function list(api: Api, account: Account) {
   const requestsMs: number[] = [];
   const objectAt = (at: number) => api.toObject(api.prefix + at, secondsAt(at));
 
-  function respondWithObject(path: string): [number, object] {
-    const at = positionOf(path);
-    return path.includes('vs_') || deleted.includes(at) ? [404, {}] : [200, objectAt(at)];
-  }
-  function respond({ pathname, searchParams: query }: URL): [number, object] {
-    if (pathname !== api.path) return respondWithObject(pathname);
-    const size = Number(query.get(sizeName) ?? PAGE);
-    const from = query.has(cursorName) ? positionOf(query.get(cursorName) ?? '') + 1 : 0;
-    const to = Math.min(total, from + size);
+  function respond({ searchParams: query }: URL): [number, object] {
+    const [size, cursor] = [Number(query.get(sizeName) ?? PAGE), query.get(cursorName)];
+    if (size > api.maxSize || (cursor !== null && !provider.isValid(cursor))) return [400, {}];
+    const from = cursor === null ? 0 : provider.fromOf(cursor);
+    const to = Math.min(provider.total, from + size);
     const body = api.toBody(
       range(from, to - from).map(objectAt),
-      to < total ? api.prefix + (to - 1) : undefined,
+      to < provider.total ? api.prefix + (to - 1) : undefined,
     );
-    return size > api.maxSize ? [400, {}] : [200, body];
+    return [200, body];
   }
   const pass: Crossing['pass'] = ({ response }, { pathAndQuery }) => {
     requestsMs.push(clock.nowMs());
@@ -112,60 +108,102 @@ async function list(api: Api, account: Account) {
   };
 
   const memory = new SharedCapacity(2 ** 26).shareOf('ann');
-  const pages: number[][] = [];
-  for (let cursor: string | undefined = ''; cursor !== undefined;) {
-    const response = new BufferedResponse(memory, { overflowed: () => undefined, ended: () => undefined });
-    const crossing = {
-      caller: { user: 'ann' },
-      upstream: { name: api.service, service: { name: api.service } },
-      target: { path: api.path, pathAndQuery: api.path + (cursor && `?${cursorName}=${cursor}`) },
-      messages: { request: { method: 'GET' }, response, connection: { isOpen: true } },
-      pass,
-    };
-    await lists.pass(crossing as unknown as Crossing, memory);
-    const body = JSON.parse(response.body.toString());
-    const ids: string[] = (body.data ?? body.files).map(({ id, name }: Record<string, string>) => id ?? name);
-    pages.push(ids.map(positionOf));
-    const next = body.next_page ?? body.nextPageToken ?? (body.has_more ? ids.at(-1) : undefined);
-    cursor = ids.length === 0 ? undefined : next;
+
+  /** Reads a user's list as an SDK does. */
+  async function list(user = 'ann', filter = '') {
+    const pages: number[][] = [];
+    for (let cursor: string | undefined = ''; cursor !== undefined;) {
+      const response = new BufferedResponse(memory, { overflowed: () => undefined, ended: () => undefined });
+      const crossing = {
+        caller: { user },
+        upstream: { name: api.service, service: { name: api.service } },
+        target: {
+          path: api.path,
+          pathAndQuery: `${api.path}?${filter}${cursor && `&${cursorName}=${cursor}`}`,
+        },
+        messages: { request: { method: 'GET' }, response, connection: { isOpen: true } },
+        pass,
+      };
+      await lists.pass(crossing as unknown as Crossing, memory);
+      const body = JSON.parse(response.body.toString());
+      const ids: string[] = (body.data ?? body.files).map(
+        ({ id, name }: Record<string, string>) => id ?? name,
+      );
+      pages.push(ids.map(positionOf));
+      const next = body.next_page ?? body.nextPageToken ?? (body.has_more ? ids.at(-1) : undefined);
+      cursor = ids.length === 0 ? undefined : next;
+    }
+    return { pages, all: pages.flat(), requestsMs: requestsMs.splice(0) };
   }
-  return { pages, requestsMs };
+  return { list, provider };
 }
 
 describe.each([
-  ["OpenAI's files", openai('/v1/files', 'file-', 10_000)],
-  ["OpenAI's batches", openai('/v1/batches', 'batch_', 100)],
-  ["Anthropic's files", ANTHROPIC],
-  ["Gemini's files", GEMINI],
-])('among 100,000 of %s', (_, api) => {
-  it('a caller gets all of its own, in order and in pages of its size, for few requests', async () => {
-    const own = [3, ...range(20, 25), ...range(TOTAL - 15, 15)];
-    const { pages, requestsMs } = await list(api, { own });
-    expect(pages.flat()).toEqual(own);
-    expect(Math.max(...pages.map(({ length }) => length))).toBe(PAGE);
-    expect(requestsMs.length).toBeLessThan(50);
+  ["OpenAI's files", openai('/v1/files', 'file-', 10_000), 20_000],
+  ["OpenAI's batches", openai('/v1/batches', 'batch_', 100), 20_000],
+  ["Anthropic's files", ANTHROPIC, 20_000],
+  ["Gemini's files", GEMINI, TOTAL],
+])('among very many of %s', (_, api, total) => {
+  it('a caller gets its own and the shared ones in order, for few requests once a replica has read the list', async () => {
+    const [own, shared] = [
+      [3, ...range(20, 25), ...range(total - 15, 14)],
+      [total / 2, total - 1],
+    ];
+    const { list } = open(api, { own, shared, total });
+    const first = await list();
+    expect(first.all).toEqual([...own, ...shared].sort((a, b) => a - b));
+    expect(Math.max(...first.pages.map(({ length }) => length))).toBe(PAGE);
+    const [again, other] = [await list(), await list('cy')];
+    expect([again.all, other.all]).toEqual([first.all, shared]);
+    expect(again.requestsMs.length + other.requestsMs.length).toBeLessThan(50);
   });
 });
 
-describe('objects that are fetched by id', () => {
-  it('do not end the list if a whole page of them has been deleted', async () => {
-    const own = range(90_000, 25);
-    expect((await list(GEMINI, { own, deleted: own.slice(0, 20) })).pages.flat()).toEqual(own.slice(20));
+describe('a list that a replica has read before', () => {
+  const account = { own: [0, 2_010], total: 3_000 };
+
+  it('shows the objects that have since been added at its end', async () => {
+    const { list, provider } = open(GEMINI, { ...account, shared: [3_500], secondsAt: (at) => 1e9 + at });
+    await list();
+    provider.total = 4_000;
+    expect((await list()).all).toEqual([0, 2_010, 3_500]);
   });
 
-  it('appear once each, even if several were created in the same second', async () => {
-    const own = [...range(90_000, 24), 95_000];
-    const secondsAt = (at: number) => 1e9 - Math.floor(at / 4);
-    const { pages } = await list(openai('/v1/batches', 'batch_', 100), { own, secondsAt });
-    expect(pages.flat().toSorted()).toEqual(own);
+  it('is complete if its tokens have expired or moved', async () => {
+    const { list, provider } = open(GEMINI, account);
+    await list();
+    let latest = 0;
+    provider.isValid = (cursor) => positionOf(cursor) <= latest + 100;
+    provider.fromOf = (cursor) => {
+      latest = positionOf(cursor);
+      return latest + 1;
+    };
+    expect((await list()).all).toEqual(account.own);
+
+    const moved = open(GEMINI, account);
+    await moved.list();
+    let isMoved = true;
+    moved.provider.fromOf = (cursor) => {
+      const isJump = isMoved && positionOf(cursor) > 1_000;
+      isMoved &&= !isJump;
+      return positionOf(cursor) + (isJump ? 50 : 1);
+    };
+    expect((await moved.list()).all).toEqual(account.own);
+  });
+
+  it.each([
+    ['it is not ordered by time', { secondsAt: (at: number) => 1e9 - (at % 7) }, ''],
+    ['its objects are new', { secondsAt: () => 1e10 }, ''],
+    ['it has a filter that an object may begin to match', {}, 'filter=done'],
+  ])('is read again in full if %s', async (_, difference, filter) => {
+    const { list } = open(GEMINI, { ...account, ...difference });
+    const [first, again] = [await list('ann', filter), await list('ann', filter)];
+    expect([again.all, again.requestsMs.length]).toEqual([account.own, first.requestsMs.length]);
   });
 });
 
-it.each([
-  ['the store has no index', { hasIndex: false }],
-  ['the list is not ordered by time', { secondsAt: (at: number) => 1e9 - (at % 300) }],
-])('if %s, all pages are read, at a pace that spares the quota', async (_, account) => {
-  const { pages, requestsMs } = await list(GEMINI, { own: [0, 29_999], total: 30_000, ...account });
-  expect(pages.flat()).toEqual([0, 29_999]);
+it('pages are read at a pace that spares the quota', async () => {
+  const { all, requestsMs } = await open(GEMINI, { own: [0, 29_999], total: 30_000 }).list();
+  expect(all).toEqual([0, 29_999]);
   expect(requestsMs.filter((ms) => ms < (requestsMs[0] ?? 0) + 60_000).length).toBeLessThan(250);
 });

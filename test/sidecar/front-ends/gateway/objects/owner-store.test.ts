@@ -66,18 +66,6 @@ describe.each([
     expect(await open().ownersOf(['file-a', 'file-ab'])).toEqual([undefined, 'ben']);
   });
 
-  it("a user's objects can be listed", async () => {
-    const store = prepare()();
-    for (const key of ['a', 'b']) await store.claim(key, 'ann');
-    for (const key of ['b', 'c']) await store.claim(key, 'anne');
-    await store.release('a');
-    expect(await Promise.all(['ann', 'anne', 'ben'].map((user) => store.keysOf(user)))).toEqual([
-      ['b'],
-      ['c'],
-      [],
-    ]);
-  });
-
   it('the objects of a user and of a gateway are bounded, also under concurrent claims', async () => {
     const open = prepare();
     const claims = await Promise.allSettled(['a', 'b', 'c'].map((key) => open().claim(key, 'ann')));
@@ -167,7 +155,7 @@ it('records in etcd are in backups, and one of a newer format does not count as 
   const store = inEtcd(etcd)();
   await Promise.all([store.claim('a', 'ann'), store.secret()]);
   const keys = (await etcd.read('/')).entries.map(({ key }) => key);
-  expect(keys.filter((key) => !isTransient(key))).toHaveLength(6);
+  expect(keys.filter((key) => !isTransient(key))).toHaveLength(5);
   await etcd.write(
     [],
     keys.map((key) => ({ kind: 'put', key, value: '{"format":2}' })),
@@ -199,17 +187,4 @@ describe('without a replica', () => {
     clock.after(2_000, () => streams.push({ isFull: false, send } as ReplicaStream));
     await expect(store.claim('a', 'ann')).resolves.toBeUndefined();
   });
-});
-
-it("a user's objects are not listed from an index that version 0.7 has left incomplete", async () => {
-  const etcd = createMemoryStore(testClock(), new MemoryKeys());
-  const store = inEtcd(etcd)();
-  await store.claim('a', 'ann');
-  const key = (await etcd.read('/')).entries.find((entry) => entry.key.includes('/user/'))?.key ?? '';
-  await etcd.write([], [{ kind: 'put', key, value: '{"format":1,"count":1}' }]);
-  await store.claim('b', 'ann');
-  await expect(store.keysOf('ann')).rejects.toThrow('earlier version');
-  for (const each of ['a', 'b']) await store.release(each);
-  await store.claim('c', 'ann');
-  expect(await store.keysOf('ann')).toEqual(['c']);
 });

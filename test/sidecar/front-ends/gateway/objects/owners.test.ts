@@ -25,7 +25,6 @@ function start() {
   };
   const store: OwnerStore = {
     claim: (...claim) => ifUp(() => real.claim(...claim)),
-    keysOf: (user) => ifUp(() => real.keysOf(user)),
     release: (key) => ifUp(() => real.release(key)),
     secret: () => ifUp(() => real.secret()),
     ownersOf: (keys) => {
