@@ -4,7 +4,7 @@
 import type { Call } from '../../core/call/call.ts';
 import { providerAtHost } from '../../core/providers/hosts.ts';
 import type { NamedUpstreams } from '../../lib/agent-env/base-urls.ts';
-import { HOOK_FOLDER_PREFIX } from '../../lib/agent-env/capture-variables.ts';
+import { isUnderCapture } from '../../lib/agent-env/capture-variables.ts';
 import { isSidecarAt } from '../../sidecar/upstream/forwarding-loop.ts';
 import { findLocalSidecars, type LocalSidecar } from '../machine/registry.ts';
 
@@ -25,9 +25,7 @@ export function findOuterSidecars(
   named: NamedUpstreams = new Map(),
 ): OuterSidecar[] {
   const urls = [...new Map([...builtIn, ...named])];
-  const isCaptured = [env.NODE_OPTIONS, env.SSL_CERT_FILE].some((value) =>
-    value?.includes(HOOK_FOLDER_PREFIX),
-  );
+  const isCaptured = isUnderCapture(env);
   return findLocalSidecars(env).flatMap((sidecar) => {
     const port = Number(sidecar.origin.port);
     const upstreams = urls.filter(([, url]) => isSidecarAt(url, port)).map(([name]) => name);

@@ -119,3 +119,8 @@ export function bundleFile(folder: string, name: TrustVariable): string {
 function pathsOf(folder: string): typeof posix {
   return folder === POD_HOOK_FOLDER ? posix : path;
 }
+
+/** Whether this environment is that of a command whose run captures its calls. */
+export function isUnderCapture(env: NodeJS.ProcessEnv): boolean {
+  return [env.NODE_OPTIONS, env.SSL_CERT_FILE].some((value) => value?.includes(HOOK_FOLDER_PREFIX));
+}

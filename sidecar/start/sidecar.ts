@@ -200,7 +200,7 @@ async function start(
     openByAgent: () => proxy.openByAgent(),
     activity,
   });
-  const access = toPortAccess(settings, parts);
+  const access = toPortAccess(settings, parts, [...upstreams.values()]);
   const proxy = new HttpProxy({
     ...shared,
     meter: createModelMeter(saved.estimator, prices, settings.strictCaps),
