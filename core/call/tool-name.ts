@@ -62,6 +62,11 @@ export function isRedacted(name: string): boolean {
   return name.startsWith(REDACTED);
 }
 
+/** Whether `recorded` has the digest of `segment`. The key of an override has other text around that. */
+export function isRecordedAs(segment: string, recorded: string): boolean {
+  return recorded.includes(REDACTED) && !isPlainName(segment) && recorded.includes(toRecordedName(segment));
+}
+
 /** Returns the call's tool as the caller wrote it. It may be a secret, so use it only to evaluate rules. */
 export function writtenToolOf({ tool, toolNames }: Pick<Call, 'tool' | 'toolNames'>): string {
   return isRedacted(tool) ? (toolNames.find((name) => toRecordedName(name) === tool) ?? tool) : tool;

@@ -5,6 +5,7 @@
 import type { ToolAction } from '../action/actions.ts';
 import { actionsOfCall } from '../action/call-actions.ts';
 import type { Call } from '../call/call.ts';
+import { isRecordedAs } from '../call/tool-name.ts';
 import { UNIT_TABLE } from '../call/unit.ts';
 import type { AgentTools, Limit } from './policy.ts';
 import { actionsIn } from './tool-list.ts';
@@ -15,12 +16,19 @@ export function isSpecificGlob(glob: string): boolean {
   return /[^*?]/.test(glob);
 }
 
-/** Whether any name matches any glob. Ignores case: some servers do, and a rule must apply on all servers. */
+/**
+ * Whether any name matches any glob. Ignores case: some servers do, and a rule must apply on all servers. A name also
+ * matches its redacted form, which is all that a person or a log may know of it.
+ */
 export function matchesTool(globs: readonly string[], names: readonly string[]): boolean {
   return names.some((name) => {
     const lower = name.toLowerCase();
-    return globs.some((glob) => matchesGlob(glob.toLowerCase(), lower));
+    return globs.some((glob) => matchesName(glob.toLowerCase(), lower));
   });
+}
+
+function matchesName(glob: string, name: string): boolean {
+  return matchesGlob(glob, name) || isRecordedAs(name, glob) || isRecordedAs(glob, name);
 }
 
 /**

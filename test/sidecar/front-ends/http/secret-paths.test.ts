@@ -1,6 +1,8 @@
 // A token in the path of an HTTP tool is redacted in records, but rules and limits still see it.
 
 import { expect, it, onTestFinished } from 'vitest';
+import { toRecordedName } from '../../../../core/call/tool-name.ts';
+import { matchesTool } from '../../../../core/policy/agent-tools.ts';
 import { policyOf, startGoverned } from '../../governed.ts';
 import { serve } from '../../observe/otlp/collectors.ts';
 
@@ -52,6 +54,30 @@ it.each<[string, string, string[], number[]]>([
     [200, 403],
   ],
   [
+    'a stop of the recorded name',
+    policyOf([UNREACHED], `  stops: [{tool: ${toRecordedName(BOT)}}]\n`),
+    [`${BOT}/send`, `${OTHER_BOT}/send`],
+    [403, 200],
+  ],
+  [
+    'a stop of the key that an override has given it',
+    policyOf([UNREACHED], `  stops: [{tool: 'bot12:${toRecordedName(BOT)}'}]\n`),
+    [BOT, OTHER_BOT],
+    [403, 200],
+  ],
+  [
+    'a limit on the recorded name, as from flyball suggest,',
+    policyOf([`{${ONE_EACH}, match: {tools: [${toRecordedName(BOT)}]}}`]),
+    [BOT, BOT, OTHER_BOT, OTHER_BOT],
+    [200, 429, 200, 200],
+  ],
+  [
+    'an override of the recorded name',
+    policyOf([`{${ONE_EACH}, overrides: [{key: {tool: ${toRecordedName(BOT)}}, limit: 2}]}`]),
+    [BOT, BOT, BOT, OTHER_BOT, OTHER_BOT],
+    [200, 200, 429, 200, 429],
+  ],
+  [
     'a condition on call.tool',
     policyOf([UNREACHED], `  restrictedCalls: [{tools: ['*'], when: 'call.tool.startsWith("bot34")'}]\n`),
     [BOT, OTHER_BOT],
@@ -62,4 +88,10 @@ it.each<[string, string, string[], number[]]>([
   expect(statuses).toEqual(expected);
   expect(said).toMatch(/redacted-[\da-f]{8}/);
   expect(said).not.toMatch(/9f2c4e7a|71d0b3c9|5b8e1c0d/i);
+});
+
+it('a rule that names a tool in full matches its recorded name, which is all that flyball simulate has', () => {
+  const recorded = [toRecordedName('jobs_by_key_v20240601')];
+  expect(matchesTool(['Jobs_By_Key_v20240601'], recorded)).toBe(true);
+  expect(matchesTool(['jobs_by_key_v20240602'], recorded)).toBe(false);
 });
