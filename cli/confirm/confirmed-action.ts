@@ -9,7 +9,7 @@ import type { LocalSidecar } from '../machine/registry.ts';
 
 /**
  * `answers` contains the responses of the sidecars that accepted the request. `problems` contains an error message,
- * including a fix, for each sidecar that did not.
+ * including a fix, for each cause of failure. An editor may run dozens of MCP servers that share one.
  */
 export type ConfirmedResults = { readonly answers: readonly unknown[]; readonly problems: readonly string[] };
 
@@ -68,10 +68,12 @@ export async function checkCode(
 
 /** Separates the responses of the sidecars that accepted a request from the errors of the others. */
 export function toConfirmedResults(results: ReadonlyMap<LocalSidecar, ViewResponse>): ConfirmedResults {
+  const failed = [...results].filter(([, { kind }]) => kind !== 'answered');
   return {
     answers: [...results.values()].flatMap((fetched) => (fetched.kind === 'answered' ? [fetched.body] : [])),
-    problems: [...results].flatMap(([{ name }, fetched]) =>
-      fetched.kind === 'answered' ? [] : [`${name} ${causeOf(fetched)}`],
+    problems: [...Map.groupBy(failed, ([, fetched]) => causeOf(fetched))].map(
+      ([cause, all]) =>
+        `${all.length > 1 ? 'each of ' : ''}${all.map(([{ name }]) => name).join(', ')} ${cause}`,
     ),
   };
 }

@@ -15,6 +15,9 @@ import type { CommandSidecar } from '../run/command-sidecar.ts';
 import { connectSidecar } from '../run/connect-sidecar.ts';
 import type { McpInvocation } from './settings.ts';
 
+const TOKEN_REQUIRED =
+  'requires a user token, which flyball mcp cannot send: serve the tool over HTTP, or let that sidecar accept calls without a token';
+
 /** Starts a dedicated sidecar. `ofAgent` is the agent's sidecar, which checks each call first. */
 export async function startOwnSidecar(
   { settings: given, terminal, version }: McpInvocation,
@@ -47,11 +50,8 @@ export async function startOwnSidecar(
         'to be asked, pass --policies to flyball run instead, or use --join or --confirmation sha256:HASH\n',
     );
   const there = ofAgent === undefined || given.state !== undefined ? [] : await fetchLimits(ofAgent);
-  if (there === undefined)
-    return {
-      kind: 'none',
-      problems: [`the sidecar at ${ofAgent?.origin} did not return its limits; try again`],
-    };
+  if (typeof there === 'string')
+    return { kind: 'none', problems: [`the sidecar at ${ofAgent?.origin} ${there}`] };
   // Drop the providers' base URLs. They belong to the server, which does not call providers through this sidecar.
   const { HOME, XDG_STATE_HOME } = terminal.env;
   return connectSidecar(
@@ -75,15 +75,16 @@ async function readRules(settings: SidecarSettings): Promise<PolicySet> {
   return planPolicySet(load.kind === 'loaded' ? load.policies : [], agentLabels(settings), 1);
 }
 
-/** Returns the limits that apply at the agent's URL, or undefined if a sidecar does not list them. */
-async function fetchLimits(ofAgent: URL): Promise<Partial<LimitView>[] | undefined> {
+/** Returns the limits that apply at the agent's URL, or the reason why a sidecar does not list them. */
+async function fetchLimits(ofAgent: URL): Promise<Partial<LimitView>[] | string> {
   // A joined run lists the server's limits at the agent's URL, and its own at the URL without the run.
   const paths = new Set([ofAgent.pathname, ofAgent.pathname.replace(/^\/run\/[^/]+/, '')]);
   const limits: Partial<LimitView>[] = [];
   for (const path of paths) {
     const fetched = await getRawView(new URL(ofAgent.origin + path), '/v1/limits');
+    if (fetched.kind === 'rejected' && fetched.status === 401) return TOKEN_REQUIRED;
     if (fetched.kind !== 'answered' || !isMap(fetched.body) || !Array.isArray(fetched.body.limits))
-      return undefined;
+      return 'did not return its limits; try again';
     limits.push(...fetched.body.limits.filter(isMap));
   }
   return limits;

@@ -34,7 +34,7 @@ export const MCP_SETTINGS = {
   state,
   confirmation: {
     ...CONFIRMATION,
-    doc: 'How to confirm an approval, a resume or a top-up with --policies: with the code that has this SHA-256 hash (sha256:HASH), or not at all (none). This command has no terminal to show a code in, so with code, a stop lasts until it restarts.',
+    doc: 'How to confirm an approval, a resume or a top-up with --policies: with the code that has this SHA-256 hash (sha256:HASH), or not at all (none). This command has no terminal to show a code in, so with code, you must shut it down before you can lift its stops or top up its budgets.',
   },
   accounts: ACCOUNTS,
 } as const;

@@ -1,6 +1,7 @@
 // `flyball mcp` as a process. With the SDKs it is tested in test/sidecar/mcp/sdks.
 
 import { execFileSync } from 'node:child_process';
+import { generateKeyPairSync } from 'node:crypto';
 import { chmodSync, lstatSync, readFileSync, statSync, symlinkSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -144,6 +145,17 @@ describe('flyball mcp with its own policies, inside a run', () => {
     ]);
     const denied = expect.stringContaining('TOOL_RESTRICTED');
     expect(out.split('\n').sort()).toEqual(['', toolCall('search'), denied, denied, list(['search'])]);
+  });
+
+  it('says that it cannot send the user token that the run requires', async () => {
+    const key = generateKeyPairSync('ed25519').publicKey.export({ type: 'spki', format: 'pem' });
+    const { pathOf } = folderOf({ 'p.yaml': NO_DEPLOY, 'key.pem': String(key) });
+    const words = ['--user', 'none', '--user-keys', pathOf('key.pem')];
+    const agent = [FLYBALL, 'mcp', '--policies', pathOf('p.yaml'), '--', 'true'];
+    expect(await flyball(runWords(pathOf('p.yaml'), words, agent))).toMatchObject({
+      code: 125,
+      err: expect.stringContaining('requires a user token, which flyball mcp cannot send'),
+    });
   });
 
   it('also enforces the policies of the --join sidecar', async () => {
