@@ -53,9 +53,10 @@ function tokenProblem(given: ReadonlyMap<string, string>): string | undefined {
     : `${ineffective}: requires --user-keys FILE, without which users are not verified`;
 }
 
+/** Checks only flags, because the variables may be meant for a run. A gateway ignores them. */
 function grpcProblem(given: ReadonlyMap<string, string>): string | undefined {
-  const grpc = originsOf(given, new Set(['grpcPort', 'grpcSocket']));
-  return given.has('listen') && grpc !== ''
+  const grpc = [given.get('grpcPort'), given.get('grpcSocket')].find((origin) => origin?.startsWith('--'));
+  return given.has('listen') && grpc !== undefined
     ? `${grpc}: cannot be combined with --listen, because a gateway serves only callers with a token or a certificate`
     : undefined;
 }

@@ -252,13 +252,8 @@ async function start(
   const { port, captured } = await serveCalls(settings, parts, { clock, lifecycle }, { proxy, table });
   forward?.checkNextHop(port);
   const { limitStatuses } = own;
-  const grpc = await serveGrpc(settings, lifecycle, {
-    ...shared,
-    prices,
-    upstreams,
-    limitStatuses,
-    userTokens,
-  });
+  const grpcContext = { ...shared, prices, upstreams, limitStatuses, userTokens };
+  const grpc = access.servesCalls ? await serveGrpc(settings, lifecycle, grpcContext) : undefined;
   // Registered last, so that it runs first, and its time counts towards the grace period.
   if (parts.gateway) lifecycle.onStop('gateway', parts.gateway.drain, settings.grace + CLOSE_GRACE_MS);
   return {

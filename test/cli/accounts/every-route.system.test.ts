@@ -179,7 +179,7 @@ beforeAll(async () => {
     start('run --join', [...join, '--', ...WAIT]),
     start('run --join with limits', [...join, '--budget', '2', ...CONFIRMATION, '--', ...WAIT]),
     start('serve with a key', ['serve', ...ANY_PORTS, ...serve], key),
-    start('gateway', ['serve', ...ANY_PORTS, ...serve, ...listen], key),
+    start('gateway', ['serve', ...ANY_PORTS, ...serve, ...listen], { ...key, FLYBALL_GRPC_PORT: '0' }),
     start('page', ['page'], env),
     start('mcp', [
       'mcp',

@@ -15,6 +15,7 @@ describe('incompatible settings', () => {
     ],
     [['policies', 'controlToken', 'controlCa'], '--controlToken, --controlCa: requires --control'],
     [['control', 'controlCert'], '--control-cert and --control-key must be specified together'],
+    [['policies', 'listen', 'grpcPort'], '--grpcPort: cannot be combined with --listen'],
     [['policies', 'userIssuer', 'userClaim'], '--userIssuer, --userClaim: requires --user-keys FILE'],
   ])('are rejected with a suggested fix: %j', (names, problem) => {
     expect(settingsProblem(given(...names))).toContain(problem);
