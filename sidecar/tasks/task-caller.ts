@@ -10,3 +10,11 @@ export function taskCallerOf(call: Pick<Call, 'tenant' | 'agent'> & CallUser): s
   const { user, userVerified } = ownerOf(call);
   return hash('sha256', JSON.stringify([call.tenant, call.agent, user, userVerified])).slice(0, 32);
 }
+
+/**
+ * Returns the `caller` for the same names from an untrusted account. That account could otherwise reach the owner's task,
+ * because a task's id follows from its idempotency key.
+ */
+export function inOtherAccount(caller: string): string {
+  return hash('sha256', `other account ${caller}`).slice(0, 32);
+}

@@ -1,6 +1,7 @@
 // Routes the HTTP requests that concern tasks: identifies the caller and picks the protocol.
 
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
+import type { Accounts } from '../../lib/runtime/sockets/local-peer.ts';
 import type { CallContext } from '../call/call-context.ts';
 import type { RecordCapacityDenial } from '../call/capacity-denials.ts';
 import { agentOf, userOf } from '../identity/identity.ts';
@@ -20,7 +21,7 @@ import { httpTasks } from './http/protocol.ts';
 import { toProblemResponse } from './http/task-responses.ts';
 import { handleTaskRoute } from './http/task-routes.ts';
 import type { OpenedTasks } from './open-tasks.ts';
-import { taskCallerOf } from './task-caller.ts';
+import { inOtherAccount, taskCallerOf } from './task-caller.ts';
 import { toTaskDenial } from './task-problem.ts';
 import { MAX_REQUEST_BYTES, type ServedIntent, type TaskProtocol, toCallHead } from './task-protocol.ts';
 import type { StartCall } from './task-request.ts';
@@ -29,6 +30,8 @@ import type { Submission } from './tasks.ts';
 export type TaskRouterOptions = OpenedTasks &
   Pick<CallContext, 'governor' | 'workload'> & {
     readonly userTokens: SidecarTokens;
+    /** `agents` are the accounts that share the owner's tasks. */
+    readonly access: { readonly agents: Accounts };
     readonly recordCapacityDenial: RecordCapacityDenial;
   };
 
@@ -90,7 +93,9 @@ export class TaskRouter {
     target: UpstreamTarget,
     startCall: StartCall,
   ): Promise<void> {
-    const { caller, user } = await this.#callerOf(messages, target.agent);
+    const { caller, user, isTrusted } = await this.#callerOf(messages, target.agent);
+    // The account of a closed connection is unknown, and the owner's retry would not find a task under another one.
+    if (!isTrusted && !messages.connection.isOpen) return;
     if (intent.kind === 'query') {
       sendResponse(messages.response, await intent.respond(caller));
       return;
@@ -123,10 +128,10 @@ export class TaskRouter {
   }
 
   async #callerOf(
-    { request }: Messages,
+    { request, connection }: Messages,
     named: string | undefined,
-  ): Promise<{ caller: string; user: string }> {
-    const { workload, userTokens } = this.#options;
+  ): Promise<{ caller: string; user: string; isTrusted: boolean }> {
+    const { workload, userTokens, access } = this.#options;
     const get = (name: string): string | undefined => fieldText(request.fields, name);
     const proof = await new Promise<UserProof>((resolve) =>
       proveUser(userTokens, { get }, request.authenticated, resolve),
@@ -135,7 +140,10 @@ export class TaskRouter {
     const verifiedUser = proof.kind === 'verified' ? proof.user : undefined;
     const user = userOf(workload, { verifiedUser, said: get('flyball-user') }, userTokens.withoutToken);
     const { agent } = agentOf(workload, named);
-    return { caller: taskCallerOf({ tenant: workload.tenant, agent, ...user }), user: user.user };
+    const isTrusted =
+      verifiedUser !== undefined || (await connection.peer?.isTrusted(access.agents)) !== false;
+    const caller = taskCallerOf({ tenant: workload.tenant, agent, ...user });
+    return { caller: isTrusted ? caller : inOtherAccount(caller), user: user.user, isTrusted };
   }
 
   #callbackOf({ request }: Messages): string | undefined {

@@ -66,7 +66,7 @@ export function denyView({ response }: Messages): void {
   );
 }
 
-/** Whether this path of the sidecar's own is part of a call. A task's id is a secret, which only its caller knows. */
+/** Whether this path of the sidecar's own is part of a call. Another account finds only its own tasks. */
 export function isPartOfCall(path: string): boolean {
   return path.startsWith(RESERVATIONS_PATH) || path.startsWith(`${TASKS_PATH}/`) || path === CAPTURED_PATH;
 }
