@@ -67,7 +67,7 @@ export const serve: Command<typeof TABLE> = {
     'are served. Calls without a name in their path are attributed to --agent.\n' +
     'With --control, policies come from a control plane (flyball control), and limits are shared by all sidecars that\n' +
     'connect to it.\n' +
-    'With --listen, it also serves other machines over TLS, for authenticated users only: docs/guides/gateway-linux.md.',
+    'With --listen, it is a gateway, which serves calls only at that address, to authenticated users: docs/guides/gateway-linux.md.',
   examples: [
     [
       'flyball serve --policies policies/',
@@ -173,7 +173,7 @@ function listsAllAgents(settings: SettingsOf<typeof TABLE>, { env }: Terminal): 
 
 /** Serves until a stop signal arrives, and resolves to the exit code. */
 async function serveUntilStopped(
-  { sidecar, lines = '' }: Started,
+  { sidecar, lines }: Started,
   settings: SettingsOf<typeof TABLE>,
   terminal: Terminal,
 ): Promise<number> {
@@ -191,7 +191,9 @@ async function serveUntilStopped(
   terminal.err(
     isInPod
       ? `listening on http://127.0.0.1:${sidecar.port}`
-      : describeServing(sidecar, page, forwardProxy) + lines + describePlainUpstreams(upstreams),
+      : describePorts(sidecar, page) +
+          (lines ?? describeJoining(sidecar, forwardProxy)) +
+          describePlainUpstreams(upstreams),
   );
   await stopped;
   stopWatching();
@@ -209,16 +211,16 @@ function exitAsCopy(terminal: Terminal): never {
   process.exit(EXIT.failed);
 }
 
-function describeServing(
-  { port, healthPort, grpcTarget }: Sidecar,
-  page: string | undefined,
-  isProxy: boolean,
-): string {
+function describePorts({ port, healthPort }: Sidecar, page: string | undefined): string {
+  const ofPage = page === undefined ? '' : `The web UI is at ${page}\n`;
+  return `flyball serve: listening on http://127.0.0.1:${port}, metrics on http://127.0.0.1:${healthPort}/metrics\n${ofPage}`;
+}
+
+/** Not for a gateway, which denies the calls at this port. */
+function describeJoining({ port, grpcTarget }: Sidecar, isProxy: boolean): string {
   const origin = `http://127.0.0.1:${port}`;
   const urls = baseUrls(PROVIDERS, agentUrl(origin, 'NAME'));
   return [
-    `flyball serve: listening on ${origin}, metrics on http://127.0.0.1:${healthPort}/metrics`,
-    ...(page === undefined ? [] : [`The web UI is at ${page}`]),
     "To connect an agent, replace NAME with the agent's name:",
     `  flyball run --join ${origin} --agent NAME ${isProxy ? '--forward-proxy ' : ''}-- COMMAND`,
     ...standardProviders(PROVIDERS).map(({ baseUrlVariables: [name = ''] }) => `  ${name}=${urls[name]}`),

@@ -72,7 +72,10 @@ async function findPortsInUse(laptop: Laptop, ofDefaults: boolean): Promise<Chec
       });
       continue;
     }
-    const fix = `share that server's limits with flyball run --join ${owner.origin.origin}, or choose other ports`;
+    // A gateway denies the calls at this port.
+    const fix = owner.isGateway
+      ? 'choose other ports'
+      : `share that server's limits with flyball run --join ${owner.origin.origin}, or choose other ports`;
     return [{ where, problem: `the port is in use by ${owner.name}, so ${effect}`, fix }];
   }
   return found;
