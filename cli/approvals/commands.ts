@@ -182,6 +182,6 @@ async function submitVerdict(
 
 function placeOf({ kind }: Target): string {
   return kind === 'machine'
-    ? 'in any flyball run or serve on this machine (for a control plane, use --control URL)'
+    ? 'in any flyball run, serve or mcp on this machine (for a control plane, use --control URL)'
     : 'in the control plane';
 }

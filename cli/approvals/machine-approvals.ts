@@ -29,14 +29,19 @@ const LIST_PATH = ROUTES.approvals.toPath(undefined);
 
 /** Lists the approval requests, each with the process that has it. Those of a suspended process have no arguments. */
 export async function listApprovals(machine: Machine) {
-  return toListed(await askAll(machine, LIST_PATH));
+  return toListed(await askAll(withApprovals(machine), LIST_PATH));
 }
 
 /** Returns the whole call of an open request, from the process that has it. */
 export async function fetchWholeCall(machine: Machine, id: string): Promise<string | undefined> {
   const { toPath, parseBody } = ROUTES.approvalCall;
-  const replies = await askAll(machine, toPath(id), getRawView);
+  const replies = await askAll(withApprovals(machine), toPath(id), getRawView);
   return replies.map(({ body }) => parseBody(body, id)).find((call) => call !== undefined);
+}
+
+/** Omits the sidecars of a control plane. They lack these routes, and would report a request as their agent's denied call. */
+function withApprovals(machine: Machine): Machine {
+  return { ...machine, sidecars: machine.sidecars.filter(({ storage }) => storage !== 'control') };
 }
 
 function toListed(replies: readonly SidecarReply[]) {
@@ -93,7 +98,7 @@ async function decideTrusted(
  * @throws Problem (as a rejection) from any method. The message includes the fix.
  */
 export function machineApprovals(terminal: Terminal, post = postConfirmed): ApprovalAdmin {
-  const askMachine = () => askAll(findMachine(terminal.env), LIST_PATH);
+  const askMachine = () => askAll(withApprovals(findMachine(terminal.env)), LIST_PATH);
   return {
     approvals: async () => {
       const replies = await askMachine();

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { attempt } from '../../core/common/attempt.ts';
-import { isTrustedServer } from '../../lib/admin/view-client.ts';
+import { findServerAccount } from '../../lib/admin/view-client.ts';
 import type { SettingParser } from '../../lib/runtime/setting-parsers.ts';
 import { type Accounts, OWNER_ONLY } from '../../lib/runtime/sockets/local-peer.ts';
 import { readProcStat } from './proc-stat.ts';
@@ -29,9 +29,11 @@ export const ACCOUNTS = {
  * can listen on a free port, and would then receive prompts and API keys.
  */
 export async function serverAccountProblem(url: URL, accounts = OWNER_ONLY): Promise<string | undefined> {
-  return (await isTrustedServer(url, accounts)) || isInAgentPod()
-    ? undefined
-    : `the server at ${url.origin} belongs to another account: if you trust that account, pass its uid in --accounts`;
+  const { isTrusted, uid } = await findServerAccount(url, accounts);
+  if (isTrusted || isInAgentPod()) return undefined;
+  return uid === undefined
+    ? `failed to identify the account of the server at ${url.origin}: if you trust every account on this machine, pass --accounts any`
+    : `the server at ${url.origin} belongs to another account (uid ${uid}): if you trust that account, pass --accounts ${uid}`;
 }
 
 /**

@@ -8,7 +8,7 @@ import { Problem } from '../../lib/runtime/problem.ts';
 import type { Terminal } from './command.ts';
 
 const NO_TERMINAL =
-  'has no confirmation code, because it was started without a terminal: restart it with --confirmation sha256:HASH, or with --confirmation none if no agent runs under its account';
+  'has no confirmation code, because it was started without a terminal: restart it with --confirmation sha256:HASH, or with --confirmation none if no agent runs under its account (docs/guides/stops-and-runaways.md#the-confirmation-code)';
 
 /**
  * Posts an action to the replica at `control`. Prompts for codes until one is accepted, or the user enters an empty line.
@@ -29,5 +29,7 @@ export async function postToReplica(control: URL, terminal: Terminal, post: Post
       ),
     );
   }
-  throw fail('requires its confirmation code for this action');
+  throw fail(
+    'requires its confirmation code for this action: type it at the prompt, or pipe it into this command',
+  );
 }

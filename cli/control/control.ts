@@ -27,6 +27,9 @@ import { createProcessParser } from '../policy-process/process-parser.ts';
 
 const HOST = '127.0.0.1';
 
+const NO_CODE_WARNING =
+  'flyball control: warning: nobody can approve calls, resume agents or change budgets at this replica, because it has no terminal to show a confirmation code: pass --confirmation sha256:HASH (docs/guides/stops-and-runaways.md#the-confirmation-code)\n';
+
 export const CONTROL_PAGE_SETTINGS = {
   pagePort: {
     ...PAGE_PORT,
@@ -34,7 +37,7 @@ export const CONTROL_PAGE_SETTINGS = {
   },
   confirmation: {
     ...CONFIRMATION,
-    doc: 'How you confirm an approval, a resume or a change of a budget. With code, you enter the code that is printed at startup. With sha256:HASH, you enter a code of your own, whose hash is HASH. With none, no code is needed, so any program under this account can perform actions.',
+    doc: 'How you confirm an approval, a resume or a change of a budget. With code, you enter the code that is printed at startup. With sha256:HASH, you enter a code of your own, whose hash is HASH. With none, no code is needed, so any program under this account or one of --accounts can perform actions.',
   },
   accounts: {
     ...ACCOUNTS,
@@ -101,6 +104,7 @@ export const control: Command<typeof TABLE> = {
         `flyball control: listening for ${clients} on ${replica.address}, metrics on http://${health}/metrics\n`,
       );
       terminal.err(describePage(replica.pagePort) + describeCode(confirmation));
+      if (confirmation.kind === 'unseen') terminal.err(NO_CODE_WARNING);
       await stopped;
       await close();
       return EXIT.ok;

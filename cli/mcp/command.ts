@@ -2,7 +2,7 @@
 
 import { isMap } from '../../core/common/plain-value.ts';
 import { describeTooOld } from '../../lib/admin/join-protocol.ts';
-import { getView, isForeign } from '../../lib/admin/view-client.ts';
+import { getView, isForeign, OTHER_ACCOUNT } from '../../lib/admin/view-client.ts';
 import { Relay } from '../../sidecar/mcp/stdio/relay.ts';
 import { SidecarClient } from '../../sidecar/mcp/stdio/sidecar-client.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
@@ -193,8 +193,7 @@ async function connect(address: string): Promise<FoundSidecars> {
     if (tooOld !== undefined) return none(`the sidecar at ${base.origin} ${tooOld}`);
     return { kind: 'found', bases: [base], leave: () => Promise.resolve() };
   }
-  if (isForeign(fetched))
-    return none(`the sidecar at ${base.origin} belongs to another account: add your uid to its --accounts`);
+  if (isForeign(fetched)) return none(`the sidecar at ${base.origin} ${OTHER_ACCOUNT}`);
   return fetched.kind === 'rejected' && fetched.status === 401
     ? none(`the sidecar at ${base.origin} does not serve this agent: add the agent to the sidecar's --agents`)
     : none(

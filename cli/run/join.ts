@@ -8,7 +8,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { isMap } from '../../core/common/plain-value.ts';
 import { CACHE_AMOUNTS } from '../../core/history/hour-sum.ts';
 import { describeTooOld, isJoinable } from '../../lib/admin/join-protocol.ts';
-import { getView, isForeign } from '../../lib/admin/view-client.ts';
+import { getView, isForeign, OTHER_ACCOUNT, type ViewResponse } from '../../lib/admin/view-client.ts';
 import { agentUrl, type ProviderAddress, standardProviders } from '../../lib/agent-env/base-urls.ts';
 import { digestUpstreamUrl, showUpstreamUrl } from '../../lib/agent-env/upstream-url.ts';
 import { isLoopback } from '../../lib/runtime/loopback.ts';
@@ -25,6 +25,8 @@ import type { RunUsage } from '../local-sidecar/output/summary.ts';
  * longer if the sidecar is slow.
  */
 const MAX_POLLS = 100;
+
+const USAGE_PATH = '/v1/usage';
 const POLL_MS = 20;
 
 /** A sidecar that this process joined under one agent name. */
@@ -77,7 +79,10 @@ export async function join(base: URL, agent: string, options: JoinOptions): Prom
   const used = joinedProviders(env);
   const problems = standardProviders(used).flatMap(diverted);
   if (problems.length > 0) return rejected(...problems);
-  const before = await readUsage(asAgent);
+  const fetched = await getView(asAgent, USAGE_PATH);
+  // A sidecar that lends nothing describes itself to every account, but the run needs its usage too.
+  if (isForeign(fetched)) return rejected(`the sidecar at ${server.origin} ${OTHER_ACCOUNT}`);
+  const before = toUsage(fetched);
   const isServed = (provider: ProviderAddress): boolean =>
     diverted(provider).length === 0 && about.providers.includes(provider.name);
   const providers = used.filter(isServed);
@@ -99,8 +104,7 @@ async function readAbout(
 ): Promise<AboutView | string> {
   const fetched = await getView(new URL(`/@${agent}`, base), '/v1/about');
   if (fetched.kind === 'rejected' && fetched.status === 401) return describeRejectedAgent(server, agent);
-  if (isForeign(fetched))
-    return `the sidecar at ${server.origin} belongs to another account: add your uid to its --accounts`;
+  if (isForeign(fetched)) return `the sidecar at ${server.origin} ${OTHER_ACCOUNT}`;
   const about = fetched.kind === 'answered' ? toAbout(fetched.body) : undefined;
   if (about === undefined) {
     const fix = 'start one with flyball serve --policies PATH or as a service, or use https:// for a gateway';
@@ -176,7 +180,10 @@ export function isHere({ hostname }: URL): boolean {
 }
 
 async function readUsage(asAgent: URL): Promise<UsageView | undefined> {
-  const fetched = await getView(asAgent, '/v1/usage');
+  return toUsage(await getView(asAgent, USAGE_PATH));
+}
+
+function toUsage(fetched: ViewResponse): UsageView | undefined {
   // The cast is safe: the sidecar has a compatible version.
   return fetched.kind === 'answered' ? (fetched.body as UsageView) : undefined;
 }

@@ -288,7 +288,7 @@ async function listActive(admin: StopAdmin, namespace: string | undefined): Prom
 }
 
 function describeUnmatched({ kind, control }: Target): string {
-  const agents = kind === 'machine' ? 'agent of a running flyball run or serve' : 'running agent';
+  const agents = kind === 'machine' ? 'agent of a running flyball run, serve or mcp' : 'running agent';
   const top = control === undefined ? 'flyball top' : `flyball top --control ${control.origin}`;
   const list = kind === 'cluster' ? 'kubectl flyball agents -A' : top;
   return `warning: this stop matches no ${agents}; it will apply to matching agents that start later\nhint: to check the name, run: ${list}\n`;

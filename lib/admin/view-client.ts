@@ -25,7 +25,7 @@ export type ViewResponse =
   | { readonly kind: 'unavailable'; readonly isLate?: true };
 
 /** Follows the name of a server that has denied this account. */
-export const OTHER_ACCOUNT = 'belongs to another account: run this command as that account, or as root';
+export const OTHER_ACCOUNT = `belongs to another account: run this command as that account or as root, or have your uid (${process.geteuid?.()}) added to its --accounts`;
 
 type SendOptions = {
   readonly method?: 'POST';
@@ -71,15 +71,19 @@ export function isForeign(fetched: ViewResponse): boolean {
   return fetched.kind === 'rejected' && fetched.isForeign === true;
 }
 
-/** Resolves to whether the sidecar at this loopback URL belongs to this account, root or `accounts`. Never rejects. */
-export async function isTrustedServer(base: URL, accounts: Accounts): Promise<boolean> {
+/** The account of a local server. `uid` is undefined if it is unknown. */
+type ServerAccount = { readonly isTrusted: boolean; readonly uid?: number | undefined };
+
+/** Finds the account of the sidecar at this loopback URL. This account, root and `accounts` are trusted. Never rejects. */
+export async function findServerAccount(base: URL, accounts: Accounts): Promise<ServerAccount> {
   // A connection has an account only from when its server accepts it, which a response proves, until it is closed.
   const options = { headers: { connection: 'keep-alive' }, signal: AbortSignal.timeout(TIMEOUT_MS) };
   const response = await send(new URL('/v1/about', base), options).catch(() => undefined);
-  if (response === undefined) return false;
-  return LocalPeer.of(response.socket)
-    .isTrusted(accounts)
-    .finally(() => response.destroy());
+  if (response === undefined) return { isTrusted: false };
+  const peer = LocalPeer.of(response.socket);
+  const [isTrusted, uid] = await Promise.all([peer.isTrusted(accounts), peer.uid()]);
+  response.destroy();
+  return { isTrusted, uid };
 }
 
 async function fetchJson(

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { isUsed, type NamedUpstreams, standardProviders } from '../../../lib/agent-env/base-urls.ts';
 import { setupHintOf } from '../../../lib/agent-env/clients.ts';
+import { ACCOUNT_NOT_ALLOWED } from '../../../lib/runtime/sockets/local-peer.ts';
 import type { UsageRow } from '../../../sidecar/observe/records/usage-totals.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import type { CaptureMode } from '../../capture/capture-setting.ts';
@@ -40,7 +41,9 @@ type EndedCommand = {
 
 /** Returns a hint on how to point the agent at the sidecar; '' if any call arrived. */
 export function describeUngoverned(command: EndedCommand, usage: readonly UsageRow[]): string {
-  if (countGovernedCalls(usage) > 0) return '';
+  // A call of another account is denied before its upstream is known, but it did find the sidecar.
+  const isOtherAccount = usage.some(({ lastRefusal }) => lastRefusal?.reason === ACCOUNT_NOT_ALLOWED);
+  if (countGovernedCalls(usage) > 0 || isOtherAccount) return '';
   const { words, env, upstreams, isJoined, capture } = command;
   const fix = mayCallAws(env) ? findBedrockFix(env, upstreams, isJoined) : undefined;
   const ofBedrock = fix === undefined ? '' : `flyball: if the command calls Amazon Bedrock, ${fix}\n`;

@@ -31,12 +31,18 @@ export class LocalPeer {
     return PEERS.getOrInsertComputed(socket, () => new LocalPeer(socket));
   }
 
-  /** Resolves to whether the peer is the owner or one of `accounts`. An unknown account is not trusted. Never rejects. */
-  async isTrusted(accounts: Accounts): Promise<boolean> {
-    if (accounts === 'any') return true;
+  /** Resolves to the peer's user id, or to undefined if it is unknown. Never rejects. */
+  async uid(): Promise<number | undefined> {
     this.#uid ??= SOCKET_ACCOUNTS.uidOf(this.#far, this.#near);
     const uid = await this.#uid;
     if (uid === undefined) this.#uid = undefined;
+    return uid;
+  }
+
+  /** Resolves to whether the peer is the owner or one of `accounts`. An unknown account is not trusted. Never rejects. */
+  async isTrusted(accounts: Accounts): Promise<boolean> {
+    if (accounts === 'any') return true;
+    const uid = await this.uid();
     // Root can become any account, and a container runtime forwards ports as root.
     return uid !== undefined && (uid === 0 || uid === process.geteuid?.() || accounts.has(uid));
   }

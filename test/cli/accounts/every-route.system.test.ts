@@ -275,7 +275,7 @@ it('a control replica takes a stop without its code, but lifts or shortens it on
   for (const words of [['resume'], ['stop', '--for', '1s']])
     expect(await type(words, 'guessed\n')).toMatchObject({
       code: 125,
-      err: expect.stringMatching(/incorrect confirmation code\n.*requires its confirmation code/),
+      err: expect.stringMatching(/incorrect confirmation code\n.*requires its confirmation code.*pipe it/),
     });
   expect((await flyball(['stops', ...control])).out).toContain('coder');
   expect((await type(['resume'], `${CODE}\n`)).code).toBe(0);

@@ -71,15 +71,18 @@ it.each([
   );
 });
 
-/** Starts a server of another account that describes itself as a sidecar, and resolves to its port. */
-async function startImpostor(): Promise<number> {
+/**
+ * Starts a server of another account that describes itself as a sidecar, and resolves to its port. It responds to other
+ * routes with `status` and `headers`.
+ */
+async function startImpostor(status = 404, headers = {}): Promise<number> {
   const real = await startServe(['--policies', folder.pathOf('p.yaml'), '--page-port', 'off']);
   const about = await (await fetch(`${real.url}/v1/about`)).text();
   await real.stop();
   const [, ...words] = nodeCommand(`
     import { createServer } from 'node:http';
     process.setuid(${NOBODY});
-    const respond = ({ url }, response) => response.writeHead(url.endsWith('/about') ? 200 : 404).end(${JSON.stringify(about)});
+    const respond = ({ url }, response) => response.writeHead(url.endsWith('/about') ? 200 : ${status}, ${JSON.stringify(headers)}).end(${JSON.stringify(about)});
     const server = createServer(respond).listen(0, '127.0.0.1', () => console.log(server.address().port));`);
   const impostor = startFlyball(words, { file: process.execPath });
   onTestFinished(() => impostor.stop());
@@ -90,7 +93,10 @@ it("run and mcp join another account's server only if it is listed, or is their 
   const url = `http://127.0.0.1:${await startImpostor()}`;
   const join = (command: string, more: string[] = [], env = {}) =>
     flyball([command, '--join', url, ...more, '--', 'true'], { env });
-  const refused = { code: 125, err: expect.stringContaining('belongs to another account') };
+  const refused = {
+    code: 125,
+    err: expect.stringContaining(`if you trust that account, pass --accounts ${NOBODY}`),
+  };
   const inPod = { FLYBALL_URL: url, KUBERNETES_SERVICE_HOST: '10.96.0.1' };
   expect(
     await Promise.all([
@@ -100,6 +106,25 @@ it("run and mcp join another account's server only if it is listed, or is their 
       join('run', [], inPod),
     ]),
   ).toMatchObject([refused, refused, { code: 0 }, { code: 0 }]);
+});
+
+it('a run does not join a server that denies its account the usage, and says what that server must list', async () => {
+  const url = `http://127.0.0.1:${await startImpostor(403, { 'flyball-reason': 'ACCOUNT_NOT_ALLOWED' })}`;
+  expect(await flyball(['run', '--join', url, '--accounts', `${NOBODY}`, '--', 'true'])).toMatchObject({
+    code: 125,
+    err: expect.stringContaining('have your uid (0) added to its --accounts'),
+  });
+});
+
+it("a run that has denied another account's call does not blame the base URL", async () => {
+  const agent = nodeCommand(`
+    process.setuid(${NOBODY});
+    console.log((await fetch(process.env.OPENAI_BASE_URL + '/models')).status);`);
+  const { out, err } = await flyball(['run', '--hold-keys', '--capture', 'off', '--', ...agent], {
+    env: { OPENAI_BASE_URL: provider.openaiBaseUrl, OPENAI_API_KEY: 'sk-dummy-provider-key-0123456789' },
+  });
+  expect(out).toBe('403\n');
+  expect(err).not.toContain('must read its base URL');
 });
 
 it('lsof, which macOS uses, finds the account of a connection', async () => {

@@ -16,7 +16,15 @@ import { type Etcd, startEtcd } from '../../operator/store/etcd.ts';
 import { sendCall } from '../../send-call.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
-import { flyball, nodeCommand, type Running, startFlyball, startOnTerminal, startServe } from '../flyball.ts';
+import {
+  FLYBALL,
+  flyball,
+  nodeCommand,
+  type Running,
+  startFlyball,
+  startOnTerminal,
+  startServe,
+} from '../flyball.ts';
 
 const SHARD = shardOf({ namespace: 'default', policy: 'test' });
 const LIMIT = 200;
@@ -284,4 +292,24 @@ it.each([
 ])('flyball %j reports the missing setting', async (given, text) => {
   const { code, err } = await flyball(given);
   expect([code, err]).toEqual([2, expect.stringContaining(text)]);
+});
+
+it('a replica without a terminal or --confirmation warns at its start that nobody can approve', async () => {
+  const [unseen, open] = await Promise.all([
+    start('a'),
+    start('b', [...words('b'), '--confirmation', 'none']),
+  ]);
+  await Promise.all([unseen.view(), open.view()]);
+  await Promise.all([unseen.stop(), open.stop()]);
+  expect((await unseen.finished).err).toMatch(
+    /warning: nobody can approve calls.*--confirmation sha256:HASH/,
+  );
+  expect((await open.finished).err).not.toContain('nobody can approve');
+});
+
+it("flyball approvals without --control is not a denied call of a control plane's agent", async () => {
+  const { address } = await start('a');
+  const { err } = await flyball(['run', '--control', `http://${address}`, '--', FLYBALL, 'approvals']);
+  expect(err).toContain('no approval requests found');
+  expect(err).not.toContain('UNKNOWN_ROUTE');
 });
