@@ -9,20 +9,20 @@ type Arguments = Readonly<Record<string, unknown>>;
 /** A path segment after which the URL of a webhook has its secret. */
 const WEBHOOK_SEGMENT = /^(?:services|(?:incoming)?(?:web)?hooks?|key|token)$/i;
 
-const KEY_PARAMETER = /^(?:\w*[-_])?(?:(?:api)?key|token|auth|secret|password|sig|signature)$/i;
+const KEY_PARAMETER = /(?:key|token|auth|secret|password|sig|signature)$/i;
 
 /** Returns the path and query, and the arguments, without credentials. `args` includes the query's parameters. */
 export function withoutCredentials(target: string, args: Arguments): { target: string; args: Arguments } {
   const [path = '', query] = target.split(/\?(.*)/s);
   if (query === undefined) return { target: hideInPath(path), args };
-  const pairs = query.split('&').map((pair) => (isKey(pair) ? abbreviateTokens(pair) : pair));
+  const pairs = query.split('&').map((pair) => (isKey(pair) ? abbreviateTokens(pair, true) : pair));
   const hidden = query
     .split('&')
     .filter(isKey)
     .map(nameOf)
     .flatMap((name) => {
       const value = args[name];
-      return typeof value === 'string' ? [[name, abbreviateTokens(value)]] : [];
+      return typeof value === 'string' ? [[name, abbreviateTokens(value, true)]] : [];
     });
   return {
     target: `${hideInPath(path)}?${pairs.join('&')}`,
@@ -43,8 +43,9 @@ function hideInPath(path: string): string {
   const ofTool = segments.findIndex((segment) => segment !== '' && !isPathPrefix(segment));
   const ofWebhook = segments.findIndex((segment) => WEBHOOK_SEGMENT.test(segment));
   return segments
-    .map((segment, at) =>
-      at === ofTool || (ofWebhook >= 0 && at > ofWebhook) ? abbreviateTokens(segment) : segment,
-    )
+    .map((segment, at) => {
+      const isOfWebhook = ofWebhook >= 0 && at > ofWebhook;
+      return at === ofTool || isOfWebhook ? abbreviateTokens(segment, isOfWebhook) : segment;
+    })
     .join('/');
 }

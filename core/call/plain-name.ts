@@ -40,9 +40,15 @@ const LONG_WORD = /[\w-]{20,}/g;
 /** Longer than any part of a UUID or of a date. */
 const UNBROKEN = /[A-Za-z\d]{13}/;
 
-/** Returns the text with only the first four characters of each long random token. */
-export function abbreviateTokens(text: string): string {
-  return text.replace(LONG_WORD, (word) =>
-    UNBROKEN.test(word) && !isPlainName(word.toLowerCase()) ? `${word.slice(0, 4)}[redacted]` : word,
-  );
+/** A wallet's address or an IBAN. */
+const PAYEE = /^(?:0x[\da-fA-F]{40}|[A-Z]{2}\d{2}[A-Z\d]{11,30})$/;
+
+/**
+ * Returns the text with only the first four characters of each long random token. A UUID counts as one only if
+ * `isKeyPlace`, because it is usually an id.
+ */
+export function abbreviateTokens(text: string, isKeyPlace = false): string {
+  const isToken = (word: string): boolean =>
+    (isKeyPlace || UNBROKEN.test(word)) && !PAYEE.test(word) && !isPlainName(word.toLowerCase());
+  return text.replace(LONG_WORD, (word) => (isToken(word) ? `${word.slice(0, 4)}[redacted]` : word));
 }
