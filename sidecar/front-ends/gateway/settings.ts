@@ -15,7 +15,7 @@ export const GATEWAY_SETTINGS = {
     removedEnv: 'FLYBALL_TEAM_LISTEN',
     parser: hostPort(),
     doc:
-      'Run as a gateway, which serves calls only at this address, such as *:15443. Requires TLS or --plain-http, and one of ' +
+      'Run as a gateway that serves calls only here, as in *:15443. Requires TLS or --plain-http, and one of ' +
       '--token-keys, --user-keys, --service-accounts and --client-ca. See docs/guides/gateway-linux.md.',
   },
   tlsCert: {
