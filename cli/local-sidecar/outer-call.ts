@@ -92,7 +92,7 @@ function hasSameUpstream(
 ): boolean {
   const there = upstreams.filter(({ origin }) => origin === url.origin);
   if (upstream !== undefined) {
-    const samePath = there.filter(({ path }) => path === toSavedPath(upstream));
+    const samePath = there.filter(({ path, api }) => path === toSavedPath({ ...upstream, api }));
     if (samePath.length > 0)
       return samePath.every(({ name, api }) => name === upstream.name && api === upstream.api);
   }

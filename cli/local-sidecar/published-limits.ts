@@ -3,8 +3,7 @@
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import type { LimitRule, Selectable } from '../../core/policy/plan.ts';
-import { digestUpstreamUrl } from '../../lib/agent-env/upstream-url.ts';
-import { isGenericPath } from '../../lib/runtime/url-secrets.ts';
+import { digestUpstreamUrl, isSecretPath } from '../../lib/agent-env/upstream-url.ts';
 import type { WithoutToken, Workload } from '../../sidecar/identity/identity.ts';
 import type { Sidecar } from '../../sidecar/start/sidecar.ts';
 import type { Upstream } from '../../sidecar/upstream/upstream.ts';
@@ -96,8 +95,8 @@ export function toPublishedRule(rule: LimitRule): PublishedRule {
 }
 
 /** Returns an upstream's path, or a digest if the path can be a credential. */
-export function toSavedPath({ origin, path }: PublishedUpstream): string {
-  return isGenericPath(path) ? path : digestUpstreamUrl(origin + path);
+export function toSavedPath({ origin, path, api }: PublishedUpstream): string {
+  return isSecretPath(path, api === '' ? 'tool' : 'model') ? digestUpstreamUrl(origin + path) : path;
 }
 
 export function toPublishedUpstream({ name, origin, paths, service }: Upstream): PublishedUpstream {
