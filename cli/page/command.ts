@@ -2,6 +2,7 @@
 
 import { createClock } from '../../lib/runtime/clock.ts';
 import { createPageServer } from '../../web/server/page-server.ts';
+import { ACCOUNTS } from '../command/accounts.ts';
 import { type Command, EXIT } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { checkSavedFolder, SAVED_STATE, userStateFolder } from '../command/state-folder.ts';
@@ -12,13 +13,16 @@ import { createTextLog } from '../terminal/text-log.ts';
 import { createMachineAccess } from './machine-access.ts';
 import { openSavedSource } from './saved-source.ts';
 
-const TABLE = { state: SAVED_STATE } as const;
+const TABLE = {
+  state: SAVED_STATE,
+  accounts: { ...ACCOUNTS, doc: 'The accounts that may open the web UI, besides your own and root.' },
+} as const;
 
 export const page: Command<typeof TABLE> = reportingProblems({
   name: 'page',
   summary: 'open the web UI for all your runs, active or ended',
   group: 'observe',
-  usage: ['page [--state DIR]'],
+  usage: ['page [--state DIR] [--accounts UID,...]'],
   description:
     'Serves a web UI on 127.0.0.1 until you press Ctrl-C, and opens it with the program in BROWSER, or with the default\n' +
     'browser. It shows spending, limits and blocked agents. To approve, top up or stop there, enter the confirmation\n' +
@@ -36,7 +40,7 @@ export const page: Command<typeof TABLE> = reportingProblems({
     const server = await createPageServer({
       ...address,
       source,
-      access: createMachineAccess(terminal, settings.state),
+      access: createMachineAccess(terminal, settings.state, settings.accounts),
       clock,
       log: createTextLog(terminal),
     });

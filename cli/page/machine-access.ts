@@ -5,6 +5,7 @@ import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { valuesOf } from '../../core/budgets/budget-search.ts';
 import type { BucketName } from '../../core/key/durable-usage.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
+import type { Accounts } from '../../lib/runtime/sockets/local-peer.ts';
 import { checkOwner, WRONG_CODE } from '../../sidecar/identity/loopback-access.ts';
 import { CodeRequired, type PageAccess, type Viewer } from '../../web/server/access.ts';
 import { CodeSessions } from '../../web/server/code-sessions.ts';
@@ -30,8 +31,12 @@ const READ_ONLY =
 
 type Codes = ReadonlyMap<string, string>;
 
-/** The owning account may read. An action needs the code of a running process. `state` is the value of --state. */
-export function createMachineAccess(terminal: Terminal, state: string | undefined): PageAccess {
+/** The owner and `accounts` may read. An action needs the code of a running process. `state` is the value of --state. */
+export function createMachineAccess(
+  terminal: Terminal,
+  state: string | undefined,
+  accounts?: Accounts,
+): PageAccess {
   const sessions = new CodeSessions();
   const running = () => findMachine(terminal.env, state).sidecars;
   const toViewer = (): Viewer => ({
@@ -41,15 +46,15 @@ export function createMachineAccess(terminal: Terminal, state: string | undefine
   });
   return {
     proof: 'code',
-    viewer: async (request) => (await checkOwner(request)) ?? toViewer(),
+    viewer: async (request) => (await checkOwner(request, accounts)) ?? toViewer(),
     actor: async (request) => {
-      const denial = await checkOwner(request);
+      const denial = await checkOwner(request, accounts);
       if (denial !== undefined) return denial;
       if (running().length === 0) return { status: 403, detail: READ_ONLY };
       return { ...toViewer(), actions: createActions(terminal, state, sessions.codesOf(request)) };
     },
     enterCode: async (request, code, process) => {
-      const denial = await checkOwner(request);
+      const denial = await checkOwner(request, accounts);
       if (denial !== undefined) return denial;
       const sidecar = running().find((each) => idOf(each) === process);
       if (sidecar === undefined)

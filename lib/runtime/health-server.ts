@@ -7,7 +7,7 @@ import { closeServer } from './close-server.ts';
 import { listen } from './listen.ts';
 import { createServer } from './node-http.ts';
 import { Problem } from './problem.ts';
-import { requestProblem } from './request-problem.ts';
+import { isFromOtherPage, requestProblem } from './request-problem.ts';
 import { writeHostPort } from './setting-parsers.ts';
 import {
   ACCOUNT_NOT_ALLOWED,
@@ -191,10 +191,10 @@ async function toPrivate(
   action: ActionRequest,
   { accounts = OWNER_ONLY, denyAction }: Pick<Sources, 'accounts' | 'denyAction'>,
 ): Promise<HealthResponse> {
-  const { socket, headers, rawHeaders, method } = request;
+  const { socket, rawHeaders, method } = request;
   const isLocal = /^(?:::ffff:)?127\.|^::1$/.test(socket.remoteAddress ?? '');
   // The owner's browser would also send the requests of a page that another account serves on this machine.
-  if (!isLocal || requestProblem(rawHeaders) !== undefined || headers.origin !== undefined)
+  if (!isLocal || requestProblem(rawHeaders) !== undefined || isFromOtherPage(rawHeaders))
     return errorResponse(403, FOREIGN);
   if (!(await LocalPeer.of(socket).isTrusted(accounts)))
     return {

@@ -37,3 +37,16 @@ function valuesOf(name: string, rawHeaders: readonly string[]): string[] {
   }
   return values;
 }
+
+/**
+ * Whether a browser sent the request for a page from another port of this machine, which `requestProblem` accepts.
+ * Some WebSocket clients send the request's own host as its origin.
+ */
+export function isFromOtherPage(rawHeaders: readonly string[]): boolean {
+  const [host] = valuesOf('host', rawHeaders);
+  return (
+    valuesOf('origin', rawHeaders).some(
+      (origin) => isOwnOrigin(origin) && URL.parse(origin)?.host !== host,
+    ) || valuesOf('sec-fetch-site', rawHeaders).includes('same-site')
+  );
+}

@@ -18,10 +18,6 @@ const DENIALS = {
     status: 403,
     detail: 'This page is available only from this machine: open it at 127.0.0.1 or localhost.',
   },
-  account: {
-    status: 403,
-    detail: `This page is available only to ${describeOwner()}. To allow yours, start Flyball with --accounts UID.`,
-  },
   unseen: {
     status: 403,
     detail: 'The page is read-only: no confirmation code is available, because this process has no terminal.',
@@ -60,7 +56,9 @@ export async function checkOwner(
   request: IncomingMessage,
   accounts = OWNER_ONLY,
 ): Promise<AccessDenial | undefined> {
-  return (await LocalPeer.of(request.socket).isTrusted(accounts)) ? checkHost(request) : DENIALS.account;
+  if (await LocalPeer.of(request.socket).isTrusted(accounts)) return checkHost(request);
+  const fix = 'To allow yours, start Flyball with --accounts UID.';
+  return { status: 403, detail: `This page is available only to ${describeOwner()}. ${fix}` };
 }
 
 /**

@@ -48,7 +48,7 @@ export type SidecarParts = HostProgram & {
   readonly outerPids?: readonly number[] | undefined;
   /** Whether a call passes through one of those sidecars. */
   readonly isForwarded?: ((call: Call) => boolean) | undefined;
-  /** The accounts that are trusted besides the owner's. See port-access.ts. */
+  /** The accounts that are trusted besides the owner's. See allowed-accounts.ts. */
   readonly accounts?: Accounts | undefined;
   /** Defaults to the process's memory limit. */
   readonly memoryLimitBytes?: number | undefined;

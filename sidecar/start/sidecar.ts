@@ -51,10 +51,10 @@ import type { OwnApprovals } from '../steps/approvals/open-approvals.ts';
 import { mergeNotes } from '../steps/notes/note-record.ts';
 import { RecordStore } from '../steps/record-store.ts';
 import { openUpstreams, toEgress, type UpstreamTable, withStoredKeys } from '../upstream/upstream-table.ts';
+import { toPortAccess } from './allowed-accounts.ts';
 import { createGate } from './create-gate.ts';
 import { followLocalRestrictions, openGatewayStores } from './gateway-stores.ts';
 import { openGovernor, watchPolicies } from './open-governor.ts';
-import { toPortAccess } from './port-access.ts';
 import { serveCalls, serveGrpc, serveHealth, servePage } from './side-servers.ts';
 import { toAdminRoutes } from './sidecar-admin.ts';
 import type { OpenedParts, SidecarParts } from './sidecar-parts.ts';
@@ -252,7 +252,7 @@ async function start(
   const { port, captured } = await serveCalls(settings, parts, { clock, lifecycle }, { proxy, table });
   forward?.checkNextHop(port);
   const { limitStatuses } = own;
-  const grpcContext = { ...shared, prices, upstreams, limitStatuses, userTokens };
+  const grpcContext = { ...shared, prices, upstreams, limitStatuses, userTokens, access };
   const grpc = access.servesCalls ? await serveGrpc(settings, lifecycle, grpcContext) : undefined;
   // Registered last, so that it runs first, and its time counts towards the grace period.
   if (parts.gateway) lifecycle.onStop('gateway', parts.gateway.drain, settings.grace + CLOSE_GRACE_MS);

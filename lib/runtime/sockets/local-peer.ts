@@ -48,7 +48,10 @@ export class LocalPeer {
   }
 }
 
-/** Names the account of this process in a message. */
+/** Names the account of this process in a denial, or says why no account can be recognized. */
 export function describeOwner(): string {
-  return `the account that runs this Flyball (uid ${process.geteuid?.()})`;
+  const { failure } = SOCKET_ACCOUNTS;
+  return failure === undefined
+    ? `the account that runs this Flyball (uid ${process.geteuid?.()})`
+    : `an account that Flyball can identify (failed to list sockets: ${failure})`;
 }

@@ -8,11 +8,11 @@ import type { TcpSocket } from './socket-table.ts';
 export type OwnedSocket = Pick<TcpSocket, 'local' | 'remote' | 'uid'>;
 
 /**
- * Lists the connected sockets at these ports. Unless it runs as root, lsof sees only those of this account.
+ * Lists the connected sockets. Unless it runs as root, lsof sees only those of this account.
  * @throws Error (as a rejection) if lsof fails.
  */
-export async function* streamLsofSockets(ports: ReadonlySet<number>): AsyncIterable<OwnedSocket> {
-  const output = await outputOf('lsof', [LSOF_OPTIONS, '-b', `-iTCP:${[...ports].join()}`, '-Fun']);
+export async function* streamLsofSockets(): AsyncIterable<OwnedSocket> {
+  const output = await outputOf('lsof', [LSOF_OPTIONS, '-b', '-iTCP', '-Fun']);
   let uid = Number.NaN;
   // Each line is one field. The account of a process comes before the names of its sockets.
   for (const line of output.split('\n')) {

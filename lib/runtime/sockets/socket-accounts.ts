@@ -11,9 +11,6 @@ export type ReadSockets = (ports: ReadonlySet<number>) => AsyncIterable<OwnedSoc
 /** The kernel does not list its sockets atomically, and can skip one while others close. */
 const MAX_READS = 3;
 
-/** More ports would not fit on lsof's command line. */
-const MAX_PORTS_PER_READ = 100;
-
 type Lookup = {
   readonly local: TcpEndpoint;
   readonly remote: TcpEndpoint;
@@ -25,9 +22,15 @@ export class SocketAccounts {
   readonly #read: ReadSockets;
   readonly #waiting: Lookup[] = [];
   #isReading = false;
+  #failure: string | undefined;
 
   constructor(read: ReadSockets) {
     this.#read = read;
+  }
+
+  /** Why the last read failed, if it did. */
+  get failure(): string | undefined {
+    return this.#failure;
   }
 
   /**
@@ -45,8 +48,11 @@ export class SocketAccounts {
   async #serveWaiting(): Promise<void> {
     this.#isReading = true;
     while (this.#waiting.length > 0) {
-      const open = new Set(this.#waiting.splice(0, MAX_PORTS_PER_READ));
-      await this.#resolveFound(open).catch(() => undefined);
+      const open = new Set(this.#waiting.splice(0));
+      this.#failure = await this.#resolveFound(open).then(
+        () => undefined,
+        (error: Error) => error.message,
+      );
       for (const lookup of open)
         if (--lookup.readsLeft > 0) this.#waiting.push(lookup);
         else lookup.resolve(undefined);

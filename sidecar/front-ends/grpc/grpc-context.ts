@@ -8,9 +8,11 @@ import type { SidecarTokens } from '../../identity/user-tokens.ts';
 import type { OwnLimitStatus, ViewQuery } from '../../observe/views/limits-view.ts';
 import type { Prices } from '../../protocol/meter/prices.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
+import type { PortAccess } from '../http/port-access.ts';
 
 export type GrpcContext = CallContext & {
   readonly steps: readonly AdmissionStep[];
+  readonly access: Pick<PortAccess, 'callers' | 'agents'>;
   readonly prices: Prices;
   readonly roster: AgentRoster;
   readonly userTokens: SidecarTokens;

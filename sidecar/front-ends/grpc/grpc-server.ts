@@ -9,6 +9,7 @@ import { create } from '@bufbuild/protobuf';
 import { Server, ServerCredentials, status } from '@grpc/grpc-js';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
+import { LocalPeer } from '../../../lib/runtime/sockets/local-peer.ts';
 import { sleep, within } from '../../../lib/runtime/wait.ts';
 import { addService, type Handlers } from '../../../lib/wire/service-definition.ts';
 import { RateLimitService } from '../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
@@ -21,6 +22,7 @@ import {
   HealthCheckResponse_ServingStatus as Serving,
 } from '../../../proto/gen/grpc/health/v1/health_pb.ts';
 import { Admissions } from '../../call/admission.ts';
+import { guardAccounts } from './account-guard.ts';
 import { Connections } from './connections.ts';
 import { createRateLimitService } from './envoy/rate-limit-service.ts';
 import type { GrpcContext } from './grpc-context.ts';
@@ -90,8 +92,13 @@ export class GrpcServer {
       admissions: this.#admissions,
       watchers: this.#watchers,
     };
-    addService(this.#server, LimitsService, createLimitsService(forCalls));
-    addService(this.#server, RateLimitService, createRateLimitService(forCalls));
+    const { callers, agents } = context.access;
+    const limits = guardAccounts(createLimitsService(forCalls), this.#connections, (method) =>
+      method === 'check' || method === 'watch' ? agents : callers,
+    );
+    const ofEnvoy = guardAccounts(createRateLimitService(forCalls), this.#connections, () => callers);
+    addService(this.#server, LimitsService, limits);
+    addService(this.#server, RateLimitService, ofEnvoy);
     const isServing = (): boolean =>
       context.governor.active.policies.revision > 0 && !this.#admissions.isDraining;
     addService(
@@ -112,7 +119,7 @@ export class GrpcServer {
    */
   async listen({ port, socket }: GrpcAddresses): Promise<number | undefined> {
     if (socket !== undefined) await listenOnUnixSocket(this.#createListener(), socket);
-    return port === undefined ? undefined : listen(this.#createListener(), '127.0.0.1', port);
+    return port === undefined ? undefined : listen(this.#createListener(LocalPeer.of), '127.0.0.1', port);
   }
 
   /**
@@ -133,15 +140,15 @@ export class GrpcServer {
     this.#server.forceShutdown();
   }
 
-  #createListener(): NetServer {
-    const listener = createServer({ noDelay: true }, (socket) => this.#accept(socket));
+  #createListener(peerOf?: (socket: Socket) => LocalPeer): NetServer {
+    const listener = createServer({ noDelay: true }, (socket) => this.#accept(socket, peerOf?.(socket)));
     listener.maxConnections = MAX_CONNECTIONS;
     this.#listeners.push(listener);
     return listener;
   }
 
-  #accept(socket: Socket): void {
-    this.#connections.add(socket);
+  #accept(socket: Socket, peer: LocalPeer | undefined): void {
+    this.#connections.add(socket, peer);
     this.#injector.injectConnection(socket);
   }
 

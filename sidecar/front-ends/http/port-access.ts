@@ -1,6 +1,7 @@
 // Decides what each account on this machine may do at a sidecar's HTTP port.
 
 import type { Denial } from '../../../core/denial/denial.ts';
+import { isFromOtherPage } from '../../../lib/runtime/request-problem.ts';
 import {
   ACCOUNT_NOT_ALLOWED,
   type Accounts,
@@ -30,7 +31,7 @@ export function accountNotAllowed(): Denial {
   return denial(
     'FORBIDDEN',
     ACCOUNT_NOT_ALLOWED,
-    `This port lends credentials, so it serves only ${describeOwner()}. To allow an agent's account, start Flyball with --accounts UID.`,
+    `This port may lend a credential, so it serves only ${describeOwner()}, and no web page. To allow an agent's account, pass --accounts UID.`,
   );
 }
 
@@ -51,6 +52,8 @@ export function checkAccount(
 ): void {
   const { request, connection } = messages;
   if (accounts === 'any' || request.authenticated !== undefined) proceed();
+  // The owner's browser would also send the requests of a page that another account serves on this machine.
+  else if (request.target.startsWith('/') && isFromOtherPage(request.fields)) deny();
   else
     void Promise.resolve(connection.peer?.isTrusted(accounts)).then((isTrusted) => {
       if (connection.isOpen) (isTrusted ? proceed : deny)();
@@ -59,7 +62,7 @@ export function checkAccount(
 
 /** Denies a request that is not a call, and so is not recorded. */
 export function denyView({ response }: Messages): void {
-  const detail = `Only ${describeOwner()} may use this route: see docs/guides/shared-machine.md.`;
+  const detail = `Only ${describeOwner()} may use this route, and no web page: see docs/guides/shared-machine.md.`;
   sendResponse(
     response,
     toJsonResponse(403, { status: 403, detail }, [['flyball-reason', ACCOUNT_NOT_ALLOWED]]),

@@ -40,6 +40,7 @@ const OWN_PATHS = [
 const PATHS = new Set([
   '/',
   ...OWN_PATHS,
+  '/v1/reservations?tool=x',
   '/@coder/v1/usage',
   '/run/x/@coder/v1/top',
   '/@coder/../v1/approvals',
@@ -83,7 +84,7 @@ const PUBLIC = {
     ...PROBES,
     ...PAGE,
     ...CALLS,
-    '^POST /flyball.v1.LimitsService/': 'The gRPC API makes calls too.',
+    '^POST /flyball.v1.LimitsService/(?:Reserve|Settle|Renew)$': 'The gRPC API makes calls too.',
   },
   'serve with a key': { ...PROBES, ...PAGE },
   gateway: { ...PROBES, ...PAGE },
@@ -131,7 +132,7 @@ beforeAll(async () => {
   folder.write('approval.key', `whsec_${Buffer.alloc(32, 1).toString('base64')}`);
   env = { ...files.env, XDG_STATE_HOME: folder.pathOf('state'), BROWSER: 'true' };
   const policies = ['--policies', folder.pathOf('p.yaml'), ...CONFIRMATION];
-  const serve = [...policies, '--page-port', '0', '--upstream', `shop=${provider.url}/tools`];
+  const serve = [...policies, '--page-port', '0', '--upstream', `shop=${provider.url}/api`];
   const key = { FLYBALL_PROVIDER_KEYS: `openai=${folder.pathOf('openai.key')}` };
   // The gateway's own port asks for credentials, which test/cli/gateway/access.slow.test.ts checks for TLS.
   const listen = ['--listen', '127.0.0.1:0', '--plain-http', '--token-keys', folder.pathOf('keys.pem')];
@@ -201,10 +202,9 @@ afterAll(async () => {
   await Promise.all([etcd.stop(), files.remove()]);
 });
 
-/** Whether the request was denied, or the port has no such route. A gRPC server reports that with status 200 or 415. */
-function isDenied({ status, protocol, path }: Probed, mode: Mode): boolean {
-  const lacksService = protocol === 'h2' && path.includes('ControlService') && mode === 'serve';
-  return lacksService || [0, 400, 401, 403, 404, 405, 415, 426].includes(status);
+/** Whether the request was denied, or the port has no such route. gRPC says so with the status 7 or 12. */
+function isDenied({ status, reason }: Probed): boolean {
+  return /^grpc-status (?:7|12)$/.test(reason) || [0, 400, 401, 403, 404, 405, 415, 426].includes(status);
 }
 
 async function probe(mode: Mode, uid: number, methods: readonly string[]): Promise<Probed[]> {
@@ -216,10 +216,10 @@ async function probe(mode: Mode, uid: number, methods: readonly string[]): Promi
   );
 }
 
-function unlisted(results: readonly Probed[], mode: Mode, listed: object): string[] {
+function unlisted(results: readonly Probed[], listed: object): string[] {
   const patterns = Object.keys(listed).map((pattern) => new RegExp(pattern));
   return results
-    .filter((result) => !isDenied(result, mode))
+    .filter((result) => !isDenied(result))
     .filter(({ method, path }) => !patterns.some((pattern) => pattern.test(`${method} ${path}`)))
     .map(({ protocol, method, path, status }) => `${protocol} ${method} ${path}: ${status}`);
 }
@@ -241,15 +241,29 @@ it('finds the admin routes, the views and the routes of the web UI in the source
 describe.each(Object.keys(PUBLIC) as Mode[])('%s', (mode) => {
   it('denies another account every route that is not listed as public', async () => {
     const results = await probe(mode, NOBODY, ['GET', 'POST', 'DELETE']);
-    expect(unlisted(results, mode, PUBLIC[mode])).toEqual([]);
+    expect(unlisted(results, PUBLIC[mode])).toEqual([]);
+    const served = unlisted(results, {}).map((line) => line.replace(/^\S+ |: \d+$/g, ''));
+    const unused = Object.keys(PUBLIC[mode]).filter(
+      (each) => !served.some((line) => new RegExp(each).test(line)),
+    );
+    expect(unused).toEqual([]);
     expect(results.filter(({ text }) => text.includes(SECRET))).toEqual([]);
   });
 
   it('denies an agent without the code every change that is not listed', async () => {
     const results = await probe(mode, 0, ['POST', 'DELETE']);
     const changes = results.filter(({ method }) => method !== 'CONNECT');
-    expect(unlisted(changes, mode, WITHOUT_CODE)).toEqual([]);
+    expect(unlisted(changes, WITHOUT_CODE)).toEqual([]);
   });
+});
+
+it('the same requests show the waiting call to the owner', async () => {
+  const shown = (await probe('serve', 0, ['GET'])).filter(({ text }) => text.includes(SECRET));
+  expect(shown.map(({ protocol, path }) => `${protocol} ${path}`).sort()).toEqual([
+    'h2 /v1/approvals',
+    'http/1.1 /v1/approvals',
+    'http/1.1 /v1/page/overview',
+  ]);
 });
 
 it('the call that waited is still waiting, and the owner can approve it with the code', async () => {

@@ -53,7 +53,9 @@ function overHttp2({ port, method, path, headers, body }: Probe): Promise<Reply>
     let reply = CLOSED;
     stream
       .on('response', (head) => {
-        reply = { status: head[':status'] ?? 0, reason: String(head['flyball-reason'] ?? ''), text: '' };
+        const reason =
+          head['flyball-reason'] ?? (head['grpc-status'] ? `grpc-status ${head['grpc-status']}` : '');
+        reply = { status: head[':status'] ?? 0, reason: String(reason), text: '' };
         // So does that of gRPC's Watch.
         if (reply.status === 201 || head['content-type']?.includes('grpc')) stream.close();
       })

@@ -13,6 +13,7 @@ import {
   type RowsReply,
 } from '../../../core/page/page-api.ts';
 import { createLoopbackAccess } from '../../../sidecar/identity/loopback-access.ts';
+import { connectLocally } from '../../lib/runtime/sockets/connect-locally.ts';
 import { sendCall } from '../../send-call.ts';
 import { untilClear } from '../../sidecar/front-ends/http/books.ts';
 import { type GovernedOptions, policyOf } from '../../sidecar/governed.ts';
@@ -245,8 +246,9 @@ it('any local user can read through a local host name, and actions require the c
 
 it('wrong codes do not lock the user out, and actions are disabled without a terminal', async () => {
   const access = createLoopbackAccess(PERSON.confirmation, 'ann');
+  const { near: socket } = await connectLocally();
   const send = async (code: string, { actor } = access) => {
-    const result = await actor({ headers: { host: 'localhost', 'flyball-code': code } } as never);
+    const result = await actor({ socket, headers: { host: 'localhost', 'flyball-code': code } } as never);
     return 'status' in result ? result.status : 200;
   };
   for (let tries = 0; tries < 100; tries++) expect([await send(''), await send('wrong')]).toEqual([401, 401]);

@@ -4,7 +4,7 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { HOOK_FOLDER_PREFIX } from '../../../lib/agent-env/capture-variables.ts';
 import { OWNER_ONLY } from '../../../lib/runtime/sockets/local-peer.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
-import { toPortAccess } from '../../../sidecar/start/port-access.ts';
+import { toPortAccess } from '../../../sidecar/start/allowed-accounts.ts';
 import { openUpstreams } from '../../../sidecar/upstream/upstream-table.ts';
 import { SILENT } from '../../silent-log.ts';
 import { defaultSettings } from '../defaults.ts';

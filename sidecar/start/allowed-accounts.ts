@@ -1,7 +1,7 @@
-// Chooses which accounts may use a sidecar's HTTP port.
+// Chooses which accounts may use a sidecar's ports.
 
 import { isUnderCapture } from '../../lib/agent-env/capture-variables.ts';
-import { showUpstreamUrl } from '../../lib/agent-env/upstream-url.ts';
+import { isSecretPath } from '../../lib/agent-env/upstream-url.ts';
 import { isLoopback } from '../../lib/runtime/loopback.ts';
 import { toProxyUrl } from '../../lib/runtime/outbound/egress.ts';
 import { OWNER_ONLY } from '../../lib/runtime/sockets/local-peer.ts';
@@ -53,9 +53,8 @@ function lendsCredentials(
   );
 }
 
-function hasSecretPath({ origin, paths, service }: Upstream): boolean {
-  const url = origin + paths.base;
-  return showUpstreamUrl(url, service === OTHER_SERVICE ? 'tool' : 'model') !== url;
+function hasSecretPath({ paths, service }: Upstream): boolean {
+  return isSecretPath(paths.base, service === OTHER_SERVICE ? 'tool' : 'model');
 }
 
 /**
