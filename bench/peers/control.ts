@@ -48,7 +48,7 @@ export async function startControl(core: number, policies: string): Promise<Cont
     'taskset',
     [
       ...['-c', `${core}`, FLYBALL, 'control', '--policies', file, '--etcd', etcd.url],
-      ...['--listen', '127.0.0.1:0', '--health', '127.0.0.1:0'],
+      ...['--listen', '127.0.0.1:0', '--health', '127.0.0.1:0', '--confirmation', 'none'],
     ],
     /sidecars on (\S+), metrics on (\S+)/,
   );

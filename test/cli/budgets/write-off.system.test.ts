@@ -35,7 +35,7 @@ async function createWorld() {
   });
   const [listen, health] = (await findFreePorts(2)).map((port) => `127.0.0.1:${port}`);
   const startControl = async (flags = ''): Promise<Running> => {
-    const words = `control --etcd ${etcd.url.origin} --listen ${listen} --health ${health} --page-port off${flags}`;
+    const words = `control --etcd ${etcd.url.origin} --listen ${listen} --health ${health} --page-port off --confirmation none${flags}`;
     const control = startFlyball([...words.split(' '), '--policies', folder.pathOf('policy.yaml')], {
       env: { FLYBALL_NOTICE_SLACK: slack.url.href },
     });
