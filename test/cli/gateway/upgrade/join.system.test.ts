@@ -4,7 +4,7 @@ import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { policyOf } from '../../../sidecar/governed.ts';
 import { BUILD_MS, buildRelease } from '../../../upgrade/release.ts';
 import { startInternet } from '../../capture/internet.ts';
-import { FLYBALL, flyball } from '../../flyball.ts';
+import { FLYBALL, flyball, startServe } from '../../flyball.ts';
 import { CHAT, prepareGatewayFiles } from '../gateway.ts';
 
 const POLICY = policyOf(['{name: one, unit: Requests, per: [upstream], budget: {limit: 1, period: Total}}']);
@@ -50,11 +50,15 @@ describe.each([
     onTestFinished(files.remove);
     files.folder.write('policy.yaml', POLICY);
     const words = ['--policies', files.folder.pathOf('policy.yaml'), '--page-port', 'off'];
-    const { server, url } = await files.start('0', words, programs.get(versions.server));
+    const program = programs.get(versions.server);
+    const gateway = isGateway ? await files.start('0', words, program) : undefined;
+    const server =
+      gateway?.server ??
+      (await startServe([...words, '--upstream', `tools=${files.provider.url}/tools`], files.env, program));
     onTestFinished(() => server.stop('SIGKILL'));
 
-    const join = isGateway
-      ? [url.origin, '--token', await files.tokenFile('ann'), '--ca', files.authority.certFile]
+    const join = gateway
+      ? [gateway.url.origin, '--token', await files.tokenFile('ann'), '--ca', files.authority.certFile]
       : [server.url];
     const agent = [process.execPath, '--input-type=module', '--eval', AGENT, JSON.stringify(CHAT)];
     const { code, out, err } = await flyball(['run', '--join', ...join, ...flags, '--', ...agent], {
