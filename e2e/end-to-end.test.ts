@@ -108,6 +108,10 @@ describe('agents under the documented NetworkPolicy', () => {
   describe('an administrator', () => describeAdministration(() => flyball));
 });
 
-describe('a gateway', () => describeGatewayCallers(() => flyball));
+describe('a gateway', () => {
+  describeGatewayCallers(() => flyball);
+  // A test bypasses this pod's sidecar, which the doctor would report in a later test once the sidecar has noticed.
+  afterAll(() => flyball.kubectl('delete', 'pod', 'injected', '-n', 'functions'));
+});
 
 describe('a pod in a fenced namespace', () => describeFenceProof(() => flyball));

@@ -23,6 +23,8 @@ const BUDGET_CALLS = 20;
 const LIMITS = policyOf([
   `{name: calls, unit: Requests, budget: {limit: ${BUDGET_CALLS}, period: Total}, warnAt: [10]}`,
   '{name: slot, unit: Concurrency, per: [pod], max: 1, onLimit: {maxWait: 40s}}',
+  // Slots are not leased here, so every call sends a reserve request, even if its share of the budget has arrived.
+  '{name: slots, unit: Concurrency, max: 10}',
   '{name: never, unit: Requests, match: {models: [gpt-4o]}, per: [pod], rates: [{limit: 0, window: 1h}]}',
 ]);
 const TRIAL = policyOf(
@@ -119,7 +121,10 @@ async function play() {
   const [world, scrapes, slack] = [new ControlWorld(), new Scrapes(), await startSlack()];
   onTestFinished(() => world.close());
   const start = () =>
-    world.start(POLICY, { scrapeClock: scrapes.clock, settings: { noticeSlack: new Secret([slack.url]) } });
+    world.start(POLICY, {
+      scrapeClock: scrapes.clock,
+      settings: { noticeSlack: new Secret([slack.url]), concurrencyShares: 'off' },
+    });
   const replicas = [await start(), await start()] as const;
   const untilReported = (bills: readonly Totals[]) =>
     until(
