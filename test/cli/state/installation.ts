@@ -92,7 +92,8 @@ export async function install(mode: Mode) {
       ...(mode === 'gateway' && { FLYBALL_PROVIDER_KEYS: keys.join() }),
     };
     const words = ['--policies', files.pathOf('policy.yaml'), ...stateFlag];
-    if (mode !== 'mcp') words.push('--upstream', `tools=${provider.url}/tools`, '--confirmation', 'none');
+    words.push('--confirmation', 'none');
+    if (mode !== 'mcp') words.push('--upstream', `tools=${provider.url}/tools`);
     if (mode === 'gateway') words.push('--user-keys', files.pathOf('keys.pem'));
     const { running, url, base = url } = await STARTS[mode](words, env);
 

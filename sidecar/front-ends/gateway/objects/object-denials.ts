@@ -14,7 +14,7 @@ export const NOT_OWNED = denial(
 export const INPUT_NOT_CHECKED = denial(
   'FORBIDDEN',
   'OBJECT_NOT_OWNED',
-  "The batch's input names another user's objects, or could not be checked: upload it in one request, as plain JSON Lines with the purpose batch. If it names responses, split it below --max-body.",
+  "The batch's input refers to another user's objects, or was not checked: upload it in one request, as plain JSON Lines with the purpose batch. If it names responses, split it below --max-body.",
 );
 
 /** `cause` is an error message, without a final period. */
