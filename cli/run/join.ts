@@ -25,9 +25,9 @@ import type { RunUsage } from '../local-sidecar/output/summary.ts';
  * longer if the sidecar is slow.
  */
 const MAX_POLLS = 100;
+const POLL_MS = 20;
 
 const USAGE_PATH = '/v1/usage';
-const POLL_MS = 20;
 
 /** A sidecar that this process joined under one agent name. */
 export type JoinedSidecar = {

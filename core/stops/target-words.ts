@@ -6,9 +6,9 @@ import { type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
 /** These characters are removed from a message before it is printed, or are easily lost when it is copied. */
 const INVISIBLE = /[\p{Cc}\p{Cf}\p{DI}]|(?! )\p{Z}/u;
 /** A notice for Slack has a zero-width space after each of these signs of a mention or a link. */
-const MARKUP = /(?<![a-z0-9])@|@(?=everyone|here)|\](?=\()/iu;
+export const SLACK_MARKUP = /(?<![a-z0-9])@|@(?=everyone|here)|\](?=\()/iu;
 /** Matches a run of the characters that would not survive in a message. */
-const FRAGILE = new RegExp(`((?:${INVISIBLE.source}|${MARKUP.source})+)`, 'iu');
+const FRAGILE = new RegExp(`((?:${INVISIBLE.source}|${SLACK_MARKUP.source})+)`, 'iu');
 
 /** Formats a stop's target, such as `agent coder, tool Bash` or `everything`. */
 export function targetInWords(target: StopTarget): string {

@@ -4,6 +4,7 @@
 import type { NoticeChanges } from '../../core/notices/active-notices.ts';
 import { type Notice, namespaceOfNotice } from '../../core/notices/notice.ts';
 import { matchesAny } from '../../core/policy/value/glob.ts';
+import { SLACK_MARKUP } from '../../core/stops/target-words.ts';
 import type { Clock } from '../runtime/clock.ts';
 import { toPrintable } from '../runtime/printable.ts';
 import { digestOf } from '../wire/digest.ts';
@@ -117,5 +118,5 @@ function toLines(from: string, notice: Notice, origin: Origin): string[] {
 function toText(line: string): string {
   return toPrintable(line, MAX_LINE)
     .replace(/[&<>]/g, (sign) => ENTITIES[sign] ?? '')
-    .replace(/(?<![a-z0-9])@|@(?=everyone|here)|\](?=\()/giu, '$&\u200b');
+    .replace(new RegExp(SLACK_MARKUP, 'giu'), '$&\u200b');
 }

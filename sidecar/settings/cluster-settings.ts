@@ -55,7 +55,7 @@ const TEXT_SETTINGS = {
 export const CLUSTER_SETTINGS = { prices, userKeys, userKeysUrl: userKeys, ...TEXT_SETTINGS };
 
 type ClusterSettings = Omit<SettingsOf<typeof TEXT_SETTINGS>, 'withoutToken'> & {
-  /** Undefined if there are no user keys. */
+  /** How calls without a token are handled, or undefined if there are no user keys. */
   readonly withoutToken: WithoutToken | undefined;
   readonly prices: PriceTable | undefined;
   readonly userKeys: UserKeys | undefined;

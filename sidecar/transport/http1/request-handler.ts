@@ -21,7 +21,7 @@ export type Messages = {
   readonly connection: {
     readonly id: number;
     readonly isOpen: boolean;
-    /** The program at the other end. Undefined if the request did not arrive on a socket. */
+    /** The program at the other end, if the request arrived on a socket. */
     readonly peer?: LocalPeer;
     /** Set for the call of a task, which has no real connection. */
     readonly isTask?: boolean;

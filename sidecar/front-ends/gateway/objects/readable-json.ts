@@ -1,4 +1,4 @@
-// Checks that a provider reads a text as the gateway does, so that no reference can hide in it.
+// Checks that a provider reads JSON as the gateway does, so that no reference can hide in it.
 
 import type { Steps } from '../../../../lib/runtime/slices.ts';
 import { spaceEnd } from '../../../protocol/json/json-tokens.ts';

@@ -33,7 +33,10 @@ export class SeenList {
   readonly #objects: BoundedMap<SeenObject>;
   readonly #name: string;
 
-  /** `objects` is shared by all lists. `address` names the upstream and the path. Undefined if no page may be skipped. */
+  /**
+   * Returns undefined if no page of the list may be skipped. `objects` is shared by all lists. `address` names the
+   * upstream and the path.
+   */
   static of(objects: BoundedMap<SeenObject>, address: string, query: URLSearchParams): SeenList | undefined {
     const selection = [...query].filter(([name]) => !PAGING_PARAMETER.test(name));
     if (!selection.every(([name]) => STABLE_PARAMETER.test(name))) return undefined;
