@@ -45,7 +45,14 @@ export function denyWaiting(
   }
   const what = requirement.violations.length > 0 ? 'A budget is used up, and this call' : 'This call';
   const detail = `${what} ${WAITS} ${verdict.id}. Once it is approved, the same call will be allowed.`;
-  return { ...requirement, class: 'THROTTLED', reason: 'APPROVAL_PENDING', waitMs: REPEAT_MS, detail };
+  return {
+    ...requirement,
+    class: 'THROTTLED',
+    reason: 'APPROVAL_PENDING',
+    waitMs: REPEAT_MS,
+    detail,
+    approvalId: verdict.id,
+  };
 }
 
 /** Builds the denial that is recorded in Shadow mode when a call would have needed approval. */
@@ -67,8 +74,13 @@ export function denyUnasked(policy: PolicyName): Denial {
  */
 export function denyRejected(policy: PolicyName, id: string, budgetDenial: Denial | undefined): Denial {
   if (budgetDenial === undefined)
-    return forbid(policy, `An approver denied this call (approval request ${id}).`);
-  return { ...budgetDenial, policy, detail: `An approver denied a top-up (approval request ${id}).` };
+    return { ...forbid(policy, `An approver denied this call (approval request ${id}).`), approvalId: id };
+  return {
+    ...budgetDenial,
+    policy,
+    detail: `An approver denied a top-up (approval request ${id}).`,
+    approvalId: id,
+  };
 }
 
 /**

@@ -41,7 +41,7 @@ type LimitReading = {
 /** What the caller can do instead. `reduce` means that the call would be allowed if it needed at most `maxUnits`. */
 type Alternative = { readonly kind: 'reduce'; readonly maxUnits: number };
 
-/** Version 1 of the object. Every key is always present. Null means unknown, or not applicable to the class. */
+/** Version 1 of the object. Every key but `approvalId` is always present. Null means unknown, or not applicable to the class. */
 export type Backpressure = {
   readonly v: 1;
   readonly decisionId: string;
@@ -62,6 +62,8 @@ export type Backpressure = {
   readonly violations: readonly { readonly policy: PolicyReference; readonly limit: LimitReading }[];
   readonly attempt: number;
   readonly alternatives: readonly Alternative[];
+  /** The approval request that the call waits for, or whose verdict denies it. Absent if there is none. */
+  readonly approvalId?: string;
 };
 
 export type BackpressureContext = {
@@ -128,6 +130,7 @@ function toObject(denial: Denial, context: BackpressureContext): Backpressure {
     })),
     attempt: Math.max(1, toBoundedInteger(context.attempt)),
     alternatives: toAlternatives(denial.class, binding),
+    ...(denial.approvalId !== undefined && { approvalId: denial.approvalId }),
   };
 }
 

@@ -47,6 +47,7 @@ export const REASONS = [
   'PACE_EXCEEDED',
   'APPROVAL_PENDING',
   'APPROVAL_DENIED',
+  'APPROVAL_USED',
   'APPROVAL_UNAVAILABLE',
   'REQUEST_EXCEEDS_LIMIT',
   'BODY_TOO_LARGE',
@@ -174,6 +175,8 @@ export type Denial = {
    * message ends with it instead of referring the caller to the owner of the policy.
    */
   readonly remedy?: string | undefined;
+  /** The approval request that the call waits for, or whose verdict denies it. */
+  readonly approvalId?: string | undefined;
   /** True if a budget ended the call because its owner could not say whether it is spent. */
   readonly isUnconfirmed?: boolean | undefined;
   /** A plain sentence for a person, with which the message then begins. See core/page/denial-lead.ts. */

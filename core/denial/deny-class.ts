@@ -214,6 +214,11 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
     byNumbers: false,
     meaning: 'An approver denied the tool call, its arguments cannot be shown, or nobody can approve it.',
   },
+  APPROVAL_USED: {
+    classes: ['FORBIDDEN'],
+    byNumbers: false,
+    meaning: 'The call was approved, and has already been made.',
+  },
   APPROVAL_UNAVAILABLE: {
     classes: ['UNAVAILABLE'],
     byNumbers: false,

@@ -90,6 +90,15 @@ const approvalRule = z.strictObject({
       'expression is true or cannot be evaluated.',
     'every call',
   ),
+  defer: optional(
+    z.boolean({ error: 'true or false' }),
+    'Holds no call, for a service that has nobody at a terminal. Flyball lets the call in the response of ' +
+      'the model through, and requests approval when the agent calls the tool. That call gets ' +
+      '`APPROVAL_PENDING` at once, and passes once if it is repeated after the approval. Use it only ' +
+      'for tools that are called through Flyball, over HTTP, MCP or `limited()`: any other tool would ' +
+      'run without approval. See [Deferred approvals](../explanation/tool-rules.md#deferred-approvals).',
+    '`false`',
+  ),
 });
 
 const sessions = z.strictObject({

@@ -124,7 +124,11 @@ export type AgentTools = 'Named' | 'All';
 export type RestrictedCall = { readonly tools: readonly string[]; readonly when: string };
 
 /** Calls of these tools need a person's approval if the expression is true, or always if there is none. */
-export type RequiredApproval = { readonly tools: readonly string[]; readonly when?: string | undefined };
+export type RequiredApproval = {
+  readonly tools: readonly string[];
+  readonly when?: string | undefined;
+  readonly defer?: boolean | undefined;
+};
 
 /** Calls of these tools become tasks. */
 export type LongRunning = {

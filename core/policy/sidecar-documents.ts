@@ -33,7 +33,15 @@ const SIDECAR_OF_0_7: OldestSidecar = {
     ...['DeleteFiles', 'SendMail', 'MakePayments', 'ForcePush', 'Push'],
     ...['SendMessage', 'ChangeAccess', 'DeleteData', 'Publish'],
   ],
-  newerFields: [],
+  newerFields: [
+    {
+      isIn: ({ requireApproval }) => listOf(requireApproval).some((rule) => 'defer' in mapOf(rule)),
+      remove: (spec) => ({
+        ...spec,
+        requireApproval: listOf(spec.requireApproval).map((rule) => ({ ...mapOf(rule), defer: undefined })),
+      }),
+    },
+  ],
 };
 
 /** Matches every policy that has a rule for all tools, and a few others. */
@@ -45,9 +53,6 @@ const MAY_COVER_ALL_TOOLS = /"allowedTools"|"ToolCalls"|"[Tt]ool"[,\]]|"[*?]+"/;
  */
 export function toSidecarDocuments(published: string, oldest = SIDECAR_OF_0_7): string[] {
   const text = withoutScope(withAgentTools(published));
-  // Most documents need not be parsed.
-  const hasNewerActions = ACTIONS.some((action) => !oldest.actions.includes(action));
-  if (!hasNewerActions && oldest.newerFields.length === 0) return [text];
   const document = mapOf(parseJsonText(text));
   const spec = mapOf(document.spec);
   const actions = new Set(actionsIn(findActionEntries(spec).map(({ entry }) => entry)));

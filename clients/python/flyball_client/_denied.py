@@ -14,6 +14,7 @@ class DeniedError(Exception):
         retryable: Whether retrying the same call unchanged may succeed.
         retry_after: Seconds to wait before retrying, or None if unknown.
         decision_id: The id to pass to `flyball explain`. Empty if the denial did not come from a sidecar.
+        approval_id: The approval request that the call waits for, or whose verdict denies it. None if there is none.
 
     Example:
         try:
@@ -32,6 +33,7 @@ class DeniedError(Exception):
         retryable: bool = False,
         retry_after: float | None = None,
         decision_id: str = "",
+        approval_id: str | None = None,
     ) -> None:
         super().__init__(message)
         self.deny_class = deny_class
@@ -39,6 +41,7 @@ class DeniedError(Exception):
         self.retryable = retryable
         self.retry_after = retry_after
         self.decision_id = decision_id
+        self.approval_id = approval_id
 
 
 def parse_denial(body: bytes) -> DeniedError:
@@ -53,6 +56,7 @@ def parse_denial(body: bytes) -> DeniedError:
             retryable=facts["retryable"],
             retry_after=facts["retryAfterMs"] and facts["retryAfterMs"] / 1000,
             decision_id=facts["decisionId"],
+            approval_id=facts.get("approvalId"),
         )
     except (ValueError, KeyError, TypeError):
         return sidecar_unreachable(ValueError("the response is not from a Flyball sidecar"))

@@ -22,6 +22,8 @@ export type Backpressure = {
   readonly retryAfterMs: number | null;
   /** The id to pass to `flyball explain`. Empty if the denial did not come from a sidecar. */
   readonly decisionId: string;
+  /** The approval request that the call waits for, or whose verdict denies it; null if there is none. */
+  readonly approvalId: string | null;
 };
 
 /**
@@ -43,14 +45,20 @@ export class DeniedError extends Error implements Backpressure {
   readonly retryable: boolean;
   readonly retryAfterMs: number | null;
   readonly decisionId: string;
+  readonly approvalId: string | null;
 
-  constructor(message: string, facts: Backpressure, options?: ErrorOptions) {
+  constructor(
+    message: string,
+    facts: Omit<Backpressure, 'approvalId'> & Partial<Backpressure>,
+    options?: ErrorOptions,
+  ) {
     super(message, options);
     this.class = facts.class;
     this.reason = facts.reason;
     this.retryable = facts.retryable;
     this.retryAfterMs = facts.retryAfterMs;
     this.decisionId = facts.decisionId;
+    this.approvalId = facts.approvalId ?? null;
   }
 }
 

@@ -9,6 +9,7 @@ import { hintFor, oneOf } from '../shape.ts';
 import { TARGET_PARTS } from '../stop-rule.ts';
 import { parseDuration } from '../value/duration.ts';
 import { checkActions } from './action-rules.ts';
+import { checkDeferred } from './deferred-rules.ts';
 import { checkKeys } from './key-rules.ts';
 import { checkLimit, checkRepeats, checkUntil } from './limit-rules.ts';
 import { checkOverrides } from './override-rules.ts';
@@ -157,9 +158,10 @@ function checkTools(spec: Readonly<Record<string, unknown>>): Finding[] {
     ...listOf(spec.restrictedCalls).flatMap((rule, at) =>
       checkRepeats(mapOf(rule).tools, ['spec', 'restrictedCalls', at, 'tools']),
     ),
-    ...listOf(spec.requireApproval).flatMap((rule, at) =>
-      checkRepeats(mapOf(rule).tools, ['spec', 'requireApproval', at, 'tools']),
-    ),
+    ...listOf(spec.requireApproval).flatMap((rule, at) => [
+      ...checkRepeats(mapOf(rule).tools, ['spec', 'requireApproval', at, 'tools']),
+      ...checkDeferred(mapOf(rule), ['spec', 'requireApproval', at]),
+    ]),
     ...listOf(spec.longRunning).flatMap((rule, at) => checkTaskTimes(rule, ['spec', 'longRunning', at])),
   ];
 }

@@ -731,8 +731,9 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                     x-kubernetes-validations:
-                      - rule: "size(dyn(self)) == (has(dyn(self).tools) ? 1 : 0) + (has(dyn(self).when) ? 1 : 0)"
-                        message: "has an unknown field: valid fields are tools, when"
+                      - rule: "size(dyn(self)) == (has(dyn(self).tools) ? 1 : 0) + (has(dyn(self).when) ? 1 : 0) + (has(dyn(self).defer) ? 1 :
+                          0)"
+                        message: "has an unknown field: valid fields are tools, when, defer"
                     required:
                       - tools
                     properties:
@@ -754,6 +755,14 @@ spec:
                         pattern: \S
                         minLength: 1
                         maxLength: 1024
+                      defer:
+                        description: "Holds no call, for a service that has nobody at a terminal. Flyball lets the call in the response of the
+                          model through, and requests approval when the agent calls the tool. That call gets
+                          `APPROVAL_PENDING` at once, and passes once if it is repeated after the approval. Use it only
+                          for tools that are called through Flyball, over HTTP, MCP or `limited()`: any other tool would
+                          run without approval. See Deferred approvals
+                          (docs/explanation/tool-rules.md#deferred-approvals). Default: `false`."
+                        type: boolean
                 knownDomains:
                   description: Domains that you trust, including their subdomains. Hosts and mail addresses in these domains count as
                     known when this policy tests `call.hasUnknownAddress`. The list has no other effect.
@@ -1903,8 +1912,9 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                     x-kubernetes-validations:
-                      - rule: "size(dyn(self)) == (has(dyn(self).tools) ? 1 : 0) + (has(dyn(self).when) ? 1 : 0)"
-                        message: "has an unknown field: valid fields are tools, when"
+                      - rule: "size(dyn(self)) == (has(dyn(self).tools) ? 1 : 0) + (has(dyn(self).when) ? 1 : 0) + (has(dyn(self).defer) ? 1 :
+                          0)"
+                        message: "has an unknown field: valid fields are tools, when, defer"
                     required:
                       - tools
                     properties:
@@ -1926,6 +1936,14 @@ spec:
                         pattern: \S
                         minLength: 1
                         maxLength: 1024
+                      defer:
+                        description: "Holds no call, for a service that has nobody at a terminal. Flyball lets the call in the response of the
+                          model through, and requests approval when the agent calls the tool. That call gets
+                          `APPROVAL_PENDING` at once, and passes once if it is repeated after the approval. Use it only
+                          for tools that are called through Flyball, over HTTP, MCP or `limited()`: any other tool would
+                          run without approval. See Deferred approvals
+                          (docs/explanation/tool-rules.md#deferred-approvals). Default: `false`."
+                        type: boolean
                 knownDomains:
                   description: Domains that you trust, including their subdomains. Hosts and mail addresses in these domains count as
                     known when this policy tests `call.hasUnknownAddress`. The list has no other effect.

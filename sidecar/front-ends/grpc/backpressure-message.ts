@@ -33,6 +33,7 @@ export function toBackpressureMessage(object: Backpressure): Message {
       requested: BigInt(limit.requested),
     })),
     attempt: object.attempt,
+    approvalId: object.approvalId ?? '',
     ...(reduce === undefined ? {} : { reduceToUnits: BigInt(reduce.maxUnits) }),
   });
 }

@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file flyball/v1/backpressure.proto.
  */
 export const file_flyball_v1_backpressure: GenFile = /*@__PURE__*/
-  fileDesc("Ch1mbHliYWxsL3YxL2JhY2twcmVzc3VyZS5wcm90bxIKZmx5YmFsbC52MSLhAgoMQmFja3ByZXNzdXJlEgkKAXYYASABKA0SEwoLZGVjaXNpb25faWQYAiABKAkSDQoFY2xhc3MYAyABKAkSDgoGcmVhc29uGAQgASgJEg4KBmFjdGlvbhgFIAEoCRIQCghleGVjdXRlZBgGIAEoCBIRCglyZXRyeWFibGUYByABKAgSGwoOcmV0cnlfYWZ0ZXJfbXMYCCABKANIAIgBARINCgVzY29wZRgJIAEoCRIrCgZwb2xpY3kYCiABKAsyGy5mbHliYWxsLnYxLlBvbGljeVJlZmVyZW5jZRIuCgp2aW9sYXRpb25zGAsgAygLMhouZmx5YmFsbC52MS5MaW1pdFZpb2xhdGlvbhIPCgdhdHRlbXB0GAwgASgNEhwKD3JlZHVjZV90b191bml0cxgNIAEoA0gBiAEBQhEKD19yZXRyeV9hZnRlcl9tc0ISChBfcmVkdWNlX3RvX3VuaXRzIlMKD1BvbGljeVJlZmVyZW5jZRIRCgluYW1lc3BhY2UYASABKAkSDAoEbmFtZRgCIAEoCRINCgVsaW1pdBgDIAEoCRIQCghyZXZpc2lvbhgEIAEoAyKYAQoOTGltaXRWaW9sYXRpb24SKwoGcG9saWN5GAEgASgLMhsuZmx5YmFsbC52MS5Qb2xpY3lSZWZlcmVuY2USDAoEdW5pdBgCIAEoCRINCgVxdW90YRgDIAEoAxIWCg53aW5kb3dfc2Vjb25kcxgEIAEoAxIRCglyZW1haW5pbmcYBSABKAMSEQoJcmVxdWVzdGVkGAYgASgDYgZwcm90bzM");
+  fileDesc("Ch1mbHliYWxsL3YxL2JhY2twcmVzc3VyZS5wcm90bxIKZmx5YmFsbC52MSL2AgoMQmFja3ByZXNzdXJlEgkKAXYYASABKA0SEwoLZGVjaXNpb25faWQYAiABKAkSDQoFY2xhc3MYAyABKAkSDgoGcmVhc29uGAQgASgJEg4KBmFjdGlvbhgFIAEoCRIQCghleGVjdXRlZBgGIAEoCBIRCglyZXRyeWFibGUYByABKAgSGwoOcmV0cnlfYWZ0ZXJfbXMYCCABKANIAIgBARINCgVzY29wZRgJIAEoCRIrCgZwb2xpY3kYCiABKAsyGy5mbHliYWxsLnYxLlBvbGljeVJlZmVyZW5jZRIuCgp2aW9sYXRpb25zGAsgAygLMhouZmx5YmFsbC52MS5MaW1pdFZpb2xhdGlvbhIPCgdhdHRlbXB0GAwgASgNEhwKD3JlZHVjZV90b191bml0cxgNIAEoA0gBiAEBEhMKC2FwcHJvdmFsX2lkGA4gASgJQhEKD19yZXRyeV9hZnRlcl9tc0ISChBfcmVkdWNlX3RvX3VuaXRzIlMKD1BvbGljeVJlZmVyZW5jZRIRCgluYW1lc3BhY2UYASABKAkSDAoEbmFtZRgCIAEoCRINCgVsaW1pdBgDIAEoCRIQCghyZXZpc2lvbhgEIAEoAyKYAQoOTGltaXRWaW9sYXRpb24SKwoGcG9saWN5GAEgASgLMhsuZmx5YmFsbC52MS5Qb2xpY3lSZWZlcmVuY2USDAoEdW5pdBgCIAEoCRINCgVxdW90YRgDIAEoAxIWCg53aW5kb3dfc2Vjb25kcxgEIAEoAxIRCglyZW1haW5pbmcYBSABKAMSEQoJcmVxdWVzdGVkGAYgASgDYgZwcm90bzM");
 
 /**
  * The full description of a denial. In a failed RPC it is one of the details of `google.rpc.Status` (trailer
@@ -115,6 +115,13 @@ export type Backpressure = Message<"flyball.v1.Backpressure"> & {
    * @generated from field: optional int64 reduce_to_units = 13;
    */
   reduceToUnits?: bigint | undefined;
+
+  /**
+   * The approval request that the call waits for, or whose verdict denies it. Empty if there is none.
+   *
+   * @generated from field: string approval_id = 14;
+   */
+  approvalId: string;
 };
 
 /**
