@@ -2,6 +2,7 @@
 
 import { WRITE_OFF_CAUSES } from '../core/budgets/write-off.ts';
 import { NOTICE_METRICS } from '../lib/notices/notice-metrics.ts';
+import { TABLE_METRICS } from '../lib/runtime/full-tables.ts';
 import { type Instruments, type MetricsTable, PROCESS_METRICS } from '../lib/runtime/instruments.ts';
 
 const CERTIFICATES = [
@@ -126,6 +127,7 @@ export const CONTROL_METRICS = {
     doc: 'Attempts to send an approval request to `--approval-url`',
   },
   ...NOTICE_METRICS,
+  ...TABLE_METRICS,
   storeSilence: {
     name: 'flyball_control_store_silence_seconds',
     type: 'gauge',

@@ -10,6 +10,7 @@ import type { ReplicaAdmin, StopResult } from '../lib/admin/admin.ts';
 import type { ApprovalKeeper } from '../lib/admin/approval-keeper.ts';
 import type { KeyChange, KeyResult } from '../lib/admin/key-requests.ts';
 import { readClock } from '../lib/runtime/clock.ts';
+import { reportFull } from '../lib/runtime/full-tables.ts';
 import { Problem } from '../lib/runtime/problem.ts';
 import type { BudgetRegister } from './budgets/budget-register.ts';
 import { refundIncident } from './budgets/incident-refund.ts';
@@ -38,7 +39,10 @@ type Stores = {
   readonly pageData: Pick<PageData, 'agents' | 'matchesRunningAgent'>;
 };
 
-type Options = Pick<ControlReplicaOptions, 'store' | 'clock' | 'log' | 'onAdminEvent' | 'hubLink'>;
+type Options = Pick<
+  ControlReplicaOptions,
+  'store' | 'clock' | 'log' | 'metrics' | 'onAdminEvent' | 'hubLink'
+>;
 
 /**
  * Creates the admin operations. `budgetRules` is read again for each search.
@@ -92,6 +96,7 @@ async function act(replica: Stores, action: StopAction, options: Options): Promi
     outcome: await actInCluster(stops, action, options.hubLink !== undefined),
   };
   if (stored.outcome === 'done') announceStop(action, options.log, options);
+  if (stored.outcome === 'full') reportFull(options.metrics, 'stops');
   const result: StopResult = { ...stored, ...(stops.isUnsaved(action) && { unsaved: true }) };
   // A hub does not know which agents are running.
   if (action.kind !== 'stop' || hubStops !== undefined || stored.outcome !== 'done') return result;

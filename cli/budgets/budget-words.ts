@@ -2,7 +2,7 @@
 
 import type { BudgetAction, BudgetDone, BudgetFailure } from '../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
-import { toKeyFlags, toSearchWords, valuesOf } from '../../core/budgets/budget-search.ts';
+import { toKeyFlags, toSearchWords, valuesOfBucket } from '../../core/budgets/budget-search.ts';
 import { toPartName } from '../../core/call/pod-name.ts';
 import type { BucketName } from '../../core/key/durable-usage.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
@@ -17,7 +17,7 @@ export const FAILURES: Readonly<Record<BudgetFailure, string>> = {
   unknown: 'this budget is no longer active',
   forbidden: 'the limit is 0, which denies all calls: edit the policy',
   overflow:
-    'the maximum number of keys is exceeded, so this key shares an overflow bucket with others: edit the policy',
+    'the maximum number of keys is exceeded, so this key shares an overflow bucket with others: name that bucket as flyball top shows it, with the value "(overflow)"',
   'too-large': 'the amount is too large to represent exactly: specify a smaller amount',
   expired: 'the budget period has already ended',
   'at-hub': 'this budget spans all clusters: run the command against the hub',
@@ -63,8 +63,8 @@ export function toBucketArguments(bucket: BucketName, form: 'label' | 'name' = '
 
 /** Like `toBucketArguments`, but omits the flag that names a local process. Also returns the words for that process. */
 export function withoutProcess(bucket: BucketName): { readonly words: string; readonly process: string } {
-  const { label, per } = partsOfRule(bucket.ruleId);
-  const { pod = '', ...others } = valuesOf(per, bucket.key);
+  const { label } = partsOfRule(bucket.ruleId);
+  const { pod = '', ...others } = valuesOfBucket(bucket);
   const name = toPartName('pod', pod);
   if (bucket.kind !== 'key' || name === 'pod') return { words: toBucketArguments(bucket), process: '' };
   return {

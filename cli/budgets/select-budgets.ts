@@ -1,7 +1,7 @@
 // Decides which budget the user means, if several on this machine match.
 
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
-import { type FoundBudgets, isNamed, valuesOf } from '../../core/budgets/budget-search.ts';
+import { type FoundBudgets, isNamed, valuesOfBucket } from '../../core/budgets/budget-search.ts';
 import { DAY_MS } from '../../core/common/time-units.ts';
 import type { BucketName } from '../../core/key/durable-usage.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
@@ -67,8 +67,8 @@ export function isRunOf(sidecar: LocalSidecar | undefined, bucket: BucketName): 
   return sidecar !== undefined && isRunOfAgent(sidecar, agentOf(bucket));
 }
 
-function agentOf({ ruleId, key }: BucketName): string | undefined {
-  return valuesOf(partsOfRule(ruleId).per, key).agent;
+function agentOf(bucket: BucketName): string | undefined {
+  return valuesOfBucket(bucket).agent;
 }
 
 /** Returns the preferred entries, or all if there are none. */

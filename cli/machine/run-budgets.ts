@@ -3,8 +3,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
-import { partsOfRule } from '../../core/budgets/budget-name.ts';
-import { valuesOf } from '../../core/budgets/budget-search.ts';
+import { valuesOfBucket } from '../../core/budgets/budget-search.ts';
 import { formatRunName, parseRunName, type RunName } from '../../core/call/pod-name.ts';
 import type { BucketName, UsageRecord } from '../../core/key/durable-usage.ts';
 
@@ -19,6 +18,6 @@ export function belongsToRun(record: UsageRecord): boolean {
 }
 
 /** The run that alone spends from this bucket, if there is one. */
-export function runOf({ ruleId, key }: BucketName): RunName | undefined {
-  return parseRunName(valuesOf(partsOfRule(ruleId).per, key).pod ?? '');
+export function runOf(bucket: BucketName): RunName | undefined {
+  return parseRunName(valuesOfBucket(bucket).pod ?? '');
 }

@@ -2,7 +2,7 @@
 // `flyball page` too, and read that code. It passes a run's code on to that run, as `flyball approve` does.
 
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
-import { valuesOf } from '../../core/budgets/budget-search.ts';
+import { valuesOfBucket } from '../../core/budgets/budget-search.ts';
 import type { BucketName } from '../../core/key/durable-usage.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import type { Accounts } from '../../lib/runtime/sockets/local-peer.ts';
@@ -112,8 +112,8 @@ function createActions(terminal: Terminal, state: string | undefined, codes: Cod
     changeBudget: async (action) => {
       await authenticate((each) => spendsFrom(each, action.bucket));
       // An undo comes without the search that tells `budgets` which processes enforce the budget.
-      const { name, per } = partsOfRule(action.bucket.ruleId);
-      await budgets.findBudgets({ limit: name, key: valuesOf(per, action.bucket.key) });
+      const { name } = partsOfRule(action.bucket.ruleId);
+      await budgets.findBudgets({ limit: name, key: valuesOfBucket(action.bucket) });
       return budgets.changeBudget(action);
     },
   };

@@ -46,14 +46,14 @@ export class BudgetEditor {
     const rule = keys.ruleOf(name.ruleId);
     if (rule === undefined || rule.shape.calendar === undefined || rule.shared) return 'unknown';
     const row = keys.rowOfName(rule, name, nowMs);
-    if (row === undefined) return 'overflow';
+    if (row === undefined) return name.kind === 'key' ? 'overflow' : 'unknown';
     tracker?.refresh?.([row]);
     return row;
   }
 
-  /** See `KeyTable.namesOf`. */
-  namesOf(ruleId: string): Iterable<BucketName> {
-    return this.#tables.keys.namesOf(ruleId);
+  /** The names of this rule's buckets, including its overflow buckets. */
+  *namesOf(ruleId: string): Iterable<BucketName> {
+    for (const [, name] of this.#tables.keys.bucketsOf(ruleId)) yield name;
   }
 
   /** Applies the action now. Do not report it as done until `isSaved` is true. */

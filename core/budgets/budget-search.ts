@@ -3,6 +3,8 @@
 import { KEY_PARTS } from '../call/call.ts';
 import { isCustomPart } from '../call/custom-parts.ts';
 import type { BucketName } from '../key/durable-usage.ts';
+import { fromBucketName } from '../key/key-name.ts';
+import { OVERFLOW, toOverflowValues } from '../key/key-pool.ts';
 import { toFlag } from '../stops/target-words.ts';
 import { partsOfRule } from './budget-name.ts';
 
@@ -34,7 +36,7 @@ export function ambiguousNames(rules: readonly string[], limit: string): string[
 
 /**
  * Searches the `known` keys of these budgets. A budget without `per` has exactly one key, which exists even before the
- * first call.
+ * first call. A search with the value OVERFLOW finds only overflow buckets, and no other search finds them.
  */
 export function findBudgets(
   rules: readonly string[],
@@ -56,12 +58,15 @@ function* matching(
 ): Iterable<BucketName> {
   const { per } = partsOfRule(id);
   const only = { ruleId: id, kind: 'key', key: ['trusted', ''], payer: '' } as const;
+  // A caller may name its session like an overflow bucket, which must not make that bucket ambiguous.
+  const wantsOverflow = Object.values(search.key).includes(OVERFLOW);
   for (const { ruleId, kind, key, payer } of per.length === 0 ? [only] : known(id)) {
-    const values = valuesOf(per, key);
+    if (ruleId !== id || wantsOverflow === (kind === 'key')) continue;
+    const values = valuesOfBucket({ ruleId, kind, key, payer });
     const isMatch = Object.entries(search.key).every(([part, value]) =>
       part === 'tool' ? values.tool?.toLowerCase() === value.toLowerCase() : values[part] === value,
     );
-    if (ruleId === id && kind === 'key' && isMatch) yield { ruleId, kind, key, payer };
+    if (isMatch) yield { ruleId, kind, key, payer };
   }
 }
 
@@ -76,19 +81,26 @@ export function valuesOf(
   };
 }
 
+/** Like `valuesOf`, for any kind of bucket. The values that differ between an overflow bucket's keys are OVERFLOW. */
+export function valuesOfBucket(name: BucketName): Record<string, string> {
+  const [{ per }, address] = [partsOfRule(name.ruleId), fromBucketName(name)];
+  if (address.kind === 'key') return valuesOf(per, name.key);
+  const sharer = address.kind === 'overflow' ? address.sharer : { agent: undefined, verifiedUser: OVERFLOW };
+  return valuesOf(per, [address.trust, sharer.verifiedUser ?? '', ...toOverflowValues(per, sharer)]);
+}
+
 /** The namespace whose usage this bucket counts, or undefined if it spans several. */
-export function namespaceOfBucket({ ruleId, key }: BucketName): string | undefined {
+export function namespaceOfBucket({ ruleId, kind, key }: BucketName): string | undefined {
   const { namespace, per } = partsOfRule(ruleId);
-  return namespace ?? valuesOf(per, key).tenant;
+  return namespace ?? (kind === 'key' ? valuesOf(per, key).tenant : undefined);
 }
 
 /**
  * Formats a key as POSIX shell arguments: `team/day --agent coder`. The `name` form always includes the namespace, even
  * `default`, so it is unambiguous.
  */
-export function toSearchWords({ ruleId, kind, key }: BucketName, form: 'label' | 'name'): string {
-  const { [form]: name, per } = partsOfRule(ruleId);
-  return name + (kind === 'key' ? toKeyFlags(valuesOf(per, key)) : ' (overflow)');
+export function toSearchWords(bucket: BucketName, form: 'label' | 'name'): string {
+  return partsOfRule(bucket.ruleId)[form] + toKeyFlags(valuesOfBucket(bucket));
 }
 
 /** Formats key values as command-line flags, each preceded by a space. */

@@ -2,6 +2,8 @@
 //
 // The reset time is saved with a margin, like the usage itself. Most calls then need no write, and a restart never
 // makes the reset happen earlier.
+//
+// A denied call keeps its key active, but not an overflow bucket. New keys would otherwise keep a spent one for ever.
 
 import { isForgettable } from '../bucket/bucket-lifecycle.ts';
 import type { BucketIndex } from '../bucket/bucket-shape.ts';
@@ -29,30 +31,32 @@ function isTooLate({ afterMs, atMs }: IdleEnd, wallMs: number): boolean {
   return atMs > wallMs + 2 * afterMs;
 }
 
+/** What the decider knows about a bucket. */
+export type IdleRows = {
+  /** Whether the bucket has held calls or leased shares. */
+  isInUse(row: BucketIndex): boolean;
+  isOverflow(row: BucketIndex): boolean;
+};
+
 /** Resets the budgets of idle keys. Times are integer monotonic milliseconds. */
 export class IdleBudgets {
-  /** True if an active rule has `resetAfterIdle`. Otherwise callers need not invoke `called`. */
+  /** True if an active rule has `resetAfterIdle`. Otherwise callers need not invoke `called` and `charged`. */
   isOn = false;
   /** Whether some calls may not have been reported to this process yet. No key is reset while this is true. */
   isInDoubt = false;
   readonly #buckets: BucketTable;
   readonly #tracker: UsageTracker | undefined;
-  readonly #isInUse: (row: BucketIndex) => boolean;
+  readonly #rows: IdleRows;
   /** The buckets that had a call since the last `catchUp`, with their idle times. */
   readonly #called = new Map<BucketIndex, number>();
 
-  /** `isInUse` reports whether a bucket has held calls or leased shares. */
-  constructor(
-    buckets: BucketTable,
-    tracker: UsageTracker | undefined,
-    isInUse: (row: BucketIndex) => boolean,
-  ) {
+  constructor(buckets: BucketTable, tracker: UsageTracker | undefined, rows: IdleRows) {
     this.#buckets = buckets;
     this.#tracker = tracker;
-    this.#isInUse = isInUse;
+    this.#rows = rows;
   }
 
-  /** Call this before deciding a call. The call counts as activity regardless of the decision. */
+  /** Call this before deciding a call. It counts as activity of its keys regardless of the decision. */
   called({ rules, rows }: Chain, nowMs: number): void {
     for (let at = 0; at < rows.length; at++) {
       const row = rows[at] as BucketIndex;
@@ -60,9 +64,23 @@ export class IdleBudgets {
       if (idleMs === undefined || !this.#buckets.isBudget(row)) continue;
       if (this.#isOver(row, idleMs, nowMs) && this.#tracker?.tryRefresh?.(row) !== false)
         this.#restart(row, nowMs);
-      this.#keep(row, idleMs, nowMs);
-      this.#called.set(row, idleMs);
+      if (!this.#rows.isOverflow(row)) this.#noteCall(row, idleMs, nowMs);
     }
+  }
+
+  /** Call this when a call is charged. It then counts as activity of its overflow buckets too. */
+  charged({ rules, rows }: Chain, nowMs: number): void {
+    for (let at = 0; at < rows.length; at++) {
+      const row = rows[at] as BucketIndex;
+      const { idleMs } = rules[at] as LimitRule;
+      if (idleMs !== undefined && this.#rows.isOverflow(row) && this.#buckets.isBudget(row))
+        this.#noteCall(row, idleMs, nowMs);
+    }
+  }
+
+  #noteCall(row: BucketIndex, idleMs: number, nowMs: number): void {
+    this.#keep(row, idleMs, nowMs);
+    this.#called.set(row, idleMs);
   }
 
   /**
@@ -111,7 +129,7 @@ export class IdleBudgets {
   }
 
   #isBusy(row: BucketIndex): boolean {
-    return this.#buckets.isOpen(row) || isSpending(this.#buckets, row) || this.#isInUse(row);
+    return this.#buckets.isOpen(row) || isSpending(this.#buckets, row) || this.#rows.isInUse(row);
   }
 
   #keep(row: BucketIndex, afterMs: number, nowMs: number): void {

@@ -124,7 +124,10 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
       inherited.Machine && new inherited.Machine({ buckets: this.#buckets, calls: this.#engine });
     this.#tracker = this.durable ?? this.machine;
     const isInUse = (row: number): boolean => this.#queue.isPinned(row) || this.ownerBuckets.isLeased(row);
-    this.idle = new IdleBudgets(this.#buckets, this.#tracker, isInUse);
+    this.idle = new IdleBudgets(this.#buckets, this.#tracker, {
+      isInUse,
+      isOverflow: (row) => this.#keys.isOverflow(row),
+    });
     this.#keys = new KeyTable(this.#buckets, bounds, this.#createRowHooks(), inherited);
     this.#chains = new ChainCache(this.#keys, bounds.maxChains);
     const tables = {
@@ -201,6 +204,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   /** Charges a call that is already running, into debt if necessary. Settle it like an allowed call. */
   resume(request: DecideRequest, nowMs: number): Extract<FinalDecision, { kind: 'allow' }> {
     const chain = this.#selector.localChainOf(request, false, nowMs);
+    if (this.idle.isOn) this.idle.charged(chain, nowMs);
     this.#tracker?.touch(chain.rows);
     const reservation = this.#engine.resume(chain, withSums(request, chain).cost, nowMs);
     this.#queue.slots.started(reservation, slotsOf(request, chain), nowMs);
@@ -242,7 +246,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     if (atOnce !== NOT_RESERVED) {
       if (chain.sessions.length > 0)
         addSession(chain, request.call.session, this.#buckets, { nowMs, shadowed: [] });
-      this.#queue.allowed(chain, request, nowMs);
+      this.#noteAllowed(chain, request, nowMs);
       return this.#allow(request, chain, atOnce, undefined);
     }
 
@@ -258,7 +262,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
       case 'allowed': {
         addSession(chain, request.call.session, this.#buckets, { nowMs, shadowed: result.shadowed });
         const shadow = this.#denyShadowed(request, chain, result.shadowed, nowMs);
-        this.#queue.allowed(chain, request, nowMs);
+        this.#noteAllowed(chain, request, nowMs);
         return this.#allow(fitted, chain, result.reservation, shadow);
       }
     }
@@ -267,6 +271,11 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   /** Returns the request with its output cap set to the largest value that the strict limits allow. */
   #fit(request: DecideRequest, chain: Chain, nowMs: number): DecideRequest {
     return fitOutput(request, this.#engine, chain, nowMs);
+  }
+
+  #noteAllowed(chain: Chain, request: DecideRequest, nowMs: number): void {
+    this.#queue.allowed(chain, request, nowMs);
+    if (this.idle.isOn) this.idle.charged(chain, nowMs);
   }
 
   /** Builds an allow decision. `shadow` is the denial from any Shadow rules that lacked capacity. */

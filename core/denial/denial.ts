@@ -85,6 +85,7 @@ export const REASONS = [
   'OWNERS_UNAVAILABLE',
   'UPSTREAM_KEY_REJECTED',
   'ACCOUNT_NOT_ALLOWED',
+  'TABLE_FULL',
 ] as const;
 export type Reason = (typeof REASONS)[number];
 

@@ -381,6 +381,11 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
     byNumbers: false,
     meaning: 'A gateway cannot read or record who owns a stored object.',
   },
+  TABLE_FULL: {
+    classes: ['FORBIDDEN'],
+    byNumbers: false,
+    meaning: 'Flyball has no room for a record that the call needs, and waiting does not help.',
+  },
   UPSTREAM_KEY_REJECTED: {
     classes: ['UPSTREAM_FAILED'],
     byNumbers: false,

@@ -59,11 +59,6 @@ export class KeyPool {
     return this.#own.get(keyText(key))?.row;
   }
 
-  /** The keys with their own bucket. */
-  *keys(): Iterable<OwnKey> {
-    for (const { key } of this.#own.values()) yield key;
-  }
-
   /** The overflow bucket of this group of keys. */
   overflow(sharer: Sharer): BucketIndex | undefined {
     return this.#overflow.get(sharerText(sharer))?.row;
@@ -125,10 +120,16 @@ export class KeyPool {
     for (const { key, row } of own)
       yield { key: key.values, row, trust, verifiedUser: key.verifiedUser, isOverflow: false };
     for (const { sharer, row } of this.#overflow.values())
-      yield { key: valuesOf(per, sharer), row, trust, verifiedUser: sharer.verifiedUser, isOverflow: true };
+      yield {
+        key: toOverflowValues(per, sharer),
+        row,
+        trust,
+        verifiedUser: sharer.verifiedUser,
+        isOverflow: true,
+      };
     if (this.lastResort === undefined) return;
     const everybody = { agent: undefined, verifiedUser: undefined };
-    const key = valuesOf(per, everybody);
+    const key = toOverflowValues(per, everybody);
     yield { key, row: this.lastResort, trust, verifiedUser: undefined, isOverflow: true };
   }
 
@@ -149,7 +150,8 @@ export class KeyPool {
   }
 }
 
-function valuesOf(per: readonly KeyPart[], { agent, verifiedUser }: Sharer): readonly string[] {
+/** The values by which views and commands name the overflow bucket of these keys. */
+export function toOverflowValues(per: readonly string[], { agent, verifiedUser }: Sharer): readonly string[] {
   return per.map(
     (part) => (part === 'agent' ? agent : part === 'user' ? verifiedUser : undefined) ?? OVERFLOW,
   );

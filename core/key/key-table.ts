@@ -36,15 +36,23 @@ export type KeyBounds = {
   readonly maxKeysPerAgent: number;
   /** Buckets of other tables in this process, which count towards `maxBuckets`. */
   readonly bucketsElsewhere?: ((trust: Trust) => number) | undefined;
+  /** Called when a key gets an overflow bucket, because there is no room for its own. */
+  readonly onFull?: (() => void) | undefined;
   /** A periodic sweep visits at most this many keys in each pool. Defaults to KEYS_PER_SWEEP. */
   readonly sweptAtOnce?: number;
 };
 
+/** The size of the table of a sidecar, and of all shards of a replica together. docs/reference/bounds.md lists its memory. */
+export const KEY_BOUNDS = { maxBuckets: 163_840, maxKeysPerAgent: 131_072 } as const;
+
 /**
- * Maximum number of client-supplied keys (sessions, tools and models) per verified user and limit. `maxKeysPerAgent`
- * applies instead if it is lower.
+ * The number of client-supplied keys (sessions, tools and models) that a verified user may have in one limit while any
+ * bucket is free. Beyond that, the user must leave as many buckets free as they use, besides the reserve.
  */
-const MAX_KEYS_PER_USER = 100;
+export const KEYS_FOR_EACH_USER = 100;
+
+/** The part of the table that is reserved for users with at most KEYS_FOR_EACH_USER keys. */
+export const RESERVED_FRACTION = 1 / 4;
 
 /** The number of keys that an agent may have in one limit, regardless of how few buckets are free. */
 const KEYS_FOR_ALL = 1_000;
@@ -92,7 +100,7 @@ export type InheritedState = {
  * Maximum number of overflow buckets in one pool. There can be one per verified user, and one per agent if `per`
  * includes the agent.
  */
-const MAX_SHARERS = 1_000;
+export const MAX_SHARERS = 1_000;
 
 /** The minimum time between sweeps, so that a flood of new keys cannot cause a scan for each key. */
 const SWEEP_INTERVAL_MS = 1_000;
@@ -210,14 +218,6 @@ export class KeyTable {
     return overrides?.[this.#overrides.get(row) ?? -1]?.rule ?? rule;
   }
 
-  /** The keys that have their own bucket under this rule. */
-  *namesOf(ruleId: string): Iterable<BucketName> {
-    const keys = this.#rules.get(ruleId);
-    if (keys === undefined) return;
-    for (const trust of TRUSTS)
-      for (const key of keys.pools[trust].keys()) yield toBucketName(keys.rule, { kind: 'key', trust, key });
-  }
-
   /** Every bucket of this rule, with its name. */
   *bucketsOf(ruleId: string): Iterable<readonly [BucketIndex, BucketName]> {
     const keys = this.#rules.get(ruleId);
@@ -307,8 +307,11 @@ export class KeyTable {
     const free = Math.min(maxBuckets, left) - this.#sizes[trust];
     if (free <= 0) return true;
     if (payer === undefined) return false;
-    const most = verifiedUser === undefined ? maxKeysPerAgent : Math.min(maxKeysPerAgent, MAX_KEYS_PER_USER);
-    return pool.keysOf(payer) >= Math.min(most, Math.max(KEYS_FOR_ALL, KEYS_PER_FREE * free));
+    const share =
+      verifiedUser === undefined
+        ? Math.max(KEYS_FOR_ALL, KEYS_PER_FREE * free)
+        : Math.max(KEYS_FOR_EACH_USER, free - RESERVED_FRACTION * maxBuckets);
+    return pool.keysOf(payer) >= Math.min(maxKeysPerAgent, share);
   }
 
   /**
@@ -351,6 +354,7 @@ export class KeyTable {
    * fuller one.
    */
   #overflow(keys: RuleKeys, key: Key, nowMs: number): BucketIndex {
+    this.#bounds.onFull?.();
     const { trust, sharer } = key;
     const pool = keys.pools[trust];
     const known = pool.overflow(sharer);

@@ -148,12 +148,7 @@ function toCommon(
 }
 
 /** Completes the sentence "They are allowed again", with a command that tops up this key. */
-function toRemedy(
-  { key, verifiedUser, isOverflow, status: { rule } }: KeyStatus,
-  toCommand: ToCommand,
-): string {
-  if (isOverflow)
-    return 'if you raise the limit in the policy: these keys share a bucket, which cannot be topped up';
+function toRemedy({ key, verifiedUser, status: { rule } }: KeyStatus, toCommand: ToCommand): string {
   const { name } = partsOfRule(rule.id);
   const amount = toAmountOf(rule.unit, Math.ceil(rule.shape.capacity * USUAL_SHARE));
   const flags = toKeyFlags({ ...(verifiedUser && { user: verifiedUser }), ...toKeyByPart(rule, key) });

@@ -3,7 +3,7 @@
 import type { Approval } from '../approvals/approval.ts';
 import { isDone } from '../budgets/budget-action.ts';
 import { partsOfRule } from '../budgets/budget-name.ts';
-import { namespaceOfBucket, valuesOf } from '../budgets/budget-search.ts';
+import { namespaceOfBucket, valuesOfBucket } from '../budgets/budget-search.ts';
 import { type BudgetTotal, describeKeys, describeReason, toEntries, toTotals } from '../budgets/incident.ts';
 import type { HistoryRecord } from '../budgets/write-off.ts';
 import { toPartName } from '../call/pod-name.ts';
@@ -121,14 +121,14 @@ function toBudgetEntries(
 }
 
 function subjectOf({ act: { bucket } }: HistoryRecord): Subject {
-  const { agent } = valuesOf(partsOfRule(bucket.ruleId).per, bucket.key);
+  const { agent } = valuesOfBucket(bucket);
   return { namespace: namespaceOfBucket(bucket), agent };
 }
 
 function toBudgetLine({ first, keys, units }: BudgetTotal): Omit<ActionRow, 'at' | 'reason'> {
   const { kind, by, bucket } = first.act;
-  const { label, per, unit = 'Requests' } = partsOfRule(bucket.ruleId);
-  const recipient = keys > 1 ? describeKeys(keys) : describeKey(valuesOf(per, bucket.key));
+  const { label, unit = 'Requests' } = partsOfRule(bucket.ruleId);
+  const recipient = keys > 1 ? describeKeys(keys) : describeKey(valuesOfBucket(bucket));
   const amount = describeAmount(unit, units);
   const what = {
     add: `${first.incident === undefined ? 'added' : 'refunded'} ${amount} to the budget for ${recipient}`,

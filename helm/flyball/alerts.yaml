@@ -97,6 +97,18 @@ groups:
       summary: '{{ $labels.upstream }} rejects the API key of the gateway in {{ $labels.namespace }}'
       description: Calls that use this key fail. Replace the key in its Secret; no restart is needed.
       runbook_url: docs/help/runbook.md#flyballgatewaykeyrejected
+  - alert: FlyballTableFull
+    # The series appears when the table is first full, which `increase` alone would miss.
+    expr: |
+      sum by (namespace, table) (
+        increase(flyball_table_full_total[30m]) > 0
+        or flyball_table_full_total unless last_over_time(flyball_table_full_total[1h] offset 30m)
+      ) > 0
+    labels: {severity: warning}
+    annotations:
+      summary: 'Flyball in {{ $labels.namespace }} has no room for more {{ $labels.table }}'
+      description: The table, or one user's share of it, is full. Existing entries still work, but calls or commands that need a new one may fail. The runbook says how to make room.
+      runbook_url: docs/help/runbook.md#flyballtablefull
   - alert: FlyballBudgetNearlySpent
     expr: max by (policy, limit) (flyball_budget_used_ratio) >= 0.9
     for: 1m

@@ -7,7 +7,7 @@ import { activeAt, findProtected, isSameStop, type StopAction } from '../../core
 import { Problem } from '../runtime/problem.ts';
 
 /** Maximum stops per namespace for users with namespace-scoped permissions. A control plane stores 256 in total. */
-const MAX_IN_NAMESPACE = 32;
+export const MAX_IN_NAMESPACE = 32;
 
 /**
  * At this number of stops, adding more requires cluster-wide permissions. Otherwise eight namespaces could use up the

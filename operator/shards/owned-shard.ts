@@ -18,6 +18,7 @@ import type { LimitRule } from '../../core/policy/plan.ts';
 import type { KeyStatus } from '../../core/view/limit-status.ts';
 import { type Clock, readClock, type Timer } from '../../lib/runtime/clock.ts';
 import { warnOfFutureUsage } from '../../lib/runtime/clock-watch.ts';
+import { reportFull } from '../../lib/runtime/full-tables.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { toProblem } from '../../lib/runtime/problem.ts';
 import { sleep } from '../../lib/runtime/wait.ts';
@@ -42,7 +43,7 @@ export type OwnedShardOptions = {
   readonly concurrencyShares: OwnerStart['concurrencyShares'];
   readonly clock: Clock;
   readonly log: Log;
-  readonly metrics: Pick<ControlMetrics, 'useWrites'>;
+  readonly metrics: Pick<ControlMetrics, 'useWrites' | 'tableFull'>;
   /** The monotonic time until which no other replica can own the shard. */
   safeUntilMs(): number;
   /** The sidecars that may hold grants or shares from an earlier owner. */
@@ -390,7 +391,8 @@ export class OwnedShard {
   async #load(): Promise<void> {
     const { clock, findSidecars, budgetShares, concurrencyShares, bucketsElsewhere } = this.#options;
     const { shard, epoch } = this.ownership;
-    const settings = { budgetShares, concurrencyShares, bucketsElsewhere };
+    const onFull = (): void => reportFull(this.#options.metrics, 'keys');
+    const settings = { budgetShares, concurrencyShares, bucketsElsewhere, onFull };
     while (this.#state === 'loading') {
       try {
         const [expected, role, seeds] = await Promise.all([

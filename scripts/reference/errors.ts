@@ -61,6 +61,8 @@ const EXPLANATIONS: Readonly<Partial<Record<Reason, string>>> = {
   OBJECT_NOT_OWNED: 'Another user of the gateway owns the file or other object that the request refers to.',
   OWNERS_UNAVAILABLE:
     'The gateway cannot look up or record which user owns a file or other object at the provider.',
+  TABLE_FULL:
+    'The call needs a new record in a [table that is full](bounds.md). The message says how to make room.',
   UPSTREAM_KEY_REJECTED:
     "The upstream rejected the gateway's API key. The token that the caller sent to the gateway is valid.",
 };

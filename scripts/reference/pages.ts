@@ -1,5 +1,6 @@
 // The pages of docs/reference/ that have generated sections. Their other text is edited in the page.
 
+import { BOUND_SECTIONS } from './bounds.ts';
 import { CAPTURE_SECTIONS, CLIENT_SECTIONS, TRIAL_SECTIONS } from './clients.ts';
 import { COMMAND_LINE_SECTIONS } from './command-line.ts';
 import { ERROR_SECTIONS } from './errors.ts';
@@ -17,6 +18,7 @@ export const PAGES: Readonly<Record<string, Sections>> = {
   '../../test/real-agents/pods/README.md': CAPTURE_SECTIONS,
   '../../test/real-agents/README.md': TRIAL_SECTIONS,
   '../../test/sdk/README.md': SDK_SECTIONS,
+  'bounds.md': BOUND_SECTIONS,
   'command-line.md': COMMAND_LINE_SECTIONS,
   'errors.md': { ...ERROR_SECTIONS, ...CLIENT_SECTIONS },
   'metrics.md': METRIC_SECTIONS,

@@ -10,6 +10,7 @@ import { TRUSTS } from '../../core/key/key.ts';
 import { RUNAWAY_ACTS, RUNAWAY_RULES } from '../../core/runaways/runaway-rules.ts';
 import { FINAL_STATES, TASK_WRITES } from '../../core/tasks/task.ts';
 import { NOTICE_METRICS } from '../../lib/notices/notice-metrics.ts';
+import { TABLE_METRICS } from '../../lib/runtime/full-tables.ts';
 import {
   createInstruments,
   type Instruments,
@@ -298,6 +299,7 @@ export const METRICS = {
     doc: 'Writes to the task store. `conflict`: another write came first. `failed`: the store is full or unavailable',
   },
   ...NOTICE_METRICS,
+  ...TABLE_METRICS,
   taskWebhooks: {
     name: 'flyball_task_webhooks_total',
     type: 'counter',

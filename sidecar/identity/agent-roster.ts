@@ -27,6 +27,8 @@ const SHARE_USED =
  * agents that call.
  */
 export class AgentRoster {
+  /** Called when a name is rejected for lack of room. Set when the sidecar starts. */
+  onFull: () => void = () => undefined;
   readonly #listed: ReadonlySet<string> | undefined;
   readonly #claim: PoolClaim | undefined;
   readonly #registered = new Set<string>();
@@ -49,7 +51,9 @@ export class AgentRoster {
   problemOf(agent: string): string | undefined {
     if (agent === this.#claim?.names?.agent) return undefined;
     if (this.#listed !== undefined) return this.#listed.has(agent) ? undefined : UNLISTED;
-    return !this.#isNew(agent) || this.#registered.size < MAX_UNLISTED_AGENTS ? undefined : FULL;
+    if (!this.#isNew(agent) || this.#registered.size < MAX_UNLISTED_AGENTS) return undefined;
+    this.onFull();
+    return FULL;
   }
 
   /** Registers the name of a calling agent. Call it only if `problemOf` accepted the name. */
@@ -65,7 +69,10 @@ export class AgentRoster {
     if (!this.#isNew(agent)) return undefined;
     const own = this.#byMember.get(member) ?? [];
     if (!own.includes(agent)) {
-      if (own.length >= MAX_AGENTS_OF_MEMBER) return SHARE_USED;
+      if (own.length >= MAX_AGENTS_OF_MEMBER) {
+        this.onFull();
+        return SHARE_USED;
+      }
       this.#byMember.setNewest(member, [...own, agent]);
     }
     this.registerVerified(agent);

@@ -9,6 +9,7 @@ import { randomUUID } from 'node:crypto';
 import { decisionOf, type Job, MAX_OPEN_JOBS } from '../../core/jobs/job.ts';
 import type { JobStore } from '../../core/jobs/job-store.ts';
 import type { Clock, Timer } from '../../lib/runtime/clock.ts';
+import { reportFull, type TableMetrics } from '../../lib/runtime/full-tables.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { within } from '../../lib/runtime/wait.ts';
@@ -23,6 +24,7 @@ export type JobSettlementsOptions = {
   readonly observer: Pick<CallObserver, 'settled'>;
   readonly clock: Clock;
   readonly log: Log;
+  readonly metrics: TableMetrics;
 };
 
 /** A job's call that still has an open reservation in this process. Exactly one of the methods is called. */
@@ -109,7 +111,9 @@ export class JobSettlements {
     if (this.#isLost) return false;
     const expired = capacity?.expired ?? [];
     for (const { key, job } of expired) if (!this.#byKey.has(key)) this.#expire(key, job);
-    return this.#unsavedJobs < MAX_OPEN_JOBS && (capacity?.hasRoom !== false || expired.length > 0);
+    const hasRoom = this.#unsavedJobs < MAX_OPEN_JOBS && (capacity?.hasRoom !== false || expired.length > 0);
+    if (!hasRoom) reportFull(this.#options.metrics, 'jobs');
+    return hasRoom;
   }
 
   /**

@@ -2,6 +2,7 @@
 
 import type { JobStore } from '../../core/jobs/job-store.ts';
 import { type OpenJob, toOpenJobs } from '../../core/jobs/open-job.ts';
+import type { TableMetrics } from '../../lib/runtime/full-tables.ts';
 import { CLOSE_GRACE_MS, type ProcessContext } from '../../lib/runtime/lifecycle.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { toProblem } from '../../lib/runtime/problem.ts';
@@ -18,6 +19,7 @@ export type JobContext = ProcessContext & {
   readonly governor: Pick<Governor, 'active' | 'correct'>;
   readonly observer: Pick<CallObserver, 'settled'>;
   readonly log: Log;
+  readonly metrics: TableMetrics;
   readonly onEvent: OnEvent;
 };
 

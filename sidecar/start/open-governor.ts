@@ -9,6 +9,7 @@ import type { PolicyLoad } from '../../core/policy/policy-source.ts';
 import type { Priorities } from '../../core/policy/priority.ts';
 import { planAnomaly } from '../../core/runaways/anomaly-plan.ts';
 import type { StopAction } from '../../core/stops/stop-action.ts';
+import { reportFull } from '../../lib/runtime/full-tables.ts';
 import { CLOSE_GRACE_MS, type Lifecycle, type ProcessContext } from '../../lib/runtime/lifecycle.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import type { Egress } from '../../lib/runtime/outbound/egress.ts';
@@ -61,7 +62,8 @@ export async function openGovernor(
 ) {
   const stopsChanged = (all: readonly StopAction[]): void => stops.setActions('control', all);
   const control = await openControl(settings, parts, { clock, lifecycle }, { metrics, stopsChanged });
-  const governor = new Governor(DECIDER_BOUNDS, clock, {
+  const onFull = (): void => reportFull(metrics, 'keys');
+  const governor = new Governor({ ...DECIDER_BOUNDS, onFull }, clock, {
     storage: saved.storage,
     findOuterCharges: parts.findOuterCharges,
     isForwarded: parts.isForwarded,

@@ -5,6 +5,7 @@ import { type AgentActivity, withWaits } from '../../core/page/agent-activity.ts
 import type { PlanView } from '../../core/subscriptions/plan-view.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { watchClock } from '../../lib/runtime/clock-watch.ts';
+import { reportFull } from '../../lib/runtime/full-tables.ts';
 import { observeProcess } from '../../lib/runtime/instruments.ts';
 import {
   CLOSE_GRACE_MS,
@@ -437,6 +438,8 @@ async function shareForCalls(
   const { governor, clock, steps } = given;
   const { workload } = parts;
   const ids = createDecisionIds(clock.wallMs());
+  const roster = parts.gateway?.roster ?? new AgentRoster(workload.agents, workload.claim);
+  roster.onFull = () => reportFull(given.metrics, 'agents');
   return {
     governor,
     clock,
@@ -446,7 +449,7 @@ async function shareForCalls(
     recordCapacityDenial: createCapacityRecorder(given.metrics, parts.log, clock),
     gate: createGate(settings, workload, governor.active, clock),
     tools: new ToolMeter(),
-    roster: parts.gateway?.roster ?? new AgentRoster(workload.agents, workload.claim),
+    roster,
     remedyOf: parts.remedyOf,
     hasStartedJobs: given.hasStartedJobs,
     nextDecisionId: () => ids.next(),

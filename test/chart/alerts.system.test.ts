@@ -179,6 +179,11 @@ const CASES: readonly (readonly [name: string, series: Record<string, string>, f
     },
   ],
   [
+    'a table has been full once',
+    { 'flyball_table_full_total{namespace="team",table="keys"}': '_x20 1x20' },
+    { FlyballTableFull: ['Flyball in team has no room for more keys', { namespace: 'team', table: 'keys' }] },
+  ],
+  [
     'a budget is nearly spent',
     { [BUDGET]: '0.9x40' },
     {

@@ -58,6 +58,7 @@ export async function startProxy(dialect: string, url: URL, toolProtocols: reado
       {
         governor,
         observer: { settled: () => undefined },
+        metrics,
         onEvent: () => undefined,
         clock,
         lifecycle,

@@ -15,6 +15,7 @@ import { BoundedMap } from '../../common/bounded-map.ts';
 import { Decider } from '../../decide/decider.ts';
 import type { BucketName, DueUsage, UsageRecord } from '../../key/durable-usage.ts';
 import type { Trust } from '../../key/key.ts';
+import { KEY_BOUNDS } from '../../key/key-table.ts';
 import type { LimitRule, PolicySet } from '../../policy/plan.ts';
 import { NORMAL } from '../../policy/priority.ts';
 import type { KeyStatus } from '../../view/limit-status.ts';
@@ -43,9 +44,6 @@ export type SidecarAtOwner = {
   /** Keyed by rule. */
   readonly counts: ReadonlyMap<string, RequestCount>;
 };
-
-/** Bounds for all shards of a replica together. docs/reference/control-plane.md#bounds-on-keys-and-buffers lists the memory that they need. */
-const BOUNDS = { maxBuckets: 163_840, maxKeysPerAgent: 131_072, maxChains: 0 };
 
 /** How many last reports from earlier epochs are remembered. One that is applied again errs on the side of the limit. */
 const MAX_DEPARTED = 16_384;
@@ -86,7 +84,11 @@ export class ShardOwner {
     this.#shard = start.shard;
     this.#epoch = start.epoch;
     this.#takeover = new Takeover(start, nowMs);
-    this.#decider = new Decider({ ...BOUNDS, bucketsElsewhere: start.bucketsElsewhere }, this.#takeover.past);
+    const { bucketsElsewhere, onFull } = start;
+    this.#decider = new Decider(
+      { ...KEY_BOUNDS, maxChains: 0, bucketsElsewhere, onFull },
+      this.#takeover.past,
+    );
     this.#decider.setWallClock(nowMs, wallMs);
     this.#decider.idle.isInDoubt = this.#takeover.hasMissing;
     this.#tuning = start.tuning ?? OWNER_TUNING;

@@ -43,6 +43,7 @@ export type OwnerStart = {
   readonly heldShares?: readonly ShareRecord[];
   /** Counts the buckets of the replica's other shards. */
   readonly bucketsElsewhere?: KeyBounds['bucketsElsewhere'];
+  readonly onFull?: KeyBounds['onFull'];
   /** This owner's role for multi-cluster budgets. If undefined, such budgets get no units. */
   readonly chunks?: ChunkRole | undefined;
   /** Default: OWNER_TUNING. */

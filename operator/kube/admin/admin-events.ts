@@ -4,7 +4,7 @@
 
 import { type Approval, describeOrigin } from '../../../core/approvals/approval.ts';
 import { partsOfRule } from '../../../core/budgets/budget-name.ts';
-import { namespaceOfBucket, valuesOf } from '../../../core/budgets/budget-search.ts';
+import { namespaceOfBucket, valuesOfBucket } from '../../../core/budgets/budget-search.ts';
 import { describeKeys } from '../../../core/budgets/incident.ts';
 import { toTimestamp } from '../../../core/common/timestamp.ts';
 import { toKubectlCommand } from '../../../core/notices/notice.ts';
@@ -87,8 +87,8 @@ function describeApproval(approval: Approval): PlacedEvent {
 }
 
 function describeBudget({ action, units }: Extract<AdminEvent, { kind: 'budget' }>): PlacedEvent {
-  const { label, per, unit = 'Requests' } = partsOfRule(action.bucket.ruleId);
-  const budget = `${label} for ${describeKey(withoutPeople(valuesOf(per, action.bucket.key)))}`;
+  const { label, unit = 'Requests' } = partsOfRule(action.bucket.ruleId);
+  const budget = `${label} for ${describeKey(withoutPeople(valuesOfBucket(action.bucket)))}`;
   const amount = describeAmount(unit, units);
   const { reason, did } = {
     add: { reason: 'BudgetToppedUp', did: `added ${amount} to ${budget}` },

@@ -12,6 +12,7 @@ import {
 } from '../../../core/tasks/task.ts';
 import type { StoredTask, TaskStore } from '../../../core/tasks/task-store.ts';
 import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
+import { reportFull } from '../../../lib/runtime/full-tables.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { toProblem } from '../../../lib/runtime/problem.ts';
 import type { Metrics } from '../../call/metrics.ts';
@@ -64,6 +65,7 @@ export class TaskRecords {
       return written;
     } catch (error) {
       metrics.taskWrites.at({ write, outcome: 'failed' }).add(1);
+      if (toProblem(error).code === 'EXHAUSTED') reportFull(metrics, 'tasks');
       this.warn(error);
       throw error;
     }

@@ -160,6 +160,16 @@ describe('a top-up', () => {
 });
 
 describe('a budget reset', () => {
+  it('applies to an overflow bucket, also after a restart', () => {
+    for (const user of ['a', 'b', 'c', 'late']) spend(100, user);
+    start();
+    expect(spend(1, 'later')).toBe(false);
+    const bucket = [...decider.budgets.namesOf(RULE.id)].find(({ kind }) => kind === 'overflow');
+    const action = budgetAct(bucketOf('late'), { kind: 'reset' });
+    expect(bucket && decider.budgets.change({ ...action, bucket }, nowMs).outcome).toBe('done');
+    expect([spend(100, 'later'), spend(1, 'late')]).toEqual([true, false]);
+  });
+
   it('restores the full limit regardless of debt and top-ups', () => {
     add(50);
     spend(1, 'ada', 170);

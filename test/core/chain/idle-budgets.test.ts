@@ -80,6 +80,28 @@ describe('a budget key with resetAfterIdle', () => {
     }
   });
 
+  it('lets a spent overflow bucket expire although new keys keep being denied', () => {
+    const residents = ['a', 'b', 'c'];
+    expect([...residents, 'first'].map((user) => spend(100, user))).toEqual([true, true, true, true]);
+    const allowed = Array.from({ length: 7 }, (_, at) => {
+      pass(HOUR_MS / 6);
+      for (const user of residents) spend(1, user);
+      return spend(100, `new-${at}`);
+    });
+    expect(allowed).toEqual([false, false, false, false, false, false, true]);
+  });
+
+  it('keeps an overflow bucket while its calls are allowed', () => {
+    const residents = ['a', 'b', 'c'];
+    const allowed = Array.from({ length: 12 }, () => {
+      for (const user of residents) spend(1, user);
+      const isAllowed = spend(10, 'late');
+      pass(HOUR_MS / 2);
+      return isAllowed;
+    });
+    expect(allowed.filter(Boolean)).toHaveLength(10);
+  });
+
   it('starts from zero usage if the idle time elapsed while the process was not running', () => {
     spend(100);
     wallMs += LATEST_MS;

@@ -5,7 +5,7 @@ import { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import type { Call } from '../../../core/call/call.ts';
 import { valueOfPart } from '../../../core/call/custom-parts.ts';
 import { TRUSTS } from '../../../core/key/key.ts';
-import { type KeyBounds, KeyTable } from '../../../core/key/key-table.ts';
+import { KEY_BOUNDS, KEYS_FOR_EACH_USER, type KeyBounds, KeyTable } from '../../../core/key/key-table.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { expectIntervalBound } from '../bucket/interval-bound.ts';
 import { chargeMarked } from '../bucket/marked-charge.ts';
@@ -270,6 +270,28 @@ describe('a key table', () => {
     expect(world.take(BY_USER, second, 6, 1_000)).toBeDefined();
   });
 
+  /** Starts sessions of a verified user, and returns how many got their own bucket. */
+  function startSessions(world: KeyWorld, user: string, count: number): number {
+    const rows = Array.from({ length: count }, (_, at) =>
+      world.take(BY_SESSION, createCall({ user, userVerified: true, session: `s${at}` }), 1, 0),
+    );
+    return rows.filter((taken) => taken !== undefined && !world.keys.isOverflow(taken.slot)).length;
+  }
+
+  it('gives one verified user a bucket for each session of a week, at 5,000 a day', () => {
+    expect(startSessions(new KeyWorld(KEY_BOUNDS), 'service', 35_000)).toBe(35_000);
+  });
+
+  it('keeps a quarter of the table for users with few sessions, and reports the others', () => {
+    let reports = 0;
+    const world = new KeyWorld({ maxBuckets: 8_000, maxKeysPerAgent: 8_000, onFull: () => reports++ });
+    const greedy = ['a', 'b', 'c', 'd', 'e'].map((user) => startSessions(world, user, 4_000));
+    expect(greedy).toEqual([3_000, 1_500, 750, 375, 188]);
+    expect(reports).toBe(20_000 - 5_813);
+    for (let user = 0; user < 20; user++)
+      expect(startSessions(world, `u${user}`, KEYS_FOR_EACH_USER)).toBe(KEYS_FOR_EACH_USER);
+  });
+
   it("separates a verified user's bucket from an unverified caller's with the same name", () => {
     const world = new KeyWorld({ maxBuckets: 10, maxKeysPerAgent: 10 });
     const proven = createCall({ user: 'alice', userVerified: true });
@@ -362,7 +384,7 @@ describe('a key table', () => {
   });
 
   it('uses a separate overflow bucket for a verified user who sends a flood of model names', () => {
-    const world = new KeyWorld({ maxBuckets: 1_000, maxKeysPerAgent: 1_000 });
+    const world = new KeyWorld({ maxBuckets: 200, maxKeysPerAgent: 1_000 });
     const modelOf = (user: string, n: number) => createCall({ user, userVerified: true, model: `m${n}` });
     for (let n = 0; n < 500; n++) world.keys.rowOf(BY_MODEL, modelOf('mallory', n), 0);
     expect(world.keys.sizeOf('trusted')).toBe(100);

@@ -47,6 +47,7 @@ describe('the metrics of a process', () => {
       .add(120);
     metrics.spend.at({ agent: 'reviewer', upstream: 'openai', model: 'gpt-4o' }).add(1_234);
     metrics.guessedSpend.at({ agent: 'reviewer', upstream: 'openai', model: 'gpt-7' }).add(1_234);
+    metrics.tableFull.at({ table: 'keys' }).add(1);
     metrics.budgetOverruns.at({ agent: 'reviewer', upstream: 'openai' }).add(1);
     metrics.cutAnswers.at({ agent: 'reviewer', upstream: 'openai' }).add(1);
     metrics.modelChanges.at({ policy: 'p', limit: 'l', from: 'a', to: 'b', mode: 'Enforce' }).add(1);

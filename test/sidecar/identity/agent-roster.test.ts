@@ -47,6 +47,16 @@ describe("a gateway's roster", () => {
     expect(accepts(roster, 'user-0', 'user-0-0')).toBe(true);
   });
 
+  it('reports each name that it rejects for lack of room', () => {
+    const roster = new AgentRoster(undefined);
+    let reports = 0;
+    roster.onFull = () => reports++;
+    invent(roster, 'ann');
+    for (let at = 0; at < MAX_UNLISTED_AGENTS; at++) roster.register(`local-${at}`);
+    roster.problemOf('one-more');
+    expect(reports).toBe(100 - MAX_AGENTS_OF_MEMBER + 1);
+  });
+
   it('accepts a name from a user even if local programs have used up theirs', () => {
     const roster = new AgentRoster(undefined);
     for (let at = 0; at < MAX_UNLISTED_AGENTS; at++) roster.register(`local-${at}`);

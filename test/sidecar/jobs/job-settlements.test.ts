@@ -4,7 +4,10 @@ import { expect, it } from 'vitest';
 import { VirtualTime } from '../../../cli/simulate/virtual-time.ts';
 import { JOB_LIFETIME_MS, MAX_OPEN_JOBS } from '../../../core/jobs/job.ts';
 import type { JobStore } from '../../../core/jobs/job-store.ts';
+import { TABLE_METRICS } from '../../../lib/runtime/full-tables.ts';
+import { createInstruments } from '../../../lib/runtime/instruments.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
+import { createTelemetry } from '../../../lib/runtime/telemetry.ts';
 import type { SettledCall } from '../../../sidecar/call/call-observer.ts';
 import { JobSettlements } from '../../../sidecar/jobs/job-settlements.ts';
 import { keyOf, sampleJob } from '../../core/jobs/sample-job.ts';
@@ -27,8 +30,10 @@ function createWorld() {
   const time = new VirtualTime(1e12, () => true);
   const reports: SettledCall[] = [];
   const observer = { settled: (call: SettledCall) => void reports.push(call) };
-  const start = (store: JobStore) => new JobSettlements({ store, observer, clock: time, log: SILENT });
-  return { time, reports, start };
+  const metrics = createInstruments(TABLE_METRICS, createTelemetry(time));
+  const start = (store: JobStore) =>
+    new JobSettlements({ store, observer, metrics, clock: time, log: SILENT });
+  return { time, reports, metrics, start };
 }
 
 type Fault = 'none' | 'request lost' | 'reply lost';
@@ -146,10 +151,11 @@ it('without a store, settles a job whose call is still open, and reports the oth
 });
 
 it('without a store, rejects new jobs once the in-memory limit is reached', async () => {
-  const { reports, start } = createWorld();
+  const { reports, metrics, start } = createWorld();
   const late = start(refusing());
   for (let number = 1; number < MAX_OPEN_JOBS; number++) late.open(keyOf(number), sampleJob(`d${number}`), 0);
   expect(await late.hasRoom()).toBe(true);
   late.open(keyOf(0), sampleJob('last'), 0);
   expect([await late.hasRoom(), await late.stateOf(keyOf(1)), reports]).toEqual([false, 'open', []]);
+  expect(metrics.tableFull.at({ table: 'jobs' }).value).toBe(1);
 });

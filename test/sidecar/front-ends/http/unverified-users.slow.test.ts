@@ -16,7 +16,7 @@ const AT_ONCE = 16;
 const VERIFIED_USERS = 20;
 /** Calls per verified user in each of the two rounds. Each user's limit is ten. */
 const VERIFIED_CALLS = 4;
-/** Memory for one user bucket and one session bucket. See docs/reference/control-plane.md for the maximum number. */
+/** Memory for one user bucket and one session bucket. See docs/reference/bounds.md for the maximum number. */
 const MAX_GROWTH_BYTES = 2_000;
 
 const POLICIES = policyOf([

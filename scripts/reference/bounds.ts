@@ -1,0 +1,86 @@
+// The tables of docs/reference/bounds.md.
+
+import { MAX_ENTRIES } from '../../core/budgets/change-extras.ts';
+import { MAX_OPEN_JOBS } from '../../core/jobs/job.ts';
+import { KEY_BOUNDS, KEYS_FOR_EACH_USER, MAX_SHARERS, RESERVED_FRACTION } from '../../core/key/key-table.ts';
+import { NAMESPACE_BOUNDS } from '../../core/tasks/task-store.ts';
+import { MAX_IN_NAMESPACE } from '../../lib/admin/rights.ts';
+import type { TableName } from '../../lib/runtime/full-tables.ts';
+import { MAX_RECORDS } from '../../operator/control-replica.ts';
+import { MAX_STOPS } from '../../operator/stops/stop-register.ts';
+import { MAX_AGENTS_OF_MEMBER, MAX_UNLISTED_AGENTS } from '../../sidecar/identity/agent-roster.ts';
+import { code, type Sections, table } from './markdown.ts';
+
+type Bound = readonly [table: TableName, what: string, size: string, whenFull: string, wayOut: string];
+
+const count = (value: number): string => value.toLocaleString('en-US');
+
+const { maxBuckets, maxKeysPerAgent } = KEY_BOUNDS;
+
+const BOUNDS: readonly Bound[] = [
+  [
+    'keys',
+    'buckets in a sidecar or a replica, one for each limit and [key](policy.md#keys)',
+    `${count(maxBuckets)} for verified keys, and as many for unverified keys. One agent may have ${count(maxKeysPerAgent)} in one limit.`,
+    'New keys share an [overflow bucket](#overflow-buckets).',
+    'Set or shorten `resetAfterIdle`.',
+  ],
+  [
+    'keys',
+    "one verified user's sessions, tools or models in one limit",
+    `Up to ${count((maxBuckets * (1 - RESERVED_FRACTION)) / 2)}, and fewer as the table fills. The last ${count(maxBuckets * RESERVED_FRACTION)} buckets are for users with at most ${KEYS_FOR_EACH_USER}.`,
+    "That user's new keys share an overflow bucket.",
+    'Set or shorten `resetAfterIdle`.',
+  ],
+  [
+    'agents',
+    'names of agents since the process started',
+    `${MAX_UNLISTED_AGENTS} at a sidecar, and ${MAX_AGENTS_OF_MEMBER} for each user at a gateway. A name in a token does not count.`,
+    'A new name gets 401 `IDENTITY_INVALID`.',
+    'List the names with `--agents`, or restart the process.',
+  ],
+  [
+    'stops',
+    'active [stops](../guides/stops-and-runaways.md) in a control plane',
+    `${MAX_STOPS}. People with rights in one namespace may add ${MAX_IN_NAMESPACE} there.`,
+    'The command fails. A stop of all agents still works.',
+    'Lift stops, cover several targets with a glob, or move them into a policy. At a gateway, revoke the user instead.',
+  ],
+  [
+    'jobs',
+    '[open jobs](../explanation/limits.md#open-jobs), such as batches',
+    `${count(MAX_OPEN_JOBS)} in a namespace`,
+    'A new job gets 403 `ROUTE_NOT_METERED`.',
+    'Fetch their results through Flyball. A job also makes room after 7 days.',
+  ],
+  [
+    'tasks',
+    'stored [tasks](api.md#tasks)',
+    `${count(NAMESPACE_BOUNDS.tasks)} in a namespace, and [fewer if they are large](api.md#bounds-of-tasks)`,
+    'No task is created, so the client waits for the result. A call that needs a task gets 429 until one expires.',
+    'Shorten `resultTTL`.',
+  ],
+];
+
+const EVICTED: readonly (readonly [what: string, size: string, effect: string])[] = [
+  ["one key's top-ups and resets", `${MAX_ENTRIES}`, 'An older top-up still counts, but cannot be undone.'],
+  [
+    "a control plane's history of top-ups and resets",
+    count(MAX_RECORDS),
+    'An older top-up still counts, but is not listed.',
+  ],
+];
+
+export const BOUND_SECTIONS: Sections = {
+  tables: table(
+    ['`table`', 'what', 'size', 'when it is full', 'way out'],
+    BOUNDS.map(([name, ...cells]) => [code(name), ...cells]),
+  ),
+  sharers:
+    'Each verified user has an overflow bucket of their own, and so does each agent if `per` includes `agent`. Beyond\n' +
+    `${count(MAX_SHARERS)} such buckets in one limit, the rest share one.`,
+  evicted: table(
+    ['what', 'newest kept', 'effect'],
+    EVICTED.map((row) => [...row]),
+  ),
+};
