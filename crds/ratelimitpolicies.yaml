@@ -83,13 +83,14 @@ spec:
                     (has(dyn(self).requireApproval) ? 1 : 0) + (has(dyn(self).knownDomains) ? 1 : 0) +
                     (has(dyn(self).restrictedActions) ? 1 : 0) + (has(dyn(self).allowedTools) ? 1 : 0) +
                     (has(dyn(self).governAgentTools) ? 1 : 0) + (has(dyn(self).hideRestrictedTools) ? 1 : 0) +
-                    (has(dyn(self).uncountedToolCalls) ? 1 : 0) + (has(dyn(self).stops) ? 1 : 0) +
-                    (has(dyn(self).adaptive) ? 1 : 0) + (has(dyn(self).longRunning) ? 1 : 0) + (has(dyn(self).sessions)
-                    ? 1 : 0) + (has(dyn(self).planCeilingPercent) ? 1 : 0) + (has(dyn(self).anomaly) ? 1 : 0)"
+                    (has(dyn(self).uncountedToolCalls) ? 1 : 0) + (has(dyn(self).denialMessage) ? 1 : 0) +
+                    (has(dyn(self).stops) ? 1 : 0) + (has(dyn(self).adaptive) ? 1 : 0) + (has(dyn(self).longRunning) ? 1
+                    : 0) + (has(dyn(self).sessions) ? 1 : 0) + (has(dyn(self).planCeilingPercent) ? 1 : 0) +
+                    (has(dyn(self).anomaly) ? 1 : 0)"
                   message: "has an unknown field: valid fields are selector, mode, priority, failureMode, limits, restrictedTools,
                     restrictedCalls, requireApproval, knownDomains, restrictedActions, allowedTools, governAgentTools,
-                    hideRestrictedTools, uncountedToolCalls, stops, adaptive, longRunning, sessions, planCeilingPercent,
-                    anomaly"
+                    hideRestrictedTools, uncountedToolCalls, denialMessage, stops, adaptive, longRunning, sessions,
+                    planCeilingPercent, anomaly"
               properties:
                 selector:
                   description: Selects the governed agents by the labels of their pods, or by `--label` outside a cluster. If absent,
@@ -829,6 +830,14 @@ spec:
                   enum:
                     - Deny
                     - Allow
+                denialMessage:
+                  description: "Text for end users, of at most 200 characters. It replaces Flyball's own text whenever this policy denies
+                    a call, also while an approval is pending. See [Your own message](errors.md#your-own-message).
+                    Default: Flyball's text."
+                  type: string
+                  pattern: ^[^\x00-\x1f\x7f]+$
+                  minLength: 1
+                  maxLength: 200
                 stops:
                   description: 'Kill switches, which deny new calls regardless of limits, and end calls that are running through the
                     sidecar. A call is stopped if any entry matches. To lift a stop, remove its entry, leaving `stops:

@@ -17,7 +17,7 @@ const MAX_DENIAL = 4_096;
  * Whether this tool result is Flyball's "waits for approval" denial. An agent that gets it repeatedly is not a runaway.
  */
 export function isApprovalWait(result: string): boolean {
-  return result.length <= MAX_DENIAL && result.includes(WAITS);
+  return result.length <= MAX_DENIAL && (result.includes(WAITS) || result.includes('APPROVAL_PENDING'));
 }
 
 /** Returns the id of the approval request that the `detail` of a denial names, if it names one. */

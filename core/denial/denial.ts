@@ -182,6 +182,11 @@ export type Denial = {
   readonly isUnconfirmed?: boolean | undefined;
   /** A plain sentence for a person, with which the message then begins. See core/page/denial-lead.ts. */
   readonly lead?: string | undefined;
+  /**
+   * The policy's `denialMessage`, in any script. If set, it is the only text that the caller gets: no name, id, detail
+   * or advice may be added to it. See policy-message.ts.
+   */
+  readonly message?: string | undefined;
   /** The upstream's host, if its connection failed. It is recorded, but not sent to the caller. */
   readonly host?: string | undefined;
 };

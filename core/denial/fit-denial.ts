@@ -33,7 +33,7 @@ const SHAPES: readonly [DenialShape, ...DenialShape[]] = [
  * Renders the denial with `make`, including as much detail as `fits` allows. If even the smallest version does not fit,
  * it is returned anyway, so `make` must bound the text that it adds.
  *
- * Names and the detail are passed to `make` as printable ASCII, so string length equals size in bytes.
+ * Names and the detail are passed to `make` as printable ASCII. A policy's own message is passed unchanged.
  */
 export function fitDenial<T>(denial: Denial, make: (fitted: Denial) => T, fits: (made: T) => boolean): T {
   let made = make(shapeDenial(denial, SHAPES[0]));

@@ -33,19 +33,21 @@ const MAX_NAMED = 3;
 const STOP_WORDS = /billing|quota|credit|reset at/i;
 
 /**
- * Returns the denial message as one line. It is printable ASCII as long as the names and the detail are.
+ * Returns the denial message as one line: the policy's own message, or else Flyball's. The latter is printable ASCII as
+ * long as the names and the detail are.
  *
  * THROTTLED and UNAVAILABLE messages end in `Please try again in <seconds>s.`. The wait is rounded up to a tenth of a
  * second, so a client that follows the text waits long enough. No other class uses the words "try again".
  */
 export function toMessage(denial: Denial): string {
+  if (denial.message !== undefined) return denial.message;
   const executed = executedOf(denial.reason) === false ? NOT_EXECUTED : MAY_BE_EXECUTED;
   return withRemedy(`${toCause(denial)} ${executed} ${adviceOf(denial)}`, denial);
 }
 
 /** The cause and the advice, for a request about a task. "Not executed" could be mistaken for the task's outcome. */
 export function toTaskMessage(denial: Denial): string {
-  return `${toCause(denial)} ${adviceOf(denial)}`;
+  return denial.message ?? `${toCause(denial)} ${adviceOf(denial)}`;
 }
 
 /** Appends the denial's remedy, if it has one. A retryable denial gets none, because it must end with its wait. */
@@ -62,6 +64,8 @@ export function withRemedy(text: string, { class: denyClass, remedy }: Denial): 
 export function toShortMessage(denial: Denial, maxLength: number): string {
   const whole = toMessage(denial);
   if (whole.length <= maxLength) return whole;
+  if (denial.message !== undefined)
+    return `${whole.slice(0, maxLength - 3).replace(/\p{Surrogate}$/u, '')}...`;
   const executed = executedOf(denial.reason) === false ? NOT_EXECUTED : MAY_BE_EXECUTED;
   const ending = ` ${executed} ${adviceOf(denial).replace(/: .*/, '.')}`;
   const room = maxLength - ending.length;

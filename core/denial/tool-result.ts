@@ -13,11 +13,15 @@ export function toToolResultText(denial: Denial): string {
   const wait = announcedWait(denial);
   const isRate = denial.class === 'THROTTLED' || denial.class === 'DEFERRED';
   const label = isRate ? 'RATE_LIMITED' : denial.class;
-  const facts = `reason=${denial.reason} executed=${executedOf(denial.reason) ?? 'unknown'}`;
-  if (wait === undefined) return `[${label} ${facts}]\n${toMessage(denial)}`;
+  const executed = executedOf(denial.reason);
+  const facts = `reason=${denial.reason} executed=${executed ?? 'unknown'}`;
+  const head = `[${label} ${wait === undefined ? '' : `wait_ms=${wait.ms} `}${facts}]\n`;
+  // The model may quote this text to an end user.
+  if (denial.message !== undefined)
+    return `${head}${executed === false ? 'The tool was NOT run.' : 'The tool may have run.'} ${denial.message}`;
+  if (wait === undefined) return head + toMessage(denial);
   return (
-    `[${label} wait_ms=${wait.ms} ${facts}]\n` +
-    `The arguments are correct; do not change them. The tool was NOT run. ${toCause(denial)} ` +
+    `${head}The arguments are correct; do not change them. The tool was NOT run. ${toCause(denial)} ` +
     `Continue with other work, or finish without this tool. If you still need it, call it again unchanged after ${wait.seconds} seconds. ` +
     'If it is denied 3 times, stop and report the problem.'
   );

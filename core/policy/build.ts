@@ -49,6 +49,7 @@ export function buildPolicy(filled: FilledPolicy): Policy {
     })),
     ...(spec.sessions && { sessions: buildSessions(spec.sessions) }),
     ...(spec.planCeilingPercent && { planCeilingPercent: spec.planCeilingPercent }),
+    ...buildMessage(spec.denialMessage),
     stops: (spec.stops ?? []).map(({ allCalls: _, until, reason = '', ...target }) => ({
       target,
       untilMs: parseTimestamp(until) ?? Number.POSITIVE_INFINITY,
@@ -58,6 +59,12 @@ export function buildPolicy(filled: FilledPolicy): Policy {
     adaptive: spec.adaptive && buildAdaptive(spec.adaptive, spec.mode),
     anomaly: spec.anomaly.action === 'Off' ? 'None' : spec.anomaly.action || 'None',
   };
+}
+
+function buildMessage(written = ''): Pick<Policy, 'denialMessage'> {
+  // gRPC cannot encode half of a surrogate pair, and clients trim the text of a response.
+  const denialMessage = written.replace(/\p{Surrogate}/gu, '?').trim();
+  return denialMessage === '' ? {} : { denialMessage };
 }
 
 function buildAdaptive(

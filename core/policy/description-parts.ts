@@ -26,6 +26,12 @@ export function text(form: string, maxLength: number, pattern: RegExp) {
     );
 }
 
+/** One line of free text. */
+export function line(maxLength: number) {
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what it excludes.
+  return text('one line of text', maxLength, /^[^\x00-\x1f\x7f]+$/).check(z.meta({ title: 'text' }));
+}
+
 /** An integer between `min` and `max`, inclusive. */
 export function integer(min: number, max: number) {
   const error = `an integer from ${min} to ${max}`;

@@ -4,6 +4,7 @@
 
 import * as z from 'zod/mini';
 import { ACTIONS } from '../action/actions.ts';
+import { MAX_MESSAGE_LENGTH } from '../denial/policy-message.ts';
 import {
   annotations,
   clusterWritten,
@@ -16,12 +17,12 @@ import {
   labelKey,
   labels,
   labelValue,
+  line,
   list,
   nested,
   optional,
   required,
   subdomain,
-  text,
   time,
 } from './description-parts.ts';
 import { distinct, expression, globs, limit, mode } from './limit-description.ts';
@@ -162,8 +163,7 @@ const stop = z.strictObject({
     'never expires',
   ),
   reason: optional(
-    // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what it excludes.
-    text('one line of text', MAX_REASON_LENGTH, /^[^\x00-\x1f\x7f]+$/).check(z.meta({ title: 'text' })),
+    line(MAX_REASON_LENGTH),
     `Sent to the agent with each denial; at most ${MAX_REASON_LENGTH} characters.`,
   ),
 });
@@ -287,6 +287,13 @@ const spec = z.strictObject({
       'one approval. Allow is less safe, because a program in Codex can evade your rules by building a ' +
       "tool's name at run time.",
     '`Deny`',
+  ),
+  denialMessage: optional(
+    line(MAX_MESSAGE_LENGTH),
+    `Text for end users, of at most ${MAX_MESSAGE_LENGTH} characters. It replaces Flyball's own text whenever this ` +
+      'policy denies a call, also while an approval is pending. See [Your own ' +
+      'message](errors.md#your-own-message).',
+    "Flyball's text",
   ),
   stops: optional(
     list(stop, 'stops', 0),

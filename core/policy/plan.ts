@@ -4,6 +4,7 @@ import { BUDGET_WINDOW_MS, type BucketShape } from '../bucket/bucket-shape.ts';
 import type { Call, CustomValues, KeyPart } from '../call/call.ts';
 import { METERED_UNITS, UNIT_INDEX, type Unit, WITH_CACHE_READS } from '../call/unit.ts';
 import { limitLabel, type PolicyName, policyLabel } from '../denial/denial.ts';
+import type { PolicyMessages } from '../denial/policy-message.ts';
 import { adaptingAt } from './adapting-limits.ts';
 import {
   type Adaptive,
@@ -219,6 +220,13 @@ export function planStops(
     .flatMap(({ namespace, name, stops }) =>
       stops.map((stop) => ({ ...stop, by: { namespace, name, revision } })),
     );
+}
+
+/** The messages of all policies, because the limits of another agent can deny a call that is made on its behalf. */
+export function planMessages(policies: readonly Policy[]): PolicyMessages {
+  return new Map(
+    policies.flatMap((policy) => (policy.denialMessage ? [[policyLabel(policy), policy.denialMessage]] : [])),
+  );
 }
 
 /**

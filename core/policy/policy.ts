@@ -195,6 +195,8 @@ export type Policy = {
   readonly longRunning: readonly LongRunning[];
   readonly sessions?: Sessions;
   readonly planCeilingPercent?: number;
+  /** One line that is not blank, without spaces at its ends. */
+  readonly denialMessage?: string;
   readonly stops: readonly Omit<Stop, 'by'>[];
   readonly priority: Priority;
   readonly adaptive: Adaptive | undefined;

@@ -41,6 +41,7 @@ const SIDECAR_OF_0_7: OldestSidecar = {
         requireApproval: listOf(spec.requireApproval).map((rule) => ({ ...mapOf(rule), defer: undefined })),
       }),
     },
+    { isIn: (spec) => 'denialMessage' in spec, remove: ({ denialMessage: _, ...spec }) => spec },
   ],
 };
 

@@ -6,6 +6,7 @@ import type { Call, CustomPart } from '../../core/call/call.ts';
 import { type FactDenial, findFactDenial, type MissingFacts } from '../../core/decide/missing-facts.ts';
 import { isAboutTools, ToolPolicies } from '../../core/decide/tool-policies.ts';
 import type { Denial } from '../../core/denial/denial.ts';
+import type { PolicyMessages } from '../../core/denial/policy-message.ts';
 import type { PayerPolicies } from '../../core/policy/delegated-rules.ts';
 import type { CeilingRule, PolicySet, Selectable } from '../../core/policy/plan.ts';
 import { NORMAL, type Priorities } from '../../core/policy/priority.ts';
@@ -35,6 +36,7 @@ export type PlannedPolicies = PolicySet & {
   readonly anomaly?: AnomalyPlan | undefined;
   /** The policies of the agents that may call this agent. */
   readonly payerPolicies?: PayerPolicies | undefined;
+  readonly messages?: PolicyMessages;
 };
 
 /** The planned policies, plus values precomputed for the request path. Built once per activation. */

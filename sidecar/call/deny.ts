@@ -6,6 +6,7 @@ import { LEAST_AMOUNT } from '../../core/call/least-cost.ts';
 import { METERED_UNITS } from '../../core/call/unit.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import type { Denial } from '../../core/denial/denial.ts';
+import { withPolicyMessage } from '../../core/denial/policy-message.ts';
 import { countedViolations } from '../../core/denial/violation.ts';
 import { GUESS_FIX } from '../../core/prices/guess-words.ts';
 import type { CallContext } from './call-context.ts';
@@ -38,12 +39,13 @@ export function deny(
   { call, denial, waited = NO_WAIT, decidingMs = 0, modelChange, budgetNote }: DenialToRecord,
 ): RecordedDenial {
   const id = nextDecisionId();
-  const { revision } = governor.active.policies;
+  const { revision, messages } = governor.active.policies;
   observer.decided({ id, call, revision, denial, waited, decidingMs, modelChange, budgetNote, ...UNCHARGED });
   const remedy = remedyOf?.(denial, call);
   const priced = withUndeclaredCostNote(withGuessedPriceNote(denial, call), call);
   const noted = hasStartedJobs?.() ? withOpenJobsNote(priced) : priced;
-  return { denial: remedy === undefined ? noted : { ...noted, remedy }, decisionId: id };
+  const advised = remedy === undefined ? noted : { ...noted, remedy };
+  return { denial: withPolicyMessage(advised, messages), decisionId: id };
 }
 
 /** Adds the way out to a denial by a budget that may be charged the maximum cost of open jobs. */

@@ -11,7 +11,7 @@ export type DenialDialect = {
   readonly status: number;
   readonly contentType: string;
   readonly headers: readonly Header[];
-  /** Renders the body as ASCII JSON. `fitted` may have fewer violations than the denial, to fit the size limit. */
+  /** Renders the body as JSON. `fitted` may have fewer violations than the denial, to fit the size limit. */
   readonly toBody: (fitted: Denial) => DialectBody;
 };
 
@@ -55,9 +55,10 @@ export function applyForm(
   };
 }
 
-/** The client inserts this text into a sentence of its own, so it has no final period. */
+/** The client inserts this text into a sentence of its own, so it has no final period. A header is ASCII. */
 function toHeaderText(denial: Denial): string {
-  return withRemedy(toCause(denial), denial).replace(/\.$/, '');
+  const text = denial.message?.replace(/[^ -~]/gu, '?') ?? withRemedy(toCause(denial), denial);
+  return text.replace(/\.$/, '');
 }
 
 function codeOf(usual: unknown, { code, hasNumericCode }: DenialForm, status: number): unknown {

@@ -23,7 +23,7 @@ export function renderDenial(given: Denial, context: DenialContext, usual: Denia
     body: fitDenial(
       denial,
       (fitted) => JSON.stringify(dialect.toBody(fitted)),
-      (body) => body.length <= MAX_SIGNAL_BYTES,
+      (body) => Buffer.byteLength(body) <= MAX_SIGNAL_BYTES,
     ),
   };
 }

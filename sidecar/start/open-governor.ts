@@ -2,7 +2,14 @@
 
 import { policyLabel } from '../../core/denial/denial.ts';
 import { planPayerPolicies } from '../../core/policy/delegated-rules.ts';
-import { type LimitScope, planStops, type Selectable, selects, toRules } from '../../core/policy/plan.ts';
+import {
+  type LimitScope,
+  planMessages,
+  planStops,
+  type Selectable,
+  selects,
+  toRules,
+} from '../../core/policy/plan.ts';
 import { planInSteps } from '../../core/policy/plan-in-steps.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
@@ -256,6 +263,7 @@ function* planAll(
     stops,
     anomaly,
     payerPolicies,
+    messages: planMessages(policies),
     custom: { parts, labels: agent, recordsTokenIds: caps !== undefined },
     isUnselected: selected.length === 0,
   };

@@ -128,7 +128,10 @@ function endingOf(text: string, call: Call): Ending {
   const results = maps.filter((map) => 'jsonrpc' in map);
   const answers = call.uses.map((_, id) => results.filter((map) => map.id === id).length);
   const counted = call.via === 'mcp' && results.length > 0 ? { answers } : {};
-  return denial ? { how: 'denied', denial, text, ...counted } : { how: 'answered', ...counted };
+  const notice = text.match(/\[The tool [^\]]*\]/g)?.join(' ');
+  return denial
+    ? { how: 'denied', denial, text, ...counted }
+    : { how: 'answered', ...(notice && { text: notice }), ...counted };
 }
 
 function readResponse(sending: Sending, response: IncomingMessage, end: (ending: Ending) => void): void {

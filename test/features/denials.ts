@@ -23,6 +23,7 @@ import {
   toMs,
 } from './rules.ts';
 import { found, isJob, membersOf, nounOf, type Story, type Trip, type Violation } from './story.ts';
+import { hasOwnMessage } from './texts.ts';
 
 /** Whether a denial for this reason has a cause. Undefined for a reason that names a limit, or that is not judged. */
 function hasCause(
@@ -150,6 +151,8 @@ function* wrongNumbers(story: Story, trip: Trip, denial: Denial, limit: Limit): 
   );
   const shown = `${limit.name}: ${JSON.stringify(denial.limit)}`;
   const isBehind = text.includes('ahead of this one');
+  // A policy's own message does not say whether other calls are ahead.
+  const mayBeBehind = isBehind || (hasOwnMessage(story, trip) && others.length > 0);
   // Denials for an argument sum omit the amounts.
   const showsRoom =
     denial.limit && denial.limit.remaining >= denial.limit.requested && limit.unit !== 'ArgumentSum';
@@ -160,7 +163,7 @@ function* wrongNumbers(story: Story, trip: Trip, denial: Denial, limit: Limit): 
     yield found('denial-shows-other-amount', trip, `${shown}, but its key has ${amounts}`);
   else if (COUNTED.includes(limit.unit) && keys.every((key) => hasRoom(limit, key, trip, others)))
     yield found('denied-with-room', trip, shown);
-  else if (showsRoom && !isBehind) yield found('denial-shows-room', trip, shown);
+  else if (showsRoom && !mayBeBehind) yield found('denial-shows-room', trip, shown);
   else if (isBehind && others.length === 0) yield found('denial-invents-queue', trip, shown);
 }
 

@@ -208,6 +208,7 @@ it('the test oracle and the mock provider share no code with the sidecar', () =>
     'rules',
     'model',
     'tariff',
+    'texts',
   ].map((name) => `./${name}.ts`);
   expect(files).toEqual(expect.arrayContaining(files.flatMap(importsOf)));
 });

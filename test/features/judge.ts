@@ -41,6 +41,7 @@ import {
   type Trip,
   type Violation,
 } from './story.ts';
+import { wrongTexts } from './texts.ts';
 
 /** Tolerance for timing: waits are polled, and a stop lets the current stream event finish. */
 const POLL_MS = 250;
@@ -415,6 +416,7 @@ const CHECKS = [
   groundlessDenials,
   unexplainedDenials,
   uselessWaits,
+  wrongTexts,
 ];
 
 export function judge(run: Run): Violation[] {

@@ -54,6 +54,7 @@ export type Spec = {
   governAgentTools?: string;
   stops?: Stop[];
   planCeilingPercent?: number;
+  denialMessage?: string;
   adaptive?: object;
   anomaly?: { action: string };
 };
@@ -206,7 +207,7 @@ export type Denial = {
   limit: { quota: number; remaining: number; requested: number } | null;
 };
 
-/** `text` explains the denial. `answers` is the number of responses that the client got for each request, if known. */
+/** `text` explains the denial, or the withheld calls of an answer. `answers` is the number of responses that the client got for each request, if known. */
 export type Ending = {
   how: 'answered' | 'denied' | 'task' | 'broken' | 'aborted';
   denial?: Denial;

@@ -503,6 +503,12 @@ function addPlan(dice: Dice, { policies, steps }: Scenario): void {
   }
 }
 
+/** Gives most policies their own text for denials. */
+function addMessages(dice: Dice, { policies }: Scenario): void {
+  for (const [at, spec] of Object.values(policies).entries())
+    if (dice.chance(0.8)) spec.denialMessage = `Bitte später, sagt Nr. ${at}.`;
+}
+
 /** The same seed gives the same scenario. */
 export function drawScenario(seed: number): Scenario {
   const dice = new Dice(seed);
@@ -516,6 +522,7 @@ export function drawScenario(seed: number): Scenario {
   const keepsPauses = !hasControl || (!needsHub && dice.chance(0.1));
   // No scenario has a program, so this setting must change nothing.
   if (dice.chance(0.1)) Object.assign(scenario.policies.main ?? {}, { uncountedToolCalls: 'Allow' });
+  if (dice.chance(0.2)) addMessages(dice, scenario);
   if (!hasControl) return scenario;
   return { ...scenario, hasControl: true, steps: keepsPauses ? scenario.steps : withoutLongPauses(scenario) };
 }

@@ -58,7 +58,7 @@ function checkValue(value: unknown, path: Path): Finding[] {
   if (isMap(value)) return Object.entries(value).flatMap(([key, item]) => checkValue(item, [...path, key]));
   if (typeof value !== 'string' || value.length > MAX_SOURCE_LENGTH) return [];
   const field = path.findLast((key) => typeof key === 'string');
-  if (field === 'reason') return [];
+  if (field === 'reason' || field === 'denialMessage') return [];
   if (field === 'when') return checkExpression(value, path);
   // A label key can be any word, including a field name such as `models`, so do not look it up in SUBJECTS.
   const subject = path.at(-2) === 'matchLabels' ? undefined : SUBJECTS.get(field?.replace(/:.*/, ''));

@@ -13,6 +13,7 @@
 import type { Call } from '../../../core/call/call.ts';
 import type { MissingFacts } from '../../../core/decide/missing-facts.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
+import { withPolicyMessage } from '../../../core/denial/policy-message.ts';
 import { Admission } from '../../call/admission.ts';
 import { malformed } from '../../call/denials.ts';
 import { deny, type RecordedDenial } from '../../call/deny.ts';
@@ -373,7 +374,8 @@ export class Exchange implements OpenCall {
   }
 
   #interruptWith(forwarding: Forwarding, denial: Denial): void {
-    const ownResponse = forwarding.reject(denial, this.#response.hasBegun);
+    const { messages } = this.#context.governor.active.policies;
+    const ownResponse = forwarding.reject(withPolicyMessage(denial, messages), this.#response.hasBegun);
     this.#response.interrupt({ response: ownResponse, event: this.#request.toErrorEvent(ownResponse) }, () =>
       this.#end('shutdown'),
     );

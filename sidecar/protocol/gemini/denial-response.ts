@@ -18,6 +18,9 @@ const NO_RETRY_TEXT = 'Spending cap reached.';
 /** Renders a denial for Google's SDKs. The body is JSON of at most 2 KiB, and never quotes the request. */
 export function toDenialResponse(denial: Denial, context: DenialContext): HttpResponse {
   const status = httpStatusOf(denial);
+  // A policy's own message stands alone, except for a known agent.
+  const needsNoRetryText =
+    denial.class === 'EXHAUSTED' && (denial.message === undefined || context.form !== undefined);
   return renderDenial(denial, context, {
     status,
     contentType: 'application/json',
@@ -25,7 +28,7 @@ export function toDenialResponse(denial: Denial, context: DenialContext): HttpRe
     toBody: (fitted) => ({
       error: {
         code: status,
-        message: fitted.class === 'EXHAUSTED' ? `${NO_RETRY_TEXT} ${toMessage(fitted)}` : toMessage(fitted),
+        message: needsNoRetryText ? `${NO_RETRY_TEXT} ${toMessage(fitted)}` : toMessage(fitted),
         status: DENY_CLASS_RULES[fitted.class].grpcCode,
         details: toDetails(fitted),
         flyball: toBackpressure(fitted, context),

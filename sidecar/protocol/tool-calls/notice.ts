@@ -1,4 +1,7 @@
 // Creates the notice that an agent gets in place of a withheld tool call, and finds it again in later requests.
+//
+// A marked notice explains the denial, and shows its id. A plain notice is only a policy's `denialMessage`, on a line of
+// its own. plain-notices.ts derives its id.
 
 import { randomBytes } from 'node:crypto';
 import type { Denial } from '../../../core/denial/denial.ts';
@@ -6,24 +9,43 @@ import { toCause } from '../../../core/denial/message.ts';
 import { toToolResultText } from '../../../core/denial/tool-result.ts';
 
 /**
- * The text that replaces a withheld call. `id` is random, because anyone who knows the id can get the call restored in
- * a request.
+ * The text that replaces a withheld call. `id` cannot be guessed without the conversation, because anyone who knows the
+ * id can get the call restored in a request.
  */
 export type ToolNotice = { readonly id: string; readonly text: string };
 
-/** If a request contains or refers to a notice, this string appears in it. */
+/** If a request contains a marked notice or refers to a notice, this string appears in it. */
 export const NOTICE_MARKER = 'flyball';
+
+/** The number of hexadecimal digits in a notice's id. */
+export const NOTICE_ID_LENGTH = 24;
 
 const NOTICE = /\n{0,2}\[The tool [^[\]]{1,2000}\(flyball ([0-9a-f]{24})(?:, decision \w{26})?\)\]\n{0,2}/g;
 
 /**
  * Creates a notice. `decisionId` is for `flyball explain`; it is guessable, so it cannot be used to restore the call.
+ * `plainId` is the id to use if the notice is plain.
  */
-export function createNotice(tool: string, denial: Denial, decisionId: string): ToolNotice {
-  const id = randomBytes(12).toString('hex');
+export function createNotice(tool: string, denial: Denial, decisionId: string, plainId?: string): ToolNotice {
+  const id = plainId ?? randomBytes(NOTICE_ID_LENGTH / 2).toString('hex');
+  if (denial.message !== undefined) return { id, text: `\n\n${denial.message}\n\n` };
   const remedy = denial.reason === 'APPROVAL_PENDING' && denial.remedy ? ` ${denial.remedy}` : '';
   const cause = (toCause(denial) + remedy).replaceAll(/[[\]]/g, '');
   return { id, text: `\n\n[${notRun(tool)} ${cause} (${NOTICE_MARKER} ${id}, decision ${decisionId})]\n\n` };
+}
+
+/** The marked form of a plain notice. It exists only while a request is being restored. */
+export function toMarkedNotice(message: string, id: string): string {
+  return `[The tool was not run: ${message.replaceAll(/[[\]]/g, '')} (${NOTICE_MARKER} ${id})]`;
+}
+
+/** Replaces each line that is one of these messages. */
+export function replacePlainNotices(
+  text: string,
+  messages: readonly string[],
+  replace: (message: string) => string,
+): string {
+  return text.replace(/[^\n]+/g, (line) => (messages.includes(line) ? replace(line) : line));
 }
 
 /** The error text that the model receives as the tool result. */
@@ -45,8 +67,12 @@ export function withoutNoticeIds(text: string): string {
   return text.replace(NOTICE, (notice) => notice.slice(0, notice.lastIndexOf('(')));
 }
 
-export function hasNotice(text: string): boolean {
-  return text.search(NOTICE) >= 0;
+/** Whether the text has a marked notice, or a plain one with one of these messages. */
+export function hasNotice(text: string, messages: readonly string[]): boolean {
+  return (
+    text.search(NOTICE) >= 0 ||
+    (messages.length > 0 && replacePlainNotices(text, messages, () => '') !== text)
+  );
 }
 
 /**

@@ -61,7 +61,7 @@ export function restoreMessages(
   const restore = (message: JsonObject): RestoredTurn[] => {
     if (message.role !== 'assistant') return [{ messages: [message] }];
     const responses = restoreResponses(blocksOf(message), withheld, forms);
-    if (responses === undefined) return [{ messages: [withOneThinking(message, forms)] }];
+    if (responses === undefined) return [{ messages: [withOneThinking(message, withheld, forms)] }];
     return responses.map(({ parts, owed }) => ({
       messages: [{ ...message, content: parts.map(forms.toBlock) }],
       owed,
@@ -90,10 +90,16 @@ export function addExchange(
  * Removes thinking that belongs to an earlier response, because a message must not contain thinking from two responses.
  * This happens when a notice's call is no longer stored. Only the thinking after that notice is kept.
  */
-function withOneThinking(message: JsonObject, { signatureOf }: PartForms): JsonObject {
+function withOneThinking(
+  message: JsonObject,
+  { messages }: WithheldCalls,
+  { signatureOf }: PartForms,
+): JsonObject {
   const blocks = blocksOf(message);
   const lastThinking = blocks.findLastIndex(signatureOf);
-  const at = blocks.findLastIndex(({ text }, index) => index < lastThinking && hasNotice(textOf(text)));
+  const at = blocks.findLastIndex(
+    ({ text }, index) => index < lastThinking && hasNotice(textOf(text), messages),
+  );
   if (at < 0) return message;
   const rest = blocks.filter((block) => signatureOf(block) === '');
   return { ...message, content: [...blocks.slice(at).filter(signatureOf), ...rest] };

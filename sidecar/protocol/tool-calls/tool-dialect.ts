@@ -139,6 +139,8 @@ export interface WithheldCalls {
   findAfterThinking(signature: string): WithheldCall[];
   /** Whether any call of this agent was removed without a notice. */
   readonly hasUnmarked: boolean;
+  /** The texts that plain notices may have. */
+  readonly messages: readonly string[];
 }
 
 /** A tool that a request offers to the model. */

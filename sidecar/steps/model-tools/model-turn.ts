@@ -12,6 +12,12 @@ import type { ResponseMemory } from '../../protocol/response/response-memory.ts'
 import { toRemovalNote } from '../../protocol/tool-calls/instructions.ts';
 import { createNotice, NOTICE_MARKER, toErrorText, toPlainName } from '../../protocol/tool-calls/notice.ts';
 import { offersIn } from '../../protocol/tool-calls/offered-tools.ts';
+import {
+  createPlainNoticeIds,
+  markPlainNotices,
+  mayHavePlainNotice,
+  type PlainNoticeScope,
+} from '../../protocol/tool-calls/plain-notices.ts';
 import { isToolSearch, type ProviderCalls } from '../../protocol/tool-calls/provider-calls.ts';
 import { RequestDocument } from '../../protocol/tool-calls/request-document.ts';
 import type { ModelResponse, Offer, ToolCall, ToolDialect } from '../../protocol/tool-calls/tool-dialect.ts';
@@ -92,6 +98,7 @@ export class ModelTurn implements ResponseGuard {
   /** The number of tool calls in the latest response. */
   #calls = 0;
   #denied: DeniedToolCall[] = [];
+  #nextPlainId: (() => string) | undefined;
   /** The denial of a call whose start the agent already has. Such a call cannot be withheld, so the response fails. */
   #lateDenial: Denial | undefined;
 
@@ -99,7 +106,8 @@ export class ModelTurn implements ResponseGuard {
     this.#context = context;
     this.#host = host;
     this.#isPolled = host.isFetched;
-    this.#memory = new WithheldMemory(context.withheld, dialect, host.agent, host.user);
+    const { messages } = context.governor.active.policies;
+    this.#memory = new WithheldMemory(context.withheld, dialect, host, messages);
     this.dialect = dialect;
     this.maxBytes = context.maxBodyBytes;
     this.response = new GuardedResponse(host.response, this, host.room);
@@ -268,12 +276,28 @@ export class ModelTurn implements ResponseGuard {
   }
 
   #restore(body: Buffer, keptId: string | undefined): void {
-    if (hasText(body, NOTICE_MARKER) || this.#memory.hasUnmarked)
-      this.dialect.restore(this.#request, this.#memory);
+    const memory = this.#memory;
+    const mayHavePlain = mayHavePlainNotice(body, memory.messages);
+    if (mayHavePlain) markPlainNotices(this.#request, this.#toPlainScope(), (id) => memory.hasNotice(id));
+    if (mayHavePlain || hasText(body, NOTICE_MARKER) || memory.hasUnmarked)
+      this.dialect.restore(this.#request, memory);
     const continuation = keptId === undefined ? undefined : this.#memory.continuationOf(keptId);
     if (continuation === undefined) return;
     this.dialect.resume?.(this.#request, continuation);
     this.#settlesConversation = keptId === this.#facts?.conversation && continuation.results.length > 0;
+  }
+
+  #toPlainScope(): PlainNoticeScope {
+    const { agent, user } = this.#host.toCaller().call;
+    return { caller: JSON.stringify([agent, user]), messages: this.#memory.messages };
+  }
+
+  /** The id of the next plain notice. Undefined if the request was not kept, so that the id cannot be derived. */
+  #toPlainId(message: string): string | undefined {
+    this.#memory.storeMessage(message);
+    this.#nextPlainId ??=
+      this.#body && createPlainNoticeIds(new RequestDocument(this.#body), this.#toPlainScope());
+    return this.#nextPlainId?.();
   }
 
   #reportUnknown(type: string): void {
@@ -382,10 +406,16 @@ export class ModelTurn implements ResponseGuard {
     }
     // Rewrite `[N]` as `.N`, because a notice cannot contain brackets.
     const detail = recorded.denial.detail.replace(/\[(\d+)\]/, '.$1');
+    const { message } = recorded.denial;
     const notice =
       (this.#wantsJson ?? this.dialect.wantsJson(this.#request))
         ? undefined
-        : createNotice(tool, { ...recorded.denial, detail }, recorded.decisionId);
+        : createNotice(
+            tool,
+            { ...recorded.denial, detail },
+            recorded.decisionId,
+            message && this.#toPlainId(message),
+          );
     this.#denied.push({
       part,
       callsBefore,

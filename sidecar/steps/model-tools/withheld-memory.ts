@@ -3,6 +3,7 @@
 
 import { hash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
+import type { PolicyMessages } from '../../../core/denial/policy-message.ts';
 import { isMap, type JsonObject, listOf, mapsOf, textOf } from '../../protocol/json/json.ts';
 import type { ToolNotice } from '../../protocol/tool-calls/notice.ts';
 import type {
@@ -19,6 +20,9 @@ import type { RecordStore } from '../record-store.ts';
  * each lookup may read the disk, which blocks all other calls.
  */
 const MAX_LOOKUPS = 10_000;
+
+/** The number of denial messages that stay recognizable in conversations after their policies have changed. */
+const MAX_USED_MESSAGES = 32;
 
 /** A call that was just withheld. */
 export type DeniedToolCall = WithheldCall & {
@@ -37,20 +41,53 @@ export class WithheldMemory implements WithheldCalls {
   readonly #agent: string;
   readonly #user: string | undefined;
   readonly #given = new Set<string>();
+  readonly #activeMessages: PolicyMessages | undefined;
   #hasUnmarked: boolean | undefined;
+  #messages: readonly string[] | undefined;
+  #probes = 0;
 
   /** Create one instance per request. `user` is set for the caller of a gateway. */
-  constructor(store: RecordStore, dialect: ToolDialect, agent: string, user?: string) {
+  constructor(
+    store: RecordStore,
+    dialect: ToolDialect,
+    { agent, user }: { readonly agent: string; readonly user?: string | undefined },
+    activeMessages?: PolicyMessages,
+  ) {
     this.#store = store;
     this.#dialect = dialect;
     this.#agent = agent;
     this.#user = user;
+    this.#activeMessages = activeMessages;
   }
 
   get hasUnmarked(): boolean {
     this.#hasUnmarked ??=
       !this.#store.isEmpty && this.#store.get(this.#keyOf('unmarked', this.#agent)) === true;
     return this.#hasUnmarked;
+  }
+
+  get messages(): readonly string[] {
+    this.#messages ??= [...new Set([...this.#usedMessages, ...(this.#activeMessages?.values() ?? [])])];
+    return this.#messages;
+  }
+
+  get #usedMessages(): string[] {
+    return this.#store.isEmpty
+      ? []
+      : listOf(this.#store.get(this.#keyOf('messages', this.#agent))).map(textOf);
+  }
+
+  /** Remembers that a plain notice has this text. */
+  storeMessage(message: string): void {
+    const used = this.#usedMessages;
+    if (!used.includes(message))
+      this.#store.set(this.#keyOf('messages', this.#agent), [...used, message].slice(-MAX_USED_MESSAGES));
+  }
+
+  /** Whether `findByNotice` can return a call for this id. */
+  hasNotice(id: string): boolean {
+    if (this.#probes++ >= MAX_LOOKUPS) return false;
+    return this.#store.get(this.#keyOf('notice', id), { isSecret: true }) !== undefined;
   }
 
   findByNotice(id: string): WithheldCall | undefined {
@@ -123,7 +160,7 @@ export class WithheldMemory implements WithheldCalls {
     return listOf(this.#store.get(key, { isSecret: true })).filter(isWithheldCall);
   }
 
-  #keyOf(kind: 'notice' | 'behind' | 'after' | 'allowed' | 'unmarked', id: string): string {
+  #keyOf(kind: 'notice' | 'behind' | 'after' | 'allowed' | 'unmarked' | 'messages', id: string): string {
     return `${this.#dialect.name} ${kind} ${hash('sha256', id)}`;
   }
 }

@@ -89,3 +89,9 @@ it.each([{ mode: 'Shadow', planCeilingPercent: 70 }, { restrictedTools: ['action
     expect(send(withSpec(spec), OLDER)).toEqual([JSON.stringify(withSpec(spec))]);
   },
 );
+
+it('a sidecar of 0.7 enforces a policy without its denialMessage', () => {
+  const sent = send(withSpec({ denialMessage: 'Sorry.' }));
+  expect(read(sent).policies).toMatchObject([{ denialMessage: 'Sorry.' }]);
+  expect(sent[1]).toBe(JSON.stringify(withSpec({})));
+});

@@ -54,7 +54,7 @@ describe.each([
 it('a withheld tool call is announced as in version 0.4, whose notices are still recognized', () => {
   const id = '01MASJDKQXPNC96JYJ00000000';
   const released = `\n\n[The tool rm was not run: A person has denied this call. (flyball ${'a'.repeat(24)}, decision ${id})]\n\n`;
-  expect(hasNotice(released)).toBe(true);
+  expect(hasNotice(released, [])).toBe(true);
   expect(createNotice('rm', sampleDenial(), id).text).toMatch(/^\n\n\[The tool rm was not run: /);
   expect(toErrorText('rm', sampleDenial())).toMatch(/^The tool rm was not run: \[RATE_LIMITED /);
 });

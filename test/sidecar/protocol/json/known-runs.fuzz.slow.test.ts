@@ -27,6 +27,7 @@ const PADDING = 'x'.repeat(2_000);
 const NOTICE = `[The tool x was not run. (flyball ${'0'.repeat(24)})]`;
 const RUNTIME = 'Runtime: agent=main | session=a | sessionId=b | host=c';
 const WITHHELD: WithheldCalls = {
+  messages: [],
   findByNotice: () => ({ part: { type: 'tool_use', id: 'a' }, result: { tool_use_id: 'a' }, callsBefore: 0 }),
   findAfterThinking: () => [],
   hasUnmarked: false,

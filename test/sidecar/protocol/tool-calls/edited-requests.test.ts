@@ -28,7 +28,12 @@ function hide(dialect: ToolDialect, given: object) {
 function restore(dialect: ToolDialect, given: object, part: JsonObject, partsAfter?: number) {
   const call = { part, result: { result: 1 }, callsBefore: 0, partsAfter };
   return edit(given, (request) =>
-    dialect.restore(request, { findByNotice: () => call, findAfterThinking: () => [], hasUnmarked: false }),
+    dialect.restore(request, {
+      findByNotice: () => call,
+      findAfterThinking: () => [],
+      hasUnmarked: false,
+      messages: [],
+    }),
   );
 }
 

@@ -166,6 +166,7 @@ describe('a request of any shape', () => {
         (dialect, given, isKnown) => {
           const request = new RequestDocument(Buffer.from(JSON.stringify({ ...given, 'a"b': 1 }, null, 1)));
           dialect.restore(request, {
+            messages: [],
             findByNotice: () => (isKnown ? withheld : undefined),
             findAfterThinking: () => [],
             hasUnmarked: true,

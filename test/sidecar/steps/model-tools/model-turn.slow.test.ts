@@ -203,7 +203,9 @@ describe('a withheld tool call', () => {
       [PLAIN.anthropic, anthropic],
     ] as const) {
       const [, notice = ''] = /\(flyball (\w{24})/.exec(await ask(governed, form)) ?? [];
-      const memory = new WithheldMemory(new RecordStore(folder, createClock(), SILENT), dialect, 'agent');
+      const memory = new WithheldMemory(new RecordStore(folder, createClock(), SILENT), dialect, {
+        agent: 'agent',
+      });
       stored += JSON.stringify(memory.findByNotice(notice));
     }
     // Only the notice's id opens a call.

@@ -62,11 +62,14 @@ function partsOf(turn: readonly JsonObject[]): JsonObject[] {
  * Adds the placeholder signature if needed. Only the first call of a response has a signature. If that call cannot be
  * restored, the next call gets the placeholder instead.
  */
-function withSignature(turn: readonly JsonObject[], { hasUnmarked }: WithheldCalls): readonly JsonObject[] {
+function withSignature(
+  turn: readonly JsonObject[],
+  { hasUnmarked, messages }: WithheldCalls,
+): readonly JsonObject[] {
   const parts = partsOf(turn);
   const first = parts.find(FORMS.isCall);
   if (first === undefined || isSigned(first)) return turn;
-  if (!hasUnmarked && !parts.some(({ text }) => hasNotice(textOf(text)))) return turn;
+  if (!hasUnmarked && !parts.some(({ text }) => hasNotice(textOf(text), messages))) return turn;
   return [
     { ...turn[0], parts: parts.with(parts.indexOf(first), { ...first, thoughtSignature: NO_SIGNATURE }) },
   ];

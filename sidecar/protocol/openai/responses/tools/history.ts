@@ -22,11 +22,11 @@ export const history: ToolHistory = {
     const pieces: Piece[] = [];
     for (const item of given) {
       if (isOfAgent(item)) {
-        addResponses(input, pieces.splice(0));
+        addResponses(input, pieces.splice(0), withheld);
         input.push(item);
       } else pieces.push(...restoreItem(item, withheld));
     }
-    addResponses(input, pieces);
+    addResponses(input, pieces, withheld);
     request.set('input', input);
   },
   resume(request, { answerId, results }) {
@@ -57,11 +57,11 @@ function signatureOf(item: JsonObject): string {
   return isReasoning(item) ? textOf(item.id) : '';
 }
 
-function addResponses(input: JsonObject[], pieces: readonly Piece[]): void {
+function addResponses(input: JsonObject[], pieces: readonly Piece[], { messages }: WithheldCalls): void {
   for (const { parts, owed } of toResponses(pieces, { isCall, signatureOf })) {
     const restored = new Set(owed.map(({ part }) => part));
     for (const part of parts)
-      if (isNotice(part)) addForgotten(input, part);
+      if (isNotice(part, messages)) addForgotten(input, part);
       else input.push(restored.has(part) ? fitCall(part, input) : part);
     input.push(...owed.map(({ result }) => result));
   }
@@ -71,7 +71,8 @@ function restoreItem(item: JsonObject, withheld: WithheldCalls): Piece[] {
   const id = textOf(item.id);
   const isOurs = id.startsWith(NOTICE_ITEM);
   const text = assistantTextOf(item);
-  const referred = isOurs && text === '' && withheld.findByNotice(id.slice(NOTICE_ITEM.length));
+  const showsNoId = text === '' || withheld.messages.includes(text.trim());
+  const referred = isOurs && showsNoId && withheld.findByNotice(id.slice(NOTICE_ITEM.length));
   const pieces = referred ? [referred] : splitAtNotices(text, (notice) => withheld.findByNotice(notice));
   if (pieces === undefined)
     return [
@@ -125,8 +126,10 @@ function isReasoning({ type, id }: JsonObject): boolean {
   return type === 'reasoning' || textOf(id).startsWith('rs_');
 }
 
-function isNotice(item: JsonObject): boolean {
-  return item.id === undefined ? hasNotice(assistantTextOf(item)) : textOf(item.id).startsWith(NOTICE_ITEM);
+function isNotice(item: JsonObject, messages: readonly string[]): boolean {
+  return item.id === undefined
+    ? hasNotice(assistantTextOf(item), messages)
+    : textOf(item.id).startsWith(NOTICE_ITEM);
 }
 
 function assistantTextOf({ role, content }: JsonObject): string {

@@ -10,6 +10,9 @@ import type { Fields } from '../../../../../examples/provider/fields.ts';
  */
 export const SECRET = '🔒';
 
+/** The policy's `denialMessage`. JSON and regular expressions both need escapes for it. */
+export const MESSAGE = 'Das geht nicht [leider]: "$&" \\ 抱歉 (1.5)';
+
 /** `serial` is unique in the conversation. A part's serialization does not depend on its position. */
 export type AnswerPart = { readonly serial: number } & (
   | { readonly kind: 'thinking' | 'text'; readonly text: string }
@@ -41,6 +44,8 @@ export type Style = {
 export type GeneratedConversation = Style & {
   /** Whether the policy sets `hideRestrictedTools`. */
   readonly hides: boolean;
+  /** Whether the policy sets `denialMessage`. */
+  readonly hasMessage: boolean;
   readonly tools: readonly string[];
   /** Whether the request also references its tools outside the tool list. */
   readonly refers: boolean;
@@ -70,6 +75,7 @@ export const PLAIN_STREAM: GeneratedConversation = {
   lineEnd: '\n',
   hasUnknown: false,
   hides: false,
+  hasMessage: false,
   tools: TOOLS,
   refers: false,
   markedTool: undefined,
@@ -102,6 +108,7 @@ export function conversations(quirks: readonly string[]): fc.Arbitrary<Generated
       lineEnd: fc.constantFrom('\n', '\r\n', '\r'),
       hasUnknown: fc.boolean(),
       hides: fc.boolean(),
+      hasMessage: fc.boolean(),
       tools: fc.shuffledSubarray(TOOLS, { minLength: TOOLS.length }),
       refers: fc.boolean(),
       markedTool: fc.constantFrom(undefined, ...TOOLS),

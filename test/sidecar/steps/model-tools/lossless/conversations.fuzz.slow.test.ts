@@ -28,6 +28,7 @@ import {
   type GeneratedConversation,
   type GivenAnswer,
   LOOP,
+  MESSAGE,
   PLAIN_STREAM,
   SECRET,
   toTurns,
@@ -57,6 +58,7 @@ const RUNS = Math.ceil((fc.readConfigureGlobal().numRuns ?? 0) / 2);
 const BY_ARGUMENTS = `  restrictedCalls: [{tools: [write_file], when: 'call.args.path.startsWith("${SECRET}")'}]\n`;
 const AGENT_TEXTS = new RegExp(`${PROMPT}|${RESULT_PREFIX}`, 'g');
 const RUNAWAYS = '  anomaly: {action: Throttle}\n';
+const OWN_MESSAGE = `  denialMessage: ${JSON.stringify(MESSAGE)}\n`;
 const HIDING = '  hideRestrictedTools: true\n  allowedTools: ["*_file"]\n  governAgentTools: All\n';
 
 /** The model continues writing after a denied call, and is then asked again. */
@@ -153,7 +155,9 @@ class Dialogue {
   #setPolicy(tellModelAtPercent: number): void {
     const budget = { limit: 100, period: 'Total', tellModelAtPercent };
     const limit = JSON.stringify({ name: `run-${this.#number}`, unit: 'Requests', budget });
-    governed.change(noDeletes([limit], BY_ARGUMENTS + RUNAWAYS + (this.#conversation.hides ? HIDING : '')));
+    const { hides, hasMessage } = this.#conversation;
+    const options = (hides ? HIDING : '') + (hasMessage ? OWN_MESSAGE : '');
+    governed.change(noDeletes([limit], BY_ARGUMENTS + RUNAWAYS + options));
   }
 
   async #takeTurn(answers: readonly GivenAnswer[]): Promise<void> {
@@ -216,8 +220,10 @@ class Dialogue {
     const denied = callsOf(parts).filter(({ isDenied }) => isDenied);
     const wanted = { id, parts: parts.filter((part) => part.kind !== 'call' || !part.isDenied) };
     const [got, expected] = [await this.#assemble(bytes), await this.#assembleUsual(wanted)];
-    const { tools, rest } = takeNotices(piecesIn(row, got.messages));
-    expect(tools, 'each denied call has its notice').toEqual(denied.map(({ tool }) => tool));
+    const { named, rest } = takeNotices(piecesIn(row, got.messages), this.#conversation);
+    expect(named, 'each denied call has its notice').toEqual(
+      denied.map(({ tool }) => (this.#conversation.hasMessage ? MESSAGE : tool)),
+    );
     expect(rest, 'the other parts arrive').toEqual(piecesIn(row, expected.messages));
     expect(got.rest, 'the other fields arrive').toEqual(expected.rest);
     const unknowns = String(row.write(wanted, this.#conversation)).match(/novel-\w+-/g) ?? [];
@@ -278,7 +284,10 @@ describe('a conversation under tool rules', () => {
   it.each(ROWS)('loses its denied calls, gains its notes, and is otherwise unchanged: $name', async (row) => {
     await fc.assert(
       fc.property(conversations(row.quirks), (conversation) => new Dialogue(row, conversation).run()),
-      { numRuns: RUNS, examples: [[TEXT_AFTER_CALL], [BOTH_NOTES]] },
+      {
+        numRuns: RUNS,
+        examples: [TEXT_AFTER_CALL, BOTH_NOTES].flatMap((each) => [[each], [{ ...each, hasMessage: true }]]),
+      },
     );
   });
 });

@@ -4,9 +4,10 @@ import { isDeepStrictEqual } from 'node:util';
 import { expect } from 'vitest';
 import { type Fields, isFields } from '../../../../../examples/provider/fields.ts';
 import type { ApiRow, HistoryPiece } from './api-row.ts';
-import { type GeneratedConversation, TOOLS } from './conversation.ts';
+import { type GeneratedConversation, MESSAGE, TOOLS } from './conversation.ts';
 
 const NOTICE = /\n\n\[The tool (\w+) was not run: [^\]]+\]\n\n/g;
+const PLAIN_NOTICE = new RegExp(`\n\n(${MESSAGE.replace(/[$.()[\]\\]/g, '\\$&')})\n\n`, 'g');
 const NOTE = /(?:\n\n)?\[Flyball\] .*/g;
 const MARKS = /"cache_control"|"cachePoint"/g;
 const TOOL_NAMES = new RegExp(TOOLS.join('|'), 'g');
@@ -36,12 +37,16 @@ export function withoutNotes(pieces: readonly HistoryPiece[]): HistoryPiece[] {
     .filter(({ kind, text }) => kind !== 'prompt' || text !== '');
 }
 
-/** The tools that the notices name, and the pieces without the notices. */
-export function takeNotices(pieces: readonly HistoryPiece[]): { tools: unknown[]; rest: HistoryPiece[] } {
+/** What the notices name, which is their tool or else the policy's message, and the pieces without the notices. */
+export function takeNotices(
+  pieces: readonly HistoryPiece[],
+  { hasMessage }: GeneratedConversation,
+): { named: unknown[]; rest: HistoryPiece[] } {
+  const notice = hasMessage ? PLAIN_NOTICE : NOTICE;
   const rest = pieces
-    .map((piece) => (piece.kind === 'text' ? { ...piece, text: piece.text.replaceAll(NOTICE, '') } : piece))
+    .map((piece) => (piece.kind === 'text' ? { ...piece, text: piece.text.replaceAll(notice, '') } : piece))
     .filter(({ kind, text }) => kind !== 'text' || text !== '');
-  return { tools: [...textIn(pieces).matchAll(NOTICE)].map(([, tool]) => tool), rest: joinTexts(rest) };
+  return { named: [...textIn(pieces).matchAll(notice)].map(([, name]) => name), rest: joinTexts(rest) };
 }
 
 /**
