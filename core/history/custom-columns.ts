@@ -1,6 +1,5 @@
-// The values of custom key parts in the usage history. Each kind of part has its own column, so that merging
-// high-cardinality tags does not affect labels and claims. A column is a JSON object with sorted keys, '' if empty, or
-// OTHERS.
+// The values of custom key parts in the usage history. Each kind of part has its own column. A column is a JSON object
+// with sorted keys, '' if empty, or OTHERS if all of its values were merged.
 
 import { type CustomPart, type CustomValues, UNKNOWN } from '../call/call.ts';
 import { parseCustomValues } from '../call/custom-parts.ts';
@@ -46,4 +45,21 @@ export function parseColumn(text: string): CustomValues | undefined {
  */
 export function valueIn(text: string, part: CustomPart): string {
   return text === OTHERS ? OTHERS : (parseColumn(text)?.[part] ?? UNKNOWN);
+}
+
+/**
+ * The column of a row that merges rows with these differing values. It keeps the parts on which all of them agree.
+ * An entry is undefined if that row's column is already OTHERS.
+ */
+export function mergeColumns(column: CustomColumn, all: readonly (CustomValues | undefined)[]): string {
+  const merged: Record<string, string> = {};
+  for (const values of all) for (const part in values) merged[part] = OTHERS;
+  const shared = Object.entries(all[0] ?? {}).filter(
+    ([part, value]) => value !== OTHERS && all.every((values) => values?.[part as CustomPart] === value),
+  );
+  const values = { ...merged, ...Object.fromEntries(shared) };
+  // A truncated column would show the omitted parts as unknown.
+  return shared.length === 0 || JSON.stringify(values).length > MAX_COLUMN
+    ? OTHERS
+    : toColumns(values)[column];
 }

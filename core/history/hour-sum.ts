@@ -17,8 +17,18 @@ export type CustomColumn = (typeof CUSTOM_COLUMNS)[number];
 export const LOCAL_COLUMNS = ['project', 'client', 'policies'] as const;
 export const NO_LOCAL_NAMES = { project: '', client: '', policies: '' };
 
+/**
+ * Why calls were denied, held for long, or reported by a Shadow policy. Both are '' in the rows that have the allowed
+ * calls and their cost, and in the rows of version 0.7.
+ *
+ * - reason: a denial's reason, such as BUDGET_EXHAUSTED.
+ * - limit: `NAMESPACE/POLICY/LIMIT`, or `NAMESPACE/POLICY` for another rule of a policy, or '' if no policy decided.
+ */
+export const CAUSE_COLUMNS = ['reason', 'limit'] as const;
+export const NO_CAUSE = { reason: '', limit: '' };
+
 /** The dimensions to group sums by. */
-export const DIMENSIONS = [...NAME_COLUMNS, ...CUSTOM_COLUMNS, ...LOCAL_COLUMNS] as const;
+export const DIMENSIONS = [...NAME_COLUMNS, ...CUSTOM_COLUMNS, ...LOCAL_COLUMNS, ...CAUSE_COLUMNS] as const;
 export type Dimension = (typeof DIMENSIONS)[number];
 
 /** Placeholder for values that were merged because of size or age. Their amounts are preserved. */
@@ -31,6 +41,9 @@ export function toOthers(value: string): string {
 
 /** The prompt cache amounts. Earlier versions did not record them, so the cache status of their input is unknown. */
 export const CACHE_AMOUNTS = ['cacheReadTokens', 'cacheUnknownTokens', 'cacheLostMicros'] as const;
+
+/** The amounts that only rows with a reason have. Version 0.7 did not record them. */
+export const CAUSE_AMOUNTS = ['shadowDenied', 'longHolds', 'heldMs'] as const;
 
 /**
  * The summed amounts, all integers.
@@ -48,6 +61,9 @@ export const CACHE_AMOUNTS = ['cacheReadTokens', 'cacheUnknownTokens', 'cacheLos
  * - subscriptionMicros: the part of spendMicros that is a list-price equivalent, because a subscription paid.
  * - cacheWriteTokens: the part of inputTokens that is known to have been written to a prompt cache.
  * - unpricedCalls: calls whose cost is unknown, in whole or in part. spendMicros lacks that cost.
+ * - shadowDenied: allowed calls that a Shadow policy would have denied.
+ * - longHolds: calls that waited for a second or more, whatever their outcome.
+ * - heldMs: the time that those calls waited.
  */
 export const AMOUNTS = [
   'calls',
@@ -62,6 +78,7 @@ export const AMOUNTS = [
   'subscriptionMicros',
   'cacheWriteTokens',
   'unpricedCalls',
+  ...CAUSE_AMOUNTS,
 ] as const;
 
 /** When the first call was decided, and when the last one ended. Both are 0 if an earlier version recorded the calls. */
@@ -93,6 +110,9 @@ export const NO_AMOUNTS: UsageAmounts = {
   subscriptionMicros: 0,
   cacheWriteTokens: 0,
   unpricedCalls: 0,
+  shadowDenied: 0,
+  longHolds: 0,
+  heldMs: 0,
   firstMs: 0,
   lastMs: 0,
 };

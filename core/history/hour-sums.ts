@@ -1,41 +1,33 @@
 // Buffers hourly sums until they are stored. The number of rows is bounded, because many names are client-supplied. On
-// overflow, names are dropped but amounts are preserved.
+// overflow, rows are merged, which loses names but preserves amounts.
 
 import { HOUR_MS } from '../common/time-units.ts';
-import {
-  addAmounts,
-  type Dimension,
-  type HourSum,
-  type MutableAmounts,
-  NO_AMOUNTS,
-  toOthers,
-} from './hour-sum.ts';
+import { coarsenInSteps } from './coarse-sums.ts';
+import { addAmounts, type Dimension, type HourSum, type MutableAmounts, NO_AMOUNTS } from './hour-sum.ts';
 
 type Names = Readonly<Record<Dimension, string>>;
 type Row = Names & { readonly hourMs: number } & MutableAmounts;
 
-/** The dimensions to drop at each level of overflow. Each level may use an additional quarter of `maxRows`. */
-const COARSER: readonly (readonly Dimension[])[] = [
-  [],
-  ['session', 'client'],
-  ['tags'],
-  ['user', 'tool'],
-  ['model', 'upstream'],
-];
-
-/** A buffer of at most twice `maxRows` rows, plus one for each hour, namespace and set of labels. */
+/**
+ * A buffer of at most twice `maxRows` rows, plus one for each hour, namespace and set of labels. Whenever `maxRows`
+ * rows have been added, they and the older ones are merged into half as many. Each new row advances that work by one
+ * short step, so that no call waits for all of it.
+ */
 export class HourSums {
   readonly #maxRows: number;
   #rows = new Map<string, Row>();
   /** The last row used, cached because most calls have the same names as the one before. */
   #last: Row | undefined;
+  /** The rows that overflowed. `#merging` is set while they are being merged. */
+  #older: readonly HourSum[] = [];
+  #merging: Generator<undefined, HourSum[]> | undefined;
 
-  constructor(maxRows = 4_000) {
+  constructor(maxRows = 8_000) {
     this.#maxRows = maxRows;
   }
 
   get size(): number {
-    return this.#rows.size;
+    return this.#rows.size + this.#older.length;
   }
 
   /** Adds a sum, for example one that a store failed to write. */
@@ -43,37 +35,30 @@ export class HourSums {
     addAmounts(this.at(sum, sum.hourMs), sum);
   }
 
-  /** Returns a row's mutable amounts. They are valid until the next `drain`. */
+  /** Returns a row's mutable amounts. They are valid until the next call of any method. */
   at(names: Names, wallMs: number): MutableAmounts {
     const hourMs = wallMs - (wallMs % HOUR_MS);
     if (this.#last?.hourMs !== hourMs || !isSame(this.#last, names)) this.#last = this.#find(names, hourMs);
     return this.#last;
   }
 
-  /** Returns all sums and empties the buffer. */
+  /** Returns all sums and empties the buffer. After an overflow, two sums may have the same hour and names. */
   drain(): HourSum[] {
-    const rows = [...this.#rows.values()];
+    const rows = [...this.#older, ...this.#rows.values()];
     this.#rows = new Map();
+    this.#older = [];
+    this.#merging = undefined;
     this.#last = undefined;
     return rows;
   }
 
-  #find(given: Names, hourMs: number): Row {
-    const known = this.#rows.get(keyOf(given, hourMs));
-    if (known !== undefined) return known;
-    let names = given;
-    for (const [step, fewer] of COARSER.entries()) {
-      names = without(names, fewer);
-      const hasRoom = this.#rows.size < this.#maxRows * (1 + step / 4);
-      if (hasRoom || this.#rows.has(keyOf(names, hourMs))) return this.#row(names, hourMs);
-    }
-    return this.#row(without(names, ['agent', 'project', 'claims']), hourMs);
-  }
-
-  #row(names: Names, hourMs: number): Row {
+  #find(names: Names, hourMs: number): Row {
     const key = keyOf(names, hourMs);
+    const known = this.#rows.get(key);
+    if (known !== undefined) return known;
+    this.#makeRoom();
     const { namespace, agent, user, session, tool, model, upstream, labels, claims, tags } = names;
-    const row = this.#rows.get(key) ?? {
+    const row = {
       hourMs,
       namespace,
       agent,
@@ -88,17 +73,29 @@ export class HourSums {
       project: names.project,
       client: names.client,
       policies: names.policies,
+      reason: names.reason,
+      limit: names.limit,
       ...NO_AMOUNTS,
     };
     this.#rows.set(key, row);
     return row;
   }
-}
 
-function without(names: Names, dropped: readonly Dimension[]): Names {
-  const fewer = { ...names };
-  for (const name of dropped) fewer[name] = toOthers(names[name]);
-  return fewer;
+  #makeRoom(): void {
+    if (this.#merging === undefined && this.#rows.size >= this.#maxRows) {
+      this.#older = this.drain();
+      this.#merging = coarsenInSteps(this.#older, {
+        rows: Math.floor(this.#maxRows / 2),
+        joinsHours: false,
+        pinned: ['namespace', 'labels'],
+      });
+    }
+    while (this.#merging !== undefined) {
+      const step = this.#merging.next();
+      if (step.done) [this.#older, this.#merging] = [step.value, undefined];
+      if (this.size < 2 * this.#maxRows) return;
+    }
+  }
 }
 
 function isSame(a: Names, b: Names): boolean {
@@ -115,12 +112,14 @@ function isSame(a: Names, b: Names): boolean {
     a.tags === b.tags &&
     a.project === b.project &&
     a.client === b.client &&
-    a.policies === b.policies
+    a.policies === b.policies &&
+    a.reason === b.reason &&
+    a.limit === b.limit
   );
 }
 
 /** Names cannot contain control characters, so the separator is unambiguous. */
 function keyOf(names: Names, hourMs: number): string {
   const { namespace, agent, user, session, tool, model, upstream, labels, claims, tags } = names;
-  return `${hourMs}\n${namespace}\n${agent}\n${user}\n${session}\n${tool}\n${model}\n${upstream}\n${labels}\n${claims}\n${tags}\n${names.project}\n${names.client}\n${names.policies}`;
+  return `${hourMs}\n${namespace}\n${agent}\n${user}\n${session}\n${tool}\n${model}\n${upstream}\n${labels}\n${claims}\n${tags}\n${names.project}\n${names.client}\n${names.policies}\n${names.reason}\n${names.limit}`;
 }

@@ -28,7 +28,7 @@ import { type HistoryRecord, parseWriteOff } from '../../core/budgets/write-off.
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { isMap, listOf, mapOf } from '../../core/common/plain-value.ts';
 import { type KeyRecord, parseKeyRecords } from '../../core/gateway/key-record.ts';
-import { MEASURES } from '../../core/history/hour-sum.ts';
+import { MEASURES, NO_AMOUNTS } from '../../core/history/hour-sum.ts';
 import { parseHistoryQuery } from '../../core/history/parse-query.ts';
 import type { HistoryQuery, HistoryRow } from '../../core/history/usage-history.ts';
 import { type OpenJob, parseOpenJobs } from '../../core/jobs/open-job.ts';
@@ -427,7 +427,10 @@ function parseUsageRows(body: unknown, { by, fromMs, toMs }: HistoryQuery, from?
     isMap(row) &&
     MEASURES.every((name) => typeof row[name] === 'number') &&
     by.every((name) => (name === 'hourMs' ? isTime(row[name]) : typeof row[name] === 'string'));
-  if (Array.isArray(body) && body.every(isRow)) return body;
+  // A replica of version 0.7 omits the amounts that were added later.
+  const complete = (row: unknown) => (isMap(row) && 'lastMs' in row ? { ...NO_AMOUNTS, ...row } : row);
+  const rows = Array.isArray(body) ? body.map(complete) : undefined;
+  if (rows?.every(isRow)) return rows;
   const fix = `check that it is a Flyball address; if it is older than 0.7, ${UPGRADE_FIRST}`;
   return fail(`${from?.origin ?? 'the server'} did not return usage data: ${fix}`);
 }

@@ -1,12 +1,13 @@
-// The schema and SQL statements for the usage history (format 7 in docs/reference/compatibility.md).
+// The schema and SQL statements for the usage history (format 8 in docs/reference/compatibility.md).
 
 import { DAY_MS } from '../../core/common/time-units.ts';
 import {
   AMOUNTS,
   CACHE_AMOUNTS,
+  CAUSE_AMOUNTS,
+  CAUSE_COLUMNS,
   CUSTOM_COLUMNS,
   DIMENSIONS,
-  type Dimension,
   type HourSum,
   LOCAL_COLUMNS,
   MEASURES,
@@ -19,12 +20,15 @@ import type { EarlierFormat, SqlFile, SqlStep } from './sql-thread.ts';
 const KEY = ['hourMs', ...DIMENSIONS] as const;
 const COLUMNS = [...KEY, ...MEASURES] as const;
 
+/** Quotes a column's name, because `limit` is a keyword. */
+const quote = (name: string): string => `"${name}"`;
+
 const SUM_TABLE = `
   CREATE TABLE hour_sum (
     hourMs INTEGER NOT NULL,
-    ${DIMENSIONS.map((name) => `${name} TEXT NOT NULL`)},
+    ${DIMENSIONS.map((name) => `${quote(name)} TEXT NOT NULL`)},
     ${MEASURES.map((name) => `${name} REAL NOT NULL`)},
-    PRIMARY KEY (${KEY})
+    PRIMARY KEY (${KEY.map(quote)})
   ) STRICT, WITHOUT ROWID;`;
 
 /** Returns the SQL default for a column that an older format lacks. */
@@ -35,17 +39,21 @@ function defaultOf(name: string): string {
 
 /**
  * Describes an earlier format that lacks these columns. Its primary key may differ, so the migration copies the table.
+ * Its days are marked as final, so that they lose no detail.
  */
 function lacking(missing: readonly string[]): EarlierFormat {
-  const select = `SELECT ${COLUMNS.map((name) => (missing.includes(name) ? `${defaultOf(name)} AS ${name}` : name))}`;
+  const select = `SELECT ${COLUMNS.map((name) => (missing.includes(name) ? `${defaultOf(name)} AS ${quote(name)}` : quote(name)))}`;
   return {
     migration: `ALTER TABLE hour_sum RENAME TO earlier; ${SUM_TABLE}
-      INSERT INTO hour_sum ${select} FROM earlier; DROP TABLE earlier;`,
+      INSERT INTO hour_sum ${select} FROM earlier; DROP TABLE earlier; UPDATE hour SET grain = 1;`,
     views: `CREATE TEMP VIEW hour_sum AS ${select} FROM main.hour_sum;`,
   };
 }
 
+const SINCE_FORMAT_8 = [...CAUSE_COLUMNS, ...CAUSE_AMOUNTS];
+
 const SINCE_FORMAT_5 = [
+  ...SINCE_FORMAT_8,
   ...LOCAL_COLUMNS,
   ...TIMES,
   'subscriptionMicros',
@@ -53,11 +61,11 @@ const SINCE_FORMAT_5 = [
   'unpricedCalls',
 ];
 
-/** The format of the history file. `hour.grain` is the number of `GRAINS` steps applied to that hour. */
+/** The format of the history file. `hour.grain` is 0 until the hour's day has been reduced to its final size. */
 export const FORMAT: Omit<SqlFile, 'path' | 'waitMs'> = {
   // "Flyh" in ASCII.
   applicationId: 0x46_6c_79_68,
-  version: 7,
+  version: 8,
   schema: `${SUM_TABLE}
     CREATE TABLE hour (hourMs INTEGER PRIMARY KEY, revision INTEGER NOT NULL, grain INTEGER NOT NULL) STRICT;`,
   earlier: {
@@ -65,25 +73,11 @@ export const FORMAT: Omit<SqlFile, 'path' | 'waitMs'> = {
     2: lacking([...SINCE_FORMAT_5, ...CACHE_AMOUNTS, ...CUSTOM_COLUMNS]),
     3: lacking([...SINCE_FORMAT_5, ...CACHE_AMOUNTS]),
     4: lacking(SINCE_FORMAT_5),
-    5: lacking(['policies', 'unpricedCalls']),
-    6: lacking(['unpricedCalls']),
+    5: lacking([...SINCE_FORMAT_8, 'policies', 'unpricedCalls']),
+    6: lacking([...SINCE_FORMAT_8, 'unpricedCalls']),
+    7: lacking(SINCE_FORMAT_8),
   },
 };
-
-/**
- * The downsampling steps that are applied to a day, in order, as it ages or space runs low. When a day's hours are
- * merged, they are stored under noon, which falls on the same date in nearly every time zone.
- */
-export const GRAINS: readonly {
-  readonly afterDays: number;
-  readonly joins: readonly (Dimension | 'hourMs')[];
-}[] = [
-  { afterDays: 62, joins: ['session', 'client'] },
-  { afterDays: 100, joins: ['hourMs'] },
-  { afterDays: Number.POSITIVE_INFINITY, joins: ['user', 'tool', 'tags'] },
-  { afterDays: Number.POSITIVE_INFINITY, joins: ['agent', 'project', 'policies'] },
-  { afterDays: Number.POSITIVE_INFINITY, joins: ['claims'] },
-];
 
 /** `addAmounts` in SQL. */
 const ADD_UP = `ON CONFLICT DO UPDATE SET ${AMOUNTS.map((name) => `${name} = ${name} + excluded.${name}`)},
@@ -107,9 +101,9 @@ export function toAdding(sums: readonly HourSum[]): SqlStep[] {
 
 /** Builds the steps of a query. The last step returns the rows. The transaction must be rolled back. */
 export function toQuerying({ fromMs, toMs, by, where = {} }: HistoryQuery): SqlStep[] {
-  const groups = KEY.filter((name) => by.includes(name));
+  const groups = KEY.filter((name) => by.includes(name)).map(quote);
   const named = DIMENSIONS.filter((name) => where[name] !== undefined);
-  const conditions = [IN_SPAN, ...named.map((name) => `${name} IN (SELECT value FROM json_each(?))`)];
+  const conditions = [IN_SPAN, ...named.map((name) => `${quote(name)} IN (SELECT value FROM json_each(?))`)];
   const rows = `FROM hour_sum WHERE ${conditions.join(' AND ')}`;
   const values = [[fromMs, toMs, ...named.map((name) => JSON.stringify(where[name]))]];
   if (groups.length === 0) return [{ sql: `SELECT ${SUMS} ${rows} HAVING count(*) > 0`, values }];
@@ -142,7 +136,19 @@ export const DAYS: SqlStep = {
   sql: `SELECT hourMs - hourMs % ${DAY_MS} AS dayMs, min(grain) AS grain FROM hour GROUP BY 1 ORDER BY 1`,
 };
 
-export const ROW_COUNT: SqlStep = { sql: 'SELECT count(*) AS count FROM hour_sum' };
+/** Builds a query that returns one row, with the `count` of sums in the span and its `revision`. */
+export function toCounting({ fromMs, toMs }: Span): SqlStep {
+  return {
+    sql: `SELECT count(*) AS count, (SELECT total(revision) FROM hour WHERE ${IN_SPAN}) AS revision
+      FROM hour_sum WHERE ${IN_SPAN}`,
+    values: [[fromMs, toMs, fromMs, toMs]],
+  };
+}
+
+/** Builds a query that returns the sums in the span as they are stored. */
+export function toListing({ fromMs, toMs }: Span): SqlStep {
+  return { sql: `SELECT * FROM hour_sum WHERE ${IN_SPAN}`, values: [[fromMs, toMs]] };
+}
 
 export function toForgetting(beforeMs: number): SqlStep[] {
   return ['hour_sum', 'hour'].map((table) => ({
@@ -151,23 +157,39 @@ export function toForgetting(beforeMs: number): SqlStep[] {
   }));
 }
 
-/** Applies the first `grain` steps of `GRAINS` to a UTC day, preserving its totals. */
-export function toCoarsening(dayMs: number, grain: number): SqlStep[] {
-  const joined = GRAINS.slice(0, grain).flatMap(({ joins }) => joins);
-  const noonMs = dayMs + DAY_MS / 2;
-  const key = KEY.map((name) => {
-    if (!joined.includes(name)) return name;
-    return name === 'hourMs' ? String(noonMs) : `iif(${name} = '', '', '${OTHERS}')`;
-  });
-  const values = [[dayMs, dayMs + DAY_MS]];
+/** Merges all sessions in the span, without reading its rows into memory. */
+export function toMergingSessions({ fromMs, toMs }: Span): SqlStep[] {
+  const key = KEY.map((name) =>
+    name === 'session' || name === 'client' ? `iif(${name} = '', '', '${OTHERS}')` : quote(name),
+  );
+  const values = [[fromMs, toMs]];
   const select = { sql: `SELECT ${[...key, ...MEASURES]} FROM hour_sum WHERE ${IN_SPAN}`, values };
   return [
-    // Use an on-disk table, because a temporary table lives in memory and may be nearly as large as the day's data.
-    ...toGrouping('coarse', KEY, select),
+    // Use an on-disk table, because a temporary table lives in memory and may be nearly as large as the span's data.
+    ...toGrouping('coarse', KEY.map(quote), select),
     { sql: `DELETE FROM hour_sum WHERE ${IN_SPAN}`, values },
     { sql: 'INSERT OR FAIL INTO hour_sum SELECT * FROM coarse' },
     { sql: 'DROP TABLE coarse' },
-    ...(joined.includes('hourMs') ? [{ sql: TOUCH, values: [[noonMs]] }] : []),
-    { sql: `UPDATE hour SET revision = revision + 1, grain = ${grain} WHERE ${IN_SPAN}`, values },
+    { sql: `UPDATE hour SET revision = revision + 1 WHERE ${IN_SPAN}`, values },
   ];
+}
+
+/** Replaces the sums in the span. The transaction fails if the span no longer has this revision. */
+export function toReplacing({ fromMs, toMs }: Span, revision: number, sums: readonly HourSum[]): SqlStep[] {
+  const values = [[fromMs, toMs]];
+  return [
+    {
+      // The row violates a constraint, so inserting it aborts the transaction.
+      sql: `INSERT INTO hour SELECT 0, NULL, NULL WHERE (SELECT total(revision) FROM hour WHERE ${IN_SPAN}) != ?`,
+      values: [[fromMs, toMs, revision]],
+    },
+    { sql: `DELETE FROM hour_sum WHERE ${IN_SPAN}`, values },
+    { sql: `UPDATE hour SET revision = revision + 1 WHERE ${IN_SPAN}`, values },
+    ...toAdding(sums),
+  ];
+}
+
+/** Marks the day as reduced to its final size, until more sums are added to it. */
+export function toFinishing({ fromMs, toMs }: Span): SqlStep {
+  return { sql: `UPDATE hour SET grain = 1 WHERE ${IN_SPAN}`, values: [[fromMs, toMs]] };
 }

@@ -4,20 +4,25 @@ import { writeFile } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { attempt } from '../../core/common/attempt.ts';
 import { DAY_MS, HOUR_MS } from '../../core/common/time-units.ts';
+import { closedUntil, isDayOver, monthStartOf } from '../../core/history/closed-months.ts';
+import { coarsenInSteps } from '../../core/history/coarse-sums.ts';
 import type { HourSum } from '../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryRow, Span, UsageHistory } from '../../core/history/usage-history.ts';
+import { inSteps } from '../runtime/in-steps.ts';
 import { makeFolder } from '../runtime/make-folder.ts';
 import { Problem } from '../runtime/problem.ts';
 import { ACCEPTED, LostFile, ManifestEntry } from '../state-file/manifest.ts';
 import {
   DAYS,
   FORMAT,
-  GRAINS,
-  ROW_COUNT,
   toAdding,
-  toCoarsening,
+  toCounting,
+  toFinishing,
   toForgetting,
+  toListing,
+  toMergingSessions,
   toQuerying,
+  toReplacing,
   toRevisions,
 } from './history-sql.ts';
 import { type SqlFailure, type SqlRow, type SqlStep, SqlThread } from './sql-thread.ts';
@@ -28,14 +33,19 @@ export const HISTORY_FILE = 'usage.db';
 /** The file has no log that could be lost, so its mark says only that it exists. */
 const MARK = { id: 'history', writes: 0 };
 
-/** The retention period. It is long enough to keep all of last year's usage until the end of this year. */
+/** A month is deleted when all of it is this old. That keeps all of last year's usage until the end of this year. */
 const RETENTION_DAYS = 800;
 
 /** If the last recorded day is more than this many days ago, the clock may be wrong, so pruning does not trust it. */
 const JUMP_DAYS = 100;
 
-/** Beyond this many rows, days are downsampled further than their age requires (see `GRAINS`). */
-const MAX_ROWS = 500_000;
+/** The most rows of an hour, and of a day that is over. */
+export type RowRooms = { readonly hour: number; readonly day: number };
+
+const ROOMS: RowRooms = { hour: 16_000, day: 8_000 };
+
+/** If a span has this many times more rows than fit, SQLite merges all of its sessions before any row is read. */
+const SESSION_FACTOR = 4;
 
 export type OpenHistory = UsageHistory & {
   /** Closes the file. Usage that has not been written by then is lost. */
@@ -44,25 +54,24 @@ export type OpenHistory = UsageHistory & {
 
 /**
  * Opens the history in this file, or in memory if no file is given. The file is created by the first write, readable only
- * by its owner. Old days are downsampled (see `GRAINS`). Newer days are downsampled too if there are more than
- * `maxRows` rows.
+ * by its owner. Rows that exceed `rooms` are merged.
  */
-export function openHistory(file: string | undefined, maxRows = MAX_ROWS): OpenHistory {
-  return new SqliteHistory(file, maxRows);
+export function openHistory(file: string | undefined, rooms = ROOMS): OpenHistory {
+  return new SqliteHistory(file, rooms);
 }
 
-type Day = { readonly dayMs: number; grain: number };
+type Day = { readonly dayMs: number; readonly grain: number };
 
 class SqliteHistory implements OpenHistory {
   readonly #entry: ManifestEntry | undefined;
-  readonly #maxRows: number;
+  readonly #rooms: RowRooms;
   readonly #thread: SqlThread;
-  /** The newest hour at the last pruning, and the rows added since then. */
-  #pruned = { hourMs: 0, added: 0 };
+  /** The newest hour at the last pruning, and the rows added since then, with their hours. */
+  #pruned = { hourMs: 0, added: 0, hoursMs: new Set<number>() };
 
-  constructor(file: string | undefined, maxRows: number) {
+  constructor(file: string | undefined, rooms: RowRooms) {
     this.#entry = file === undefined ? undefined : new ManifestEntry(dirname(file), basename(file));
-    this.#maxRows = maxRows;
+    this.#rooms = rooms;
     this.#thread = new SqlThread({ ...FORMAT, path: file ?? ':memory:', waitMs: 5_000 });
   }
 
@@ -71,10 +80,12 @@ class SqliteHistory implements OpenHistory {
     await this.#run(true, toAdding(sums));
     const hourMs = sums.reduce((newest, sum) => Math.max(newest, sum.hourMs), this.#pruned.hourMs);
     this.#pruned.added += sums.length;
-    if (hourMs < this.#pruned.hourMs + HOUR_MS && this.#pruned.added < this.#maxRows / 20) return;
-    this.#pruned = { hourMs, added: 0 };
+    const { hoursMs } = this.#pruned;
+    for (const sum of sums) hoursMs.add(sum.hourMs);
+    if (hourMs < this.#pruned.hourMs + HOUR_MS && this.#pruned.added < this.#rooms.hour / 4) return;
+    this.#pruned = { hourMs, added: 0, hoursMs: new Set() };
     // Ignore pruning errors: the sums are stored, and a caller that saw a failure would add them again.
-    await this.#prune(Math.min(hourMs, Date.now())).catch(() => undefined);
+    await this.#prune(Math.min(hourMs, Date.now()), hoursMs).catch(() => undefined);
   }
 
   async query(query: HistoryQuery): Promise<HistoryRow[]> {
@@ -90,25 +101,45 @@ class SqliteHistory implements OpenHistory {
     return this.#thread.close();
   }
 
-  async #prune(wallMs: number): Promise<void> {
+  async #prune(wallMs: number, changedHoursMs: Iterable<number>): Promise<void> {
     const all = (await this.#run(false, [DAYS])) as Day[];
     const beforeMs = all.findLast(({ dayMs }) => dayMs + DAY_MS <= wallMs)?.dayMs ?? wallMs;
     const nowMs = wallMs - beforeMs > JUMP_DAYS * DAY_MS ? beforeMs : wallMs;
-    const days = (await this.#run(true, [...toForgetting(nowMs - RETENTION_DAYS * DAY_MS), DAYS])) as Day[];
-    const coarsen = (day: Day, grain: number): Promise<unknown> => {
-      day.grain = grain;
-      return this.#run(true, toCoarsening(day.dayMs, grain));
-    };
-    for (const day of days) {
-      const due = GRAINS.filter(({ afterDays }) => nowMs - day.dayMs > (afterDays + 1) * DAY_MS).length;
-      if (day.grain < due) await coarsen(day, due);
+    const keptFromMs = monthStartOf(nowMs - RETENTION_DAYS * DAY_MS);
+    const days = (await this.#run(true, [...toForgetting(keptFromMs), DAYS])) as Day[];
+    for (const fromMs of changedHoursMs)
+      await this.#fit({ fromMs, toMs: fromMs + HOUR_MS }, this.#rooms.hour);
+    // A day stays as it is if its month closed while nothing was recorded.
+    const openFromMs = closedUntil(wallMs);
+    for (const { dayMs, grain } of days) {
+      if (grain > 0 || dayMs < openFromMs || !isDayOver(dayMs, nowMs)) continue;
+      const day = { fromMs: dayMs, toMs: dayMs + DAY_MS };
+      await this.#fit(day, this.#rooms.day);
+      await this.#run(true, [toFinishing(day)]);
     }
-    for (const { day, grain } of inOrderOfLoss(days, nowMs)) {
-      if (day.grain >= grain) continue;
-      const [{ count } = {}] = await this.#run(false, [ROW_COUNT]);
-      if (Number(count) <= this.#maxRows) return;
-      await coarsen(day, grain);
+  }
+
+  /** Merges the rows of an hour or a day until they fit. Rejects if another process adds to the span meanwhile. */
+  async #fit(span: Span, rows: number): Promise<void> {
+    let found = await this.#count(span);
+    if (found.count > SESSION_FACTOR * rows) {
+      await this.#run(true, toMergingSessions(span));
+      found = await this.#count(span);
     }
+    if (found.count <= rows) return;
+    const room = { rows, joinsHours: span.toMs - span.fromMs > HOUR_MS };
+    let sums: HourSum[] = [];
+    // Read one hour at a time, which bounds the memory.
+    for (let fromMs = span.fromMs; fromMs < span.toMs; fromMs += HOUR_MS) {
+      const more = (await this.#run(false, [toListing({ fromMs, toMs: fromMs + HOUR_MS })])) as HourSum[];
+      if (more.length > 0) sums = await inSteps(coarsenInSteps(sums.concat(more), room));
+    }
+    await this.#run(true, toReplacing(span, found.revision, sums));
+  }
+
+  async #count(span: Span): Promise<{ readonly count: number; readonly revision: number }> {
+    const [{ count, revision } = {}] = await this.#run(false, [toCounting(span)]);
+    return { count: Number(count), revision: Number(revision) };
   }
 
   async #run(isWrite: boolean, steps: readonly SqlStep[]): Promise<SqlRow[]> {
@@ -123,18 +154,6 @@ class SqliteHistory implements OpenHistory {
     if (isWrite && (mark === undefined || mark === ACCEPTED)) attempt(() => entry?.write(MARK));
     return result.rows;
   }
-}
-
-/**
- * Orders the downsampling steps for when space is low. The last two days contain "today" in every time zone, so they
- * lose only session detail until all other days have lost agent detail. Claims are always dropped last, so that a flood
- * of client-supplied names cannot erase them.
- */
-function inOrderOfLoss(days: readonly Day[], nowMs: number): { day: Day; grain: number }[] {
-  const steps = GRAINS.flatMap((_, at) => days.map((day) => ({ day, grain: at + 1 })));
-  const rankOf = ({ day, grain }: (typeof steps)[number]): number =>
-    grain === GRAINS.length ? 2 : Number(grain > 1 && nowMs - day.dayMs < 2 * DAY_MS);
-  return steps.sort((a, b) => rankOf(a) - rankOf(b));
 }
 
 /**

@@ -2,15 +2,19 @@
 
 import { MAX_ID_LENGTH, UNKNOWN } from '../../core/call/call.ts';
 import { DAY_MS, HOUR_MS } from '../../core/common/time-units.ts';
-import { coarsenInSteps } from '../../core/history/coarse-sums.ts';
+import { closedUntil } from '../../core/history/closed-months.ts';
+import { coarsenInSteps, weightOf } from '../../core/history/coarse-sums.ts';
 import { parseColumn, toColumns } from '../../core/history/custom-columns.ts';
 import {
   CACHE_AMOUNTS,
+  CAUSE_AMOUNTS,
+  CAUSE_COLUMNS,
   CUSTOM_COLUMNS,
   type CustomColumn,
   type HourSum,
   includeTime,
   NO_AMOUNTS,
+  NO_CAUSE,
   NO_LOCAL_NAMES,
   OTHERS,
   TIMES,
@@ -34,7 +38,8 @@ export const MAX_AGE_MS = 7 * DAY_MS;
 
 /**
  * A row on the wire is its hour, then NAMED, COUNTED, CUSTOM_COLUMNS, CACHE_AMOUNTS, `subscriptionMicros`, TIMES,
- * `cacheWriteTokens` and `unpricedCalls`, which 0.7 omits. The namespace and LOCAL_COLUMNS are not sent.
+ * `cacheWriteTokens`, `unpricedCalls`, and in a row with a reason CAUSE_COLUMNS and CAUSE_AMOUNTS. Version 0.7 ends at
+ * `cacheWriteTokens`. The namespace and LOCAL_COLUMNS are not sent.
  */
 const NAMED = ['agent', 'user', 'session', 'tool', 'model', 'upstream'] as const;
 const COUNTED = [
@@ -53,12 +58,16 @@ export type UsageMessage = { readonly seq: bigint; readonly sums: string };
 /** A decoded usage report. The namespace of its sums is UNKNOWN, because it is not sent. */
 export type ReceivedUsage = { readonly seq: number; readonly sums: readonly HourSum[] };
 
-/** Moves sums that are older than MAX_AGE_MS, or in the future, to the nearest valid hour. Drops invalid times. */
+/**
+ * Moves sums that are older than MAX_AGE_MS, in a closed month or in the future to the nearest valid hour. Drops invalid
+ * times.
+ */
 export function clampToValidHours(sums: readonly HourSum[], wallMs: number): HourSum[] {
   const newestMs = wallMs - (wallMs % HOUR_MS);
+  const oldestMs = Math.max(newestMs - MAX_AGE_MS, closedUntil(wallMs));
   return sums.map((sum) => ({
     ...sum,
-    hourMs: Math.min(newestMs, Math.max(newestMs - MAX_AGE_MS, sum.hourMs)),
+    hourMs: Math.min(newestMs, Math.max(oldestMs, sum.hourMs)),
     ...((sum.firstMs < newestMs - MAX_AGE_MS || sum.lastMs > newestMs + DAY_MS) && { firstMs: 0, lastMs: 0 }),
   }));
 }
@@ -86,6 +95,17 @@ export function* toUsageMessageInSteps(
   }
 }
 
+/** Returns how many of the first sums fit in one message without merging. It is at least 1, unless there are none. */
+export function countFitting(sums: readonly HourSum[]): number {
+  let [bytes, weight] = ['['.length, 0];
+  const first = sums.findIndex((sum) => {
+    bytes += Buffer.byteLength(JSON.stringify(toRow(sum))) + 1;
+    weight += weightOf([sum]);
+    return bytes > MAX_REPORT_BYTES || weight > MAX_REPORT_ROWS;
+  });
+  return first < 0 ? sums.length : Math.max(1, first);
+}
+
 function toRow(sum: HourSum): (string | number)[] {
   const toWhole = (name: keyof UsageAmounts): number =>
     Math.min(Math.round(sum[name]), Number.MAX_SAFE_INTEGER);
@@ -99,6 +119,7 @@ function toRow(sum: HourSum): (string | number)[] {
     ...TIMES.map(toWhole),
     toWhole('cacheWriteTokens'),
     toWhole('unpricedCalls'),
+    ...(sum.reason === '' ? [] : [...CAUSE_COLUMNS.map((name) => sum[name]), ...CAUSE_AMOUNTS.map(toWhole)]),
   ];
 }
 
@@ -130,6 +151,12 @@ function readRow(row: unknown): HourSum {
   includeTime(sum, whole(restAt + 2, 'lastMs'));
   sum.cacheWriteTokens = whole(restAt + 3, 'cacheWriteTokens');
   if (values.length > restAt + 4) sum.unpricedCalls = whole(restAt + 4, 'unpricedCalls');
+  const causeAt = restAt + 5;
+  if (values.length < causeAt + CAUSE_COLUMNS.length + CAUSE_AMOUNTS.length) return sum;
+  for (const [at, name] of CAUSE_COLUMNS.entries())
+    sum[name] = values[causeAt + at] === '' ? '' : readName(name, values[causeAt + at]);
+  for (const [at, name] of CAUSE_AMOUNTS.entries())
+    sum[name] = whole(causeAt + CAUSE_COLUMNS.length + at, name);
   return sum;
 }
 
@@ -154,4 +181,5 @@ const NO_NAMES = {
   upstream: '',
   ...toColumns(undefined),
   ...NO_LOCAL_NAMES,
+  ...NO_CAUSE,
 };

@@ -36,7 +36,7 @@ export function pieceKey({ id }: Pick<HistoryPiece, 'id'>): string {
 export type HistoryPiece = {
   /** The id of the piece. All ids have the same length. */
   readonly id: string;
-  /** The span of the piece. `old` is a day that was compacted to fewer rows. */
+  /** The span of the piece. `old` is a day that version 0.7 compacted to fewer rows. */
   readonly kind: 'hour' | 'day' | 'old';
   readonly fromMs: number;
   /** A bit mask of the hours that have usage data, counted from `fromMs`. */

@@ -1,9 +1,10 @@
-// Compacts ("folds") the journal into hourly and daily pieces, and downsamples pieces as they age. Each write preserves
+// Compacts ("folds") the journal into hourly and daily pieces, and deletes the oldest months. Each write preserves
 // the totals and is conditional on the head key. So any replica may compact, two may do so concurrently, and compaction
 // may stop at any step.
 
 import { randomBytes } from 'node:crypto';
-import { DAY_MS, HOUR_MS } from '../../core/common/time-units.ts';
+import { HOUR_MS } from '../../core/common/time-units.ts';
+import { dayStartOf, isDayOver, monthStartOf } from '../../core/history/closed-months.ts';
 import { coarsenInSteps } from '../../core/history/coarse-sums.ts';
 import type { HourSum } from '../../core/history/hour-sum.ts';
 import { inSteps } from '../../lib/runtime/in-steps.ts';
@@ -27,23 +28,20 @@ import { toRetainedMarks } from './report-marks.ts';
 import { type SumTable, toSums, toTable } from './sum-table.ts';
 import { readCounters } from './usage-counters.ts';
 
-/**
- * The size limits of each kind of piece. Age is counted only in days that have usage data, so a wrong clock cannot
- * cause deletions.
- */
-export type PieceRooms = Readonly<
-  Record<HistoryPiece['kind'], { readonly rows: number; readonly bytes: number }>
-> & {
-  /** The newest `fullDays` days use the `day` size limit. Days beyond `keptDays` are deleted. */
-  readonly fullDays: number;
+type PieceKind = 'hour' | 'day';
+
+/** The size limits of each kind of piece. A day is written once, so its limit holds for as long as it is kept. */
+export type PieceRooms = Readonly<Record<PieceKind, { readonly rows: number; readonly bytes: number }>> & {
+  /**
+   * A month is deleted once this many later days exist. Only days that have usage data count, so a wrong clock cannot
+   * cause deletions.
+   */
   readonly keptDays: number;
 };
 
 export const ROOMS: PieceRooms = {
   hour: { rows: 16_000, bytes: 600_000 },
-  day: { rows: 16_000, bytes: 600_000 },
-  old: { rows: 1_000, bytes: 60_000 },
-  fullDays: 40,
+  day: { rows: 16_000, bytes: 300_000 },
   keptDays: 400,
 };
 
@@ -53,22 +51,31 @@ const BYTES_PER_MS = 100;
 /** The maximum delay until the next compaction. A longer one can only result from clock skew. */
 const MAX_PAUSE_MS = 600_000;
 
+/** The most days that one write deletes, which is within the store's limit on changes. */
+const MAX_DELETED_DAYS = 100;
+
 /** The minimum interval between compactions, across all replicas. */
 export const FOLD_MS = 30_000;
 
 /**
- * Compacts the journal if compaction is due.
+ * Compacts the journal, and the hours of days that are over, if compaction is due.
  *
  * @throws If the store operation fails.
  */
 export async function foldJournal(store: Store, wallMs: number, rooms = ROOMS): Promise<void> {
   const ends = await store.read(ENDS_PREFIX);
-  const { folded, nextMs } = readHead(ends);
+  const { folded, nextMs, pieces } = readHead(ends);
   const isWaiting = nextMs > wallMs && nextMs <= wallMs + MAX_PAUSE_MS;
-  if (isWaiting || (entryOf(ends, TAIL_KEY)?.modRevision ?? 0) === folded) return;
+  const hasEntries = (entryOf(ends, TAIL_KEY)?.modRevision ?? 0) !== folded;
+  // Days are joined even without new reports, or else the next report could change a month that has closed.
+  if (isWaiting || !(hasEntries || pieces.some((piece) => isDueToJoin(piece, wallMs)))) return;
   const open = await store.read(OPEN_PREFIX);
   const fold = new Fold(store, open, wallMs, rooms);
-  if ((await fold.consumeJournal(open)) && (await fold.joinDays())) await fold.shrinkDays();
+  if ((await fold.consumeJournal(open)) && (await fold.joinDays())) await fold.deleteMonths();
+}
+
+function isDueToJoin({ kind, fromMs }: HistoryPiece, wallMs: number): boolean {
+  return kind === 'hour' && isDayOver(dayStartOf(fromMs), wallMs);
 }
 
 type PackedPiece = { readonly piece: HistoryPiece; readonly value: string };
@@ -106,29 +113,26 @@ class Fold {
     ]);
   }
 
-  /** Merges hourly pieces into daily ones, but only after their day has ended in every time zone. */
+  /** Merges the hourly pieces of each day that is over into a daily one. */
   async joinDays(): Promise<boolean> {
-    for (const [dayMs, old] of Map.groupBy(this.#head.pieces, ({ fromMs }) => fromMs - (fromMs % DAY_MS))) {
-      if (dayMs + 2 * DAY_MS > this.#wallMs || old.every(({ kind }) => kind !== 'hour')) continue;
+    for (const [dayMs, old] of Map.groupBy(this.#head.pieces, ({ fromMs }) => dayStartOf(fromMs))) {
+      if (!old.some((piece) => isDueToJoin(piece, this.#wallMs))) continue;
       if (!(await this.#replace(old, await this.#make('day', dayMs, old)))) return false;
     }
     return true;
   }
 
-  async shrinkDays(): Promise<boolean> {
-    const { fullDays, keptDays } = this.#rooms;
+  /** Deletes whole months, so that no report shows a part of one. */
+  async deleteMonths(): Promise<void> {
     const days = this.#head.pieces.filter(({ kind }) => kind !== 'hour').sort((a, b) => b.fromMs - a.fromMs);
-    for (const [age, day] of days.entries()) {
-      if (age < fullDays || (age < keptDays && day.kind === 'old')) continue;
-      const made = age < keptDays ? await this.#make('old', day.fromMs, [day]) : undefined;
-      if (!(await this.#replace([day], made))) return false;
-    }
-    return true;
+    const keptFromMs = monthStartOf(days[this.#rooms.keptDays - 1]?.fromMs ?? 0);
+    const expired = days.filter(({ fromMs }) => fromMs < keptFromMs).slice(-MAX_DELETED_DAYS);
+    if (expired.length > 0) await this.#replace(expired, undefined);
   }
 
   /** Merges the pieces one at a time, so that at most two are in memory. */
   async #make(
-    kind: HistoryPiece['kind'],
+    kind: PieceKind,
     fromMs: number,
     old: readonly HistoryPiece[],
     more: HourSum[] = [],
@@ -184,6 +188,6 @@ async function readPiece(store: Store, piece: HistoryPiece): Promise<HourSum[]> 
 }
 
 /** Downsamples the rows incrementally, so that the replica stays responsive. */
-function fitted(sums: readonly HourSum[], rows: number, kind: HistoryPiece['kind']): Promise<HourSum[]> {
+function fitted(sums: readonly HourSum[], rows: number, kind: PieceKind): Promise<HourSum[]> {
   return inSteps(coarsenInSteps(sums, { rows, joinsHours: kind !== 'hour' }));
 }

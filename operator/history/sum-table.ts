@@ -3,6 +3,7 @@
 import { HOUR_MS } from '../../core/common/time-units.ts';
 import {
   AMOUNTS,
+  CAUSE_COLUMNS,
   CUSTOM_COLUMNS,
   type Dimension,
   type HourSum,
@@ -12,9 +13,9 @@ import {
 type Column = Dimension | (typeof AMOUNTS)[number] | 'hour' | 'start' | 'seconds';
 
 /**
- * A columnar table of usage sums. Empty CUSTOM_COLUMNS are omitted. Tables from earlier versions lack CUSTOM_COLUMNS,
- * `guessedMicros`, CACHE_AMOUNTS, `subscriptionMicros`, `cacheWriteTokens`, `unpricedCalls` and the times. No table has
- * LOCAL_COLUMNS.
+ * A columnar table of usage sums. Empty CUSTOM_COLUMNS and CAUSE_COLUMNS are omitted. Tables from earlier versions lack
+ * those, `guessedMicros`, CACHE_AMOUNTS, `subscriptionMicros`, `cacheWriteTokens`, `unpricedCalls`, CAUSE_AMOUNTS and
+ * the times. No table has LOCAL_COLUMNS.
  */
 export type SumTable = {
   readonly names: Readonly<Partial<Record<Dimension, readonly string[]>>>;
@@ -37,8 +38,10 @@ export function toTable(sums: readonly HourSum[]): SumTable {
   columns.seconds = sums.map(({ firstMs, lastMs }) =>
     firstMs ? toSeconds(lastMs) - toSeconds(firstMs) : -1,
   );
-  const custom = CUSTOM_COLUMNS.filter((name) => sums.some((sum) => sum[name] !== ''));
-  for (const name of [...NAME_COLUMNS, ...custom]) {
+  const optional = [...CUSTOM_COLUMNS, ...CAUSE_COLUMNS].filter((name) =>
+    sums.some((sum) => sum[name] !== ''),
+  );
+  for (const name of [...NAME_COLUMNS, ...optional]) {
     const positions = new Map<string, number>();
     columns[name] = sums.map((sum) => {
       const known = positions.get(sum[name]);
@@ -60,6 +63,7 @@ export function toSums({ names, columns }: SumTable): HourSum[] {
   const [namespace, agent, user, session] = [text('namespace'), text('agent'), text('user'), text('session')];
   const [tool, model, upstream] = [text('tool'), text('model'), text('upstream')];
   const [labels, claims, tags] = [text('labels'), text('claims'), text('tags')];
+  const [reason, limit] = [text('reason'), text('limit')];
   const amount = (column: readonly number[] | undefined, row: number): number => column?.[row] ?? 0;
   const timeAfter = (seconds: number, hour: number, row: number): number =>
     (columns.seconds?.[row] ?? -1) < 0 ? 0 : hour * HOUR_MS + (amount(columns.start, row) + seconds) * 1_000;
@@ -79,6 +83,8 @@ export function toSums({ names, columns }: SumTable): HourSum[] {
     project: '',
     client: '',
     policies: '',
+    reason: reason(row),
+    limit: limit(row),
     calls: amount(columns.calls, row),
     held: amount(columns.held, row),
     denied: amount(columns.denied, row),
@@ -93,6 +99,9 @@ export function toSums({ names, columns }: SumTable): HourSum[] {
     subscriptionMicros: amount(columns.subscriptionMicros, row),
     cacheWriteTokens: amount(columns.cacheWriteTokens, row),
     unpricedCalls: amount(columns.unpricedCalls, row),
+    shadowDenied: amount(columns.shadowDenied, row),
+    longHolds: amount(columns.longHolds, row),
+    heldMs: amount(columns.heldMs, row),
     firstMs: timeAfter(0, hour, row),
     lastMs: timeAfter(amount(columns.seconds, row), hour, row),
   }));

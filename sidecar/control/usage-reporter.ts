@@ -1,11 +1,17 @@
 // Reports usage and agent activity to the control plane. It runs on a timer, so it adds no work to a call.
 
+import { mergeUsersInSteps } from '../../core/history/coarse-sums.ts';
 import type { HourSum } from '../../core/history/hour-sum.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
 import type { Clock, Timer } from '../../lib/runtime/clock.ts';
 import { inSlices, runToCompletion, type Steps } from '../../lib/runtime/slices.ts';
 import { MAX_DECISIONS, toActivityText } from '../../lib/wire/activity-message.ts';
-import { toUsageMessageInSteps, type UsageMessage } from '../../lib/wire/usage-message.ts';
+import {
+  countFitting,
+  MAX_REPORT_ROWS,
+  toUsageMessageInSteps,
+  type UsageMessage,
+} from '../../lib/wire/usage-message.ts';
 import type { UsageStored } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { ReplicaStream } from './link/replica-stream.ts';
 
@@ -68,6 +74,7 @@ export class UsageReporter {
   stored({ seq, reportEveryMs }: Pick<UsageStored, 'seq' | 'reportEveryMs'>): void {
     this.#outbox.stored(seq);
     this.#setPace(reportEveryMs);
+    if (this.#outbox.hasBacklog) this.#report();
   }
 
   /** Sends the last activity and usage; call it before closing the streams. They are lost if no replica is connected. */
@@ -133,18 +140,25 @@ export class UsageReporter {
 
 /**
  * Keeps the single usage report that is in flight. Until a replica has stored it, newer usage accumulates in the
- * source, whose size is bounded.
+ * source, whose size is bounded. Usage that fits in one report only without customers or denials is sent in several.
  */
 export class UsageOutbox {
   readonly #takeSums: () => readonly HourSum[];
   #seq = 0;
   #open: UsageMessage | undefined;
+  /** The sums that were taken from the source, but did not fit in the open report. */
+  #backlog: HourSum[] = [];
   /** The remaining steps of the report that is being built. */
   #buildSteps: Steps | undefined;
 
   /** `take` must return each hourly sum only once. */
   constructor(take: () => readonly HourSum[]) {
     this.#takeSums = take;
+  }
+
+  /** Whether the next report should follow without a pause. */
+  get hasBacklog(): boolean {
+    return this.#open === undefined && this.#backlog.length > 0;
   }
 
   /**
@@ -173,11 +187,17 @@ export class UsageOutbox {
   last(wallMs: number): UsageMessage[] {
     const open = this.next(wallMs);
     this.#open = undefined;
-    return [open, this.next(wallMs)].filter((message) => message !== undefined);
+    // Merge the rest into one report, because a replica drops what exceeds its queue, and nothing can be resent.
+    const rest = [...this.#backlog.splice(0), ...this.#takeSums()];
+    const last =
+      rest.length > 0 ? runToCompletion(toUsageMessageInSteps(++this.#seq, rest, wallMs)) : undefined;
+    return [open, last].filter((message) => message !== undefined);
   }
 
   *#build(wallMs: number): Steps {
-    const sums = this.#takeSums();
+    if (this.#backlog.length === 0)
+      this.#backlog = yield* mergeUsersInSteps(this.#takeSums(), MAX_REPORT_ROWS);
+    const sums = this.#backlog.splice(0, countFitting(this.#backlog));
     if (sums.length > 0) this.#open = yield* toUsageMessageInSteps(++this.#seq, sums, wallMs);
     this.#buildSteps = undefined;
   }

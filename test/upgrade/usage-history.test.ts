@@ -29,6 +29,7 @@ const SINCE_FORMAT_5 = {
   subscriptionMicros: 30,
   cacheWriteTokens: 7,
   unpricedCalls: 2,
+  shadowDenied: 3,
   firstMs: GUESSED.hourMs,
   lastMs: GUESSED.hourMs + 9_000,
 };
@@ -40,6 +41,9 @@ const TO_FORMAT_2 =
 
 const TO_FORMAT_6 =
   "ALTER TABLE hour_sum ADD COLUMN policies TEXT NOT NULL DEFAULT ''; PRAGMA user_version = 6";
+
+const TO_FORMAT_7 =
+  'ALTER TABLE hour_sum ADD COLUMN unpricedCalls REAL NOT NULL DEFAULT 0; PRAGMA user_version = 7';
 
 it.each([1, 2])(
   'usage.db in format %i is read without modification and migrated on the first write, even with an open reader',
@@ -92,7 +96,9 @@ it.each([
   [3, '1e33acdf'],
   [4, 'b15f33cd'],
   [5, '7c1023e6/gateway-state'],
+  [5, '8c7e242e/gateway-state'],
   [6, '7c1023e6/gateway-state'],
+  [7, '7c1023e6/gateway-state'],
 ])(
   'usage.db in format %i keeps every row, and accepts the columns of later formats',
   async (format, commit) => {
@@ -101,7 +107,8 @@ it.each([
     const [database, history] = [new DatabaseSync(file), openHistory(file)];
     onTestFinished(() => history.close().finally(() => database.close()));
     if (format === 2) database.exec(TO_FORMAT_2);
-    if (format === 6) database.exec(TO_FORMAT_6);
+    if (format >= 6) database.exec(TO_FORMAT_6);
+    if (format === 7) database.exec(TO_FORMAT_7);
     const readFormat = () => database.prepare('PRAGMA user_version').get()?.user_version;
     const rows = database
       .prepare('SELECT * FROM hour_sum')
@@ -110,9 +117,15 @@ it.each([
     const rowsOf = (project: string) =>
       history.query({ ...EVER, by: ['hourMs', ...DIMENSIONS], where: { project: [project] } });
     expect([await rowsOf(''), readFormat()]).toMatchObject([rows, format]);
-    const added = { ...GUESSED, ...SINCE_FORMAT_5, project: 'shop', policies: '["/shop/limits.yaml"]' };
+    const added = {
+      ...GUESSED,
+      ...SINCE_FORMAT_5,
+      reason: 'STOPPED',
+      project: 'shop',
+      policies: '["/shop/limits.yaml"]',
+    };
     await history.add([added]);
-    expect([await rowsOf(''), await rowsOf('shop'), readFormat()]).toMatchObject([rows, [added], 7]);
+    expect([await rowsOf(''), await rowsOf('shop'), readFormat()]).toMatchObject([rows, [added], 8]);
   },
 );
 

@@ -139,6 +139,8 @@ export class CallHistory {
         project,
         client,
         policies: this.#policies,
+        reason: '',
+        limit: '',
       },
       wallMs,
     );

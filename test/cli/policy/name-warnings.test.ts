@@ -44,6 +44,8 @@ it('flyball check warns about misspelled names and expired overrides, and accept
       project: '',
       client: '',
       policies: '',
+      reason: '',
+      limit: '',
       hourMs,
       calls: 1,
     },

@@ -1,7 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { toPastQuery, toPastUsage } from '../../../core/budgets/past-usage.ts';
 import { UNKNOWN } from '../../../core/call/call.ts';
-import { type HourSum, NO_AMOUNTS, NO_LOCAL_NAMES, OTHERS } from '../../../core/history/hour-sum.ts';
+import {
+  type HourSum,
+  NO_AMOUNTS,
+  NO_CAUSE,
+  NO_LOCAL_NAMES,
+  OTHERS,
+} from '../../../core/history/hour-sum.ts';
 import type { HistoryRow } from '../../../core/history/usage-history.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { ruleOf } from '../policy/planned-rules.ts';
@@ -26,6 +32,7 @@ const MODEL_CALL: HourSum = {
   claims: '',
   tags: '',
   ...NO_LOCAL_NAMES,
+  ...NO_CAUSE,
   ...NO_AMOUNTS,
   calls: 1,
   spendMicros: 100,

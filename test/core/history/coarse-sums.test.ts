@@ -2,6 +2,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { HOUR_MS } from '../../../core/common/time-units.ts';
 import { coarsenInSteps, weightOf } from '../../../core/history/coarse-sums.ts';
+import { toColumns, valueIn } from '../../../core/history/custom-columns.ts';
 import { type HourSum, OTHERS } from '../../../core/history/hour-sum.ts';
 import { runToCompletion } from '../../../lib/runtime/slices.ts';
 import { grouped, START_MS, sumOf } from '../../operator/history/sample-sums.ts';
@@ -65,6 +66,58 @@ describe('coarsened totals', () => {
     expect(coarsen(all, { rows: 1, joinsHours: true })).toMatchObject([
       { hourMs: START_MS + 12 * HOUR_MS, tool: 'unknown' },
     ]);
+  });
+
+  it.each([
+    ['a tag', 'tag:customer', 'tags', {}],
+    ['a claim', 'claim:customer', 'claims', {}],
+    ['a tag beside a tag for each request', 'tag:customer', 'tags', { unique: 'tag:request' }],
+    ['a claim beside a claim for each token', 'claim:customer', 'claims', { unique: 'claim:jti' }],
+    ['a tag beside a claim for each user', 'tag:customer', 'tags', { unique: 'claim:email' }],
+  ] as const)(
+    'keep the cost of each customer with many users, if the customer is %s',
+    (_, part, column, more) => {
+      const all = many(2_000, (at) => ({
+        user: `u${at}`,
+        model: `m${at % 3}`,
+        spendMicros: at,
+        ...toColumns({ [part]: `c${at % 10}`, ...('unique' in more && { [more.unique]: `id${at}` }) }),
+      }));
+      const byCustomer = (rows: readonly HourSum[]) =>
+        grouped(
+          rows.map((row) => ({ ...row, agent: valueIn(row[column], part) })),
+          ['agent'],
+        );
+      let kept = all;
+      for (const rows of [1_000, 100, 30, 20]) {
+        kept = coarsen(kept, { rows, joinsHours: true });
+        expect([kept.length <= rows, byCustomer(kept)]).toEqual([true, byCustomer(all)]);
+      }
+    },
+  );
+
+  it('drop the users of Shadow results, then those of allowed calls, and those of denials last', () => {
+    const cause = { reason: 'BUDGET_EXHAUSTED', limit: 'team/users/daily', calls: 0, spendMicros: 0 };
+    const kinds = { shadowDenied: { ...cause, shadowDenied: 1 }, calls: {}, denied: { ...cause, denied: 1 } };
+    const all = Object.entries(kinds).flatMap(([kind, given]) =>
+      many(10, (at) => ({ ...given, user: `${kind} ${at}` })),
+    );
+    const namedIn = (rows: number) => {
+      const users = coarsen(all, { rows, joinsHours: true }).map(({ user }) => user.split(' ')[0]);
+      return Object.keys(kinds).filter((kind) => users.includes(kind));
+    };
+    expect([30, 21, 12, 2].map(namedIn)).toEqual([Object.keys(kinds), ['calls', 'denied'], ['denied'], []]);
+    expect(grouped(coarsen(all, { rows: 2, joinsHours: true }), ['limit'])).toEqual(grouped(all, ['limit']));
+  });
+
+  it('keep the users that spend the most, whichever customer they belong to', () => {
+    const all = many(20, (at) => ({
+      user: `u${at}`,
+      spendMicros: at,
+      ...toColumns({ 'tag:c': `c${at % 2}` }),
+    }));
+    const users = coarsen(all, { rows: 6, joinsHours: true }).map(({ user }) => user);
+    expect(users).toEqual([OTHERS, OTHERS, 'u16', 'u17', 'u18', 'u19']);
   });
 
   it('keep the agents that spend the most', () => {

@@ -1,7 +1,8 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { HOUR_MS } from '../../../core/common/time-units.ts';
-import { DIMENSIONS, OTHERS, sumAmounts } from '../../../core/history/hour-sum.ts';
+import { toColumns } from '../../../core/history/custom-columns.ts';
+import { DIMENSIONS } from '../../../core/history/hour-sum.ts';
 import { HourSums } from '../../../core/history/hour-sums.ts';
 import {
   answerOf,
@@ -41,12 +42,24 @@ it('at the row limit, no amount is lost or moved to another hour, namespace or l
 
 it('a flood of sessions drops the session column but keeps agent, user and model', () => {
   const sums = new HourSums(100);
+  sums.add(sumOf({ agent: 'early', user: 'sre' }));
   for (let at = 0; at < 10_000; at++) sums.add(sumOf({ session: `s${at}` }));
-  sums.add(sumOf({ agent: 'late', user: 'sre' }));
   const rows = sums.drain();
-  expect(rows).toHaveLength(102);
-  expect(rows.at(-1)).toEqual(sumOf({ agent: 'late', user: 'sre', session: OTHERS }));
-  expect(sumAmounts(rows).calls).toBe(10_001);
+  expect(rows.length).toBeLessThanOrEqual(200);
+  expect(rows).toContainEqual(sumOf({ agent: 'early', user: 'sre' }));
+  expect(answerOf(rows, { ...EVER, by: ['user', 'model'], where: { agent: ['coder'] } })).toMatchObject([
+    { user: 'lead', model: 'gpt-5', calls: 10_000 },
+  ]);
+});
+
+it('a flood of users keeps the cost of each customer', () => {
+  const sums = new HourSums(100);
+  const flood = Array.from({ length: 5_000 }, (_, at) =>
+    sumOf({ user: `u${at}`, ...toColumns({ 'tag:customer': `c${at % 20}` }) }),
+  );
+  for (const sum of flood) sums.add(sum);
+  const query = { ...EVER, by: ['tags'] } as const;
+  expect(sorted(answerOf(sums.drain(), query))).toEqual(sorted(answerOf(flood, query)));
 });
 
 it('a flood of tags drops the tags but keeps team and user', () => {

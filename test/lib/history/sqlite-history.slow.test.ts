@@ -7,16 +7,18 @@ import * as fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
 import { DAY_MS, HOUR_MS } from '../../../core/common/time-units.ts';
 import { DIMENSIONS, type HourSum, MEASURES, OTHERS, sumAmounts } from '../../../core/history/hour-sum.ts';
-import { FORMAT } from '../../../lib/history/history-sql.ts';
+import { spanAt } from '../../../core/history/time-span.ts';
+import { FORMAT, toReplacing } from '../../../lib/history/history-sql.ts';
 import { SqlThread } from '../../../lib/history/sql-thread.ts';
-import { type OpenHistory, openHistory } from '../../../lib/history/sqlite-history.ts';
+import { type OpenHistory, openHistory, type RowRooms } from '../../../lib/history/sqlite-history.ts';
 import { until } from '../../sidecar/until.ts';
+import { serviceDay } from './service-day.ts';
 import { answerOf, anyQuery, anySum, BY_TEAM, EVER, floodOfTags, START_MS, sorted, sumOf } from './sums.ts';
 
 const ALL = { ...EVER, by: [...DIMENSIONS, 'hourMs'] } as const;
 
-function open(file?: string, maxRows?: number): OpenHistory {
-  const history = openHistory(file, maxRows);
+function open(file?: string, rooms?: RowRooms): OpenHistory {
+  const history = openHistory(file, rooms);
   onTestFinished(() => history.close());
   return history;
 }
@@ -69,62 +71,70 @@ it('concurrent writers create a single database file with owner-only permissions
   expect(statSync(file).mode & 0o077).toBe(0);
 });
 
-it('drops session detail after two months, hourly detail after 100 days, and all data after 800 days', async () => {
+it('keeps every detail that fits, and deletes a month when all of it is 800 days old', async () => {
   const history = open();
-  const ago = (days: number, hour: number): number => START_MS - days * DAY_MS + hour * HOUR_MS;
-  const twice = (days: number) =>
-    [1, 2].map((hour) => sumOf({ hourMs: ago(days, hour), session: `s${hour}` }));
-  await history.add([802, 799, 64, 61, 0].flatMap(twice));
-  expect(sorted(await history.query(ALL))).toEqual(
-    sorted([
-      sumOf({ hourMs: ago(799, 12), session: OTHERS, calls: 2, spendMicros: 200 }),
-      ...twice(64).map((sum) => ({ ...sum, session: OTHERS })),
-      ...[61, 0].flatMap(twice),
-    ]),
+  const sums = ['2022-11-30', '2022-12-01', '2024-12-01', '2025-03-03'].flatMap((day) =>
+    [1, 2].map((hour) => sumOf({ hourMs: Date.parse(day) + hour * HOUR_MS, session: `s${hour}` })),
   );
+  await history.add(sums);
+  expect(sorted(await history.query(ALL))).toEqual(sorted(sums.slice(2)));
 });
 
-it('drops the oldest sessions first when space is low, and keeps daily totals', async () => {
-  const history = open(undefined, 250);
+it('merges the sessions of a day only once the day is over, and keeps its totals', async () => {
+  const history = open(undefined, { hour: 100, day: 40 });
   const day = (at: number) =>
     Array.from({ length: 100 }, (_, session) =>
       sumOf({ hourMs: START_MS + at * DAY_MS, session: `s${session}` }),
     );
   const first = [{ fromMs: START_MS, toMs: START_MS + DAY_MS }];
-  await history.add([...day(0), ...day(1)]);
+  await history.add([...day(0), ...day(1), ...day(2)]);
+  expect(await history.query(ALL)).toHaveLength(300);
   const before = await history.revisions(first);
-  await history.add(day(2));
+  await history.add(day(3));
   const rows = await history.query(ALL);
-  expect(rows.filter(({ session }) => session === OTHERS)).toMatchObject([{ hourMs: START_MS, calls: 100 }]);
-  expect(rows).toHaveLength(201);
+  expect(rows.filter(({ session }) => session === OTHERS)).toMatchObject([{ hourMs: START_MS, calls: 61 }]);
+  expect(rows).toHaveLength(340);
   expect(await history.revisions(first)).not.toEqual(before);
 });
 
-it('compacts older days before dropping the hourly detail of the last two days', async () => {
-  const history = open(undefined, 150);
-  const hour = (hourMs: number) => Array.from({ length: 50 }, (_, at) => sumOf({ hourMs, agent: `a${at}` }));
-  const today = [START_MS, START_MS + HOUR_MS].flatMap(hour);
-  await history.add([...hour(START_MS - 4 * DAY_MS), ...hour(START_MS - 3 * DAY_MS), ...today]);
-  const rows = await history.query({ ...EVER, fromMs: START_MS, by: ['hourMs', 'agent'] });
-  expect(rows).toHaveLength(100);
+it("keeps each customer's cost of a month in every time zone, and never changes the closed month", async () => {
+  const [history, lastMs] = [open(), Date.UTC(2025, 2, 31)];
+  const sums = serviceDay(lastMs);
+  await history.add(sums);
+  await history.add([sumOf({ hourMs: lastMs + 4 * DAY_MS })]);
+  const query = { ...spanAt('month', { wallMs: lastMs, timeZone: 'Asia/Tokyo' }), by: ['tags'] } as const;
+  expect(sorted(await history.query(query))).toEqual(sorted(answerOf(sums, query)));
+  const march = { ...ALL, toMs: lastMs + DAY_MS };
+  const closed = await history.query(march);
+  expect(closed.length).toBeLessThanOrEqual(8_000);
+  for (const days of [70, 140]) await history.add([sumOf({ hourMs: lastMs + days * DAY_MS })]);
+  expect(await history.query(march)).toEqual(closed);
+});
+
+it('does not replace rows to which another process has added', async () => {
+  const path = newFile();
+  const [history, thread] = [open(path), new SqlThread({ ...FORMAT, path, waitMs: 5_000 })];
+  onTestFinished(() => thread.close());
+  await history.add([sumOf()]);
+  const [revision = 0] = await history.revisions([EVER]);
+  await history.add([sumOf()]);
+  await thread.run({ isWrite: true, steps: toReplacing(EVER, revision, [sumOf()]) });
+  expect(await history.query(ALL)).toMatchObject([{ calls: 2 }]);
 });
 
 it("bounds the row count however many distinct names are recorded, and preserves each namespace's total", async () => {
-  const history = open(undefined, 50);
-  const sums = (await fc.sample(anySum, { numRuns: 2_000, seed: 1 })).map((sum) => ({
-    ...sum,
-    model: 'm',
-    upstream: 'u',
-    labels: '',
-  }));
+  const history = open(undefined, { hour: 10, day: 15 });
+  const sums = await fc.sample(anySum, { numRuns: 2_000, seed: 1 });
   for (let at = 0; at < sums.length; at += 200) await history.add(sums.slice(at, at + 200));
-  const query = { ...EVER, by: ['namespace'] } as const;
+  const query = { ...EVER, toMs: START_MS + 3 * DAY_MS, by: ['namespace'] } as const;
+  expect((await history.query(ALL)).length).toBeLessThanOrEqual(72 * 10);
+  await history.add([sumOf({ hourMs: START_MS + 5 * DAY_MS })]);
   expect((await history.query(ALL)).length).toBeLessThanOrEqual(50);
   expect(sorted(await history.query(query))).toEqual(sorted(answerOf(sums, query)));
 });
 
 it('keeps the per-team totals of every day when thousands of distinct tags are recorded today', async () => {
-  const history = open(undefined, 50);
+  const history = open(undefined, { hour: 25, day: 25 });
   const sums = [...floodOfTags(12, START_MS - 4 * DAY_MS), ...floodOfTags(2_000)];
   await history.add(sums);
   expect((await history.query(ALL)).length).toBeLessThanOrEqual(50);
@@ -162,9 +172,9 @@ it.each([
   ['is corrupt', (file: string) => writeFileSync(file, 'no database, and long enough. '.repeat(20))],
   ['belongs to another program', (file: string) => run(file, 'CREATE TABLE theirs (a)')],
   [
-    'has format 8, but this version of flyball reads format 7',
+    'has format 9, but this version of flyball reads format 8',
     (file: string) =>
-      run(file, 'CREATE TABLE t (a); PRAGMA application_id = 0x466c7968; PRAGMA user_version = 8'),
+      run(file, 'CREATE TABLE t (a); PRAGMA application_id = 0x466c7968; PRAGMA user_version = 9'),
   ],
 ])(
   'leaves an unusable file untouched, and creates a new file after the user removes it: file %s',
@@ -184,9 +194,9 @@ it('stops writing to an open file that a later version has migrated', async () =
   const file = newFile();
   const history = open(file);
   await history.add([sumOf()]);
-  run(file, 'PRAGMA user_version = 8');
+  run(file, 'PRAGMA user_version = 9');
   await expect(history.add([sumOf()])).rejects.toThrow(
-    'has format 8, but this version of flyball reads format 7: upgrade flyball',
+    'has format 9, but this version of flyball reads format 8: upgrade flyball',
   );
 });
 
@@ -198,7 +208,7 @@ function run(file: string, sql: string): void {
 
 it.each([
   ['a query', "await history.query({ fromMs: 0, toMs: Infinity, by: ['model'] })"],
-  ['compacting a day', 'await history.add([sumOf()])'],
+  ['compacting an hour', 'await history.add([sumOf()])'],
 ])('%s uses constant memory regardless of the row count', async (_name, statement) => {
   const file = newFile();
   const writer = open(file);
@@ -208,13 +218,13 @@ it.each([
   database.exec(`
     WITH RECURSIVE counted(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM counted WHERE n < 200000)
     INSERT INTO hour_sum
-      SELECT hourMs, ${DIMENSIONS.map((name) => (name === 'session' ? 'n' : `printf('%20s', ${name})`))}, ${MEASURES}
+      SELECT hourMs, ${DIMENSIONS.map((name) => (name === 'session' ? 'n' : `printf('%20s', "${name}")`))}, ${MEASURES}
       FROM counted, hour_sum`);
   database.close();
   const program = `
     import { openHistory } from '${new URL('../../../lib/history/sqlite-history.ts', import.meta.url)}';
     import { sumOf } from '${new URL('./sums.ts', import.meta.url)}';
-    const history = openHistory(${JSON.stringify(file)}, 1000);
+    const history = openHistory(${JSON.stringify(file)}, { hour: 1000, day: 1000 });
     await history.revisions([]);
     const before = process.memoryUsage.rss();
     ${statement};

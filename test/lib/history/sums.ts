@@ -27,6 +27,8 @@ export function sumOf(given: Partial<HourSum> = {}): HourSum {
     project: '',
     client: '',
     policies: '',
+    reason: '',
+    limit: '',
     ...NO_AMOUNTS,
     calls: 1,
     spendMicros: 100,
@@ -68,6 +70,9 @@ export const anySum: fc.Arbitrary<HourSum> = fc
     subscriptionMicros: fc.nat(9),
     cacheWriteTokens: fc.nat(9),
     unpricedCalls: fc.nat(9),
+    shadowDenied: fc.nat(9),
+    longHolds: fc.nat(9),
+    heldMs: fc.nat(9),
     firstMs: fc.nat(9),
   })
   .map((sum) => sumOf({ ...sum, lastMs: sum.firstMs && sum.firstMs + sum.calls }));

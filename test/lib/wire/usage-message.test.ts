@@ -46,10 +46,19 @@ describe('a usage report', () => {
       project: '',
       client: '',
       policies: '',
+      reason: '',
+      limit: '',
+      shadowDenied: 0,
+      longHolds: 0,
+      heldMs: 0,
     };
     expect(read([[...ROW, 1, 'later']])).toEqual([sum]);
     expect(read([ROW])).toEqual([{ ...sum, unpricedCalls: 0 }]);
     expect(toUsageMessage(1, [sum], 5 * HOUR_MS).sums).toBe(JSON.stringify([[...ROW, 1]]));
+    const cause = { reason: 'STOPPED', limit: '', shadowDenied: 2, longHolds: 3, heldMs: 4_000 };
+    const row = [...ROW, 1, ...Object.values(cause)];
+    expect(read([[...row, 'later']])).toEqual([{ ...sum, ...cause }]);
+    expect(toUsageMessage(1, [{ ...sum, ...cause }], 5 * HOUR_MS).sums).toBe(JSON.stringify([row]));
   });
 
   it('never contains the name of a project', () => {

@@ -24,6 +24,8 @@ export function sumOf(given: Partial<HourSum> = {}): HourSum {
     project: '',
     client: '',
     policies: '',
+    reason: '',
+    limit: '',
     ...NO_AMOUNTS,
     calls: 1,
     spendMicros: 10,

@@ -21,7 +21,7 @@ import { EVER, grouped, START_MS, sorted, sumOf } from './sample-sums.ts';
 
 const STEPS = 400;
 const room = { rows: 6, bytes: 10_000 };
-const SMALL: PieceRooms = { ...ROOMS, hour: room, day: room, old: room };
+const SMALL: PieceRooms = { ...ROOMS, hour: room, day: room };
 
 type Sidecar = {
   readonly namespace: string;

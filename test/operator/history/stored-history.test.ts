@@ -56,6 +56,12 @@ describe('a report', () => {
     ]);
   });
 
+  it('is attributed to the open month if its own month has closed', async () => {
+    wallMs = Date.UTC(2026, 3, 5);
+    await report([sumOf({ hourMs: Date.UTC(2026, 2, 31) })]);
+    expect(await reader.query({ ...EVER, by: ['hourMs'] })).toMatchObject([{ hourMs: Date.UTC(2026, 3, 2) }]);
+  });
+
   it('is not acknowledged while the journal is full, and counts once there is room', async () => {
     for (let entry = 0; entry < JOURNAL_CAPACITY; entry++) await report([sumOf()]);
     expect(await report([sumOf()])).toBe(false);
@@ -100,18 +106,25 @@ describe('the stored history', () => {
     expect(await calls()).toBe(300);
   });
 
-  it('is compacted with age and eventually deleted', async () => {
-    const rooms = { ...ROOMS, old: { ...ROOMS.old, rows: 1 }, fullDays: 3, keptDays: 10 };
-    for (let day = 0; day < rooms.keptDays + 5; day++) {
+  it('keeps each day unchanged, and deletes only whole months', async () => {
+    const rooms = { ...ROOMS, keptDays: 10 };
+    const march = { fromMs: Date.UTC(2026, 2, 1), toMs: Date.UTC(2026, 3, 1) };
+    const seen = new Set<string>();
+    for (let day = 0; day < 50; day++) {
       wallMs = START_MS + day * DAY_MS;
       await report(agents(3));
-      if (day % 2 === 0) await foldJournal(store, wallMs, rooms);
+      await foldJournal(store, wallMs, rooms);
+      const rows = await reader.query({ ...march, by: ['agent'] });
+      if (wallMs >= march.toMs)
+        seen.add(
+          rows
+            .map(({ agent, calls }) => `${agent} ${calls}`)
+            .sort()
+            .join(),
+        );
     }
-    // Today and yesterday are still stored by hour.
-    expect(await pieces()).toHaveLength(rooms.keptDays + 2);
-    expect(await calls()).toBe(3 * (rooms.keptDays + 2));
-    const rows = await reader.query({ ...EVER, by: [], where: { agent: ['a0'] } });
-    expect(rows).toMatchObject([{ calls: rooms.fullDays + 2 }]);
+    expect([...seen]).toEqual(['a0 30,a1 30,a2 30', '']);
+    expect(await pieces()).toHaveLength(20);
   });
 
   it('is not written again while nothing is reported', async () => {

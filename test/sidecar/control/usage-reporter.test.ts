@@ -90,6 +90,15 @@ describe('the usage reporter', () => {
     });
   });
 
+  it('sends what does not fit in one report as soon as that report is stored', async () => {
+    sums = Array.from({ length: 1_500 }, (_, at) => sumOf({ user: `u${at}`, reason: 'STOPPED', denied: 1 }));
+    const stream = connect();
+    await idle();
+    reporter.stored({ seq: 1n, reportEveryMs: 2_000 });
+    await idle();
+    expect(stream.heard).toEqual(['activity', 'usage 1', 'usage 2']);
+  });
+
   it('flushes all unacknowledged reports in order at shutdown', async () => {
     const stream = connect();
     await idle();

@@ -206,6 +206,8 @@ export function sumOf(
     project: '',
     client: '',
     policies: '',
+    reason: '',
+    limit: '',
   };
 }
 

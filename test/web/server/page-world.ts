@@ -46,6 +46,8 @@ export function sumOf(agent: string, spendMicros: number, atMs = NOW, given: Par
     project: '',
     client: '',
     policies: '',
+    reason: '',
+    limit: '',
   };
   return { ...names, ...NO_AMOUNTS, calls: 1, spendMicros, hourMs: atMs - (atMs % 3_600_000), ...given };
 }

@@ -371,7 +371,9 @@ export type UsageReport = Message<"flyball.v1.UsageReport"> & {
    * in responses, input tokens, output tokens, millionths of a dollar, the portion of that cost at a guessed price,
    * labels, claims, tags, input tokens read from a cache, input tokens for which that is unknown, millionths of a
    * dollar lost to cache misses, millionths of a dollar that a subscription covered, Unix milliseconds of the first
-   * and of the last activity, input tokens written to a cache], ...].
+   * and of the last activity, input tokens written to a cache, calls of unknown cost], ...].
+   * A row of denials, long holds or Shadow results continues with: reason, limit, calls that Shadow would deny, long
+   * holds, milliseconds held.
    *
    * @generated from field: string sums = 2;
    */
