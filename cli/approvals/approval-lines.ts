@@ -145,7 +145,8 @@ export function describeIgnored(request: Approval, hasPrompt: boolean): string {
   );
 }
 
-function describeWaiter({ isWaiting }: Approval): string[] {
+function describeWaiter({ isWaiting, isDeferred, session }: Approval): string[] {
+  if (isDeferred) return [`deferred${session === undefined ? '' : ` in session ${session}`}`];
   if (isWaiting === undefined) return [];
   return [isWaiting ? 'a call is waiting' : 'no call is waiting: a verdict applies if the agent tries again'];
 }

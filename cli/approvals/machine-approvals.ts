@@ -79,7 +79,7 @@ export async function readAllVerdicts(folders: readonly string[]): Promise<Appro
  * running process nor a confirmation code.
  */
 async function decideTrusted(
-  { id, namespace }: Approval,
+  { id, subject }: Approval,
   verdict: ApproverVerdict,
   terminal: Terminal,
 ): Promise<VerdictOutcome> {
@@ -87,7 +87,7 @@ async function decideTrusted(
   const outcomes = knownFolders(terminal.env)
     .filter((folder) => new TrustFiles(folder).ids().includes(id))
     .map((folder) => new LocalApprovalStore(folder, createTextLog(terminal)))
-    .map((store) => store.update(namespace, (list) => applyVerdict(list, verdict, nowMs)));
+    .map((store) => store.update(subject, (list) => applyVerdict(list, verdict, nowMs)));
   return (await Promise.all(outcomes))[0] ?? { outcome: 'unknown' };
 }
 

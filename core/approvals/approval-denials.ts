@@ -3,10 +3,13 @@
 
 import { denyAtCapacity } from '../denial/capacity.ts';
 import type { Denial, PolicyName } from '../denial/denial.ts';
-import { type ApprovalVerdict, MAX_WHOLE_CALL } from './approval.ts';
+import { type ApprovalVerdict, BY_EXPIRY, MAX_WHOLE_CALL } from './approval.ts';
 
 /** The retry delay. It is short because the retried call is held again, and proceeds as soon as there is a verdict. */
 const REPEAT_MS = 1_000;
+
+/** The wait that a deferred call is told. SDKs and `limited()` report such a wait, instead of sleeping through it. */
+const DEFERRED_MS = 3_600_000;
 
 const WAITS = 'waits for a person to answer the approval request';
 
@@ -37,11 +40,15 @@ export function denyWaiting(
   verdict: ApprovalVerdict | undefined,
   jitter: number,
 ): Denial {
-  if (verdict === undefined || verdict.kind === 'full') {
-    const cause =
-      verdict === undefined ? 'the control plane did not accept the request' : 'too many requests are open';
-    const detail = `This call requires approval, but approvals are currently unavailable: ${cause}.`;
+  if (verdict === undefined) {
+    const detail =
+      'This call requires approval, but approvals are currently unavailable: the control plane did not accept the request.';
     return { ...denyAtCapacity('APPROVAL_UNAVAILABLE', jitter, detail), ...requirement };
+  }
+  if (verdict.kind === 'full') {
+    const detail =
+      'This call requires approval, but too many approval requests are open: an approver must approve or deny some of them first.';
+    return { ...forbid(requirement.policy, detail), reason: 'TABLE_FULL' };
   }
   const what = requirement.violations.length > 0 ? 'A budget is used up, and this call' : 'This call';
   const detail = `${what} ${WAITS} ${verdict.id}. Once it is approved, the same call will be allowed.`;
@@ -53,6 +60,26 @@ export function denyWaiting(
     detail,
     approvalId: verdict.id,
   };
+}
+
+/** The denial for a deferred call whose request is open. */
+export function denyDeferred(policy: PolicyName, approvalId: string): Denial {
+  const detail = `This call ${WAITS} ${approvalId}. Once it is approved, the same call will be allowed once.`;
+  return {
+    class: 'DEFERRED',
+    reason: 'APPROVAL_PENDING',
+    waitMs: DEFERRED_MS,
+    violations: [],
+    policy,
+    detail,
+    approvalId,
+  };
+}
+
+/** The denial for a repeat of a deferred call that has used its approval. */
+export function denyUsed(policy: PolicyName, approvalId: string): Denial {
+  const detail = `The same call was approved, and has already been made (approval request ${approvalId}). Only a new message from the user, or another session, can request it again.`;
+  return { ...forbid(policy, detail), reason: 'APPROVAL_USED', approvalId };
 }
 
 /** Builds the denial that is recorded in Shadow mode when a call would have needed approval. */
@@ -72,15 +99,20 @@ export function denyUnasked(policy: PolicyName): Denial {
  * The denial returned after an approver rejects a tool call or a budget top-up. For a top-up, `budgetDenial` is the
  * budget's original denial.
  */
-export function denyRejected(policy: PolicyName, id: string, budgetDenial: Denial | undefined): Denial {
-  if (budgetDenial === undefined)
-    return { ...forbid(policy, `An approver denied this call (approval request ${id}).`), approvalId: id };
-  return {
-    ...budgetDenial,
-    policy,
-    detail: `An approver denied a top-up (approval request ${id}).`,
-    approvalId: id,
-  };
+export function denyRejected(
+  policy: PolicyName,
+  { id, by }: ApprovalVerdict,
+  budgetDenial: Denial | undefined,
+): Denial {
+  if (budgetDenial !== undefined)
+    return {
+      ...budgetDenial,
+      policy,
+      detail: `An approver denied a top-up (approval request ${id}).`,
+      approvalId: id,
+    };
+  const cause = by === BY_EXPIRY ? 'Nobody approved this call in time' : 'An approver denied this call';
+  return { ...forbid(policy, `${cause} (approval request ${id}).`), approvalId: id };
 }
 
 /**

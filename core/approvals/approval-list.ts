@@ -1,42 +1,34 @@
-// State transitions of approval requests, as pure functions over one namespace's list of requests (oldest first). The
+// State transitions of approval requests, as pure functions over one book's list of requests (oldest first). The
 // caller must apply one transition at a time, and persist the new list before returning the result.
 
-import { freeForCaller } from '../common/caller-share.ts';
 import { parseAmount } from '../policy/value/amount.ts';
 import {
   type Approval,
   type ApprovalVerdict,
   type ApproverVerdict,
+  BY_EXPIRY,
+  DEFERRED_REQUEST_MS,
   type Question,
   REQUEST_MS,
   withoutArguments,
 } from './approval.ts';
-import { findDenial, findRemembered, findScopeProblem, MAX_TURNS } from './remembered.ts';
+import { findInTurn, findRemembered, findScopeProblem, MAX_TURNS } from './remembered.ts';
 
 export type ApprovalList = readonly Approval[];
 
 /**
  * The result of a transition. `list` is the new list, or the same object if nothing changed. `answered` is the request
- * that was just decided, for the audit record.
+ * that was just decided, for the audit record. `expired` are the requests that have just ended without a verdict.
  */
 export type ApprovalStep<Result> = {
   readonly list: ApprovalList;
   readonly result: Result;
   readonly answered?: Approval;
+  readonly expired?: ApprovalList;
 };
 
-/** Maximum number of open requests per list, and per agent within a list. */
-export const MAX_OPEN = 64;
-export const MAX_OPEN_OF_AGENT = 16;
-
-/**
- * Maximum number of decided requests kept per state. When it is exceeded, the oldest request is evicted, and that call
- * needs approval again.
- */
-export const MAX_DECIDED = 64;
-
-/** Like `MAX_DECIDED`, for the approvals that are remembered permanently. */
-export const MAX_REMEMBERED = 256;
+/** Maximum number of requests that are kept for one subject in one state. The newer ones supersede the oldest. */
+export const MAX_REPEATS = 64;
 
 /**
  * The grace period for a top-up to take effect. If a budget still denies calls this soon after an approval, the top-up
@@ -53,6 +45,10 @@ export type Consultation = {
   readonly subject: string;
   readonly claim: string;
   readonly id: string;
+  /** The requests of other books in the question's namespace, whose remembered approvals apply too. */
+  readonly remembered: ApprovalList;
+  /** Returns the request to store, or undefined if too many are open. */
+  admit(request: Approval): Approval | undefined;
 };
 
 /**
@@ -81,22 +77,29 @@ export function consult(
       (budget === undefined ? claim === consultation.claim : wallMs < answeredMs + ARRIVAL_MS),
   );
   if (taken !== undefined) return toStep(list, 'yes', taken);
-  const denied = findDenial(own, consultation.question);
+  const denied = findInTurn(own, 'denied', consultation.question);
   if (denied !== undefined) return toStep(list, 'no', denied);
   // A remembered approval outlives its request, but only for the calls that it is remembered for.
-  const approved = own.find(({ state, askedMs }) => state === 'approved' && wallMs < askedMs + REQUEST_MS);
-  if (approved !== undefined)
-    return toStep(
-      withChanged(list, { ...approved, state: 'used', claim: consultation.claim }),
-      'yes',
-      approved,
-    );
+  const approved = own.find(
+    ({ state, isDeferred, askedMs, answeredMs }) =>
+      state === 'approved' && wallMs < (isDeferred ? answeredMs : askedMs) + REQUEST_MS,
+  );
+  if (approved !== undefined) {
+    const untilMs = approved.isDeferred && !approved.remember ? wallMs + REQUEST_MS : approved.untilMs;
+    const used: Approval = { ...approved, state: 'used', claim: consultation.claim, untilMs };
+    return toStep(withChanged(list, used), 'yes', approved);
+  }
   const open = own.find(({ state }) => state === 'open');
-  const remembered = findRemembered(list, consultation.question);
+  const remembered = findRemembered(
+    [...list, ...withoutEnded(consultation.remembered, wallMs)],
+    consultation.question,
+  );
   if (remembered !== undefined)
     return toStep(open ? list.filter((each) => each !== open) : list, 'yes', remembered);
-  if (open === undefined) return openRequest(list, consultation, wallMs);
-  return toStep(withTurn(list, open, consultation.question), 'open', open);
+  if (open !== undefined) return toStep(withTurn(list, open, consultation.question), 'open', open);
+  // A second request for a call that was resumed twice would invite a second approval.
+  const made = consultation.question.isDeferred && findInTurn(own, 'used', consultation.question);
+  return made ? toStep(list, 'used', made) : openRequest(list, consultation, wallMs);
 }
 
 /** Records that a call of this turn waits for the request, so that a denial applies to it. */
@@ -108,13 +111,13 @@ function withTurn(list: ApprovalList, open: Approval, { turn }: Question): Appro
 
 function openRequest(
   list: ApprovalList,
-  { question, subject, id }: Consultation,
+  { question, subject, id, admit }: Consultation,
   wallMs: number,
 ): ApprovalStep<ApprovalVerdict> {
-  if (!hasRoom(list, question)) return { list, result: { kind: 'full', id: '', by: '' } };
-  const untilMs = Math.min(wallMs + REQUEST_MS, question.budget?.endMs ?? Number.POSITIVE_INFINITY);
+  const openMs = question.isDeferred ? DEFERRED_REQUEST_MS : REQUEST_MS;
+  const untilMs = Math.min(wallMs + openMs, question.budget?.endMs ?? Number.POSITIVE_INFINITY);
   const { turn, ...asked } = question;
-  const opened: Approval = {
+  const opened = admit({
     ...asked,
     ...(turn !== undefined && { turns: [turn] }),
     id,
@@ -126,25 +129,9 @@ function openRequest(
     answeredMs: 0,
     claim: '',
     isNotified: false,
-  };
+  });
+  if (opened === undefined) return { list, result: { kind: 'full', id: '', by: '' } };
   return toStep([...list, opened], 'open', opened);
-}
-
-function hasRoom(list: ApprovalList, question: Question): boolean {
-  const open = list.filter(({ state }) => state === 'open');
-  const ofNamespace = open.filter(({ namespace }) => namespace === question.namespace);
-  const countSame = (part: 'agent' | 'user'): number =>
-    ofNamespace.filter((each) => each[part] === question[part]).length;
-  // Cluster budgets share one list across namespaces. Apply the quota per namespace, because a namespace can use any
-  // number of agent names.
-  const isOfCluster = question.budget !== undefined && question.policy.startsWith('/');
-  const free = Math.min(
-    MAX_OPEN - open.length,
-    isOfCluster ? MAX_OPEN_OF_AGENT - ofNamespace.length : MAX_OPEN,
-  );
-  // Count by user: a gateway's callers choose their own agent names, which often collide.
-  if (question.isOfMember) return freeForCaller(free, countSame('user')) > 0;
-  return free > 0 && countSame('agent') < MAX_OPEN_OF_AGENT;
 }
 
 /** Releases an approval whose call was never made, so that a retry can use it. */
@@ -171,29 +158,32 @@ export function applyVerdict(
     return { list, result: { outcome: 'used', approval: before } };
   const amount = amountOf(before, said);
   if (typeof amount === 'string') return { list, result: { outcome: 'invalid', problem: amount } };
-  const { remember } = said;
   const problem = findScopeProblem(before, said);
   if (problem !== undefined) return { list, result: { outcome: 'invalid', problem } };
-  const { budget } = before;
   const state = stateAfter(before, said);
   if (state === before.state || isRemembered)
     return { list, result: { outcome: 'unchanged', approval: before } };
-  const approval: Approval = {
-    ...withoutArguments(before),
-    state,
-    by: said.by,
-    answeredMs: wallMs,
-    ...(remember && {
-      remember,
-      addresses: before.addresses,
-      // Flyball is not told when a session ends, so that scope lasts a day.
-      untilMs: wallMs + REQUEST_MS,
-      turns: undefined,
-    }),
-    ...(budget && { budget: { ...budget, amount }, untilMs: budget.endMs ?? wallMs + REQUEST_MS }),
-  };
+  const approval = { ...withVerdict(before, said, amount, wallMs), state };
   const answered = { ...approval, turns: undefined };
   return { list: withChanged(list, approval), result: { outcome: 'done', approval }, answered };
+}
+
+function withVerdict(
+  request: Approval,
+  { by, remember }: ApproverVerdict,
+  amount: number,
+  wallMs: number,
+): Approval {
+  const { budget, addresses, isDeferred } = request;
+  return {
+    ...withoutArguments(request),
+    by,
+    answeredMs: wallMs,
+    ...(isDeferred && { untilMs: wallMs + REQUEST_MS }),
+    // Flyball is not told when a session ends, so that scope lasts a day.
+    ...(remember && { remember, addresses, untilMs: wallMs + REQUEST_MS, turns: undefined }),
+    ...(budget && { budget: { ...budget, amount }, untilMs: budget.endMs ?? wallMs + REQUEST_MS }),
+  };
 }
 
 function stateAfter({ budget }: Approval, { isYes }: ApproverVerdict): Approval['state'] {
@@ -233,13 +223,29 @@ export function withoutEnded(list: ApprovalList, wallMs: number): ApprovalList {
   return left.length === list.length ? list : left;
 }
 
+/**
+ * Removes the requests that have ended. An open deferred request becomes a denial instead, so that the call which resumes
+ * it gets a verdict, and does not open the next request.
+ */
+export function expire(stored: ApprovalList, wallMs: number): ApprovalStep<undefined> {
+  const list = withoutEnded(stored, wallMs);
+  const expired = stored
+    .filter(({ state, untilMs }) => state === 'open' && untilMs <= wallMs)
+    .map((each): Approval => {
+      const verdict = { state: 'denied', by: BY_EXPIRY, answeredMs: each.untilMs } as const;
+      return { ...withoutArguments(each), ...verdict, untilMs: wallMs + REQUEST_MS };
+    });
+  const denied = expired.filter(({ isDeferred }) => isDeferred);
+  return { list: denied.length === 0 ? list : [...list, ...denied], result: undefined, expired };
+}
+
 function withChanged(list: ApprovalList, changed: Approval): ApprovalList {
   const others = list.filter(({ id }) => id !== changed.id);
   const alike = others.filter(
-    ({ remember, state }) => (remember ?? state) === (changed.remember ?? changed.state),
+    ({ subject, remember, state }) =>
+      subject === changed.subject && (remember ?? state) === (changed.remember ?? changed.state),
   );
-  const forgotten =
-    alike.length < (changed.remember === 'always' ? MAX_REMEMBERED : MAX_DECIDED) ? undefined : alike[0];
+  const forgotten = alike.length < MAX_REPEATS ? undefined : alike[0];
   return [...others.filter((each) => each !== forgotten), changed];
 }
 

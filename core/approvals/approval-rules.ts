@@ -18,6 +18,8 @@ export type ApprovalRule = Pick<ToolRule, 'uncountedToolCalls'> & {
   readonly policy: PolicyName;
   readonly when: string | undefined;
   readonly isShadow: boolean;
+  /** The entry's `defer`. */
+  readonly isDeferred: boolean;
   /** Whether the call needs approval. A condition that cannot be evaluated counts as true. */
   appliesTo(call: Call): boolean;
   /** Explains why the rule applies to the call, apart from the tool's name. */
@@ -38,7 +40,7 @@ export function approvalRulesOf(tools: readonly ToolRule[]): ApprovalRule[] {
   return tools
     .toSorted((a, b) => Number(a.shadow) - Number(b.shadow))
     .flatMap((rule) =>
-      (rule.requireApproval ?? []).map(({ tools: globs, when }) => {
+      (rule.requireApproval ?? []).map(({ tools: globs, when, defer = false }) => {
         const condition = when === undefined ? () => true : toCondition(when, rule);
         const appliesTo = (call: Call): boolean =>
           coversCall(globs, rule.agentTools, call) && condition(call);
@@ -55,6 +57,7 @@ export function approvalRulesOf(tools: readonly ToolRule[]): ApprovalRule[] {
           policy: policyOf(rule),
           when,
           isShadow: rule.shadow,
+          isDeferred: defer,
           uncountedToolCalls: rule.uncountedToolCalls,
           appliesTo,
           reasonsFor,
@@ -71,6 +74,13 @@ export function approvalRulesOf(tools: readonly ToolRule[]): ApprovalRule[] {
         };
       }),
     );
+}
+
+/** Whether the call needs approval, and every enforced rule that says so defers it. */
+export function isDeferred(rules: readonly ApprovalRule[], call: Call): boolean {
+  const applies = (isDeferring: boolean): boolean =>
+    rules.some((rule) => !rule.isShadow && rule.isDeferred === isDeferring && rule.appliesTo(call));
+  return applies(true) && !applies(false);
 }
 
 /** The strings that a condition may search for in the arguments. */

@@ -10,6 +10,15 @@ import type { Unit } from '../call/unit.ts';
  */
 export const REQUEST_MS = 24 * 3_600_000;
 
+/**
+ * How long a deferred request stays open, which covers a weekend. Its verdict then lasts for `REQUEST_MS`, and so does
+ * the record that its call was made.
+ */
+export const DEFERRED_REQUEST_MS = 7 * REQUEST_MS;
+
+/** The `by` of a request that has ended because nobody decided it in time. */
+export const BY_EXPIRY = '(expired)';
+
 /** Maximum length of the arguments shown to the approver. */
 export const MAX_SHOWN = 1_000;
 
@@ -67,8 +76,10 @@ export type Question = {
   readonly addresses?: readonly string[] | undefined;
   /** Whether the call would need no approval if `addresses` were known. */
   readonly isOnlyAddresses?: boolean | undefined;
-  /** A number that changes with the user's next message. Absent unless the call is in a model's response. */
+  /** A number that changes with the user's next message. Absent unless the call has just come from a model. */
   readonly turn?: number | undefined;
+  /** Set if no call waits for the verdict. The agent repeats the call later, perhaps more than once. */
+  readonly isDeferred?: true | undefined;
   /** The exhausted budget. Absent for a tool call. */
   readonly budget?: ExhaustedBudget | undefined;
 };
@@ -98,20 +109,26 @@ export type Approval = Question & {
   readonly claim: string;
   /** True once a webhook has accepted the notification. */
   readonly isNotified: boolean;
+  /** The length of the whole call, if that is stored beside the request. */
+  readonly callLength?: number | undefined;
   /** The `turn` of each call that has waited for the request. */
   readonly turns?: readonly number[] | undefined;
   /** Set if the approval also applies to later calls. With the state `denied`, it was withdrawn. */
   readonly remember?: RememberScope | undefined;
-  /** Whether a call is waiting for this open request; undefined if that is unknown. It is listed, but never stored. */
+  /**
+   * Whether a call is waiting for this open request; undefined if that is unknown, or if the request is deferred. It is
+   * listed, but never stored.
+   */
   readonly isWaiting?: boolean | undefined;
 };
 
 /**
  * The result returned to calls that are waiting for approval. `yes` means that one tool call may proceed, or that the
- * budget was raised. `full` means that too many requests are open.
+ * budget was raised. `used` means that a deferred call has already been made. `full` means that too many requests are
+ * open.
  */
 export type ApprovalVerdict = {
-  readonly kind: 'open' | 'yes' | 'no' | 'full';
+  readonly kind: 'open' | 'yes' | 'no' | 'used' | 'full';
   /** `id` identifies the approval request, and `by` names the approver. Each is '' if there is none. */
   readonly id: string;
   readonly by: string;

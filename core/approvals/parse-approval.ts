@@ -11,6 +11,7 @@ import {
   MAX_ADDRESS_LENGTH,
   MAX_ADDRESSES,
   MAX_SHOWN,
+  MAX_WHOLE_CALL,
   type Question,
   REMEMBER_SCOPES,
 } from './approval.ts';
@@ -48,6 +49,7 @@ const QUESTION: Checks<Omit<Question, 'budget'>> = {
   addresses: optional(list(MAX_ADDRESSES, string(MAX_ADDRESS_LENGTH))),
   isOnlyAddresses: optional(oneOf([true, false])),
   turn: optional(isTurn),
+  isDeferred: optional(oneOf([true])),
 };
 
 const REQUEST: Checks<Omit<Approval, keyof Question>> = {
@@ -60,6 +62,7 @@ const REQUEST: Checks<Omit<Approval, keyof Question>> = {
   answeredMs: isTimeMs,
   claim: string(64),
   isNotified: oneOf([true, false]),
+  callLength: optional(integer(0, MAX_WHOLE_CALL)),
   turns: optional(list(MAX_TURNS, isTurn)),
   remember: optional(oneOf(REMEMBER_SCOPES)),
   isWaiting: optional(oneOf([true, false])),

@@ -59,13 +59,17 @@ export function findRemembered(list: readonly Approval[], question: Question): A
 }
 
 /**
- * Returns the denial that applies to a call, given all requests with its subject. A denial ends with the user's next
- * message. For a call that shows no user message, the newest request decides.
+ * Returns the request in this state that applies to a call, given all requests with its subject. It applies until the
+ * user's next message. For a call that shows no user message, the newest request decides.
  */
-export function findDenial(requests: readonly Approval[], { turn }: Question): Approval | undefined {
+export function findInTurn(
+  requests: readonly Approval[],
+  state: 'denied' | 'used',
+  { turn }: Question,
+): Approval | undefined {
   const applies = ({ askedMs, turns = [] }: Approval): boolean =>
     turn === undefined
       ? requests.every((other) => other.askedMs <= askedMs)
       : turns.includes(turn) || turns.length >= MAX_TURNS;
-  return requests.find((request) => request.state === 'denied' && applies(request));
+  return requests.find((request) => request.state === state && applies(request));
 }

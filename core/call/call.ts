@@ -1,6 +1,7 @@
 // Describes a call: the operation, the caller's identity, and its estimated size.
 
 import type { ActionParameter } from './action-parameter.ts';
+import type { Defaults } from './argument-defaults.ts';
 import type { ClaimList } from './claim-list.ts';
 import type { Delegation } from './delegation.ts';
 
@@ -176,6 +177,8 @@ export type Call = {
   readonly args: Readonly<Record<string, unknown>> | undefined;
   /** For a tool call in a model response: the action parameters found in the tool's schema, if any. */
   readonly actionParameters?: readonly ActionParameter[] | undefined;
+  /** For a tool call in a model response: the default arguments in the tool's schema, if it has any. */
+  readonly defaults?: Defaults | undefined;
   /** True if the tool's server has annotated it as destructive. */
   readonly isDestructive?: boolean | undefined;
   /** The addresses in `args` that the user or the system wrote in the conversation. Like `args`, never recorded. */

@@ -1,5 +1,6 @@
 // Builds the overview, the first screen of the web UI.
 
+import type { Approval } from '../approvals/approval.ts';
 import { toPlansField } from '../subscriptions/plan-rows.ts';
 import { compareCauses, toBlocked } from './blocked.ts';
 import { isAnyWaiting } from './causes.ts';
@@ -9,7 +10,7 @@ import type { Scene } from './scene.ts';
 import { countsAll, isCommon, type ShownLimit } from './shown-limits.ts';
 import { reaches, toTime } from './viewer-context.ts';
 
-/** Maximum number of lines of "Blocked now". */
+/** Maximum number of approval requests in "Blocked now", and of its other lines. */
 const MAX_LINES = 12;
 
 /**
@@ -34,9 +35,15 @@ export type Spending = Pick<Overview, 'agents' | 'namespaces' | 'hours'> & {
   readonly rest: Forecast | null;
 };
 
-export function toOverview(scene: Scene, spending: Spending): Overview {
+/** `search` selects the approval requests to list. */
+export function toOverview(scene: Scene, spending: Spending, search = ''): Overview {
   const { context, sidecars, causes, blocked } = scene;
-  const listed = causes.toSorted(compareCauses).slice(0, MAX_LINES);
+  const sorted = causes.toSorted(compareCauses);
+  const asking = sorted.filter((cause) => cause.state === 'asks');
+  const found = asking.filter(({ requests }) => requests.some((request) => isFound(request, search)));
+  const listed = [found, sorted.filter(({ state }) => state !== 'asks')].flatMap((lines) =>
+    lines.slice(0, MAX_LINES),
+  );
   const isListed = new Set(listed);
   const firsts = [...blocked.values()];
   const mayAct = context.acts === 'all' || context.acts.size > 0;
@@ -61,9 +68,15 @@ export function toOverview(scene: Scene, spending: Spending): Overview {
     },
     month: toMonth(scene, spending),
     blocked: listed.map((cause) => toBlocked(cause, context)),
-    blockedNotListed: firsts.filter((cause) => !isListed.has(cause)).length,
+    blockedNotListed: firsts.filter((cause) => cause.state !== 'asks' && !isListed.has(cause)).length,
+    requests: { open: asking.length, listed: Math.min(MAX_LINES, found.length) },
     next: toNext(scene),
   };
+}
+
+function isFound({ id, agent, user, session = '', what, shown }: Approval, search: string): boolean {
+  const wanted = search.trim().toLowerCase();
+  return [id, agent, user, session, what, shown].some((text) => text.toLowerCase().includes(wanted));
 }
 
 function toCustomParts({ state: { policies = [] }, context }: Scene): Overview['customParts'] {

@@ -187,8 +187,10 @@ export type Overview = {
   readonly hours: readonly number[];
   /** The blocking causes. Approval requests come first, and the rest are sorted by end time, soonest first. */
   readonly blocked: readonly Blocked[];
-  /** The number of blocked agents that `blocked` excludes. */
+  /** The number of stopped or denied agents that `blocked` excludes. */
   readonly blockedNotListed: number;
+  /** The number of lines for open approval requests: in total, and in `blocked`. */
+  readonly requests: { readonly open: number; readonly listed: number };
   readonly next: { readonly name: string; readonly limit: LimitRow; readonly at: string } | null;
 };
 

@@ -91,7 +91,7 @@ function toLimitSentence(
 
 /** The sentence for an open approval request. It never contains the arguments of a tool call. */
 export function toApprovalSentence(
-  request: Pick<Approval, 'what' | 'user' | 'budget' | 'pod' | 'workload' | 'isWaiting'>,
+  request: Pick<Approval, 'what' | 'user' | 'budget' | 'pod' | 'workload' | 'isWaiting' | 'isDeferred'>,
   limit: Allowance | undefined,
   context: SentenceContext,
 ): string {
@@ -99,6 +99,7 @@ export function toApprovalSentence(
   const gone = isWaiting === false ? 'stopped waiting' : 'may have timed out';
   if (budget === undefined) {
     const call = toVisible(user === UNKNOWN ? what : `${what} for user ${shortenIds(user)}`);
+    if (request.isDeferred) return `The agent wants to call ${call}, and can do so once if you allow it.`;
     return `The agent${describeOrigin(request)} wants to call ${call}. Its run ${isWaiting ? 'is waiting for approval' : gone}.`;
   }
   const [held, ended] = context.isMany

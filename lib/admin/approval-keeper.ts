@@ -2,12 +2,21 @@
 // each replica.
 
 import { randomBytes } from 'node:crypto';
-import type { Approval, ApprovalVerdict, ApproverVerdict, Question } from '../../core/approvals/approval.ts';
+import {
+  type Approval,
+  type ApprovalVerdict,
+  type ApproverVerdict,
+  MAX_WHOLE_CALL,
+  type Question,
+} from '../../core/approvals/approval.ts';
+import type { KnownBooks } from '../../core/approvals/approval-books.ts';
 import {
   type ApprovalList,
   type ApprovalStep,
   applyVerdict,
+  type Consultation,
   consult,
+  expire,
   releaseApproval,
   type VerdictOutcome,
   withoutEnded,
@@ -15,10 +24,12 @@ import {
 import { describeBudget, toExtraAmount } from '../../core/approvals/budget-question.ts';
 import { toVisible } from '../../core/approvals/shown-call.ts';
 import { type BudgetAction, type BudgetResult, isDone } from '../../core/budgets/budget-action.ts';
-import { namespaceOfRule } from '../../core/policy/plan.ts';
 import type { Clock } from '../runtime/clock.ts';
 import { digestOf } from '../wire/digest.ts';
 import type { AdminListener } from './admin-event.ts';
+
+/** The maximum number of denials that are listed per namespace. Older ones still apply, and are in the history. */
+const MAX_LISTED_DENIALS = 64;
 
 /**
  * The approval operations that a sidecar uses.
@@ -35,16 +46,17 @@ export interface ApprovalService {
 }
 
 /**
- * Stores lists of approval requests by name.
+ * Stores books of approval requests by name.
  *
  * @throws Problem (as a rejection) from any method, if the underlying store fails.
  */
 export interface ApprovalStore {
   /** Runs `step`, possibly several times, and resolves once the resulting list and its verdict are stored. */
   update<Result>(name: string, step: (list: ApprovalList) => ApprovalStep<Result>): Promise<Result>;
-  /** The cached list, which may be slightly out of date. */
-  recent(name: string): ApprovalList;
-  all(): Promise<ReadonlyMap<string, ApprovalList>>;
+  /** The books, with every update of this process. The latest updates of other processes may be missing. */
+  recent(): Promise<KnownBooks>;
+  /** The books, with every update that finished before the call. It reads all of them. */
+  current(): Promise<KnownBooks>;
   /** All verdicts, oldest first. */
   history(): Promise<readonly Approval[]>;
   /** Stores the whole call of an open request, unless it has one. It is deleted once the request is no longer open. */
@@ -61,6 +73,8 @@ export type KeeperParts = AdminListener & {
   readonly isWaiting?: (request: Approval) => boolean;
   /** Called for each verdict once it is stored. */
   onVerdict(approval: Approval): void;
+  /** Called when a request is refused, or a verdict is dropped early, because its namespace has too many. */
+  readonly onFull?: () => void;
 };
 
 /**
@@ -92,53 +106,60 @@ export class ApprovalKeeper implements ApprovalService {
   }
 
   async consult(question: Question, claim: string, toWholeCall?: () => string): Promise<ApprovalVerdict> {
-    const verdict = await this.#lookUp(question, claim);
+    const verdict = await this.#lookUp(question, claim, toWholeCall);
     if (verdict.kind === 'open' && toWholeCall !== undefined)
       await this.#parts.store.saveCall(verdict.id, toWholeCall);
     return verdict;
   }
 
-  async #lookUp(received: Question, claim: string): Promise<ApprovalVerdict> {
-    const { store } = this.#parts;
+  async #lookUp(received: Question, claim: string, toWholeCall?: () => string): Promise<ApprovalVerdict> {
+    const { store, onAdminEvent, onFull } = this.#parts;
     const { budget } = received;
     // Derive the description from the budget's name, because the sidecar's description is unverified.
     const question = budget === undefined ? received : { ...received, ...describeBudget(budget) };
-    // Store a budget request under the budget's namespace, because calls from any namespace may wait for the same
-    // cluster-wide budget.
-    const name = budget === undefined ? question.namespace : (namespaceOfRule(budget.rule) ?? '');
-    const consultation = {
+    const [books, subject, id] = [await store.recent(), subjectOf(question), randomBytes(5).toString('hex')];
+    const [name, remembering] = [books.nameFor(subject), books.namesRemembering(question)];
+    const toConsultation = (remembered: readonly ApprovalList[]): Consultation => ({
       question,
       claim,
-      subject: subjectOf(question),
-      id: randomBytes(5).toString('hex'),
-    };
-    const step = (list: ApprovalList): ApprovalStep<ApprovalVerdict> =>
-      consult(list, consultation, this.#wallMs);
-    const recent = store.recent(name);
-    const { list, result } = step(recent);
-    if (list === recent && result.kind === 'open') return result;
-    const { verdict, opened } = await store.update(name, (stored) => {
-      const next = step(stored);
-      const opened = next.list.find(({ id }) => id === consultation.id);
-      return { ...next, result: { verdict: next.result, opened } };
+      subject,
+      id,
+      remembered: remembered.flat(),
+      admit: (opened) => {
+        const callLength = toWholeCall && Math.min(MAX_WHOLE_CALL, toWholeCall().length);
+        const request = callLength === undefined ? opened : { ...opened, callLength };
+        return books.hasRoom(request, this.#wallMs) ? request : undefined;
+      },
     });
-    if (opened !== undefined) this.#parts.onAdminEvent?.({ kind: 'approval', approval: opened });
+    const recent = books.get(name);
+    const cached = consult(recent, toConsultation(remembering.map((each) => books.get(each))), this.#wallMs);
+    // A deferred call does not ask again. It may follow its verdict more closely than the cache does.
+    if (cached.list === recent && cached.result.kind === 'open' && !question.isDeferred) return cached.result;
+    // Only the store can tell that a remembered approval has not been withdrawn.
+    const read = (each: string): Promise<ApprovalList> =>
+      store.update(each, (list) => ({ list, result: list }));
+    const consultation = toConsultation(await Promise.all(remembering.map(read)));
+    const { verdict, opened } = await this.#update(name, (list) => {
+      const next = consult(list, consultation, this.#wallMs);
+      return { ...next, result: { verdict: next.result, opened: next.list.find((each) => each.id === id) } };
+    });
+    if (opened !== undefined) onAdminEvent?.({ kind: 'approval', approval: opened });
+    if (verdict.kind === 'full') onFull?.();
     return verdict;
   }
 
-  release(namespace: string, claim: string): Promise<void> {
-    return this.#parts.store.update(namespace, (list) => ({
-      list: releaseApproval(list, claim),
-      result: undefined,
-    }));
+  async release(namespace: string, claim: string): Promise<void> {
+    const name = await this.#findBook((each) => each.claim === claim && each.namespace === namespace);
+    if (name !== undefined)
+      await this.#update(name, (list) => ({ list: releaseApproval(list, claim), result: undefined }));
   }
 
   /** Records a person's verdict. With `isOnlyFirst`, an earlier verdict is not replaced. */
   async recordVerdict(given: ApproverVerdict, isOnlyFirst = false): Promise<VerdictOutcome> {
-    const { store, budgets, onVerdict } = this.#parts;
-    const [name] = [...(await store.all())].find(([, list]) => list.some(({ id }) => id === given.id)) ?? [];
+    const { budgets, onVerdict } = this.#parts;
+    const name = await this.#findBook(({ id }) => id === given.id);
     if (name === undefined) return { outcome: 'unknown' };
-    const result = await store.update(name, (list): ApprovalStep<VerdictOutcome> => {
+    const result = await this.#update(name, (list): ApprovalStep<VerdictOutcome> => {
       const approval = list.find(({ id, state }) => id === given.id && state !== 'open');
       return isOnlyFirst && approval
         ? { list, result: { outcome: 'unchanged', approval } }
@@ -161,10 +182,23 @@ export class ApprovalKeeper implements ApprovalService {
 
   /** Lists the requests that can still be approved, denied or withdrawn, oldest first. */
   async list(): Promise<Approval[]> {
-    return [...(await this.#parts.store.all()).values()]
-      .flatMap((list) => withoutEnded(list, this.#wallMs))
-      .filter(({ state, remember }) => state !== 'used' || remember !== undefined)
-      .map((each) => (each.state === 'open' ? { ...each, isWaiting: this.#parts.isWaiting?.(each) } : each))
+    const all = withoutEnded((await this.#parts.store.recent()).requests(), this.#wallMs);
+    const denied = Map.groupBy(
+      all.filter(({ state }) => state === 'denied'),
+      ({ namespace }) => namespace,
+    );
+    const unlisted = new Set(
+      [...denied.values()].flatMap((each) =>
+        each.sort((a, b) => b.answeredMs - a.answeredMs).slice(MAX_LISTED_DENIALS),
+      ),
+    );
+    return all
+      .filter((each) => (each.state !== 'used' || each.remember !== undefined) && !unlisted.has(each))
+      .map((each) =>
+        each.state === 'open' && !each.isDeferred
+          ? { ...each, isWaiting: this.#parts.isWaiting?.(each) }
+          : each,
+      )
       .sort((a, b) => a.askedMs - b.askedMs);
   }
 
@@ -177,6 +211,33 @@ export class ApprovalKeeper implements ApprovalService {
 
   history(): Promise<readonly Approval[]> {
     return this.#parts.store.history();
+  }
+
+  /** Deletes the requests that have ended, with their arguments, and the verdicts that exceed `MAX_KEPT`. */
+  async sweep(): Promise<void> {
+    const [books, wallMs] = [await this.#parts.store.recent(), this.#wallMs];
+    const surplus = books.surplus(wallMs);
+    if (surplus.some(({ state }) => state !== 'used')) this.#parts.onFull?.();
+    const ids = new Set(surplus.map(({ id }) => id));
+    const isDue = (each: Approval): boolean => ids.has(each.id) || withoutEnded([each], wallMs).length === 0;
+    for (const name of books.namesOf(isDue))
+      await this.#update(name, (list) => ({
+        list: list.some(({ id }) => ids.has(id)) ? list.filter(({ id }) => !ids.has(id)) : list,
+        result: undefined,
+      }));
+  }
+
+  /** Applies a step to a book. Requests expire in the same transaction, so that each expiry is reported once. */
+  #update<Result>(name: string, step: (list: ApprovalList) => ApprovalStep<Result>): Promise<Result> {
+    return this.#parts.store.update(name, (stored) => {
+      const left = expire(stored, this.#wallMs);
+      return { ...left, ...step(left.list) };
+    });
+  }
+
+  async #findBook(matches: (request: Approval) => boolean): Promise<string | undefined> {
+    const { store } = this.#parts;
+    return (await store.recent()).namesOf(matches)[0] ?? (await store.current()).namesOf(matches)[0];
   }
 
   get #wallMs(): number {

@@ -36,10 +36,13 @@ export function runbookOf({ kind }: Notice, { runbook }: Origin): string {
   return `${runbook?.href.replace(/#.*/, '') ?? 'docs/help/runbook.md'}#${kind.toLowerCase()}`;
 }
 
-/** The link to the notice's namespace and agent in the web UI; undefined if the address of the web UI is unknown. */
+/** The link to the notice's namespace, and its approval request or agent, in the web UI; undefined if the address of the web UI is unknown. */
 export function pageOf(notice: Notice, { page }: Origin): string | undefined {
-  const [namespace, agent] = [namespaceOfNotice(notice), notice.labels.agent];
+  const [namespace, { agent, request }] = [namespaceOfNotice(notice), notice.labels];
   if (page === undefined || namespace === undefined) return page?.href;
   const panel = agent === undefined || hasWildcard(agent) ? {} : { agent, agentNamespace: namespace };
-  return new URL(`?${new URLSearchParams({ namespace, ...panel })}`, page).href;
+  return new URL(
+    `?${new URLSearchParams({ namespace, ...(request === undefined ? panel : { request }) })}`,
+    page,
+  ).href;
 }

@@ -13,6 +13,7 @@ const TABLES = [
   'stops',
   'jobs',
   'tasks',
+  'approvals',
 ] as const;
 
 export type TableName = (typeof TABLES)[number];

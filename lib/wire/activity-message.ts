@@ -2,7 +2,7 @@
 // control_service.proto.
 
 import * as z from 'zod/mini';
-import { MAX_OPEN } from '../../core/approvals/approval-list.ts';
+import { MAX_OPEN } from '../../core/approvals/approval-books.ts';
 import { type CustomPart, KEY_PARTS, MAX_ID_LENGTH } from '../../core/call/call.ts';
 import { isCustomPart, parseCustomValues } from '../../core/call/custom-parts.ts';
 import { UNITS } from '../../core/call/unit.ts';

@@ -24,7 +24,7 @@ type Origin = Pick<Question, 'pod' | 'workload'>;
 
 const CLAIM = /^[\w-]{16,64}$/;
 
-/** The maximum size of an approval request. All requests in a namespace must fit in one etcd write. */
+/** The maximum size of an approval request. With `MAX_OPEN`, it bounds what a namespace can store. */
 const MAX_QUESTION_BYTES = 6_000;
 
 /** Handles one approval request from a sidecar. Never rejects. `origin` is the sidecar's pod, if it has one. */

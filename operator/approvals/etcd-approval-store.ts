@@ -1,67 +1,81 @@
 // Stores a control plane's approval requests in etcd, under /flyball/v1/approvals/:
 //
-//   books/NAMESPACE                    the requests of one namespace; an empty name is for cluster-wide budgets
+//   books/NAME/                        one book of requests: see core/approvals/approval-books.ts
 //   calls/3f9a1c2e07/                  the whole call of an open request whose arguments are shortened
 //   answers/001798222092000-3f9a1c2e07 one verdict, by time and request id. Written once, with its books/ entry.
+//   outbox/001798222092000-3f9a1c2e07  a verdict or an expiry that the webhook has not accepted yet. Written likewise.
 
-import type { Approval } from '../../core/approvals/approval.ts';
-import { type ApprovalList, type ApprovalStep, withoutEnded } from '../../core/approvals/approval-list.ts';
+import { type Approval, withoutArguments } from '../../core/approvals/approval.ts';
+import { ApprovalBooks, type KnownBooks } from '../../core/approvals/approval-books.ts';
+import type { ApprovalList, ApprovalStep } from '../../core/approvals/approval-list.ts';
 import { toExtraAmount } from '../../core/approvals/budget-question.ts';
 import { parseApprovals } from '../../core/approvals/parse-approval.ts';
 import { toRestorable } from '../../core/approvals/remembered.ts';
 import type { ApprovalStore } from '../../lib/admin/approval-keeper.ts';
 import { toPendingWrite } from '../budgets/budget-register.ts';
 import { parseJsonMap } from '../store/json-map.ts';
-import { isAsRead, KEY_PREFIX, type Store, type StoreChange, type StoreEntry } from '../store/store.ts';
+import {
+  deleteUnchanged,
+  isAsRead,
+  KEY_PREFIX,
+  type Store,
+  type StoreChange,
+  type StoreEntry,
+  type StoreUpdate,
+} from '../store/store.ts';
 
 export const BOOKS = `${KEY_PREFIX}v1/approvals/books/`;
 export const CALLS_PREFIX = `${KEY_PREFIX}v1/approvals/calls/`;
 export const VERDICTS_PREFIX = `${KEY_PREFIX}v1/approvals/answers/`;
+export const OUTBOX_PREFIX = `${KEY_PREFIX}v1/approvals/outbox/`;
 
 /** Terminates each name, so that no key is a prefix of another. */
 const END = '/';
 
 export class EtcdApprovalStore implements ApprovalStore {
+  /** Whether a webhook is told of a request's verdict. */
+  isAnnounced: (request: Approval) => boolean = () => false;
   readonly #store: Store;
-  #recent = new Map<string, { readonly revision: number; readonly list: ApprovalList }>();
-  /**
-   * The last pending update for each namespace. Updates are serialized, because concurrent ones would only conflict and
-   * retry.
-   */
+  /** The cached books; undefined until the watch has reported them. */
+  #books: ApprovalBooks | undefined;
+  #watchedRevision = 0;
+  /** The revisions of this replica's writes that are cached, and that the watch has not reached yet. */
+  readonly #ahead = new Map<string, number>();
+  /** The last pending update for each book. Updates are serialized, because concurrent ones would only conflict and retry. */
   readonly #steps = new Map<string, Promise<unknown>>();
+  /** The read of all books that is in progress, and the one that later callers share. */
+  #reading: Promise<unknown> = Promise.resolve();
+  #nextReading: Promise<KnownBooks> | undefined;
 
   constructor(store: Store) {
     this.#store = store;
   }
 
-  /** Keeps `recent` up to date. Returns a function that stops the watch. */
+  /** Keeps the cache up to date. Returns a function that stops the watch. */
   watch(): () => void {
-    return this.#store.watch(BOOKS, ({ entries }) => {
-      this.#recent = new Map(
-        entries.map((entry) => {
-          const known = this.#recent.get(nameOf(entry));
-          const revision = entry.modRevision;
-          return [nameOf(entry), known?.revision === revision ? known : { revision, list: toBook(entry) }];
-        }),
-      );
+    return this.#store.watchUpdates(BOOKS, (update) => this.#apply(update));
+  }
+
+  /** Returns the cached open requests. */
+  open(wallMs: number): ApprovalList {
+    return this.#books?.open(wallMs) ?? [];
+  }
+
+  async recent(): Promise<KnownBooks> {
+    return this.#books === undefined || this.#store.health.kind === 'silent' ? this.current() : this.#books;
+  }
+
+  current(): Promise<KnownBooks> {
+    this.#nextReading ??= this.#reading.then(async () => {
+      const reading = this.#store.read(BOOKS);
+      [this.#reading, this.#nextReading] = [reading.catch(() => undefined), undefined];
+      return toBooks((await reading).entries);
     });
-  }
-
-  recent(name: string): ApprovalList {
-    return this.#recent.get(name)?.list ?? [];
-  }
-
-  /** Returns the open requests from the watch cache, each with the name of the record that holds it. */
-  open(wallMs: number): [string, Approval][] {
-    return [...this.#recent].flatMap(([name, { list }]) =>
-      withoutEnded(list, wallMs)
-        .filter(({ state }) => state === 'open')
-        .map((approval): [string, Approval] => [name, approval]),
-    );
+    return this.#nextReading;
   }
 
   update<Result>(name: string, step: (list: ApprovalList) => ApprovalStep<Result>): Promise<Result> {
-    const run = (): Promise<Result> => this.#write(BOOKS + encodeURIComponent(name) + END, step);
+    const run = (): Promise<Result> => this.#write(name, step);
     const done = (this.#steps.get(name) ?? Promise.resolve()).then(run, run).finally(() => {
       if (this.#steps.get(name) === done) this.#steps.delete(name);
     });
@@ -69,9 +83,13 @@ export class EtcdApprovalStore implements ApprovalStore {
     return done;
   }
 
-  async all(): Promise<ReadonlyMap<string, ApprovalList>> {
-    const { entries } = await this.#store.read(BOOKS);
-    return new Map(entries.map((entry) => [nameOf(entry), toBook(entry)]));
+  /** Records that the webhook has accepted an open request. */
+  async markNotified({ id }: Approval): Promise<void> {
+    for (const name of (await this.recent()).namesOf((each) => each.id === id))
+      await this.update(name, (list) => ({
+        list: list.map((each) => (each.id === id ? { ...each, isNotified: true } : each)),
+        result: undefined,
+      }));
   }
 
   async history(): Promise<readonly Approval[]> {
@@ -88,33 +106,57 @@ export class EtcdApprovalStore implements ApprovalStore {
     return (await this.#store.read(callKeyOf(id))).entries[0]?.value;
   }
 
-  /** Deletes finished requests, including their call arguments. */
-  async sweep(wallMs: number): Promise<void> {
-    for (const [name, { list }] of this.#recent)
-      if (withoutEnded(list, wallMs) !== list)
-        await this.update(name, (stored) => ({ list: withoutEnded(stored, wallMs), result: undefined }));
-    // A call is saved after its request, so the requests are read last.
+  /** Deletes the whole calls of requests that are no longer open. */
+  async sweepCalls(wallMs: number): Promise<void> {
     const { entries } = await this.#store.read(CALLS_PREFIX);
-    if (entries.length === 0) return;
-    const open = [...(await this.all()).values()].flat().filter(({ state }) => state === 'open');
-    const needed = new Set(open.map(({ id }) => callKeyOf(id)));
-    for (const { key } of entries)
-      if (!needed.has(key)) await this.#store.write([], [{ kind: 'delete', key }]);
+    const unneededBy = (open: ApprovalList): StoreEntry[] => {
+      const needed = new Set(open.map(({ id }) => callKeyOf(id)));
+      return entries.filter(({ key }) => !needed.has(key));
+    };
+    if (unneededBy(this.open(wallMs)).length === 0) return;
+    // A call is saved after its request, so the requests are read last.
+    await deleteUnchanged(this.#store, unneededBy((await this.current()).open(wallMs)));
   }
 
-  async #write<Result>(key: string, step: (list: ApprovalList) => ApprovalStep<Result>): Promise<Result> {
+  async #write<Result>(name: string, step: (list: ApprovalList) => ApprovalStep<Result>): Promise<Result> {
+    const key = BOOKS + encodeURIComponent(name) + END;
     for (;;) {
       const [entry] = (await this.#store.read(key)).entries;
       const before = toBook(entry);
-      const { list, result, answered } = step(before);
+      const next = step(before);
+      const { list, result } = next;
       if (list === before) return result;
-      const change = toBookChange(key, list);
-      const { kind } = await this.#store.write(
+      const written = await this.#store.write(
         [isAsRead(key, entry)],
-        answered === undefined ? [change] : [change, ...toChanges(answered)],
+        [toBookChange(key, list), ...this.#toRecords(next)],
       );
-      if (kind === 'written') return result;
+      if (written.kind === 'conflict') continue;
+      if (this.#books !== undefined && written.revision > this.#watchedRevision) {
+        this.#ahead.set(name, written.revision);
+        this.#books.set(name, list);
+      }
+      return result;
     }
+  }
+
+  /** Returns the writes that record the verdict and the expiries of a step. */
+  #toRecords({ answered, expired = [] }: ApprovalStep<unknown>): StoreChange[] {
+    const isWithdrawal = answered?.remember !== undefined && answered.state === 'denied';
+    const announced = [...expired, ...(answered && !isWithdrawal ? [answered] : [])].filter(this.isAnnounced);
+    return [
+      ...(answered === undefined ? [] : toChanges(answered)),
+      ...announced.map((each) => toVerdictWrite(OUTBOX_PREFIX, withoutArguments(each))),
+    ];
+  }
+
+  #apply({ revision, isComplete, entries, deleted }: StoreUpdate): void {
+    this.#watchedRevision = revision;
+    for (const [name, written] of this.#ahead)
+      if (isComplete || written <= revision) this.#ahead.delete(name);
+    const books = isComplete || this.#books === undefined ? new ApprovalBooks() : this.#books;
+    this.#books = books;
+    for (const { key, value } of [...entries, ...deleted.map((key) => ({ key, value: '' }))])
+      if (!this.#ahead.has(nameOf(key))) books.set(nameOf(key), toBook({ value }));
   }
 }
 
@@ -123,14 +165,18 @@ export class EtcdApprovalStore implements ApprovalStore {
  * resubmitted, so the top-up must not be lost if this replica dies.
  */
 function toChanges(answered: Approval): StoreChange[] {
-  const { answeredMs, id, state } = answered;
-  const key = `${VERDICTS_PREFIX}${String(answeredMs).padStart(15, '0')}-${id}-${state}`;
   const extra = toExtraAmount(answered);
   return [
-    { kind: 'put', key, value: JSON.stringify(answered) },
-    { kind: 'delete', key: callKeyOf(id) },
+    toVerdictWrite(VERDICTS_PREFIX, answered),
+    { kind: 'delete', key: callKeyOf(answered.id) },
     ...(extra ? [toPendingWrite(extra)] : []),
   ];
+}
+
+function toVerdictWrite(prefix: string, decided: Approval): StoreChange {
+  const { answeredMs, id, state } = decided;
+  const key = `${prefix}${String(answeredMs).padStart(15, '0')}-${id}-${state}`;
+  return { kind: 'put', key, value: JSON.stringify(decided) };
 }
 
 function callKeyOf(id: string): string {
@@ -149,10 +195,16 @@ function toBookChange(key: string, list: ApprovalList): StoreChange {
     : { kind: 'put', key, value: JSON.stringify({ requests: list }) };
 }
 
-function toBook(entry: StoreEntry | undefined): ApprovalList {
+function toBooks(entries: readonly StoreEntry[]): ApprovalBooks {
+  const books = new ApprovalBooks();
+  for (const entry of entries) books.set(nameOf(entry.key), toBook(entry));
+  return books;
+}
+
+function toBook(entry: Pick<StoreEntry, 'value'> | undefined): ApprovalList {
   return parseApprovals(parseJsonMap(entry?.value ?? '').requests);
 }
 
-function nameOf({ key }: StoreEntry): string {
+function nameOf(key: string): string {
   return new URLSearchParams(`name=${key.slice(BOOKS.length, -END.length)}`).get('name') ?? '';
 }

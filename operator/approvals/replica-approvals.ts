@@ -8,6 +8,7 @@ import { toApproverName } from '../../lib/admin/admin.ts';
 import { ApprovalKeeper, type KeeperParts } from '../../lib/admin/approval-keeper.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { closeServer } from '../../lib/runtime/close-server.ts';
+import { reportFull } from '../../lib/runtime/full-tables.ts';
 import type { Lifecycle } from '../../lib/runtime/lifecycle.ts';
 import { listen } from '../../lib/runtime/listen.ts';
 import type { Log } from '../../lib/runtime/log.ts';
@@ -55,12 +56,17 @@ export class ReplicaApprovals {
     };
     this.#parts = parts;
     this.#store = new EtcdApprovalStore(parts.store);
-    this.keeper = new ApprovalKeeper({ ...parts, store: this.#store, onVerdict });
+    this.keeper = new ApprovalKeeper({
+      ...parts,
+      store: this.#store,
+      onVerdict,
+      onFull: () => reportFull(parts.metrics, 'approvals'),
+    });
   }
 
   /** The open requests, from the watch cache. */
-  get open(): Approval[] {
-    return this.#store.open(this.#parts.clock.wallMs()).map(([, approval]) => approval);
+  get open(): readonly Approval[] {
+    return this.#store.open(this.#parts.clock.wallMs());
   }
 
   /**
@@ -73,8 +79,9 @@ export class ReplicaApprovals {
     const store = this.#store;
     lifecycle.onStop('approvals', store.watch(), 0);
     const sweeper = clock.every(SWEEP_MS, () => {
-      store
-        .sweep(clock.wallMs())
+      this.keeper
+        .sweep()
+        .then(() => store.sweepCalls(clock.wallMs()))
         .catch((error) => log.debug('failed to delete finished approval requests', { error }));
     });
     lifecycle.onStop('approval sweeper', () => sweeper.cancel(), 0);
@@ -83,11 +90,11 @@ export class ReplicaApprovals {
   }
 
   async #startWebhook(
-    { approvalUrl: url, approvalListen: address, approvalKeyFile: file }: WebhookSettings,
+    { approvalUrl: urls, approvalListen: address, approvalKeyFile: file }: WebhookSettings,
     lifecycle: Lifecycle,
   ): Promise<number | undefined> {
     const { clock, log } = this.#parts;
-    if ((file === undefined) !== (url === undefined && address === undefined))
+    if ((file === undefined) !== (urls === undefined && address === undefined))
       throw new Problem(
         'INVALID',
         '--approval-key-file must be used together with --approval-url or --approval-listen',
@@ -96,7 +103,7 @@ export class ReplicaApprovals {
     const signer = new WebhookSigner(file, clock);
     // Fail on a bad key file at startup, not while a call waits for approval.
     await signer.sign('', '');
-    const notifier = url && new Notifier({ ...this.#parts, store: this.#store, url, signer });
+    const notifier = urls && new Notifier({ ...this.#parts, books: this.#store, urls, signer });
     lifecycle.onStop('approval notifier', () => notifier?.close(), 0);
     if (address === undefined) return undefined;
     const server = createVerdictServer({ keeper: this.keeper, signer, log });

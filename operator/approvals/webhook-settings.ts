@@ -1,14 +1,46 @@
 // Settings for the approval webhook.
 
-import { credentialUrls, hostPort, string, url } from '../../lib/runtime/setting-parsers.ts';
+import {
+  credentialUrls,
+  hostPort,
+  type SettingParser,
+  string,
+  url,
+} from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../lib/runtime/settings.ts';
+
+/** The webhook of each namespace. The key '' is for all others. */
+export type WebhookUrls = ReadonlyMap<string, URL>;
+
+const SINGLE = url('https://approvals.example.com/flyball');
+
+const URLS: SettingParser<WebhookUrls> = {
+  ...SINGLE,
+  form: '[NAMESPACE=]URL,...',
+  parse: (text) => {
+    const value = new Map<string, URL>();
+    // A URL may contain commas too.
+    for (const entry of text.trim().split(/\s*,\s*(?=(?:[^\s,=]+=)?https?:)/i)) {
+      const [, namespace = '', address = entry] = /^([a-z0-9-]+)=(.*)$/s.exec(entry) ?? [];
+      const parsed = SINGLE.parse(address);
+      if (parsed.kind === 'invalid') return parsed;
+      if (value.has(namespace))
+        return {
+          kind: 'invalid',
+          problem: 'has two URLs for the same namespaces: give each namespace one, as NAMESPACE=URL',
+        };
+      value.set(namespace, parsed.value);
+    }
+    return { kind: 'valid', value };
+  },
+};
 
 export const WEBHOOK_SETTINGS = {
   approvalUrl: {
     flag: '--approval-url',
     env: 'FLYBALL_APPROVAL_URL',
-    parser: credentialUrls(url('https://approvals.example.com/flyball')),
-    doc: 'The URL to which each new approval request is sent, with the arguments of its call. Requires --approval-key-file.',
+    parser: credentialUrls(URLS),
+    doc: 'The URL to which each approval request is sent, with the arguments of its call, and later its verdict. The events of a namespace go to its own URL instead, if it has one. Requires --approval-key-file.',
   },
   approvalListen: {
     flag: '--approval-listen',

@@ -5,7 +5,7 @@ import { listOf } from '../../core/common/plain-value.ts';
 import { oddCharacterHint } from '../../lib/runtime/odd-character.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { digestOf } from '../../lib/wire/digest.ts';
-import { BOOKS, CALLS_PREFIX, toRestoredBook } from '../approvals/etcd-approval-store.ts';
+import { BOOKS, CALLS_PREFIX, OUTBOX_PREFIX, toRestoredBook } from '../approvals/etcd-approval-store.ts';
 import { OUTAGES_PREFIX } from '../clusters/outage-exchange.ts';
 import { COUNTERS_KEY } from '../history/history-layout.ts';
 import { CLUSTER_PREFIX, readCluster } from '../membership/cluster-layout.ts';
@@ -44,6 +44,7 @@ const TRANSIENT = [
   OUTAGES_PREFIX,
   COUNTERS_KEY,
   CALLS_PREFIX,
+  OUTBOX_PREFIX,
 ];
 
 /** True for a key that must not be restored. */

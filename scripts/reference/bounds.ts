@@ -1,5 +1,6 @@
 // The tables of docs/reference/bounds.md.
 
+import { MAX_KEPT, MAX_OPEN } from '../../core/approvals/approval-books.ts';
 import { MAX_ENTRIES } from '../../core/budgets/change-extras.ts';
 import { MAX_OPEN_JOBS } from '../../core/jobs/job.ts';
 import { KEY_BOUNDS, KEYS_FOR_EACH_USER, MAX_SHARERS, RESERVED_FRACTION } from '../../core/key/key-table.ts';
@@ -60,6 +61,13 @@ const BOUNDS: readonly Bound[] = [
     'No task is created, so the client waits for the result. A call that needs a task gets 429 until one expires.',
     'Shorten `resultTTL`.',
   ],
+  [
+    'approvals',
+    'open [approval requests](../explanation/tool-rules.md#approvals)',
+    `${count(MAX_OPEN)} in a namespace. One user may have ${count(MAX_OPEN / 4)}, and fewer as the table fills. A long call counts several times.`,
+    'A call that needs a new request gets 403 `TABLE_FULL`.',
+    'Approve or deny open requests.',
+  ],
 ];
 
 const EVICTED: readonly (readonly [what: string, size: string, effect: string])[] = [
@@ -68,6 +76,11 @@ const EVICTED: readonly (readonly [what: string, size: string, effect: string])[
     "a control plane's history of top-ups and resets",
     count(MAX_RECORDS),
     'An older top-up still counts, but is not listed.',
+  ],
+  [
+    "a namespace's approval requests that were decided in the last 24 hours",
+    count(MAX_KEPT),
+    'Used approvals go first. Dropping any other verdict raises the alert, and its call needs approval again. Remembered approvals are never dropped.',
   ],
 ];
 

@@ -149,7 +149,7 @@ export type PendingCall = {
 export type CallEnd =
   | 'abandoned'
   | ({ readonly actual: CostVector | undefined } & Partial<
-      Pick<SettledCall, 'spendMicros' | 'usage' | 'estimated'>
+      Pick<SettledCall, 'spendMicros' | 'usage' | 'estimated' | 'failure'>
     >);
 
 /**

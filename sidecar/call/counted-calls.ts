@@ -1,6 +1,7 @@
 // Remembers tool calls that were counted in a model's response, so that they are not counted again when they arrive
 // over HTTP or gRPC.
 
+import { findOmitted, type OmittedArguments, withoutDefaults } from '../../core/call/argument-defaults.ts';
 import { type Call, type KeyPart, UNKNOWN, UNREADABLE_ARGS } from '../../core/call/call.ts';
 import { idOfValue, isFixedPart, valueOfPart } from '../../core/call/custom-parts.ts';
 import type { Sums } from '../../core/chain/decide-request.ts';
@@ -17,6 +18,9 @@ export const MATCH_MS = 600_000;
  */
 export const MAX_COUNTED_CALLS = 10_000;
 
+/** Maximum number of omitted arguments per remembered call. Filling in any further one makes it another call. */
+const MAX_OMITTED = 256;
+
 /** Separates the words of a tool name. */
 const SEPARATOR = /[-_.:/]/;
 
@@ -30,6 +34,9 @@ type CountedCall = {
   /** All names that the model's call has. */
   readonly names: readonly string[];
   readonly digest: string;
+  /** The default arguments that the agent may add before it makes the call, and their digest. */
+  readonly omitted: OmittedArguments;
+  readonly omittedKey: string;
   /** The amounts that the call added to the rules that sum an argument. */
   readonly sums: Sums | undefined;
   /** The rules that counted the call. `caller` identifies who was charged. */
@@ -38,7 +45,10 @@ type CountedCall = {
   readonly untilMs: number;
 };
 
-type NameTest = (names: readonly string[], counted: CountedCall) => boolean;
+/** `isOfCaller` is false if the incoming call names another user or session than the model's call. */
+type MatchTest = (
+  counted: Pick<CountedCall, 'names' | 'rules' | 'sums'> & { readonly isOfCaller: boolean },
+) => boolean;
 
 type CountedMatch = { readonly rules: readonly string[]; readonly undo: UndoMatch };
 
@@ -64,11 +74,15 @@ export class CountedCalls {
     const rules = charged.filter(({ per }) => !per.includes('upstream'));
     if (rules.length === 0) return undefined;
     const name = (call.toolNames[0] ?? call.tool).toLowerCase();
+    const omitted =
+      call.defaults === undefined ? [] : findOmitted(call.args, call.defaults).slice(0, MAX_OMITTED);
     const counted = {
       key: keyOf(call, name),
       name,
       names: call.toolNames,
       digest: digestArguments(call.args),
+      omitted,
+      omittedKey: omitted.length === 0 ? '' : digestArguments(omitted),
       sums: sumsOf(rules, call),
       rules,
       caller: { user: call.user, userVerified: call.userVerified, session: call.session, keys: call.keys },
@@ -80,17 +94,16 @@ export class CountedCalls {
 
   /**
    * Consumes the match for an incoming call, and returns the ids of the rules that already counted it. No other call
-   * can use the match unless it is undone. `accepts` sees the names of each matching call of the model, until it returns
-   * true.
+   * can use the match unless it is undone. `accepts` sees each matching call of the model, until it returns true.
    */
-  consume(call: Call, accepts?: NameTest): CountedMatch | undefined {
+  consume(call: Call, accepts?: MatchTest): CountedMatch | undefined {
     return this.#take(this.#find(call, accepts), call);
   }
 
   /** Like `consume`, for a call whose arguments may differ from the model's. A call with the same sums is preferred. */
   consumeByName(call: Call): CountedMatch | undefined {
     const named = { ...call, args: undefined };
-    const withSameSums = this.#find(named, (_names, { rules, sums }) =>
+    const withSameSums = this.#find(named, ({ rules, sums }) =>
       rules.every((rule) => hasSum(call, rule, sums)),
     );
     return this.#take(withSameSums ?? this.#find(named), call);
@@ -115,22 +128,30 @@ export class CountedCalls {
   }
 
   /** Finds the remembered call that matches `call`. A call without arguments is matched by name only. */
-  #find(call: Call, accepts: NameTest = () => true): CountedCall | undefined {
-    if (this.#all.size === 0 || call.isFromModel === true || call.args === UNREADABLE_ARGS) return undefined;
+  #find(call: Call, accepts: MatchTest = () => true): CountedCall | undefined {
+    const { args } = call;
+    if (this.#all.size === 0 || call.isFromModel === true || args === UNREADABLE_ARGS) return undefined;
     const names = call.toolNames.map((name) => name.toLowerCase());
     const keys = new Set(names.map((name) => keyOf(call, name)).filter((key) => this.#byKey.has(key)));
     if (keys.size === 0) return undefined;
-    const digest = call.args && digestArguments(call.args);
     const nowMs = this.#clock.nowMs();
+    // Calls to one tool mostly omit the same arguments, so few digests are needed.
+    const digests = new Map<string, string>();
+    const hasSameArguments = ({ digest, omitted, omittedKey }: CountedCall, given: object): boolean =>
+      digest ===
+      digests.getOrInsertComputed(omittedKey, () => digestArguments(withoutDefaults(given, omitted)));
     const isSame = (counted: CountedCall): boolean =>
       counted.untilMs > nowMs &&
-      (digest === undefined
+      (args === undefined
         ? names.includes(counted.name)
-        : digest === counted.digest && names.some((name) => endsWithWords(counted.name, name)));
-    for (const key of keys)
-      for (const counted of this.#byKey.get(key) ?? [])
-        if (isSame(counted) && accepts(counted.names, counted)) return counted;
-    return undefined;
+        : hasSameArguments(counted, args) && names.some((name) => endsWithWords(counted.name, name)));
+    const same = [...keys].flatMap((key) => [...(this.#byKey.get(key) ?? [])].filter(isSame));
+    // Many users of a service make the same call, and each must find the one that was counted for them.
+    const isOfCaller = ({ caller }: CountedCall): boolean =>
+      !isOtherUser(call, caller) && !isOtherSession(call, caller);
+    return [...same.filter(isOfCaller), ...same.filter((each) => !isOfCaller(each))].find((counted) =>
+      accepts({ ...counted, isOfCaller: isOfCaller(counted) }),
+    );
   }
 
   #add(counted: CountedCall): void {
@@ -153,11 +174,11 @@ export class CountedCalls {
  * and that value differs from the model call's. So is a rule that sums an argument, if the call's amount is another.
  */
 function rulesThatCounted({ rules, caller, sums }: CountedCall, call: Call): string[] {
-  const isOtherUser =
-    call.user !== UNKNOWN && (call.user !== caller.user || call.userVerified !== caller.userVerified);
-  const isOtherSession = call.session !== (call.run ?? call.pod) && call.session !== caller.session;
   const isOther = (part: KeyPart): boolean => {
-    if (isFixedPart(part)) return (part === 'user' && isOtherUser) || (part === 'session' && isOtherSession);
+    if (isFixedPart(part))
+      return (
+        (part === 'user' && isOtherUser(call, caller)) || (part === 'session' && isOtherSession(call, caller))
+      );
     const value = valueOfPart(call, part);
     return value !== UNKNOWN && idOfValue(value) !== idOfValue(caller.keys?.[part] ?? UNKNOWN);
   };
@@ -165,6 +186,14 @@ function rulesThatCounted({ rules, caller, sums }: CountedCall, call: Call): str
     .filter(({ per }) => !per.some(isOther))
     .filter((rule) => hasSum(call, rule, sums))
     .map(({ id }) => id);
+}
+
+function isOtherUser({ user, userVerified }: Call, caller: CountedCall['caller']): boolean {
+  return user !== UNKNOWN && (user !== caller.user || userVerified !== caller.userVerified);
+}
+
+function isOtherSession({ session, run, pod }: Call, caller: CountedCall['caller']): boolean {
+  return session !== (run ?? pod) && session !== caller.session;
 }
 
 function hasSum({ args }: Call, { id, argument }: CountingRule, sums: Sums | undefined): boolean {

@@ -1,7 +1,7 @@
 // Sends a sidecar's approval requests to the control plane. Any replica can store them.
 
 import type { ApprovalVerdict, Question } from '../../core/approvals/approval.ts';
-import { MAX_OPEN } from '../../core/approvals/approval-list.ts';
+import { MAX_OPEN } from '../../core/approvals/approval-books.ts';
 import { BoundedMap } from '../../core/common/bounded-map.ts';
 import { type ApprovalService, lookupKeyOf } from '../../lib/admin/approval-keeper.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
@@ -12,10 +12,10 @@ import type { ReplicaStream } from './link/replica-stream.ts';
 
 type Operation = Pick<ApprovalRequest, 'question' | 'claim' | 'wholeCall'>;
 
-/** As many as a replica accepts: a lookup for each open request, and as many releases. */
-const MAX_SENT = 2 * MAX_OPEN;
+/** As many as a replica accepts. */
+const MAX_SENT = 128;
 
-const KINDS: readonly ApprovalVerdict['kind'][] = ['open', 'yes', 'no', 'full'];
+const KINDS: readonly ApprovalVerdict['kind'][] = ['open', 'yes', 'no', 'used', 'full'];
 
 export class ControlApprovals implements ApprovalService {
   readonly #requests: ReplicaRequests<Operation, ApprovalReply>;
@@ -23,9 +23,9 @@ export class ControlApprovals implements ApprovalService {
    * For each lookup key, the latest claim that received no verdict. It is tracked because it may still have consumed an
    * approval.
    */
-  readonly #claimsWithoutVerdict = new BoundedMap<string>(2 * MAX_OPEN);
+  readonly #claimsWithoutVerdict = new BoundedMap<string>(MAX_OPEN);
   /** For each lookup key, the id of the open request whose whole call a replica has. Lookups repeat several times a second. */
-  readonly #sentCalls = new BoundedMap<string>(2 * MAX_OPEN);
+  readonly #sentCalls = new BoundedMap<string>(MAX_OPEN);
 
   /** `streams` returns the streams that are connected now. */
   constructor(streams: () => readonly ReplicaStream[], clock: Clock) {

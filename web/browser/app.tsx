@@ -30,8 +30,8 @@ export function App() {
 }
 
 function Figures() {
-  const { namespace, agent, agentNamespace } = address.value;
-  const polled = usePolled<Overview>('overview', { namespace }, FAST_MS);
+  const { namespace, request, agent, agentNamespace } = address.value;
+  const polled = usePolled<Overview>('overview', { namespace, request }, FAST_MS);
   const overview = polled.value;
   useEffect(() => overview && setClock(overview.at), [overview]);
   return (

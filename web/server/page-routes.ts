@@ -41,7 +41,7 @@ type RouteRequest = {
 };
 
 const VIEWS = new Map<string, (context: ViewerContext, routeRequest: RouteRequest) => Promise<object>>([
-  ['overview', (context, { views }) => views.overview(context)],
+  ['overview', (context, { views, query }) => views.overview(context, query.get('request') ?? '')],
   ['rows', (context, { views, query }) => views.rows(context, parseRowsQuery(query, context))],
   ['agents/', (context, { views, id }) => views.agent(context, parseAgent(id))],
   ['calls/', (context, { source, id }) => readWholeCall(source, context, id)],

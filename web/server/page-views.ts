@@ -86,7 +86,7 @@ export class PageViews {
     });
   }
 
-  async overview(context: ViewerContext): Promise<Overview> {
+  async overview(context: ViewerContext, search: string): Promise<Overview> {
     const [scene, days] = await Promise.all([this.scene(context), this.#daysOf(context)]);
     const [totals, agents, namespaces] = await Promise.all([
       this.#spend.totals(context.shown, days, context.wallMs),
@@ -94,7 +94,7 @@ export class PageViews {
       this.#namespacesOf(scene, days),
     ]);
     const rest = await this.#forecast(context, days, totals.past);
-    return toOverview(scene, { ...totals, days, agents, namespaces, rest });
+    return toOverview(scene, { ...totals, days, agents, namespaces, rest }, search);
   }
 
   async rows(context: ViewerContext, query: RowsQuery): Promise<RowsReply> {

@@ -40,7 +40,7 @@ spec:
   {{- with .Values.sidecar.pricesUrl }}
   - ports: [{port: {{ (urlParse .).host | regexFind ":[0-9]+$" | trimPrefix ":" | default (ternary 443 80 (hasPrefix "https:" .)) }}}]
   {{- end }}
-  {{- with (.Values.approvals).url }}
+  {{- range regexFindAll "https?://[^/,?# ]+" ((.Values.approvals).url | default "") -1 }}
   - ports: [{port: {{ (urlParse .).host | regexFind ":[0-9]+$" | trimPrefix ":" | default (ternary 443 80 (hasPrefix "https:" .)) }}}]
   {{- end }}
   {{- with (.Values.hub).url }}

@@ -11,13 +11,15 @@
 import type { ApprovalVerdict, Question } from '../../../core/approvals/approval.ts';
 import {
   type ApprovalRequirement,
+  denyDeferred,
   denyRejected,
   denyUnasked,
   denyUnseen,
+  denyUsed,
   denyWaiting,
   denyWithoutApprover,
 } from '../../../core/approvals/approval-denials.ts';
-import type { ApprovalRule } from '../../../core/approvals/approval-rules.ts';
+import { type ApprovalRule, isDeferred } from '../../../core/approvals/approval-rules.ts';
 import { toBudgetQuestion } from '../../../core/approvals/budget-question.ts';
 import { isCut } from '../../../core/approvals/shown-call.ts';
 import type { Call } from '../../../core/call/call.ts';
@@ -36,10 +38,12 @@ import {
   type StepRun,
 } from '../../call/admission-step.ts';
 import { limitShadowOf } from '../../call/allowed-call.ts';
+import type { CallRequest } from '../../call/call-request.ts';
 import { longestApprovalWaitMs } from '../../call/deadline.ts';
 import { randomJitter } from '../../call/denials.ts';
 import type { Governor } from '../../call/governor.ts';
 import { showWholeCallOf, toCallQuestion } from './call-question.ts';
+import { DeferredCalls, passesToTool } from './deferred-calls.ts';
 import type { ParkedCalls } from './parked-calls.ts';
 import { ResponseApprovals } from './response-approvals.ts';
 
@@ -55,6 +59,7 @@ type ApprovalParts = {
    * without a second approval.
    */
   readonly approvedInResponses: ResponseApprovals;
+  readonly deferred: DeferredCalls;
 };
 
 /** The approval request that an admission is waiting for. */
@@ -76,7 +81,13 @@ export function approvals(
   parked: ParkedCalls | undefined,
   toolServers: readonly string[] = [],
 ): AdmissionStep {
-  const parts = { governor, clock, parked, approvedInResponses: new ResponseApprovals(clock, toolServers) };
+  const parts = {
+    governor,
+    clock,
+    parked,
+    approvedInResponses: new ResponseApprovals(clock, toolServers),
+    deferred: new DeferredCalls(clock),
+  };
   return {
     begin: (admission) => {
       const { policies } = governor.active;
@@ -90,7 +101,9 @@ export function approvals(
       const { chain } = later;
       const denial = denyRepeated(governor, request.call, 'Enforce');
       if (denial !== undefined) return { kind: 'deny', chain, denial };
-      return toCallQuestion({ call: request.call }, rule, governor.active.policies.approvals) === undefined
+      const rules = governor.active.policies.approvals;
+      if (passesToTool(rules, request.call)) return later;
+      return toCallQuestion({ call: request.call }, rule, rules) === undefined
         ? { kind: 'deny', chain, denial: denyUnseen(rule.policy) }
         : { kind: 'hold', chain, waitMs: longestApprovalWaitMs(request.hold) };
     },
@@ -116,6 +129,8 @@ class ApprovalRun implements StepRun {
   readonly #approved = new Map<PendingCall, (() => void) | undefined>();
   /** The approval subject of each call that this step approved. */
   readonly #subjects = new WeakMap<PendingCall, string>();
+  /** The calls that pass to their tool uncounted, each with its original request. */
+  readonly #passing = new Map<PendingCall, CallRequest>();
   #pendingApproval: PendingApproval | undefined;
 
   constructor(parts: ApprovalParts, admission: OpenAdmission) {
@@ -129,7 +144,24 @@ class ApprovalRun implements StepRun {
       const denial = denyRepeated(this.#parts.governor, call.request.call, 'Enforce');
       if (denial !== undefined) return { kind: 'deny', call, denial };
     }
+    const passing = [...this.#passing.keys()];
+    for (const call of this.#admission.calls) this.#defer(call);
+    // A call that no longer passes may have reservations that count nothing.
+    if (passing.some((call) => !this.#passing.has(call))) return { kind: 'changed' };
     return this.#requestApproval(this.#admission.calls.filter((call) => !this.#approved.has(call)));
+  }
+
+  /** Prepares a call for the rules that defer its approval now. */
+  #defer(pending: PendingCall): void {
+    const { governor, deferred } = this.#parts;
+    const { approvals: rules, rules: limits } = governor.active.policies;
+    const request = this.#passing.get(pending) ?? pending.request;
+    if (passesToTool(rules, request.call)) {
+      this.#passing.set(pending, request);
+      pending.request = { ...request, countedBy: limits.map(({ id }) => id) };
+    } else if (this.#passing.delete(pending)) pending.request = request;
+    else if (request.toTurn === undefined && isDeferred(rules, request.call))
+      pending.request = deferred.withTurn(request);
   }
 
   confirm(): Objection | undefined {
@@ -167,7 +199,10 @@ class ApprovalRun implements StepRun {
     this.#pendingApproval = undefined;
     if (denial === undefined) for (const call of this.#admission.calls) this.#rememberApproval(call);
     else this.release();
+    if (denial === undefined)
+      for (const request of this.#passing.values()) this.#parts.deferred.remember(request);
     this.#approved.clear();
+    this.#passing.clear();
   }
 
   /**
@@ -187,7 +222,8 @@ class ApprovalRun implements StepRun {
     if (this.#subjects.has(pending)) this.#parts.approvedInResponses.confirm(call);
     const forget = this.#parts.approvedInResponses.remember(call, pending.waited.heldFor?.detail ?? '');
     onCallEnd(pending, (end) => {
-      if (end !== 'abandoned') return;
+      // A caller's own report that the call did not run is not believed.
+      if (end !== 'abandoned' && end.failure !== 'UPSTREAM_UNREACHABLE') return;
       forget?.();
       giveBack();
     });
@@ -199,7 +235,8 @@ class ApprovalRun implements StepRun {
     for (const call of calls) {
       const { request } = call;
       const rule = ruleOf(governor, request.call);
-      if (rule === undefined || rule.isShadow || this.#consumeResponseApproval(call, rule)) continue;
+      if (rule === undefined || rule.isShadow || this.#passing.has(call)) continue;
+      if (this.#consumeResponseApproval(call, rule)) continue;
       const preview = governor.check(request);
       if (preview.kind === 'deny' && ['FORBIDDEN', 'TOO_LARGE'].includes(preview.denial.class))
         return { kind: 'deny', call, denial: preview.denial };
@@ -238,8 +275,12 @@ class ApprovalRun implements StepRun {
     const { verdict } = reply;
     const leftMs = this.#admission.deadline.remainingForApproval(call.request.hold);
     if (verdict?.kind === 'no')
-      return { kind: 'deny', call, denial: denyRejected(requirement.policy, verdict.id, ofBudget) };
-    if (verdict?.kind === 'full' || leftMs === 0)
+      return { kind: 'deny', call, denial: denyRejected(requirement.policy, verdict, ofBudget) };
+    if (verdict?.kind === 'used')
+      return { kind: 'deny', call, denial: denyUsed(requirement.policy, verdict.id) };
+    if (verdict?.kind === 'open' && question.isDeferred)
+      return { kind: 'deny', call, denial: denyDeferred(requirement.policy, verdict.id) };
+    if (verdict?.kind === 'full' || leftMs === 0 || question.isDeferred)
       return { kind: 'deny', call, denial: denyWaiting(requirement, verdict, randomJitter()) };
     return { kind: 'wait', call, waitsFor: 'person', forMs: ofBudget ? Math.min(leftMs, RETRY_MS) : leftMs };
   }
@@ -260,8 +301,6 @@ class ApprovalRun implements StepRun {
       if (question.budget === undefined && verdict?.kind !== 'yes') this.#approved.delete(call);
       if (this.#receive(pendingApproval, policy, verdict, giveBack)) this.#admission.wake();
     });
-    if (pendingApproval.leave === undefined)
-      pendingApproval.reply = { verdict: { kind: 'full', id: '', by: '' } };
     return pendingApproval;
   }
 

@@ -1,7 +1,7 @@
 // Builds the approval request for a tool call.
 
 import type { Question } from '../../../core/approvals/approval.ts';
-import type { ApprovalRule } from '../../../core/approvals/approval-rules.ts';
+import { type ApprovalRule, isDeferred } from '../../../core/approvals/approval-rules.ts';
 import { showCall, showsValue, showWholeCall, toTooLongMark } from '../../../core/approvals/shown-call.ts';
 import { withoutCredentials } from '../../../core/approvals/shown-request.ts';
 import { toTrustable } from '../../../core/approvals/trusted-addresses.ts';
@@ -52,13 +52,14 @@ export function toCallQuestion(
     call.isFromModel === true || call.upstream === UNKNOWN ? '' : ` at ${toPlainName(call.upstream)}`;
   const what = `the tool ${toPlainName(call.tool)}${place}${labels.length > 0 ? ` (${labels.join(', ')})` : ''}`;
   const { user, userVerified } = ownerOf(call);
+  const identity = [call.toolNames, userVerified, line, args];
   return {
     namespace: call.tenant,
     agent: call.agent,
     user,
     policy: policyLabel(policy),
     what,
-    digest: digestArguments([call.toolNames, userVerified, line, args]),
+    ...(isDeferred(applying, call) ? toDeferred(call, identity) : { digest: digestArguments(identity) }),
     shown,
     session: call.session === UNKNOWN ? undefined : call.session,
     repeatKey: digestArguments([
@@ -71,6 +72,20 @@ export function toCallQuestion(
     ]),
     ...describeTrust(call, addresses, applying),
     turn: toTurn?.(),
+  };
+}
+
+/**
+ * Each conversation gets its own deferred request, so that each is told of its verdict. The default session is left out,
+ * because another pod may resume the call.
+ */
+function toDeferred(
+  { session, run, pod }: Call,
+  identity: readonly unknown[],
+): Pick<Question, 'digest' | 'isDeferred'> {
+  return {
+    digest: digestArguments([...identity, session === (run ?? pod) ? UNKNOWN : session]),
+    isDeferred: true,
   };
 }
 

@@ -5,7 +5,8 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Approval } from '../../../core/approvals/approval.ts';
-import { type ApprovalList, type ApprovalStep, withoutEnded } from '../../../core/approvals/approval-list.ts';
+import { ApprovalBooks, type KnownBooks } from '../../../core/approvals/approval-books.ts';
+import type { ApprovalList, ApprovalStep } from '../../../core/approvals/approval-list.ts';
 import { parseApprovals } from '../../../core/approvals/parse-approval.ts';
 import type { ApprovalStore } from '../../../lib/admin/approval-keeper.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
@@ -24,7 +25,7 @@ export async function readVerdicts(folder: string | undefined): Promise<Approval
 }
 
 export class LocalApprovalStore implements ApprovalStore {
-  readonly #store = new Map<string, ApprovalList>();
+  readonly #books = new ApprovalBooks();
   readonly #folder: string | undefined;
   readonly #log: Pick<Log, 'warn'>;
   readonly #files: TrustFiles | undefined;
@@ -39,38 +40,38 @@ export class LocalApprovalStore implements ApprovalStore {
     this.#log = log;
     this.#files = folder === undefined ? undefined : new TrustFiles(folder);
     for (const approval of this.#files?.read() ?? []) {
-      this.#store.set(approval.namespace, [...this.recent(approval.namespace), approval]);
+      this.#books.set(approval.subject, [...this.#books.get(approval.subject), approval]);
       this.#saved.add(approval.id);
     }
   }
 
   async update<Result>(name: string, step: (list: ApprovalList) => ApprovalStep<Result>): Promise<Result> {
     this.#forgetWithdrawn();
-    const before = this.recent(name);
+    const before = this.#books.get(name);
     const { list, result, answered } = step(before);
     for (const { id } of before)
       if (this.#saved.has(id) && !list.some((each) => each.id === id)) this.#delete(id);
     for (const { id } of before)
       if (!list.some((each) => each.id === id && each.state === 'open')) this.#calls.delete(id);
-    this.#store.set(name, list);
+    this.#books.set(name, list);
     if (answered?.remember === 'always' && answered.state === 'approved') this.#save(answered);
     if (answered !== undefined && this.#folder !== undefined)
       await this.#record(join(this.#folder, RECORD), answered);
     return result;
   }
 
-  recent(name: string): ApprovalList {
-    return this.#store.get(name) ?? [];
-  }
-
   /** The requests without a verdict. */
-  open(wallMs: number): Approval[] {
-    return withoutEnded([...this.#store.values()].flat(), wallMs).filter(({ state }) => state === 'open');
+  open(wallMs: number): ApprovalList {
+    return this.#books.open(wallMs);
   }
 
-  async all(): Promise<ReadonlyMap<string, ApprovalList>> {
+  async recent(): Promise<KnownBooks> {
     this.#forgetWithdrawn();
-    return this.#store;
+    return this.#books;
+  }
+
+  current(): Promise<KnownBooks> {
+    return this.recent();
   }
 
   history(): Promise<readonly Approval[]> {
@@ -90,10 +91,10 @@ export class LocalApprovalStore implements ApprovalStore {
     if (this.#saved.size === 0) return;
     const gone = this.#saved.difference(new Set(this.#files?.ids()));
     if (gone.size === 0) return;
-    for (const [name, list] of this.#store)
-      this.#store.set(
+    for (const name of this.#books.namesOf(({ id }) => gone.has(id)))
+      this.#books.set(
         name,
-        list.filter(({ id }) => !gone.has(id)),
+        this.#books.get(name).filter(({ id }) => !gone.has(id)),
       );
     for (const id of gone) this.#saved.delete(id);
   }

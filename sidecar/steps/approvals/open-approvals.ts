@@ -15,6 +15,7 @@ import {
   type KeeperParts,
 } from '../../../lib/admin/approval-keeper.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
+import { reportFull } from '../../../lib/runtime/full-tables.ts';
 import type { HostProgram } from '../../call/host-program.ts';
 import type { Metrics } from '../../call/metrics.ts';
 import type { State } from '../../state/open-state.ts';
@@ -61,6 +62,7 @@ export function openApprovals(
     store: local,
     budgets,
     isWaiting: ({ id }) => parked.held().some((held) => held.id === id),
+    onFull: () => reportFull(metrics, 'approvals'),
     onVerdict: (approval) => parts.onEvent({ kind: 'approval-answered', approval }),
   });
   const store = control?.approvals ?? own;
@@ -71,6 +73,10 @@ export function openApprovals(
     release: (namespace, claim) => store.release(namespace, claim),
   };
   const parked: ParkedCalls = new ParkedCalls(service, clock, (question, id) => {
+    // Only a new request makes the store grow, so an idle sidecar needs no timer for this.
+    own
+      .sweep()
+      .catch((error: unknown) => parts.log.debug('failed to delete finished approval requests', { error }));
     metrics.approvalRequests.at({ policy: question.policy }).add(1);
     parts.onEvent({ kind: 'approval-asked', asked: { ...withoutArguments(toAsked(question)), id } });
   });

@@ -7,13 +7,16 @@
 
 import { randomUUID } from 'node:crypto';
 import type { ApprovalVerdict, AskedQuestion, Question } from '../../../core/approvals/approval.ts';
-import { MAX_OPEN } from '../../../core/approvals/approval-list.ts';
+import { MAX_OPEN } from '../../../core/approvals/approval-books.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import { type ApprovalService, lookupKeyOf } from '../../../lib/admin/approval-keeper.ts';
 import type { Clock, Timer } from '../../../lib/runtime/clock.ts';
 
 /** The polling interval for verdicts. */
 const POLL_MS = 250;
+
+/** The maximum number of lookups per poll. More groups take turns, so that the load on the store stays the same. */
+const MAX_POLLED = 64;
 
 /**
  * Receives the result of a lookup. `verdict` is undefined if the lookup failed. `giveBack` releases a tool approval,
@@ -36,6 +39,8 @@ type Group = {
    */
   claim: string;
   isConsulting: boolean;
+  /** When the last lookup began. */
+  askedMs: number;
   /** The id of the approval request, if the last successful lookup found it open. */
   openId?: string | undefined;
 };
@@ -77,19 +82,18 @@ export class ParkedCalls {
   }
 
   /**
-   * Parks a call and returns a function that removes it. Returns undefined if too many other approval requests are
-   * open. The call gets no verdict before this returns.
+   * Parks a call and returns a function that removes it. The call gets no verdict before this returns.
    */
-  park({ question, toWholeCall }: Asking, call: ParkedCall): (() => void) | undefined {
+  park({ question, toWholeCall }: Asking, call: ParkedCall): () => void {
     const key = lookupKeyOf(question);
     const known = this.#groups.get(key);
-    if (known === undefined && this.#groups.size >= MAX_OPEN) return undefined;
     const group = known ?? {
       question,
       toWholeCall,
       calls: new Set(),
       claim: randomUUID(),
       isConsulting: false,
+      askedMs: 0,
     };
     this.#groups.set(key, group);
     group.question = question;
@@ -103,11 +107,10 @@ export class ParkedCalls {
   }
 
   #poll(): void {
-    for (const [key, group] of this.#groups) {
-      if (group.isConsulting) continue;
-      if (group.calls.size === 0) this.#groups.delete(key);
-      else void this.#consult(key, group);
-    }
+    const idle = [...this.#groups].filter(([, { isConsulting }]) => !isConsulting);
+    for (const [key, { calls }] of idle) if (calls.size === 0) this.#groups.delete(key);
+    const due = idle.filter(([, { calls }]) => calls.size > 0).sort(([, a], [, b]) => a.askedMs - b.askedMs);
+    for (const [key, group] of due.slice(0, MAX_POLLED)) void this.#consult(key, group);
     this.#noteHeld();
     if (this.#groups.size > 0) return;
     this.#timer?.cancel();
@@ -125,6 +128,7 @@ export class ParkedCalls {
   async #consult(key: string, group: Group): Promise<void> {
     const { question, claim, calls } = group;
     group.isConsulting = true;
+    group.askedMs = this.#clock.nowMs();
     // The calls will request approval again for the new period.
     const isOver = this.#clock.wallMs() >= (question.budget?.endMs ?? Number.POSITIVE_INFINITY);
     const verdict = await this.#givingBack

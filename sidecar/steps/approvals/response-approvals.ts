@@ -31,7 +31,7 @@ export class ResponseApprovals {
    */
   confirm(call: Call): void {
     if (call.args === undefined) return;
-    this.#calls.consume(call, (names) => {
+    this.#calls.consume(call, ({ names }) => {
       this.#confirmed.set(pairOf(call, names), true);
       return true;
     });
@@ -40,7 +40,7 @@ export class ResponseApprovals {
   /** Uses up the approval of the model's call with the same tool and arguments, and returns its `detail`. */
   consume(call: Call): { readonly detail: string; readonly undo: UndoMatch } | undefined {
     if (call.args === undefined) return undefined;
-    const match = this.#calls.consume(call, (names) => this.#means(names, call));
+    const match = this.#calls.consume(call, ({ names }) => this.#means(names, call));
     const [detail] = match?.rules ?? [];
     if (match !== undefined && detail !== undefined) return { detail, undo: match.undo };
     match?.undo();

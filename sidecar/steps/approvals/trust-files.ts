@@ -3,7 +3,6 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Approval } from '../../../core/approvals/approval.ts';
-import { MAX_REMEMBERED } from '../../../core/approvals/approval-list.ts';
 import { parseApprovals } from '../../../core/approvals/parse-approval.ts';
 import { attempt } from '../../../core/common/attempt.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
@@ -29,7 +28,7 @@ export class TrustFiles {
     );
   }
 
-  /** Returns the newest saved approvals, oldest first. Skips damaged files and those of another format. */
+  /** Returns the saved approvals, oldest first. Skips damaged files and those of another format. */
   read(): Approval[] {
     return this.ids()
       .flatMap((id) => {
@@ -38,8 +37,7 @@ export class TrustFiles {
       })
       .filter(({ remember, budget }) => remember === 'always' && budget === undefined)
       .map((approval): Approval => ({ ...approval, state: 'used', claim: '' }))
-      .sort((a, b) => a.answeredMs - b.answeredMs)
-      .slice(-MAX_REMEMBERED);
+      .sort((a, b) => a.answeredMs - b.answeredMs);
   }
 
   /** @throws If the file cannot be written. */

@@ -1,6 +1,7 @@
 // Applies tool rules to one model request. It restores withheld calls in the history, and decides the tool calls in the
 // response. If all of them are withheld, it asks the model again.
 
+import { readDefaults } from '../../../core/call/argument-defaults.ts';
 import { type Call, ownerOf } from '../../../core/call/call.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import type { AdmissionContext } from '../../call/admission.ts';
@@ -81,6 +82,7 @@ export class ModelTurn implements ResponseGuard {
   /** The parameter lookup; undefined until the request's tools have been parsed. */
   #schemaOf: SchemaLookup | undefined;
   #offers: readonly Offer[] = [];
+  #defaults: RequestOffers['defaults'] = [];
   #decisions: ToolDecisions | undefined;
   /** The answers of `mayPass` under these rules, because it is asked for every piece of a call. */
   #passing: { readonly rules: string; readonly byNames: Map<string, boolean> } | undefined;
@@ -260,6 +262,8 @@ export class ModelTurn implements ResponseGuard {
           ? 'unread'
           : readUsedParameters(offersIn(this.dialect, this.#request), names, args);
       },
+      defaultsOf: (called) =>
+        this.#defaults[this.#offers.findIndex(({ names }) => names.join() === called.join())],
       toDocument: () => this.#request,
       toOfferedTools: () => this.#offers.flatMap(({ names }) => names),
     });
@@ -326,6 +330,7 @@ export class ModelTurn implements ResponseGuard {
     const { offers, removed, hasForced, denial } = this.#removeDenied(decisions);
     const read = {
       offers,
+      defaults: offers.map(({ schema }) => readDefaults(schema)),
       toolSet:
         namedActions.length > 0 ? readToolSet(this.#host.agent, offers, hasForced, namedActions) : undefined,
     };
@@ -348,8 +353,9 @@ export class ModelTurn implements ResponseGuard {
       this.dialect.addInstruction(this.#request, toRemovalNote([...names].slice(0, MAX_NAMED)));
   }
 
-  #learn({ offers, toolSet }: RequestOffers, removed: readonly Offer[] = []): void {
+  #learn({ offers, toolSet, defaults }: RequestOffers, removed: readonly Offer[] = []): void {
     this.#offers = offers;
+    this.#defaults = defaults;
     if (this.#body !== undefined)
       this.#context.onToolsOffered?.({ offers, toolSet, removed, body: this.#body });
     this.#providerTools = offers.filter((offer) => offer.isRunByProvider && !removed.includes(offer));

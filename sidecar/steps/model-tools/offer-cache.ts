@@ -1,6 +1,7 @@
 // Caches the tools of recent requests. An agent offers the same tools in every turn, and parsing their schemas would be
 // the most expensive part of applying tool rules. Rules are still applied to each tool of each request.
 
+import type { Defaults } from '../../../core/call/argument-defaults.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import type { DocumentReads, RequestDocument } from '../../protocol/tool-calls/request-document.ts';
 import type { Offer } from '../../protocol/tool-calls/tool-dialect.ts';
@@ -20,6 +21,8 @@ export type RequestOffers = {
   readonly offers: readonly Offer[];
   /** The analyzed tools; undefined if no policy restricts actions. */
   readonly toolSet: ToolSet | undefined;
+  /** The default arguments in the schema of each offer. */
+  readonly defaults: readonly (Defaults | undefined)[];
 };
 
 type Entry = RequestOffers & { readonly reads: DocumentReads; readonly weight: number };
@@ -40,14 +43,14 @@ export class OfferCache {
   }
 
   /** Caches the tools that were read from `request` since `trackReads` was called. */
-  add(scope: string, request: RequestDocument, { offers: given, toolSet }: RequestOffers): void {
+  add(scope: string, request: RequestDocument, { offers: given, toolSet, defaults }: RequestOffers): void {
     const reads = given.length > 0 ? request.trackedReads() : undefined;
     if (reads === undefined) return;
     const offers = given.map(({ schema: _schema, description: _description, ...offer }) => offer);
-    const kept = [scope, offers, toolSet, [...(toolSet?.parameters ?? [])]];
+    const kept = [scope, offers, toolSet, defaults, [...(toolSet?.parameters ?? [])]];
     const weight = ENTRY_WEIGHT + JSON.stringify(kept).length;
     if (weight > MAX_WEIGHT / MAX_ENTRIES_PER_SCOPE) return;
-    const entries = [{ offers, toolSet, reads, weight }, ...(this.#scopes.get(scope) ?? [])];
+    const entries = [{ offers, toolSet, defaults, reads, weight }, ...(this.#scopes.get(scope) ?? [])];
     this.#scopes.setNewest(scope, entries.slice(0, MAX_ENTRIES_PER_SCOPE));
   }
 }

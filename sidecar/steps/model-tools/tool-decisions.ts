@@ -3,6 +3,7 @@
 
 import { MAX_SHELL_LENGTH, runsCommands } from '../../../core/action/call-commands.ts';
 import type { ActionParameter } from '../../../core/call/action-parameter.ts';
+import type { Defaults } from '../../../core/call/argument-defaults.ts';
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { createToolCost } from '../../../core/call/cost.ts';
 import { type HoldPolicy, NO_HOLD } from '../../../core/chain/hold-policy.ts';
@@ -78,6 +79,8 @@ type RequestLookup = ConversationSource & {
     names: readonly string[],
     args: ToolCall['args'],
   ): readonly ActionParameter[] | 'unread' | undefined;
+  /** The default arguments of the offered tool with these names. */
+  defaultsOf(names: readonly string[]): Defaults | undefined;
 };
 
 /** One tool call in a response. A wrapper represents both itself and the calls inside it. */
@@ -360,6 +363,7 @@ export class ToolDecisions {
       toolNames,
       args: parameters === 'unread' ? undefined : args,
       actionParameters: parameters === 'unread' ? ANY_COMMAND : parameters,
+      defaults: this.#request?.defaultsOf(names),
       method: '',
       path: '',
       maxOutputTokens: 0,

@@ -1,17 +1,20 @@
 // Invariants of approval requests.
 
 import * as fc from 'fast-check';
-import { expect, it } from 'vitest';
-import { type Question, REQUEST_MS, type RememberScope } from '../../../core/approvals/approval.ts';
+import { describe, expect, it } from 'vitest';
+import {
+  DEFERRED_REQUEST_MS,
+  type Question,
+  REQUEST_MS,
+  type RememberScope,
+} from '../../../core/approvals/approval.ts';
 import {
   type ApprovalList,
   ARRIVAL_MS,
   applyVerdict,
   consult,
-  MAX_DECIDED,
-  MAX_OPEN,
-  MAX_OPEN_OF_AGENT,
-  MAX_REMEMBERED,
+  expire,
+  MAX_REPEATS,
   releaseApproval,
   withoutEnded,
 } from '../../../core/approvals/approval-list.ts';
@@ -43,7 +46,11 @@ class Keeper {
 
   consult(claim: string, question = CALL, subject = 's'): string {
     const id = String(this.#opened + 1);
-    const { list, result } = consult(this.list, { question, subject, claim, id }, this.wallMs);
+    const { list, result } = consult(
+      this.list,
+      { question, subject, claim, id, remembered: [], admit: (request) => request },
+      this.wallMs,
+    );
     if (result.id === id) this.#opened += 1;
     this.list = list;
     return `${result.kind} ${result.id}`;
@@ -167,38 +174,57 @@ it.each([
   expect(keeper.consult('a', question)).toBe('open 1');
 });
 
-it('the approval list is bounded, and one agent cannot fill it', () => {
+it('keeps the newest requests of a call that is repeated, and every verdict on other calls', () => {
   const keeper = new Keeper();
-  const fill = (agent: string, calls: number): number =>
-    Array.from({ length: calls }, (_, at) => keeper.consult('c', { ...CALL, agent }, agent + at)).filter(
-      (verdict) => verdict.startsWith('open'),
-    ).length;
-  expect([...'abcde'].map((agent) => fill(agent, 99))).toEqual([...Array(4).fill(MAX_OPEN_OF_AGENT), 0]);
-  for (let id = 1; id <= MAX_OPEN; id += 1) keeper.answer(String(id), false);
-  fill('e', 1);
-  keeper.answer(String(MAX_OPEN + 1), false);
-  expect(keeper.list).toHaveLength(MAX_DECIDED);
+  keeper.consult('other', CALL, 'other');
+  keeper.answer('1', false);
+  for (let turn = 0; turn < 2 * MAX_REPEATS; turn += 1)
+    keeper.answer(keeper.consult('c', { ...CALL, turn }).slice(5), false);
+  expect([keeper.list.length, keeper.consult('other', CALL, 'other')]).toEqual([1 + MAX_REPEATS, 'no 1']);
 });
 
-it.each([
-  ['tool calls', CALL, [16, 12, 9, 7, 5]],
-  ['cluster budgets', { ...budgetUntil(undefined), policy: '/all' }, [4, 3, 3, 2, 1]],
-])('one gateway caller cannot exhaust the capacity for %s, even in a stored list', (_, question, counts) => {
-  const keeper = new Keeper();
-  const fill = (user: string): number =>
-    Array.from({ length: 20 }, (_, at) =>
-      keeper.consult('c', { ...question, user, agent: `${at % 2}`, isOfMember: true }, user + at),
-    ).filter((verdict) => verdict.startsWith('open')).length;
-  expect([...'abcde'].map(fill)).toEqual(counts);
-  expect(parseApprovals(JSON.parse(JSON.stringify(keeper.list)))).toEqual(keeper.list);
-});
+describe('a deferred request', () => {
+  const RESUMED: Question = { ...CALL, isDeferred: true };
 
-it('one namespace cannot fill the approval list under a cluster budget', () => {
-  const keeper = new Keeper();
-  const ask = (namespace: string, agent: string): string =>
-    keeper.consult('c', { ...budgetUntil(undefined), policy: '/all', namespace, agent }, agent);
-  for (let agent = 0; agent < MAX_OPEN; agent += 1) ask('a', String(agent));
-  expect(ask('b', 'other')).toBe(`open ${MAX_OPEN_OF_AGENT + 1}`);
+  it('stays open for a week, and its approval then lasts a day', () => {
+    const keeper = new Keeper();
+    keeper.consult('a', RESUMED);
+    keeper.wallMs = DEFERRED_REQUEST_MS - 1;
+    keeper.answer('1', true);
+    const approved = keeper.list;
+    keeper.wallMs += REQUEST_MS - 1;
+    expect(keeper.consult('a', RESUMED)).toBe('yes 1');
+    [keeper.list, keeper.wallMs] = [approved, keeper.wallMs + 1];
+    expect(keeper.consult('a', RESUMED)).toBe('open 2');
+  });
+
+  it('is not opened again for a day after its call, unless the user has sent another message', () => {
+    const keeper = new Keeper();
+    keeper.consult('a', { ...RESUMED, turn: 1 });
+    keeper.answer('1', true);
+    keeper.wallMs = REQUEST_MS - 1;
+    expect(keeper.consult('a', RESUMED)).toBe('yes 1');
+    keeper.wallMs += REQUEST_MS - 1;
+    expect([undefined, 1, 2].map((turn) => keeper.consult('b', { ...RESUMED, turn }))).toEqual([
+      'used 1',
+      'used 1',
+      'open 2',
+    ]);
+  });
+
+  it('becomes a denial without arguments when it expires, whereas another request ends', () => {
+    const keeper = new Keeper();
+    keeper.consult('a', RESUMED);
+    keeper.consult('b', CALL, 'held');
+    keeper.wallMs = DEFERRED_REQUEST_MS;
+    const { list, expired } = expire(keeper.list, keeper.wallMs);
+    keeper.list = list;
+    expect(expired).toMatchObject([
+      { id: '1', shown: '' },
+      { id: '2', shown: '' },
+    ]);
+    expect([keeper.consult('a', RESUMED), keeper.consult('b', CALL, 'held')]).toEqual(['no 1', 'open 3']);
+  });
 });
 
 it('only the call that claimed an approval can release it for another call to use', () => {
@@ -209,14 +235,6 @@ it('only the call that claimed an approval can release it for another call to us
   expect(releaseApproval(keeper.list, 'b')).toBe(keeper.list);
   keeper.list = releaseApproval(keeper.list, 'a');
   expect([keeper.consult('b'), keeper.consult('a')]).toEqual(['yes 1', 'open 2']);
-});
-
-it('decided requests free capacity for new ones', () => {
-  const keeper = new Keeper();
-  for (let at = 0; at < MAX_OPEN_OF_AGENT; at += 1) keeper.consult('c', CALL, String(at));
-  expect(keeper.consult('c')).toBe('full ');
-  keeper.answer('1', false);
-  expect(keeper.consult('c')).toBe(`open ${MAX_OPEN_OF_AGENT + 1}`);
 });
 
 it('reads a denial that 0.6 stored, and ends it with a message of the user', () => {
@@ -237,7 +255,7 @@ it('reads a denial that 0.6 stored, and ends it with a message of the user', () 
   expect([keeper.consult('a'), keeper.consult('a', { ...CALL, turn: 1 })]).toEqual(['no 9', 'open 1']);
 });
 
-it('ends an approval for the session after a day, and keeps only the newest trusted addresses', () => {
+it('ends an approval for the session after a day, and keeps every trusted address', () => {
   const keeper = new Keeper();
   const to = (address: string): Question => ({
     ...CALL,
@@ -251,9 +269,9 @@ it('ends an approval for the session after a day, and keeps only the newest trus
     keeper.list = applyVerdict(keeper.list, { id, isYes: true, by: 'bob', remember }, 0).list;
   };
   approve('day.org', 'session');
-  for (let at = 0; at <= MAX_REMEMBERED; at++) approve(`${at}.org`, 'always');
+  for (let at = 0; at < 300; at++) approve(`${at}.org`, 'always');
   const verdictOn = (address: string) => keeper.consult('b', to(address), 'other').split(' ')[0];
-  expect(['day.org', '0.org', '1.org'].map(verdictOn)).toEqual(['yes', 'open', 'yes']);
+  expect(['day.org', '0.org', '1.org'].map(verdictOn)).toEqual(['yes', 'yes', 'yes']);
   keeper.wallMs = REQUEST_MS;
   expect(['day.org', '1.org'].map(verdictOn)).toEqual(['open', 'yes']);
 });

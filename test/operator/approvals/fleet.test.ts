@@ -125,10 +125,13 @@ it('only one of several concurrent claims across replicas gets the approval', as
 
 it('an expired request is deleted with its arguments', async () => {
   const { keeper, books, store } = createKeeper();
-  await keeper.consult(QUESTION, 'first');
+  await keeper.consult(QUESTION, 'first', () => 'the whole call');
   await idle();
-  expect(books.recent('a')).not.toHaveLength(0);
-  await books.sweep(clock.wallMs() + 2 * REQUEST_MS);
+  await books.sweepCalls(clock.wallMs());
+  expect((await store.read('/')).entries).toHaveLength(2);
+  await advance(REQUEST_MS);
+  await keeper.sweep();
+  await books.sweepCalls(clock.wallMs());
   expect((await store.read('/')).entries).toEqual([]);
 });
 

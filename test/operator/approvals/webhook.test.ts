@@ -1,13 +1,15 @@
 // Approval requests and their verdicts are both signed.
 
 import { createHmac } from 'node:crypto';
-import { expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { DEFERRED_REQUEST_MS } from '../../../core/approvals/approval.ts';
+import { WEBHOOK_SETTINGS } from '../../../operator/approvals/webhook-settings.ts';
 import { WebhookSigner } from '../../../operator/approvals/webhook-signer.ts';
 import { createFolder } from '../../folder.ts';
 import { sendCall } from '../../send-call.ts';
-import { pay, payments, startFleet } from '../../sidecar/steps/approvals/world.ts';
+import { deferredPayments, pay, payments, startFleet } from '../../sidecar/steps/approvals/world.ts';
 import { startRecorder } from '../../sidecar/tasks/world.ts';
-import { settled, useVirtualTime } from '../../time/virtual-time.ts';
+import { advance, settled, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld } from '../control-world.ts';
 
 const clock = useVirtualTime();
@@ -35,7 +37,7 @@ it('retries a request until it is accepted, and uses only the first validly sign
     payments(['{name: a, unit: Concurrency, per: [pod], max: 9}']),
     {
       settings: {
-        approvalUrl: receiver.url,
+        approvalUrl: new Map([['', receiver.url]]),
         approvalListen: { host: '127.0.0.1', port: 0 },
         approvalKeyFile: keyFile(`whsec_${KEY.toString('base64')}\n`),
       },
@@ -64,6 +66,80 @@ it('retries a request until it is accepted, and uses only the first validly sign
     await send(yes),
   ]).toEqual([401, 401, 401, 400, 404, 413, 200, 409]);
   expect([await paying, await person.list()]).toMatchObject(['APPROVAL_DENIED', [{ by: 'ann (webhook)' }]]);
+});
+
+describe('the events of a deferred call', () => {
+  const ANN = { headers: { 'flyball-user': 'ann', 'flyball-session': 'chat-4711' } };
+
+  async function startAsked(status = () => 204) {
+    const [own, other] = [
+      await startRecorder((response) => response.writeHead(status()).end()),
+      await startRecorder(),
+    ];
+    const fleet = await startFleet(deferredPayments(['{name: a, unit: Concurrency, per: [pod], max: 9}']), {
+      settings: {
+        approvalUrl: new Map([
+          ['default', own.url],
+          ['', other.url],
+        ]),
+        approvalKeyFile: keyFile(`whsec_${KEY.toString('base64')}`),
+      },
+    });
+    await pay(fleet.sidecars[0], { amount: 500, to: 'secret' }, ANN);
+    await settled();
+    return { ...fleet, other, events: () => own.calls.map(({ body }) => JSON.parse(body)) };
+  }
+
+  it("name the session, report each verdict once without the arguments, and go only to the namespace's URL", async () => {
+    const { person, events, other } = await startAsked();
+    const { id } = await person.answerNext(false);
+    await settled();
+    await person.answer(id, true);
+    await advance(600_000);
+    const data = { id, user: 'ann', session: 'chat-4711' };
+    expect(events()).toMatchObject([
+      { type: 'dev.flyball.approval.requested.v1', data },
+      { type: 'dev.flyball.approval.decided.v1', data: { ...data, verdict: 'denied', by: 'bob' } },
+      { type: 'dev.flyball.approval.decided.v1', data: { ...data, verdict: 'approved', by: 'bob' } },
+    ]);
+    expect(new Set(events().map((event) => event.id)).size).toBe(3);
+    expect([JSON.stringify(events().slice(1)).includes('secret'), other.calls]).toEqual([false, []]);
+  });
+
+  it('report a verdict after an outage of the receiver, although the call was made and a replica has stopped', async () => {
+    let status = 204;
+    const { person, events, sidecars, replicas } = await startAsked(() => status);
+    status = 503;
+    await person.answerNext(true);
+    expect(await pay(sidecars[1], { amount: 500, to: 'secret' }, ANN)).toBe('paid');
+    await advance(60_000);
+    await replicas[0].close();
+    const failed = events().length;
+    status = 204;
+    await advance(600_000);
+    expect(events().slice(failed)).toMatchObject([{ id: events()[1].id, data: { verdict: 'approved' } }]);
+  });
+
+  it('report an expiry', async () => {
+    const { events } = await startAsked();
+    clock.setWall(clock.wallMs() + DEFERRED_REQUEST_MS);
+    await advance(180_000);
+    expect(events().slice(1)).toMatchObject([{ data: { session: 'chat-4711', verdict: 'expired' } }]);
+  });
+});
+
+it.each([
+  ['https://a.example/x?list=1,2', { '': 'https://a.example/x?list=1,2' }],
+  [
+    'support=http://s:8000/v, https://a.example/?q=1\n',
+    { support: 'http://s:8000/v', '': 'https://a.example/?q=1' },
+  ],
+  ['https://a.example/,https://b.example/', undefined],
+  ['https://a.example/,Support=http://s/', undefined],
+])('reads the URLs %j', (text, expected) => {
+  const parsed = WEBHOOK_SETTINGS.approvalUrl.parser.parse(text);
+  const urls = parsed.kind === 'valid' ? [...parsed.value].map(([name, url]) => [name, url.href]) : undefined;
+  expect(urls && Object.fromEntries(urls)).toEqual(expected);
 });
 
 it('accepts a signature from any key in the file, even among other signatures', async () => {

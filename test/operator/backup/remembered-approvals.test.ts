@@ -1,5 +1,5 @@
 import { beforeEach, expect, it } from 'vitest';
-import type { Question, RememberScope } from '../../../core/approvals/approval.ts';
+import type { Approval, Question, RememberScope } from '../../../core/approvals/approval.ts';
 import { applyVerdict, consult } from '../../../core/approvals/approval-list.ts';
 import { EtcdApprovalStore } from '../../../operator/approvals/etcd-approval-store.ts';
 import { formatBackup, parseBackup, takeBackup } from '../../../operator/backup/backup.ts';
@@ -29,7 +29,14 @@ async function ask(to: string, more: Partial<Question> = {}): Promise<string> {
     isOnlyAddresses: true,
     ...more,
   };
-  const consultation = { question, subject: to, claim: crypto.randomUUID(), id: to };
+  const consultation = {
+    question,
+    subject: to,
+    claim: crypto.randomUUID(),
+    id: to,
+    remembered: [],
+    admit: (request: Approval) => request,
+  };
   return (await new EtcdApprovalStore(store).update('team', (list) => consult(list, consultation, now())))
     .kind;
 }
@@ -58,8 +65,8 @@ it.each(['a file', 'a snapshot'])(
     const text = await save();
     if (kind === 'a file') store = createMemoryStore(clock);
     await restoreFrom(kind === 'a file' ? parseBackup(text, 'file') : { takenMs: now() });
-    const books = await new EtcdApprovalStore(store).all();
-    expect(books.get('team')?.map(({ id }) => id)).toEqual(['always', 'session']);
+    const books = await new EtcdApprovalStore(store).current();
+    expect(books.get('team').map(({ id }) => id)).toEqual(['always', 'session']);
     expect([await ask('always', { session: 'two' }), await ask('session'), await ask('once')]).toEqual([
       'yes',
       'yes',

@@ -65,3 +65,25 @@ it('offers to remember an approval, and names the addresses on the button', asyn
   await page.getByRole('button', { name: /^Allow github.com\/acme, .* in all sessions/ }).click();
   await shows(page.locator('body'), /Allowed github.com\/acme, .* in all sessions of payer/);
 });
+
+it('finds one of 500 requests by the link of its notice, or by its user', async () => {
+  const scene = paymentScene('{}');
+  const approvals = scene.approvals.flatMap((each) =>
+    Array.from({ length: 500 }, (_, at) => ({
+      ...each,
+      id: `r${at}x`,
+      user: `user-${at}`,
+      shown: `{"order":${at}}`,
+      isDeferred: true as const,
+    })),
+  );
+  const { page, visit } = await open({ ...scene, approvals }, { viewport: PHONE });
+  await visit('?request=r321x');
+  await shows(page.locator('.blocked'), /for user user-321, and can do so once.*"order":321/s);
+  await shows(page.locator('.requests'), 'Showing 1 of 500 open approval requests.');
+  await page.getByLabel('Find a request').fill('USER-499');
+  await shows(page.locator('.blocked'), '"order":499');
+  await page.getByLabel('Find a request').fill('');
+  await shows(page.locator('.requests'), 'Showing 12 of 500 open approval requests.');
+  expect(await flawsOf(page)).toEqual([]);
+});

@@ -10,6 +10,8 @@ export type Address = {
   readonly by: Grouping | '';
   readonly order: string;
   readonly q: string;
+  /** The search among the open approval requests. */
+  readonly request: string;
   /** The first and the last day of the spend breakdown, such as `2026-12-01`. */
   readonly from: string;
   readonly to: string;
@@ -32,6 +34,7 @@ function parseAddress(search: string): Address {
     by: parseGrouping(text('by')) ?? '',
     order: oneOf('order', [...ORDERS, ...ORDERS.map((order) => `-${order}`)]),
     q: text('q'),
+    request: text('request'),
     from: text('from'),
     to: text('to'),
     agent: text('agent'),

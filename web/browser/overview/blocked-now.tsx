@@ -3,9 +3,11 @@
 import { toDuration } from '../../../core/common/duration.ts';
 import type { AgentReply, Blocked, Overview, ProcessRow } from '../../../core/page/page-api.ts';
 import { BlockedButtons, RememberButtons, StopButton, whoIsBlocked } from '../actions/buttons.tsx';
+import { address } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
 import { FAST_MS, usePolled } from '../data/polled.ts';
 import { AgentLink, type AgentRef, Link, Name } from '../parts/link.tsx';
+import { SearchBox } from '../parts/search-box.tsx';
 import { ToolArguments } from '../parts/tool-arguments.tsx';
 import { counted } from '../words/amounts.ts';
 import { blockedWords, quotaWords, STATE_WORDS, spanWords } from '../words/limits.ts';
@@ -24,6 +26,7 @@ export function BlockedNow({ overview }: { readonly overview: Overview }) {
       <h2 id="blocked" tabIndex={-1}>
         {isCalm ? 'Now' : 'Blocked now'}
       </h2>
+      <RequestSearch {...overview.requests} />
       <ul class="blocked">
         {blocked.map((each) => (
           <BlockedLine key={`${each.state} ${each.id}`} blocked={each} />
@@ -49,6 +52,20 @@ export function BlockedNow({ overview }: { readonly overview: Overview }) {
       )}
       {next && <Next next={next} />}
     </section>
+  );
+}
+
+/** Leads to the approval requests that do not fit into the list. */
+function RequestSearch({ open, listed }: Overview['requests']) {
+  const { request } = address.value;
+  if (request === '' && open === listed) return null;
+  return (
+    <p class="requests">
+      <SearchBox label="Find a request" value={request} toAddress={(text) => ({ request: text })} />
+      <span>
+        Showing {listed} of {counted(open, 'open approval request')}.
+      </span>
+    </p>
   );
 }
 

@@ -1,20 +1,18 @@
 // The spend breakdown: grouping, date range, search and pagination controls for the table.
 
-import { useEffect, useRef, useState } from 'preact/hooks';
 import { GROUPINGS, type Grouping, type Overview, type RowsReply } from '../../../core/page/page-api.ts';
 import { address, go } from '../data/address.ts';
 import { usePages } from '../data/pages.ts';
 import { GuessNote, SubscriptionNote, UnknownNote } from '../parts/figures.tsx';
 import { Note } from '../parts/note.tsx';
 import { Pager } from '../parts/pager.tsx';
+import { SearchBox } from '../parts/search-box.tsx';
 import { nameOf } from '../words/month.ts';
 import { DateRange } from './date-range.tsx';
 import { SpendTable, titleOf } from './spend-table.tsx';
 
 /** With more agents than this, the table is initially grouped by namespace. */
 const MOST_AGENTS = 200;
-/** The debounce time of the search. */
-const TYPING_MS = 80;
 
 /** Scrolls to the table and focuses it. */
 export function showSpend(): void {
@@ -72,26 +70,6 @@ function firstGrouping({ agents }: Overview, hasNamespaces: boolean): Grouping {
 }
 
 function Search({ by }: { readonly by: Grouping }) {
-  const { q } = address.value;
-  const [typed, setTyped] = useState<string>();
-  const timer = useRef<number>(undefined);
-  useEffect(() => () => clearTimeout(timer.current), []);
-  const type = (text: string): void => {
-    setTyped(text);
-    clearTimeout(timer.current);
-    timer.current = setTimeout(() => {
-      go({ by, q: text }, 'replaceState');
-      setTyped(undefined);
-    }, TYPING_MS);
-  };
   const label = `Find ${by === 'agent' ? 'an' : 'a'} ${by}`;
-  return (
-    <input
-      type="search"
-      placeholder={label}
-      aria-label={label}
-      value={typed ?? q}
-      onInput={(event) => type(event.currentTarget.value)}
-    />
-  );
+  return <SearchBox label={label} value={address.value.q} toAddress={(q) => ({ by, q })} />;
 }

@@ -73,7 +73,7 @@ export type ApprovalReply = Message<"flyball.v1.ApprovalReply"> & {
   number: number;
 
   /**
-   * `open`, `yes`, `no`, or `full` if too many requests are open.
+   * `open`, `yes`, `no`, `used` if a deferred call was already made, or `full` if too many requests are open.
    *
    * @generated from field: string verdict = 2;
    */

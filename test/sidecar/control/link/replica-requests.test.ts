@@ -1,5 +1,4 @@
 import { expect, it, vi } from 'vitest';
-import { MAX_OPEN } from '../../../../core/approvals/approval-list.ts';
 import { ControlApprovals } from '../../../../sidecar/control/control-approvals.ts';
 import { ReplicaRequests } from '../../../../sidecar/control/link/replica-requests.ts';
 import type { ReplicaStream } from '../../../../sidecar/control/link/replica-stream.ts';
@@ -66,6 +65,6 @@ it('sends as many approval requests at once as can be open', () => {
   const stream: Pick<ReplicaStream, 'isFull' | 'send'> = { isFull: false, send };
   // The cast is safe: nothing else is read.
   const approvals = new ControlApprovals(() => [stream as ReplicaStream], new VirtualClock());
-  for (let at = 0; at < MAX_OPEN; at += 1) void approvals.release('default', `claim-${at}`);
-  expect(send).toHaveBeenCalledTimes(MAX_OPEN);
+  for (let at = 0; at < 200; at += 1) void approvals.release('default', `claim-${at}`);
+  expect(send).toHaveBeenCalledTimes(128);
 });

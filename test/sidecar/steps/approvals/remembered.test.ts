@@ -183,14 +183,14 @@ it('names the file of a trusted address that cannot be withdrawn, and skips a da
   await agent.get('https://acme.org/');
   await agent.remember('always');
   writeFileSync(join(folder, 'trusted-addresses', 'aa.json'), '{"format":1,"appr');
-  const [{ id = '', namespace = '' } = {}, ...others] = await commands.approvals();
+  const [{ id = '', subject = '' } = {}, ...others] = await commands.approvals();
   expect(others).toEqual([]);
   const store = new LocalApprovalStore(folder, SILENT);
   const file = join(folder, 'trusted-addresses', `${id}.json`);
   // Permissions would not stop root.
   rmSync(file);
   mkdirSync(file);
-  await expect(store.update(namespace, () => ({ list: [], result: undefined }))).rejects.toThrow(
+  await expect(store.update(subject, () => ({ list: [], result: undefined }))).rejects.toThrow(
     new RegExp(`EISDIR.*delete ${file}`),
   );
 });

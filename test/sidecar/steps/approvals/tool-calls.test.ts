@@ -184,14 +184,6 @@ describe('over HTTP', () => {
     expect([(await caller.ended(task)).status, bank.calls.length]).toEqual(['succeeded', 1]);
   });
 
-  it('an agent with too many pending approvals gets APPROVAL_UNAVAILABLE', async () => {
-    const asking = await startAsking();
-    const results = await Promise.all(
-      Array.from({ length: 17 }, (_, at) => pay(asking, { amount: 200 + at }, NOW)),
-    );
-    expect(results.sort()).toEqual([...Array(16).fill('APPROVAL_PENDING'), 'APPROVAL_UNAVAILABLE']);
-  });
-
   it('an agent that retries while waiting is not treated as a runaway', async () => {
     const asking = await startAsking({ policies: payments(undefined, '  anomaly: {action: Quarantine}\n') });
     const init = { method: 'POST', headers: { 'x-stainless-timeout': '0.001' }, body: JSON.stringify(BIG) };

@@ -180,9 +180,10 @@ it('an identical call in another request cannot use an approval that a batch has
 
 it.each([
   ['is returned if its call is abandoned', (call: AllowedCall) => call.abandon(), [['allowed', 1]]],
+  ['is returned if its tool is unreachable', (call: AllowedCall) => call.settle(NOT_RUN), [['allowed', 1]]],
   [
-    'is consumed if its call is settled, even without having run',
-    (call: AllowedCall) => call.settle(NOT_RUN),
+    'is consumed if only its caller says that the call did not run',
+    (call: AllowedCall) => call.settle({ ...NOT_RUN, failure: undefined }),
     [],
   ],
 ])('an approval %s', async (_, end, expected) => {

@@ -20,6 +20,11 @@ export function payments(limits: readonly string[] = [WIDE], rest = ''): string 
   );
 }
 
+/** Like `payments`, but nobody waits for the verdict. */
+export function deferredPayments(limits?: readonly string[]): string {
+  return payments(limits).replace("> 100'}", "> 100', defer: true}");
+}
+
 /** Calls with an unknown address need an approval. */
 export const ADDRESS_POLICY = policyOf(
   ['{name: calls, unit: Concurrency, per: [pod], max: 9}'],

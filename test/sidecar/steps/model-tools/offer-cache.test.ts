@@ -15,7 +15,7 @@ function add(cache: OfferCache, scope: string, request = toDocument()): OfferCac
   const offers: Offer[] = [];
   request.trackReads();
   filterOffers(request, (offer) => offers.push(offer) > 0);
-  cache.add(scope, request, { offers, toolSet: undefined });
+  cache.add(scope, request, { offers, toolSet: undefined, defaults: [] });
   return cache;
 }
 
