@@ -192,7 +192,8 @@ approvals:
   # Name of a Secret whose entry `keys` signs requests and verdicts. If it is set, the Service accepts signed verdicts on
   # port 15596.
   keySecret: ''
-  # URL to which each new approval request is sent. Requires keySecret.
+  # URL to which each approval request and each verdict is sent. NAMESPACE=URL gets only the events of that namespace;
+  # separate entries with commas. Requires keySecret.
   url: ''
 
 # Notices about approval requests, budgets, runaways and stops: see

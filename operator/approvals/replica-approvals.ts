@@ -2,7 +2,7 @@
 
 import type { IncomingMessage, Server } from 'node:http';
 import { text } from 'node:stream/consumers';
-import type { Approval } from '../../core/approvals/approval.ts';
+import { type Approval, REQUEST_MS } from '../../core/approvals/approval.ts';
 import type { VerdictOutcome } from '../../core/approvals/approval-list.ts';
 import { toApproverName } from '../../lib/admin/admin.ts';
 import { ApprovalKeeper, type KeeperParts } from '../../lib/admin/approval-keeper.ts';
@@ -85,7 +85,10 @@ export class ReplicaApprovals {
         .catch((error) => log.debug('failed to delete finished approval requests', { error }));
     });
     lifecycle.onStop('approval sweeper', () => sweeper.cancel(), 0);
-    metrics.openApprovals.observe((set) => set({}, this.open.length));
+    // A service always has deferred requests, so only those that were overlooked should raise the alert.
+    const isOverdue = ({ isDeferred, askedMs }: Approval): boolean =>
+      !isDeferred || clock.wallMs() >= askedMs + REQUEST_MS;
+    metrics.openApprovals.observe((set) => set({}, this.open.filter(isOverdue).length));
     return this.#startWebhook(settings, lifecycle);
   }
 

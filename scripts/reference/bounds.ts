@@ -78,6 +78,11 @@ const EVICTED: readonly (readonly [what: string, size: string, effect: string])[
     'An older top-up still counts, but is not listed.',
   ],
   [
+    "a control plane's history of verdicts on approval requests",
+    count(MAX_RECORDS),
+    'An older verdict still applies, but is not listed.',
+  ],
+  [
     "a namespace's approval requests that were decided in the last 24 hours",
     count(MAX_KEPT),
     'Used approvals go first. Dropping any other verdict raises the alert, and its call needs approval again. Remembered approvals are never dropped.',

@@ -121,6 +121,7 @@ export async function openGovernor(
     runaways,
     parked: parts.lacksApprover ? undefined : parked,
     toolServers: toolServerNames(settings, parts.providers, parts.upstreams),
+    log: parts.log,
     plans,
     notes: { store: notes, log: parts.log },
   });

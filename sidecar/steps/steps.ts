@@ -1,6 +1,7 @@
 // The admission steps, in the order in which they run. To add a step, create a file and add it to this list.
 
 import type { Clock } from '../../lib/runtime/clock.ts';
+import type { Log } from '../../lib/runtime/log.ts';
 import type { AdmissionStep } from '../call/admission-step.ts';
 import type { Governor } from '../call/governor.ts';
 import { approvals } from './approvals/approvals.ts';
@@ -27,6 +28,8 @@ export type StepParts = {
   readonly parked?: ParkedCalls | undefined;
   /** The names of the configured upstreams that are not model providers. */
   readonly toolServers?: readonly string[];
+  /** Omitted in a simulation. */
+  readonly log?: Log;
   /** Omitted in a simulation, whose calls have no history. */
   readonly notes?: NoteParts;
   /** Omitted in a simulation, whose calls have no responses. */
@@ -39,6 +42,7 @@ export function createSteps({
   runaways,
   parked,
   toolServers,
+  log,
   notes,
   plans,
 }: StepParts): AdmissionStep[] {
@@ -54,7 +58,7 @@ export function createSteps({
     cheaperModels(governor),
     ...(plans === undefined ? [] : [planCeilings({ plans, active: governor.active, clock })]),
     ...(notes === undefined ? [] : [modelNotes(governor, notes)]),
-    approvals(governor, clock, parked, toolServers),
+    approvals(governor, clock, parked, { toolServers, log }),
     // A batch supplies its own step (batches.ts).
     { begin: (admission) => admission.content.batch?.begin(admission) },
     ownLimits(governor),

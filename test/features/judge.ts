@@ -85,7 +85,8 @@ function* unapprovedPasses(story: Story): Generator<Violation> {
   const spent = new Set<string>();
   for (const pass of story.passes) {
     const { trip, use, moment } = pass;
-    if (use === undefined || !rulesFor(story, pass).every((rules) => needsYes(rules, use))) continue;
+    if (use === undefined || !rulesFor(story, pass).every((rules) => needsYes(rules, use, pass.isInAnswer)))
+      continue;
     const given = answers.filter(({ at, subject }) => at < moment.at && isAbout(subject, trip.call, use));
     const yeses = [...new Map(given.map((answer) => [answer.request, answer])).values()]
       .filter(
@@ -232,7 +233,8 @@ function promisedMs(call: Call, all: Rules[], isInAnswer: boolean): number {
   const limits = all.flatMap((rules) => [...limitsOf(rules).values()]);
   const mayAsk =
     limits.some(({ onLimit }) => onLimit?.action === 'Ask') ||
-    (isInAnswer === isModelCall(call) && all.some((rules) => call.uses.some((use) => needsYes(rules, use))));
+    (isInAnswer === isModelCall(call) &&
+      all.some((rules) => call.uses.some((use) => needsYes(rules, use, true))));
   if (call.timeoutS !== undefined) {
     const deadlineMs = call.timeoutS * 1_000;
     return Math.max(

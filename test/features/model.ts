@@ -37,7 +37,7 @@ export type Limit = {
   mode?: string;
 };
 
-export type ToolRule = { tools: string[]; when?: string };
+export type ToolRule = { tools: string[]; when?: string; defer?: boolean };
 
 /** The fields of a policy that the judge reads. A scenario has others too. */
 export type Spec = {

@@ -65,8 +65,15 @@ export function isRestricted(rules: Rules, call: Call, use: ToolUse): boolean {
   );
 }
 
-export const needsYes = (rules: Rules, use: ToolUse): boolean =>
-  enforced(rules).some((spec) => applies(spec, spec.requireApproval, use));
+/** With `mayDefer`, the rules that defer their approval do not count (docs/explanation/tool-rules.md#deferred-approvals). */
+export const needsYes = (rules: Rules, use: ToolUse, mayDefer: boolean): boolean =>
+  enforced(rules).some((spec) =>
+    applies(
+      spec,
+      spec.requireApproval?.filter(({ defer }) => !(defer && mayDefer)),
+      use,
+    ),
+  );
 
 /** Whether the sidecar is certain to inspect this call's responses. */
 export function guards(rules: Rules, call: Call, atMs: number): boolean {

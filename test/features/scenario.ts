@@ -231,6 +231,11 @@ function drawSelector(dice: Dice, key: string, value: string): object {
 /** The fields of `spec`, each with the chance that a first policy has it. */
 function specFields(dice: Dice, policy: string): Fields {
   const large = () => dice.some({ when: [0.5, () => dice.one(LARGE_AMOUNT, UNKNOWN_ADDRESS)] });
+  const deferred = () => ({
+    tools: [toolOf(dice)],
+    defer: true,
+    ...dice.some({ when: [0.5, () => LARGE_AMOUNT] }),
+  });
   const target = {
     upstreams: ['*'],
     latency: { percentile: 90, objective: '1s' },
@@ -241,7 +246,7 @@ function specFields(dice: Dice, policy: string): Fields {
       0.92,
       () => dice.many(dice.one(1, 1, 2), (at) => (at === 0 ? drawFirstLimit(dice) : drawLimit(dice, at))),
     ],
-    requireApproval: [0.3, () => [{ tools: globsOf(dice), ...large() }]],
+    requireApproval: [0.3, () => [dice.chance(0.3) ? deferred() : { tools: globsOf(dice), ...large() }]],
     knownDomains: [0.3, () => [OWN_DOMAIN]],
     restrictedTools: [0.05, () => globsOf(dice)],
     restrictedCalls: [0.05, () => [{ tools: globsOf(dice), when: LARGE_AMOUNT }]],

@@ -28,6 +28,7 @@ import type { Denial, PolicyName } from '../../../core/denial/denial.ts';
 import type { Mode } from '../../../core/policy/policy.ts';
 import { subjectOf } from '../../../lib/admin/approval-keeper.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
+import type { Log } from '../../../lib/runtime/log.ts';
 import {
   type AdmissionStep,
   type DenyObjection,
@@ -79,14 +80,17 @@ export function approvals(
   governor: Governor,
   clock: Clock,
   parked: ParkedCalls | undefined,
-  toolServers: readonly string[] = [],
+  {
+    toolServers = [],
+    log,
+  }: { readonly toolServers?: readonly string[] | undefined; readonly log?: Log | undefined } = {},
 ): AdmissionStep {
   const parts = {
     governor,
     clock,
     parked,
     approvedInResponses: new ResponseApprovals(clock, toolServers),
-    deferred: new DeferredCalls(clock),
+    deferred: new DeferredCalls(clock, log),
   };
   return {
     begin: (admission) => {

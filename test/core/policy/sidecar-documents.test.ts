@@ -95,3 +95,9 @@ it('a sidecar of 0.7 enforces a policy without its denialMessage', () => {
   expect(read(sent).policies).toMatchObject([{ denialMessage: 'Sorry.' }]);
   expect(sent[1]).toBe(JSON.stringify(withSpec({})));
 });
+
+it('a sidecar of 0.7 holds the calls of a rule with defer', () => {
+  const sent = send(withSpec({ requireApproval: [{ tools: ['refund'], defer: true }] }));
+  expect(read(sent).policies).toMatchObject([{ requireApproval: [{ defer: true }] }]);
+  expect(sent[1]).toBe(JSON.stringify(withSpec({ requireApproval: [{ tools: ['refund'] }] })));
+});

@@ -3,7 +3,7 @@
 import { create } from '@bufbuild/protobuf';
 import { expect, it, onTestFinished } from 'vitest';
 import { REQUEST_MS } from '../../../core/approvals/approval.ts';
-import { ApprovalKeeper } from '../../../lib/admin/approval-keeper.ts';
+import { ApprovalKeeper, subjectOf } from '../../../lib/admin/approval-keeper.ts';
 import { handleApprovalRequest } from '../../../operator/approvals/approval-requests.ts';
 import { EtcdApprovalStore } from '../../../operator/approvals/etcd-approval-store.ts';
 import { BudgetRegister } from '../../../operator/budgets/budget-register.ts';
@@ -121,6 +121,20 @@ it('only one of several concurrent claims across replicas gets the approval', as
   );
   expect(verdicts.map(({ kind }) => kind).sort()).toEqual([...Array(7).fill('open'), 'yes']);
   expect(await keeper.history()).toMatchObject([{ id, by: 'bob', state: 'approved' }]);
+});
+
+it("an approval that 0.7 stored in its namespace's book allows one call", async () => {
+  const { keeper, store } = createKeeper();
+  const verdict = { state: 'approved', by: 'bob', answeredMs: 1, claim: '', isNotified: true, shown: '' };
+  const times = { askedMs: clock.wallMs(), untilMs: clock.wallMs() + REQUEST_MS };
+  const requests = [{ ...QUESTION, ...verdict, ...times, id: 'old', subject: subjectOf(QUESTION) }];
+  await store.write(
+    [],
+    [{ kind: 'put', key: '/flyball/v1/approvals/books/a/', value: JSON.stringify({ requests }) }],
+  );
+  await idle();
+  expect(await keeper.consult(QUESTION, 'first')).toEqual({ kind: 'yes', id: 'old', by: 'bob' });
+  expect((await keeper.consult(QUESTION, 'second')).kind).toBe('open');
 });
 
 it('an expired request is deleted with its arguments', async () => {

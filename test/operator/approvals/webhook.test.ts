@@ -2,7 +2,7 @@
 
 import { createHmac } from 'node:crypto';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { DEFERRED_REQUEST_MS } from '../../../core/approvals/approval.ts';
+import { DEFERRED_REQUEST_MS, REQUEST_MS } from '../../../core/approvals/approval.ts';
 import { WEBHOOK_SETTINGS } from '../../../operator/approvals/webhook-settings.ts';
 import { WebhookSigner } from '../../../operator/approvals/webhook-signer.ts';
 import { createFolder } from '../../folder.ts';
@@ -118,6 +118,17 @@ describe('the events of a deferred call', () => {
     status = 204;
     await advance(600_000);
     expect(events().slice(failed)).toMatchObject([{ id: events()[1].id, data: { verdict: 'approved' } }]);
+  });
+
+  it('leave the alert on open requests quiet for a day', async () => {
+    const { replicas } = await startAsked();
+    const gauge = async () =>
+      /^flyball_control_open_approvals (\d+)/m.exec(
+        await (await fetch(`http://127.0.0.1:${replicas[0].healthPort}/metrics`)).text(),
+      )?.[1];
+    expect(await gauge()).toBe('0');
+    clock.setWall(clock.wallMs() + REQUEST_MS);
+    expect(await gauge()).toBe('1');
   });
 
   it('report an expiry', async () => {

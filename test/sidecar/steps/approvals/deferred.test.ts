@@ -1,11 +1,12 @@
 // `requireApproval` with `defer`: nobody waits, and the approved call runs once, on any replica.
 
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { DEFERRED_REQUEST_MS } from '../../../../core/approvals/approval.ts';
 import { MAX_OPEN } from '../../../../core/approvals/approval-books.ts';
 import { findFreePort } from '../../../../examples/processes/free-port.ts';
 import { call, inTurn } from '../../../../examples/provider/script/script.ts';
 import { sendCall } from '../../../send-call.ts';
+import { SILENT } from '../../../silent-log.ts';
 import { advance, settled, useVirtualTime } from '../../../time/virtual-time.ts';
 import { ask, FORMS, PLAIN, start, startScripted } from '../model-tools/forms.ts';
 import {
@@ -148,6 +149,22 @@ it("a rule that does not defer still holds the model's call", async () => {
   await asking.person.answerNext(true);
   await response;
   expect(await pay(asking, BIG, ANN)).toBe('paid');
+});
+
+it.each([
+  [false, 1],
+  [true, 0],
+])('warns of a tool that is not called through Flyball (called: %s)', async (isCalled, warnings) => {
+  const warn = vi.fn();
+  const asking = await startAsking({
+    policies: deferredPayments(),
+    provider: provider(),
+    log: { ...SILENT, warn },
+  });
+  await ask(asking, PLAIN.chat, {}, ANN);
+  if (isCalled) await pay(asking, BIG, ANN);
+  await advance(60_000);
+  expect(warn.mock.calls.filter(([text]) => text.includes('without approval'))).toHaveLength(warnings);
 });
 
 it('a tool that the provider runs is removed, because its calls never reach Flyball', async () => {
