@@ -103,6 +103,7 @@ export const KINDS = {
     'prometheus-alertmanager': 'test/lib/notices/machine.system.test.ts',
     promtool: 'test/chart/alerts.system.test.ts',
     ps: 'test/cli/run/lsof-scan.system.test.ts',
+    service: 'test/service/service.system.test.ts',
     shellcheck: 'test/release/workflows.system.test.ts',
     skopeo: 'test/chart/images.system.test.ts',
     spin: 'test/models/models.system.test.ts',

@@ -1,4 +1,4 @@
-// The image layer with the programs of examples/kubernetes.
+// The image layer with the programs of examples/kubernetes, and the mocks of examples/service.
 
 import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,6 +13,7 @@ export async function createExamplesLayer(directory: string): Promise<void> {
   const bundles = [
     await bundleSingleFile('examples/kubernetes/agent.ts', join(app, 'agent.mjs')),
     await bundleSingleFile('examples/provider/main.ts', join(app, 'provider.mjs')),
+    await bundleSingleFile('examples/service/main.ts', join(app, 'service-mocks.mjs')),
   ];
   cpSync(join(ROOT, 'LICENSE'), join(app, 'LICENSE'));
   writeFileSync(join(app, 'licenses.txt'), toLicenseText(findBundledPackages(bundles)));

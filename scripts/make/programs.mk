@@ -15,7 +15,7 @@ export PATH := $(CURDIR)/.cache/kind-bin:$(PATH)
 
 # Prerequisites of the `system` test tier, other than system packages.
 SYSTEM_PROGRAMS := etcd kube-programs cosign docker-engine .cache/actionlint/actionlint .cache/kind-bin/kind .venv/.installed .cache/proof/envoy/.installed \
-  .cache/toolchains/.installed .cache/ci-clients/.installed .cache/npm/.installed
+  .cache/service/.installed .cache/toolchains/.installed .cache/ci-clients/.installed .cache/npm/.installed
 
 .PHONY: system-programs
 system-programs:
@@ -85,6 +85,13 @@ $(KEYCLOAK)/.installed:
 .venv/.installed:
 	@scripts/cached $(@D) '$(VENV_PYTHON) -m venv "$$folder"; \
 	  "$$folder/bin/pip" $(PIP_INSTALL) --requirement test/sdk/requirements.txt' test/sdk/requirements.txt
+
+# The frameworks of the support service, and its store.
+.PHONY: .cache/service/.installed
+.cache/service/.installed:
+	@scripts/cached $(@D) '$(VENV_PYTHON) -m venv "$$folder"; \
+	  "$$folder/bin/pip" $(PIP_INSTALL) --requirement test/service/requirements.txt; \
+	  scripts/conda-forge "$$folder/valkey" valkey-server=9.1.0' test/service/requirements.txt examples/service/requirements.txt
 
 AGENTS := test/real-agents
 

@@ -11,6 +11,7 @@ it.each([
   ['deploy/container/Containerfile', `\nARG IMAGE=${IMAGE}\n`],
   ['deploy/compose/compose.yaml', ` image: ${IMAGE}\n`],
   ['examples/kubernetes/agents.yaml', ` image: ${LOCAL_REGISTRY}/flyball-examples:${VERSION}\n`],
+  ['examples/service/dependencies.yaml', ` image: ${LOCAL_REGISTRY}/flyball-examples:${VERSION}\n`],
   ['examples/kubernetes/provider.yaml', ` image: ${LOCAL_REGISTRY}/flyball-examples:${VERSION}\n`],
   ['clients/typescript/package.json', `\n  "version": "${VERSION}",`],
   ['clients/python/pyproject.toml', `\nversion = "${VERSION}"\n`],
