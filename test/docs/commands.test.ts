@@ -54,7 +54,7 @@ it.each(PAGES)('the commands in each section of %s are run by a test', (page) =>
 
 /** Sections that build from source, and say so. */
 const BUILDS =
-  /^docs\/(?:start\/kubernetes\.md#|kubernetes\/install\.md#(?:the-kubectl-plugin|build-the-images)$)/;
+  /^docs\/(?:(?:start\/kubernetes|guides\/service)\.md#|kubernetes\/install\.md#(?:the-kubectl-plugin|build-the-images)$)/;
 
 /**
  * The make targets and repository paths that a script uses without having copied them from the installed package. The

@@ -7,7 +7,7 @@ import { expect, it } from 'vitest';
 const EXAMPLES = join(import.meta.dirname, '../../examples');
 
 /** These folders hold the modules of programs, and are listed as a whole. In any other folder, each file is an example. */
-const PROGRAMS = ['agents', 'crowd', 'demo', 'processes', 'provider', 'real-model'];
+const PROGRAMS = ['agents', 'crowd', 'demo', 'processes', 'provider', 'real-model', 'service'];
 
 it('examples/README.md links to every example', () => {
   const index = readFileSync(join(EXAMPLES, 'README.md'), 'utf8');
