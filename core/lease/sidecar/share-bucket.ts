@@ -1,7 +1,7 @@
 // The row of the sidecar's bucket table that holds the units of one share.
 
 import type { BucketIndex } from '../../bucket/bucket-shape.ts';
-import { endShare, expectUnits, setShare } from '../../bucket/lease-rows.ts';
+import { endShare, expectUnits, mirrorLevel, setShare } from '../../bucket/lease-rows.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import { type SharedLimit, toSharedLimit } from '../protocol/shared-limit.ts';
 import type { ShareContext } from './share-context.ts';
@@ -66,10 +66,13 @@ export class ShareBucket {
     expectUnits(this.#context.buckets, this.#row, { milliPerS, periodEndMs: this.periodEndMs });
   }
 
-  /** Makes the row mirror the owner's bucket again. */
-  close(): void {
-    endShare(this.#context.buckets, this.#row, this.rule.shape);
-    this.#context.statuses.setElsewhere(this.#row, undefined);
-    this.#context.statuses.setOwnerTopUps(this.#row, 0);
+  /** Makes the row mirror the owner's bucket again, starting from the last level that is known for the whole limit. */
+  close(nowMs: number): void {
+    const { buckets, statuses } = this.#context;
+    const left = this.levelAt(nowMs) + statuses.elsewhereOf(this.#row);
+    endShare(buckets, this.#row, this.rule.shape);
+    if (this.isOpen) mirrorLevel(buckets, this.#row, left, nowMs);
+    statuses.setElsewhere(this.#row, undefined);
+    statuses.setOwnerTopUps(this.#row, 0);
   }
 }

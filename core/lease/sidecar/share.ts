@@ -308,7 +308,7 @@ export class Share {
       this.bucket.limit.isBudget && { released: Math.max(0, this.bucket.levelAt(nowMs)) };
     this.drain(nowMs);
     const report = { ...this.#toReport(nowMs), of: this.name.of, isOver: true, ...released };
-    this.bucket.close();
+    this.bucket.close(nowMs);
     return report;
   }
 
