@@ -135,6 +135,7 @@ const PROMISES = {
   ],
   'usage is counted exactly': [
     'test/cli/history/usage-history.slow.test.ts',
+    'test/operator/history/service.slow.test.ts',
     'test/sidecar/a2a/spending.slow.test.ts',
     'test/sidecar/front-ends/websocket/responses.slow.test.ts',
     'test/sidecar/protocol/openai/chat/usage.slow.test.ts',

@@ -27,6 +27,7 @@ import type { DecisionLine, LimitLine, SettleLine } from '../../sidecar/observe/
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { outStyle, PLAIN } from '../command/output-style.ts';
 import { reportingProblems } from '../command/problem-command.ts';
+import { DENIALS_OF_USER } from '../history/history-flags.ts';
 import { findDecision, findInLogs, SAVED_DECISIONS_HINT } from '../machine/decisions.ts';
 import { findMachine, machineAt, orDefaultPort, URL_FILTER } from '../machine/machine.ts';
 import { describeBudgetNote } from '../terminal/budget-note-words.ts';
@@ -88,13 +89,20 @@ export const explain: Command<typeof TABLE> = reportingProblems({
   },
 });
 
+/** Points to the usage history, which outlives the process that made a decision. `usage` is the command that reads it. */
+export function toHistoryHint(usage: string): string {
+  return `To see why a user was denied, run: ${usage} ${DENIALS_OF_USER}`;
+}
+
 function describeMissing(id: string | undefined, from: readonly string[] | undefined, base?: URL): string {
   if (from !== undefined)
     return `${id ? `decision ${id} not` : 'no denied calls'} found in ${from.join(', ')}`;
   const where = base === undefined ? 'on this machine' : `at ${base.origin}`;
-  return id === undefined
-    ? `no recent denial found ${where}; older denials are in the decision log (--from FILE)`
-    : `decision ${id} not found among recent decisions ${where}. ${SAVED_DECISIONS_HINT}`;
+  const missing =
+    id === undefined
+      ? `no recent denial found ${where}; older denials are in the decision log (--from FILE)`
+      : `decision ${id} not found among recent decisions ${where}. ${SAVED_DECISIONS_HINT}`;
+  return `${missing}. ${toHistoryHint(`flyball usage${base ? ` --url ${base.origin}` : ''}`)}`;
 }
 
 const VERBS = {

@@ -1,7 +1,7 @@
 // The flags of a usage query, which `flyball usage` and `kubectl flyball usage` share.
 
 import { isCustomPart } from '../../core/call/custom-parts.ts';
-import { NAME_COLUMNS } from '../../core/history/hour-sum.ts';
+import { CAUSE_COLUMNS, NAME_COLUMNS } from '../../core/history/hour-sum.ts';
 import { type Now, parseSpan, SPAN_HINT, spanAt, TIME_STEPS } from '../../core/history/time-span.ts';
 import type { Span } from '../../core/history/usage-history.ts';
 import type { ReportGroup } from '../../core/history/usage-report.ts';
@@ -10,10 +10,16 @@ import { boolean, type SettingParser, string } from '../../lib/runtime/setting-p
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import { FOCUS_GROUPS } from './focus.ts';
 
-const GROUPS: readonly ReportGroup[] = [...NAME_COLUMNS, 'project', ...TIME_STEPS];
-const GROUP_WORDS = [...NAME_COLUMNS, 'project', 'label:NAME', 'claim:NAME', 'tag:NAME', ...TIME_STEPS].join(
-  ', ',
-);
+const GROUPS: readonly ReportGroup[] = [...NAME_COLUMNS, 'project', ...CAUSE_COLUMNS, ...TIME_STEPS];
+const GROUP_WORDS = [
+  ...NAME_COLUMNS,
+  'project',
+  'label:NAME',
+  'claim:NAME',
+  'tag:NAME',
+  ...CAUSE_COLUMNS,
+  ...TIME_STEPS,
+].join(', ');
 
 function groupList(): SettingParser<readonly ReportGroup[]> {
   const hint = `a comma-separated list of ${GROUP_WORDS}`;
@@ -47,7 +53,12 @@ export const HISTORY_FLAGS = {
     doc: `Report usage from this time until now: ${SPAN_HINT}. Defaults to 7d.`,
   },
   period: { flag: '--period', parser: string('TIME'), doc: 'Report usage within this period only.' },
-  by: { flag: '--by', parser: groupList(), doc: `Group rows by: ${GROUP_WORDS}. Defaults to agent.` },
+  by: {
+    flag: '--by',
+    parser: groupList(),
+    doc: `Group rows by: ${GROUP_WORDS}. Defaults to agent. With reason or limit, the table lists denials, long holds and Shadow results.`,
+  },
+  user: { flag: '--user', parser: string('NAME'), doc: "Report only this user's calls." },
   json: { flag: '--json', ...FLAG, doc: 'Print JSON.' },
   csv: { flag: '--csv', ...FLAG, doc: 'Print CSV.' },
   focus: {
@@ -56,6 +67,9 @@ export const HISTORY_FLAGS = {
     doc: 'Print CSV with FOCUS columns, for cloud cost management tools.',
   },
 } as const;
+
+/** The flags that show why one user's calls were denied. */
+export const DENIALS_OF_USER = '--user NAME --by reason,limit';
 
 export type HistoryFlags = SettingsOf<typeof HISTORY_FLAGS>;
 
@@ -66,6 +80,8 @@ export type UsageRequest = {
   readonly now: Now;
   readonly span: Span;
   readonly groups: readonly ReportGroup[];
+  /** Set if only this user's calls are reported. */
+  readonly user?: string | undefined;
   readonly form: (typeof FORMS)[number] | 'table';
 };
 
@@ -80,9 +96,11 @@ export function readHistoryFlags(flags: HistoryFlags, now: Now): UsageRequest {
   if (flags.since !== undefined && flags.period !== undefined) throw conflict('--since', '--period');
   if (form === 'focus' && flags.by !== undefined) throw conflict('--focus', '--by');
   const groups = form === 'focus' ? FOCUS_GROUPS : (flags.by ?? ['agent']);
-  if (flags.period !== undefined) return { now, form, groups, span: readSpan('--period', flags.period, now) };
+  const { user } = flags;
+  if (flags.period !== undefined)
+    return { now, form, groups, user, span: readSpan('--period', flags.period, now) };
   const { fromMs } = readSpan('--since', flags.since ?? '7d', now);
-  return { now, form, groups, span: { fromMs, toMs: spanAt('day', now).toMs } };
+  return { now, form, groups, user, span: { fromMs, toMs: spanAt('day', now).toMs } };
 }
 
 function readSpan(flag: string, text: string, now: Now): Span {

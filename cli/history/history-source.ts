@@ -122,7 +122,10 @@ export function controlHistory(control: URL, timeoutMs?: number): HistorySource 
 }
 
 /** The history of the control plane behind `admin`. */
-export function adminHistory(name: string, { usage, openJobs }: Admin): HistorySource {
+export function adminHistory(
+  name: string,
+  { usage, openJobs }: Pick<Admin, 'usage' | 'openJobs'>,
+): HistorySource {
   return { name, lacksProjects: true, query: usage, openJobs };
 }
 

@@ -49,6 +49,7 @@ export async function describeRecentSpending(
     ...(isAboveBudget ? [OUTSIDE_BUDGET] : []),
     ...(week.length > MAX_AGENTS ? [`The total covers all ${week.length} agents.`] : []),
     ...(total.guessedMicros > 0 ? [toGuessNote(toDollars(total.guessedMicros))] : []),
+    ...(total.shadowDenied > 0 ? [describeShadow(total.shadowDenied)] : []),
     ...describeUnknown(total),
     ...describeCacheLoss(total),
     ...describeEquivalents(weekRows),
@@ -98,4 +99,8 @@ function toSessionLines(rows: readonly HistoryRow[], { timeZone }: Now, style: O
 function spendColumn(rows: readonly ReportRow[]): (amounts: UsageAmounts) => string {
   const format = dollarColumn([totalOf(rows).spendMicros, ...rows.map(({ amounts }) => amounts.spendMicros)]);
   return (amounts) => markSpend(format(amounts.spendMicros), amounts);
+}
+
+function describeShadow(calls: number): string {
+  return `Shadow mode would have denied ${calls === 1 ? '1 call' : `${calls} calls`}: see flyball usage --by reason,limit`;
 }

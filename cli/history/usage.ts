@@ -68,17 +68,18 @@ export const usage: Command<typeof TABLE> = {
   group: 'observe',
   exitCodes: { 1: '--reset found no matching budget' },
   usage: [
-    'usage --since TIME [--by NAME,...] [--json | --csv | --focus] [--state DIR | --url URL | --control URL]',
+    'usage --since TIME [--by NAME,...] [--user NAME] [--json | --csv | --focus] [--state DIR | --url URL | --control URL]',
     'usage [--state DIR] [--reset LIMIT|all]',
   ],
   description:
-    "With --since, --period, --by, --json or --csv, reports spending by day in this machine's time zone (TZ).\nWithout them, lists budgets, subscription plans, recent spending and the latest sessions.\n" +
+    "With --since, --period, --by, --user, --json or --csv, reports spending by day in this machine's time zone (TZ).\nWithout them, lists budgets, subscription plans, recent spending and the latest sessions.\n" +
     'flyball run and serve save budget usage in $XDG_STATE_HOME/flyball or ~/.local/state/flyball, unless they get\n' +
     '--state. A reset applies immediately, including to running processes,\n' +
     'which require their confirmation code. To reset one key or top up a budget, see flyball budget.',
   examples: [
     ['flyball usage --since 7d --by agent,model,user', 'spending today and in the previous six days'],
     ['flyball usage --by session', 'the cost of each task, with its project, start and duration'],
+    ['flyball usage --user ann --period yesterday --by reason,limit', 'why this user was denied'],
     ['flyball usage --period last-quarter --focus', 'cost data for a FinOps tool'],
     ['flyball usage', 'budget usage and recent spending'],
     ['flyball usage --reset default/budget/day', 'reset this budget'],
@@ -112,8 +113,8 @@ function selectMachine({ url, control, state }: Settings, { env }: Terminal): Ma
   return url === undefined ? findMachine(env, state) : machineAt(url);
 }
 
-function isHistoryRequested({ since, period, by, json, csv, focus, url, control }: Settings): boolean {
-  return json || csv || focus || (since ?? period ?? by ?? url ?? control) !== undefined;
+function isHistoryRequested({ since, period, by, user, json, csv, focus, url, control }: Settings): boolean {
+  return json || csv || focus || (since ?? period ?? by ?? user ?? url ?? control) !== undefined;
 }
 
 /** Returns the usage query, or undefined if budgets are to be listed. Throws a Problem (INVALID). */

@@ -6,7 +6,7 @@ import { GATEWAY } from '../../operator/inject/gateway-caller.ts';
 import { EXIT } from '../command/command.ts';
 import { gatewayPods } from '../doctor/components.ts';
 import type { PodResource } from '../doctor/resources.ts';
-import { EXPLAIN_JSON, printDecision } from '../explain/explain.ts';
+import { EXPLAIN_JSON, printDecision, toHistoryHint } from '../explain/explain.ts';
 import { findDecision } from '../machine/decisions.ts';
 import { machineAt } from '../machine/machine.ts';
 import { showTop, watchMachine } from '../top/top.ts';
@@ -51,7 +51,7 @@ export const clusterExplain = clusterCommand({
       if (entry === undefined)
         throw new Problem(
           'NOT_FOUND',
-          `decision ${id} not found in ${name}: it may be too old, or belong to another pod`,
+          `decision ${id} not found in ${name}: it may be too old, or belong to another pod. ${toHistoryHint(`kubectl flyball usage${namespace ? ` -n ${namespace}` : ''}`)}`,
         );
       printDecision(entry, json, terminal);
       return EXIT.ok;

@@ -12,11 +12,14 @@ export const clusterUsage = clusterCommand({
   name: 'usage',
   summary: 'show usage and spending',
   group: 'observe',
-  usage: ['usage [--since TIME] [--by NAME,...] [--json | --csv | --focus] [-n NAMESPACE | -A]'],
+  usage: [
+    'usage [--since TIME] [--by NAME,...] [--user NAME] [--json | --csv | --focus] [-n NAMESPACE | -A]',
+  ],
   description:
     'Shows the usage of the agents in a namespace, in days of the local time zone (TZ). Requires the view role in that namespace.',
   examples: [
     ['kubectl flyball usage --since 7d --by agent,model,user -n team-a', 'today and the previous six days'],
+    ['kubectl flyball usage --user ann --period yesterday --by reason,limit', 'why this user was denied'],
     ['kubectl flyball usage --period last-month --by namespace -A', 'the cost of each namespace'],
   ],
   table: {

@@ -21,7 +21,7 @@ export const NO_LOCAL_NAMES = { project: '', client: '', policies: '' };
  * Why calls were denied, held for long, or reported by a Shadow policy. Both are '' in the rows that have the allowed
  * calls and their cost, and in the rows of version 0.7.
  *
- * - reason: a denial's reason, such as BUDGET_EXHAUSTED.
+ * - reason: a denial's reason, such as BUDGET_EXHAUSTED, or UNKNOWN for a hold whose cause is not known.
  * - limit: `NAMESPACE/POLICY/LIMIT`, or `NAMESPACE/POLICY` for another rule of a policy, or '' if no policy decided.
  */
 export const CAUSE_COLUMNS = ['reason', 'limit'] as const;

@@ -8,6 +8,7 @@ export type HoldCause = {
   readonly policy: PolicyName;
   readonly detail: string;
   readonly isPlanCeiling?: true;
+  readonly isRunaway?: true;
 };
 
 /** A call's wait times, in whole milliseconds. */

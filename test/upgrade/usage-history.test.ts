@@ -7,7 +7,8 @@ import { DatabaseSync } from 'node:sqlite';
 import { expect, it, onTestFinished } from 'vitest';
 import { HOUR_MS } from '../../core/common/time-units.ts';
 import { toCachedShare } from '../../core/history/cache-usage.ts';
-import { DIMENSIONS, sumAmounts } from '../../core/history/hour-sum.ts';
+import { DIMENSIONS, NO_AMOUNTS, sumAmounts } from '../../core/history/hour-sum.ts';
+import { ROUTES } from '../../lib/admin/admin.ts';
 import { openHistory } from '../../lib/history/sqlite-history.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
 import { UsageIntake } from '../../operator/history/replica-history.ts';
@@ -156,4 +157,9 @@ it('the history in etcd is intact after an upgrade, and accepts labels and spend
     { labels: '', calls: 264 },
     { labels: GUESSED.labels, calls: 1 },
   ]);
+});
+
+it('the rows of a 0.7 replica are accepted without the amounts that were added later', () => {
+  const { unpricedCalls, shadowDenied, longHolds, heldMs, ...row } = { ...NO_AMOUNTS, calls: 3 };
+  expect(ROUTES.usage.parseBody([row], TOTAL)).toEqual([{ ...NO_AMOUNTS, calls: 3 }]);
 });

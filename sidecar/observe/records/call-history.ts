@@ -5,16 +5,29 @@ import { UNKNOWN } from '../../../core/call/call.ts';
 import { totalInputTokens } from '../../../core/call/counted-tokens.ts';
 import { toRecordedValues } from '../../../core/call/custom-parts.ts';
 import { rememberLast } from '../../../core/common/remember-last.ts';
-import { policyLabel } from '../../../core/denial/denial.ts';
+import { policyLabel, type Violation } from '../../../core/denial/denial.ts';
 import { deniedRouteOf } from '../../../core/denial/route.ts';
 import { toCacheAmounts } from '../../../core/history/cache-usage.ts';
 import { toColumns } from '../../../core/history/custom-columns.ts';
-import { CACHE_AMOUNTS, includeTime, NO_AMOUNTS } from '../../../core/history/hour-sum.ts';
+import {
+  CACHE_AMOUNTS,
+  includeTime,
+  type MutableAmounts,
+  NO_AMOUNTS,
+  NO_CAUSE,
+} from '../../../core/history/hour-sum.ts';
 import { HourSums } from '../../../core/history/hour-sums.ts';
 import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-activity.ts';
-import { type DecidedCall, guessedMicrosOf, type SettledCall } from '../../call/call-observer.ts';
+import {
+  type AbandonedCall,
+  type DecidedCall,
+  guessedMicrosOf,
+  type SettledCall,
+} from '../../call/call-observer.ts';
 import type { Binding } from '../../call/host-program.ts';
 import type { OpenCount } from '../../call/open-calls.ts';
+import type { Waited } from '../../call/waited.ts';
+import { type CallCause, causeOfDenial, causeOfHold } from './call-cause.ts';
 import { LastMinute, type MinuteUsage } from './last-minute.ts';
 
 type Agent = { lastAllowedMs: number; readonly decisions: LimitedDecision[]; readonly minute: LastMinute };
@@ -23,6 +36,10 @@ type Agent = { lastAllowedMs: number; readonly decisions: LimitedDecision[]; rea
 export type ProjectOf = (call: Pick<Call, 'run' | 'pod'>) => string | undefined;
 
 const MAX_DECISIONS = 50;
+
+/** Shorter holds are routine pacing, so they are counted without their cause. */
+const LONG_HOLD_MS = 1_000;
+
 const NO_COLUMNS = toColumns(undefined);
 
 /** Hourly sums and recent decisions of one sidecar. The agent roster bounds the number of agents. */
@@ -52,19 +69,29 @@ export class CallHistory {
     this.#isRecordedElsewhere = isRecordedElsewhere;
   }
 
-  decided(decided: DecidedCall, wallMs: number, binding: Binding | undefined): void {
-    const { call, denial, waited } = decided;
-    const [amounts, agent] = [this.#amountsOf(toCounted(decided), wallMs), this.#agentOf(call.agent)];
+  /** `tightest` is the limit of an allowed call that has the least left. */
+  decided(decided: DecidedCall, wallMs: number, binding: Binding | undefined, tightest?: Violation): void {
+    const { call, denial, shadow, waited } = decided;
+    const agent = this.#agentOf(call.agent);
     if (denial !== undefined || !call.isFromModel) agent.minute.add(wallMs, 1, 0);
-    if (denial !== undefined) amounts.denied += 1;
-    else if (call.isFromModel) amounts.askedTools += 1;
-    else {
-      amounts.calls += this.#isRecordedElsewhere(call) ? 0 : 1;
-      amounts.held += waited.heldMs > 0 ? 1 : 0;
-      agent.lastAllowedMs = wallMs;
+    if (denial === undefined) {
+      this.#allowed(decided, agent, wallMs);
+      this.held(decided, wallMs, tightest);
+      if (shadow !== undefined)
+        this.#amountsOf(toDenied(call), wallMs, causeOfDenial(shadow)).shadowDenied += 1;
+    } else {
+      const amounts = this.#amountsOf(toDenied(call), wallMs, causeOfDenial(denial));
+      amounts.denied += 1;
+      if (waited.heldMs >= LONG_HOLD_MS) addHold(amounts, waited);
     }
     if (denial === undefined && waited.heldMs === 0) return;
     if (agent.decisions.push(toLimited(decided, wallMs, binding)) > MAX_DECISIONS) agent.decisions.shift();
+  }
+
+  /** Records the hold of a call that was allowed or abandoned, if the hold was long. */
+  held({ call, waited }: AbandonedCall, wallMs: number, tightest?: Violation): void {
+    if (waited.heldMs >= LONG_HOLD_MS)
+      addHold(this.#amountsOf(call, wallMs, causeOfHold(waited, tightest)), waited);
   }
 
   settled(settled: SettledCall, wallMs: number): void {
@@ -115,11 +142,21 @@ export class CallHistory {
     });
   }
 
+  #allowed({ call, waited }: DecidedCall, agent: Agent, wallMs: number): void {
+    const amounts = this.#amountsOf(call, wallMs);
+    if (call.isFromModel) amounts.askedTools += 1;
+    else {
+      amounts.calls += this.#isRecordedElsewhere(call) ? 0 : 1;
+      amounts.held += waited.heldMs > 0 ? 1 : 0;
+      agent.lastAllowedMs = wallMs;
+    }
+  }
+
   #forwardedAmountsOf(call: Call, wallMs: number) {
     return this.#isRecordedElsewhere(call) ? { ...NO_AMOUNTS } : this.#amountsOf(call, wallMs);
   }
 
-  #amountsOf(call: Call, wallMs: number) {
+  #amountsOf(call: Call, wallMs: number, { reason, limit }: CallCause = NO_CAUSE) {
     const { tenant: namespace, agent, user, session, tool, model, upstream, keys } = call;
     const { labels, claims, tags } = keys === undefined ? NO_COLUMNS : this.#toColumns(keys);
     const project = this.#projectOf?.(call) ?? '';
@@ -139,8 +176,8 @@ export class CallHistory {
         project,
         client,
         policies: this.#policies,
-        reason: '',
-        limit: '',
+        reason,
+        limit,
       },
       wallMs,
     );
@@ -158,8 +195,13 @@ export class CallHistory {
 }
 
 /** A withheld tool call counts only for its tool, because the call of the model that made it was allowed. */
-function toCounted({ call, denial }: DecidedCall): Call {
-  return denial !== undefined && call.isFromModel ? { ...call, model: UNKNOWN } : call;
+function toDenied(call: Call): Call {
+  return call.isFromModel ? { ...call, model: UNKNOWN } : call;
+}
+
+function addHold(amounts: MutableAmounts, { heldMs }: Waited): void {
+  amounts.longHolds += 1;
+  amounts.heldMs += heldMs;
 }
 
 function toLimited(decided: DecidedCall, atMs: number, binding: Binding | undefined): LimitedDecision {

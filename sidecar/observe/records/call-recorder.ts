@@ -49,7 +49,7 @@ export type RecorderContext = {
   readonly decisionLogger: DecisionLogger;
   readonly metrics: Metrics;
   readonly totals: UsageTotals;
-  readonly history: Pick<CallHistory, 'decided' | 'settled' | 'unpriced'>;
+  readonly history: Pick<CallHistory, 'decided' | 'held' | 'settled' | 'unpriced'>;
   readonly clock: Clock;
   /** Returns a warning for each limit in the chain that has just reached a `warnAt` threshold. */
   warnings(chain: Chain): readonly Warning[];
@@ -151,7 +151,7 @@ function recordDecision(
   const binding = bindingOf(denial, waited, tightest);
   countDecision(records.metrics, decided, { denial, outcome, binding });
   records.totals.decided(call, decided.denial?.class, waited.heldMs);
-  if (!(denial && isUpstreamFailure(denial))) records.history.decided(decided, wallMs, binding);
+  if (!(denial && isUpstreamFailure(denial))) records.history.decided(decided, wallMs, binding, tightest);
   records.decided?.(decided);
   if (denial !== undefined) countDenial(records.totals, decided, denial);
   records.decisionLogger.decide({
@@ -221,6 +221,7 @@ function recordAbandoned(records: RecorderContext, abandoned: AbandonedCall, wal
   const { metrics, decisionLogger } = records;
   const { id, call, revision, waited } = abandoned;
   records.decided?.(abandoned);
+  records.history.held(abandoned, wallMs);
   metrics.decisions.at({ policy: 'none', limit: 'none', outcome: 'aborted', class: 'none' }).add(1);
   metrics.holdTime.at({ outcome: 'aborted' }).record(waited.heldMs / 1_000);
   decisionLogger.decide({

@@ -55,7 +55,7 @@ class TimedHold {
   start(call: PendingCall, forMs: number, heldFor: HoldCause): void {
     if (forMs <= 0) return;
     this.#untilMs = this.#clock.nowMs() + forMs;
-    call.waited = { ...call.waited, heldFor };
+    call.waited = { ...call.waited, heldFor: { ...heldFor, isRunaway: true } };
   }
 
   /** Returns the remaining wait, or undefined once the hold is over. */

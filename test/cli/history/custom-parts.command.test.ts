@@ -54,6 +54,13 @@ it('explain shows the custom key values and the override amount', async () => {
   expect(out).toContain('jobs: 2 requests');
 });
 
+it('explain points from an unknown decision to a command that lists the denial', async () => {
+  const { err } = await flyball(['explain', deniedId.replace(/^../, '00'), '--url', serve.url]);
+  const [, command = ''] = /run: flyball (.*)/.exec(err) ?? [];
+  const { out } = await flyball(command.replace('NAME', 'unknown').split(' '));
+  expect(out).toMatch(/^BUDGET_EXHAUSTED +test\/jobs +1 /m);
+});
+
 it('budget --key accepts a value that contains a comma, and prints it shell-quoted', async () => {
   const words = ['budget', 'add', 'test/jobs', '1', '--key', 'tag:job=a,b=c'];
   const { out, err } = await flyball(words, { env: { XDG_STATE_HOME: folder.path } });

@@ -104,9 +104,9 @@ describe('with totals from previous days', () => {
 
   it('CSV uses local time for quarters and neutralizes formulas and escape sequences in names', async () => {
     expect((await past('--period 2025 --by quarter,user --csv')).out.split('\r\n')).toEqual([
-      'quarter,user,calls,held,denied,askedTools,inputTokens,outputTokens,usd,guessedUsd,subscriptionUsd,unpricedCalls',
-      `2025-Q1,"'=cmd|""a"";2J",1,0,0,0,30,12,1.50,0.00,0.00,0`,
-      '2025-Q2,lead,2,0,5,0,30,12,0.0001,0.00,0.00,0',
+      'quarter,user,calls,held,denied,askedTools,inputTokens,outputTokens,usd,guessedUsd,subscriptionUsd,unpricedCalls,shadowDenied,longHolds,heldMs',
+      `2025-Q1,"'=cmd|""a"";2J",1,0,0,0,30,12,1.50,0.00,0.00,0,0,0,0`,
+      '2025-Q2,lead,2,0,5,0,30,12,0.0001,0.00,0.00,0,0,0,0',
       '',
     ]);
   });
@@ -230,7 +230,9 @@ it('spend at a guessed price is marked in the table and has its own field in eac
   expect(table.match(/~?0\.\d+$/gm)).toEqual(['~0.0009', '0.0001', '~0.0010']);
   expect(table).toContain('~ includes $0.0004 at a guessed price for gpt-99: run flyball prices update');
   expect(json).toMatch(/"spendMicros":1000,"guessedMicros":400,[^{]*}}$/m);
-  expect(csv).toMatch(/,usd,guessedUsd,subscriptionUsd,unpricedCalls\r\ngpt-99,.*,0.0009,0.0004,0.00,0\r\n/);
+  expect(csv).toMatch(
+    /,usd,guessedUsd,subscriptionUsd,unpricedCalls,.*\r\ngpt-99,.*,0.0009,0.0004,0.00,0,0,0,0\r\n/,
+  );
   expect(focus).toMatch(
     /,x_OutputTokens,x_GuessedCost,x_SubscriptionCost,x_UnpricedCalls\r\n.*gpt-99.*,0.0004,0.00,0\r\n/,
   );
