@@ -80,7 +80,7 @@ const STATUS: Schema = {
     conditions: {
       type: 'array',
       description:
-        'Accepted, Published, Enforced, and Ready, which summarizes those three. A Warning condition is present while a name in the policy matches nothing or an entry has expired. BudgetExhausted is present if the policy enforces a shared budget, and is as recent as lastConfirmedTime.',
+        'Accepted, Published, Enforced, and Ready, which summarizes those three. A Warning condition is present while a name in the policy matches nothing or an entry has expired. BudgetExhausted is present if the policy enforces a shared budget, and WouldDeny if it uses Shadow mode. Both are as recent as lastConfirmedTime.',
       'x-kubernetes-list-type': 'map',
       'x-kubernetes-list-map-keys': ['type'],
       items: {

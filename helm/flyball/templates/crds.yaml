@@ -1144,7 +1144,8 @@ spec:
                   type: array
                   description: Accepted, Published, Enforced, and Ready, which summarizes those three. A Warning condition is present
                     while a name in the policy matches nothing or an entry has expired. BudgetExhausted is present if
-                    the policy enforces a shared budget, and is as recent as lastConfirmedTime.
+                    the policy enforces a shared budget, and WouldDeny if it uses Shadow mode. Both are as recent as
+                    lastConfirmedTime.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
@@ -2395,7 +2396,8 @@ spec:
                   type: array
                   description: Accepted, Published, Enforced, and Ready, which summarizes those three. A Warning condition is present
                     while a name in the policy matches nothing or an entry has expired. BudgetExhausted is present if
-                    the policy enforces a shared budget, and is as recent as lastConfirmedTime.
+                    the policy enforces a shared budget, and WouldDeny if it uses Shadow mode. Both are as recent as
+                    lastConfirmedTime.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type

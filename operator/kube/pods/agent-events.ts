@@ -3,6 +3,7 @@
 //
 // Events are widely readable, so they never include a user, a session, or the detail of a denial.
 
+import { REASON_RULES } from '../../../core/denial/deny-class.ts';
 import { toKubectlCommand } from '../../../core/notices/notice.ts';
 import { type RunawayReport, toRunawayRemedy } from '../../../core/notices/runaway-notices.ts';
 import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-activity.ts';
@@ -10,6 +11,7 @@ import { describeCause } from '../../../core/page/denial-cause.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { SidecarPod } from '../../notices/replica-notices.ts';
 import type { EventBounds, Events } from '../api/events.ts';
+import { isEndUserKey } from './end-user-key.ts';
 
 /** A report also lists old denials. Those older than this, which is twice the longest report interval, get no event. */
 const RECENT_MS = 120_000;
@@ -20,8 +22,13 @@ const RECENT_MS = 120_000;
  */
 export const MAX_EVENTS = { cause: 5, namespace: 50, total: 1_000 } as const;
 
-/** `subject` identifies the agent and the cause. */
-type AgentEvent = { readonly reason: string; readonly subject: string; readonly message: string };
+/** `subject` identifies the agent and the cause. Without a `type`, the event is a warning. */
+type AgentEvent = {
+  readonly type?: 'Normal';
+  readonly reason: string;
+  readonly subject: string;
+  readonly message: string;
+};
 
 /** The bounds of an event that an agent can cause at will. See MAX_EVENTS. */
 export function toAgentBounds(reason: string, namespace: string, subject: string): EventBounds {
@@ -49,7 +56,7 @@ export class AgentEvents {
       const denials = decisions.filter(({ outcome, atMs }) => outcome === 'deny' && atMs > sinceMs);
       const causes = Map.groupBy(
         denials,
-        ({ reason, policy, limit }) => `${agent} ${reason} ${policy} ${limit}`,
+        (denial) => `${agent} ${denial.reason} ${denial.policy} ${denial.limit} ${isOfEndUser(denial)}`,
       );
       for (const [subject, [newest]] of causes)
         if (newest !== undefined) this.#record(namespace, pod, { subject, ...describeDenial(agent, newest) });
@@ -63,21 +70,38 @@ export class AgentEvents {
     this.#record(namespace, pod, { reason: 'RunawayDetected', subject: `${agent} ${rule}`, message });
   }
 
-  #record(namespace: string, pod: SidecarPod | undefined, { reason, subject, message }: AgentEvent): void {
+  #record(
+    namespace: string,
+    pod: SidecarPod | undefined,
+    { type, reason, subject, message }: AgentEvent,
+  ): void {
     const object = pod
       ? { kind: 'Pod', name: pod.name, uid: pod.podUid }
       : { kind: 'Namespace', name: namespace };
     this.#events.record(
       { apiVersion: 'v1', namespace, ...object },
-      { type: 'Warning', reason, message },
+      { type: type ?? 'Warning', reason, message },
       toAgentBounds(reason, namespace, subject),
     );
   }
 }
 
+/** Whether one user, session or customer has reached its own limit. Other reasons, such as a missing price, affect all. */
+function isOfEndUser({ reason, violation, user, session, keys }: LimitedDecision): boolean {
+  const values: Readonly<Record<string, string | undefined>> = { ...keys, user, session };
+  const isReached = reason !== undefined && REASON_RULES[reason].byNumbers === true;
+  return isReached && isEndUserKey(violation?.per ?? [], (part) => values[part]);
+}
+
 function describeDenial(agent: string, denial: LimitedDecision): Omit<AgentEvent, 'subject'> {
   const { reason = 'BUDGET_EXHAUSTED', violation, policy } = denial;
   const message = `A call of agent ${agent} was denied (${reason}). ${describeCause({ reason, violation, policy })}`;
+  if (isOfEndUser(denial))
+    return {
+      type: 'Normal',
+      reason: 'UserLimited',
+      message: `${message} It is counted per ${violation?.per.join(' and ')}.`,
+    };
   if (reason !== 'BUDGET_EXHAUSTED') return { reason: 'CallDenied', message };
   const { per = [], period = 'Total' } = violation ?? {};
   const each = per.length === 0 ? '' : ` It is counted per ${per.join(' and ')}.`;

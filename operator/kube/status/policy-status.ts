@@ -101,13 +101,9 @@ export function toPolicyStatus(resource: PolicyResource, view: ClusterView, wall
   };
   const warning = parsed.kind === 'valid' ? toWarning(view.warningsOf(parsed.policy)) : undefined;
   const all = { ...verdicts, Ready: toReady(verdicts), ...(warning && { Warning: warning }) };
-  const conditions = Object.entries(all).map(([type, verdict]) => ({
-    type,
-    ...verdict,
-    message: toPrintable(verdict.message, MAX_MESSAGE),
-    observedGeneration: generation,
-    lastTransitionTime: sinceOf(resource, type, verdict) ?? toStatusTime(wallMs),
-  }));
+  const conditions = Object.entries(all).map(([type, verdict]) =>
+    toCondition(resource, type, verdict, wallMs),
+  );
   return {
     observedGeneration: generation,
     ...(revision !== undefined && { revision }),
@@ -117,6 +113,22 @@ export function toPolicyStatus(resource: PolicyResource, view: ClusterView, wall
       enforcing: injected.length - new Set([...late, ...injected.filter(isDisconnected)]).size,
     },
     conditions,
+  };
+}
+
+/** Returns the condition with this verdict. It keeps its transition time if the resource already shows the same status. */
+export function toCondition(
+  resource: PolicyResource,
+  type: string,
+  verdict: Verdict,
+  wallMs: number,
+): StatusCondition {
+  return {
+    type,
+    ...verdict,
+    message: toPrintable(verdict.message, MAX_MESSAGE),
+    observedGeneration: resource.generation,
+    lastTransitionTime: sinceOf(resource, type, verdict) ?? toStatusTime(wallMs),
   };
 }
 

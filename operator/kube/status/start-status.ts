@@ -24,6 +24,7 @@ import { findDisconnected } from './disconnected-pods.ts';
 import type { HubView } from './hub-verdict.ts';
 import type { ClusterView, RunningPod } from './policy-status.ts';
 import type { PolicyWarnings } from './policy-warnings.ts';
+import { ShadowResults } from './shadow-condition.ts';
 import { SidecarLabels } from './sidecar-labels.ts';
 import { StatusConfirmer } from './status-confirmer.ts';
 import { StatusWriter, type StatusWriterOptions } from './status-writer.ts';
@@ -36,7 +37,7 @@ const OUTAGE_SHARE_MS = 2_000;
 type StatusParts = Omit<ClusterViewerOptions, 'state' | 'hub' | 'registers'> &
   Omit<StatusWriterOptions, 'view'> & {
     readonly store: Store;
-    readonly replica: Pick<RunningReplica, 'ownedLimits' | 'registers' | 'state'>;
+    readonly replica: Pick<RunningReplica, 'admin' | 'ownedLimits' | 'registers' | 'state'>;
   };
 
 /** Keeps every status up to date until the lifecycle stops. Writes only while this replica is the publisher. */
@@ -58,7 +59,8 @@ export function startStatus({ replica, ...options }: StatusParts, lifecycle: Lif
     members: () => [...(replica.state.cluster?.members.keys() ?? [])],
   });
   lifecycle.onStop('limit usage exchange', fullest.begin(), 0);
-  const confirmer = new StatusConfirmer({ ...options, fullest, view: () => viewer.currentView });
+  const shadow = new ShadowResults((query) => replica.admin.usage(query), options.clock);
+  const confirmer = new StatusConfirmer({ ...options, fullest, shadow, view: () => viewer.currentView });
   const onError = (error: unknown): void =>
     options.log.warn('failed to confirm the status of policies: run kubectl flyball doctor to diagnose', {
       error,

@@ -1,5 +1,5 @@
-// Writes `lastConfirmedTime`, `fullestLimit` and the `BudgetExhausted` condition into the status of policies, at the
-// rate set in confirmation.ts.
+// Writes `lastConfirmedTime`, `fullestLimit` and the conditions `BudgetExhausted` and `WouldDeny` into the status of
+// policies, at the rate set in confirmation.ts.
 //
 // Invariant: a timestamp is written only after the resource's `Enforced` condition was found to match an up-to-date
 // view at that time. The write is conditional on the resource version, so it cannot apply to a status that was not
@@ -16,13 +16,15 @@ import type { PolicyResource } from '../policies/policy-resource.ts';
 import { applyStatus } from './apply-status.ts';
 import { BUDGET_EXHAUSTED, type PolicyUsage, toBudgetCondition } from './budget-condition.ts';
 import { CONFIRM_EVERY_MS, confirmedMsOf, WRITES_PER_ROUND } from './confirmation.ts';
-import { type ClusterView, toPolicyStatus, toStatusTime } from './policy-status.ts';
+import { type ClusterView, type StatusCondition, toPolicyStatus, toStatusTime } from './policy-status.ts';
+import type { ShadowResults } from './shadow-condition.ts';
 
 export type StatusConfirmerOptions = {
   readonly client: Pick<ApiClient, 'apply'>;
   readonly clock: Clock;
   /** The most utilized limit of each policy, across all replicas. */
   readonly fullest: Pick<LimitExchange<PolicyUsage>, 'read'>;
+  readonly shadow: Pick<ShadowResults, 'conditionOf'>;
   /** See `ClusterViewer.currentView`. */
   view(): ClusterView | undefined;
 };
@@ -69,7 +71,15 @@ export class StatusConfirmer {
     const wallMs = this.#options.clock.wallMs();
     const chosen = choose(this.#findDue(view), limits, (policy) => isCorrect(policy, view, wallMs));
     const writes = chosen.map((policy) =>
-      this.#write(policy, toConfirmation(policy, limits.get(policyLabel(policy)), wallMs)),
+      this.#write(
+        policy,
+        toConfirmation(
+          policy,
+          limits.get(policyLabel(policy)),
+          this.#options.shadow.conditionOf(policy),
+          wallMs,
+        ),
+      ),
     );
     for (const result of await Promise.allSettled(writes))
       if (result.status === 'rejected') throw result.reason;
@@ -118,11 +128,17 @@ export class StatusConfirmer {
   }
 }
 
-function toConfirmation(policy: PolicyResource, usage: PolicyUsage | undefined, wallMs: number): Resource {
+function toConfirmation(
+  policy: PolicyResource,
+  usage: PolicyUsage | undefined,
+  shadow: StatusCondition | undefined,
+  wallMs: number,
+): Resource {
+  const conditions = [usage?.exhausted && toBudgetCondition(policy, usage, wallMs), shadow].filter(Boolean);
   return {
     lastConfirmedTime: toStatusTime(wallMs),
     fullestLimit: usage && { name: usage.limit, usedPercent: usage.usedPercent },
-    ...(usage?.exhausted && { conditions: [toBudgetCondition(policy, usage.exhausted, wallMs)] }),
+    ...(conditions.length > 0 && { conditions }),
   };
 }
 

@@ -144,13 +144,16 @@ const untilDenied = (sidecar: Parameters<typeof call>[0], reason: string) =>
     (given) => given === reason,
   );
 
+/** Returns a function that repeats a kubectl command in team-a until its output matches. */
+const watchAs = (user: Parameters<typeof paste>[1]) => (line: string, pattern: RegExp) =>
+  until(
+    () => paste(`kubectl ${line} -n team-a`, user),
+    (output) => pattern.test(output),
+  );
+
 it('a team member can tell why an agent is blocked with get, describe and events, also under a cluster policy', async () => {
   const { addPolicy, startAgent, as } = await startCluster();
-  const shown = (line: string, pattern: RegExp) =>
-    until(
-      () => paste(`kubectl ${line} -n team-a`, as('member')),
-      (output) => pattern.test(output),
-    );
+  const shown = watchAs(as('member'));
   await addPolicy('team-a', 'team', { limits: [budgetOf('own', [], 'spender', 2)] });
   await addPolicy(undefined, 'company', {
     limits: [budgetOf('each-team', ['tenant'], 'brief', 2)],
@@ -199,6 +202,28 @@ it('a team member can tell why an agent is blocked with get, describe and events
   await shown('get frlp', /\nteam .* own +25 .* False\n/);
   leaving.abort();
   await expect(paying).rejects.toThrow();
+}, 240_000);
+
+it('a team member sees Shadow results with describe, and why a user was denied after the pod is gone', async () => {
+  const { addPolicy, startAgent, as } = await startCluster();
+  const shown = watchAs(as('member'));
+  const trial = { ...budgetOf('trial', ['user'], 'support', 1), mode: 'Shadow' };
+  await addPolicy('team-a', 'team', { limits: [budgetOf('daily', ['user'], 'support', 3), trial] });
+  const support = await startAgent('support');
+  await until(
+    async () => (await call(support, { 'flyball-user': 'ann' })).headers.get('flyball-reason'),
+    (reason) => reason === 'BUDGET_EXHAUSTED',
+  );
+  await support.sidecar.close();
+
+  await shown(
+    'flyball usage --user ann --since yesterday --by reason,limit',
+    /BUDGET_EXHAUSTED +team-a\/team\/daily +1 /,
+  );
+  await shown('events', /Normal +UserLimited +Pod\/support-1 /);
+  const policy = await shown('describe frlp team', /would have denied 2 calls: 2 by limit trial/);
+  expect(policy).toMatch(/have used up these budgets: daily \(1\)/);
+  await shown('get frlp', /\nteam .* False\n/);
 }, 240_000);
 
 it('every kind of notice reaches the channel of its namespace, and its commands work when pasted', async () => {

@@ -45,6 +45,40 @@ it('records a lasting cause once in ten minutes, without users, sessions or deta
   expect(JSON.stringify(api.requests)).not.toContain('secret');
 });
 
+it("records one end user's own limit as a normal event, and warns of what blocks the workload", () => {
+  const { api, deny } = createWorld();
+  const policy = { namespace: 'a', name: 'p', revision: 1 };
+  const violation = {
+    policy,
+    limit: 'l',
+    unit: 'USD',
+    quota: 1,
+    windowSeconds: 0,
+    remaining: 0,
+    requested: 1,
+  } as const;
+  const cases: Partial<LimitedDecision>[] = [
+    { reason: 'BUDGET_EXHAUSTED', violation: { ...violation, per: ['user'] } },
+    {
+      reason: 'SPEND_RATE_EXCEEDED',
+      violation: { ...violation, per: ['tag:c'] },
+      keys: { 'tag:c': 'secret' },
+    },
+    { reason: 'BUDGET_EXHAUSTED', violation: { ...violation, per: ['user'] }, user: 'unknown' },
+    { reason: 'BUDGET_EXHAUSTED', violation: { ...violation, per: ['agent'] }, limit: 'all' },
+    { reason: 'MODEL_WITHOUT_PRICE', violation: { ...violation, per: ['user'] } },
+  ];
+  for (const given of cases) deny('a', 'coder', 'pod', given);
+  expect(api.requests.map(({ body }) => `${mapOf(body).type} ${mapOf(body).reason}`)).toEqual([
+    'Normal UserLimited',
+    'Normal UserLimited',
+    'Warning BudgetExhausted',
+    'Warning BudgetExhausted',
+    'Warning CallDenied',
+  ]);
+  expect(JSON.stringify(api.requests)).not.toContain('secret');
+});
+
 it('ignores old denials, and calls that were only held', () => {
   const { clock, deny, reasons } = createWorld();
   deny('a', 'coder', 'pod', { atMs: clock.wallMs() - 3_600_000 });

@@ -5,7 +5,12 @@ import { Problem } from '../../../../lib/runtime/problem.ts';
 import type { Resource } from '../../../../operator/kube/api/resource.ts';
 import type { PolicyResource } from '../../../../operator/kube/policies/policy-resource.ts';
 import { confirmedMsOf, findUnconfirmed, ROUND_MS } from '../../../../operator/kube/status/confirmation.ts';
-import { type ClusterView, toPolicyStatus } from '../../../../operator/kube/status/policy-status.ts';
+import {
+  type ClusterView,
+  type StatusCondition,
+  toCondition,
+  toPolicyStatus,
+} from '../../../../operator/kube/status/policy-status.ts';
 import { StatusConfirmer } from '../../../../operator/kube/status/status-confirmer.ts';
 import { toUninstalledStatus } from '../../../../operator/kube/status/uninstalled-status.ts';
 import { VirtualClock } from '../../../time/virtual-clock.ts';
@@ -31,6 +36,7 @@ class World {
   /** The percentage of each policy's limit that is used. */
   readonly used = new Map<string, number>();
   readonly rejected = new Map<string, Problem>();
+  shadow: StatusCondition | undefined;
   isCurrent = true;
   onUsageRead = (): void => undefined;
   confirmer = this.createConfirmer();
@@ -54,7 +60,13 @@ class World {
       return {};
     };
     const view = () => (this.isCurrent ? { ...EMPTY, policies: [...this.policies.values()] } : undefined);
-    return new StatusConfirmer({ client: { apply }, clock: this.clock, fullest: { read }, view });
+    return new StatusConfirmer({
+      client: { apply },
+      clock: this.clock,
+      fullest: { read },
+      shadow: { conditionOf: () => this.shadow },
+      view,
+    });
   }
 
   statusOf(name: string): Resource {
@@ -89,6 +101,18 @@ describe('status confirmation', () => {
     };
     await world.run(60);
     expect(world.writes.length).toBe(writes);
+  });
+
+  it('writes the results of Shadow mode', async () => {
+    const world = new World(1);
+    world.shadow = toCondition(
+      CORRECT,
+      'WouldDeny',
+      { status: 'True', reason: 'ShadowDenials', message: '' },
+      0,
+    );
+    await world.run(20);
+    expect(world.statusOf('p0').conditions).toEqual([world.shadow]);
   });
 
   it('keeps 100 policies confirmed within a minute', async () => {
