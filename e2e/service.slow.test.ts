@@ -32,9 +32,18 @@ const get = async (path: string) => JSON.parse(await flyball.kubectl('get', '--r
 const show = (id: string): Promise<View> => get(`support:80/proxy/conversations/${id}`);
 const refunds = (): Promise<{ order: string }[]> => get('mocks:payments/proxy/');
 
-async function post(path: string, body: object): Promise<View> {
-  const words = ['create', '--raw', `${SERVICES}/support:80/proxy${path}`, '-f', '-'];
-  return JSON.parse(await flyball.cluster.run('kubectl', words, JSON.stringify(body)));
+/** Runs a script while `kubectl proxy` does. */
+function withProxy(script: string, ...words: readonly string[]): Promise<string> {
+  const proxy = `kubectl proxy >/dev/null 2>&1 & trap "kill $!; wait" EXIT
+    until curl -s 127.0.0.1:8001/healthz >/dev/null; do sleep 0.1; done`;
+  return flyball.cluster.run('sh', ['-ec', `${proxy}\n${script}`, 'sh', ...words]);
+}
+
+async function post(path: string, body: object): Promise<View & { readonly seconds: number }> {
+  const url = `127.0.0.1:8001${SERVICES}/support:80/proxy${path}`;
+  const output = await withProxy(`curl -s --json "$1" -w '\\n%{time_total}' "$2"`, JSON.stringify(body), url);
+  const [view = '', seconds] = output.split('\n');
+  return { ...JSON.parse(view), seconds: Number(seconds) };
 }
 
 async function ask(user: string, text: string): Promise<View> {
@@ -58,12 +67,9 @@ async function expectOneRefund(approved: string, denied: string): Promise<void> 
   const before = await refunds();
   // A pod's first call loads much of its framework.
   for (let at = 0; at < 6; at++) await ask('warm', 'Hello.');
-  const { id } = await post('/conversations', { user: 'cy', customer: 'acme' });
-  const startMs = performance.now();
-  const first = await post(`/conversations/${id}`, { text: `Refund 600 for ${approved}.` });
-  const tookMs = performance.now() - startMs;
-  process.stdout.write(`the request returned after ${Math.round(tookMs)} ms\n`);
-  expect(tookMs).toBeLessThan(2_000);
+  const first = await ask('cy', `Refund 600 for ${approved}.`);
+  process.stdout.write(`the request returned after ${first.seconds} s\n`);
+  expect(first.seconds).toBeLessThan(2);
   const second = await ask('bob', `Refund 700 for ${denied}.`);
   expect([first.pending, second.pending, await refunds()]).toEqual([true, true, before]);
 
@@ -80,7 +86,7 @@ async function expectOneRefund(approved: string, denied: string): Promise<void> 
 it(
   "the guide's refund is pending, and the service has no key",
   async () => {
-    expect(await flyball.follow(`${GUIDE}#ask-for-a-refund`)).toContain('"pending":true');
+    expect(await withProxy(scriptOf(`${GUIDE}#ask-for-a-refund`))).toContain('"pending":true');
     const script =
       "import os, httpx2; print(httpx2.post('http://mocks:8081/refund', json={}).status_code, os.environ.get('OPENAI_API_KEY'))";
     const direct = await kubectl('exec', 'deployment/support', '-c', 'service', '--', 'python', '-c', script);
