@@ -132,8 +132,10 @@ class SqliteHistory implements OpenHistory {
     // Read one hour at a time, which bounds the memory.
     for (let fromMs = span.fromMs; fromMs < span.toMs; fromMs += HOUR_MS) {
       const more = (await this.#run(false, [toListing({ fromMs, toMs: fromMs + HOUR_MS })])) as HourSum[];
-      if (more.length > 0) sums = await inSteps(coarsenInSteps(sums.concat(more), room));
+      if (sums.length > 2 * rows) sums = await inSteps(coarsenInSteps(sums, room));
+      sums = sums.concat(more);
     }
+    sums = await inSteps(coarsenInSteps(sums, room));
     await this.#run(true, toReplacing(span, found.revision, sums));
   }
 

@@ -130,7 +130,7 @@ class Fold {
     if (expired.length > 0) await this.#replace(expired, undefined);
   }
 
-  /** Merges the pieces one at a time, so that at most two are in memory. */
+  /** Reads the pieces one at a time, and merges their rows whenever they exceed twice the limit, which bounds memory. */
   async #make(
     kind: PieceKind,
     fromMs: number,
@@ -138,9 +138,12 @@ class Fold {
     more: HourSum[] = [],
   ): Promise<PackedPiece> {
     const { rows, bytes } = this.#rooms[kind];
-    let sums = await fitted(more, rows, kind);
-    for (const piece of old)
-      sums = await fitted(sums.concat(await readPiece(this.#store, piece)), rows, kind);
+    let sums = more;
+    for (const piece of old) {
+      if (sums.length > 2 * rows) sums = await fitted(sums, rows, kind);
+      sums = sums.concat(await readPiece(this.#store, piece));
+    }
+    sums = await fitted(sums, rows, kind);
     let value = await pack(toTable(sums));
     for (let fewer = sums.length; value.length > bytes && fewer > 1; value = await pack(toTable(sums))) {
       fewer = Math.floor(0.9 * Math.min(fewer, (sums.length * bytes) / value.length));
