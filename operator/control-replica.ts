@@ -128,7 +128,7 @@ export class ControlReplica implements ClaimUser {
     this.hubStops = options.clusters && new HubStops(options.clusters, this.stops, options);
     this.#tasks = new SharedTasks(store, clock);
     this.jobs = new SharedJobs(store, clock, log);
-    this.keys = new SharedKeys(store, clock);
+    this.keys = new SharedKeys(store, clock, options.metrics);
     this.approvals = new ReplicaApprovals({
       ...options,
       budgets: this.budgets,

@@ -76,7 +76,7 @@ export const STATE_FILES: readonly StateFile[] = [
   ),
   ofDatabase(
     OWNERS_LAYOUT,
-    "Every caller can use the files and batches whose owners are lost: delete them at the provider. Callers' conversation ids may no longer work.",
+    'Every caller can use the files whose owners are lost: delete them at the provider. No caller can use the batches, and conversation ids may no longer work.',
   ),
   ofDatabase(JOBS_LAYOUT, JOBS_EFFECT, [JOBS]),
   ofDatabase({ ...JOBS_LAYOUT, name: JOINED + JOBS_LAYOUT.name }, JOBS_EFFECT, [JOBS]),

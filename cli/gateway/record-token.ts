@@ -26,20 +26,28 @@ export async function recordToken(
 ): Promise<string[]> {
   const cap = toCapRecord(claims);
   const place = toPlaceFlags(at, namespace, state);
+  let isCapStored = false;
   const store = async (): Promise<number> => {
     const records = [toTokenRecord(claims, toApproverName(await at.user())) ?? [], cap ?? []].flat();
     return at.withAdmin(
       () => machineKeys(terminal, state, 'one'),
       async (admin) => {
         if (cap !== undefined) checkIsNewest(cap, await admin.keyRecords({ namespace }));
-        await storeRecords(admin, { namespace, records }, terminal);
+        await storeRecords(admin, { namespace, records }, terminal).catch(async (error: unknown) => {
+          // Too many tokens must not keep a cap from being lowered or removed.
+          if (cap === undefined || toProblem(error).code !== 'EXHAUSTED') throw error;
+          await storeRecords(admin, { namespace, records: [cap] }, terminal);
+          isCapStored = true;
+          throw error;
+        });
         return 0;
       },
       namespace,
     );
   };
   const problem = await store().then(() => undefined, toProblem);
-  if (problem !== undefined && cap !== undefined && !(at.kind === 'machine' && problem.code === 'NOT_FOUND'))
+  const isCapMissing = cap !== undefined && !isCapStored;
+  if (problem !== undefined && isCapMissing && !(at.kind === 'machine' && problem.code === 'NOT_FOUND'))
     throw new Problem(
       'UNAVAILABLE',
       `failed to record the cap, so no token was issued: ${problem.message}`,
@@ -57,8 +65,8 @@ export async function recordToken(
   if (problem === undefined) return [...capLines, `To revoke it: ${program} revoke ${id}${place}`];
   return [
     ...capLines,
-    `warning: no record was written, because ${problem.message}`,
-    `The gateway records the token${cap === undefined ? '' : ' and its cap'} when it is first used. To revoke it before that, pass the token itself to ${program} revoke`,
+    `warning: ${isCapStored ? 'only the cap was recorded' : 'no record was written'}, because ${problem.message}`,
+    `The gateway records the token${isCapMissing ? ' and its cap' : ''} when it is first used. To revoke it before that, pass the token itself to ${program} revoke`,
   ];
 }
 

@@ -29,7 +29,7 @@ const JSON_FLAG = {
 } as const;
 
 const DESCRIPTION =
-  'Lists each token until 30 days after it has expired. A token that was signed elsewhere is listed once it has been used.\n' +
+  'Lists an expired token for as long as it was valid, up to 30 days. A token that was signed elsewhere is listed once it has been used.\n' +
   "Last use and spend come from the usage history. The cap is the user's, is shared by all of their tokens, and excludes top-ups.";
 
 const SHAPE = {

@@ -4,11 +4,13 @@ import type { Policy } from '../policy/policy.ts';
 import { toCapPolicies } from './cap-policy.ts';
 import {
   type CapRecord,
+  isCounted,
   type KeyRecord,
   MAX_RECORDS_OF_KIND,
   nameOf,
   obsoleteAtMs,
   type RecordKind,
+  raisesCount,
   supersedes,
   type TokenRecord,
   toRecordName,
@@ -52,9 +54,17 @@ export class KeyIndex {
     return !supersedes(record, this.#records.get(nameOf(record)));
   }
 
+  /** Whether merging this record would raise the count of its kind. */
+  isAddition(record: KeyRecord): boolean {
+    const known = this.#records.get(nameOf(record));
+    return supersedes(record, known) && raisesCount(record, known);
+  }
+
   /** Whether merging this record would keep its kind within MAX_RECORDS_OF_KIND. */
   hasRoomFor(record: KeyRecord): boolean {
-    return this.#records.has(nameOf(record)) || (this.#counts.get(record.kind) ?? 0) < MAX_RECORDS_OF_KIND;
+    return (
+      !this.isAddition(record) || (this.#counts.get(record.kind) ?? 0) < MAX_RECORDS_OF_KIND[record.kind]
+    );
   }
 
   /** Returns the records that were new, or that replaced another. */
@@ -63,7 +73,8 @@ export class KeyIndex {
       const name = nameOf(record);
       const known = this.#records.get(name);
       if (!supersedes(record, known)) return false;
-      if (known === undefined) this.#count(record, 1);
+      if (known !== undefined) this.#count(known, -1);
+      this.#count(record, 1);
       this.#records.set(name, record);
       if (record.kind === 'cap') this.#capPolicies = undefined;
       else this.#reservedUntilMs = undefined;
@@ -109,7 +120,7 @@ export class KeyIndex {
     return untilMs;
   }
 
-  #count({ kind }: KeyRecord, added: number): void {
-    this.#counts.set(kind, (this.#counts.get(kind) ?? 0) + added);
+  #count(record: KeyRecord, added: number): void {
+    if (isCounted(record)) this.#counts.set(record.kind, (this.#counts.get(record.kind) ?? 0) + added);
   }
 }

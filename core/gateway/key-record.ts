@@ -17,9 +17,15 @@ export const MAX_TOKEN_DAYS = 3_650;
 export const MAX_CLAIMS_LENGTH = 1_024;
 
 /** The maximum number of records of each kind in a namespace. Tokens therefore cannot use up the room for revocations. */
-export const MAX_RECORDS_OF_KIND = 20_000;
+export const MAX_RECORDS_OF_KIND: Readonly<Record<RecordKind, number>> = {
+  token: 100_000,
+  agent: 20_000,
+  cap: 20_000,
+  revocation: 100_000,
+  userRevocation: 100_000,
+};
 
-/** How long an expired token stays in the list. */
+/** The longest time for which a record outlasts the tokens that it concerns. */
 const RETENTION_MS = 30 * DAY_MS;
 
 export type TokenRecord = {
@@ -77,13 +83,25 @@ function rankOf(record: KeyRecord): number {
   return 'expiresMs' in record ? record.expiresMs : record.atMs;
 }
 
-/** The time after which the record has no effect, and may be deleted. A cap outlasts the tokens of its user. */
+/** Whether the record counts toward MAX_RECORDS_OF_KIND. A removed cap does not, so that removing one makes room. */
+export function isCounted(record: KeyRecord): boolean {
+  return record.kind !== 'cap' || record.micros !== undefined;
+}
+
+/** Whether `record` raises the count of its kind if it replaces `known`. Changing or removing a cap never does. */
+export function raisesCount(record: KeyRecord, known: KeyRecord | undefined): boolean {
+  return isCounted(record) && (known === undefined || !isCounted(known));
+}
+
+/**
+ * The time after which the record has no effect, and may be deleted. A cap outlasts the tokens of its user. An expired
+ * token is listed for no longer than it was valid, so that short lifetimes need no more room than long ones.
+ */
 export function obsoleteAtMs(record: KeyRecord): number {
-  if (record.kind === 'cap') return Number.MAX_SAFE_INTEGER;
-  return (
-    (record.kind === 'userRevocation' ? record.atMs + MAX_TOKEN_DAYS * DAY_MS : record.expiresMs) +
-    RETENTION_MS
-  );
+  if (record.kind === 'cap' && record.micros !== undefined) return Number.MAX_SAFE_INTEGER;
+  if (!('expiresMs' in record)) return record.atMs + MAX_TOKEN_DAYS * DAY_MS + RETENTION_MS;
+  if (record.kind !== 'token' || record.issuedMs === undefined) return record.expiresMs + RETENTION_MS;
+  return record.expiresMs + Math.min(RETENTION_MS, Math.max(DAY_MS, record.expiresMs - record.issuedMs));
 }
 
 /** The part of these records that a gateway needs. Of tokens, it needs only those that reserve an agent's name. */
@@ -94,13 +112,34 @@ export function toEnforced(records: readonly KeyRecord[]): KeyRecord[] {
   });
 }
 
-/** The message for a store that has MAX_RECORDS_OF_KIND records of this kind. */
+const SHORTER_TOKENS = 'issue tokens with fewer --days, so that their records expire sooner';
+
+/** For each kind: its table in docs/reference/bounds.md, what its records are, and how to go without another. */
+const TABLES = {
+  token: ['tokens', 'token records', SHORTER_TOKENS],
+  agent: ['tokens', 'reserved agent names', 'a name is freed 60 days after its last use'],
+  cap: [
+    'caps',
+    'caps',
+    'remove one with flyball token USER --budget none, or limit further users with a policy',
+  ],
+  revocation: [
+    'revocations',
+    'revoked tokens',
+    'revoke the user instead, or list the token in the file of --revoked',
+  ],
+  userRevocation: ['revocations', 'revoked users', 'list the user in the file of --revoked'],
+} as const satisfies Record<RecordKind, readonly [table: string, what: string, fix: string]>;
+
+/** The table that holds records of this kind. */
+export function tableOf(kind: RecordKind): (typeof TABLES)[RecordKind][0] {
+  return TABLES[kind][0];
+}
+
+/** The message for a store that has the maximum number of records of this kind. */
 export function describeFull(kind: RecordKind): string {
-  const fix =
-    kind === 'cap'
-      ? 'limit further users with a policy'
-      : 'issue tokens with fewer --days, so that their records expire sooner';
-  return `the maximum of ${MAX_RECORDS_OF_KIND} ${kind} records has been reached: ${fix}`;
+  const [, what, fix] = TABLES[kind];
+  return `the maximum of ${MAX_RECORDS_OF_KIND[kind]} ${what} has been reached: ${fix}`;
 }
 
 /** The valid records in a list. */

@@ -1,6 +1,7 @@
 // The format and the bounds of a gateway's records of who owns which stored object.
 
 import { freeForCaller } from '../common/caller-share.ts';
+import { DAY_MS } from '../common/time-units.ts';
 
 export const OWNERS_FORMAT = 1;
 export const SECRET_BYTES = 32;
@@ -9,7 +10,13 @@ export const MAX_KEYS_PER_LOOKUP = 1_000;
 const OBJECT_KEY = /^[\x20-\x7e]{1,256}$/;
 
 /** The maximum number of owner records of one user, of one gateway, and of all gateways of a control plane. */
-export const MAX_OBJECTS = { user: 10_000, gateway: 100_000, all: 400_000 } as const;
+export const MAX_OBJECTS = { user: 50_000, gateway: 250_000, all: 1_000_000 } as const;
+
+/**
+ * How long a batch, an operation or an upload in parts has its owner. It is longer than providers keep the results that
+ * have no record of their own: six weeks at Gemini, and 29 days at Anthropic.
+ */
+export const JOB_RECORD_MS = 60 * DAY_MS;
 
 export type ObjectCounts = Readonly<Record<keyof typeof MAX_OBJECTS, number>>;
 

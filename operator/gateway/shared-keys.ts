@@ -10,11 +10,13 @@ import {
   obsoleteAtMs,
   parseKeyRecord,
   supersedes,
+  tableOf,
   toRecordName,
 } from '../../core/gateway/key-record.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { type KeyQuery, MAX_RECORDS_PER_WRITE } from '../../lib/admin/key-requests.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
+import { reportFull, type TableMetrics } from '../../lib/runtime/full-tables.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { digestOf } from '../../lib/wire/digest.ts';
 import { parseJsonMap } from '../store/json-map.ts';
@@ -26,11 +28,12 @@ import {
   type StoreEntry,
   type StoreUpdate,
 } from '../store/store.ts';
+import { throwAsOutage } from './full-store.ts';
 
 const PREFIX = `${KEY_PREFIX}v1/gateway/keys/`;
 
 /** At this number of records in all namespaces, only namespaces that have few may add more. */
-const MAX_RECORDS = 200_000;
+export const MAX_KEY_RECORDS = 200_000;
 const GUARANTEED_RECORDS = 1_000;
 
 const MAX_ATTEMPTS = 8;
@@ -45,11 +48,13 @@ export type KeyListener = (change?: {
 export class SharedKeys {
   readonly #store: Store;
   readonly #clock: Pick<Clock, 'wallMs'>;
+  readonly #metrics: TableMetrics | undefined;
   readonly #listeners: KeyListener[] = [];
   /** Undefined until the records have been read. */
   #indexes: Map<string, KeyIndex> | undefined;
 
-  constructor(store: Store, clock: Pick<Clock, 'wallMs'>) {
+  constructor(store: Store, clock: Pick<Clock, 'wallMs'>, metrics?: TableMetrics) {
+    this.#metrics = metrics;
     this.#store = store;
     this.#clock = clock;
   }
@@ -86,7 +91,7 @@ export class SharedKeys {
     const { records } = new KeyIndex(namespace, given);
     this.#checkRoom(namespace, records);
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
-      if (!(await this.#tryToWrite(namespace, records))) continue;
+      if (!(await this.#tryToWrite(namespace, records).catch(throwAsOutage))) continue;
       // The watch may lag, and a gateway relies on this replica to enforce a cap once it has replied.
       this.#merge(namespace, records);
       return;
@@ -132,15 +137,20 @@ export class SharedKeys {
     const own = this.#indexes?.get(namespace);
     if (own === undefined) return;
     const unfit = records.find((record) => !own.hasRoomFor(record));
-    if (unfit !== undefined) throw new Problem('EXHAUSTED', describeFull(unfit.kind));
+    if (unfit !== undefined) throw this.#toFull(unfit, describeFull(unfit.kind));
     const total = [...(this.#indexes?.values() ?? [])].reduce((sum, { size }) => sum + size, 0);
-    // Other namespaces must not be able to prevent a revocation.
-    const isExempt = records.every((record) => 'by' in record || own.covers(record));
-    if (total >= MAX_RECORDS && own.size >= GUARANTEED_RECORDS && !isExempt)
-      throw new Problem(
-        'EXHAUSTED',
-        `the control plane has the maximum of ${MAX_RECORDS} key records: issue tokens with fewer --days`,
+    // Other namespaces must not be able to prevent a revocation, or a change of a cap.
+    const added = records.find((record) => !('by' in record) && own.isAddition(record));
+    if (total >= MAX_KEY_RECORDS && own.size >= GUARANTEED_RECORDS && added !== undefined)
+      throw this.#toFull(
+        added,
+        `the control plane has the maximum of ${MAX_KEY_RECORDS} key records: issue tokens with fewer --days`,
       );
+  }
+
+  #toFull({ kind }: KeyRecord, message: string): Problem {
+    if (this.#metrics !== undefined) reportFull(this.#metrics, tableOf(kind));
+    return new Problem('EXHAUSTED', message);
   }
 
   /** Deleted keys are ignored, because only obsolete records are deleted. */

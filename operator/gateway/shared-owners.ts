@@ -23,6 +23,7 @@ import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { digestOf } from '../../lib/wire/digest.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { isAsRead, KEY_PREFIX, type Store, type StoreChange, type WriteCondition } from '../store/store.ts';
+import { throwAsOutage } from './full-store.ts';
 
 const PREFIX = `${KEY_PREFIX}v1/gateway/objects/`;
 
@@ -30,14 +31,22 @@ const PREFIX = `${KEY_PREFIX}v1/gateway/objects/`;
 const MAX_ATTEMPTS = 16;
 const PARALLEL_READS = 50;
 
-/** A search for obsolete records reads all records of a gateway, so it runs only if one is full, and at most this often. */
+/**
+ * A gateway's claims cause a search for its obsolete records, at most this often. It reads the next of the SLICES, or all
+ * of them if a bound has been reached.
+ */
 const SWEEP_EVERY_MS = 60_000;
+/** The first two digits of a record's digest. */
+const SLICES = Array.from({ length: 256 }, (_, at) => at.toString(16).padStart(2, '0'));
 const MAX_SWEPT = 1_000;
 /** It is below etcd's maximum number of operations. */
 const DELETES_PER_WRITE = 100;
 
 /** The sidecars that share records. `serviceAccount` is undefined outside Kubernetes. */
 export type GatewayScope = { readonly namespace: string; readonly serviceAccount: string | undefined };
+
+/** When the slices of a gateway were last searched, and which comes next. */
+type Sweeps = { oneMs: number; allMs: number; next: number };
 
 /** A key as it was read. `fields` is undefined if it is absent. */
 type ReadKey = {
@@ -59,7 +68,7 @@ export class SharedOwners {
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #bounds: ObjectCounts;
   /** By the prefix of each gateway. */
-  readonly #sweptMs = new BoundedMap<number>(MAX_SWEPT);
+  readonly #sweeps = new BoundedMap<Sweeps>(MAX_SWEPT);
   #lastUpdate: Promise<unknown> = Promise.resolve();
 
   constructor(
@@ -94,14 +103,23 @@ export class SharedOwners {
       const changes = [put, ...counts.map((count) => toCounted(count, 1))];
       return { read: [owner, ...counts], changes };
     };
+    const wallMs = this.#clock.wallMs();
+    // Replicas begin at different slices, so that restarts do not keep any slice from its turn.
+    const sweeps = this.#sweeps.getOrInsert(prefixOf(scope), {
+      oneMs: 0,
+      allMs: 0,
+      next: Math.floor(wallMs),
+    });
     await this.#update(plan).catch(async (error: unknown) => {
-      const wallMs = this.#clock.wallMs();
-      const isDue = wallMs >= (this.#sweptMs.get(prefixOf(scope)) ?? 0) + SWEEP_EVERY_MS;
-      if (toProblem(error).code !== 'EXHAUSTED' || !isDue) throw error;
-      this.#sweptMs.setNewest(prefixOf(scope), wallMs);
-      await this.#deleteObsolete(scope);
+      if (toProblem(error).code !== 'EXHAUSTED' || wallMs < sweeps.allMs + SWEEP_EVERY_MS) throw error;
+      sweeps.allMs = wallMs;
+      for (const slice of SLICES) await this.#deleteObsolete(scope, slice);
       await this.#update(plan);
     });
+    if (wallMs < sweeps.oneMs + SWEEP_EVERY_MS) return;
+    sweeps.oneMs = wallMs;
+    // After a failure, the slice waits for its next turn.
+    this.#deleteObsolete(scope, SLICES[sweeps.next++ % SLICES.length] ?? '').catch(() => undefined);
   }
 
   async ownersOf(scope: GatewayScope, keys: readonly string[]): Promise<(string | undefined)[]> {
@@ -127,7 +145,8 @@ export class SharedOwners {
   async secret(scope: GatewayScope): Promise<Uint8Array> {
     const { key, fields, unchanged } = await this.#read(`${prefixOf(scope)}secret`);
     if (fields !== undefined) return Buffer.from(String(fields.hex), 'hex');
-    await this.#store.write([unchanged], [toPut(key, { hex: randomBytes(SECRET_BYTES).toString('hex') })]);
+    const put = toPut(key, { hex: randomBytes(SECRET_BYTES).toString('hex') });
+    await this.#store.write([unchanged], [put]).catch(throwAsOutage);
     return this.secret(scope);
   }
 
@@ -135,8 +154,8 @@ export class SharedOwners {
     return fields?.format === OWNERS_FORMAT && Number(fields.obsoleteMs) <= this.#clock.wallMs();
   }
 
-  async #deleteObsolete(scope: GatewayScope): Promise<void> {
-    const obsolete = (await this.#store.read(`${prefixOf(scope)}owner/`)).entries.flatMap((entry) => {
+  async #deleteObsolete(scope: GatewayScope, slice: string): Promise<void> {
+    const obsolete = (await this.#store.read(`${prefixOf(scope)}owner/${slice}`)).entries.flatMap((entry) => {
       const fields = parseJsonMap(entry.value);
       return this.#isObsolete(fields) ? [{ user: String(fields.user), key: entry.key }] : [];
     });
@@ -167,7 +186,8 @@ export class SharedOwners {
         const update = await plan();
         if (update === undefined) return;
         const conditions = update.read.map(({ unchanged }) => unchanged);
-        if ((await this.#store.write(conditions, update.changes)).kind === 'written') return;
+        if ((await this.#store.write(conditions, update.changes).catch(throwAsOutage)).kind === 'written')
+          return;
       }
       throw new Problem('UNAVAILABLE', 'too many objects are being recorded at once: try again');
     });

@@ -26,7 +26,8 @@ export type DecisionOutcome = (typeof DECISION_OUTCOMES)[number];
 export const SETTLE_OUTCOMES = ['ok', 'failed', 'aborted'] as const;
 
 /**
- * Why a gateway rejected a credential. `cap_not_recorded` means that the cap of a valid caller could not be stored, and
+ * Why a gateway rejected a credential. `cap_not_recorded` means that the cap of a valid caller could not be stored,
+ * `caps_full` that there is no room for it, and
  * `revocations_unknown` that the gateway has yet to get its key records.
  */
 export const AUTH_FAILURES = [
@@ -36,5 +37,6 @@ export const AUTH_FAILURES = [
   'certificate',
   'revoked',
   'cap_not_recorded',
+  'caps_full',
   'revocations_unknown',
 ] as const;

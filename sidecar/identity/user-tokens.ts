@@ -5,7 +5,6 @@ import { hash } from 'node:crypto';
 import type { JWTVerifyOptions, JWTVerifyResult } from 'jose';
 import { BoundedMap } from '../../core/common/bounded-map.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
-import { MAX_RECORDS_OF_KIND } from '../../core/gateway/key-record.ts';
 import { BUDGET_CLAIM } from '../../core/gateway/own-token.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import type { ReadinessCheck } from '../../lib/runtime/health-server.ts';
@@ -50,7 +49,7 @@ export type TokenSettings = {
   readonly userIssuer: string | undefined;
   readonly userAudience: string | undefined;
   readonly userRequiredClaims: RequiredClaims | undefined;
-  /** A gateway remembers more tokens, and accepts those with a cap, because it enforces it. */
+  /** A gateway accepts tokens with a cap, because it enforces it. */
   readonly isGateway?: boolean;
 };
 
@@ -64,7 +63,7 @@ const CLOCK_SKEW_MS = 30_000;
 const MAX_TOKEN_LENGTH = 49_152;
 
 /** The size of the cache of verified tokens. The oldest entry is evicted first. */
-const MAX_REMEMBERED = { sidecar: 1_000, gateway: MAX_RECORDS_OF_KIND };
+export const MAX_VERIFIED_TOKENS = 20_000;
 
 /** The number of token characters that count as one cache entry. */
 const CHARACTERS_PER_ENTRY = 4_096;
@@ -112,7 +111,7 @@ class VerifiedTokens implements UserTokens {
     this.#required = userRequiredClaims;
     this.#keys = keys;
     this.#clock = clock;
-    this.#known = new BoundedMap(MAX_REMEMBERED[isGateway ? 'gateway' : 'sidecar'], ({ weight }) => weight);
+    this.#known = new BoundedMap(MAX_VERIFIED_TOKENS, ({ weight }) => weight);
     this.#options = {
       ...(isGateway && { crit: { [BUDGET_CLAIM]: true } }),
       clockTolerance: CLOCK_SKEW_MS / 1_000,

@@ -3,8 +3,9 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { attempt } from '../../core/common/attempt.ts';
-import type { KeyRecord } from '../../core/gateway/key-record.ts';
+import { type KeyRecord, tableOf } from '../../core/gateway/key-record.ts';
 import { MAX_RECORDS_PER_WRITE } from '../../lib/admin/key-requests.ts';
+import { reportFull, type TableMetrics } from '../../lib/runtime/full-tables.ts';
 import type { ProcessContext } from '../../lib/runtime/lifecycle.ts';
 import type { Log } from '../../lib/runtime/log.ts';
 import { type Problem, toProblem } from '../../lib/runtime/problem.ts';
@@ -30,7 +31,7 @@ type Context = ProcessContext & { readonly log: Log };
 export function openGatewayStores(
   { gateway, state }: OpenedParts,
   control: ControlPlane | undefined,
-  context: Context,
+  context: Context & { readonly metrics: TableMetrics },
 ): OwnerStore {
   if (control === undefined) {
     if (gateway !== undefined) followOwnKeys(gateway.keys, state, context);
@@ -48,7 +49,7 @@ export function openGatewayStores(
   const file = state.folder && join(state.folder, OWNERS_LAYOUT.name);
   if (gateway !== undefined && file !== undefined && existsSync(file))
     context.log.warn(
-      `a gateway with a control plane ignores ${OWNERS_LAYOUT.name}: all callers now share the files and batches that were created without one, and the ids of those responses no longer work; delete the file to end this warning`,
+      `a gateway with a control plane ignores ${OWNERS_LAYOUT.name}: all callers now share the files that were created without one, and the ids of those batches and responses no longer work; delete the file to end this warning`,
       { file },
     );
   return control.gatewayStore;
@@ -68,7 +69,11 @@ export function checkKeysHaveMoved(folder: string): void {
 }
 
 /** While the records cannot be read, the gateway serves nobody, because any token may have been revoked. */
-function followOwnKeys(keys: GatewayKeys, state: State, context: Context): void {
+function followOwnKeys(
+  keys: GatewayKeys,
+  state: State,
+  context: Context & { readonly metrics: TableMetrics },
+): void {
   if (state.kind === 'unusable') throw state.problem;
   const { userFolder } = state;
   // With --state none, the keys are beside the stops, so that flyball revoke works as flyball stop does.
@@ -81,7 +86,16 @@ function followOwnKeys(keys: GatewayKeys, state: State, context: Context): void 
     expectKeys(folder, userFolder);
   const source = {
     areKnown: true,
-    store: async (records: readonly KeyRecord[]) => store.record(records, context.clock.wallMs()),
+    store: async (records: readonly KeyRecord[]) => {
+      try {
+        store.record(records, context.clock.wallMs());
+      } catch (error) {
+        // A gateway stores one kind at a time.
+        if (toProblem(error).code === 'EXHAUSTED' && records[0])
+          reportFull(context.metrics, tableOf(records[0].kind));
+        throw error;
+      }
+    },
     isKnownToOwner: () => true,
   };
   keys.connect(source);

@@ -77,7 +77,8 @@ export async function prepareGateway(
     sidecarTokens.current = sidecar.userTokens;
     const views = createCallerViews(sidecar, totals, settings.agent ?? UNKNOWN);
     const router = new Router(peers, clock, (id) => sidecar.decision(id) !== undefined);
-    const { prepare, ...crossing } = createBoundary(settings, sidecar.objectOwners, watching);
+    const { objectOwners, metrics } = sidecar;
+    const { prepare, ...crossing } = createBoundary(settings, objectOwners, { ...watching, metrics });
     const own = {
       ...crossing,
       access: crossing.uploads.extend(access),
@@ -122,7 +123,7 @@ function toRequestParts(
     requestTimeoutMs: settings.requestTimeout,
     idleTimeoutMs: settings.idleTimeout,
     bounds: new GatewayBounds(sidecar.recordCapacityDenial),
-    countRejection: (reason) => sidecar.authFailures.at({ reason }).add(1),
+    countRejection: (reason) => sidecar.metrics.gatewayAuthFailures.at({ reason }).add(1),
   };
 }
 

@@ -74,7 +74,7 @@ export type Sidecar = {
   readonly requestPath: RequestPath;
   readonly userTokens: SidecarTokens;
   readonly recordCapacityDenial: RecordCapacityDenial;
-  readonly authFailures: Metrics['gatewayAuthFailures'];
+  readonly metrics: Pick<Metrics, 'gatewayAuthFailures' | 'tableFull'>;
   readonly active: Pick<ActiveRules, 'policies' | 'stops' | 'onChange'>;
   readonly priceIdentity: PriceIdentity;
   /** Calls in progress: being read, held, or waiting for the end of their response. */
@@ -265,7 +265,7 @@ async function start(
     requestPath: proxy.requestPath,
     userTokens,
     recordCapacityDenial: shared.recordCapacityDenial,
-    authFailures: metrics.gatewayAuthFailures,
+    metrics,
     active: governor.active,
     priceIdentity,
     healthPort,

@@ -10,6 +10,7 @@ import {
   nameOf,
   obsoleteAtMs,
   parseKeyRecord,
+  raisesCount,
   supersedes,
   toRecordName,
 } from '../../core/gateway/key-record.ts';
@@ -80,14 +81,20 @@ export class SqliteKeyStore {
         if (!supersedes(record, known)) continue;
         const values = [nameOf(record), record.kind, obsoleteAtMs(record), JSON.stringify(record)];
         file.run('REPLACE INTO record (name, kind, obsolete_ms, json) VALUES (?, ?, ?, ?)', ...values);
-        added.add(record.kind);
+        if (raisesCount(record, known)) added.add(record.kind);
       }
       file.run('DELETE FROM record WHERE obsolete_ms <= ?', Math.floor(wallMs));
-      for (const kind of added) {
-        const [row] = file.run('SELECT count(*) AS records FROM record WHERE kind = ?', kind);
-        if (Number(row?.records) > MAX_RECORDS_OF_KIND) throw new Problem('EXHAUSTED', describeFull(kind));
-      }
+      for (const kind of added) this.#checkRoom(kind);
     });
+  }
+
+  #checkRoom(kind: KeyRecord['kind']): void {
+    const isActive = kind === 'cap' ? `json ->> 'micros' IS NOT NULL` : 'true';
+    const [row] = this.#file.run(
+      `SELECT count(*) AS records FROM record WHERE kind = ? AND ${isActive}`,
+      kind,
+    );
+    if (Number(row?.records) > MAX_RECORDS_OF_KIND[kind]) throw new Problem('EXHAUSTED', describeFull(kind));
   }
 
   close(): void {

@@ -3,8 +3,8 @@
 import { hash } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
-import { MAX_RECORDS_OF_KIND } from '../../../core/gateway/key-record.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
+import { MAX_VERIFIED_TOKENS } from '../../identity/user-tokens.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
 import {
   type Caller,
@@ -32,7 +32,7 @@ export class SignIns {
   readonly #queue: SignInQueue;
   readonly #log: FailureLog;
   /** The digests of the tokens that have signed in. They never wait in the queue. */
-  readonly #known = new BoundedMap<true>(MAX_RECORDS_OF_KIND);
+  readonly #known = new BoundedMap<true>(MAX_VERIFIED_TOKENS);
   /** A cached token yields the same claims object for every call, so an ordinary call computes no digest here. */
   readonly #recorded = new WeakSet<Caller['claims']>();
 

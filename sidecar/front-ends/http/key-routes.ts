@@ -31,8 +31,21 @@ export type KeyRouteKind =
   | 'delete'
   | 'opened';
 
-/** `id` is the object with an owner that the path names, if any. */
-export type KeyRoute = { readonly kind: KeyRouteKind; readonly id?: string | undefined };
+/**
+ * How an object with an owner ends.
+ * - stored: It stays until it is deleted. A file may also have a fixed expiry.
+ * - cache: It expires, at a time that its owner can change.
+ * - job: A batch, an operation or an upload in parts. It is soon of no use, but most providers cannot delete it.
+ */
+export type ObjectLife = 'stored' | 'cache' | 'job';
+
+export type KeyRoute = {
+  readonly kind: KeyRouteKind;
+  /** The object with an owner that the path names, if any. */
+  readonly id?: string | undefined;
+  /** How the objects of this route end. The default is `stored`. */
+  readonly life?: ObjectLife | undefined;
+};
 
 const BATCHES = '(?:batches|messages/batches|batch/jobs)';
 const OWNED = `(?:files|vector_stores|videos|cachedContents|${BATCHES})`;
@@ -82,6 +95,15 @@ const ROUTES = PATTERNS.map(([kind, pattern]) => ({
   pattern: new RegExp(`^${pattern.replace('ID', '(?<id>NAME)').replaceAll('NAME', '[\\w-]{1,200}')}$`),
 }));
 
+const LIVES: readonly (readonly [ObjectLife, RegExp])[] = [
+  ['cache', /^\/cachedContents(?:\/|$)/],
+  ['job', new RegExp(`^/(?:${BATCHES}|uploads)(?:/|$)`)],
+  [
+    'job',
+    /(?:\/operations\/[\w-]+|:(?:batchGenerateContent|asyncBatchEmbedContent|predictLongRunning|fetchPredictOperation))$/,
+  ],
+];
+
 /**
  * What precedes the path of a resource: everything up to the first API version, and the parts by which Azure, Gemini and
  * Vertex AI select an API, a deployment or a project.
@@ -94,10 +116,12 @@ const JOINS_SESSION = /\/live\/sessions\/./;
 
 /** Classifies a request to a provider. Returns undefined if the key is not lent on it. `path` has no query. */
 export function keyRouteOf(service: Service, method: string, path: string): KeyRoute | undefined {
-  const request = `${method} ${path.replace(PREFIX, '')}`;
+  const resource = path.replace(PREFIX, '');
+  const request = `${method} ${resource}`;
   for (const { kind, pattern } of ROUTES) {
     const match = pattern.exec(request);
-    if (match !== null) return { kind, id: match.groups?.id };
+    if (match !== null)
+      return { kind, id: match.groups?.id, life: LIVES.find(([, ending]) => ending.test(resource))?.[0] };
   }
   const { kind } = routeOf(service, method, path);
   if (kind !== 'metered' && kind !== 'lazy') return undefined;

@@ -156,6 +156,11 @@ const FROM_MODEL = { fromModel: true } as const;
 export class UsageTotals {
   readonly #rows = new Map<string, Mutable>();
 
+  /** The number of rows. */
+  get size(): number {
+    return this.#rows.size;
+  }
+
   /** Counts a decision. `denyClass` is undefined for a call that was allowed after `heldMs` (0 = immediately). */
   decided(call: Call, denyClass: DenyClass | undefined, heldMs: number): void {
     const row = this.#rowOf(call);

@@ -12,7 +12,7 @@ import OpenAI from 'openai';
 import { OpenAIRealtimeWebSocket } from 'openai/realtime/websocket';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
-import type { KeyRecord } from '../../../core/gateway/key-record.ts';
+import { type KeyRecord, MAX_RECORDS_OF_KIND } from '../../../core/gateway/key-record.ts';
 import { scriptOf } from '../../../e2e/manual.ts';
 import { MAX_RECORDS_PER_WRITE } from '../../../lib/admin/key-requests.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
@@ -618,4 +618,47 @@ it('with 10,000 capped keys, of which 5,000 are revoked, a revocation takes unde
     (status) => status === 403,
   );
   expect((await gateway.listed()).filter(({ status }) => status === 'revoked')).toHaveLength(5_001);
+});
+
+describe('at a gateway whose table is full', () => {
+  async function startWith(kind: KeyRecord['kind'], toRecord: (name: string) => KeyRecord) {
+    const gateway = await startKeyedGateway('machine');
+    onTestFinished(gateway.close);
+    const ann = await gateway.issue('ann', '--budget', '5');
+    const store = new SqliteKeyStore(gateway.folder.pathOf('state'));
+    store.record(
+      Array.from({ length: MAX_RECORDS_OF_KIND[kind] - 1 }, (_, at) => toRecord(`other-${at}`)),
+      Date.now(),
+    );
+    store.close();
+    return { gateway, ann };
+  }
+
+  it('a new cap is denied for good and raises the alert, until another is removed', async () => {
+    const { gateway } = await startWith('cap', (user) => ({ kind: 'cap', user, micros: 1, atMs: 1 }));
+    const { token } = await gateway.signer.sign({ user: 'ben', budget: '5' });
+    const denied = await chat(gateway.url, { authorization: `Bearer ${token}` });
+    expect([denied.status, denied.headers.get('flyball-reason')]).toEqual([403, 'TABLE_FULL']);
+    expect(await denied.text()).toContain('flyball token USER --budget none');
+    expect(await (await fetch(gateway.metrics)).text()).toContain('flyball_table_full_total{table="caps"} 1');
+    await gateway.issue('ann', '--budget', 'none');
+    expect(await gateway.statusOf(token)).toBe(200);
+  });
+
+  it('too many tokens do not keep a cap from being lowered', async () => {
+    const fields = {
+      user: 'ci',
+      agent: undefined,
+      claims: {},
+      issuer: 'root',
+      issuedMs: 1,
+      expiresMs: Date.now() + 3_600_000,
+    };
+    const { gateway, ann } = await startWith('token', (id) => ({ kind: 'token', id, ...fields }));
+    expect((await gateway.issue('ann', '--budget', '0')).err).toContain('only the cap was recorded');
+    await until(
+      () => gateway.statusOf(ann.token, { model: 'gpt-5-nano' }),
+      (status) => status === 403,
+    );
+  });
 });

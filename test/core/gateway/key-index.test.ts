@@ -4,6 +4,7 @@ import { DAY_MS } from '../../../core/common/time-units.ts';
 import { KeyIndex } from '../../../core/gateway/key-index.ts';
 import {
   type KeyRecord,
+  MAX_RECORDS_OF_KIND,
   nameOf,
   parseKeyRecord,
   type TokenRecord,
@@ -74,4 +75,40 @@ it.each(NEWEST)('a record of the kind $kind is invalid if any field has the wron
   expect(parseKeyRecord(JSON.parse(JSON.stringify(record)))).toEqual(record);
   for (const field of Object.keys(record))
     expect(parseKeyRecord({ ...record, [field]: -1 }), field).toBeUndefined();
+});
+
+it('with the maximum number of caps, each can still be changed, and removing one makes room', () => {
+  const capOf = (user: string, micros: number | undefined, atMs: number): KeyRecord => ({
+    kind: 'cap',
+    user,
+    micros,
+    atMs,
+  });
+  const index = new KeyIndex(
+    'default',
+    Array.from({ length: MAX_RECORDS_OF_KIND.cap }, (_, at) => capOf(`u${at}`, 9, 1)),
+  );
+  const changes = [
+    capOf('new', 9, 2),
+    capOf('u0', 1, 2),
+    capOf('u0', undefined, 2),
+    capOf('new', undefined, 2),
+  ];
+  expect(changes.map((each) => index.hasRoomFor(each))).toEqual([false, true, true, true]);
+  index.merge([capOf('u0', undefined, 2)]);
+  expect(index.hasRoomFor(capOf('new', 9, 2))).toBe(true);
+  index.merge([capOf('new', 9, 2)]);
+  expect(index.hasRoomFor(capOf('u0', 9, 3))).toBe(false);
+});
+
+it.each([1, 7, 90])('10,000 users whose tokens last %d days need at most 20,000 records', (days) => {
+  const index = new KeyIndex('default');
+  let most = 0;
+  // One user stands for all of them.
+  for (let day = 0; day < 365; day += days) {
+    index.merge([{ ...TOKEN, id: `${day}`, issuedMs: day * DAY_MS, expiresMs: (day + days) * DAY_MS }]);
+    index.prune(day * DAY_MS);
+    most = Math.max(most, index.size);
+  }
+  expect(most).toBe(2);
 });

@@ -36,7 +36,7 @@ it('a lost revocation is sent back even if the control plane has no room for oth
 it('a list of records that exceeds one message arrives in parts, and none of it counts as lost', async () => {
   const [long, expiresMs] = ['ü'.repeat(250), Math.floor(clock.wallMs())];
   const records = Array.from(
-    { length: MAX_RECORDS_OF_KIND },
+    { length: MAX_RECORDS_OF_KIND.cap },
     (_, at): KeyRecord => ({ kind: 'revocation', id: long + at, by: long, atMs: 1, expiresMs }),
   );
   const keys = new GatewayKeys('default', clock);

@@ -1,5 +1,6 @@
 // Assembles a gateway's boundary from its settings.
 
+import type { TableMetrics } from '../../../../lib/runtime/full-tables.ts';
 import type { SidecarSettings } from '../../../settings/settings.ts';
 import type { Boundary } from '../../http/boundary.ts';
 import { OwnedObjects } from '../objects/owned-objects.ts';
@@ -15,7 +16,7 @@ import { UploadSessions } from './upload-sessions.ts';
 export function createBoundary(
   settings: Pick<GatewaySettings & SidecarSettings, 'forwardHeaders' | 'keyRoutes' | 'shareObjects'>,
   store: OwnerStore,
-  parts: OwnersParts,
+  parts: OwnersParts & { readonly metrics: TableMetrics },
 ): { readonly boundary: Boundary; readonly uploads: UploadSessions; prepare(): Promise<void> } {
   const { shareObjects } = settings;
   // With --share-objects, ids that were sealed earlier still open.
@@ -23,6 +24,7 @@ export function createBoundary(
   const objects = new StoredObjects(
     shareObjects ? undefined : new OwnedObjects(new Owners(store, parts), parts.clock),
     seals,
+    parts.metrics,
   );
   const uploads = new UploadSessions(store);
   return {

@@ -5,8 +5,9 @@ import type { Denial } from '../../../../core/denial/denial.ts';
 import { toClaimMs } from '../../../../core/gateway/own-token.ts';
 import { toRevocations } from '../../../../core/stops/revocations.ts';
 import { NAME, name } from '../../../../lib/runtime/name-parsers.ts';
+import { toProblem } from '../../../../lib/runtime/problem.ts';
 import type { ActiveRules } from '../../../call/active-rules.ts';
-import { identityInvalid, randomJitter } from '../../../call/denials.ts';
+import { denial, identityInvalid, randomJitter } from '../../../call/denials.ts';
 import type { AUTH_FAILURES } from '../../../call/outcomes.ts';
 import type { Claims } from '../../../identity/claims.ts';
 import type { UserTokens } from '../../../identity/user-tokens.ts';
@@ -139,18 +140,20 @@ export async function openCallerAccess(
 
 /** Whether the gateway's state caused the rejection, and not the caller's credential. */
 export function isOwnFault({ reason }: Rejection): boolean {
-  return reason === 'cap_not_recorded' || reason === 'revocations_unknown';
+  return reason === 'cap_not_recorded' || reason === 'caps_full' || reason === 'revocations_unknown';
 }
 
-/** The response to a rejected request. If the fault is the gateway's, the caller should retry. */
+/** The response to a rejected request. It invites a retry only if the gateway's state will recover. */
 export function toRejectionDenial({ reason, detail }: Rejection): Denial {
   if (reason === 'cap_not_recorded') return unavailable('STATE_NOT_SAVED', randomJitter(), detail);
+  if (reason === 'caps_full') return denial('FORBIDDEN', 'TABLE_FULL', detail);
   if (reason === 'revocations_unknown') return unavailable('POLICIES_MISSING', randomJitter(), detail);
   return identityInvalid(detail);
 }
 
 function toCapRejection(error: unknown): Rejection {
-  return reject('cap_not_recorded', `The gateway failed to record your cap: ${describeForCallers(error)}.`);
+  const reason = toProblem(error).code === 'EXHAUSTED' ? 'caps_full' : 'cap_not_recorded';
+  return reject(reason, `The gateway failed to record your cap: ${describeForCallers(error)}.`);
 }
 
 function rejectionIn(result: Caller | Rejection): Rejection | undefined {

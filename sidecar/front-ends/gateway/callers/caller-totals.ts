@@ -4,11 +4,14 @@ import type { Call } from '../../../../core/call/call.ts';
 import { BoundedMap } from '../../../../core/common/bounded-map.ts';
 import { type UsageRow, UsageTotals } from '../../../observe/records/usage-totals.ts';
 
-/** Maximum number of tracked users. The least recently active user's totals are evicted. */
-const MAX_USERS = 1_000;
+/** Maximum number of rows of all users. The least recently active user's totals are evicted. */
+export const MAX_CALLER_ROWS = 100_000;
+
+/** `weight` allows for the row that the latest event may add. */
+type OfUser = { readonly totals: UsageTotals; readonly weight: number };
 
 export class CallerTotals extends UsageTotals {
-  readonly #byUser = new BoundedMap<UsageTotals>(MAX_USERS);
+  readonly #byUser = new BoundedMap<OfUser>(MAX_CALLER_ROWS, ({ weight }) => weight);
 
   override decided(...event: Parameters<UsageTotals['decided']>): void {
     super.decided(...event);
@@ -46,13 +49,13 @@ export class CallerTotals extends UsageTotals {
   }
 
   rowsOf(user: string): UsageRow[] {
-    return this.#byUser.get(user)?.rows() ?? [];
+    return this.#byUser.get(user)?.totals.rows() ?? [];
   }
 
   #totalsOf({ user, userVerified }: Call): UsageTotals | undefined {
     if (!userVerified) return undefined;
-    const totals = this.#byUser.get(user) ?? new UsageTotals();
-    this.#byUser.setNewest(user, totals);
+    const totals = this.#byUser.get(user)?.totals ?? new UsageTotals();
+    this.#byUser.setNewest(user, { totals, weight: totals.size + 1 });
     return totals;
   }
 }

@@ -29,14 +29,16 @@ export function fetchBuffered(
       resolve(how === 'broken' ? undefined : response);
     },
   });
-  // The provider completes a request that it has received. Without the response, a new object would have no owner.
+  // The provider completes a request that it has received. Without the response, a new object would have no owner, and
+  // a cache that was extended would lose its owner too early.
   let isDispatched = false;
   const onDispatch = (): void => {
     isDispatched = true;
   };
   client.on('close', () => {
-    const mayCreate = messages.request.method === 'POST' && isDispatched && messages.body.isComplete;
-    if (!mayCreate || !response.isKeeping) response.destroy();
+    const isWrite = messages.request.method === 'POST' || messages.request.method === 'PATCH';
+    const mustRecord = isWrite && isDispatched && messages.body.isComplete;
+    if (!mustRecord || !response.isKeeping) response.destroy();
   });
   if (messages.connection.isOpen) crossing.pass({ ...messages, response }, target, { onDispatch });
   else response.destroy();

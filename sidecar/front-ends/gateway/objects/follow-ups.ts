@@ -1,4 +1,4 @@
-// Builds the requests that the gateway sends after a creation: to undo it, or to read the new file.
+// Builds the requests that the gateway sends after a caller's: to undo a creation, or to read a new file.
 
 import { NO_BYTES } from '../../../transport/http1/body-piece.ts';
 import { withoutFields } from '../../../transport/http1/fields.ts';
@@ -11,6 +11,8 @@ import { BODY_HEADERS } from '../../http/header-pass.ts';
 type Route = readonly [ending: RegExp, method: 'DELETE' | 'GET' | 'POST', path: string];
 
 const DOWNLOADS: readonly Route[] = [[/\/uploads\/[\w-]+\/complete$/, 'GET', '/files/ID/content']];
+
+const RESULT_LOOKUPS: readonly Route[] = [[/\/(?:batches|batch\/jobs)\/[\w-]+$/, 'GET', '/files/ID']];
 
 /** The first match wins. */
 const REMOVALS: readonly Route[] = [
@@ -43,6 +45,11 @@ export function toRemoval(crossing: Crossing, id: string): FollowUp | undefined 
 /** Returns the request for the content of the file that `crossing` has joined from parts; undefined if it has not. */
 export function toDownload(crossing: Crossing, id: string): FollowUp | undefined {
   return toFollowUp(crossing, id, DOWNLOADS);
+}
+
+/** Returns the request for the description of a result file of the batch that `crossing` polls, if there is one. */
+export function toResultLookup(crossing: Crossing, id: string): FollowUp | undefined {
+  return toFollowUp(crossing, id, RESULT_LOOKUPS);
 }
 
 function toFollowUp(

@@ -1,7 +1,10 @@
 // The denials that keep callers' stored objects apart.
 
+import { DAY_MS } from '../../../../core/common/time-units.ts';
 import { unavailable } from '../../../../core/decide/deny.ts';
 import type { Denial } from '../../../../core/denial/denial.ts';
+import { JOB_RECORD_MS } from '../../../../core/gateway/owner-bounds.ts';
+import { toProblem } from '../../../../lib/runtime/problem.ts';
 import { denial, randomJitter } from '../../../call/denials.ts';
 import { describeForCallers } from '../../../state/sqlite-problem.ts';
 
@@ -11,6 +14,12 @@ export const NOT_OWNED = denial(
   'The request names a stored object, such as a file or a batch, that belongs to another user of this gateway: use your own.',
 );
 
+export const JOB_WITHOUT_OWNER = denial(
+  'FORBIDDEN',
+  'OBJECT_NOT_OWNED',
+  `The batch, operation or upload has no owner, because it was not created through this gateway in the last ${JOB_RECORD_MS / DAY_MS} days: check its id, or fetch it with the provider's own API key.`,
+);
+
 export const INPUT_NOT_CHECKED = denial(
   'FORBIDDEN',
   'OBJECT_NOT_OWNED',
@@ -18,12 +27,19 @@ export const INPUT_NOT_CHECKED = denial(
 );
 
 /** `cause` is an error message, without a final period. */
-export function ownersUnavailable(cause: string): Denial {
+function ownersUnavailable(cause: string): Denial {
   const detail = `The gateway cannot tell its users' stored objects apart: ${cause}.`;
   return unavailable('OWNERS_UNAVAILABLE', randomJitter(), detail);
 }
 
-/** The denial for an error of the owners' store. */
+/** The denial for an error of the owners' store. Only a bound is not worth a retry. */
 export function ownerStoreFailed(error: unknown): Denial {
-  return ownersUnavailable(describeForCallers(error));
+  const cause = describeForCallers(error);
+  return toProblem(error).code === 'EXHAUSTED'
+    ? denial(
+        'FORBIDDEN',
+        'TABLE_FULL',
+        `The gateway has no room to record the object's owner, because ${cause}.`,
+      )
+    : ownersUnavailable(cause);
 }

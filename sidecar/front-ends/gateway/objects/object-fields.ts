@@ -13,17 +13,18 @@ export function idOf(object: JsonObject): string | undefined {
   return ID.exec(textOf(object.id ?? object.request_id ?? object.batch_id ?? object.name))?.[1];
 }
 
-/** A record outlasts its file by this long, because the provider's clock may differ. */
+/** A record outlasts its object by this long, because the provider's clock may differ. */
 const KEPT_MS = DAY_MS;
 
 /**
- * When the records of a new file are obsolete; undefined if the file does not expire. Only a file's expiry is fixed: that of
- * a cache or a vector store can be extended.
+ * When the record of a file or a cache is obsolete; undefined if the object does not expire. It must not be used for a
+ * vector store or a video, which outlast their `expires_at`.
  */
 export function obsoleteMsOf(response: JsonObject): number | undefined {
-  const { expirationTime, expires_at: seconds } =
-    response.file === undefined ? response : mapOf(response.file);
-  const expiresMs = typeof seconds === 'number' ? seconds * 1_000 : Date.parse(textOf(expirationTime));
+  const object = response.file === undefined ? response : mapOf(response.file);
+  const { expirationTime, expireTime, expires_at: seconds } = object;
+  const expiresMs =
+    typeof seconds === 'number' ? seconds * 1_000 : Date.parse(textOf(expirationTime ?? expireTime));
   return expiresMs > 0 && Number.isSafeInteger(expiresMs + KEPT_MS) ? expiresMs + KEPT_MS : undefined;
 }
 
@@ -33,9 +34,9 @@ export function createdMsOf({ created_at: created, createTime, metadata }: JsonO
   return Date.parse(textOf(created ?? createTime ?? mapOf(metadata).createTime));
 }
 
-/** The objects that the response to a creation describes. A completed upload also has its file. */
-export function createdIdsOf(response: JsonObject): string[] {
-  return [idOf(response), idOf(mapOf(response.file))].flatMap((id) => id ?? []);
+/** The object that a response says was created. For an upload, that is its file once there is one. */
+export function createdIdOf(response: JsonObject): string | undefined {
+  return idOf(mapOf(response.file)) ?? idOf(response);
 }
 
 /** The files to which the provider has written the results of a batch. */

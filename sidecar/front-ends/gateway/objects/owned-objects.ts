@@ -1,17 +1,20 @@
 // The rules for objects that have an owner: only their creator may name them, and a list shows no other user's.
+//
+// Invariant: the end of a record shares nothing. A file's or a cache's ends after the object, and nobody may use a job
+// that has no owner.
 
 import { SharedCapacity } from '../../../../core/common/caller-share.ts';
 import type { Denial } from '../../../../core/denial/denial.ts';
 import type { Clock } from '../../../../lib/runtime/clock.ts';
 import { type JsonObject, mapOf } from '../../../protocol/json/json.ts';
 import type { Crossing } from '../../http/boundary.ts';
-import type { KeyRouteKind } from '../../http/key-routes.ts';
+import type { KeyRoute, KeyRouteKind } from '../../http/key-routes.ts';
 import type { CheckedRequest } from './checked-body.ts';
 import { chosenIdOf, isMiddleOfFile, pieceOf } from './file-pieces.ts';
 import { findInJoinedFile } from './joined-file.ts';
 import { OwnedLists } from './lists/owned-lists.ts';
-import { INPUT_NOT_CHECKED, NOT_OWNED } from './object-denials.ts';
-import { createdIdsOf, obsoleteMsOf, resultFilesOf } from './object-fields.ts';
+import { INPUT_NOT_CHECKED, JOB_WITHOUT_OWNER, NOT_OWNED } from './object-denials.ts';
+import { createdIdOf, obsoleteMsOf, resultFilesOf } from './object-fields.ts';
 import { OwnedResponses } from './owned-responses.ts';
 import type { Owners } from './owners.ts';
 import { PassingUploads } from './passing-uploads.ts';
@@ -38,10 +41,8 @@ export class OwnedObjects {
     return [...(await this.#owners.find([...ids, ...batches])).values()].some((owner) => owner !== user);
   }
 
-  async denialOf(
-    crossing: Crossing,
-    { route: { kind, id }, body }: CheckedRequest,
-  ): Promise<Denial | undefined> {
+  async denialOf(crossing: Crossing, { route, body }: CheckedRequest): Promise<Denial | undefined> {
+    const { kind, id } = route;
     const { user } = crossing.caller;
     // A file may have any content. Its references count only if it becomes the input of a batch.
     if (kind === 'upload') return this.#denialOfName(crossing, body);
@@ -49,6 +50,8 @@ export class OwnedObjects {
     const ids = [...body.references.owned, ...(id === undefined ? [] : [id])];
     if (ids.length === 0) return undefined;
     if (await this.hasForeign(user, ids)) return NOT_OWNED;
+    const jobs = jobsAmong(ids, route);
+    if ((await this.#owners.find(jobs)).size < jobs.length) return JOB_WITHOUT_OWNER;
     const isUnchecked = kind === 'batch' && (await this.#owners.find(ids.map(toUncheckedKey))).size > 0;
     return isUnchecked ? INPUT_NOT_CHECKED : undefined;
   }
@@ -62,16 +65,37 @@ export class OwnedObjects {
   /** Passes a request that `denialOf` allows. If it rejects, the caller has learned no new id. */
   async pass(crossing: Crossing, request: CheckedRequest): Promise<void> {
     const { user } = crossing.caller;
-    const { kind, id = '' } = request.route;
+    const { kind, id = '', life } = request.route;
     const owners = this.#owners;
     const toResponses = () => new OwnedResponses(crossing, this.#memory.shareOf(user));
     if (CREATING.has(kind)) return this.#passCreation(crossing, request, toResponses());
-    if (kind === 'list') return this.#lists.pass(crossing, this.#memory.shareOf(user));
+    if (kind === 'list') return this.#lists.pass(crossing, this.#memory.shareOf(user), life);
     if (kind === 'delete') return toResponses().passAndRecord(() => this.#release(id));
-    // The results of a shared batch are shared too.
-    if (kind === 'poll' && (await owners.find([id])).has(id))
-      return toResponses().passAndRecord((batch) => owners.claimUnowned(resultFilesOf(batch), user));
+    if (kind === 'poll') return this.#passPoll(user, toResponses());
+    const mayExtend = life === 'cache' && crossing.messages.request.method === 'PATCH';
+    if (mayExtend && (await owners.find([id])).has(id))
+      return toResponses().passCreation((cache) =>
+        owners.renew(id, { user, obsoleteMs: obsoleteMsOf(cache) }),
+      );
     crossing.pass(crossing.messages, crossing.target);
+  }
+
+  /** A batch names its result files, but only their own descriptions say when they expire. */
+  #passPoll(user: string, responses: OwnedResponses): Promise<void> {
+    return responses.passAndRecord(async (batch) => {
+      for (const id of await this.#owners.claimUnowned(resultFilesOf(batch), user)) {
+        const obsoleteMs = obsoleteMsOf(await responses.describeResult(id));
+        // The file has its owner already, so a failure only keeps the record for longer.
+        if (obsoleteMs !== undefined)
+          await this.#owners.renew(id, { user, obsoleteMs }).catch(() => undefined);
+      }
+    });
+  }
+
+  /** When the record of the object that this route has created is obsolete, if ever. */
+  #obsoleteMsOf({ kind, life }: KeyRoute, response: JsonObject): number | undefined {
+    if (kind === 'upload' || kind === 'complete' || life === 'cache') return obsoleteMsOf(response);
+    return life === 'job' ? this.#owners.jobObsoleteMs : undefined;
   }
 
   async #passCreation(crossing: Crossing, request: CheckedRequest, responses: OwnedResponses): Promise<void> {
@@ -81,20 +105,19 @@ export class OwnedObjects {
       kind === 'upload' && (request.body.kind === 'unreadable' || pieceOf(crossing) !== undefined);
     const finishSearch = isPassing ? await this.#uploads.follow(crossing) : undefined;
     const mayBeUnchecked = isPassing || (await this.#isUnchecked(user, request));
-    const createsFile = kind === 'upload' || kind === 'complete';
     const records = mayBeUnchecked ? 2 : 1;
     const reservation = await this.#owners.reserve(user, isMiddleOfFile(crossing) ? 0 : records);
     const record = async (response: JsonObject): Promise<void> => {
       const named = finishSearch?.();
-      const ids = createdIdsOf(response);
-      const created = ids.at(-1);
+      const created = createdIdOf(response);
       if (created === undefined) return;
       const isUnchecked = named === undefined ? mayBeUnchecked : await this.#mayHaveForeign(user, named);
       // The mark comes first, so that a file never has an owner without it.
-      const keys = [...(isUnchecked ? [toUncheckedKey(created)] : []), ...ids, ...resultFilesOf(response)];
-      const obsoleteMs = createsFile ? obsoleteMsOf(response) : undefined;
+      const keys = [...(isUnchecked ? [toUncheckedKey(created)] : []), created];
+      const obsoleteMs = this.#obsoleteMsOf(request.route, response);
       await this.#owners
         .claimCreated(keys, { user, obsoleteMs }, reservation)
+        .then(() => this.#owners.claimUnowned(resultFilesOf(response), user))
         .catch(async (error: unknown) => {
           if (await responses.remove(created)) void this.#release(created);
           throw error;
@@ -129,6 +152,11 @@ export class OwnedObjects {
     if (kind !== 'upload') return kind === 'complete';
     return body.kind === 'unreadable' || this.hasForeign(user, [...body.references.owned]);
   }
+}
+
+/** The jobs among the objects that a request names. Only Vertex AI names one in the body, to poll an operation. */
+function jobsAmong(ids: readonly string[], { kind, id, life }: KeyRoute): readonly string[] {
+  return life === 'job' ? ids.filter((each) => kind === 'call' || each === id) : [];
 }
 
 /** The key of the record that forbids a file as the input of a batch. */

@@ -7,7 +7,7 @@ import { isMap, type JsonObject, mapOf } from '../../../protocol/json/json.ts';
 import { BufferedResponse, MAX_RESULT_BYTES } from '../../../transport/buffered-response.ts';
 import type { Crossing } from '../../http/boundary.ts';
 import { fetchBuffered, isSuccess, parseBody } from './buffered-fetch.ts';
-import { toRemoval } from './follow-ups.ts';
+import { type FollowUp, toRemoval, toResultLookup } from './follow-ups.ts';
 
 const UNREADABLE = `the provider's response is not a JSON object of at most ${MAX_RESULT_BYTES} bytes; use your own API key for this call`;
 
@@ -45,7 +45,7 @@ export class OwnedResponses {
   }
 
   /**
-   * Like `passAndRecord`, for a request that creates an object. It also rejects if the response cannot be read, because
+   * Like `passAndRecord`, for a request that creates an object or extends its life. It also rejects if the response cannot be read, because
    * that may have the id.
    */
   async passCreation(record: Recorder): Promise<void> {
@@ -70,16 +70,33 @@ export class OwnedResponses {
   /** Deletes or cancels the object that the request has created, if possible. Resolves to whether it is gone. */
   async remove(id: string): Promise<boolean> {
     const removal = toRemoval(this.#crossing, id);
-    if (removal === undefined) return false;
+    const isDone = removal !== undefined && (await this.#send(removal, isSuccess));
+    // An object that is only cancelled stays at the provider.
+    return isDone && removal.messages.request.method === 'DELETE';
+  }
+
+  /** Asks the provider about a result file of the batch that the request polls. Resolves to `{}` if it does not say. */
+  async describeResult(id: string): Promise<JsonObject> {
+    const lookup = toResultLookup(this.#crossing, id);
+    if (lookup === undefined) return {};
+    return this.#send(lookup, (response) => (isSuccess(response) ? mapOf(parseBody(response)) : {}));
+  }
+
+  async #send<Result>(
+    { messages, target }: FollowUp,
+    read: (response: BufferedResponse) => Result,
+  ): Promise<Result> {
     const ended = Promise.withResolvers<string>();
     const response = new BufferedResponse(this.#memory, {
       overflowed: () => undefined,
       ended: ended.resolve,
     });
-    this.#crossing.pass({ ...removal.messages, response }, removal.target);
+    this.#crossing.pass({ ...messages, response }, target);
     await ended.promise;
-    response.release();
-    // An object that is only cancelled stays at the provider.
-    return removal.messages.request.method === 'DELETE' && isSuccess(response);
+    try {
+      return read(response);
+    } finally {
+      response.release();
+    }
   }
 }

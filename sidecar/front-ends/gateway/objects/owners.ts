@@ -2,7 +2,8 @@
 
 import { randomUUID } from 'node:crypto';
 import { BoundedMap } from '../../../../core/common/bounded-map.ts';
-import { MAX_KEYS_PER_LOOKUP } from '../../../../core/gateway/owner-bounds.ts';
+import { DAY_MS } from '../../../../core/common/time-units.ts';
+import { JOB_RECORD_MS, MAX_KEYS_PER_LOOKUP } from '../../../../core/gateway/owner-bounds.ts';
 import type { Clock } from '../../../../lib/runtime/clock.ts';
 import { toProblem } from '../../../../lib/runtime/problem.ts';
 import { sleep } from '../../../../lib/runtime/wait.ts';
@@ -82,6 +83,16 @@ export class Owners {
     return this.#parts.clock.wallMs() - createdMs < RECORDING_MS;
   }
 
+  /** When the record of a job that starts now is obsolete. */
+  get jobObsoleteMs(): number {
+    return Math.ceil(this.#parts.clock.wallMs()) + JOB_RECORD_MS;
+  }
+
+  /** Whether the record of a job that started at this time has ended, whatever the provider's clock says. */
+  hasJobRecordEnded(createdMs: number): boolean {
+    return this.#parts.clock.wallMs() - createdMs > JOB_RECORD_MS + DAY_MS;
+  }
+
   /**
    * Reserves room for `count` records. A reservation is a record too, so it proves that the store accepts writes, and
    * parallel calls at any replica cannot count on the same room.
@@ -128,13 +139,19 @@ export class Owners {
   }
 
   /**
-   * Makes the user the owner of those objects that have none. Resolves once that is durable.
+   * Makes the user the owner of those objects that have none. Resolves to those, once that is durable.
    * @throws Problem (as a rejection) otherwise.
    */
-  async claimUnowned(ids: readonly string[], user: string): Promise<void> {
+  async claimUnowned(ids: readonly string[], user: string): Promise<string[]> {
     const owners = await this.find(ids);
     const due = ids.filter((id) => !owners.has(id) || this.#unsaved.has(id));
     await Promise.all(due.map((id) => this.#save(id, { user, obsoleteMs: undefined })));
+    return due;
+  }
+
+  /** Changes when the record of one of the user's objects is obsolete. It resolves and rejects like `claimCreated`. */
+  renew(id: string, claim: Claim): Promise<void> {
+    return this.claimCreated([id], claim, { release: async () => undefined });
   }
 
   /** Forgets a deleted object. If the store fails, the record stays, which is harmless. */

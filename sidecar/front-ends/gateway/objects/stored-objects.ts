@@ -2,9 +2,10 @@
 //
 // An object that can be listed, such as a file, gets an owner (owned-objects.ts). Any other object, such as a response or
 // an MCP session, can be reached only by its id. That id is sealed to its creator (sealed-calls.ts), which needs no write.
-// An object with neither an owner nor a sealed id is shared.
+// An object with neither an owner nor a sealed id is shared, unless it is a job, such as a batch.
 
 import type { Denial } from '../../../../core/denial/denial.ts';
+import { reportFull, type TableMetrics } from '../../../../lib/runtime/full-tables.ts';
 import { inSlices } from '../../../../lib/runtime/slices.ts';
 import type { Crossing } from '../../http/boundary.ts';
 import type { KeyRoute } from '../../http/key-routes.ts';
@@ -19,9 +20,11 @@ import type { Seals } from './seals.ts';
 export class StoredObjects {
   readonly #owned: OwnedObjects | undefined;
   readonly #seals: Seals;
+  readonly #metrics: TableMetrics;
 
   /** Without `owned`, no object has an owner. */
-  constructor(owned: OwnedObjects | undefined, seals: Seals) {
+  constructor(owned: OwnedObjects | undefined, seals: Seals, metrics: TableMetrics) {
+    this.#metrics = metrics;
     this.#owned = owned;
     this.#seals = seals;
   }
@@ -29,19 +32,19 @@ export class StoredObjects {
   /** Passes or denies a call that borrows a provider's key. */
   passToProvider(crossing: Crossing, route: KeyRoute): void {
     const { messages, socket } = crossing;
-    if (socket === 'responses') denyOnFailure(crossing, this.#passSocket(crossing));
+    if (socket === 'responses') this.#denyOnFailure(crossing, this.#passSocket(crossing));
     else if (socket !== undefined) crossing.pass(messages, crossing.target);
     else {
       const room = crossing.claimMemory(messages);
       checkBody(crossing, route, (body) =>
-        denyOnFailure(crossing, this.#pass(crossing, { route, body, room })),
+        this.#denyOnFailure(crossing, this.#pass(crossing, { route, body, room })),
       );
     }
   }
 
   /** Passes or denies a call to a tool server. */
   passToTool(crossing: Crossing): void {
-    denyOnFailure(crossing, withSealedSession(crossing, this.#seals).then(passOn));
+    this.#denyOnFailure(crossing, withSealedSession(crossing, this.#seals).then(passOn));
   }
 
   async #pass(given: Crossing, request: CheckedRequest): Promise<void> {
@@ -62,23 +65,22 @@ export class StoredObjects {
       return ids?.openIn(event, references.sealable) ?? event;
     };
     const filter: SocketEventFilter = {
-      fromAgent: (event) => check(event).catch(toDenial),
+      fromAgent: (event) => check(event).catch(ownerStoreFailed),
       toAgent: (event) => ids?.sealIn(event) ?? event,
     };
     pass(messages, target, { filter });
+  }
+
+  #denyOnFailure({ messages, deny }: Crossing, passing: Promise<void>): void {
+    passing.catch((error: unknown) => {
+      const denial = ownerStoreFailed(error);
+      if (denial.reason === 'TABLE_FULL') reportFull(this.#metrics, 'objects');
+      if (messages.response.hasBegun) messages.response.destroy();
+      else deny(messages, denial);
+    });
   }
 }
 
 function passOn({ pass, messages, target }: Crossing): void {
   pass(messages, target);
-}
-
-function denyOnFailure({ messages, deny }: Crossing, passing: Promise<void>): void {
-  passing.catch((error: unknown) =>
-    messages.response.hasBegun ? messages.response.destroy() : deny(messages, toDenial(error)),
-  );
-}
-
-function toDenial(error: unknown): Denial {
-  return ownerStoreFailed(error);
 }

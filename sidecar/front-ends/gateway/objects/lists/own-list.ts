@@ -6,6 +6,7 @@
 import { MAX_OBJECTS } from '../../../../../core/gateway/owner-bounds.ts';
 import { Problem } from '../../../../../lib/runtime/problem.ts';
 import type { JsonObject } from '../../../../protocol/json/json.ts';
+import type { ObjectLife } from '../../../http/key-routes.ts';
 import { createdMsOf, idOf, mayBeUnrecorded, resultFilesOf } from '../object-fields.ts';
 import type { Owners } from '../owners.ts';
 import type { ListSource } from './list-source.ts';
@@ -16,6 +17,7 @@ import {
   cursorOf,
   type Page,
   queryAt,
+  toLastPage,
   toOwnPage,
   withSize,
 } from './pages.ts';
@@ -35,6 +37,7 @@ export type OwnListParts = {
   readonly user: string;
   /** The size of the further pages. */
   readonly largeSize: number;
+  readonly life: ObjectLife | undefined;
 };
 
 /** `shown` are the caller's own objects, and those that all callers share. */
@@ -42,6 +45,8 @@ type ReadPage = {
   readonly page: Page;
   readonly query: URLSearchParams;
   readonly shown: readonly JsonObject[];
+  /** Whether only jobs follow that are too old to have an owner. */
+  readonly isPastRecords: boolean;
 };
 
 /** One request for a page. */
@@ -61,6 +66,7 @@ export class OwnList {
     for (let pages = 0; read.shown.length === 0; pages++) {
       const cursor = cursorOf(read.page, read.query);
       if (cursor === undefined) break;
+      if (read.isPastRecords) return toLastPage(read.page);
       if (pages === MAX_PAGES) throw new Problem('UNAVAILABLE', TOO_LONG);
       const last = read.page.items.at(-1);
       read = (await this.#skipAfter(last)) ?? (await this.#continueAfter(last, cursor));
@@ -99,7 +105,7 @@ export class OwnList {
 
   /** `previous` is the object before the page, if it is known. */
   async #select(page: Page, query: URLSearchParams, previous?: JsonObject): Promise<ReadPage> {
-    const { owners, seen, user } = this.#parts;
+    const { owners, seen, user, life } = this.#parts;
     const neighbors = [...(previous === undefined ? [] : [previous]), ...page.items];
     const isSaved = (item: JsonObject): boolean => !owners.isUnsaved(idOf(item) ?? '');
     const items = page.items.filter(isSaved);
@@ -109,11 +115,23 @@ export class OwnList {
       owners.isRecent(createdMsOf(item)) ? undefined : ownerOf(item),
     );
     await owners.claimUnowned(items.filter((item) => ownerOf(item) === user).flatMap(resultFilesOf), user);
-    return { page, query, shown: items.filter((item) => this.#isVisible(item, ownerOf(item))) };
+    const [first = {}, last = {}] = [page.items[0], page.items.at(-1)];
+    const isOldestLast = createdMsOf(first) > createdMsOf(last);
+    const isPastRecords =
+      life === 'job' &&
+      isOldestLast &&
+      ownerOf(last) === undefined &&
+      owners.hasJobRecordEnded(createdMsOf(last));
+    return {
+      page,
+      query,
+      shown: items.filter((item) => this.#isVisible(item, ownerOf(item))),
+      isPastRecords,
+    };
   }
 
   #isVisible(item: JsonObject, owner: string | undefined): boolean {
-    if (owner !== undefined) return owner === this.#parts.user;
+    if (owner !== undefined || this.#parts.life === 'job') return owner === this.#parts.user;
     // An object without an owner is shared, unless the provider may have created it for someone, or its owner may not be
     // stored yet.
     return !mayBeUnrecorded(item) && !this.#parts.owners.isRecent(createdMsOf(item));

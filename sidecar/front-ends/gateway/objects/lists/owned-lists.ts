@@ -5,6 +5,7 @@ import type { CapacityShare } from '../../../../../core/common/caller-share.ts';
 import { MAX_OBJECTS } from '../../../../../core/gateway/owner-bounds.ts';
 import type { Clock } from '../../../../../lib/runtime/clock.ts';
 import type { Crossing } from '../../../http/boundary.ts';
+import type { ObjectLife } from '../../../http/key-routes.ts';
 import type { Owners } from '../owners.ts';
 import { ListPace } from './list-pace.ts';
 import { ListEnded, ListSource } from './list-source.ts';
@@ -27,14 +28,14 @@ export class OwnedLists {
    * buffered responses.
    * @throws Problem (as a rejection) if the owners are unavailable, or the list is unreadable. Nothing has been sent then.
    */
-  async pass(crossing: Crossing, memory: CapacityShare): Promise<void> {
+  async pass(crossing: Crossing, memory: CapacityShare, life?: ObjectLife): Promise<void> {
     const { caller, target, upstream } = crossing;
     const source = new ListSource(crossing, memory, this.#pace);
     const seen = SeenList.of(this.#seen, `${upstream.name} ${target.path}`, source.query);
     const largeSize = largePageSizeOf(upstream.service.name ?? '', target.path);
     try {
       source.send(
-        await new OwnList({ source, owners: this.#owners, seen, user: caller.user, largeSize }).read(),
+        await new OwnList({ source, owners: this.#owners, seen, user: caller.user, largeSize, life }).read(),
       );
     } catch (error) {
       if (!(error instanceof ListEnded)) throw error;

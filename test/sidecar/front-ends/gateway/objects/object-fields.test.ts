@@ -10,6 +10,7 @@ it.each([
     DAY_AFTER,
   ],
   ["OpenAI's file", { id: 'file-a', expires_at: 1_799_236_800 }, DAY_AFTER - 123],
+  ["Gemini's cache", { name: 'cachedContents/a', expireTime: '2027-01-06T12:00:00.123456Z' }, DAY_AFTER],
   ['a file without an expiry', { id: 'file-a', expires_at: null }, undefined],
   [
     'the file of an upload that expires',

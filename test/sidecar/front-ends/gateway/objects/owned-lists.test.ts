@@ -6,6 +6,7 @@ import { OwnedLists } from '../../../../../sidecar/front-ends/gateway/objects/li
 import type { OwnerStore } from '../../../../../sidecar/front-ends/gateway/objects/owner-store.ts';
 import { Owners } from '../../../../../sidecar/front-ends/gateway/objects/owners.ts';
 import type { Crossing } from '../../../../../sidecar/front-ends/http/boundary.ts';
+import type { ObjectLife } from '../../../../../sidecar/front-ends/http/key-routes.ts';
 import { BufferedResponse } from '../../../../../sidecar/transport/buffered-response.ts';
 import { testClock } from '../../../../time/test-clock.ts';
 import { useVirtualTime } from '../../../../time/virtual-time.ts';
@@ -66,11 +67,12 @@ type Account = {
   readonly own: readonly number[];
   readonly shared?: readonly number[];
   readonly total?: number;
+  readonly life?: ObjectLife;
   readonly secondsAt?: (position: number) => number;
 };
 
 /** Returns one replica's view of an account. `provider` changes how later requests are served. */
-function open(api: Api, { own, shared = [], total = TOTAL, secondsAt = (at) => 1e9 - at }: Account) {
+function open(api: Api, { own, shared = [], total = TOTAL, life, secondsAt = (at) => 1e9 - at }: Account) {
   const [sizeName, cursorName] = api.parameters;
   const provider = {
     total,
@@ -124,7 +126,7 @@ function open(api: Api, { own, shared = [], total = TOTAL, secondsAt = (at) => 1
         messages: { request: { method: 'GET' }, response, connection: { isOpen: true } },
         pass,
       };
-      await lists.pass(crossing as unknown as Crossing, memory);
+      await lists.pass(crossing as unknown as Crossing, memory, life);
       const body = JSON.parse(response.body.toString());
       const ids: string[] = (body.data ?? body.files).map(
         ({ id, name }: Record<string, string>) => id ?? name,
@@ -157,6 +159,18 @@ describe.each([
     expect([again.all, other.all]).toEqual([first.all, shared]);
     expect(again.requestsMs.length + other.requestsMs.length).toBeLessThan(50);
   });
+});
+
+it('a list of batches shows none without an owner, and ends where the records do', async () => {
+  const nowSeconds = Math.floor(testClock().wallMs() / 1_000);
+  const account = { own: [3, 200], shared: [5, ...range(1_440, 8_000)], total: 9_440, life: 'job' } as const;
+  const hourly = (at: number) => nowSeconds - 3_600 * (at + 1);
+  const { all, requestsMs } = await open(openai('/v1/batches', 'batch_', 100), {
+    ...account,
+    secondsAt: hourly,
+  }).list();
+  expect(all).toEqual(account.own);
+  expect(requestsMs.length).toBeLessThan(25);
 });
 
 describe('a list that a replica has read before', () => {

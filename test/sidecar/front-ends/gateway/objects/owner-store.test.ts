@@ -17,7 +17,7 @@ import { createFolder } from '../../../../folder.ts';
 import { createMemoryStore, MemoryKeys } from '../../../../operator/store/memory-store.ts';
 import { SILENT } from '../../../../silent-log.ts';
 import { testClock } from '../../../../time/test-clock.ts';
-import { useVirtualTime } from '../../../../time/virtual-time.ts';
+import { advance, useVirtualTime } from '../../../../time/virtual-time.ts';
 
 const unsavedSecret = () => new CachedSnapshot(SAVED_SECRET, { folder: undefined, log: SILENT });
 
@@ -161,6 +161,24 @@ it('records in etcd are in backups, and one of a newer format does not count as 
     keys.map((key) => ({ kind: 'put', key, value: '{"format":2}' })),
   );
   await expect(store.ownersOf(['a'])).rejects.toThrow('upgrade the control plane');
+});
+
+describe('in etcd', () => {
+  const clock = useVirtualTime();
+
+  it('obsolete records are deleted long before a bound is reached', async () => {
+    const etcd = createMemoryStore(clock, new MemoryKeys());
+    const owners = new SharedOwners(etcd, clock);
+    for (let at = 0; at < 40; at++)
+      await owners.claim(SCOPE, `old-${at}`, 'ann', Math.ceil(clock.wallMs()) + 1);
+    for (let minute = 0; minute < 256; minute++) {
+      await advance(60_000);
+      await owners.claim(SCOPE, 'kept', 'ben');
+    }
+    await advance(1);
+    // The record, and its counts for ben, the gateway and the control plane.
+    expect((await etcd.read('/')).entries).toHaveLength(4);
+  });
 });
 
 describe('without a replica', () => {
