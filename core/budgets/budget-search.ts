@@ -51,6 +51,11 @@ export function findBudgets(
   return { rules, buckets: [...found.values()] };
 }
 
+/** Whether the search names an overflow bucket. */
+export function isForOverflow({ key }: BudgetSearch): boolean {
+  return Object.values(key).includes(OVERFLOW);
+}
+
 function* matching(
   id: string,
   known: (ruleId: string) => Iterable<BucketName>,
@@ -59,10 +64,10 @@ function* matching(
   const { per } = partsOfRule(id);
   const only = { ruleId: id, kind: 'key', key: ['trusted', ''], payer: '' } as const;
   // A caller may name its session like an overflow bucket, which must not make that bucket ambiguous.
-  const wantsOverflow = Object.values(search.key).includes(OVERFLOW);
+  const wantsOverflow = isForOverflow(search);
   for (const { ruleId, kind, key, payer } of per.length === 0 ? [only] : known(id)) {
     if (ruleId !== id || wantsOverflow === (kind === 'key')) continue;
-    const values = valuesOfBucket({ ruleId, kind, key, payer });
+    const values = kind === 'key' ? valuesOf(per, key) : valuesOfBucket({ ruleId, kind, key, payer });
     const isMatch = Object.entries(search.key).every(([part, value]) =>
       part === 'tool' ? values.tool?.toLowerCase() === value.toLowerCase() : values[part] === value,
     );

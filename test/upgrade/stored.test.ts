@@ -101,7 +101,7 @@ it('a state folder from the released version keeps the 27 unused calls of a 90-c
 it('a state folder stays writable by the released version after this version saves top-ups and idle times in it', () => {
   const state = temporaryFolder();
   copyFileSync(new URL('released/use.db', import.meta.url), join(state, 'use.db'));
-  const load = (): UsageRecord | undefined => listUsage(state, BUCKET.ruleId)[0];
+  const load = (): UsageRecord | undefined => listUsage(state).find(({ ruleId }) => ruleId === BUCKET.ruleId);
   const before = load() as UsageRecord;
   expect(before).toMatchObject({ ...BUCKET, used: 63 });
   const extras = { units: 5, resetUnits: 0, fromMs: 0, entries: [] };

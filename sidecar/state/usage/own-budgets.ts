@@ -10,7 +10,7 @@ import type { Governor } from '../../call/governor.ts';
 import type { OnEvent } from '../../call/host-program.ts';
 import type { Metrics } from '../../call/metrics.ts';
 import { appendBudgetHistory, readBudgetHistory } from './budget-history.ts';
-import { listUsage } from './usage-list.ts';
+import { listCandidates } from './usage-list.ts';
 
 export type OwnBudgetsOptions = {
   readonly governor: Pick<Governor, 'changeBudget' | 'views'>;
@@ -60,7 +60,7 @@ export class OwnBudgets {
     // Other runs may have keys that this one has never seen.
     const known = (id: string) => [
       ...governor.views.bucketNamesOf(id),
-      ...(folder === undefined ? [] : (attempt(() => listUsage(folder, id)) ?? [])),
+      ...(folder === undefined ? [] : (attempt(() => listCandidates(folder, id, search)) ?? [])),
     ];
     const ids = rules.map(({ id }) => id);
     return { ...findBudgets(ids, known, search), folder: folder ?? '' };

@@ -1,6 +1,7 @@
 // Lists and changes the usage saved in a state folder directly, without a running process.
 
 import type { BudgetAction, BudgetRecord, BudgetResult } from '../../../core/budgets/budget-action.ts';
+import { type BudgetSearch, isForOverflow } from '../../../core/budgets/budget-search.ts';
 import { changeExtras } from '../../../core/budgets/change-extras.ts';
 import type { UsageRecord } from '../../../core/key/durable-usage.ts';
 import type { Access } from '../sqlite-connection.ts';
@@ -27,17 +28,32 @@ export function withUsageFile<Result>(
 }
 
 /**
- * Returns the saved records of all rules, or of one. There are none if the folder has never had any.
+ * Returns the saved records of all rules. There are none if the folder has never had any.
  * @throws Problem if the file cannot be used.
  */
-export function listUsage(folder: string, ruleId?: string): UsageRecord[] {
-  return withUsageFile(folder, 'read', (file) => {
-    const rows =
-      ruleId === undefined
-        ? file.run('SELECT * FROM bucket_use')
-        : file.run('SELECT * FROM bucket_use WHERE rule_id = ?', ruleId);
-    return rows.map((row) => toRecord(row, file));
-  });
+export function listUsage(folder: string): UsageRecord[] {
+  return withUsageFile(folder, 'read', (file) =>
+    file.run('SELECT * FROM bucket_use').map((row) => toRecord(row, file)),
+  );
+}
+
+/**
+ * Returns the saved records of a rule that may match the search. A full table takes seconds to parse, during which a
+ * sidecar would serve nobody, so SQLite drops the others.
+ * @throws Problem if the file cannot be used.
+ */
+export function listCandidates(folder: string, ruleId: string, search: BudgetSearch): UsageRecord[] {
+  // The names of tools match in any case.
+  const { tool: _, ...exact } = search.key;
+  const values = isForOverflow(search) ? [] : Object.values(exact).map((value) => JSON.stringify(value));
+  const conditions = [
+    `kind ${isForOverflow(search) ? '!=' : '='} 'key'`,
+    ...values.map(() => 'instr(key, ?)'),
+  ];
+  const query = `SELECT * FROM bucket_use WHERE rule_id = ? AND ${conditions.join(' AND ')}`;
+  return withUsageFile(folder, 'read', (file) =>
+    file.run(query, ruleId, ...values).map((row) => toRecord(row, file)),
+  );
 }
 
 /** Whether the record belongs to a budget whose period has not ended. */
