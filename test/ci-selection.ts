@@ -173,6 +173,7 @@ const PROMISES = {
     'test/cli/run/run.slow.test.ts',
     'test/sidecar/front-ends/http/transparency.slow.test.ts',
   ],
+  'a large service meets no bound': ['test/operator/service/service.slow.test.ts'],
   'features work together': ['test/features/features.fuzz.slow.test.ts'],
   'the chart and the package install': [
     'test/chart/backup.system.test.ts',

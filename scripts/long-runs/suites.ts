@@ -20,6 +20,7 @@ export const SUITES: readonly string[] = [
   'sim',
   'sim-budgets',
   'sim-adaptive',
+  'sim-service',
   'fuzz MINUTES=0.5',
   'storms',
   'faults',

@@ -22,6 +22,10 @@ sim-budgets: build ## simulate how accurately a budget is enforced when many str
 sim-adaptive: build ## simulate adaptive limits against degraded targets, and check the manual's figures; SEEDS=3 sets the number of runs
 	@$(NODE) test/core/adaptive/main.ts
 
+.PHONY: sim-service
+sim-service: build ## simulate 500 days of a service with 10,000 users, and check that it meets no bound; DAYS=120 sets the length
+	DAYS=$(or $(DAYS),500) vitest run --reporter verbose test/operator/service
+
 ##@ Long runs: real processes and agents
 
 .PHONY: storms
