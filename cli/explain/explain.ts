@@ -314,7 +314,7 @@ function describeSettle(settle: SettleLine): string {
 }
 
 function notSettled({ outcome, reason }: DecisionLine): string {
-  if (outcome === 'deny' && reason !== '' && executedOf(reason) === null)
+  if (outcome === 'deny' && reason !== '' && executedOf({ reason }) === null)
     return 'may have been executed, and was not charged to any limit';
   return outcome === 'deny' || outcome === 'aborted'
     ? 'not executed, and not charged to any limit'

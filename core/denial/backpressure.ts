@@ -118,7 +118,7 @@ function toObject(denial: Denial, context: BackpressureContext): Backpressure {
     class: denial.class,
     reason: denial.reason,
     action: rule.action,
-    executed: executedOf(denial.reason),
+    executed: executedOf(denial),
     retryable: rule.retryable,
     retryAfterMs: announcedWait(denial)?.ms ?? null,
     scope: named === undefined ? null : scopeOf(named.per),

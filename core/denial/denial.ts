@@ -180,6 +180,8 @@ export type Denial = {
   readonly approvalId?: string | undefined;
   /** True if a budget ended the call because its owner could not say whether it is spent. */
   readonly isUnconfirmed?: boolean | undefined;
+  /** True if the request had reached its upstream, although the reason usually means that it has not. */
+  readonly wasSent?: boolean | undefined;
   /** A plain sentence for a person, with which the message then begins. See core/page/denial-lead.ts. */
   readonly lead?: string | undefined;
   /**

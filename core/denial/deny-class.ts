@@ -417,8 +417,8 @@ export function httpStatusOf(denial: Pick<Denial, 'class' | 'reason'>): number {
  * request was already sent and then the upstream timed out or failed, or Flyball ended the call. It never returns true,
  * because an executed call is not denied.
  */
-export function executedOf(reason: Reason): false | null {
-  return reason === 'UPSTREAM_TIMEOUT' || reason === 'UPSTREAM_BROKEN' || isInterruption(reason)
+export function executedOf({ reason, wasSent }: Pick<Denial, 'reason' | 'wasSent'>): false | null {
+  return wasSent || reason === 'UPSTREAM_TIMEOUT' || reason === 'UPSTREAM_BROKEN' || isInterruption(reason)
     ? null
     : false;
 }

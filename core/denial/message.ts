@@ -41,7 +41,7 @@ const STOP_WORDS = /billing|quota|credit|reset at/i;
  */
 export function toMessage(denial: Denial): string {
   if (denial.message !== undefined) return denial.message;
-  const executed = executedOf(denial.reason) === false ? NOT_EXECUTED : MAY_BE_EXECUTED;
+  const executed = executedOf(denial) === false ? NOT_EXECUTED : MAY_BE_EXECUTED;
   return withRemedy(`${toCause(denial)} ${executed} ${adviceOf(denial)}`, denial);
 }
 
@@ -66,7 +66,7 @@ export function toShortMessage(denial: Denial, maxLength: number): string {
   if (whole.length <= maxLength) return whole;
   if (denial.message !== undefined)
     return `${whole.slice(0, maxLength - 3).replace(/\p{Surrogate}$/u, '')}...`;
-  const executed = executedOf(denial.reason) === false ? NOT_EXECUTED : MAY_BE_EXECUTED;
+  const executed = executedOf(denial) === false ? NOT_EXECUTED : MAY_BE_EXECUTED;
   const ending = ` ${executed} ${adviceOf(denial).replace(/: .*/, '.')}`;
   const room = maxLength - ending.length;
   const toFirstCause = (fitted: Denial): string => {
@@ -267,7 +267,7 @@ function forbiddenAdvice(denial: Denial): string {
 }
 
 function upstreamAdvice(reason: Reason): string {
-  return executedOf(reason) === false
+  return executedOf({ reason }) === false
     ? 'It is safe to repeat the call.'
     : 'Repeat the call only if it is safe to run twice.';
 }

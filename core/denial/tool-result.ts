@@ -13,7 +13,7 @@ export function toToolResultText(denial: Denial): string {
   const wait = announcedWait(denial);
   const isRate = denial.class === 'THROTTLED' || denial.class === 'DEFERRED';
   const label = isRate ? 'RATE_LIMITED' : denial.class;
-  const executed = executedOf(denial.reason);
+  const executed = executedOf(denial);
   const facts = `reason=${denial.reason} executed=${executed ?? 'unknown'}`;
   const head = `[${label} ${wait === undefined ? '' : `wait_ms=${wait.ms} `}${facts}]\n`;
   // The model may quote this text to an end user.

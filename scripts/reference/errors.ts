@@ -171,7 +171,7 @@ function renderReasons(): string {
       code(reason),
       REASON_RULES[reason].classes.join(', '),
       EXPLANATIONS[reason] ?? REASON_RULES[reason].meaning,
-      executedOf(reason) === false ? 'no' : 'not known',
+      executedOf({ reason }) === false ? 'no' : 'not known',
     ]),
   );
 }

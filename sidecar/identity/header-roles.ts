@@ -19,6 +19,9 @@ export type Role = 'hop' | 'identity' | 'reading' | 'baggage' | 'accept-encoding
 /** Names the calling program. */
 export const CLIENT_HEADER = 'user-agent';
 
+/** Names the language of an SDK that Stainless generates. A framework that replaces the User-Agent keeps it. */
+export const LANGUAGE_HEADER = 'x-stainless-lang';
+
 /**
  * This header marks calls from a client that displays Flyball's limits itself. Its value names the header in which the
  * upstream expects the API key: `x-api-key` or `authorization`.
@@ -46,6 +49,7 @@ const FIXED_ROLES: ReadonlyMap<string, Role> = new Map<string, Role>([
   ['baggage', 'baggage'],
   ['accept-encoding', 'accept-encoding'],
   [CLIENT_HEADER, 'client'],
+  [LANGUAGE_HEADER, 'client'],
   [CLIENT_LIMITS, 'client'],
   ...SUBAGENT_HEADERS.map((name) => [name, 'client'] as const),
 ]);

@@ -162,7 +162,7 @@ export class TaskCall {
 function toDenied({ class: denyClass, reason }: Denial): TaskOutcome {
   return {
     state: denyClass === 'UPSTREAM_FAILED' || isInterruption(reason) ? 'failed' : 'rejected',
-    executed: executedOf(reason),
+    executed: executedOf({ reason }),
     reason,
   };
 }

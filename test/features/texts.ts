@@ -7,6 +7,9 @@ import { found, type Story, type Trip, type Violation } from './story.ts';
 const OWN_WORDS =
   /was not executed|may have executed|[Ll]imit reached|Budget used up|approval request|owner of/;
 
+/** The sentences with which Flyball explains a temporary fault of its own. */
+const FAULT_WORDS = /is stopping|currently unavailable|not responding|cannot be saved/;
+
 function rulesDuring(story: Story, { at, ended }: Trip): Rules[] {
   return story.rules(at, ended?.at ?? at);
 }
@@ -29,6 +32,7 @@ function policiesWithMessage(story: Story, trip: Trip): string[] {
 function faultOf(story: Story, trip: Trip): string | false {
   const { denial, text = '' } = trip.ended ?? {};
   const names = policiesWithMessage(story, trip);
+  if (denial === undefined && FAULT_WORDS.test(text)) return 'fault-becomes-text';
   if (denial === undefined)
     return (
       names.some((name) => new RegExp(`\\b${name}/|[Pp]olicy ${name}\\b`).test(text)) && 'notice-names-policy'

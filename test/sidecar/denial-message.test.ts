@@ -142,6 +142,14 @@ describe('a withheld call', () => {
     expect(await continueWith(governed, reply)).toContain('of-alice');
   });
 
+  it('is restored if only the settings of the request differ', async () => {
+    const governed = await startDeleting();
+    const settings = { max_tokens: 800, temperature: 1, metadata: { trace: 'b' } };
+    expect(await continueWith(governed, await ask(governed, PLAIN.anthropic), settings)).toContain(
+      'of-alice',
+    );
+  });
+
   it.each([
     ['system prompt', { system: 'The user is Bob.' }, {}],
     ['user', {}, { 'flyball-user': 'bob' }],

@@ -11,7 +11,7 @@ import type { CallContext } from '../../call/call-context.ts';
 import type { CallTrace } from '../../call/call-tracing.ts';
 import { approvalWaitBoundMs, budgetWaitBoundMs, holdBoundMs, MAX_HOLD_MS } from '../../call/deadline.ts';
 import { identityInvalid, malformed } from '../../call/denials.ts';
-import { CLIENT_HEADER, type HeaderRoles } from '../../identity/header-roles.ts';
+import { CLIENT_HEADER, type HeaderRoles, LANGUAGE_HEADER } from '../../identity/header-roles.ts';
 import { agentOf, cleanId, userOf } from '../../identity/identity.ts';
 import { proveUser } from '../../identity/prove-user.ts';
 import type { SubagentTree } from '../../identity/subagent-tree.ts';
@@ -260,8 +260,8 @@ export function clientTimeoutMs(
 }
 
 /**
- * Node's `fetch` times out after this long without a response, whatever timeout an SDK announces. Python has no such
- * limit.
+ * Node's `fetch` times out after this long without a response, whatever timeout an SDK announces. Other languages have
+ * no such limit.
  */
 const FETCH_TIMEOUT_MS = 300_000;
 
@@ -273,7 +273,9 @@ export function holdOf(
   const announcedMs = clientTimeoutMs(service, headers);
   const userAgent = headers.get(CLIENT_HEADER);
   if (announcedMs < Number.POSITIVE_INFINITY) {
-    const isCutShort = announcedMs > FETCH_TIMEOUT_MS && !/python/i.test(userAgent ?? '');
+    const language = headers.get(LANGUAGE_HEADER);
+    const mayUseFetch = language === undefined ? !/python/i.test(userAgent ?? '') : language === 'js';
+    const isCutShort = announcedMs > FETCH_TIMEOUT_MS && mayUseFetch;
     const timeoutMs = isCutShort ? FETCH_TIMEOUT_MS : announcedMs;
     const maxApprovalWaitMs = approvalWaitBoundMs(timeoutMs);
     const maxBudgetWaitMs = budgetWaitBoundMs(timeoutMs);

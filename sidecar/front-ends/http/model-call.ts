@@ -12,7 +12,7 @@ import type { CallFacts, Endpoint, RequestFacts } from '../../protocol/protocol.
 import type { PlacedNote } from '../../protocol/turns/note-writer.ts';
 import { ModelTurn, type TurnHost } from '../../steps/model-tools/model-turn.ts';
 import type { BodyCopies } from './body-claim.ts';
-import { NO_FACTS } from './caller.ts';
+import { holdOf, NO_FACTS } from './caller.ts';
 import { EditableCall } from './editable-call.ts';
 import { forOtherBody } from './header-pass.ts';
 import { tooMuchBuffered } from './http-denials.ts';
@@ -53,6 +53,7 @@ export class ModelCall {
   #prepared: ModelTurn | undefined;
   /** The `ModelTurn` that filters the tool calls in the response, if any. */
   #turn: ModelTurn | undefined;
+  #ageMs = 0;
 
   constructor(context: ProxyContext, request: ProxiedRequest, endpoint: Endpoint, host: ModelCallHost) {
     this.#context = context;
@@ -144,7 +145,20 @@ export class ModelCall {
 
   /** Performs periodic work for the response filter. Call it every second. */
   tick(): void {
-    this.#turn?.response.tick();
+    this.#ageMs += 1_000;
+    this.#turn?.response.tick(this.#ageMs >= this.#patienceMs);
+  }
+
+  /**
+   * How long a response that is not streamed stays silent. A keep-alive commits it to status 200, after which it cannot
+   * fail in a way that SDKs retry. The time outlasts a wait for approval, and ends before the client's timeout.
+   */
+  get #patienceMs(): number {
+    const { maxApprovalWaitMs, maxHoldMs } = holdOf(
+      this.#request.upstream.service,
+      this.#request.headers.single,
+    );
+    return maxApprovalWaitMs === undefined ? 0 : maxApprovalWaitMs + maxHoldMs / 2;
   }
 
   /** Called when the response has ended or the client has disconnected. */

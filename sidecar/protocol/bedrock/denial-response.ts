@@ -41,9 +41,9 @@ export function toDenialResponse(denial: Denial, context: DenialContext): HttpRe
 }
 
 /**
- * Renders a denial body as an exception frame that ends a stream. The type is `validationException`, because clients
- * retry every other type of stream exception.
+ * Renders a denial as an exception frame that ends a stream. Clients retry every type of stream exception except
+ * `validationException`, so only a temporary fault of Flyball has another type.
  */
-export function toExceptionFrame(body: string): Buffer {
-  return toFrame('exception', 'validationException', body);
+export function toExceptionFrame({ status, body }: HttpResponse): Buffer {
+  return toFrame('exception', status === 503 ? 'serviceUnavailableException' : 'validationException', body);
 }

@@ -73,7 +73,7 @@ export class InterruptibleResponse implements ResponseWriter {
   interrupt({ response, event }: Interruption, ended: () => void): void {
     if (this.#fields !== undefined && isEventStream(this.#fields)) {
       const timer = this.#clock.after(REST_OF_EVENT_MS, () => this.destroy());
-      const last = this.#frames === undefined ? Buffer.from(event) : toExceptionFrame(response.body);
+      const last = this.#frames === undefined ? Buffer.from(event) : toExceptionFrame(response);
       this.#closing = { event: last, timer, ended };
       this.#closeAfterEvent(Buffer.alloc(0));
       return;

@@ -11,7 +11,7 @@ import { HISTORY_FIELDS, toMessage } from './request-messages.ts';
 
 /** Fields of a request that the model does not read, and that clients change within a conversation. */
 const SETTING =
-  /^(?:stream\w*|tool_?[cC]hoice|metadata|temperature|max_\w+|maxOutputTokens|generationConfig|inferenceConfig)$/;
+  /^(?:stream|max|top|reasoning|thinking|tool_?[cC]hoice)|^(?:model|metadata|temperature|seed|output_config|service_tier|(?:generation|inference)Config)$/;
 
 /** Fields of a message that differ with the way in which a client writes it, or that move with each request. */
 const FORM = new Set(['role', 'type', 'cache_control', 'cachePoint', 'cacheControl']);

@@ -82,6 +82,11 @@ export class GuardedResponse implements ResponseWriter {
     return this.#state !== 'waiting' && this.#state !== 'asking';
   }
 
+  /** Whether the response has ended or was closed. */
+  get isDone(): boolean {
+    return this.#state === 'done';
+  }
+
   get isBehind(): boolean {
     return this.#out.isBehind || (this.#state !== 'passing' && (this.#filter.isFull || !this.#mayGrow()));
   }
@@ -141,10 +146,13 @@ export class GuardedResponse implements ResponseWriter {
     this.#filter.close();
   }
 
-  /** Sends a keep-alive if one is due. Call this every second. */
-  tick(): void {
+  /**
+   * Sends a keep-alive if one is due. Call this every second. `mayBegin` allows one before the head of the response has
+   * been sent.
+   */
+  tick(mayBegin = true): void {
     const isKeeping = this.#state !== 'done' && this.#state !== 'passing' && !this.#filter.isTransparent;
-    if (isKeeping && ++this.#quietSeconds >= KEEP_ALIVE_SECONDS)
+    if (isKeeping && ++this.#quietSeconds >= KEEP_ALIVE_SECONDS && (mayBegin || this.#head === undefined))
       this.#send(toBytes(this.#filter.takeKeepAlive()));
   }
 

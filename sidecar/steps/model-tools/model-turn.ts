@@ -192,16 +192,26 @@ export class ModelTurn implements ResponseGuard {
     this.#calls += calls.length;
     const due = this.#host.isFetched ? calls.filter(({ part }) => !this.#memory.wasAllowed(part)) : calls;
     this.#decider.decide(due, (denials) => {
+      const fault = denials.find((recorded) => recorded?.denial.class === 'UNAVAILABLE');
       const denialOf = new Map(due.map((call, at) => [call, denials[at]]));
       for (const [{ part }, recorded] of denialOf)
         if (this.#isPolled && recorded === undefined) this.#memory.storeAllowed(part);
-      decided(
-        calls.map((call, at) => {
-          const recorded = denialOf.get(call);
-          return recorded && this.#withhold(call, callsBefore + at, recorded);
-        }),
-      );
+      // After a fault the agent gets none of the calls, but a provider that stores the conversation expects their results.
+      const withholdings = calls.map((call, at) => {
+        const recorded = denialOf.get(call) ?? fault;
+        return recorded && this.#withhold(call, callsBefore + at, recorded);
+      });
+      if (fault === undefined) decided(withholdings);
+      // The governor may be in the middle of waking other calls.
+      else queueMicrotask(() => this.#failForRetry(fault.denial));
     });
+  }
+
+  /** A temporary fault of Flyball says nothing about the call, so neither the model nor its user should read of it. */
+  #failForRetry(fault: Denial): void {
+    if (this.response.isDone) return;
+    this.close();
+    this.#host.fail({ ...fault, wasSent: true });
   }
 
   onResponseEnd(...[latest, isWhole]: Parameters<ResponseGuard['onResponseEnd']>): boolean {

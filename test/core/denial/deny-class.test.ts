@@ -59,7 +59,7 @@ describe('httpStatusOf', () => {
 
 describe('executedOf', () => {
   it('returns "not executed" unless the upstream received the call', () => {
-    const unknown = REASONS.filter((reason) => executedOf(reason) !== false);
+    const unknown = REASONS.filter((reason) => executedOf({ reason }) !== false);
     expect(unknown).toEqual(['BUDGET_OVERRUN', 'INTERRUPTED', 'UPSTREAM_TIMEOUT', 'UPSTREAM_BROKEN']);
   });
 });

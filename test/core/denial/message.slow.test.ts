@@ -132,7 +132,7 @@ describe('toMessage', () => {
     (denyClass, reason) => {
       for (const limits of [0, 1, 3] as const) {
         const text = toMessage(denialOf(denyClass, reason, limits));
-        expect(text.includes('The call was not executed.')).toBe(executedOf(reason) === false);
+        expect(text.includes('The call was not executed.')).toBe(executedOf({ reason }) === false);
         expect(WAIT.test(text)).toBe(denyClass === 'THROTTLED' || denyClass === 'UNAVAILABLE');
       }
     },

@@ -2,7 +2,10 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { longestWaitMs } from '../../../../core/chain/hold-policy.ts';
 import { holdOf } from '../../../../sidecar/front-ends/http/caller.ts';
 import { readStatus, sendCall } from '../../../send-call.ts';
+import { testClock } from '../../../time/test-clock.ts';
+import { useVirtualTime } from '../../../time/virtual-time.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
+import { PATIENT, pay, startAsking } from '../../steps/approvals/world.ts';
 import { untilHeld } from './books.ts';
 
 const service = { timeoutHeaders: ['x-stainless-timeout'] };
@@ -34,6 +37,22 @@ describe('the maximum hold time', () => {
   it("is the limit's configured value if the client is unknown", () => {
     const unknown = new Map([['user-agent', 'curl/8']]);
     expect(holdOf(service, unknown)).toMatchObject({ maxHoldMs: 60_000, hasKnownTimeout: false });
+  });
+});
+
+describe("the language in an SDK's headers", () => {
+  useVirtualTime();
+
+  it.each([
+    ['python', 450_000],
+    ['java', 450_000],
+    ['js', 225_000],
+  ])('decides how long a call waits for approval, whatever the User-Agent: %s', async (language, waitMs) => {
+    const asking = await startAsking();
+    const headers = { ...PATIENT, 'user-agent': 'pydantic-ai/2.85.0', 'x-stainless-lang': language };
+    const startMs = testClock().nowMs();
+    expect(await pay(asking, { amount: 500 }, { headers })).toBe('APPROVAL_PENDING');
+    expect(testClock().nowMs() - startMs).toBe(waitMs);
   });
 });
 

@@ -288,7 +288,7 @@ describe('a withheld tool call', () => {
     ]);
   });
 
-  it('is the outcome for a held call and all later calls when the sidecar shuts down', async () => {
+  it('is not the outcome for a held call when the sidecar shuts down: the stream ends with an error', async () => {
     const governed = await start({
       policies: mails('{limit: 1, window: 19s}'),
       provider: { script: inTurn([MAIL, MAIL, MAIL]) },
@@ -296,6 +296,6 @@ describe('a withheld tool call', () => {
     const answer = ask(governed, STREAMED.anthropic);
     await untilHeld(governed, 1);
     await governed.sidecar.close();
-    expect(await answer).toMatch(/The sidecar is stopping.*message_stop/s);
+    expect(await answer).toMatch(/event: error\n.*The sidecar is stopping.*\n\n$/);
   });
 });
