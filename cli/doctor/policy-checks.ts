@@ -171,12 +171,18 @@ function findIdleRules(
   const annotated = cluster.pods.flatMap(({ metadata: { namespace, name, annotations } }) =>
     selected.has(`${namespace}/${name}`) ? [annotations ?? {}] : [],
   );
+  const gateways = pods.filter(({ isGateway }) => isGateway);
   // With the forward proxy enabled, any host may be a tool server or an upstream.
   if (annotated.some((annotations) => annotations[POD_KEYS.forwardProxy.key] === 'true')) return [];
   const given = annotated.flatMap((annotations) => {
     const read = readPodKey(POD_KEYS.upstreams, annotations);
     return read?.kind === 'valid' ? [...read.value.keys()] : [];
   });
+  given.push(...gateways.flatMap(({ upstreams }) => upstreams?.names ?? []));
+  const [gateway] = gateways;
+  const place = gateway
+    ? `the chart value gateways.${gateway.namespace}.upstreams`
+    : `the pod annotation ${key}`;
   const idleFields = findIdleFields(policy, given, 'its agents use gRPC or flyball mcp');
   return [
     ...idleFields.map((sentence) => `${sentence}: none of its pods has a tool server`),
@@ -184,7 +190,7 @@ function findIdleRules(
   ].map((problem) => ({
     where: whereOf(resource),
     problem,
-    note: `list tool servers in the pod annotation ${key}, or change the rule; see ${TOOLS_PAGE}`,
+    note: `list tool servers in ${place}, or change the rule; see ${TOOLS_PAGE}`,
     fix: `kubectl edit ${wordsOf(resource)}`,
   }));
 }

@@ -5,7 +5,7 @@ import { diagnose } from '../../../cli/doctor/checks.ts';
 import { governedPods } from '../../../cli/doctor/components.ts';
 import { decide } from '../../../cli/doctor/injection-checks.ts';
 import type { PodResource } from '../../../cli/doctor/resources.ts';
-import { agentPod, barePod, HEALTHY, ownPod } from './healthy-cluster.ts';
+import { agentPod, barePod, HEALTHY, limitOf, ownPod, policyOf } from './healthy-cluster.ts';
 
 /** The policy selects `app=review`. The pod has the name of the one sidecar that is connected. */
 function gateway(app: string, ready = true): PodResource {
@@ -26,6 +26,24 @@ const checksOf = (...pods: readonly PodResource[]): readonly string[] =>
 it('reports a gateway that no policy selects, until it has the labels of the policy', () => {
   expect(checksOf(gateway('other'), CALLER)).toEqual(['gateway-without-policy', 'gateway-not-selected']);
   expect(checksOf(gateway('review'), CALLER)).toEqual([]);
+});
+
+it.each([
+  ['kb=http://kb.tools/mcp', []],
+  ['mail=http://mail.tools', [/contains "kb".*chart value gateways\.agents\.upstreams/]],
+])('compares the limits on tool servers with the upstreams of a gateway: %s', (value, expected) => {
+  const pod = gateway('review');
+  const containers = (pod.spec?.containers ?? []).map((container) => ({
+    ...container,
+    env: [...(container.env ?? []), { name: 'FLYBALL_UPSTREAMS', value }],
+  }));
+  const limits = [limitOf('calls', 600, { match: { upstreams: ['kb'] } })];
+  const spec = { selector: { matchLabels: { app: 'review' } }, limits, longRunning: [{ tools: ['report'] }] };
+  const pods = [ownPod('operator'), ownPod('etcd'), { ...pod, spec: { containers } }];
+  const found = diagnose({ ...HEALTHY, pods, policies: [policyOf('review', spec)] });
+  expect(found.map((finding) => JSON.stringify(finding).replaceAll('\\"', '"'))).toEqual(
+    expected.map((pattern) => expect.stringMatching(pattern)),
+  );
 });
 
 it('reports a replica that is not ready', () => {
