@@ -19,6 +19,9 @@ providerKeys: {}
 upstreams: {}
 # Name of a ConfigMap with additional CA certificates to trust for upstreams.
 upstreamCa: ''
+# Public keys of your identity provider, as a JSON Web Key Set or in PEM. The gateway then accepts its users' tokens as
+# API keys: see docs/guides/gateway-sign-in.md. sidecar.userKeys does not apply to gateways.
+userKeys: ''
 # Also accept the tokens of the namespace's service accounts as API keys, if they have the audience flyball-gateway.
 serviceAccountTokens: false
 # Create a NetworkPolicy that lets pods with the label flyball.dev/gateway-caller=true reach only DNS and the gateway. A
@@ -34,6 +37,6 @@ graceSeconds: 600
 resources:
   requests: {cpu: 250m, memory: 256Mi}
   limits: {memory: 1Gi}
-# Extra environment variables, such as FLYBALL_USER_KEYS for an identity provider: see
+# Extra environment variables, such as FLYBALL_USER_AUDIENCE for an identity provider: see
 # docs/reference/command-line.md#settings. [env]
 extraEnv: []

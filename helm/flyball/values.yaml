@@ -121,6 +121,7 @@ sidecar:
   # [allow|deny]
   withoutPolicy: allow
   # Public keys for verifying user tokens, as a JSON Web Key Set or in PEM: see docs/start/concepts.md#verified-users.
+  # A gateway has its own userKeys.
   userKeys: ''
   # HTTPS URL of the identity provider's key set, which each sidecar fetches, as an alternative to userKeys. Requires
   # userAudience.

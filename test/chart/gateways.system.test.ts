@@ -1,6 +1,7 @@
 // The gateways of the chart: what it renders, and what a real API server admits.
 
 import { readFileSync } from 'node:fs';
+import { basename, dirname } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readAgentPod } from '../../operator/kube/pods/agent-pod.ts';
 import { createFolder, type Folder } from '../folder.ts';
@@ -15,7 +16,7 @@ const ofAgents = (...values: readonly string[]): string =>
 
 const EVERYTHING = `networkPolicy.enabled=true,otlp.endpoint=http://otel.example.com:4318,${ofAgents(
   ...['tlsSecret=tls', 'labels.team=a', 'confineCallers=true', 'serviceAccountTokens=true', 'maxReplicas=5'],
-  ...['providerKeys.openai=llm/key', 'providerKeys.azure=llm/key', 'upstreamCa=company'],
+  ...['providerKeys.openai=llm/key', 'providerKeys.azure=llm/key', 'upstreamCa=company', 'userKeys=PEM'],
   ...['upstreams.mail=http://mail.tools.svc', 'upstreams.fast=vllm+http://gpu.example.com:8000/v1'],
 )}`;
 
@@ -35,6 +36,15 @@ it.each([
   [['tlsSecret=tls', 'labels.app\\.kubernetes\\.io/name=coder'], 'app.kubernetes.io/name is reserved'],
   [['tlsSecret=tls', 'providerKeys.openai=llm'], 'providerKeys'],
   [['tlsSecret=tls', 'replica=3'], 'replica'],
+  [
+    [
+      'tlsSecret=tls',
+      'userKeys=PEM',
+      'extraEnv[0].name=FLYBALL_USER_KEYS',
+      'extraEnv[0].value=https://a.example',
+    ],
+    'userKeys cannot be combined with FLYBALL_USER_KEYS',
+  ],
   [['tlsSecret=tls', 'serviceType=ExternalName'], 'serviceType'],
 ])('rejects %j', (values, problem) => {
   expect(() => render(ofAgents(...values))).toThrow(problem);
@@ -74,6 +84,33 @@ it.each([
     appProtocol,
     annotations,
   ]);
+});
+
+describe('the keys of users', () => {
+  const variableIn = (manifests: readonly Manifest[]): string | undefined =>
+    find(manifests, 'Deployment', NAME).spec.template.spec.containers[0].env.find(
+      ({ name }: { name: string }) => name === 'FLYBALL_USER_KEYS',
+    )?.value;
+
+  it('are mounted unchanged, in the file that the gateway reads', () => {
+    const keys = '-----BEGIN PUBLIC KEY-----\n{{ $(A) }}: "b"\n-----END PUBLIC KEY-----';
+    const values = JSON.stringify({ agents: { plainHttp: true, userKeys: keys } });
+    const manifests = parse(template('--set-json', `gateways=${values}`));
+    const { containers, volumes } = find(manifests, 'Deployment', NAME).spec.template.spec;
+    const file = variableIn(manifests) ?? '';
+    const mount = containers[0].volumeMounts.find(
+      ({ mountPath }: { mountPath: string }) => mountPath === dirname(file),
+    );
+    const { configMap } = volumes.find(({ name }: { name: string }) => name === mount.name);
+    expect(find(manifests, 'ConfigMap', configMap.name)).toMatchObject({
+      metadata: { namespace: 'agents' },
+      data: { [basename(file)]: keys },
+    });
+  });
+
+  it("of sidecars do not let their users borrow a gateway's provider keys", () => {
+    expect(variableIn(render('sidecar.userKeys=PEM', ofAgents('plainHttp=true')))).toBeUndefined();
+  });
 });
 
 it('allows the replicas of a gateway to reach each other on the port that they listen on', () => {

@@ -10,6 +10,9 @@ the entries of a map, and because --reuse-values ignores those that are new in v
 {{- if and $gateway.tlsSecret $gateway.plainHttp }}{{ fail (print $path ": tlsSecret cannot be combined with plainHttp") }}{{ end }}
 {{- if not (or $gateway.tlsSecret $gateway.plainHttp) }}{{ fail (print $path ".tlsSecret is required: name a TLS Secret, or set plainHttp=true behind a mesh") }}{{ end }}
 {{- if and $gateway.maxReplicas (lt (int $gateway.maxReplicas) (int $gateway.replicas)) }}{{ fail (print $path ".maxReplicas: must be at least replicas, which is " $gateway.replicas) }}{{ end }}
+{{- range $gateway.extraEnv }}
+{{- if and $gateway.userKeys (eq .name "FLYBALL_USER_KEYS") }}{{ fail (print $path ": userKeys cannot be combined with FLYBALL_USER_KEYS in extraEnv") }}{{ end }}
+{{- end }}
 {{- range $key := include "flyball.gatewaySelector" $ | fromYaml | keys | concat (list "flyball.dev/inject" "flyball.dev/gateway-caller") }}
 {{- if hasKey $gateway.labels $key }}{{ fail (print $path ".labels: " $key " is reserved: select the gateway by another label") }}{{ end }}
 {{- end }}

@@ -10,6 +10,13 @@
 apiVersion: v1
 kind: ServiceAccount
 metadata: {{- $metadata | nindent 2 }}
+{{- with .userKeys }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {{- include "flyball.gatewayMetadata" (dict "root" $ "namespace" $namespace "suffix" "-users") | nindent 2 }}
+data: {keys: {{ toJson . }}}
+{{- end }}
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -52,6 +59,9 @@ spec:
         - {name: FLYBALL_GATEWAY_PEER_LISTEN, value: '*:15444'}
         - {name: FLYBALL_GATEWAY_PEER_GROUP, value: flyball-gateway}
         - {name: FLYBALL_GATEWAY_TOKEN_KEYS, value: /var/run/flyball-tokens/keys.pem}
+        {{- if .userKeys }}
+        - {name: FLYBALL_USER_KEYS, value: /var/run/flyball-users/keys}
+        {{- end }}
         {{- if .serviceAccountTokens }}
         - {name: FLYBALL_GATEWAY_SERVICE_ACCOUNTS, value: /var/run/secrets/kubernetes.io/serviceaccount}
         {{- end }}
@@ -94,6 +104,9 @@ spec:
         - {name: flyball-identity, mountPath: /var/run/flyball, readOnly: true}
         - {name: flyball-state, mountPath: /var/run/flyball-state}
         - {name: flyball-tokens, mountPath: /var/run/flyball-tokens, readOnly: true}
+        {{- if .userKeys }}
+        - {name: flyball-users, mountPath: /var/run/flyball-users, readOnly: true}
+        {{- end }}
         {{- if .tlsSecret }}
         - {name: flyball-tls, mountPath: /var/run/flyball-tls, readOnly: true}
         {{- end }}
@@ -117,6 +130,9 @@ spec:
           secretName: flyball-gateway-tokens
           optional: true
           items: [{key: keys.pem, path: keys.pem}]
+      {{- if .userKeys }}
+      - {name: flyball-users, configMap: {name: flyball-gateway-users}}
+      {{- end }}
       {{- with .tlsSecret }}
       - {name: flyball-tls, secret: {secretName: {{ quote . }}}}
       {{- end }}
