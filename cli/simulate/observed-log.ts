@@ -1,5 +1,6 @@
 // Reads a decision log into one usage profile for each tenant.
 
+import { UNKNOWN } from '../../core/call/call.ts';
 import { countedTokens } from '../../core/call/counted-tokens.ts';
 import { CallJoin } from '../../core/suggest/call-join.ts';
 import type { ObservedCall, ObservedUsage } from '../../core/suggest/observed-call.ts';
@@ -67,8 +68,9 @@ function isDenied({ outcome, fromModel }: DecisionLine): boolean {
   return !fromModel && outcome === 'deny';
 }
 
-function toCall({ ts, kind, tenant, agent, user, tool, model }: DecisionLine): ObservedCall {
-  return { atMs: ts, kind, tenant, agent, user, tool, model };
+function toCall({ ts, kind, tenant, agent, user, session, pod, tool, model }: DecisionLine): ObservedCall {
+  const isNamed = session !== pod && session !== UNKNOWN && session !== '';
+  return { atMs: ts, kind, tenant, agent, user, session: isNamed ? session : undefined, tool, model };
 }
 
 function toUsage(line: SettleLine): ObservedUsage {

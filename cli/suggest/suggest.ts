@@ -8,7 +8,12 @@ import type { Policy } from '../../core/policy/policy.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { GUESS_FIX } from '../../core/prices/guess-words.ts';
 import { type SuggestedLimit, suggestLimits, unitsLeftOut } from '../../core/suggest/suggestion.ts';
-import type { ProfileCounts, UsageDistribution, UsageProfile } from '../../core/suggest/usage-profile.ts';
+import {
+  type ProfileCounts,
+  SESSION_WINDOW_MS,
+  type UsageDistribution,
+  type UsageProfile,
+} from '../../core/suggest/usage-profile.ts';
 import { boolean, type SettingParser } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
 import { mergeLogFiles } from '../../sidecar/observe/records/log-merge.ts';
@@ -72,7 +77,8 @@ export const suggest: Command<typeof SUGGEST_SETTINGS> = reportingProblems({
   description:
     'Reads decision logs (--decision-log of run and serve; rotated files or several logs, in any order) and prints a\n' +
     'policy that would have denied calls in about 1 % of windows. For each agent, and for each of its users, tools and models\n' +
-    'if there are several, the limit is the 99th percentile of usage per minute, hour and day, times --headroom. Record the log\n' +
+    'if there are several, the limit is the 99th percentile of usage per minute, hour and day, times --headroom.\n' +
+    'Agents that name their sessions also get a daily budget for each session. Record the log\n' +
     'under a Shadow policy, which denies nothing; with enforced limits, a log shows only the usage that they allowed.\n' +
     'Comments at the end show which logged calls the policy would have held and denied, according to flyball simulate.',
   examples: [
@@ -167,7 +173,7 @@ function originOf({ firstMs, lastMs }: ObservedLog, { counts }: UsageProfile): s
 function warningsOf(profile: UsageProfile, limits: readonly SuggestedLimit[]): string[] {
   const { counts } = profile;
   const seen = limits.flatMap(({ bound }) =>
-    bound.kind === 'max' ? [bound.seen] : bound.rates.map((rate) => rate.seen),
+    bound.kind === 'rates' ? bound.rates.map((rate) => rate.seen) : [bound.seen],
   );
   return [...thinWarnings(seen), ...meterWarnings(counts, unitsLeftOut(profile)), ...lossWarnings(counts)];
 }
@@ -293,7 +299,8 @@ function units(): SettingParser<readonly Unit[]> {
  */
 function toObservedJson(namespace: string, limits: readonly SuggestedLimit[]): object[] {
   return limits.flatMap(({ name, unit, bound }) => {
-    const windows = bound.kind === 'max' ? [{ windowMs: undefined, seen: bound.seen }] : bound.rates;
+    const only = bound.kind === 'budget' ? SESSION_WINDOW_MS : undefined;
+    const windows = bound.kind === 'rates' ? bound.rates : [{ windowMs: only, seen: bound.seen }];
     return windows.map(({ windowMs, seen }) => ({
       namespace,
       limit: name,

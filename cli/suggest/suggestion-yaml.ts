@@ -20,6 +20,7 @@ const WINDOW_NAMES: Readonly<Record<number, string>> = {
 const PER: Readonly<Record<KeyKind, string>> = {
   agent: '[agent]',
   user: '[agent, user]',
+  session: '[agent, user, session]',
   tool: '[agent, tool]',
   model: '[agent, model]',
 };
@@ -51,11 +52,18 @@ export function isThin({ windows }: UsageDistribution): boolean {
   return windows < THIN_WINDOWS;
 }
 
-function limitLines({ name, kind, kinds, unit, bound }: SuggestedLimit): string[] {
+function limitLines({ name, kind, kinds, agents = [], unit, bound }: SuggestedLimit): string[] {
   const lines = [`  - name: ${name}`, `    per: ${PER[kind]}`, `    unit: ${unit}`];
   if (kinds.length > 0) lines.push(`    match: {kinds: [${kinds.join(', ')}]}`);
+  if (agents.length > 0) lines.push(`    match: {agents: ${JSON.stringify(agents)}}`);
   // Use `Learned`, because the log records actual usage. `Strict` reserves output caps, which the log does not record.
   if (unit === 'USD') lines.push('    reserve: Learned');
+  if (bound.kind === 'budget')
+    return [
+      ...lines,
+      `    # 24h: ${seenText(unit, bound.seen)}`,
+      `    budget: {limit: ${writeAmount(unit, bound.limit)}, period: Day}`,
+    ];
   if (bound.kind === 'max')
     return [...lines, `    # concurrent: ${seenText(unit, bound.seen)}`, `    max: ${bound.max}`];
   return [...lines, '    rates:', ...bound.rates.flatMap((rate) => rateLines(unit, rate))];

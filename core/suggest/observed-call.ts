@@ -6,6 +6,8 @@ import type { Call, KeyPart } from '../call/call.ts';
 export type ObservedCall = Pick<Call, 'kind' | 'tenant' | 'agent' | 'user' | 'tool' | 'model'> & {
   /** Wall clock in milliseconds. */
   readonly atMs: number;
+  /** Undefined if the caller named none. Such a call shares the session of its pod. */
+  readonly session: string | undefined;
 };
 
 /** A call's actual usage. Tokens are those that limits count. */
@@ -19,9 +21,9 @@ export type ObservedUsage = {
 };
 
 /** A key part by which an agent's calls can be grouped; `agent` is the agent as a whole. */
-export type KeyKind = Extract<KeyPart, 'agent' | 'user' | 'tool' | 'model'>;
+export type KeyKind = Extract<KeyPart, 'agent' | 'user' | 'session' | 'tool' | 'model'>;
 
-/** Every kind of key, in the order in which limits are suggested. */
+/** The kinds of key that get rates and concurrency limits, in the order in which limits are suggested. */
 export const KEY_KINDS: readonly KeyKind[] = ['agent', 'user', 'tool', 'model'];
 
 /** Whether the call has a key of this kind. Model calls have no tool key, and other calls have no model key. */
@@ -37,5 +39,6 @@ export function agentKeyOf({ tenant, agent }: ObservedCall): string {
 
 /** The key of a call, unique across agents. */
 export function keyOf(kind: KeyKind, call: ObservedCall): string {
+  if (kind === 'session') return `${keyOf('user', call)}\n${call.session}`;
   return kind === 'agent' ? agentKeyOf(call) : `${agentKeyOf(call)}\n${call[kind]}`;
 }

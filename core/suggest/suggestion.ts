@@ -6,7 +6,12 @@ import type { CallKind } from '../call/call.ts';
 import { METERED_UNITS, UNITS, type Unit } from '../call/unit.ts';
 import { KEY_KINDS, type KeyKind } from './observed-call.ts';
 import { roundUp } from './readable-amount.ts';
-import type { UsageDistribution, UsageProfile, WindowMs } from './usage-profile.ts';
+import {
+  SESSION_WINDOW_MS,
+  type UsageDistribution,
+  type UsageProfile,
+  type WindowMs,
+} from './usage-profile.ts';
 
 /** One rate, in the smallest steps of its unit. */
 export type SuggestedRate = {
@@ -22,8 +27,11 @@ export type SuggestedLimit = {
   readonly kind: KeyKind;
   /** The kinds of call that the limit counts. An empty list means all kinds. */
   readonly kinds: readonly CallKind[];
+  /** The agents that the limit applies to. If there are none, it applies to all. */
+  readonly agents?: readonly string[];
   readonly unit: Unit;
-  readonly bound:
+  readonly bound: /** A budget for each day. */
+    | { readonly kind: 'budget'; readonly limit: number; readonly seen: UsageDistribution }
     | { readonly kind: 'rates'; readonly rates: readonly SuggestedRate[] }
     | { readonly kind: 'max'; readonly max: number; readonly seen: UsageDistribution };
 };
@@ -67,11 +75,42 @@ export function unitsLeftOut({ counts }: UsageProfile): ReadonlySet<Unit> {
 export function suggestLimits(profile: UsageProfile, options: SuggestOptions): SuggestedLimit[] {
   const leftOut = unitsLeftOut(profile);
   const units = UNITS.filter((unit) => options.units.includes(unit) && !leftOut.has(unit));
-  return KEY_KINDS.filter((kind) => kind === 'agent' || profile.divides(kind)).flatMap((kind) =>
+  const limits = KEY_KINDS.filter((kind) => kind === 'agent' || profile.divides(kind)).flatMap((kind) =>
     units
       .filter((unit) => kind !== 'tool' || TOOL_UNITS.has(unit))
       .flatMap((unit) => suggestLimit(profile, { kind, unit }, options) ?? []),
   );
+  return [...limits, ...suggestSessionBudget(profile, units, options)];
+}
+
+/** A session gets one budget, in the first of these units that was observed. */
+const SESSION_UNITS: readonly Unit[] = ['USD', 'TotalTokens', 'Requests'];
+
+/** An agent name that a policy can list, and that matches only itself. */
+const PLAIN_AGENT = /^[\w.-]{1,128}$/;
+
+/** Suggests a cap for each conversation. It is daily, because a log does not show when a session ends. */
+function suggestSessionBudget(
+  profile: UsageProfile,
+  units: readonly Unit[],
+  { headroom, spanMs }: SuggestOptions,
+): SuggestedLimit[] {
+  // A log shows too little of sessions that outlast it.
+  if (spanMs < 2 * profile.sessionMs) return [];
+  const all = profile.agentSessions;
+  // The calls of a pod that name no session would share one budget, and soon be denied.
+  const naming = all.filter(({ unnamedShare }) => unnamedShare <= DENIED_SHARE);
+  const isForAll = naming.length === all.length;
+  const agents = isForAll ? [] : naming.flatMap(({ agent = '' }) => (PLAIN_AGENT.test(agent) ? agent : []));
+  if (!isForAll && agents.length === 0) return [];
+  for (const unit of SESSION_UNITS.filter((each) => units.includes(each))) {
+    const seen = profile.mostOf('session', unit, SESSION_WINDOW_MS);
+    // A single session says nothing about the next.
+    if (seen === undefined || seen.keys < 2) continue;
+    const bound = { kind: 'budget', limit: roundUp(seen.p99 * headroom), seen } as const;
+    return [{ name: `${kebab(unit)}-per-session`, kind: 'session', kinds: [], agents, unit, bound }];
+  }
+  return [];
 }
 
 type Counted = { readonly kind: KeyKind; readonly unit: Unit };

@@ -28,6 +28,9 @@ import {
 export const WINDOWS_MS = [10_000, 60_000, 3_600_000, 86_400_000] as const;
 export type WindowMs = (typeof WINDOWS_MS)[number];
 
+/** The only window in which the usage of sessions is summed. */
+export const SESSION_WINDOW_MS: WindowMs = 86_400_000;
+
 /** The distribution of per-key usage for one agent, over the windows in which the key was active. */
 export type UsageDistribution = {
   readonly agent: string;
@@ -38,6 +41,9 @@ export type UsageDistribution = {
   readonly p99: number;
   readonly max: number;
 };
+
+/** An agent, and the fraction of its calls that name no session. `agent` is undefined for the agents that share a profile. */
+export type AgentSessions = { readonly agent: string | undefined; readonly unnamedShare: number };
 
 export type ProfileCounts = {
   readonly calls: number;
@@ -94,6 +100,12 @@ class Distribution {
 export class UsageProfile {
   readonly #agents = new Map<string, Map<string, Distribution>>();
   readonly #kinds: readonly { readonly kind: KeyKind; readonly windows: readonly WindowSums[] }[];
+  readonly #sessions = new WindowSums(SESSION_WINDOW_MS, MAX_KEYS_PER_WINDOW, (use) => {
+    this.#addWindow('session', SESSION_WINDOW_MS, use);
+    this.#sessionLengths.add(use.key, use.lastMs - use.firstMs);
+  });
+  readonly #sessionLengths = new Distribution();
+  readonly #agentCalls = new Map<string, { agent: string | undefined; calls: number; unnamed: number }>();
   readonly #largest = createCostVector();
   readonly #callKinds = new Set<CallKind>();
   readonly #counts = {
@@ -121,6 +133,18 @@ export class UsageProfile {
     return this.#counts;
   }
 
+  /** The 99th percentile of the time between a session's first and last call of a day. */
+  get sessionMs(): number {
+    return this.#sessionLengths.quantile(0.99);
+  }
+
+  get agentSessions(): AgentSessions[] {
+    return Array.from(this.#agentCalls.values(), ({ agent, calls, unnamed }) => ({
+      agent,
+      unnamedShare: unnamed / calls,
+    }));
+  }
+
   /** Returns the observed call kinds that have a key of this `kind`. */
   kindsOf(kind: KeyKind): readonly CallKind[] {
     return CALL_KINDS.filter((each) => this.#callKinds.has(each) && hasKey(kind, { kind: each }));
@@ -135,6 +159,7 @@ export class UsageProfile {
     const cost = toCost(use);
     for (let unit = 0; unit < VECTOR_LENGTH; unit++)
       this.#largest[unit] = Math.max(this.#largest[unit] ?? 0, cost[unit] ?? 0);
+    this.#addToSession(group, call, cost);
     this.#kinds.forEach(({ kind, windows }, at) => {
       if (!hasKey(kind, call)) return;
       const key = keyOf(kind, call);
@@ -144,8 +169,18 @@ export class UsageProfile {
     });
   }
 
+  #addToSession(group: string, call: ObservedCall, cost: CostVector): void {
+    const agent = group === OTHERS ? undefined : call.agent;
+    const counts = this.#agentCalls.getOrInsertComputed(group, () => ({ agent, calls: 0, unnamed: 0 }));
+    counts.calls += 1;
+    if (call.session === undefined) counts.unnamed += 1;
+    else if (!this.#sessions.add({ group, key: keyOf('session', call) }, call.atMs, cost))
+      this.#counts.keysLeftOut += 1;
+  }
+
   /** Closes the open windows after the last call. */
   finish(): void {
+    this.#sessions.finish();
     for (const { windows } of this.#kinds) for (const sums of windows) sums.finish();
   }
 
@@ -221,7 +256,13 @@ function nameOf(kind: KeyKind, unit: Unit, windowMs: WindowMs): string {
 }
 
 /** One key's usage in one window: sums by unit, and the peak for Concurrency. */
-export type WindowUsage = { readonly group: string; readonly key: string; readonly used: CostVector };
+export type WindowUsage = {
+  readonly group: string;
+  readonly key: string;
+  readonly used: CostVector;
+  readonly firstMs: number;
+  lastMs: number;
+};
 
 // Sums each key's usage per time window. Only the current window is kept; a finished one is emitted.
 
@@ -246,7 +287,7 @@ export class WindowSums {
   /**
    * Adds a call's usage to its key. A call of an earlier window counts in the current one. False if the key is omitted.
    */
-  add({ group, key }: Omit<WindowUsage, 'used'>, atMs: number, cost: CostVector): boolean {
+  add({ group, key }: Pick<WindowUsage, 'group' | 'key'>, atMs: number, cost: CostVector): boolean {
     const window = Math.floor(atMs / this.#windowMs);
     if (window > this.#window) {
       this.finish();
@@ -255,9 +296,10 @@ export class WindowSums {
     let use = this.#keys.get(key);
     if (use === undefined) {
       if (this.#keys.size >= this.#maxKeys) return false;
-      use = { group, key, used: createCostVector() };
+      use = { group, key, used: createCostVector(), firstMs: atMs, lastMs: atMs };
       this.#keys.set(key, use);
     }
+    use.lastMs = Math.max(use.lastMs, atMs);
     addTo(use.used, cost);
     return true;
   }

@@ -106,6 +106,27 @@ describe('the suggested policy', () => {
     },
   );
 
+  it('caps the conversations of an agent that names them, and denies few of their calls', async () => {
+    const given = createTraffic(1, 1);
+    const agent = given[0]?.call.agent;
+    const traffic = given.map((played, at) => {
+      const { call } = played;
+      return {
+        ...played,
+        call: { ...call, session: call.agent === agent ? `talk-${Math.floor(at / 20)}` : call.pod },
+      };
+    });
+    const { out } = await suggest(logOf(traffic));
+    expect(policiesOf(out)[0]?.limits.at(-1)).toMatchObject({
+      name: 'usd-per-session',
+      per: ['agent', 'user', 'session'],
+      match: { agents: [agent] },
+      bound: { kind: 'budget', calendar: { period: 'Day' } },
+    });
+    for (const { active, refused } of replay(out, traffic).values())
+      expect(refused / active).toBeLessThanOrEqual(0.01);
+  });
+
   it('is the same in JSON output, which adds the observed usage and the simulation result', async () => {
     const log = logOf(createTraffic(1, 1));
     const [yaml, json] = await Promise.all([suggest(log), suggest(log, ['--json'])]);

@@ -10,6 +10,7 @@ export function observed(atMs: number, given: Partial<ObservedCall> = {}): Obser
     tenant: 't',
     agent: 'a',
     user: 'u',
+    session: undefined,
     tool: 'unknown',
     model: 'm',
     ...given,

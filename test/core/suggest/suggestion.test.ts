@@ -145,3 +145,40 @@ describe('suggested limits', () => {
     expect(shared?.bound).toMatchObject({ rates: [{ limit: 2, seen: { windows: 1 } }] });
   });
 });
+
+describe('a budget for each session', () => {
+  /** Conversations of three calls each, and one that loops. */
+  const talks = (given: Given = {}): Given[] => [
+    ...Array.from({ length: 600 }, (_, at) => ({ ...given, session: `talk-${at % 200}` })),
+    ...Array.from({ length: 90 }, () => ({ ...given, session: 'loop' })),
+  ];
+  const ofSessions = (limits: readonly SuggestedLimit[]) => limits.filter(({ kind }) => kind === 'session');
+
+  it('is the 99th percentile of what a session spends in a day, plus headroom', () => {
+    expect(ofSessions(suggest(talks({ costMicros: 10_000 }), { headroom: 2 }))).toMatchObject([
+      { name: 'usd-per-session', agents: [], bound: { kind: 'budget', limit: expect.closeTo(60_000, -4) } },
+    ]);
+  });
+
+  it('counts tokens if the models have no price', () => {
+    expect(names(ofSessions(suggest(talks({ costMicros: 0 }))))).toEqual(['total-tokens-per-session']);
+  });
+
+  it('leaves out an agent that names no sessions, because all calls of its pod would share one', () => {
+    const batch = steady(1, 500, { agent: 'batch' });
+    expect(ofSessions(suggest(batch))).toEqual([]);
+    expect(ofSessions(suggest([...talks(), ...batch]))).toMatchObject([{ agents: ['a'] }]);
+    expect(ofSessions(suggest([...talks(), ...steady(1, 50)]))).toEqual([]);
+  });
+
+  it('is not suggested from a log that is too short to show whole sessions', () => {
+    const calls = [0, 50_000].flatMap((atMs) => ['a', 'b'].map((session) => ({ atMs, session })));
+    expect(ofSessions(suggest(calls))).toEqual([]);
+    expect(ofSessions(suggest(calls, { spanMs: 2 * MINUTE_MS }))).toHaveLength(1);
+  });
+
+  it('keeps the sessions of two users apart, even if they have the same name', () => {
+    const calls = ['ann', 'bob'].map((user) => ({ user, session: '1', costMicros: 10_000 }));
+    expect(ofSessions(suggest(calls, { headroom: 1 }))).toMatchObject([{ bound: { limit: 10_000 } }]);
+  });
+});
