@@ -46,7 +46,7 @@ async function post(path: string, body: object): Promise<View & { readonly secon
   return { ...JSON.parse(view), seconds: Number(seconds) };
 }
 
-async function ask(user: string, text: string): Promise<View> {
+async function ask(user: string, text: string): ReturnType<typeof post> {
   const { id } = await post('/conversations', { user, customer: 'acme' });
   return post(`/conversations/${id}`, { text });
 }

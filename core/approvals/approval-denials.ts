@@ -82,6 +82,14 @@ export function denyUsed(policy: PolicyName, approvalId: string): Denial {
   return { ...forbid(policy, detail), reason: 'APPROVAL_USED', approvalId };
 }
 
+/** The denial for a call that a deferred rule let through under the model's name of the tool, and does not match now. */
+export function denyRenamed(policy: PolicyName): Denial {
+  return forbid(
+    policy,
+    "This call requires approval, but the rule with defer matches only the model's name for this tool: add the name that the tool has at its server to the rule.",
+  );
+}
+
 /** Builds the denial that is recorded in Shadow mode when a call would have needed approval. */
 export function denyUnasked(policy: PolicyName): Denial {
   const detail = 'This call would have required approval.';

@@ -81,11 +81,10 @@ export function consult(
   if (denied !== undefined) return toStep(list, 'no', denied);
   // A remembered approval outlives its request, but only for the calls that it is remembered for.
   const approved = own.find(
-    ({ state, isDeferred, askedMs, answeredMs }) =>
-      state === 'approved' && wallMs < (isDeferred ? answeredMs : askedMs) + REQUEST_MS,
+    ({ state, isDeferred, askedMs }) => state === 'approved' && (isDeferred || wallMs < askedMs + REQUEST_MS),
   );
   if (approved !== undefined) {
-    const untilMs = approved.isDeferred && !approved.remember ? wallMs + REQUEST_MS : approved.untilMs;
+    const untilMs = approved.isDeferred ? wallMs + DEFERRED_REQUEST_MS : approved.untilMs;
     const used: Approval = { ...approved, state: 'used', claim: consultation.claim, untilMs };
     return toStep(withChanged(list, used), 'yes', approved);
   }
@@ -179,7 +178,7 @@ function withVerdict(
     ...withoutArguments(request),
     by,
     answeredMs: wallMs,
-    ...(isDeferred && { untilMs: wallMs + REQUEST_MS }),
+    ...(isDeferred && { untilMs: wallMs + DEFERRED_REQUEST_MS }),
     // Flyball is not told when a session ends, so that scope lasts a day.
     ...(remember && { remember, addresses, untilMs: wallMs + REQUEST_MS, turns: undefined }),
     ...(budget && { budget: { ...budget, amount }, untilMs: budget.endMs ?? wallMs + REQUEST_MS }),
@@ -233,7 +232,7 @@ export function expire(stored: ApprovalList, wallMs: number): ApprovalStep<undef
     .filter(({ state, untilMs }) => state === 'open' && untilMs <= wallMs)
     .map((each): Approval => {
       const verdict = { state: 'denied', by: BY_EXPIRY, answeredMs: each.untilMs } as const;
-      return { ...withoutArguments(each), ...verdict, untilMs: wallMs + REQUEST_MS };
+      return { ...withoutArguments(each), ...verdict, untilMs: wallMs + DEFERRED_REQUEST_MS };
     });
   const denied = expired.filter(({ isDeferred }) => isDeferred);
   return { list: denied.length === 0 ? list : [...list, ...denied], result: undefined, expired };
@@ -252,7 +251,7 @@ function withChanged(list: ApprovalList, changed: Approval): ApprovalList {
 function toStep(
   list: ApprovalList,
   kind: ApprovalVerdict['kind'],
-  { id, by }: Approval,
+  { id, by, counted }: Approval,
 ): ApprovalStep<ApprovalVerdict> {
-  return { list, result: { kind, id, by } };
+  return { list, result: { kind, id, by, ...(counted && { counted }) } };
 }

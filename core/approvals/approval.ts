@@ -11,8 +11,8 @@ import type { Unit } from '../call/unit.ts';
 export const REQUEST_MS = 24 * 3_600_000;
 
 /**
- * How long a deferred request stays open, which covers a weekend. Its verdict then lasts for `REQUEST_MS`, and so does
- * the record that its call was made.
+ * How long a deferred request stays open, which covers a weekend. Its verdict then lasts as long, and so does the record
+ * that its call was made, because the webhook may repeat the verdict for that time.
  */
 export const DEFERRED_REQUEST_MS = 7 * REQUEST_MS;
 
@@ -24,6 +24,9 @@ export const MAX_SHOWN = 1_000;
 
 /** Maximum length of a call that the approver asks to see whole. It fits into one message to a control plane. */
 export const MAX_WHOLE_CALL = 150_000;
+
+/** Maximum length of `Question.counted`. Any further limit counts the call again. */
+export const MAX_COUNTED = 32;
 
 /** Maximum number of addresses that one approval can trust, and the maximum length of each. */
 export const MAX_ADDRESSES = 10;
@@ -80,6 +83,8 @@ export type Question = {
   readonly turn?: number | undefined;
   /** Set if no call waits for the verdict. The agent repeats the call later, perhaps more than once. */
   readonly isDeferred?: true | undefined;
+  /** For a deferred call: digests of the ids of the limits that have counted it in the model's response. */
+  readonly counted?: readonly string[] | undefined;
   /** The exhausted budget. Absent for a tool call. */
   readonly budget?: ExhaustedBudget | undefined;
 };
@@ -132,6 +137,8 @@ export type ApprovalVerdict = {
   /** `id` identifies the approval request, and `by` names the approver. Each is '' if there is none. */
   readonly id: string;
   readonly by: string;
+  /** The `counted` of the request. */
+  readonly counted?: readonly string[] | undefined;
 };
 
 /** An approver's verdict. `amount` uses policy syntax. */

@@ -10,6 +10,7 @@ import {
   type ExhaustedBudget,
   MAX_ADDRESS_LENGTH,
   MAX_ADDRESSES,
+  MAX_COUNTED,
   MAX_SHOWN,
   MAX_WHOLE_CALL,
   type Question,
@@ -50,6 +51,7 @@ const QUESTION: Checks<Omit<Question, 'budget'>> = {
   isOnlyAddresses: optional(oneOf([true, false])),
   turn: optional(isTurn),
   isDeferred: optional(oneOf([true])),
+  counted: optional(list(MAX_COUNTED, string(16))),
 };
 
 const REQUEST: Checks<Omit<Approval, keyof Question>> = {

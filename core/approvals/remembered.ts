@@ -7,7 +7,13 @@ import type { Approval, ApproverVerdict, Question, RememberScope } from './appro
 export const MAX_TURNS = 8;
 
 /** Returns the scopes for which an approval of this request can be remembered. */
-export function rememberScopesOf({ session, repeatKey, addresses = [] }: Question): RememberScope[] {
+export function rememberScopesOf({
+  session,
+  repeatKey,
+  addresses = [],
+  isDeferred,
+}: Question): RememberScope[] {
+  if (isDeferred) return [];
   return [
     ...(session !== undefined && repeatKey !== undefined ? (['session'] as const) : []),
     ...(addresses.length > 0 ? (['always'] as const) : []),
@@ -29,6 +35,8 @@ export function findScopeProblem(
   if (scope === undefined) return undefined;
   if (request.budget !== undefined || !isYes) return 'may only be set when approving a tool call';
   if (request.state !== 'open') return 'may only be set for a request that has no verdict yet';
+  if (request.isDeferred)
+    return 'may not be set for a deferred call, which would then run each time that it is resumed';
   if (rememberScopesOf(request).includes(scope)) return undefined;
   return scope === 'session'
     ? 'cannot be "session": the call belongs to no session'
@@ -46,6 +54,8 @@ export function toRestorable(list: readonly Approval[]): Approval[] {
 /** Returns a remembered approval that allows the call, if there is one. Each address may have its own. */
 export function findRemembered(list: readonly Approval[], question: Question): Approval | undefined {
   const { agent, user, session, repeatKey, addresses = [], isOnlyAddresses } = question;
+  // Only an approval that is used up keeps a resumed call from running twice.
+  if (question.isDeferred) return undefined;
   const own = list.filter(
     (each) =>
       (each.remember === 'always' || (each.remember === 'session' && each.session === session)) &&

@@ -17,5 +17,13 @@ export function withPolicyMessage(denial: Denial, messages: PolicyMessages | und
   const message = [denial.policy, ...denial.violations.map(({ policy }) => policy)]
     .map((policy) => policy && messages.get(policyLabel(policy)))
     .find(Boolean);
-  return message === undefined ? denial : { ...denial, message };
+  return message === undefined ? denial : { ...denial, message: findOwnText(denial) ?? message };
+}
+
+/** A deferred call that may still run, or has run, must not be reported as refused. */
+function findOwnText({ reason, class: denyClass }: Denial): string | undefined {
+  if (reason === 'APPROVAL_USED') return 'This was already done earlier, so it is not repeated.';
+  return reason === 'APPROVAL_PENDING' && denyClass === 'DEFERRED'
+    ? 'This is waiting for approval.'
+    : undefined;
 }

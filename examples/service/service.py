@@ -20,6 +20,7 @@ from pydantic_ai import (
     ModelHTTPError,
     ModelMessage,
     RunContext,
+    capture_run_messages,
 )
 
 KEEP_SECONDS = 30 * 86_400
@@ -87,13 +88,21 @@ async def refund(ctx: RunContext[Conversation], order: str, amount: float, reaso
 async def run(conversation: Conversation, text: str | None = None) -> None:
     """Answers a message. Without one, it repeats the waiting calls, and Flyball decides on each."""
     repeated = DeferredToolResults(approvals=dict.fromkeys(conversation.waiting, True))
-    result = await agent.run(
-        text,
-        deps=conversation,
-        message_history=conversation.messages,
-        deferred_tool_results=repeated if conversation.waiting else None,
-        model_settings={"extra_headers": conversation.headers},
-    )
+    with capture_run_messages() as messages:
+        try:
+            result = await agent.run(
+                text,
+                deps=conversation,
+                message_history=conversation.messages,
+                deferred_tool_results=repeated if conversation.waiting else None,
+                model_settings={"extra_headers": conversation.headers},
+            )
+        except ModelHTTPError as error:
+            if error.status_code != 429 or not isinstance(error.body, dict) or "flyball" not in error.body:
+                raise
+            # A limit ends the turn with the policy's message. The results of its tools are kept.
+            conversation.messages, conversation.waiting, conversation.reply = messages, [], error.body["message"]
+            return
     conversation.messages = result.all_messages()
     if isinstance(result.output, DeferredToolRequests):
         conversation.waiting = [call.tool_call_id for call in result.output.approvals]
@@ -117,12 +126,7 @@ async def edit(id: str) -> AsyncIterator[Conversation]:
     """The lock makes a quick verdict wait until the turn that asked for it is saved."""
     async with store.lock(f"lock/{id}", timeout=TURN_SECONDS):
         conversation = await load(id)
-        try:
-            yield conversation
-        except ModelHTTPError as error:
-            # Only the policy's own message is fit for a customer.
-            is_limit = error.status_code == 429 and isinstance(error.body, dict) and "flyball" in error.body
-            raise HTTPException(429, error.body["message"]) if is_limit else HTTPException(503) from error
+        yield conversation
         await save(conversation)
 
 

@@ -35,7 +35,13 @@ export async function handleApprovalRequest(
   origin: Origin = {},
 ): Promise<ApprovalReply> {
   const reply = await perform(service, namespace, request, origin).then(
-    (verdict) => verdict && { verdict: verdict.kind, id: verdict.id, by: verdict.by },
+    (verdict) =>
+      verdict && {
+        verdict: verdict.kind,
+        id: verdict.id,
+        by: verdict.by,
+        counted: [...(verdict.counted ?? [])],
+      },
     (error: unknown) => ({ problem: toProblem(error).message }),
   );
   return create(ApprovalReplySchema, { ...reply, number: request.number });

@@ -118,7 +118,7 @@ const EVICTED: readonly (readonly [what: string, size: string, effect: string])[
     'An older verdict still applies, but is not listed.',
   ],
   [
-    "a namespace's approval requests that were decided in the last 24 hours",
+    "a namespace's decided approval requests that have not expired",
     count(MAX_KEPT),
     'Used approvals go first. Dropping any other verdict raises the alert, and its call needs approval again. Remembered approvals are never dropped.',
   ],

@@ -51,7 +51,7 @@ export class ControlApprovals implements ApprovalService {
     this.#claimsWithoutVerdict.set(key, claim);
     const sentFor = this.#sentCalls.get(key);
     const wholeCall = sentFor === undefined ? toWholeCall?.() : undefined;
-    const { verdict, id, by } = await this.#requests.request({
+    const { verdict, id, by, counted } = await this.#requests.request({
       question: JSON.stringify(question),
       claim,
       wholeCall: wholeCall ?? '',
@@ -62,7 +62,7 @@ export class ControlApprovals implements ApprovalService {
     if (kind === undefined)
       throw new Problem('UNAVAILABLE', 'the control replica returned an unknown verdict');
     this.#claimsWithoutVerdict.delete(key);
-    return { kind, id, by };
+    return { kind, id, by, ...(counted.length > 0 && { counted }) };
   }
 
   async release(_namespace: string, claim: string): Promise<void> {

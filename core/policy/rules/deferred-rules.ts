@@ -7,7 +7,15 @@ import { type Finding, invalid, type Path } from '../finding.ts';
 import { isActionEntry } from '../tool-list.ts';
 import { readsAttribute } from '../when/when.ts';
 
-const OF_CONVERSATION = ['hasUnknownAddress', 'isUnrequestedWrite'] as const;
+const OF_MODEL_CALL = [
+  'hasUnknownAddress',
+  'isUnrequestedWrite',
+  'deletesOnlyScratchFiles',
+  'model',
+  'upstream',
+  'kind',
+  'inputTokens',
+] as const;
 
 /** Validates one raw entry of `requireApproval`. */
 export function checkDeferred(
@@ -23,13 +31,13 @@ export function checkDeferred(
         )
       : [],
   );
-  const unreadable = OF_CONVERSATION.filter((name) => typeof when === 'string' && readsAttribute(when, name));
+  const unreadable = OF_MODEL_CALL.filter((name) => typeof when === 'string' && readsAttribute(when, name));
   return [
     ...general,
     ...unreadable.map((name) =>
       invalid(
         [...path, 'when'],
-        `may not use call.${name} under defer, because a deferred call arrives without its conversation: remove one of them`,
+        `may not use call.${name} under defer, because its value at the tool differs from that in the model's response: remove one of them`,
       ),
     ),
   ];

@@ -13,13 +13,14 @@ import {
   type ApprovalRequirement,
   denyDeferred,
   denyRejected,
+  denyRenamed,
   denyUnasked,
   denyUnseen,
   denyUsed,
   denyWaiting,
   denyWithoutApprover,
 } from '../../../core/approvals/approval-denials.ts';
-import { type ApprovalRule, isDeferred } from '../../../core/approvals/approval-rules.ts';
+import type { ApprovalRule } from '../../../core/approvals/approval-rules.ts';
 import { toBudgetQuestion } from '../../../core/approvals/budget-question.ts';
 import { isCut } from '../../../core/approvals/shown-call.ts';
 import type { Call } from '../../../core/call/call.ts';
@@ -44,12 +45,15 @@ import { longestApprovalWaitMs } from '../../call/deadline.ts';
 import { randomJitter } from '../../call/denials.ts';
 import type { Governor } from '../../call/governor.ts';
 import { showWholeCallOf, toCallQuestion } from './call-question.ts';
-import { DeferredCalls, passesToTool } from './deferred-calls.ts';
+import { DeferredCalls, passesToTool, toPassing, toResumed } from './deferred-calls.ts';
 import type { ParkedCalls } from './parked-calls.ts';
 import { ResponseApprovals } from './response-approvals.ts';
 
 /** How often an exhausted budget is retried. A new period, a policy change or a top-up may free capacity. */
 const RETRY_MS = 1_000;
+
+/** How long a deferred call repeats a failed lookup. Its claim may have taken the approval, which only it can then get. */
+const MAX_LOOKUP_MS = 10_000;
 
 type ApprovalParts = {
   readonly governor: Governor;
@@ -133,8 +137,10 @@ class ApprovalRun implements StepRun {
   readonly #approved = new Map<PendingCall, (() => void) | undefined>();
   /** The approval subject of each call that this step approved. */
   readonly #subjects = new WeakMap<PendingCall, string>();
-  /** The calls that pass to their tool uncounted, each with its original request. */
+  /** The calls that pass to their tool, each with its original request. */
   readonly #passing = new Map<PendingCall, CallRequest>();
+  /** What the model's call has added to each deferred call. */
+  readonly #ofModel = new WeakMap<PendingCall, Pick<Question, 'turn' | 'counted'>>();
   #pendingApproval: PendingApproval | undefined;
 
   constructor(parts: ApprovalParts, admission: OpenAdmission) {
@@ -155,17 +161,14 @@ class ApprovalRun implements StepRun {
     return this.#requestApproval(this.#admission.calls.filter((call) => !this.#approved.has(call)));
   }
 
-  /** Prepares a call for the rules that defer its approval now. */
+  /** Lets a call in a model's response pass, for as long as the rules defer its approval. */
   #defer(pending: PendingCall): void {
-    const { governor, deferred } = this.#parts;
-    const { approvals: rules, rules: limits } = governor.active.policies;
+    const { approvals: rules, rules: limits } = this.#parts.governor.active.policies;
     const request = this.#passing.get(pending) ?? pending.request;
     if (passesToTool(rules, request.call)) {
       this.#passing.set(pending, request);
-      pending.request = { ...request, countedBy: limits.map(({ id }) => id) };
+      pending.request = toPassing(request, rules, limits);
     } else if (this.#passing.delete(pending)) pending.request = request;
-    else if (request.toTurn === undefined && isDeferred(rules, request.call))
-      pending.request = deferred.withTurn(request);
   }
 
   confirm(): Objection | undefined {
@@ -235,21 +238,32 @@ class ApprovalRun implements StepRun {
 
   /** Requests approval for the first call that needs it. No request is made if that call would be denied anyway. */
   #requestApproval(calls: readonly PendingCall[]): Objection | undefined {
-    const { governor } = this.#parts;
     for (const call of calls) {
-      const { request } = call;
-      const rule = ruleOf(governor, request.call);
-      if (rule === undefined || rule.isShadow || this.#passing.has(call)) continue;
-      if (this.#consumeResponseApproval(call, rule)) continue;
-      const preview = governor.check(request);
-      if (preview.kind === 'deny' && ['FORBIDDEN', 'TOO_LARGE'].includes(preview.denial.class))
-        return { kind: 'deny', call, denial: preview.denial };
-      const question = toCallQuestion(request, rule, governor.active.policies.approvals);
-      return question === undefined
-        ? { kind: 'deny', call, denial: denyUnseen(rule.policy) }
-        : this.#waitFor(call, question, { policy: rule.policy, violations: [] });
+      const objection = this.#passing.has(call) ? undefined : this.#ask(call);
+      if (objection !== undefined) return objection;
     }
     return undefined;
+  }
+
+  #ask(call: PendingCall): Objection | undefined {
+    const { governor, deferred } = this.#parts;
+    const { request } = call;
+    const rules = governor.active.policies.approvals;
+    const rule = ruleOf(governor, request.call);
+    if (rule === undefined || rule.isShadow) {
+      const renamed = deferred.findRenamed(request.call, rules);
+      return renamed && { kind: 'deny', call, denial: denyRenamed(renamed.policy) };
+    }
+    if (this.#consumeResponseApproval(call, rule)) return undefined;
+    const preview = governor.check(request);
+    if (preview.kind === 'deny' && ['FORBIDDEN', 'TOO_LARGE'].includes(preview.denial.class))
+      return { kind: 'deny', call, denial: preview.denial };
+    const question = toCallQuestion(request, rule, rules);
+    if (question === undefined) return { kind: 'deny', call, denial: denyUnseen(rule.policy) };
+    const ofModel =
+      question.isDeferred &&
+      this.#ofModel.getOrInsertComputed(call, () => deferred.consume(request.call, governor.countedCalls));
+    return this.#waitFor(call, { ...question, ...ofModel }, { policy: rule.policy, violations: [] });
   }
 
   /** Consumes an approval that was given for a tool call in a model's response. */
@@ -277,14 +291,19 @@ class ApprovalRun implements StepRun {
     const { reply } = this.#park(parked, call, question, requirement.policy);
     if (reply === undefined) return { kind: 'wait', call, waitsFor: 'lookup' };
     const { verdict } = reply;
-    const leftMs = this.#admission.deadline.remainingForApproval(call.request.hold);
+    const { hold } = call.request;
+    const maxApprovalWaitMs = Math.min(
+      longestApprovalWaitMs(hold),
+      question.isDeferred ? MAX_LOOKUP_MS : Infinity,
+    );
+    const leftMs = this.#admission.deadline.remainingForApproval({ ...hold, maxApprovalWaitMs });
     if (verdict?.kind === 'no')
       return { kind: 'deny', call, denial: denyRejected(requirement.policy, verdict, ofBudget) };
     if (verdict?.kind === 'used')
       return { kind: 'deny', call, denial: denyUsed(requirement.policy, verdict.id) };
     if (verdict?.kind === 'open' && question.isDeferred)
       return { kind: 'deny', call, denial: denyDeferred(requirement.policy, verdict.id) };
-    if (verdict?.kind === 'full' || leftMs === 0 || question.isDeferred)
+    if (verdict?.kind === 'full' || leftMs === 0)
       return { kind: 'deny', call, denial: denyWaiting(requirement, verdict, randomJitter()) };
     return { kind: 'wait', call, waitsFor: 'person', forMs: ofBudget ? Math.min(leftMs, RETRY_MS) : leftMs };
   }
@@ -303,7 +322,10 @@ class ApprovalRun implements StepRun {
     pendingApproval.leave ??= parked.park({ question, toWholeCall }, (verdict, giveBack) => {
       // A verdict on a budget does not affect the tool's approval.
       if (question.budget === undefined && verdict?.kind !== 'yes') this.#approved.delete(call);
-      if (this.#receive(pendingApproval, policy, verdict, giveBack)) this.#admission.wake();
+      if (verdict?.kind === 'yes')
+        call.request = toResumed(call.request, verdict, this.#parts.governor.active.policies.rules);
+      const isNew = this.#receive(pendingApproval, policy, verdict, giveBack);
+      if (isNew || (question.isDeferred && verdict !== undefined)) this.#admission.wake();
     });
     return pendingApproval;
   }

@@ -1,11 +1,16 @@
-// Lets a tool call with a deferred approval through a model's response. The call is approved and counted only when the agent
-// makes it, which may be days later and in another pod.
+// Lets a tool call with a deferred approval through a model's response. The call is approved only when the agent makes it, which
+// may be days later and in another pod. The limits of the deferring policy count it then. Other policies count it in the
+// response as usual, because no policy may loosen another.
 
+import { type ApprovalVerdict, MAX_COUNTED, type Question } from '../../../core/approvals/approval.ts';
 import { type ApprovalRule, isDeferred } from '../../../core/approvals/approval-rules.ts';
 import { type Call, UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
+import { policyLabel } from '../../../core/denial/denial.ts';
+import { type LimitRule, policyOf } from '../../../core/policy/plan.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
+import { digestOf } from '../../../lib/wire/digest.ts';
 import type { CallRequest } from '../../call/call-request.ts';
 import { CountedCalls } from '../../call/counted-calls.ts';
 import { toPlainName } from '../../protocol/tool-calls/notice.ts';
@@ -21,6 +26,36 @@ const MAX_TOOLS = 1_024;
 export function passesToTool(rules: readonly ApprovalRule[], call: Call): boolean {
   const { isFromModel, args = UNREADABLE_ARGS } = call;
   return isFromModel === true && args !== UNREADABLE_ARGS && isDeferred(rules, call);
+}
+
+/** Returns the request of a passing call, which the limits of the policies that defer it do not count. */
+export function toPassing(
+  request: CallRequest,
+  rules: readonly ApprovalRule[],
+  limits: readonly LimitRule[],
+): CallRequest {
+  const deferring = rules
+    .filter((rule) => !rule.isShadow && rule.appliesTo(request.call))
+    .map(({ policy }) => policyLabel(policy));
+  const own = limits.filter((limit) => deferring.includes(policyLabel(policyOf(limit))));
+  return { ...request, countedBy: [...(request.countedBy ?? []), ...own.map(({ id }) => id)] };
+}
+
+/** Returns the request of an approved call, which is not counted again by the limits that have counted the model's call. */
+export function toResumed(
+  request: CallRequest,
+  { counted }: ApprovalVerdict,
+  limits: readonly LimitRule[],
+): CallRequest {
+  if (counted === undefined) return request;
+  return {
+    ...request,
+    countedBy: limits.map(({ id }) => id).filter((id) => counted.includes(digestOfLimit(id))),
+  };
+}
+
+function digestOfLimit(id: string): string {
+  return digestOf([id]).slice(0, 16);
 }
 
 /** Tells a call that the model has just made from one that the agent resumes. Only the former may ask a second time. */
@@ -57,14 +92,30 @@ export class DeferredCalls {
     this.#clock.after(ARRIVAL_MS, check).unref();
   }
 
-  /** Returns the request with the turn in which the model made the same call. Each call of the model counts once. */
-  withTurn(request: CallRequest): CallRequest {
-    const match = this.#calls.consume(request.call, ({ names, isOfCaller }) => {
-      this.#hasArrived.set(keyOf(request.call.agent, names), true);
+  /**
+   * Returns what the model's call adds to the question about this call. Each call of the model counts once. `counted` has
+   * the calls that limits have counted.
+   */
+  consume(call: Call, counted: CountedCalls): Pick<Question, 'turn' | 'counted'> {
+    const match = this.#calls.consume(call, ({ names, isOfCaller }) => {
+      this.#hasArrived.set(keyOf(call.agent, names), true);
       return isOfCaller;
     });
-    const [turn] = match?.rules ?? [];
-    return { ...request, toTurn: () => (turn === undefined ? undefined : Number(turn)) };
+    if (match === undefined) return {};
+    const ids = counted.consume(call)?.rules.slice(0, MAX_COUNTED);
+    return { turn: Number(match.rules[0]), ...(ids && { counted: ids.map(digestOfLimit) }) };
+  }
+
+  /** Returns a rule that let the model's call pass, if it applies to this call only under the model's name of the tool. */
+  findRenamed(call: Call, rules: readonly ApprovalRule[]): ApprovalRule | undefined {
+    let found: ApprovalRule | undefined;
+    this.#calls.consume(call, ({ names: toolNames }) => {
+      const ofModel = { ...call, toolNames, tool: toolNames[0] ?? call.tool };
+      found ??= rules.find((rule) => rule.isDeferred && !rule.isShadow && rule.appliesTo(ofModel));
+      // The match stays, so that a retry is denied too.
+      return false;
+    });
+    return found;
   }
 }
 

@@ -18,6 +18,10 @@ const POLL_MS = 250;
 /** The maximum number of lookups per poll. More groups take turns, so that the load on the store stays the same. */
 const MAX_POLLED = 64;
 
+/** The pause between attempts to release a deferred call's approval, and their maximum number. */
+const RELEASE_MS = 1_000;
+const MAX_RELEASES = 3_600;
+
 /**
  * Receives the result of a lookup. `verdict` is undefined if the lookup failed. `giveBack` releases a tool approval,
  * and is passed only to the call that claimed it.
@@ -41,6 +45,8 @@ type Group = {
   isConsulting: boolean;
   /** When the last lookup began. */
   askedMs: number;
+  /** Whether the last lookup got no verdict, in which case its claim may have taken an approval. */
+  hasFailed?: boolean;
   /** The id of the approval request, if the last successful lookup found it open. */
   openId?: string | undefined;
 };
@@ -108,7 +114,7 @@ export class ParkedCalls {
 
   #poll(): void {
     const idle = [...this.#groups].filter(([, { isConsulting }]) => !isConsulting);
-    for (const [key, { calls }] of idle) if (calls.size === 0) this.#groups.delete(key);
+    for (const [key, group] of idle) if (group.calls.size === 0) this.#forget(key, group);
     const due = idle.filter(([, { calls }]) => calls.size > 0).sort(([, a], [, b]) => a.askedMs - b.askedMs);
     for (const [key, group] of due.slice(0, MAX_POLLED)) void this.#consult(key, group);
     this.#noteHeld();
@@ -135,6 +141,7 @@ export class ParkedCalls {
       .then(() => (isOver ? undefined : this.#service.consult(question, claim, group.toWholeCall)))
       .catch(() => undefined);
     group.isConsulting = false;
+    group.hasFailed = verdict === undefined;
     if (verdict !== undefined) this.#track(group, verdict);
     const isRaised = verdict?.kind === 'yes' && question.budget !== undefined;
     const isClaimed = verdict?.kind === 'yes' && !isRaised;
@@ -146,20 +153,30 @@ export class ParkedCalls {
     if (isClaimed && calls.size > 0) return this.#consult(key, group);
     // After a budget approval, its calls may be parked again immediately. Keeping the group prevents a busy loop of
     // lookups.
-    if (calls.size === 0 && !isRaised) this.#groups.delete(key);
+    if (calls.size === 0 && !isRaised) this.#forget(key, group);
   }
 
   #handOver(group: Group, yes: ApprovalVerdict): void {
     const { question, claim, calls } = group;
     group.claim = randomUUID();
-    // If releasing the approval fails, approval is requested again.
-    const giveBack = (): void => {
-      const given = this.#service.release(question.namespace, claim).catch(() => undefined);
-      this.#givingBack = this.#givingBack.then(() => given);
-    };
+    const giveBack = (): void => this.#release(question, claim);
     const [first] = calls;
     if (first === undefined) giveBack();
     else first(yes, giveBack);
+  }
+
+  /** Without a release, a deferred call would count as made, so that is repeated. Any other call needs approval again. */
+  #release(question: Question, claim: string, attempt = 1): void {
+    const given = this.#service.release(question.namespace, claim).catch(() => {
+      if (question.isDeferred && attempt < MAX_RELEASES)
+        this.#clock.after(RELEASE_MS, () => this.#release(question, claim, attempt + 1)).unref();
+    });
+    if (attempt === 1) this.#givingBack = this.#givingBack.then(() => given);
+  }
+
+  #forget(key: string, { question, claim, hasFailed }: Group): void {
+    this.#groups.delete(key);
+    if (hasFailed && question.isDeferred) this.#release(question, claim);
   }
 
   /** Records whether the group's request is open, and announces a new one. */

@@ -186,25 +186,25 @@ it('keeps the newest requests of a call that is repeated, and every verdict on o
 describe('a deferred request', () => {
   const RESUMED: Question = { ...CALL, isDeferred: true };
 
-  it('stays open for a week, and its approval then lasts a day', () => {
+  it('stays open for a week, and its approval then lasts as long', () => {
     const keeper = new Keeper();
     keeper.consult('a', RESUMED);
     keeper.wallMs = DEFERRED_REQUEST_MS - 1;
     keeper.answer('1', true);
     const approved = keeper.list;
-    keeper.wallMs += REQUEST_MS - 1;
+    keeper.wallMs += DEFERRED_REQUEST_MS - 1;
     expect(keeper.consult('a', RESUMED)).toBe('yes 1');
     [keeper.list, keeper.wallMs] = [approved, keeper.wallMs + 1];
     expect(keeper.consult('a', RESUMED)).toBe('open 2');
   });
 
-  it('is not opened again for a day after its call, unless the user has sent another message', () => {
+  it('is not opened again for a week after its call, unless the user has sent another message', () => {
     const keeper = new Keeper();
     keeper.consult('a', { ...RESUMED, turn: 1 });
     keeper.answer('1', true);
     keeper.wallMs = REQUEST_MS - 1;
     expect(keeper.consult('a', RESUMED)).toBe('yes 1');
-    keeper.wallMs += REQUEST_MS - 1;
+    keeper.wallMs += DEFERRED_REQUEST_MS - 1;
     expect([undefined, 1, 2].map((turn) => keeper.consult('b', { ...RESUMED, turn }))).toEqual([
       'used 1',
       'used 1',

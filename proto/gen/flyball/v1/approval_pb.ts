@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file flyball/v1/approval.proto.
  */
 export const file_flyball_v1_approval: GenFile = /*@__PURE__*/
-  fileDesc("ChlmbHliYWxsL3YxL2FwcHJvdmFsLnByb3RvEgpmbHliYWxsLnYxIlYKD0FwcHJvdmFsUmVxdWVzdBIOCgZudW1iZXIYASABKA0SEAoIcXVlc3Rpb24YAiABKAkSDQoFY2xhaW0YAyABKAkSEgoKd2hvbGVfY2FsbBgEIAEoCSJZCg1BcHByb3ZhbFJlcGx5Eg4KBm51bWJlchgBIAEoDRIPCgd2ZXJkaWN0GAIgASgJEgoKAmlkGAMgASgJEgoKAmJ5GAQgASgJEg8KB3Byb2JsZW0YBSABKAliBnByb3RvMw");
+  fileDesc("ChlmbHliYWxsL3YxL2FwcHJvdmFsLnByb3RvEgpmbHliYWxsLnYxIlYKD0FwcHJvdmFsUmVxdWVzdBIOCgZudW1iZXIYASABKA0SEAoIcXVlc3Rpb24YAiABKAkSDQoFY2xhaW0YAyABKAkSEgoKd2hvbGVfY2FsbBgEIAEoCSJqCg1BcHByb3ZhbFJlcGx5Eg4KBm51bWJlchgBIAEoDRIPCgd2ZXJkaWN0GAIgASgJEgoKAmlkGAMgASgJEgoKAmJ5GAQgASgJEg8KB3Byb2JsZW0YBSABKAkSDwoHY291bnRlZBgGIAMoCWIGcHJvdG8z");
 
 /**
  * From a sidecar to any replica, repeated while a call waits. If 128 requests have no reply yet, later ones are
@@ -99,6 +99,13 @@ export type ApprovalReply = Message<"flyball.v1.ApprovalReply"> & {
    * @generated from field: string problem = 5;
    */
   problem: string;
+
+  /**
+   * The field `counted` of the question that opened the request.
+   *
+   * @generated from field: repeated string counted = 6;
+   */
+  counted: string[];
 };
 
 /**

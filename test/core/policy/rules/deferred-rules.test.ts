@@ -6,6 +6,8 @@ const parse = (rule: object) => parsePolicy(withSpec({ requireApproval: [rule] }
 
 it.each([
   [{ tools: ['refund', 'action:Push'] }, 'tools[1]'],
+  [{ tools: ['refund'], when: 'call.model == "gpt-5"' }, 'when'],
+  [{ tools: ['refund'], when: 'call.upstream == "openai"' }, 'when'],
   [{ tools: ['*'] }, 'tools[0]'],
   [{ tools: ['mail'], when: 'call.hasUnknownAddress' }, 'when'],
   [{ tools: ['mail'], when: 'call.args.n > 1 || call.isUnrequestedWrite' }, 'when'],

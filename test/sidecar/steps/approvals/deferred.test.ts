@@ -8,6 +8,7 @@ import { call, inTurn } from '../../../../examples/provider/script/script.ts';
 import { sendCall } from '../../../send-call.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { advance, settled, useVirtualTime } from '../../../time/virtual-time.ts';
+import { policyOf } from '../../governed.ts';
 import { ask, FORMS, PLAIN, start, startScripted } from '../model-tools/forms.ts';
 import {
   deferredPayments,
@@ -165,6 +166,71 @@ it.each([
   if (isCalled) await pay(asking, BIG, ANN);
   await advance(60_000);
   expect(warn.mock.calls.filter(([text]) => text.includes('without approval'))).toHaveLength(warnings);
+});
+
+it('an approval cannot be remembered, because each resume would then make the call', async () => {
+  const asking = await startAsking({ policies: deferredPayments() });
+  await pay(asking, BIG, ANN);
+  expect(await asking.person.remember((await asking.person.next()).id, 'session')).toMatchObject({
+    outcome: 'invalid',
+  });
+});
+
+const OTHER_POLICY = `---\n${policyOf([SUM]).replace('name: test', 'name: platform')}`;
+
+it("another policy's limit counts the model's call, although the tool is never called", async () => {
+  const asking = await startAsking({
+    policies: `${deferredPayments()}\n${OTHER_POLICY}`,
+    provider: provider(),
+  });
+  const isWithheld = async () => (await ask(asking, PLAIN.chat, {}, ANN)).includes('was not run');
+  expect([await isWithheld(), await isWithheld(), await isWithheld()]).toEqual([false, false, true]);
+});
+
+it("another policy's limit does not count the call again when another pod resumes it", async () => {
+  const { sidecars, person } = await startFleet(
+    `${deferredPayments()}\n${OTHER_POLICY}`,
+    {},
+    { provider: provider() },
+  );
+  await ask(sidecars[0], PLAIN.chat, {}, ANN);
+  await pay(sidecars[0], BIG, ANN);
+  await advance(3_600_000);
+  await person.answerNext(true);
+  const results = [await pay(sidecars[1], BIG, ANN)];
+  for (let at = 0; at < 7; at++) results.push(await pay(sidecars[1], { amount: 100 }, ANN));
+  expect(results).toEqual([...Array(7).fill('paid'), 'BUDGET_EXHAUSTED']);
+});
+
+it("a call that a rule matches only under the model's name of the tool is denied with the fix", async () => {
+  const script = inTurn([call('bank_make_payment', BIG)]);
+  const asking = await startAsking({
+    policies: deferredPayments().replace('[make_', '[bank_make_'),
+    provider: { script },
+  });
+  await ask(asking, PLAIN.chat, {}, ANN);
+  const response = await sendCall(`${asking.url}/upstream/bank/make_payment`, BIG, ANN.headers);
+  expect(await response.text()).toContain('add the name that the tool has at its server');
+  expect([await pay(asking, BIG, ANN), await pay(asking, { amount: 5 }, ANN)]).toEqual([
+    'APPROVAL_DENIED',
+    'paid',
+  ]);
+});
+
+it("the policy's message does not call a pending or finished payment refused", async () => {
+  const asking = await startAsking({
+    policies: `${deferredPayments()}  denialMessage: We cannot pay this.\n`,
+  });
+  const detail = async () =>
+    Object(await (await sendCall(`${asking.url}/upstream/bank/make_payment`, BIG, ANN.headers)).json())
+      .detail;
+  const pending = await detail();
+  await asking.person.answerNext(true);
+  await detail();
+  expect([pending, await detail()]).toEqual([
+    'This is waiting for approval.',
+    'This was already done earlier, so it is not repeated.',
+  ]);
 });
 
 it('a tool that the provider runs is removed, because its calls never reach Flyball', async () => {

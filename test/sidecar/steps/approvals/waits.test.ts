@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
 import type { Call } from '../../../../core/call/call.ts';
 import { UNSENT } from '../../../../core/decide/settlement.ts';
-import { ApprovalKeeper } from '../../../../lib/admin/approval-keeper.ts';
+import { ApprovalKeeper, type ApprovalService } from '../../../../lib/admin/approval-keeper.ts';
 import type { AllowedCall, CallSettlement } from '../../../../sidecar/call/allowed-call.ts';
 import { holdOf } from '../../../../sidecar/front-ends/http/caller.ts';
 import { MCP_HOLD } from '../../../../sidecar/mcp/protocol.ts';
@@ -35,7 +35,7 @@ function holdWith(headers: Record<string, string>) {
 }
 
 /** `results` lists the decided calls, each with its time in seconds. */
-function startGate(spec: object) {
+function startGate(spec: object, toService = (keeper: ApprovalService) => keeper) {
   const clock = new VirtualClock();
   const keeper: ApprovalKeeper = new ApprovalKeeper({
     clock,
@@ -44,7 +44,7 @@ function startGate(spec: object) {
     budgets: { act: (act) => governor.changeBudget(act) },
   });
   const opened: string[] = [];
-  const parked = new ParkedCalls(keeper, clock, (_, id) => opened.push(id));
+  const parked = new ParkedCalls(toService(keeper), clock, (_, id) => opened.push(id));
   const { governor, context, submit } = startAdmitting(clock, { parked });
   governor.apply(planOf(spec));
   const results: [string, number][] = [];
@@ -329,4 +329,31 @@ it('a call that joins a pending approval request gets the verdict without waitin
   send({ ...MCP_HOLD, maxHoldMs: 0, maxApprovalWaitMs: 0 });
   await pass(0);
   expect(results).toEqual([['APPROVAL_PENDING', 1]]);
+});
+
+it.each([
+  ['briefly, the same call gets its approval', 2, ['APPROVAL_PENDING', 'allowed', 'APPROVAL_USED']],
+  ['for long, the next call gets it', 30, ['APPROVAL_PENDING', 'APPROVAL_UNAVAILABLE', 'allowed']],
+])("if the replies to a deferred call's claim are lost %s", async (_, seconds, expected) => {
+  let isCut = false;
+  const unlessCut = async <Result>(result: Promise<Result>): Promise<Result> =>
+    isCut ? result.then(() => Promise.reject(new Error('lost'))) : result;
+  const { send, pass, approve, results } = startGate(
+    { requireApproval: [{ tools: ['pay'], defer: true }] },
+    (keeper) => ({
+      consult: (...asked) => unlessCut(keeper.consult(...asked)),
+      release: (...claim) => (isCut ? Promise.reject(new Error('lost')) : keeper.release(...claim)),
+    }),
+  );
+  send();
+  await pass(0);
+  await approve();
+  isCut = true;
+  send();
+  await pass(seconds);
+  isCut = false;
+  await pass(2);
+  send();
+  await pass(1);
+  expect(results.map(([result]) => result)).toEqual(expected);
 });

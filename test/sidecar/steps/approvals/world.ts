@@ -80,13 +80,22 @@ export async function startAsking(options: Partial<GovernedOptions> = {}) {
 }
 
 /** Two replicas on one store, and a sidecar that initially connects to each. */
-export async function startFleet(policies: string, options: StartOptions = {}) {
+export async function startFleet(
+  policies: string,
+  options: StartOptions = {},
+  ofSidecars: Partial<GovernedOptions> = {},
+) {
   const world = new ControlWorld();
   onTestFinished(() => world.close());
   const replicas = [await world.start(policies, options), await world.start(policies, options)] as const;
   const startAt = async (address: string, pod: string) => {
     const control = { addresses: [address], isEncrypted: false };
-    const asking = await startAsking({ policies: undefined, settings: { control }, workload: { pod } });
+    const asking = await startAsking({
+      ...ofSidecars,
+      policies: undefined,
+      settings: { control },
+      workload: { pod },
+    });
     await until(
       async () => (await fetch(`http://127.0.0.1:${asking.sidecar.healthPort}/readyz`)).ok,
       Boolean,
