@@ -3,7 +3,7 @@
 // The reset time is saved with a margin, like the usage itself. Most calls then need no write, and a restart never
 // makes the reset happen earlier.
 //
-// A denied call keeps its key active, but not an overflow bucket. New keys would otherwise keep a spent one for ever.
+// A denied call keeps its key active, but not an overflow bucket. New keys would otherwise keep a spent one forever.
 
 import { isForgettable } from '../bucket/bucket-lifecycle.ts';
 import type { BucketIndex } from '../bucket/bucket-shape.ts';

@@ -28,7 +28,7 @@ const MAX_MODEL = 80;
 
 /** The `detail` text for denials caused by an overflow bucket. */
 export const OVERFLOW_DETAIL =
-  'This limit has too many users, sessions, tools or models to track, so some share one bucket. For a budget, an administrator can reset that bucket, or shorten `resetAfterIdle`.';
+  'Too many keys, so some share one bucket. Retry later. For a budget, an admin can reset that bucket.';
 
 /** The `detail` text for a call that cannot fit while stalled calls are open. */
 export const STALLED_DETAIL =
