@@ -110,13 +110,15 @@ export class SharedOwners {
       allMs: 0,
       next: Math.floor(wallMs),
     });
+    // A search is also due if the clock has been set back.
+    const isDue = (lastMs: number): boolean => Math.abs(wallMs - lastMs) >= SWEEP_EVERY_MS;
     await this.#update(plan).catch(async (error: unknown) => {
-      if (toProblem(error).code !== 'EXHAUSTED' || wallMs < sweeps.allMs + SWEEP_EVERY_MS) throw error;
+      if (toProblem(error).code !== 'EXHAUSTED' || !isDue(sweeps.allMs)) throw error;
       sweeps.allMs = wallMs;
       for (const slice of SLICES) await this.#deleteObsolete(scope, slice);
       await this.#update(plan);
     });
-    if (wallMs < sweeps.oneMs + SWEEP_EVERY_MS) return;
+    if (!isDue(sweeps.oneMs)) return;
     sweeps.oneMs = wallMs;
     // After a failure, the slice waits for its next turn.
     this.#deleteObsolete(scope, SLICES[sweeps.next++ % SLICES.length] ?? '').catch(() => undefined);

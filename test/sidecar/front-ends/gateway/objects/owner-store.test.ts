@@ -163,6 +163,21 @@ it('records in etcd are in backups, and one of a newer format does not count as 
   await expect(store.ownersOf(['a'])).rejects.toThrow('upgrade the control plane');
 });
 
+it('obsolete records in etcd still make room after the clock is set back', async () => {
+  let wallMs = 2e12;
+  const owners = new SharedOwners(
+    createMemoryStore(testClock(), new MemoryKeys()),
+    { wallMs: () => wallMs },
+    BOUNDS,
+  );
+  for (const key of ['a', 'b']) await owners.claim(SCOPE, key, 'ann');
+  await expect(owners.claim(SCOPE, 'c', 'ann')).rejects.toThrow('at most 2 stored objects');
+  wallMs = 1e12;
+  await owners.claim(SCOPE, 'a', 'ann', 1);
+  await owners.claim(SCOPE, 'c', 'ann');
+  expect(await owners.ownersOf(SCOPE, ['b', 'c'])).toEqual(['ann', 'ann']);
+});
+
 describe('in etcd', () => {
   const clock = useVirtualTime();
 
