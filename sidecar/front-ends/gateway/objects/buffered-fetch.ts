@@ -30,7 +30,7 @@ export function fetchBuffered(
     },
   });
   // The provider completes a request that it has received. Without the response, a new object would have no owner, and
-  // a cache that was extended would lose its owner too early.
+  // the record of a cache that was extended would have no end.
   let isDispatched = false;
   const onDispatch = (): void => {
     isDispatched = true;

@@ -1,4 +1,5 @@
-// Builds the requests that the gateway sends after a caller's: to undo a creation, or to read a new file.
+// Builds the requests that the gateway sends after a caller's: to undo a creation, to read a new file, or to learn
+// when an object expires.
 
 import { NO_BYTES } from '../../../transport/http1/body-piece.ts';
 import { withoutFields } from '../../../transport/http1/fields.ts';
@@ -12,7 +13,10 @@ type Route = readonly [ending: RegExp, method: 'DELETE' | 'GET' | 'POST', path: 
 
 const DOWNLOADS: readonly Route[] = [[/\/uploads\/[\w-]+\/complete$/, 'GET', '/files/ID/content']];
 
-const RESULT_LOOKUPS: readonly Route[] = [[/\/(?:batches|batch\/jobs)\/[\w-]+$/, 'GET', '/files/ID']];
+const LOOKUPS: readonly Route[] = [
+  [/\/(?:batches|batch\/jobs)(?:\/[\w-]+(?:\/cancel)?)?$/, 'GET', '/files/ID'],
+  [/\/cachedContents\/[\w-]+$/, 'GET', '$&'],
+];
 
 /** The first match wins. */
 const REMOVALS: readonly Route[] = [
@@ -31,6 +35,8 @@ const CREATION_HEADERS = [
   ...['command', 'offset', 'protocol'].map((name) => `x-goog-upload-${name}`),
 ];
 const CREATION_PARAMETER = /^upload(?:_id|_protocol|Type)=/;
+/** The query parameters that a lookup keeps. Others page a list, select fields or describe a change. */
+const LOOKUP_PARAMETER = /^(?:api-version|key)=/;
 
 export type FollowUp = {
   readonly messages: Omit<Messages, 'response'>;
@@ -47,22 +53,23 @@ export function toDownload(crossing: Crossing, id: string): FollowUp | undefined
   return toFollowUp(crossing, id, DOWNLOADS);
 }
 
-/** Returns the request for the description of a result file of the batch that `crossing` polls, if there is one. */
-export function toResultLookup(crossing: Crossing, id: string): FollowUp | undefined {
-  return toFollowUp(crossing, id, RESULT_LOOKUPS);
+/** Returns the request for the description of the cache that `crossing` names, or of a result file of its batches. */
+export function toLookup(crossing: Crossing, id: string): FollowUp | undefined {
+  return toFollowUp(crossing, id, LOOKUPS, (parameter) => LOOKUP_PARAMETER.test(parameter));
 }
 
 function toFollowUp(
   { messages, target }: Crossing,
   id: string,
   routes: readonly Route[],
+  isKept = (parameter: string): boolean => parameter !== '' && !CREATION_PARAMETER.test(parameter),
 ): FollowUp | undefined {
   const [sent = '', query = ''] = target.pathAndQuery.split(/\?(.*)/s);
   const found = routes.find(([ending]) => ending.test(target.path) && ending.test(sent));
   if (found === undefined) return undefined;
   const [ending, method, template] = found;
   const toPath = (path: string): string => path.replace(ending, template.replace('ID', id));
-  const kept = query.split('&').filter((parameter) => parameter && !CREATION_PARAMETER.test(parameter));
+  const kept = query.split('&').filter(isKept);
   const fields = withoutFields(messages.request.fields, CREATION_HEADERS);
   return {
     messages: {

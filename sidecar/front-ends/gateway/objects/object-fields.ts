@@ -52,6 +52,11 @@ export function resultFilesOf(batch: JsonObject): string[] {
   return files.flatMap((file) => ID.exec(textOf(file))?.[1] ?? []);
 }
 
+/** The batch after which Gemini has named this result file; undefined for any other id. */
+export function batchOfResult(id: string): string | undefined {
+  return /^batch-(.+)/.exec(id)?.[1];
+}
+
 /**
  * Whether an object may belong to a caller although no owner was found. The provider writes some files itself. Google
  * also lets a caller omit fields from a list, such as the id or the source of a file.

@@ -9,15 +9,17 @@ import type { Clock } from '../../../../lib/runtime/clock.ts';
 import { type JsonObject, mapOf } from '../../../protocol/json/json.ts';
 import type { Crossing } from '../../http/boundary.ts';
 import type { KeyRoute, KeyRouteKind } from '../../http/key-routes.ts';
+import { passExtension } from './cache-extension.ts';
 import type { CheckedRequest } from './checked-body.ts';
 import { chosenIdOf, isMiddleOfFile, pieceOf } from './file-pieces.ts';
 import { findInJoinedFile } from './joined-file.ts';
 import { OwnedLists } from './lists/owned-lists.ts';
 import { INPUT_NOT_CHECKED, JOB_WITHOUT_OWNER, NOT_OWNED } from './object-denials.ts';
-import { createdIdOf, obsoleteMsOf, resultFilesOf } from './object-fields.ts';
+import { batchOfResult, createdIdOf, obsoleteMsOf, resultFilesOf } from './object-fields.ts';
 import { OwnedResponses } from './owned-responses.ts';
 import type { Owners } from './owners.ts';
 import { PassingUploads } from './passing-uploads.ts';
+import { ResultFiles } from './result-files.ts';
 
 const MAX_BUFFERED_BYTES = 64 * 2 ** 20;
 const CREATING: ReadonlySet<KeyRouteKind> = new Set(['create', 'upload', 'complete', 'batch']);
@@ -26,18 +28,19 @@ const CREATING: ReadonlySet<KeyRouteKind> = new Set(['create', 'upload', 'comple
 export class OwnedObjects {
   readonly #owners: Owners;
   readonly #lists: OwnedLists;
+  readonly #results: ResultFiles;
   readonly #uploads = new PassingUploads();
   readonly #memory = new SharedCapacity(MAX_BUFFERED_BYTES);
 
   constructor(owners: Owners, clock: Clock) {
     this.#owners = owners;
     this.#lists = new OwnedLists(owners, clock);
+    this.#results = new ResultFiles(owners);
   }
 
   /** Whether one of these objects belongs to another user. */
   async hasForeign(user: string, ids: readonly string[]): Promise<boolean> {
-    // Gemini names the result file of a batch after the batch.
-    const batches = ids.flatMap((id) => /^batch-(.+)/.exec(id)?.[1] ?? []);
+    const batches = ids.flatMap((id) => batchOfResult(id) ?? []);
     return [...(await this.#owners.find([...ids, ...batches])).values()].some((owner) => owner !== user);
   }
 
@@ -69,27 +72,17 @@ export class OwnedObjects {
     const owners = this.#owners;
     const toResponses = () => new OwnedResponses(crossing, this.#memory.shareOf(user));
     if (CREATING.has(kind)) return this.#passCreation(crossing, request, toResponses());
-    if (kind === 'list') return this.#lists.pass(crossing, this.#memory.shareOf(user), life);
+    if (kind === 'list')
+      return this.#lists.pass(crossing, this.#memory.shareOf(user), life, (batches) =>
+        this.#results.recordListed(batches, user, toResponses()),
+      );
     if (kind === 'delete') return toResponses().passAndRecord(() => this.#release(id));
-    if (kind === 'poll') return this.#passPoll(user, toResponses());
+    if (kind === 'poll')
+      return toResponses().passAndRecord((batch) => this.#results.recordPolled(batch, user, toResponses()));
     const mayExtend = life === 'cache' && crossing.messages.request.method === 'PATCH';
     if (mayExtend && (await owners.find([id])).has(id))
-      return toResponses().passCreation((cache) =>
-        owners.renew(id, { user, obsoleteMs: obsoleteMsOf(cache) }),
-      );
+      return passExtension({ id, user, owners, responses: toResponses() });
     crossing.pass(crossing.messages, crossing.target);
-  }
-
-  /** A batch names its result files, but only their own descriptions say when they expire. */
-  #passPoll(user: string, responses: OwnedResponses): Promise<void> {
-    return responses.passAndRecord(async (batch) => {
-      for (const id of await this.#owners.claimUnowned(resultFilesOf(batch), user)) {
-        const obsoleteMs = obsoleteMsOf(await responses.describeResult(id));
-        // The file has its owner already, so a failure only keeps the record for longer.
-        if (obsoleteMs !== undefined)
-          await this.#owners.renew(id, { user, obsoleteMs }).catch(() => undefined);
-      }
-    });
   }
 
   /** When the record of the object that this route has created is obsolete, if ever. */

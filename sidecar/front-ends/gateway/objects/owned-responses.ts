@@ -1,4 +1,4 @@
-// Serves the requests whose responses change who owns what: creations, polls and deletions. Such a
+// Serves the requests whose responses change who owns what: creations, polls, extensions and deletions. Such a
 // response is buffered, so that an object's owner is durable before its creator learns its id.
 
 import type { CapacityShare } from '../../../../core/common/caller-share.ts';
@@ -7,12 +7,15 @@ import { isMap, type JsonObject, mapOf } from '../../../protocol/json/json.ts';
 import { BufferedResponse, MAX_RESULT_BYTES } from '../../../transport/buffered-response.ts';
 import type { Crossing } from '../../http/boundary.ts';
 import { fetchBuffered, isSuccess, parseBody } from './buffered-fetch.ts';
-import { type FollowUp, toRemoval, toResultLookup } from './follow-ups.ts';
+import { type FollowUp, toLookup, toRemoval } from './follow-ups.ts';
 
 const UNREADABLE = `the provider's response is not a JSON object of at most ${MAX_RESULT_BYTES} bytes; use your own API key for this call`;
 
 /** Updates the records from a successful response. */
 type Recorder = (body: JsonObject) => Promise<void>;
+
+/** The object after a change, or `rejected` if it is unchanged. It is `unknown` if the provider may have changed it. */
+type ChangeOutcome = JsonObject | 'rejected' | 'unknown';
 
 export class OwnedResponses {
   readonly #crossing: Crossing;
@@ -45,8 +48,8 @@ export class OwnedResponses {
   }
 
   /**
-   * Like `passAndRecord`, for a request that creates an object or extends its life. It also rejects if the response cannot be read, because
-   * that may have the id.
+   * Like `passAndRecord`, for a request that creates an object. It also rejects if the response cannot be read,
+   * because that may have the id.
    */
   async passCreation(record: Recorder): Promise<void> {
     const { messages } = this.#crossing;
@@ -67,6 +70,22 @@ export class OwnedResponses {
     }
   }
 
+  /** Passes a request that changes an object. Its response waits for `record`, which is called however the request ends. */
+  async passChange(record: (outcome: ChangeOutcome) => Promise<void>): Promise<void> {
+    const { messages } = this.#crossing;
+    if (!messages.connection.isOpen) return record('rejected');
+    const response = await fetchBuffered(this.#crossing, this.#memory, () => messages.response);
+    if (response === undefined) return record('unknown');
+    try {
+      if (messages.response.hasBegun) return await record('unknown');
+      if (isSuccess(response)) await record(mapOf(parseBody(response)));
+      else await record(response.status < 500 ? 'rejected' : 'unknown');
+      response.sendTo(messages.response);
+    } finally {
+      response.release();
+    }
+  }
+
   /** Deletes or cancels the object that the request has created, if possible. Resolves to whether it is gone. */
   async remove(id: string): Promise<boolean> {
     const removal = toRemoval(this.#crossing, id);
@@ -75,11 +94,25 @@ export class OwnedResponses {
     return isDone && removal.messages.request.method === 'DELETE';
   }
 
-  /** Asks the provider about a result file of the batch that the request polls. Resolves to `{}` if it does not say. */
-  async describeResult(id: string): Promise<JsonObject> {
-    const lookup = toResultLookup(this.#crossing, id);
+  /** Asks the provider about the request's cache, or a result file of its batches. Resolves to `{}` if it does not say. */
+  async describe(id: string): Promise<JsonObject | 'gone'> {
+    const lookup = toLookup(this.#crossing, id);
     if (lookup === undefined) return {};
-    return this.#send(lookup, (response) => (isSuccess(response) ? mapOf(parseBody(response)) : {}));
+    return this.#send(lookup, (response) => {
+      if (response.status === 404) return 'gone';
+      return isSuccess(response) ? mapOf(parseBody(response)) : {};
+    });
+  }
+
+  /** Like `describe`, but a failed lookup becomes the response to the request. It then resolves to undefined. */
+  async describeOrRespond(id: string): Promise<JsonObject | undefined> {
+    const lookup = toLookup(this.#crossing, id);
+    if (lookup === undefined) return {};
+    const client = this.#crossing.messages.response;
+    return this.#send(lookup, (response) => {
+      if (!response.isWhole) return void client.destroy();
+      return isSuccess(response) ? mapOf(parseBody(response)) : void response.sendTo(client);
+    });
   }
 
   async #send<Result>(

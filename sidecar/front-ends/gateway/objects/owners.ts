@@ -126,10 +126,10 @@ export class Owners {
     for (const key of keys) this.#unsaved.set(key, claim);
     try {
       for (const key of keys)
-        await this.#save(key, claim).catch(async (error: unknown) => {
+        await this.claim(key, claim).catch(async (error: unknown) => {
           if (toProblem(error).code !== 'EXHAUSTED') throw error;
           await reservation.release();
-          await this.#save(key, claim);
+          await this.claim(key, claim);
         });
     } catch (error) {
       this.#parts.say(`warning: failed to record the owner of a stored object: ${toProblem(error).message}`);
@@ -139,19 +139,26 @@ export class Owners {
   }
 
   /**
-   * Makes the user the owner of those objects that have none. Resolves to those, once that is durable.
+   * Makes the user the owner of those objects that have none. Resolves once that is durable.
    * @throws Problem (as a rejection) otherwise.
    */
-  async claimUnowned(ids: readonly string[], user: string): Promise<string[]> {
+  async claimUnowned(ids: readonly string[], user: string): Promise<void> {
     const owners = await this.find(ids);
     const due = ids.filter((id) => !owners.has(id) || this.#unsaved.has(id));
-    await Promise.all(due.map((id) => this.#save(id, { user, obsoleteMs: undefined })));
-    return due;
+    await Promise.all(due.map((id) => this.claim(id, { user, obsoleteMs: undefined })));
   }
 
-  /** Changes when the record of one of the user's objects is obsolete. It resolves and rejects like `claimCreated`. */
-  renew(id: string, claim: Claim): Promise<void> {
-    return this.claimCreated([id], claim, { release: async () => undefined });
+  /**
+   * Records the owner unless the object has another, or changes when the record is obsolete. Resolves once that is durable.
+   * @throws Problem (as a rejection) otherwise. It is not retried, because that could replace a later claim.
+   */
+  async claim(id: string, claim: Claim): Promise<void> {
+    await this.#store.claim(id, claim.user, claim.obsoleteMs);
+    // The first claim wins, so the owner is read back. If that fails, the record is durable all the same.
+    const [owner] = await this.#store.ownersOf([id]).catch(() => [claim.user]);
+    this.#remember(id, owner);
+    this.#unsaved.delete(id);
+    if (owner === claim.user) this.#saved.setNewest(id, claim);
   }
 
   /** Forgets a deleted object. If the store fails, the record stays, which is harmless. */
@@ -203,16 +210,7 @@ export class Owners {
       while (this.#unsaved.has(key) && !signal.aborted) {
         await sleep(clock, RETRY_MS, { signal, ref: false });
         const claim = this.#unsaved.get(key);
-        if (claim !== undefined && !signal.aborted) await this.#save(key, claim).catch(() => undefined);
+        if (claim !== undefined && !signal.aborted) await this.claim(key, claim).catch(() => undefined);
       }
-  }
-
-  async #save(id: string, claim: Claim): Promise<void> {
-    await this.#store.claim(id, claim.user, claim.obsoleteMs);
-    // The first claim wins, so the owner is read back. If that fails, the record is durable all the same.
-    const [owner] = await this.#store.ownersOf([id]).catch(() => [claim.user]);
-    this.#remember(id, owner);
-    this.#unsaved.delete(id);
-    if (owner === claim.user) this.#saved.setNewest(id, claim);
   }
 }

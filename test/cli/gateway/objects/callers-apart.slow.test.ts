@@ -37,6 +37,23 @@ async function idsOf(list: AsyncIterable<{ readonly id: string }>): Promise<stri
   return (await Array.fromAsync(list)).map(({ id }) => id);
 }
 
+it("the provider gets a cache's extension unchanged, between two lookups of its expiry", async () => {
+  const { account } = gateway;
+  const httpOptions = { baseUrl: `${gateway.url}/gemini`, apiVersion: 'v1beta' };
+  const { caches } = new GoogleGenAI({ apiKey: gateway.ann, httpOptions });
+  const { name = '' } = (await gateway.send(gateway.ann, 'POST /gemini/v1beta/cachedContents', {})).json();
+  const expireTime = '2100-01-01T00:00:00Z';
+  Object.assign(account.objects[0]?.json ?? {}, { expireTime });
+  expect(await caches.update({ name, config: { ttl: '600s' } })).toMatchObject({ name, expireTime });
+  expect(account.received.slice(-3)).toMatchObject([
+    { method: 'GET', url: `/v1beta/${name}`, body: '' },
+    { method: 'PATCH', url: `/v1beta/${name}`, body: '{"ttl":"600s"}' },
+    { method: 'GET', url: `/v1beta/${name}`, body: '' },
+  ]);
+  account.objects.shift();
+  await expect(caches.update({ name, config: { ttl: '600s' } })).rejects.toMatchObject({ status: 404 });
+});
+
 describe('a file', () => {
   it('works for its owner, and for nobody else, also where a body refers to it', async () => {
     const id = await upload('ann', 'salaries');

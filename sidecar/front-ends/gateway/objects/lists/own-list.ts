@@ -7,7 +7,7 @@ import { MAX_OBJECTS } from '../../../../../core/gateway/owner-bounds.ts';
 import { Problem } from '../../../../../lib/runtime/problem.ts';
 import type { JsonObject } from '../../../../protocol/json/json.ts';
 import type { ObjectLife } from '../../../http/key-routes.ts';
-import { createdMsOf, idOf, mayBeUnrecorded, resultFilesOf } from '../object-fields.ts';
+import { createdMsOf, idOf, mayBeUnrecorded } from '../object-fields.ts';
 import type { Owners } from '../owners.ts';
 import type { ListSource } from './list-source.ts';
 import {
@@ -17,8 +17,8 @@ import {
   cursorOf,
   type Page,
   queryAt,
-  toLastPage,
   toOwnPage,
+  toPage,
   withSize,
 } from './pages.ts';
 import type { SeenList } from './seen-list.ts';
@@ -27,6 +27,9 @@ import type { SeenList } from './seen-list.ts';
 const MAX_PAGES = (2 * MAX_OBJECTS.gateway) / COMMON_PAGE_SIZE;
 /** After this many failed shortcuts, the others have probably expired too. Reading the pages renews them. */
 const MAX_MISSES = 3;
+
+/** Stands for the owner of a job whose record has ended, so that every user's list skips it. */
+const NO_USER = '';
 
 const TOO_LONG = `the next ${MAX_PAGES} pages of the list have only objects of other users; fetch your objects by id`;
 
@@ -38,6 +41,8 @@ export type OwnListParts = {
   /** The size of the further pages. */
   readonly largeSize: number;
   readonly life: ObjectLife | undefined;
+  /** Records the result files of the caller's batches, before the caller learns their ids. */
+  recordResults(batches: readonly JsonObject[]): Promise<void>;
 };
 
 /** `shown` are the caller's own objects, and those that all callers share. */
@@ -45,8 +50,6 @@ type ReadPage = {
   readonly page: Page;
   readonly query: URLSearchParams;
   readonly shown: readonly JsonObject[];
-  /** Whether only jobs follow that are too old to have an owner. */
-  readonly isPastRecords: boolean;
 };
 
 /** One request for a page. */
@@ -60,19 +63,20 @@ export class OwnList {
 
   /** Returns the body for the caller. Rejects as ListSource does, and with a Problem if the owners are unavailable. */
   async read(): Promise<JsonObject> {
-    const { source } = this.#parts;
+    const { source, life, recordResults } = this.#parts;
     let read = await this.#select(await source.firstPage(), source.query);
     const size = Math.max(1, read.page.items.length);
     for (let pages = 0; read.shown.length === 0; pages++) {
       const cursor = cursorOf(read.page, read.query);
       if (cursor === undefined) break;
-      if (read.isPastRecords) return toLastPage(read.page);
       if (pages === MAX_PAGES) throw new Problem('UNAVAILABLE', TOO_LONG);
       const last = read.page.items.at(-1);
       read = (await this.#skipAfter(last)) ?? (await this.#continueAfter(last, cursor));
     }
     const { page, query, shown } = await this.#shorten(read, size);
-    return toOwnPage(page, shown, { query, size });
+    const body = toOwnPage(page, shown, { query, size });
+    if (life === 'job') await recordResults(toPage(body).items);
+    return body;
   }
 
   async #skipAfter(last: JsonObject | undefined): Promise<ReadPage | undefined> {
@@ -105,29 +109,20 @@ export class OwnList {
 
   /** `previous` is the object before the page, if it is known. */
   async #select(page: Page, query: URLSearchParams, previous?: JsonObject): Promise<ReadPage> {
-    const { owners, seen, user, life } = this.#parts;
+    const { owners, seen, life } = this.#parts;
     const neighbors = [...(previous === undefined ? [] : [previous]), ...page.items];
     const isSaved = (item: JsonObject): boolean => !owners.isUnsaved(idOf(item) ?? '');
     const items = page.items.filter(isSaved);
     const found = await owners.find(neighbors.filter(isSaved).flatMap((item) => idOf(item) ?? []));
     const ownerOf = (item: JsonObject) => found.get(idOf(item) ?? '');
-    seen?.add(neighbors, cursorOf(page, query), (item) =>
-      owners.isRecent(createdMsOf(item)) ? undefined : ownerOf(item),
-    );
-    await owners.claimUnowned(items.filter((item) => ownerOf(item) === user).flatMap(resultFilesOf), user);
-    const [first = {}, last = {}] = [page.items[0], page.items.at(-1)];
-    const isOldestLast = createdMsOf(first) > createdMsOf(last);
-    const isPastRecords =
-      life === 'job' &&
-      isOldestLast &&
-      ownerOf(last) === undefined &&
-      owners.hasJobRecordEnded(createdMsOf(last));
-    return {
-      page,
-      query,
-      shown: items.filter((item) => this.#isVisible(item, ownerOf(item))),
-      isPastRecords,
-    };
+    seen?.add(neighbors, cursorOf(page, query), (item) => {
+      const createdMs = createdMsOf(item);
+      if (owners.isRecent(createdMs)) return undefined;
+      // The list cannot end at such a job, because the records that 0.7 has stored for older ones have no end.
+      const isPastRecord = life === 'job' && owners.hasJobRecordEnded(createdMs);
+      return ownerOf(item) ?? (isPastRecord ? NO_USER : undefined);
+    });
+    return { page, query, shown: items.filter((item) => this.#isVisible(item, ownerOf(item))) };
   }
 
   #isVisible(item: JsonObject, owner: string | undefined): boolean {

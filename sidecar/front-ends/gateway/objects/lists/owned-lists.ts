@@ -9,7 +9,7 @@ import type { ObjectLife } from '../../../http/key-routes.ts';
 import type { Owners } from '../owners.ts';
 import { ListPace } from './list-pace.ts';
 import { ListEnded, ListSource } from './list-source.ts';
-import { OwnList } from './own-list.ts';
+import { OwnList, type OwnListParts } from './own-list.ts';
 import { largePageSizeOf } from './pages.ts';
 import { SeenList, type SeenObject } from './seen-list.ts';
 
@@ -28,14 +28,27 @@ export class OwnedLists {
    * buffered responses.
    * @throws Problem (as a rejection) if the owners are unavailable, or the list is unreadable. Nothing has been sent then.
    */
-  async pass(crossing: Crossing, memory: CapacityShare, life?: ObjectLife): Promise<void> {
+  async pass(
+    crossing: Crossing,
+    memory: CapacityShare,
+    life: ObjectLife | undefined,
+    recordResults: OwnListParts['recordResults'],
+  ): Promise<void> {
     const { caller, target, upstream } = crossing;
     const source = new ListSource(crossing, memory, this.#pace);
     const seen = SeenList.of(this.#seen, `${upstream.name} ${target.path}`, source.query);
     const largeSize = largePageSizeOf(upstream.service.name ?? '', target.path);
     try {
       source.send(
-        await new OwnList({ source, owners: this.#owners, seen, user: caller.user, largeSize, life }).read(),
+        await new OwnList({
+          source,
+          owners: this.#owners,
+          seen,
+          user: caller.user,
+          largeSize,
+          life,
+          recordResults,
+        }).read(),
       );
     } catch (error) {
       if (!(error instanceof ListEnded)) throw error;

@@ -75,16 +75,6 @@ export function toOwnPage(
   };
 }
 
-/** The body of an empty page with which the list ends. */
-export function toLastPage(page: Page): JsonObject {
-  const { nextPageToken: _, ...body } = withItems(page, []);
-  return {
-    ...body,
-    ...('has_more' in body && { has_more: false }),
-    ...('next_page' in body && { next_page: null }),
-  };
-}
-
 function withItems({ body, field }: Page, items: readonly JsonObject[]): JsonObject {
   return {
     ...body,

@@ -126,7 +126,7 @@ function open(api: Api, { own, shared = [], total = TOTAL, life, secondsAt = (at
         messages: { request: { method: 'GET' }, response, connection: { isOpen: true } },
         pass,
       };
-      await lists.pass(crossing as unknown as Crossing, memory, life);
+      await lists.pass(crossing as unknown as Crossing, memory, life, async () => undefined);
       const body = JSON.parse(response.body.toString());
       const ids: string[] = (body.data ?? body.files).map(
         ({ id, name }: Record<string, string>) => id ?? name,
@@ -161,16 +161,24 @@ describe.each([
   });
 });
 
-it('a list of batches shows none without an owner, and ends where the records do', async () => {
-  const nowSeconds = Math.floor(testClock().wallMs() / 1_000);
-  const account = { own: [3, 200], shared: [5, ...range(1_440, 8_000)], total: 9_440, life: 'job' } as const;
-  const hourly = (at: number) => nowSeconds - 3_600 * (at + 1);
-  const { all, requestsMs } = await open(openai('/v1/batches', 'batch_', 100), {
-    ...account,
-    secondsAt: hourly,
-  }).list();
-  expect(all).toEqual(account.own);
-  expect(requestsMs.length).toBeLessThan(25);
+describe('a list of batches, most of which are too old to have an owner', () => {
+  function openBatches(own: readonly number[]) {
+    const nowSeconds = Math.floor(testClock().wallMs() / 1_000);
+    const shared = [5, ...range(1_440, 2_000)].filter((at) => !own.includes(at));
+    const secondsAt = (at: number) => nowSeconds - 3_600 * (at + 1);
+    return open(openai('/v1/batches', 'batch_', 100), { own, shared, total: 3_440, life: 'job', secondsAt });
+  }
+
+  it('shows the older ones that 0.7 has recorded without an end, and none without an owner', async () => {
+    const own = [3, 200, 3_000];
+    expect((await openBatches(own).list()).all).toEqual(own);
+  });
+
+  it('skips those without an owner once it has read them', async () => {
+    const { list } = openBatches([3]);
+    await list();
+    expect((await list()).requestsMs.length).toBeLessThan(6);
+  });
 });
 
 describe('a list that a replica has read before', () => {
