@@ -110,8 +110,8 @@ function describeApprovals(policies: readonly Policy[]): string {
     .filter(({ mode }) => mode === 'Enforce')
     .flatMap(({ name, requireApproval = [] }) =>
       requireApproval.map(
-        ({ tools, when }) =>
-          `${name} requires approval for ${tools.map(toEntry).join(', ')}${when ? `, if ${when.trim().replaceAll(/\s+/g, ' ')}` : ''}`,
+        ({ tools, when, defer }) =>
+          `${name} requires ${defer ? 'a deferred ' : ''}approval for ${tools.map(toEntry).join(', ')}${when ? `, if ${when.trim().replaceAll(/\s+/g, ' ')}` : ''}`,
       ),
     )
     .map((line) => `${toPrintable(line, MAX_LINE)}\n`)

@@ -17,7 +17,13 @@ export function withPolicyMessage(denial: Denial, messages: PolicyMessages | und
   const message = [denial.policy, ...denial.violations.map(({ policy }) => policy)]
     .map((policy) => policy && messages.get(policyLabel(policy)))
     .find(Boolean);
-  return message === undefined ? denial : { ...denial, message: findOwnText(denial) ?? message };
+  if (message !== undefined) return { ...denial, message: findOwnText(denial) ?? message };
+  // A person's stop belongs to no policy, and its text has that person's name and reason.
+  const isStopOfPerson =
+    denial.policy === undefined && (denial.reason === 'STOPPED' || denial.reason === 'INTERRUPTED');
+  return isStopOfPerson
+    ? { ...denial, message: 'This service is not available to you at the moment.' }
+    : denial;
 }
 
 /** A deferred call that may still run, or has run, must not be reported as refused. */

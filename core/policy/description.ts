@@ -328,7 +328,7 @@ const metadata = z.strictObject({
   name: required(subdomain, 'Name of the policy, unique in its namespace.'),
   namespace: optional(
     label,
-    'The namespace whose agents are governed. If a sidecar loads the policy from a file ' +
+    'The namespace whose agents are governed. If a sidecar, and not a control plane, loads the policy from a file ' +
       '(`--policies`), the policy applies in any namespace, and this field only forms part of its name.',
     '`default`',
   ),

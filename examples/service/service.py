@@ -98,9 +98,9 @@ async def run(conversation: Conversation, text: str | None = None) -> None:
                 model_settings={"extra_headers": conversation.headers},
             )
         except ModelHTTPError as error:
-            if error.status_code != 429 or not isinstance(error.body, dict) or "flyball" not in error.body:
+            if error.status_code not in (403, 413, 429) or not isinstance(error.body, dict) or "flyball" not in error.body:
                 raise
-            # A limit ends the turn with the policy's message. The results of its tools are kept.
+            # A denial ends the turn with the policy's message. The results of its tools are kept.
             conversation.messages, conversation.waiting, conversation.reply = messages, [], error.body["message"]
             return
     conversation.messages = result.all_messages()

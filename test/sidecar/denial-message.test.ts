@@ -171,3 +171,13 @@ describe('a withheld call', () => {
     ]);
   });
 });
+
+it("a person's stop shows neither their name nor their reason", async () => {
+  const governed = await start({ policies: noDeletes([], toField()) });
+  await sendCall(`${governed.url}/v1/stop?user=ann&by=carol&reason=fraud`, '');
+  const { error } = JSON.parse(await ask(governed, PLAIN.chat, {}, { headers: { 'flyball-user': 'ann' } }));
+  expect(error).toMatchObject({
+    message: 'This service is not available to you at the moment.',
+    flyball: { reason: 'STOPPED' },
+  });
+});

@@ -25,7 +25,7 @@ import { toBudgetQuestion } from '../../../core/approvals/budget-question.ts';
 import { isCut } from '../../../core/approvals/shown-call.ts';
 import type { Call } from '../../../core/call/call.ts';
 import { denyRepeatedApproval, isUncounted } from '../../../core/decide/uncounted-calls.ts';
-import type { Denial, PolicyName } from '../../../core/denial/denial.ts';
+import { type Denial, type PolicyName, policyLabel } from '../../../core/denial/denial.ts';
 import type { Mode } from '../../../core/policy/policy.ts';
 import { subjectOf } from '../../../lib/admin/approval-keeper.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
@@ -119,7 +119,14 @@ export function approvals(
 }
 
 function ruleOf({ active }: Governor, call: Call): ApprovalRule | undefined {
-  return active.policies.approvals.find((rule) => rule.appliesTo(call));
+  const { approvals: rules, messages } = active.policies;
+  const first = rules.find((rule) => rule.appliesTo(call));
+  if (first === undefined || first.isShadow || !messages?.size) return first;
+  // One approval satisfies all rules, and its denial should have the text for end users.
+  return (
+    rules.find((rule) => !rule.isShadow && messages.has(policyLabel(rule.policy)) && rule.appliesTo(call)) ??
+    first
+  );
 }
 
 /** Denies a call that would need more than one approval. Any matching rule can do so, not only the first. */

@@ -34,6 +34,7 @@ export function toCallQuestion(
   const labels = [
     ...new Set(reasons.flatMap((each) => each.labels)),
     ...(addresses.length > 0 ? ['unknown address'] : []),
+    ...describeUser(call),
   ];
   // Long arguments are cut, which could hide an address. It belongs in `shown`, because `what` outlives the verdict.
   const mark = addresses.length > 0 ? `[UNKNOWN: ${abbreviateList(addresses, MAX_SHOWN_ADDRESSES)}]` : '';
@@ -87,6 +88,11 @@ function toDeferred(
     digest: digestArguments([...identity, session === (run ?? pod) ? UNKNOWN : session]),
     isDeferred: true,
   };
+}
+
+/** Where users are verified, an approver would believe the name that a call without a token gives. */
+function describeUser({ claimedUser }: Call): string[] {
+  return claimedUser === undefined ? [] : ['unverified user'];
 }
 
 /** Formats the call of a question without shortening it. */

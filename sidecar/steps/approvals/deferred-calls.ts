@@ -2,6 +2,7 @@
 // may be days later and in another pod. The limits of the deferring policy count it then. Other policies count it in the
 // response as usual, because no policy may loosen another.
 
+import { runsCommands } from '../../../core/action/call-commands.ts';
 import { type ApprovalVerdict, MAX_COUNTED, type Question } from '../../../core/approvals/approval.ts';
 import { type ApprovalRule, isDeferred } from '../../../core/approvals/approval-rules.ts';
 import { type Call, UNREADABLE_ARGS } from '../../../core/call/call.ts';
@@ -21,11 +22,11 @@ const MAX_TOOLS = 1_024;
 
 /**
  * Whether this call in a model's response passes, to be asked about at its tool. A tool that the provider runs never does,
- * because its call has no arguments.
+ * because its call has no arguments. Nor does a shell, which is nearly always inside the agent.
  */
 export function passesToTool(rules: readonly ApprovalRule[], call: Call): boolean {
   const { isFromModel, args = UNREADABLE_ARGS } = call;
-  return isFromModel === true && args !== UNREADABLE_ARGS && isDeferred(rules, call);
+  return isFromModel === true && args !== UNREADABLE_ARGS && isDeferred(rules, call) && !runsCommands(call);
 }
 
 /** Returns the request of a passing call, which the limits of the policies that defer it do not count. */

@@ -6,6 +6,7 @@ import { RateLimitService } from '../../../proto/gen/envoy/service/ratelimit/v3/
 import { userOf } from '../../../sidecar/identity/identity.ts';
 import { taskCallerOf } from '../../../sidecar/tasks/task-caller.ts';
 import { createFolder } from '../../folder.ts';
+import { sendCall } from '../../send-call.ts';
 import { useVirtualTime } from '../../time/virtual-time.ts';
 import { WORKLOAD } from '../defaults.ts';
 import { startWorld, TOOL, type World } from '../front-ends/grpc/world.ts';
@@ -105,4 +106,12 @@ it('--user none tells a caller where to send the token, and requires keys', asyn
   const response = await askChat(await start(policyOf([perUser()]), 'none'), chatBody({}), {});
   expect([response.status, response.text]).toEqual([401, expect.stringContaining(`in the ${TOKEN} header`)]);
   await expect(startGoverned({ policies: '', settings: { user: 'none' } })).rejects.toThrow('--user-keys');
+});
+
+it('an approver is told if the name of the user is only claimed', async () => {
+  const world = await start(policyOf([perUser()], '  requireApproval: [{tools: [refund], defer: true}]\n'));
+  await sendCall(`${world.url}/v1/reservations?tool=refund&user=vera`, {});
+  expect(await world.sidecar.approvals.listOpen()).toMatchObject([
+    { user: 'vera', what: 'the tool refund (unverified user)' },
+  ]);
 });

@@ -233,6 +233,27 @@ it("the policy's message does not call a pending or finished payment refused", a
   ]);
 });
 
+it('a denial has the message of any policy that required the approval', async () => {
+  const withMessage = `${deferredPayments().replace('name: test', 'name: zed')}  denialMessage: We cannot pay this.\n`;
+  const asking = await startAsking({ policies: `${deferredPayments()}---\n${withMessage}` });
+  await pay(asking, BIG, ANN);
+  await asking.person.answerNext(false);
+  const response = await sendCall(`${asking.url}/upstream/bank/make_payment`, BIG, ANN.headers);
+  expect(await response.json()).toMatchObject({ detail: 'We cannot pay this.' });
+});
+
+it("a shell's call is withheld, although its rule defers", async () => {
+  const policies = deferredPayments()
+    .replace('make_payment', 'Bash')
+    .replace('call.args.amount > 100', 'true');
+  const asking = await startAsking({
+    policies,
+    provider: { script: inTurn([call('Bash', { command: 'git push' })]) },
+  });
+  const response = await ask(asking, PLAIN.chat, {}, ANN);
+  expect([response.includes('git push'), (await asking.person.list()).length]).toEqual([false, 1]);
+});
+
 it('a tool that the provider runs is removed, because its calls never reach Flyball', async () => {
   const governed = await startScripted(deferredPayments().replace('make_payment', 'web_search'));
   const request = governed.answer({});
