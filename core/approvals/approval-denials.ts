@@ -69,6 +69,7 @@ export function denyDeferred(policy: PolicyName, approvalId: string): Denial {
     class: 'DEFERRED',
     reason: 'APPROVAL_PENDING',
     waitMs: DEFERRED_MS,
+    remedy: 'You can repeat it as soon as the request is decided.',
     violations: [],
     policy,
     detail,

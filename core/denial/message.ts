@@ -227,7 +227,6 @@ function adviceOf(denial: Denial): string {
     case 'UNAVAILABLE':
       return `Please try again in ${toTenths(announcedWait(denial)?.ms ?? 1)}s.`;
     case 'DEFERRED': {
-      if (denial.reason === 'APPROVAL_PENDING') return 'Repeat it unchanged once the request is decided.';
       const wait = `It fits again in ${toLongWait(announcedWait(denial)?.seconds ?? 1)}`;
       return denial.remedy === undefined
         ? `${wait}: do not repeat the call before then. Continue with other work, or stop and report the delay.`

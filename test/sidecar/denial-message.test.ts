@@ -5,14 +5,14 @@ import { isApprovalWait } from '../../core/approvals/approval-denials.ts';
 import { MAX_MESSAGE_LENGTH } from '../../core/denial/policy-message.ts';
 import { call, inTurn, say, think } from '../../examples/provider/script/script.ts';
 import { sendCall } from '../send-call.ts';
-import { idle, useVirtualTime } from '../time/virtual-time.ts';
+import { idle, settled, useVirtualTime } from '../time/virtual-time.ts';
 import { refused } from './front-ends/grpc/limits-client.ts';
 import { startWorld, TOOL } from './front-ends/grpc/world.ts';
 import { type Governed, policyOf } from './governed.ts';
-import { HASTY, payments, startAsking } from './steps/approvals/world.ts';
+import { HASTY, payments, startAsking, startFleet } from './steps/approvals/world.ts';
 import { ask, FORMS, noDeletes, PLAIN, post, start, startScripted } from './steps/model-tools/forms.ts';
 
-useVirtualTime();
+const clock = useVirtualTime();
 
 const MESSAGE = 'Das geht "leider" nicht. 抱歉 <b>[1]</b>';
 const toField = (message = MESSAGE) => `  denialMessage: ${JSON.stringify(message)}\n`;
@@ -173,9 +173,22 @@ describe('a withheld call', () => {
 });
 
 it("a person's stop shows neither their name nor their reason", async () => {
-  const governed = await start({ policies: noDeletes([], toField()) });
-  await sendCall(`${governed.url}/v1/stop?user=ann&by=carol&reason=fraud`, '');
-  const { error } = JSON.parse(await ask(governed, PLAIN.chat, {}, { headers: { 'flyball-user': 'ann' } }));
+  const { sidecars, replicas } = await startFleet(policyOf([ONE], toField()));
+  const act = {
+    act: 'stop',
+    at: new Date(clock.wallMs()).toISOString(),
+    by: 'carol',
+    reason: 'fraud',
+    target: { user: 'ann' },
+  };
+  await sendCall(
+    `http://127.0.0.1:${replicas[0].healthPort}/v1/stop?act=${encodeURIComponent(JSON.stringify(act))}`,
+    '',
+  );
+  await settled();
+  const { error } = JSON.parse(
+    await ask(sidecars[0], PLAIN.chat, {}, { headers: { 'flyball-user': 'ann' } }),
+  );
   expect(error).toMatchObject({
     message: 'This service is not available to you at the moment.',
     flyball: { reason: 'STOPPED' },

@@ -42,13 +42,13 @@ async function countWhile<Result>(wanted: Result, attempt: (at: number) => Promi
 
 it('one caller cannot exhaust the approval request capacity, even with many agent names', async () => {
   const ask = async (origin: string, at: number) => {
-    const init = { method: 'POST', headers: HASTY, body: JSON.stringify({ at }) };
+    const init = { method: 'POST', headers: HASTY, body: JSON.stringify({ at, memo: 'x'.repeat(140_000) }) };
     const answer = await callerAt(origin).send(`/@coder-${at % 5}/upstream/bank/pay`, init);
     return answer.headers.get('flyball-reason');
   };
   const [ann, ben] = [await originOf('ann'), await originOf('ben')];
-  const reasons = await Promise.all(Array.from({ length: 70 }, (_, at) => ask(ann, at)));
-  expect(reasons.filter((reason) => reason === 'APPROVAL_PENDING')).toHaveLength(16);
+  // Each of these long calls counts as 35 requests.
+  expect(await countWhile('APPROVAL_PENDING', (at) => ask(ann, at))).toBe(30);
   expect(await ask(ben, 0)).toBe('APPROVAL_PENDING');
   expect((await personAt(gateway.server.url).list()).at(-1)).toMatchObject({ user: 'ben', agent: 'coder-0' });
   await gateway.server.said('coder-0 (user ben) is waiting for approval');

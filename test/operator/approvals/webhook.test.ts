@@ -95,7 +95,7 @@ describe('the events of a deferred call', () => {
     const { id } = await person.answerNext(false);
     await settled();
     await person.answer(id, true);
-    await advance(600_000);
+    await advance(30_000);
     const data = { id, user: 'ann', session: 'chat-4711' };
     expect(events()).toMatchObject([
       { type: 'dev.flyball.approval.requested.v1', data },
@@ -112,11 +112,11 @@ describe('the events of a deferred call', () => {
     status = 503;
     await person.answerNext(true);
     expect(await pay(sidecars[1], { amount: 500, to: 'secret' }, ANN)).toBe('paid');
-    await advance(60_000);
+    await advance(10_000);
     await replicas[0].close();
     const failed = events().length;
     status = 204;
-    await advance(600_000);
+    await advance(60_000);
     expect(events().slice(failed)).toMatchObject([{ id: events()[1].id, data: { verdict: 'approved' } }]);
   });
 

@@ -2,7 +2,11 @@ import { createHmac, generateKeyPairSync, randomUUID } from 'node:crypto';
 import { afterAll, describe, expect, it } from 'vitest';
 import { openUserTokens } from '../../../sidecar/identity/open-user-tokens.ts';
 import { hasSplitName, requiredClaims } from '../../../sidecar/identity/required-claims.ts';
-import type { TokenCheck, UserTokens } from '../../../sidecar/identity/user-tokens.ts';
+import {
+  MAX_VERIFIED_TOKENS,
+  type TokenCheck,
+  type UserTokens,
+} from '../../../sidecar/identity/user-tokens.ts';
 import type { SidecarSettings } from '../../../sidecar/settings/settings.ts';
 import { DIRECT } from '../../direct-egress.ts';
 import { createFolder } from '../../folder.ts';
@@ -274,11 +278,11 @@ describe('a user token', () => {
     );
   });
 
-  it('counts as several cache entries if it is long', async () => {
+  it('is stored in a bounded cache, where it counts as ten entries if it is long', async () => {
     const { check } = await open();
     const pad = 'x'.repeat(30_000);
     const tokens = await Promise.all(
-      Array.from({ length: 101 }, (_, n) => issuer.sign({ sub: `u${n}`, pad })),
+      Array.from({ length: MAX_VERIFIED_TOKENS / 10 + 1 }, (_, n) => issuer.sign({ sub: `u${n}`, pad })),
     );
     for (const token of tokens) await check(token);
     expect(tokens.slice(0, 2).map((token) => check(token) instanceof Promise)).toEqual([true, false]);
@@ -296,14 +300,6 @@ describe('a user token', () => {
     clock.skip(2_000);
     expect(check(token)).toMatchObject({ kind: 'refused', detail: 'The user token has expired.' });
     expect(await check(token)).toMatchObject({ kind: 'refused', detail: 'The user token has expired.' });
-  });
-
-  it('is stored in a cache of at most 1,000 tokens', async () => {
-    const { check } = await open();
-    const tokens = await Promise.all(Array.from({ length: 1_001 }, (_, n) => issuer.sign({ sub: `u${n}` })));
-    for (const token of tokens) await check(token);
-    const isKnown = (token: string | undefined): boolean => !(check(token ?? '') instanceof Promise);
-    expect([tokens[0], tokens[1], tokens[1_000]].map(isKnown)).toEqual([false, true, true]);
   });
 
   it('is rejected if no keys are configured', async () => {

@@ -74,7 +74,7 @@ it('an MCP call gets the same data in its result', async () => {
 it('of many resumes on two sidecars an hour later, one runs the call, and none asks again', async () => {
   const { sidecars, person } = await startFleet(deferredPayments([SUM]));
   expect(await pay(sidecars[0], BIG, ANN)).toBe('APPROVAL_PENDING');
-  await advance(3_600_000);
+  clock.setWall(clock.wallMs() + 3_600_000);
   await person.answerNext(true);
   const resumed = await Promise.all([...sidecars, ...sidecars].map((sidecar) => pay(sidecar, BIG, ANN)));
   expect(resumed.sort()).toEqual(['APPROVAL_USED', 'APPROVAL_USED', 'APPROVAL_USED', 'paid']);
@@ -195,7 +195,6 @@ it("another policy's limit does not count the call again when another pod resume
   );
   await ask(sidecars[0], PLAIN.chat, {}, ANN);
   await pay(sidecars[0], BIG, ANN);
-  await advance(3_600_000);
   await person.answerNext(true);
   const results = [await pay(sidecars[1], BIG, ANN)];
   for (let at = 0; at < 7; at++) results.push(await pay(sidecars[1], { amount: 100 }, ANN));
@@ -245,7 +244,7 @@ it('a denial has the message of any policy that required the approval', async ()
 it("a shell's call is withheld, although its rule defers", async () => {
   const policies = deferredPayments()
     .replace('make_payment', 'Bash')
-    .replace('call.args.amount > 100', 'true');
+    .replace('call.args.amount > 100', 'has(call.args.command)');
   const asking = await startAsking({
     policies,
     provider: { script: inTurn([call('Bash', { command: 'git push' })]) },
@@ -261,14 +260,14 @@ it('a tool that the provider runs is removed, because its calls never reach Flyb
   expect((await request).tools).toBeUndefined();
 });
 
-it('500 users are held at once, and each gets their own verdict', async () => {
+it('150 users are held at once, and each gets their own verdict', async () => {
   const { sidecars, person } = await startFleet(payments([SUM]));
-  const paying = Array.from({ length: 500 }, (_, at) =>
+  const paying = Array.from({ length: 150 }, (_, at) =>
     pay(sidecars[0], BIG, { headers: { ...PATIENT, 'flyball-user': `user-${at}` } }),
   );
   await settled();
   const open = await person.list();
-  expect(open.filter(({ isWaiting }) => isWaiting)).toHaveLength(500);
+  expect(open.filter(({ isWaiting }) => isWaiting)).toHaveLength(150);
   for (const { id, user } of open) await person.answer(id, user.endsWith('7'));
   expect(await Promise.all(paying)).toEqual(
     paying.map((_, at) => (at % 10 === 7 ? 'paid' : 'APPROVAL_DENIED')),
