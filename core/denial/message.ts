@@ -259,7 +259,9 @@ function forbiddenAdvice(denial: Denial): string {
   if (denial.reason === 'CALL_NOT_READABLE')
     return `Do not repeat it unchanged: change it, or ask ${ownerOf(denial)} to allow it.`;
   // No policy can allow these.
-  if (['ROUTE_NOT_ALLOWED', 'OBJECT_NOT_OWNED', 'ACCOUNT_NOT_ALLOWED'].includes(denial.reason))
+  if (
+    ['APPROVAL_USED', 'ROUTE_NOT_ALLOWED', 'OBJECT_NOT_OWNED', 'ACCOUNT_NOT_ALLOWED'].includes(denial.reason)
+  )
     return 'Do not repeat it.';
   return denial.remedy === undefined
     ? `Do not repeat it: continue without it, or ask ${ownerOf(denial)} to allow it.`

@@ -10,6 +10,12 @@ const OWN_WORDS =
 /** The sentences with which Flyball explains a temporary fault of its own. */
 const FAULT_WORDS = /is stopping|currently unavailable|not responding|cannot be saved/;
 
+/** docs/reference/errors.md#your-own-message: a deferred call that is pending or was made is not called refused. */
+const DEFERRED_WORDS: Readonly<Record<string, string>> = {
+  'DEFERRED APPROVAL_PENDING': 'This is waiting for approval.',
+  'FORBIDDEN APPROVAL_USED': 'This was already done earlier, so it is not repeated.',
+};
+
 function rulesDuring(story: Story, { at, ended }: Trip): Rules[] {
   return story.rules(at, ended?.at ?? at);
 }
@@ -39,7 +45,8 @@ function faultOf(story: Story, trip: Trip): string | false {
     );
   if (/^(UNAVAILABLE|UPSTREAM_FAILED)$/.test(denial.class))
     return hasOwnMessage(story, trip) && 'fault-has-policy-message';
-  const isOwn = hasOwnMessage(story, trip) && !OWN_WORDS.test(text);
+  const plain = DEFERRED_WORDS[`${denial.class} ${denial.reason}`];
+  const isOwn = (plain ? text.includes(plain) : hasOwnMessage(story, trip)) && !OWN_WORDS.test(text);
   return names.includes(denial.policy?.name ?? '') && !isOwn && 'denial-lacks-policy-message';
 }
 

@@ -54,9 +54,14 @@ it('an address that 0.7 trusted stays trusted after an upgrade, and after a roll
     const { id = '' } = (await admin.approvals()).find(({ state }) => state === 'open') ?? {};
     await admin.answer({ id, isYes: true, by: 'bob', remember: 'always' });
   }
-  for (const program of [FLYBALL, previous]) {
+  // The changelog's rollback steps say that 0.7 asks again for what was remembered since the upgrade.
+  for (const [program, ofNewer] of [
+    [FLYBALL, 'allowed'],
+    [previous, 'APPROVAL_PENDING'],
+    [FLYBALL, 'allowed'],
+  ] as const) {
     await restart(program);
-    expect([await pay('ann@acme.org'), await pay('ben@acme.org')]).toEqual(['allowed', 'allowed']);
+    expect([await pay('ann@acme.org'), await pay('ben@acme.org')]).toEqual(['allowed', ofNewer]);
   }
 });
 
