@@ -8,7 +8,7 @@ import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { findFreePorts } from '../../examples/processes/free-port.ts';
 import { startMocks } from '../../examples/service/mocks.ts';
-import { startFlyball, startServe } from '../cli/flyball.ts';
+import { flyball, startFlyball, startServe } from '../cli/flyball.ts';
 import { createFolder } from '../folder.ts';
 import { startEtcd } from '../operator/store/etcd.ts';
 import { sendCall } from '../send-call.ts';
@@ -118,6 +118,8 @@ async function startService(app: string) {
     sendCall(`http://127.0.0.1:${ports[pod]}${path}`, body);
   return {
     refunds: mocks.refunds,
+    stop: (user: string) =>
+      flyball(['stop', '--user', user, '--reason', 'fraud', '--control', `http://127.0.0.1:${admin}`]),
     post,
     show: async (id: string) =>
       (await (await fetch(`http://127.0.0.1:${ports[0]}/conversations/${id}`)).json()) as View,
@@ -180,6 +182,13 @@ it.each([
         .map((refund) => Object(refund).order)
         .sort(),
     ).toEqual(rest.map((_, at) => `C${at}`).sort());
+
+    // Only the example turns the denial of a model call into a reply.
+    if (app !== 'service') return;
+    await service.stop('eve');
+    expect((await service.say(0, 'eve', 'Hello.')).reply).toBe(
+      'This service is not available to you at the moment.',
+    );
   },
   240_000,
 );

@@ -59,7 +59,7 @@ async function serveUpstream(received: IncomingMessage, response: ServerResponse
       skills: [],
       url: `http://${headers.host}/tools/rpc`,
     });
-  else if (url.includes('/batches/'))
+  else if (url.includes('/batches'))
     json({
       id: 'b',
       type: 'message_batch',
@@ -160,6 +160,12 @@ async function decisionOf(token: string, prefix = '') {
     .decision;
 }
 
+/** A gateway shows a batch only to the caller who created it. */
+async function createBatch(): Promise<void> {
+  const params = { model: 'claude-haiku-4-5', max_tokens: 9, messages: [] };
+  await send('/anthropic/v1/messages/batches', bearer(), { requests: [{ custom_id: 'a', params }] });
+}
+
 describe('a token as the API key', () => {
   it("works in the official SDKs, whose providers get only the gateway's key", async () => {
     const { url } = gateway;
@@ -222,6 +228,7 @@ describe('a token as the API key', () => {
   });
 
   it('gets URLs that point to the gateway', async () => {
+    await createBatch();
     const headers = { ...bearer(), 'x-forwarded-proto': 'https', 'flyball-origin': 'http://other.test' };
     expect((await send('/upstream/tools/.well-known/agent-card.json', headers)).text).toContain(
       '"https://gateway.test/@coder/upstream/tools/rpc"',
@@ -234,6 +241,8 @@ describe('a token as the API key', () => {
 });
 
 describe('behind a proxy', () => {
+  beforeAll(createBatch);
+
   const BASE = 'https://llm.example.com/ai';
   const viaProxy = () => ({
     ...bearer(),
