@@ -6,7 +6,7 @@ import type { Call, KeyPart } from '../call/call.ts';
 export type ObservedCall = Pick<Call, 'kind' | 'tenant' | 'agent' | 'user' | 'tool' | 'model'> & {
   /** Wall clock in milliseconds. */
   readonly atMs: number;
-  /** Undefined if the caller named none. Such a call shares the session of its pod. */
+  /** The session that the caller named. It is absent for a call that shares the session of its pod. */
   readonly session: string | undefined;
 };
 

@@ -306,7 +306,7 @@ export class ModelTurn implements ResponseGuard {
     return { caller: JSON.stringify([agent, user]), messages: this.#memory.messages };
   }
 
-  /** The id of the next plain notice. Undefined if the request was not kept, so that the id cannot be derived. */
+  /** The id of the next plain notice. It is derived from the request, and is undefined if that was not kept. */
   #toPlainId(message: string): string | undefined {
     this.#memory.storeMessage(message);
     this.#nextPlainId ??=

@@ -634,7 +634,7 @@ describe('at a gateway whose table is full', () => {
     return { gateway, ann };
   }
 
-  it('a new cap is denied for good and raises the alert, until another is removed', async () => {
+  it('a new cap is denied without a retry and raises the alert, until another is removed', async () => {
     const { gateway } = await startWith('cap', (user) => ({ kind: 'cap', user, micros: 1, atMs: 1 }));
     const { token } = await gateway.signer.sign({ user: 'ben', budget: '5' });
     const denied = await chat(gateway.url, { authorization: `Bearer ${token}` });
