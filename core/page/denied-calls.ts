@@ -2,9 +2,9 @@
 // denials.
 
 import { limitLabel } from '../denial/denial.ts';
+import type { ActivityReply, DecisionRow } from './action-api.ts';
 import type { AgentActivity, LimitedDecision } from './agent-activity.ts';
 import { describeCause } from './denial-cause.ts';
-import type { ActivityReply, DecisionRow } from './page-api.ts';
 import { toTime } from './viewer-context.ts';
 
 const MAX_ROWS = 20;

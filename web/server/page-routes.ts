@@ -2,7 +2,8 @@
 
 import type { IncomingMessage } from 'node:http';
 import { isMap } from '../../core/common/plain-value.ts';
-import type { ActionReply, CodeReply, SessionReply } from '../../core/page/page-api.ts';
+import type { ActionReply } from '../../core/page/action-api.ts';
+import type { CodeReply, SessionReply } from '../../core/page/page-api.ts';
 import { toPageAuthor } from '../../core/page/sentences.ts';
 import type { ViewerContext } from '../../core/page/viewer-context.ts';
 import { toCodeHeader } from '../../lib/admin/code-header.ts';

@@ -1,20 +1,14 @@
 // Builds the web UI's views from its source. Shared data is read at most once a second, however many tabs are open.
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { ActivityReply } from '../../core/page/action-api.ts';
 import { toActionRows } from '../../core/page/activity.ts';
 import { toAgentView } from '../../core/page/agent-view.ts';
 import { type Days, daysAt } from '../../core/page/days.ts';
 import { toDeniedCalls } from '../../core/page/denied-calls.ts';
 import { forecastRest } from '../../core/page/forecast.ts';
 import { toOverview } from '../../core/page/overview.ts';
-import type {
-  ActivityReply,
-  AgentReply,
-  Forecast,
-  LimitsReply,
-  Overview,
-  RowsReply,
-} from '../../core/page/page-api.ts';
+import type { AgentReply, Forecast, LimitsReply, Overview, RowsReply } from '../../core/page/page-api.ts';
 import type { ActionHistory, PageState } from '../../core/page/page-source.ts';
 import { Scene } from '../../core/page/scene.ts';
 import { PAGE_ROWS, type RowsQuery, toRows, toTally, toUnused } from '../../core/page/spend-table.ts';

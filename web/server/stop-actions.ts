@@ -1,7 +1,7 @@
 // Stops and resumes agents from the web UI, and undoes either. Failures reject with a Problem.
 
+import type { ActionReply } from '../../core/page/action-api.ts';
 import { idOfTarget, namespaceOfStop } from '../../core/page/causes.ts';
-import type { ActionReply } from '../../core/page/page-api.ts';
 import { describeTarget } from '../../core/page/sentences.ts';
 import { sees } from '../../core/page/viewer-context.ts';
 import type { Stop } from '../../core/policy/stop-rule.ts';

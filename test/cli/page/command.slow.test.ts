@@ -3,7 +3,8 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import type { ActivityReply, AgentReply, LimitsReply } from '../../../core/page/page-api.ts';
+import type { ActivityReply } from '../../../core/page/action-api.ts';
+import type { AgentReply, LimitsReply } from '../../../core/page/page-api.ts';
 import { createProvider } from '../../../examples/provider/provider.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';

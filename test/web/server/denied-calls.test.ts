@@ -1,7 +1,8 @@
 // Denied calls in Activity, and the tools and limits in an agent's view.
 
 import { expect, it } from 'vitest';
-import type { ActivityReply, AgentReply } from '../../../core/page/page-api.ts';
+import type { ActivityReply } from '../../../core/page/action-api.ts';
+import type { AgentReply } from '../../../core/page/page-api.ts';
 import { agentOf, budgetOf, denialOf, NOW } from '../../core/page/samples.ts';
 import { startPage, sumOf } from './page-world.ts';
 

@@ -4,8 +4,8 @@ import { get } from 'node:http';
 import Anthropic from '@anthropic-ai/sdk';
 import OpenAI from 'openai';
 import { expect, it } from 'vitest';
+import type { ActivityReply } from '../../../core/page/action-api.ts';
 import {
-  type ActivityReply,
   type AgentReply,
   type Blocked,
   GROUPINGS,

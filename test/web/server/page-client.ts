@@ -1,6 +1,7 @@
 // Calls the web UI's routes as the browser script does.
 
-import type { ActionReply, Overview, ProblemReply } from '../../../core/page/page-api.ts';
+import type { ActionReply } from '../../../core/page/action-api.ts';
+import type { Overview, ProblemReply } from '../../../core/page/page-api.ts';
 
 export type Acted = Partial<ActionReply & ProblemReply> & { readonly status: number };
 

@@ -4,8 +4,8 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { describe, expect, it } from 'vitest';
+import type { ActivityReply } from '../../../core/page/action-api.ts';
 import {
-  type ActivityReply,
   type AgentReply,
   GROUPINGS,
   type LimitsReply,

@@ -3,7 +3,8 @@
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { HOUR_MS } from '../../../core/common/time-units.ts';
-import type { ExtraRequest, LimitRow, StopRequest } from '../../../core/page/page-api.ts';
+import type { ExtraRequest, StopRequest } from '../../../core/page/action-api.ts';
+import type { LimitRow } from '../../../core/page/page-api.ts';
 import { MAX_REASON_LENGTH } from '../../../core/policy/stop-rule.ts';
 import { nowMs } from '../data/clock.ts';
 import type { WriteRequest } from '../data/request.ts';

@@ -1,7 +1,8 @@
 // Sends a user's actions to the server, and shows their results.
 
 import { batch, signal } from '@preact/signals';
-import type { ActionReply, Blocked, LimitRow, ProblemReply } from '../../../core/page/page-api.ts';
+import type { ActionReply } from '../../../core/page/action-api.ts';
+import type { Blocked, LimitRow, ProblemReply } from '../../../core/page/page-api.ts';
 import { refresh } from '../data/polled.ts';
 import { enterCode, send, type WriteRequest } from '../data/request.ts';
 import { session } from '../data/session.ts';

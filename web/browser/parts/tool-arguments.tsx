@@ -4,7 +4,8 @@
 import { Fragment } from 'preact';
 import { useState } from 'preact/hooks';
 import { isCut } from '../../../core/approvals/shown-call.ts';
-import type { Blocked, CallReply } from '../../../core/page/page-api.ts';
+import type { CallReply } from '../../../core/page/action-api.ts';
+import type { Blocked } from '../../../core/page/page-api.ts';
 import { type FetchResult, read, toUrl } from '../data/request.ts';
 
 /** Splits before and after each quotation mark. */

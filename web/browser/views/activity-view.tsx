@@ -1,6 +1,6 @@
 // The Activity view: denied calls and admin actions, newest first.
 
-import type { ActionRow, ActivityReply, DenialRow } from '../../../core/page/page-api.ts';
+import type { ActionRow, ActivityReply, DenialRow } from '../../../core/page/action-api.ts';
 import { address } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
 import { usePages } from '../data/pages.ts';

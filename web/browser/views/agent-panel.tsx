@@ -1,6 +1,7 @@
 // The agent detail panel: its state, limits, usage, denied calls, and related admin actions.
 
-import type { ActionRow, AgentReply, DecisionRow, LimitRow, PartRow } from '../../../core/page/page-api.ts';
+import type { ActionRow, DecisionRow } from '../../../core/page/action-api.ts';
+import type { AgentReply, LimitRow, PartRow } from '../../../core/page/page-api.ts';
 import { BlockedButtons, MoreButton, RememberButtons, StopButton } from '../actions/buttons.tsx';
 import { Message } from '../actions/message.tsx';
 import { go } from '../data/address.ts';
