@@ -300,6 +300,20 @@ export function holdOf(
   };
 }
 
+/**
+ * How long a response that is not streamed stays silent. A keep-alive commits it to status 200, after which it cannot
+ * end with a denial. The time outlasts a wait for approval, and ends before the client's timeout.
+ */
+export function patienceMs(
+  service: Pick<Service, 'timeoutHeaders'>,
+  headers: ReadonlyMap<string, string>,
+): number {
+  const { maxApprovalWaitMs, maxHoldMs } = holdOf(service, headers);
+  if (maxApprovalWaitMs !== undefined) return maxApprovalWaitMs + maxHoldMs / 2;
+  // An official SDK announces its timeout if it has one.
+  return headers.has(LANGUAGE_HEADER) ? approvalWaitBoundMs(FETCH_TIMEOUT_MS) : 0;
+}
+
 /** The idle timeout for an upstream if the client announces no timeout. */
 export const DEFAULT_IDLE_TIMEOUT_MS = 20 * 60_000;
 const MAX_IDLE_TIMEOUT_MS = 24 * 60 * 60_000;

@@ -12,7 +12,7 @@ import type { CallFacts, Endpoint, RequestFacts } from '../../protocol/protocol.
 import type { PlacedNote } from '../../protocol/turns/note-writer.ts';
 import { ModelTurn, type TurnHost } from '../../steps/model-tools/model-turn.ts';
 import type { BodyCopies } from './body-claim.ts';
-import { holdOf, NO_FACTS } from './caller.ts';
+import { NO_FACTS, patienceMs } from './caller.ts';
 import { EditableCall } from './editable-call.ts';
 import { forOtherBody } from './header-pass.ts';
 import { tooMuchBuffered } from './http-denials.ts';
@@ -146,19 +146,8 @@ export class ModelCall {
   /** Performs periodic work for the response filter. Call it every second. */
   tick(): void {
     this.#ageMs += 1_000;
-    this.#turn?.response.tick(this.#ageMs >= this.#patienceMs);
-  }
-
-  /**
-   * How long a response that is not streamed stays silent. A keep-alive commits it to status 200, after which it cannot
-   * fail in a way that SDKs retry. The time outlasts a wait for approval, and ends before the client's timeout.
-   */
-  get #patienceMs(): number {
-    const { maxApprovalWaitMs, maxHoldMs } = holdOf(
-      this.#request.upstream.service,
-      this.#request.headers.single,
-    );
-    return maxApprovalWaitMs === undefined ? 0 : maxApprovalWaitMs + maxHoldMs / 2;
+    const { upstream, headers } = this.#request;
+    this.#turn?.response.tick(this.#ageMs >= patienceMs(upstream.service, headers.single));
   }
 
   /** Called when the response has ended or the client has disconnected. */

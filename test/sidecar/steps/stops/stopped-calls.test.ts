@@ -4,9 +4,10 @@ import Anthropic from '@anthropic-ai/sdk';
 import { GoogleGenAI } from '@google/genai';
 import OpenAI from 'openai';
 import { describe, expect, it } from 'vitest';
+import { inTurn, call as toolCall } from '../../../../examples/provider/script/script.ts';
 import { Verdict } from '../../../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { sendCall } from '../../../send-call.ts';
-import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
+import { advance, idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { call } from '../../control/controlled.ts';
 import { refused } from '../../front-ends/grpc/limits-client.ts';
 import { startWorld as startGrpc, TOOL } from '../../front-ends/grpc/world.ts';
@@ -100,6 +101,33 @@ it('a stop denies a call that is awaiting its response, aborts the upstream requ
     reason: 'INTERRUPTED',
   });
 });
+
+// Python's SDKs announce no timeout if theirs is None.
+it.each([
+  ['a timeout', {}],
+  ['no timeout', { 'x-stainless-timeout': null, 'user-agent': 'OpenAI/Python 2.0' }],
+])(
+  'an SDK that announces %s gets the 403 of a stop while a tool call awaits approval',
+  async (_, headers) => {
+    const rest = '  governAgentTools: All\n  requireApproval: [{tools: [pay]}]\n';
+    const policies = (stop: string): string => policyOf([TOKENS], `${rest}  stops: [${stop}]\n`);
+    const governed = await start({
+      policies: policies(''),
+      provider: { script: inTurn([toolCall('pay', {})]) },
+    });
+    const anthropic = new Anthropic({ baseURL: governed.anthropicBaseUrl, apiKey: 'key' });
+    const errors = Promise.all(
+      [
+        openai(governed).chat.completions.create({ model: 'gpt-4o-mini', messages }, { headers }),
+        anthropic.messages.create({ model: 'claude-haiku-4-5', max_tokens: 900, messages }, { headers }),
+      ].map((response) => response.catch((error: unknown) => error)),
+    );
+    await advance(15_000);
+    governed.change(policies(ALL));
+    const denied = { status: 403, message: expect.stringContaining(SAID) };
+    expect(await errors).toMatchObject([denied, denied]);
+  },
+);
 
 it("a stop denies held calls without sending them, and another user's call gets the slot", async () => {
   const governed = await startScripted(stopping(''));
