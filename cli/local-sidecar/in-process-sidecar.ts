@@ -25,6 +25,7 @@ import { userStateFolder } from '../command/state-folder.ts';
 import { type ConfirmationSetting, chooseConfirmation, describeCode } from '../confirm/shown-code.ts';
 import { savesIn } from '../machine/machine.ts';
 import {
+  findLocalSidecars,
   followLimits,
   type LocalSidecar,
   markOverlap,
@@ -35,6 +36,7 @@ import {
   registerThisProcess,
 } from '../machine/registry.ts';
 import type { PolicyFile } from '../policy/policy-yaml.ts';
+import { listGuardedStops } from '../stops/machine-reach.ts';
 import { writerOf } from '../terminal/terminal-writer.ts';
 import { createTextLog } from '../terminal/text-log.ts';
 import { allUpstreams } from './environment.ts';
@@ -287,7 +289,9 @@ function offer(
     markOverlap(terminal.env, folder === userFolderOf(standalone) ? outerPids : [process.pid]);
   const { close, servePage } = sidecar;
   const serveAndRegister: Sidecar['servePage'] = async (options) => {
-    const port = await servePage(options);
+    const listOtherStops = () =>
+      listGuardedStops(findLocalSidecars(terminal.env).filter(({ pid }) => pid !== process.pid));
+    const port = await servePage({ ...options, listOtherStops });
     registerPagePort(terminal.env, port);
     return port;
   };

@@ -9,7 +9,6 @@ import { PAST_DAYS } from '../../core/page/spend-table.ts';
 import { MAX_KEYS } from '../../core/view/limit-view.ts';
 import { HISTORY_FILE, type OpenHistory, openHistory } from '../../lib/history/sqlite-history.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
-import { replay } from '../../sidecar/steps/stops/stop-file.ts';
 import type { PageSource } from '../../web/server/page-source.ts';
 import { fetchWholeCall, listApprovals, readAllVerdicts } from '../approvals/machine-approvals.ts';
 import { readHistories } from '../budgets/machine-budgets.ts';
@@ -25,7 +24,7 @@ import { allFoldersOf, foldersOf, type Machine, savesIn } from '../machine/machi
 import { listPlans } from '../machine/machine-plans.ts';
 import { mergeLimits, mergeViews } from '../machine/merge-views.ts';
 import { readSavedBudgets, toLimit } from '../machine/saved-budgets.ts';
-import { readStopHistory } from '../stops/machine-stops.ts';
+import { listStops, readStopHistory } from '../stops/machine-stops.ts';
 import { findRunningAgents, mergeAgents } from './running-agents.ts';
 import { SavedDenials } from './saved-denials.ts';
 
@@ -49,7 +48,7 @@ export function openSavedSource(
   };
   const readState = async (): Promise<PageState> => ({
     ...(await readLiveState(find(), await readAgents(Date.now()))),
-    stops: replay(await readStops()),
+    stops: await listStops(await readStops(), find().sidecars),
   });
   const readActions = async () => ({
     stops: await readStops(),

@@ -1,6 +1,12 @@
 // Manages this user's local stops, in the stop file and in the running processes that enforce them.
 
-import { hasEffect, isSameTarget, parseActions, type StopAction } from '../../core/stops/stop-action.ts';
+import {
+  hasEffect,
+  isSameTarget,
+  parseActions,
+  type StopAction,
+  withLongestStops,
+} from '../../core/stops/stop-action.ts';
 import { type Admin, ROUTES, type StopResult } from '../../lib/admin/admin.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { FullDisk, isOutOfSpace } from '../../lib/state-file/full-disk.ts';
@@ -12,7 +18,7 @@ import { knownFolders, userStateFolder } from '../command/state-folder.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
 import { checkResponded, findMachine, type SidecarReply } from '../machine/machine.ts';
 import type { LocalSidecar } from '../machine/registry.ts';
-import { askForStops, measureReach } from './machine-reach.ts';
+import { askForStops, listGuardedStops, measureReach } from './machine-reach.ts';
 
 /** Only a control plane lists its stops with their reach. */
 export type StopAdmin = Pick<Admin, 'stops' | 'stopHistory' | 'stop'> & Partial<Pick<Admin, 'stopReach'>>;
@@ -49,13 +55,12 @@ export function machineStops(terminal: Terminal, post = postConfirmed): StopAdmi
       `warning: the disk that contains ${file.path} is full, so this ${action.kind} is stored only in memory and will be lost on reboot. Free some disk space; the next stop or resume will then save it\n`,
     );
   };
-  const stops = async (): Promise<StopAction[]> => replay(await history());
   const resume = async (action: StopAction): Promise<boolean> => {
     const replies = await askForStops(terminal.env);
     checkResponded(replies);
     const holders = findHolders(action, replies);
     const { answers, problems } = await post(holders, ROUTES.resume.toPath(action), terminal);
-    const isLifted = holders.length > 0 ? answers.length > 0 : hasEffect(await stops(), action);
+    const isLifted = holders.length > 0 ? answers.length > 0 : hasEffect(replay(await history()), action);
     if (isLifted) await append(action);
     if (problems.length > 0)
       throw new Problem(
@@ -65,7 +70,7 @@ export function machineStops(terminal: Terminal, post = postConfirmed): StopAdmi
     return isLifted;
   };
   return {
-    stops,
+    stops: async () => listStops(await history(), findMachine(terminal.env).sidecars),
     stopHistory: history,
     stop: async (action) => {
       if (action.kind === 'resume') return { outcome: (await resume(action)) ? 'done' : 'unchanged' };
@@ -73,6 +78,20 @@ export function machineStops(terminal: Terminal, post = postConfirmed): StopAdmi
       return confirmStop(action, terminal);
     },
   };
+}
+
+/**
+ * Lists the stops that a call may meet: those that remain after `history`, and those that a running process still
+ * enforces. Some may have expired. Never rejects.
+ */
+export async function listStops(
+  history: readonly StopAction[],
+  sidecars: readonly LocalSidecar[],
+): Promise<StopAction[]> {
+  return withLongestStops([
+    ...replay(history),
+    ...(await listGuardedStops(sidecars)).map(({ stop }) => stop),
+  ]);
 }
 
 /** Asks the running processes to confirm a stop that has been saved. */

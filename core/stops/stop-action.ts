@@ -34,6 +34,15 @@ export function applyAction(stops: readonly StopAction[], action: StopAction): S
   return action.kind === 'stop' ? [...others, action] : others;
 }
 
+/** Of the stops that several processes or files have for one target, keeps the one that lasts longest. */
+export function withLongestStops(stops: readonly StopAction[]): StopAction[] {
+  return stops.filter(
+    (stop) =>
+      stop ===
+      stops.filter((each) => isSameStop(each, stop)).reduce((a, b) => (b.untilMs > a.untilMs ? b : a)),
+  );
+}
+
 /** The stops that have not expired. */
 export function activeAt<Each extends Stop>(stops: readonly Each[], wallMs: number): Each[] {
   return stops.filter(({ untilMs }) => untilMs > wallMs);

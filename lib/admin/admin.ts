@@ -153,7 +153,10 @@ export type StopResult = {
 export type ReplicaAdmin = Omit<Admin, 'resume'>;
 
 /** The admin interface of `flyball run` and `flyball serve`. */
-export type SidecarAdmin = Omit<Admin, 'agents' | 'refund' | 'keyRecords' | 'recordKeys' | 'stopReach'>;
+export type SidecarAdmin = Omit<
+  Admin,
+  'stop' | 'agents' | 'refund' | 'keyRecords' | 'recordKeys' | 'stopReach'
+>;
 
 export type AdminAction = keyof Admin;
 export type InputOf<Action extends AdminAction> = Parameters<Admin[Action]>[0];

@@ -10,7 +10,7 @@ import type { OwnBudgets } from '../state/usage/own-budgets.ts';
 import type { StopSources } from '../steps/stops/stop-sources.ts';
 
 /** Actions that CLI commands perform directly in the state folder. Only the web UI sends them to a sidecar. */
-const IN_STATE_FOLDER: readonly AdminAction[] = ['stop', 'stopHistory', 'budgetHistory'];
+const IN_STATE_FOLDER: readonly AdminAction[] = ['stopHistory', 'budgetHistory'];
 
 /** Actions that use data stored in the control plane, if the sidecar has one. */
 const AT_CONTROL_PLANE: readonly AdminAction[] = [
@@ -40,7 +40,6 @@ export function createSidecarAdmin(
   return {
     stops: () => stops.listStopsNeedingCode(),
     stopHistory: async () => stops.stopFileActions,
-    stop: (action) => stops.actConfirmed(action).then(() => ({ outcome: 'done' })),
     resume: async (action) => {
       stops.liftGuarded(action);
       return { outcome: 'done' };

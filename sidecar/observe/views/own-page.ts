@@ -17,14 +17,19 @@ import type { Governor } from '../../call/governor.ts';
 import type { HostProgram } from '../../call/host-program.ts';
 import { createLoopbackAccess } from '../../identity/loopback-access.ts';
 import type { State } from '../../state/open-state.ts';
-import { replay } from '../../steps/stops/stop-file.ts';
+import { type GuardedStop, PageStops } from '../../steps/stops/page-stops.ts';
 import type { StopSources } from '../../steps/stops/stop-sources.ts';
 import type { PlanWatch } from '../../steps/subscriptions/plan-watch.ts';
 import { withSavedPlans } from './plans-view.ts';
 import type { PolicyEdits } from './policy-edits.ts';
 
 /** `port` is 0 for any free port. `person` is the name under which actions are recorded. */
-export type OwnPageOptions = { readonly port: number; readonly person: string };
+export type OwnPageOptions = {
+  readonly port: number;
+  readonly person: string;
+  /** Lists the stops of the user's other processes. */
+  readonly listOtherStops?: () => Promise<readonly GuardedStop[]>;
+};
 
 export type OwnPageParts = {
   readonly parts: Pick<HostProgram, 'log' | 'confirmation' | 'workload'>;
@@ -47,13 +52,13 @@ export type OwnPageParts = {
  * @throws Problem (UNAVAILABLE) if the address is in use.
  */
 export async function serveOwnPage(
-  { port, person }: OwnPageOptions,
+  { port, person, listOtherStops }: OwnPageOptions,
   page: OwnPageParts,
 ): Promise<PageServer> {
   const { clock, parts } = page;
   const access = createLoopbackAccess(parts.confirmation ?? { kind: 'unseen' }, person, page.accounts);
   const limits = new LimitSampler(page.governor.views, clock);
-  const source = toSource(page, limits);
+  const source = toSource(page, limits, new PageStops(page.stops, listOtherStops));
   const server = await createPageServer({ host: '127.0.0.1', port, source, access, clock, log: parts.log });
   limits.start();
   return {
@@ -65,8 +70,8 @@ export async function serveOwnPage(
   };
 }
 
-function toSource(page: OwnPageParts, limits: LimitSampler): PageSource {
-  const { governor, stops, admin, history } = page;
+function toSource(page: OwnPageParts, limits: LimitSampler, stops: PageStops): PageSource {
+  const { governor, admin, history } = page;
   const orProblem = <T>(work: Promise<T>): Promise<T> =>
     work.catch((error: NodeJS.ErrnoException) => {
       const cause = `Failed to access the state folder (${error.code}): check its permissions and the disk.`;
@@ -82,11 +87,10 @@ function toSource(page: OwnPageParts, limits: LimitSampler): PageSource {
     ...admin,
     history,
     state: async () => {
-      const active = governor.active.stops;
       // The history includes agents from all of this user's runs, so the web UI also shows the stops for those agents.
-      const ofOthers = replay(stops.stopFileActions).filter(
-        ({ target }) => !active.some((own) => isSameTarget(own.target, target)),
-      );
+      const ofUser = await stops.list(page.clock.wallMs());
+      const active = governor.active.stops;
+      const ofOthers = ofUser.filter(({ target }) => !active.some((own) => isSameTarget(own.target, target)));
       return {
         ...limits.read(),
         revision: governor.active.policies.revision,
@@ -103,6 +107,6 @@ function toSource(page: OwnPageParts, limits: LimitSampler): PageSource {
       };
     },
     actions: () => orProblem(readActions()),
-    stop: (action) => orProblem(admin.stop(action)),
+    stop: (action) => orProblem(stops.act(action)),
   };
 }

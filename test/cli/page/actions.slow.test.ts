@@ -9,6 +9,7 @@ import { createProvider } from '../../../examples/provider/provider.ts';
 import { listen } from '../../../lib/runtime/listen.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
+import { pageAt } from '../../web/server/page-client.ts';
 import { startOnTerminal } from '../flyball.ts';
 import { createMachine, withCode } from './machine.ts';
 
@@ -103,6 +104,31 @@ it('sends a remembered code to no other process, and flyball resume lifts its st
     out: 'lifted the stop on agent claude\n',
   });
   expect((await claude.call()).text).not.toContain('STOPPED');
+});
+
+it("a stop that another run still enforces after a resume on one run's page stays on every screen", async () => {
+  const provider = await createProvider();
+  onTestFinished(() => provider.close());
+  const machine = createMachine(POLICY, { ANTHROPIC_BASE_URL: provider.anthropicBaseUrl });
+  const [first, second, page] = await Promise.all([
+    machine.run('writer', [...withCode('first'), '--open']),
+    machine.run('writer', withCode('second')),
+    machine.openPage(),
+  ]);
+  const port = /web UI is at \S+:(\d+)/.exec(await first.said('the web UI is at'))?.[1];
+  const own = pageAt(Number(port), 'UTC', { 'flyball-code': 'first' });
+  const statuses = async () => [(await first.call()).status, (await second.call()).status];
+  await own.stop('default', 'writer');
+  await second.said('is stopped by');
+  const id = (await own.overview()).blocked[0]?.id;
+  const detail = expect.stringMatching(`pid ${second.process.pid}.*flyball resume --agent writer`);
+  expect([await own.resume(id), await own.resume(id)]).toMatchObject(Array(2).fill({ status: 409, detail }));
+  expect(await statuses()).toEqual([200, 403]);
+  for (const { overview } of [own, page])
+    expect((await overview()).blocked).toMatchObject([{ state: 'stopped' }]);
+  expect((await machine.type('stops')).out).toContain('agent writer');
+  expect(await machine.type('resume --agent writer', 'second\n')).toMatchObject({ code: 0 });
+  expect(await statuses()).toEqual([200, 200]);
 });
 
 it('a run shows its generated code in its own terminal when the page asks for it', async () => {
