@@ -7,7 +7,7 @@ import { Message } from './actions/message.tsx';
 import { SignInView } from './actions/sign-in.tsx';
 import { address } from './data/address.ts';
 import { setClock } from './data/clock.ts';
-import { FAST_MS, type Polled, usePolled } from './data/polled.ts';
+import { type Polled, usePolled } from './data/polled.ts';
 import { session, sessionProblem } from './data/session.ts';
 import { OverviewView } from './overview/overview-view.tsx';
 import { Note } from './parts/note.tsx';
@@ -31,7 +31,7 @@ export function App() {
 
 function Figures() {
   const { namespace, request, agent, agentNamespace } = address.value;
-  const polled = usePolled<Overview>('overview', { namespace, request }, FAST_MS);
+  const polled = usePolled<Overview>('overview', { namespace, request });
   const overview = polled.value;
   useEffect(() => overview && setClock(overview.at), [overview]);
   return (

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { until } from '../../sidecar/until.ts';
-import { busyScene, crowdScene, NOW_MS, oneAgentScene, sumOf } from './scenes.ts';
+import { busyScene, crowdScene, dayBudget, longNamesScene, NOW_MS, oneAgentScene, sumOf } from './scenes.ts';
 import { flawsOf, rowNames, shows } from './screen.ts';
 import type { Stage } from './stage.ts';
 import { useStages } from './staged.ts';
@@ -43,23 +43,35 @@ it("shows times in the viewer's time zone", async () => {
   await shows(stage.page.locator('.blocked li', { hasText: 'code-review' }), 'Until 15 Dec, 09:00');
 });
 
-it('rows keep their order while figures change, until the user sorts', async () => {
-  const stage = await open(busyScene());
-  const { page, history } = stage;
+it('tables are updated and sorted as often as the headline, and keep their page after a reload', async () => {
+  const stage = await open(longNamesScene());
+  const { page, history, source } = stage;
+  const [firstRow, pager] = [page.locator('tbody tr:not(.sum)').first(), page.locator('.pager')];
   await stage.visit();
-  await row(stage, 'changelog').waitFor();
-  const before = await rowNames(page);
-  const members = ['changelog', 'newcomer'].map((agent) => ({ agent, namespace: 'platform' }));
-  await history.add(members.map((member) => sumOf(member, THIS_HOUR_MS, 900_000_000)));
-  await stage.pass(10_000);
-  await shows(row(stage, 'changelog'), '$900.70');
-  expect(await rowNames(page)).toEqual([...before, 'newcomer']);
+  await shows(firstRow, 'west-10');
+  const newcomer = { agent: 'newcomer', namespace: 'default', today: 900, budget: 1 };
+  await history.add([sumOf(newcomer, THIS_HOUR_MS, 900_000_000)]);
+  await stage.pass(2_000);
+  await shows(firstRow, /^newcomer .*\$900\.00/);
 
-  await page.getByRole('button', { name: 'Today', exact: true }).click();
-  await until(
-    () => rowNames(page),
-    (names) => names.slice(0, 3).join() === 'changelog,newcomer,code-review',
-  );
+  await page.getByRole('link', { name: 'Limits', exact: true }).click();
+  await shows(firstRow, /^customer.*daily-spend/);
+  source.scene.limits.push(dayBudget(newcomer));
+  await stage.pass(2_000);
+  await shows(firstRow, 'newcomer');
+  await page.getByRole('button', { name: 'Next' }).click();
+  await page.reload();
+  await shows(pager, '51–61');
+
+  await page.getByRole('link', { name: 'Overview' }).click();
+  await shows(pager, '1–50 of 61');
+  await page.getByRole('button', { name: 'Next' }).click();
+  await page.getByRole('link', { name: 'west-69' }).click();
+  await page.getByRole('button', { name: 'Close' }).click();
+  await shows(pager, '51–61 of 61');
+  // A saved link may name a page that no longer exists.
+  await stage.visit('?page=9');
+  await shows(pager, '1–50 of 61');
 });
 
 it('the URL stores view, grouping, order, search and selected agent, and Back restores them', async () => {
@@ -93,7 +105,7 @@ it('unchanged responses are not resent, and a hidden tab sends no requests', asy
   const unchanged = page.waitForResponse(
     (response) => response.url().includes('/rows?') && response.status() === 304,
   );
-  await stage.pass(10_000);
+  await stage.pass(2_000);
   await unchanged;
 
   // Headless Chromium never hides a tab by itself. Effects run after the next frame.

@@ -146,6 +146,20 @@ export function oddScene(): Scene {
   ]);
 }
 
+/** Sixty agents whose names differ only at the end. The four that have spent most are blocked. */
+export function longNamesScene(): Scene {
+  const states = ['asks', 'stopped', 'denied', 'asks for a tool'] as const;
+  return sceneOf(
+    Array.from({ length: 60 }, (_, at) => ({
+      agent: `customer-support-ticket-triage-production-europe-west-${at + 10}`,
+      namespace: 'customer-support-production',
+      today: 25 - at / 3,
+      budget: 25,
+      state: states[at],
+    })),
+  );
+}
+
 /** One agent that is waiting for approval of a payment. See `Approval` for `shown`. */
 export function paymentScene(shown: string): Scene {
   const member = { agent: 'payer', namespace: 'default', today: 1, budget: 5 };

@@ -15,6 +15,8 @@ export type Address = {
   /** The first and the last day of the spend breakdown, such as `2026-12-01`. */
   readonly from: string;
   readonly to: string;
+  /** The page number of the view's list. */
+  readonly page: string;
   /** The agent whose panel is open. */
   readonly agent: string;
   readonly agentNamespace: string;
@@ -37,22 +39,28 @@ function parseAddress(search: string): Address {
     request: text('request'),
     from: text('from'),
     to: text('to'),
+    page: /^[1-9]\d{0,5}$/.test(text('page')) ? text('page') : '',
     agent: text('agent'),
     agentNamespace: text('agentNamespace'),
   };
 }
 
+/** Any change but that of the agent's panel leads to the first page, unless it names another. */
+function toAddress(change: Partial<Address>): Address {
+  return { ...address.value, ...(change.agent === undefined && { page: '' }), ...change };
+}
+
 /** Returns the current URL with these changes applied. */
 export function toHref(change: Partial<Address>): string {
-  const given = Object.entries({ ...address.value, ...change }).filter(([, value]) => value !== '');
+  const given = Object.entries(toAddress(change)).filter(([, value]) => value !== '');
   return given.length === 0 ? location.pathname : `?${new URLSearchParams(given)}`;
 }
 
 /** Navigates. With `replaceState`, no history entry is added, for example while typing a search. */
 export function go(change: Partial<Address>, how: 'pushState' | 'replaceState' = 'pushState'): void {
-  const before = toHref({});
-  address.value = { ...address.value, ...change };
-  if (toHref({}) !== before) history[how](null, '', toHref({}));
+  const href = toHref(change);
+  if (href !== toHref(address.value)) history[how](null, '', href);
+  address.value = toAddress(change);
 }
 
 export function watchHistory(): void {

@@ -6,9 +6,7 @@ import { isVisible } from './clock.ts';
 import { type FetchResult, read, toUrl } from './request.ts';
 import { readSession } from './session.ts';
 
-/** The poll intervals: fast for the overview and an agent, slow for lists. */
-export const FAST_MS = 2_000;
-export const SLOW_MS = 10_000;
+const POLL_MS = 2_000;
 
 export type Polled<Value> = {
   /** The last value received. It is kept during a reload and after a failed one. */
@@ -29,18 +27,14 @@ export function refresh(): void {
   round.value += 1;
 }
 
-/** Reads a route now, and again `everyMs` after each response. Pauses while the tab is hidden. */
-export function usePolled<Value>(
-  path: string,
-  parameters: Readonly<Record<string, string>>,
-  everyMs: number,
-): Polled<Value> {
+/** Reads a route now, and again every POLL_MS. Pauses while the tab is hidden. */
+export function usePolled<Value>(path: string, parameters: Readonly<Record<string, string>>): Polled<Value> {
   const url = toUrl(path, parameters);
   const [polled, setPolled] = useState<Polled<Value>>(NOTHING);
   useEffect(() => {
     if (!isVisible.value) return;
-    return poll<Value>(url, everyMs, (reply) => setPolled((before) => after(before, url, reply)));
-  }, [url, everyMs, isVisible.value, round.value]);
+    return poll<Value>(url, (reply) => setPolled((before) => after(before, url, reply)));
+  }, [url, isVisible.value, round.value]);
   return polled;
 }
 
@@ -51,13 +45,14 @@ function after<Value>(before: Polled<Value>, url: string, reply: FetchResult<Val
 }
 
 /** Starts polling, and returns the function that stops it. */
-function poll<Value>(url: string, everyMs: number, take: (reply: FetchResult<Value>) => void): () => void {
+function poll<Value>(url: string, take: (reply: FetchResult<Value>) => void): () => void {
   let timer: number | undefined;
   let isEnded = false;
   const ask = async (known?: FetchResult<Value>): Promise<void> => {
     const reply = await read(url, known);
     if (isEnded) return;
-    timer = setTimeout(() => void ask(reply), everyMs);
+    // Poll all routes at the same moments, so that a table agrees with the headline above it.
+    timer = setTimeout(() => void ask(reply), POLL_MS - (Date.now() % POLL_MS));
     take(reply);
     if (reply.kind === 'failed' && reply.status === 401) await readSession();
   };

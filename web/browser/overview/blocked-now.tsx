@@ -5,7 +5,7 @@ import type { AgentReply, Blocked, Overview, ProcessRow } from '../../../core/pa
 import { BlockedButtons, RememberButtons, StopButton, whoIsBlocked } from '../actions/buttons.tsx';
 import { address } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
-import { FAST_MS, usePolled } from '../data/polled.ts';
+import { usePolled } from '../data/polled.ts';
 import { AgentLink, type AgentRef, Link, Name } from '../parts/link.tsx';
 import { SearchBox } from '../parts/search-box.tsx';
 import { ToolArguments } from '../parts/tool-arguments.tsx';
@@ -138,7 +138,7 @@ function whenWords({ state, answerBy, until, since }: Blocked, now: number): [st
 /** The row shown when there is only one agent. It appears even though the agent is not blocked. */
 function OnlyLine({ agent }: { readonly agent: AgentRef }) {
   const path = `agents/${encodeURIComponent(agent.name)}`;
-  const { value } = usePolled<AgentReply>(path, { namespace: agent.namespace }, FAST_MS);
+  const { value } = usePolled<AgentReply>(path, { namespace: agent.namespace });
   return (
     <li class="only">
       <div class="who">

@@ -12,7 +12,6 @@ import {
 } from '../../../core/page/page-api.ts';
 import { go } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
-import { useStableOrder } from '../data/stable-order.ts';
 import { LimitUsage, Spark, Usd } from '../parts/figures.tsx';
 import { AgentLink, Link } from '../parts/link.tsx';
 import { NameOrSession } from '../parts/session-name.tsx';
@@ -62,7 +61,7 @@ export function SpendTable({
 }) {
   const asked = new URLSearchParams(url.slice(url.indexOf('?')));
   const by = parseGrouping(asked.get('by') ?? '') ?? 'agent';
-  const rows = useStableOrder(reply.rows, url, keyOf);
+  const { rows } = reply;
   const isRange = asked.has('from') || asked.has('to');
   const columns = isRange ? totalColumns('Spent', 'Calls', reply) : columnsOf(by, month, reply);
   const head = { title: titleOf(by), class: '', order: 'name' } as const;

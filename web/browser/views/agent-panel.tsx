@@ -6,7 +6,7 @@ import { BlockedButtons, MoreButton, RememberButtons, StopButton } from '../acti
 import { Message } from '../actions/message.tsx';
 import { go } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
-import { FAST_MS, usePolled } from '../data/polled.ts';
+import { usePolled } from '../data/polled.ts';
 import { Dialog } from '../parts/dialog.tsx';
 import {
   Fact,
@@ -96,11 +96,7 @@ function Calls({ part: { calls, denied } }: { readonly part: PartRow }) {
 }
 
 export function AgentPanel({ name, namespace }: AgentRef) {
-  const { value, problem } = usePolled<AgentReply>(
-    `agents/${encodeURIComponent(name)}`,
-    { namespace },
-    FAST_MS,
-  );
+  const { value, problem } = usePolled<AgentReply>(`agents/${encodeURIComponent(name)}`, { namespace });
   return (
     <Dialog kind="panel" title={<bdi>{name}</bdi>} onClose={() => go({ agent: '', agentNamespace: '' })}>
       <Note text={problem} />

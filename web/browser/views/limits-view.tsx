@@ -6,7 +6,6 @@ import { MoreButton } from '../actions/buttons.tsx';
 import { address } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
 import { usePages } from '../data/pages.ts';
-import { useStableOrder } from '../data/stable-order.ts';
 import { LimitName, LimitUsage } from '../parts/figures.tsx';
 import { Name } from '../parts/link.tsx';
 import { Note } from '../parts/note.tsx';
@@ -69,10 +68,10 @@ const TOOL_COLUMNS: readonly Column<ToolRuleRow>[] = [
 const keyOfLimit = ({ id }: LimitRow): string => id;
 
 export function LimitsView({ isSaved }: { readonly isSaved: boolean }) {
-  const { value, url, problem, pages } = usePages<LimitsReply>('limits', {
+  const { value, problem, pages } = usePages<LimitsReply>('limits', {
     namespace: address.value.namespace,
   });
-  const rows = useStableOrder(value?.limits ?? [], url, keyOfLimit);
+  const rows = value?.limits ?? [];
   const columns = [
     ...COLUMNS,
     ...(isSaved ? [] : [EXPECTED]),
