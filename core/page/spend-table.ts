@@ -181,10 +181,8 @@ export function toRows(tallies: ReadonlyMap<string, Tally>, query: RowsQuery, sc
       if (!tallies.has(place)) all.push(toTally(toUnused({ namespace, name })));
   const search = query.search.trim().toLowerCase();
   const has = (text = ''): boolean => text.toLowerCase().includes(search);
-  const matches = ({ name, namespace, sessionRows = [] }: Tally): boolean =>
-    has(name) ||
-    has(namespace) ||
-    sessionRows.some((row) => SUMMARY_COLUMNS.some((column) => has(row[column])));
+  const matches = ({ name, sessionRows = [] }: Tally): boolean =>
+    has(name) || sessionRows.some((row) => SUMMARY_COLUMNS.some((column) => has(row[column])));
   const found = search === '' ? all : all.filter(matches);
   const end = offset + PAGE_ROWS;
   return {

@@ -29,6 +29,12 @@ it('a resumed session has one row, which a search for its project finds', async 
   ]);
 });
 
+it('a search does not match the namespace, which a row does not show', async () => {
+  const sums = ['coder', 'writer'].map((agent) => sumOf(agent, 9, NOW, { namespace: 'default' }));
+  const page = (await startPage({}, sums)).as('root');
+  expect((await page.send<RowsReply>('rows?q=de')).rows).toMatchObject([{ name: 'coder' }]);
+});
+
 it('the month and each row say how much is a list-price equivalent', async () => {
   const page = (await startPage({}, SUMS)).as('root');
   const { sum, rows } = await page.send<RowsReply>('rows?by=agent&order=-month');
