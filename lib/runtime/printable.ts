@@ -8,6 +8,14 @@ const PLAIN = /^[\x20-\x7e]*$/;
  */
 const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}]/gu;
 
+/** The format characters that ordinary text needs: joiners, as in emoji and Persian, and the tags in a region's flag. */
+const JOINING = /\p{Join_Control}|\p{RGI_Emoji_Tag_Sequence}/gv;
+
+/** Whether text that a person wrote, such as a reason, is one printable line of at most `maxLength` UTF-16 units. */
+export function isOneLine(text: string, maxLength: number): boolean {
+  return text.length <= maxLength && text.replace(JOINING, ' ').search(UNPRINTABLE) < 0;
+}
+
 /**
  * Removes unprintable characters and truncates to `maxLength` UTF-16 units at a character boundary, ending in `…` if
  * truncated. A string that needs no change is returned without copying.

@@ -14,7 +14,7 @@ import { reaches, type ViewerContext } from '../../core/page/viewer-context.ts';
 import { MAX_REASON_LENGTH, type Stop } from '../../core/policy/stop-rule.ts';
 import { MAX_STEPS } from '../../core/policy/value/amount.ts';
 import { hasWildcard } from '../../core/policy/value/glob.ts';
-import { toPrintable } from '../../lib/runtime/printable.ts';
+import { isOneLine, toPrintable } from '../../lib/runtime/printable.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import type { Viewer } from './access.ts';
 
@@ -108,8 +108,8 @@ export function parseStop({ on, until = null, reason = '' }: Body, wallMs: numbe
   const untilMs = until === null ? Number.POSITIVE_INFINITY : (parseTimestamp(until) ?? 0);
   if (untilMs <= wallMs || (until !== null && untilMs > LATEST_MS))
     throw invalid('until', 'a future time in ISO 8601 format, or null for no expiry');
-  if (typeof reason !== 'string' || toPrintable(reason, MAX_REASON_LENGTH) !== reason)
-    throw invalid('reason', `one line of at most ${MAX_REASON_LENGTH} characters`);
+  if (typeof reason !== 'string' || !isOneLine(reason, MAX_REASON_LENGTH))
+    throw invalid('reason', `one line of at most ${MAX_REASON_LENGTH} printable characters`);
   return { target: { namespace, agent }, untilMs, reason };
 }
 

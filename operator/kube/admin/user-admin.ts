@@ -19,7 +19,7 @@ import type { ReplicaAdmin } from '../../../lib/admin/admin.ts';
 import { filteredAdmin } from '../../../lib/admin/filtered-admin.ts';
 import { authorizeStop, checkRight } from '../../../lib/admin/rights.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
-import { toPrintable } from '../../../lib/runtime/printable.ts';
+import { isOneLine, toPrintable } from '../../../lib/runtime/printable.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import type { Viewer } from '../../../web/server/access.ts';
 
@@ -41,7 +41,7 @@ export function userAdmin(whole: ReplicaAdmin, user: Viewer, clock: Pick<Clock, 
     stopHistory: admin.stopHistory,
     stopReach: admin.stopReach,
     stop: async (action) => {
-      checkText('the reason', action.reason, MAX_REASON_LENGTH);
+      checkReason(action.reason);
       for (const [part, glob] of partsOf(action.target)) checkText(`the ${part}`, glob, MAX_ID_LENGTH);
       return whole.stop(authorizeStop(acts, { ...action, ...signed() }, await whole.stops()));
     },
@@ -52,13 +52,13 @@ export function userAdmin(whole: ReplicaAdmin, user: Viewer, clock: Pick<Clock, 
     findBudgets: (search) => findBudgets(whole, reads, search),
     budgetHistory: async (page) => toPage(await admin.budgetHistory(), page),
     changeBudget: async (action) => {
-      checkText('the reason', action.reason, MAX_REASON_LENGTH);
+      checkReason(action.reason);
       checkRight(acts, partsOfRule(action.bucket.ruleId).namespace);
       if (acts !== 'all') await checkId(whole, action);
       return whole.changeBudget({ ...action, ...signed() });
     },
     refund: async (request) => {
-      checkText('the reason', request.reason, MAX_REASON_LENGTH);
+      checkReason(request.reason);
       return whole.refund({ ...request, by }, { reads, acts });
     },
     usage: async (query) => whole.usage(narrowQuery(query, reads)),
@@ -79,6 +79,14 @@ export function userAdmin(whole: ReplicaAdmin, user: Viewer, clock: Pick<Clock, 
 function withAuthor(record: KeyRecord, author: { readonly by: string; readonly atMs: number }): KeyRecord {
   if (record.kind === 'token') return { ...record, issuer: record.issuer && author.by };
   return 'by' in record ? { ...record, ...author } : record;
+}
+
+function checkReason(reason: string): void {
+  if (!isOneLine(reason, MAX_REASON_LENGTH))
+    throw new Problem(
+      'INVALID',
+      `the reason must be one line of at most ${MAX_REASON_LENGTH} printable characters`,
+    );
 }
 
 function checkText(what: string, text: string, maxLength: number): void {

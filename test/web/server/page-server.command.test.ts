@@ -366,6 +366,22 @@ describe('actions', () => {
     expect(world.state.stops).toMatchObject([{ by: 'ann (page)', reason: 'it loops' }]);
   });
 
+  it.each([
+    ['ask 👩‍💻 or 👨‍👩‍👧', 200],
+    ['🏴\u{e0067}\u{e0062}\u{e0073}\u{e0063}\u{e0074}\u{e007f} office', 200],
+    ['نمی\u200cخواهم', 200],
+    ['👩‍💻\u202e', 400],
+    ['🏴\u{e0068}\u{e0069}\u{e007f} hidden text', 400],
+    ['👩‍💻'.repeat(25), 400],
+  ])('a stop with the reason %j gets %d', async (reason, status) => {
+    const { root, world } = await startPage({});
+    const reply = await root.post('stops', { on: { namespace: 'a', agent: 'x' }, reason });
+    expect([reply.status ?? 200, world.state.stops[0]?.reason]).toEqual([
+      status,
+      status === 200 ? reason : undefined,
+    ]);
+  });
+
   it("a top-up goes to the row's key, not to a verified user's key with the same values", async () => {
     const { root, world } = await startPage({ limits: [budgetOf('x', '0')] });
     const [row] = (await root.send<LimitsReply>('limits')).limits;

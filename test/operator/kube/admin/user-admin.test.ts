@@ -97,4 +97,5 @@ it("restricts stops to the user's namespace and limits the length of their text 
     await expect(ann.stop(actionOf(target))).rejects.toThrow('may not make changes');
   await expect(ann.stop(actionOf({ namespace: 'a', tool: 'x'.repeat(257) }))).rejects.toThrow('at most 256');
   await expect(ann.stop(actionOf({ namespace: 'a' }, { reason: 'a\nb' }))).rejects.toThrow('one line');
+  await expect(ann.stop(actionOf({ namespace: 'a' }, { reason: 'ask 👩‍💻' }))).resolves.toBeDefined();
 });
