@@ -89,7 +89,7 @@ describe('using only the keyboard', () => {
     const field = page.getByLabel('More dollars today');
     await field.fill('7,50');
     await page.keyboard.press('Enter');
-    await shows(page.getByRole('alert'), 'Enter an amount greater than 0, such as 5.00.');
+    await shows(page.getByRole('alert'), 'such as 5.00, greater than 0 and at most $1,000,000,000.00.');
     await field.fill('7.50');
     await page.keyboard.press('Enter');
     await said(stage, '$7.50 more for code-review');

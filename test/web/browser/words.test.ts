@@ -53,7 +53,7 @@ describe('amounts', () => {
     expect(parseField(unit, text)).toBe(steps);
   });
 
-  it.each(['', '0', '-5', '5,00', '0,500', '1e3', 'five', '0.0000001', '9'.repeat(20)])(
+  it.each(['', '0', '-5', '5,00', '0,500', '1e3', 'five', '0.0000001', '1001M', '9'.repeat(20)])(
     'are not parsed from the ambiguous or invalid input "%s"',
     (text) => {
       expect(parseField('USD', text)).toBeUndefined();

@@ -6,13 +6,14 @@ import { HOUR_MS } from '../../../core/common/time-units.ts';
 import type { ExtraRequest, StopRequest } from '../../../core/page/action-api.ts';
 import type { LimitRow } from '../../../core/page/page-api.ts';
 import { MAX_REASON_LENGTH } from '../../../core/policy/stop-rule.ts';
+import { MAX_STEPS } from '../../../core/policy/value/amount.ts';
 import { nowMs } from '../data/clock.ts';
 import type { WriteRequest } from '../data/request.ts';
 import { Dialog } from '../parts/dialog.tsx';
 import { LimitName } from '../parts/figures.tsx';
 import type { AgentRef } from '../parts/link.tsx';
 import { ToolArguments } from '../parts/tool-arguments.tsx';
-import { parseField, toField, unitWord } from '../words/amounts.ts';
+import { exactAmount, parseField, toField, unitWord } from '../words/amounts.ts';
 import { keyWords, spanWords, usedWords } from '../words/limits.ts';
 import { nextMidnight } from '../words/times.ts';
 import { closeDialog, codeNeeded, dialog, perform, type SimpleAction } from './action.ts';
@@ -97,7 +98,8 @@ function MoreDialog({ who, limit }: { readonly who: string; readonly limit: Limi
   const fifth = toField(unit, Math.ceil(Number((quota / 5).toPrecision(2))));
   const toChange = (entered: Entered): WriteRequest | string => {
     const amount = parseField(unit, entered('amount'));
-    if (amount === undefined) return `Enter an amount greater than 0, such as ${fifth}.`;
+    if (amount === undefined)
+      return `Enter an amount such as ${fifth}, greater than 0 and at most ${exactAmount(unit, MAX_STEPS)}.`;
     return { method: 'POST', path: 'extras', body: { limit: limit.id, amount } satisfies ExtraRequest };
   };
   const label = `More ${unitWord(unit)} ${spanWords(limit)}`;

@@ -1,6 +1,7 @@
 // Formats and parses amounts. Amounts are stored in steps, the smallest increment of their unit.
 
 import { MICROS_PER_USD, UNIT_TABLE, type Unit } from '../../../core/call/unit.ts';
+import { MAX_STEPS } from '../../../core/policy/value/amount.ts';
 
 const CENT = 10_000;
 
@@ -59,7 +60,7 @@ export function toField(unit: Unit, steps: number): string {
   return (unit === 'USD' ? MICROS : ANY).format(steps / UNIT_TABLE[unit].scale);
 }
 
-/** Parses `5`, `$1,200.50` or `500k` into steps. Undefined for zero, empty input, or ambiguous input such as `5,00`. */
+/** Parses `5`, `$1,200.50` or `500k` into steps. Undefined if out of range, empty, or ambiguous such as `5,00`. */
 export function parseField(unit: Unit, text: string): number | undefined {
   const [, digits, suffix] =
     /^\$?((?:[1-9]\d{0,2}(?:,\d{3})+|\d*)(?:\.\d+)?) ?([kM]?)$/.exec(text.trim()) ?? [];
@@ -67,7 +68,7 @@ export function parseField(unit: Unit, text: string): number | undefined {
   const steps = Number(
     (Number(digits?.replaceAll(',', '')) * times * UNIT_TABLE[unit].scale).toPrecision(15),
   );
-  return Number.isSafeInteger(steps) && steps > 0 ? steps : undefined;
+  return Number.isInteger(steps) && steps > 0 && steps <= MAX_STEPS ? steps : undefined;
 }
 
 /** Formats a percentage, such as `19 %`, `7.4 %` or `<0.1 %`. */
