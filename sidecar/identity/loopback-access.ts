@@ -22,7 +22,11 @@ const DENIALS = {
     status: 403,
     detail: 'The page is read-only: no confirmation code is available, because this process has no terminal.',
   },
-  missing: { status: 401, detail: 'This action requires the confirmation code.' },
+  code: {
+    status: 401,
+    detail: 'Enter the confirmation code. It is shown in the terminal where Flyball is running.',
+  },
+  hash: { status: 401, detail: 'Enter the confirmation code that you chose for --confirmation.' },
 } as const satisfies Record<string, AccessDenial>;
 
 /** Creates the access check. Changes made with the confirmation code are attributed to `name`. `accounts` are trusted like the owner. */
@@ -35,8 +39,11 @@ export function createLoopbackAccess(
   const checkCode = (code: string | string[] | undefined): AccessDenial | undefined => {
     if (confirmation.kind === 'none') return undefined;
     if (confirmation.kind === 'unseen') return DENIALS.unseen;
-    if (typeof code !== 'string' || code === '') return DENIALS.missing;
-    return isConfirmed(confirmation, code) ? undefined : WRONG_CODE;
+    if (typeof code === 'string' && code !== '')
+      return isConfirmed(confirmation, code) ? undefined : WRONG_CODE;
+    // Show the code again, because it may have scrolled away, or be hidden by the agent's own screen.
+    if (confirmation.kind === 'code') confirmation.onMismatch?.();
+    return DENIALS[confirmation.kind];
   };
   const sessions = new CodeSessions();
   return {

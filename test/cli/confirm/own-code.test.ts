@@ -46,8 +46,22 @@ it("authorizes actions in a service's web UI with the confirmation code", async 
   expect(await Promise.all([CODE, 'wrong', undefined].map(act))).toMatchObject([
     { name: 'ann', acts: 'all' },
     { status: 401 },
-    { status: 401 },
+    { status: 401, detail: expect.stringContaining('that you chose for --confirmation') },
   ]);
+});
+
+it('shows a generated code in the terminal when the web UI asks for it, and tells the user to look there', async () => {
+  const shown: string[] = [];
+  const confirmation = chooseConfirmation('code', {
+    isErrOnScreen: () => true,
+    err: (text) => void shown.push(text),
+  });
+  const response = await fetch(await serveActor(createLoopbackAccess(confirmation, 'ann')));
+  expect(await response.json()).toMatchObject({
+    status: 401,
+    detail: expect.stringContaining('in the terminal'),
+  });
+  expect(shown).toEqual([expect.stringMatching(/it is \w{5}-\w{5}\n$/)]);
 });
 
 it.each([
