@@ -1,5 +1,7 @@
 // `flyball page`: serves the web UI for this machine, even when no run is active.
 
+import { resolve } from 'node:path';
+import { hashString } from '../../core/common/hash-string.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
 import { createPageServer } from '../../web/server/page-server.ts';
 import { ACCOUNTS } from '../command/accounts.ts';
@@ -12,6 +14,21 @@ import { findMachine } from '../machine/machine.ts';
 import { createTextLog } from '../terminal/text-log.ts';
 import { createMachineAccess } from './machine-access.ts';
 import { openSavedSource } from './saved-source.ts';
+
+const HOST = '127.0.0.1';
+
+/** Above the ports of `run` and `serve`, and below those that the system assigns. */
+const [FIRST_PORT, PORTS] = [16_400, 2_000];
+
+/**
+ * Derives the port from what the web UI shows, so that a link still works after a restart, and accounts do not compete
+ * for one port. The address is no secret and grants nothing, so nothing needs to be stored.
+ */
+function portOf(folder: string, isOnlyFolder: boolean): number {
+  return FIRST_PORT + (hashString(`${isOnlyFolder} ${resolve(folder)}`) % PORTS);
+}
+
+const urlOf = (port: number): string => `http://${HOST}:${port}/`;
 
 const TABLE = {
   state: SAVED_STATE,
@@ -26,7 +43,7 @@ export const page: Command<typeof TABLE> = reportingProblems({
   description:
     'Serves a web UI on 127.0.0.1 until you press Ctrl-C, and opens it with the program in BROWSER, or with the default\n' +
     'browser. It shows spending, limits and blocked agents. To approve, top up or stop there, enter the confirmation\n' +
-    'code of a running agent, once for each browser tab.',
+    'code of a running agent, once for each browser tab. The address stays the same after a restart.',
   examples: [['flyball page', 'review the spending of earlier runs']],
   table: TABLE,
   positionals: { max: 0, hint: () => 'To watch a command while it runs: flyball run --open -- COMMAND' },
@@ -35,17 +52,18 @@ export const page: Command<typeof TABLE> = reportingProblems({
     checkSavedFolder(folder, settings.state, 'use flyball run --open, or pass --state DIR');
     const clock = createClock();
     const source = openSavedSource(() => findMachine(terminal.env, settings.state), terminal.env);
-    // Use any free port, to leave the default port available for a later run or serve.
-    const address = { host: '127.0.0.1', port: 0 };
-    const server = await createPageServer({
-      ...address,
-      source,
-      access: createMachineAccess(terminal, settings.state, settings.accounts),
-      clock,
-      log: createTextLog(terminal),
-    });
+    const access = createMachineAccess(terminal, settings.state, settings.accounts);
+    const serveAt = (port: number) =>
+      createPageServer({ host: HOST, port, source, access, clock, log: createTextLog(terminal) });
+    const usualPort = portOf(folder, settings.state !== undefined);
+    // Never send the user to whatever has the port: it may only imitate the web UI, to obtain a confirmation code.
+    const server = await serveAt(usualPort).catch(() => serveAt(0));
     const stopped = untilStopped();
-    const url = `http://${address.host}:${server.port}/`;
+    const url = urlOf(server.port);
+    if (server.port !== usualPort)
+      terminal.err(
+        `flyball: ${urlOf(usualPort)} is in use by another flyball page or another program; using a temporary address\n`,
+      );
     terminal.out(`${url}\n`);
     terminal.err(`Showing running processes and the data saved in ${folder}. Press Ctrl-C to stop.\n`);
     openBrowser(url, terminal);

@@ -40,7 +40,8 @@ async function createUser() {
   const open = async (...flags: string[]) => {
     const running = startFlyball(['page', ...flags], { env });
     endWithTest(running);
-    return { running, ...pageAt(Number(new URL((await running.printed('/\n')).trim()).port)) };
+    const address = (await running.printed('/\n')).trim();
+    return { running, address, ...pageAt(Number(new URL(address).port)) };
   };
   return { home, policies, env, meter: provider.meter, run, open };
 }
@@ -86,6 +87,18 @@ it('creates no files and picks up later runs and stops', async () => {
     ({ agents, blocked }) => agents.count + blocked.length === 2,
   );
   expect(blocked).toMatchObject([{ state: 'stopped', mayAct: false }]);
+});
+
+it('keeps its address across restarts, and warns if that address is in use', async () => {
+  const { open, home } = await createUser();
+  const first = await open();
+  const [second, other] = await Promise.all([open(), open('--state', home)]);
+  expect(new Set([first.address, second.address, other.address]).size).toBe(3);
+  expect(await second.running.said('Ctrl-C')).toContain(`${first.address} is in use`);
+  expect(await other.running.said('Ctrl-C')).not.toContain('in use');
+  first.running.process.kill('SIGINT');
+  await first.running.finished;
+  expect((await open()).address).toBe(first.address);
 });
 
 it('with --state, shows only that folder, even when flyball serve has locked its budgets', async () => {
