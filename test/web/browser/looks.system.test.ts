@@ -11,6 +11,7 @@ import {
   busyScene,
   dayBudget,
   emptyScene,
+  longNamesScene,
   NOW_MS,
   ODD_NAMES,
   oddScene,
@@ -120,7 +121,7 @@ describe('no axe violations or horizontal scrolling', () => {
   });
 });
 
-it('unusual names are escaped, stay on one line and fit every width', async () => {
+it('unusual names are escaped and fit every width', async () => {
   const stage = await open(oddScene());
   const { page } = stage;
   await stage.visit();
@@ -128,11 +129,6 @@ it('unusual names are escaped, stay on one line and fit every width', async () =
   expect((await rowNames(page)).sort()).toEqual([...ODD_NAMES, 'plain'].sort());
   await expectToFit(page);
   await page.setViewportSize(PHONE);
-  expect(
-    await page.evaluate(
-      `[...new Set([...document.querySelectorAll('main .name')].map((it) => it.offsetHeight))]`,
-    ),
-  ).toEqual([20]);
 
   for (const name of ODD_NAMES) {
     await page.locator('.spend').getByRole('link', { name }).click();
@@ -147,6 +143,29 @@ it('unusual names are escaped, stay on one line and fit every width', async () =
     await expectToFit(page);
   }
   expect(await page.locator('body script, [style]').count()).toBe(0);
+});
+
+it('long names and addresses are shown in full, on a desktop and on a phone', async () => {
+  const scene = longNamesScene();
+  const remembered = { session: 'one', repeatKey: 'k', addresses: [`${'long'.repeat(15)}@acme.org`] };
+  const approvals = scene.approvals.map((each) => (each.budget ? each : { ...each, ...remembered }));
+  const { page, visit } = await open({ ...scene, approvals }, { access: ACCESS.code });
+  const expectFits = async (selector: string, text: string | RegExp): Promise<void> => {
+    for (const viewport of [DESKTOP, PHONE]) {
+      await page.setViewportSize(viewport);
+      await shows(page.locator(selector), text);
+      expect(await sidewaysOf(page)).toEqual([]);
+    }
+  };
+  await visit();
+  await expectFits('.spend', /west-11 Stopped .*west-12 Denied /);
+  await page.getByRole('button', { name: /for the rest of the session$/ }).click();
+  await expectFits('.ask', 'Confirmation code');
+  await visit('?view=limits');
+  await expectFits('.list', 'west-59');
+  await visit('?view=activity');
+  await page.getByRole('link', { name: 'west-12' }).click();
+  await expectFits('.panel', 'daily-spend');
 });
 
 it("on a phone, the UI follows the system's dark mode and remembers the user's choice", async () => {

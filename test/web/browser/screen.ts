@@ -41,11 +41,11 @@ export async function flawsOf(page: Page): Promise<string[]> {
   ])`);
 }
 
-const SIDEWAYS = `[document.documentElement, ...document.querySelectorAll('dialog')]
-  .filter((it) => it.scrollWidth > it.clientWidth)
-  .map((it) => it.tagName + ' of ' + it.clientWidth + ' px scrolls to ' + it.scrollWidth)`;
+const SIDEWAYS = `[document.documentElement, ...document.querySelectorAll('dialog, main .name, dialog .name, .button')]
+  .filter((it) => it.scrollWidth > it.clientWidth || it.clientWidth > it.closest('.buttons')?.clientWidth)
+  .map((it) => it.tagName + ' of ' + it.scrollWidth + ' px does not fit: ' + it.textContent.slice(0, 80))`;
 
-/** Lists the page and any dialogs that overflow horizontally. */
+/** Lists the page, and any dialogs, names and buttons, that overflow horizontally. */
 export function sidewaysOf(page: Page): Promise<string[]> {
   return page.evaluate(SIDEWAYS);
 }

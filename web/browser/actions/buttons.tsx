@@ -52,9 +52,10 @@ export function RememberButtons({ blocked }: { readonly blocked: Blocked }) {
       {scopes.map(({ scope, allows }) => (
         <ActionButton
           key={scope}
+          text={`Allow ${allows}`}
           act={{
             title: `Allow ${allows}`,
-            verb: `Allow ${allows}`,
+            verb: 'Allow',
             change: { method: 'POST', path, body: { allow: true, remember: scope } },
             request: blocked,
           }}
@@ -76,16 +77,18 @@ export function StopButton({ agent }: { readonly agent: AgentRef }) {
 
 function ActionButton({
   act: action,
+  text = action.verb,
   class: names = 'button',
 }: {
   readonly act: SimpleAction;
+  readonly text?: string;
   readonly class?: string;
 }) {
   // Ignore the second click of a double click: another agent's row may have moved under the pointer.
   const click = ({ detail }: MouseEvent): void => void (detail <= 1 && start(action));
   return (
     <button type="button" class={names} aria-label={action.title} onClick={click}>
-      {action.verb}
+      {text}
     </button>
   );
 }

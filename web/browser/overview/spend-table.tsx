@@ -71,6 +71,7 @@ export function SpendTable({
     <tr key={row === reply.sum ? '' : keyOf(row)} class={row === reply.sum ? 'sum' : undefined}>
       <th scope="row">
         {name}
+        <span class="phone quiet">{STATE.cell(row)}</span>
         {isMixed && row !== reply.sum && row.subscription && (
           <span class="below">includes list-price equivalents</span>
         )}

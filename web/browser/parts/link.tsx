@@ -27,15 +27,11 @@ export function Link({ to, class: names = 'link', isCurrent, onFollow, children 
 }
 
 /**
- * Shows a client-supplied name on one line, truncated if it is long. The name is isolated so that it cannot change the
- * direction of the surrounding text.
+ * Shows a client-supplied name in full, because names may differ in any part. The name is isolated so that it cannot
+ * change the direction of the surrounding text.
  */
 export function Name({ text }: { readonly text: string }) {
-  return (
-    <bdi class="name" title={text}>
-      {text}
-    </bdi>
-  );
+  return <bdi class="name">{text}</bdi>;
 }
 
 export type AgentRef = { readonly name: string; readonly namespace: string };
