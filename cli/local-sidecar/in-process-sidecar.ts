@@ -19,6 +19,7 @@ import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { type Sidecar, startSidecar } from '../../sidecar/start/sidecar.ts';
 import type { SidecarParts } from '../../sidecar/start/sidecar-parts.ts';
 import { NO_STATE, toStatePlace } from '../../sidecar/state/open-state.ts';
+import { TrustKeys } from '../../sidecar/steps/approvals/trust-keys.ts';
 import { findProxy } from '../../sidecar/upstream/upstream-table.ts';
 import type { Terminal } from '../command/command.ts';
 import { userStateFolder } from '../command/state-folder.ts';
@@ -199,6 +200,8 @@ async function startOnFreePorts(standalone: StandaloneOptions, routes: Routes): 
   const announce = announcePolicies(standalone);
   let policies: readonly Policy[] = [];
   const confirmation = confirmationOf(standalone);
+  const earlierKeys = findLocalSidecars(standalone.terminal.env).flatMap(({ trustKey }) => trustKey ?? []);
+  const trustKeys = new TrustKeys(confirmation, earlierKeys, Date.now());
   let sidecar: Sidecar | undefined;
   const onEvent: OnEvent = (event) => {
     recordApprovals(event, sidecar, standalone.terminal);
@@ -219,6 +222,7 @@ async function startOnFreePorts(standalone: StandaloneOptions, routes: Routes): 
       const parts: SidecarParts = {
         ...toParts(standalone, routes, onEvent),
         confirmation,
+        trustKeys,
         findOuterCharges: routes.outerLimits?.toFinder(
           () => sidecar && { upstreams: sidecar.upstreams, pricing: pricingOf(sidecar, standalone.version) },
         ),
@@ -228,7 +232,9 @@ async function startOnFreePorts(standalone: StandaloneOptions, routes: Routes): 
       };
       sidecar = await startSidecar({ ...standalone.settings, ...ports }, parts);
       standalone.onStarted?.(policies);
-      const offered = confirmation ? offer(sidecar, confirmation, standalone, routes) : sidecar;
+      const offered = confirmation
+        ? offer(sidecar, { confirmation, trustKeys }, standalone, routes)
+        : sidecar;
       return { kind: 'started', sidecar: offered, policies };
     } catch (error) {
       failure = error;
@@ -260,7 +266,7 @@ function confirmationOf({
  */
 function offer(
   sidecar: Sidecar,
-  confirmation: Confirmation,
+  { confirmation, trustKeys }: { readonly confirmation: Confirmation; readonly trustKeys: TrustKeys },
   standalone: StandaloneOptions,
   { outerPids = [], isRecordedTwice }: Routes,
 ): Sidecar {
@@ -276,6 +282,7 @@ function offer(
     isAlwaysOn,
     isGateway: standalone.gateway !== undefined,
     outerPids,
+    trustKey: trustKeys.publicKey,
   };
   const unlist = registerThisProcess(terminal.env, sidecar.port, self, settings.state !== NO_STATE);
   const publish = (): void =>

@@ -33,6 +33,8 @@ export type Registration = {
   readonly isAlwaysOn?: boolean | undefined;
   /** The sidecars that this one's calls also pass through, directly or not. */
   readonly outerPids: readonly number[];
+  /** See `TrustKeys.publicKey`. */
+  readonly trustKey?: string | undefined;
 };
 
 /** A registered process. Its `name` includes the pid: `flyball run of coder (pid 412)`. */
@@ -59,7 +61,7 @@ const FOLDER = 'running';
 export function registerThisProcess(
   env: NodeJS.ProcessEnv,
   port: number,
-  { name, storage, folder, ...details }: Registration,
+  { name, storage, folder, trustKey = '', ...details }: Registration,
   maySave: boolean,
 ): () => void {
   const [home, id] = [userStateFolder(env), `${process.pid}-${port}`];
@@ -75,6 +77,8 @@ export function registerThisProcess(
     '.page': '',
     '.approvals': '',
     '.limits': '',
+    // Writing a file with this name counts as the action ChangeAccess.
+    '.trust-key': trustKey,
     '': name,
   };
   if (maySave) attempt(() => makeFolderSync(join(home, FOLDER)));
@@ -213,6 +217,7 @@ function readEntry({ path, pid, port, home }: Entry): LocalSidecar | undefined {
     isGateway: isGateway === true,
     isAlwaysOn: isAlwaysOn === true,
     outerPids: listOf(outerPids).map(Number),
+    trustKey: read('.trust-key') || undefined,
     isSuspended: now?.isStopped === true,
     openApprovals: now?.isStopped
       ? parseApprovals(parseJsonText(read('.approvals'))).map(withoutArguments)

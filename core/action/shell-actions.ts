@@ -10,7 +10,8 @@ import { actionsOfSubcommand } from './subcommand-actions.ts';
 const ANY_ACTIONS: readonly ToolAction[] = [...ACTIONS, ...ACTIONS];
 
 /** Files that decide who can log in or become root, and which addresses Flyball trusts. */
-const ACCESS_FILE = /(?:^|\/)(?:(?:authorized_keys2?|sudoers)$|sudoers\.d\/|trusted-addresses(?:\/|$))/i;
+const ACCESS_FILE =
+  /(?:^|\/)(?:(?:authorized_keys2?|sudoers)$|sudoers\.d\/|trusted-addresses(?:\/|$))|\.trust-key$/i;
 /** Programs that write a file that their arguments name. */
 const FILE_WRITER = /^(?:cp|install|ln|mv|rsync|scp|tee)$/;
 

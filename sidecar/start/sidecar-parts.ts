@@ -16,6 +16,7 @@ import type { ProjectOf } from '../observe/records/call-history.ts';
 import type { UsageTotals } from '../observe/records/usage-totals.ts';
 import type { GatewayKeys } from '../state/gateway-keys.ts';
 import type { State } from '../state/open-state.ts';
+import type { TrustKeys } from '../steps/approvals/trust-keys.ts';
 import type { OnToolsOffered } from '../steps/model-tools/offered-tools.ts';
 import type { MergeRecords, RecordStore } from '../steps/record-store.ts';
 import type { StoredKey } from '../upstream/stored-keys.ts';
@@ -36,6 +37,8 @@ export type SidecarParts = HostProgram & {
   readonly isSavedElsewhere?: ((rule: LimitRule) => boolean) | undefined;
   /** Set if calls may also pass through a sidecar that saves its usage in the same folder. */
   readonly findOuterCharges?: FindOuterCharges | undefined;
+  /** Without it, the sidecar ignores the approvals that other processes remember after it has started. */
+  readonly trustKeys?: TrustKeys | undefined;
   /** Measure the cost of cache misses even if no policy detects runaways. That takes some CPU time in each model call. */
   readonly measuresCacheLoss?: boolean | undefined;
   /** Whether a call also passes through another sidecar, which then adds it to the usage history. */

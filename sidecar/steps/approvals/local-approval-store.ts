@@ -1,6 +1,7 @@
 // Stores the approval requests of a standalone process. They are kept in memory, because an agent that runs as the same
-// user could write to a file. Only trusted addresses are saved. A process reads them once, when it starts, so an agent
-// cannot add one to its own run. It notices a deleted file at once.
+// user could write to a file. Only trusted addresses are saved. A process trusts the files that exist when it starts.
+// A later file needs a signature (trust-keys.ts), so an agent cannot add one to its own run. A deleted file is noticed at
+// once.
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -12,6 +13,7 @@ import type { ApprovalStore } from '../../../lib/admin/approval-keeper.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { appendLines, parseJsonLines } from '../../../lib/state-file/json-lines.ts';
 import { TrustFiles } from './trust-files.ts';
+import type { TrustKeys } from './trust-keys.ts';
 
 const RECORD = 'approvals.jsonl';
 
@@ -33,20 +35,21 @@ export class LocalApprovalStore implements ApprovalStore {
   readonly #calls = new Map<string, string>();
   /** The ids of the approvals that have a file. */
   readonly #saved = new Set<string>();
+  /** The ids of all files that were ever read or written, so that a withdrawn approval cannot be put back. */
+  readonly #seen = new Set<string>();
+  readonly #keys: TrustKeys | undefined;
 
-  /** `folder` is a state folder. If undefined, verdicts are not recorded. */
-  constructor(folder: string | undefined, log: Pick<Log, 'warn'>) {
+  /** `folder` is a state folder. If undefined, verdicts are not recorded. Without `keys`, new files are ignored. */
+  constructor(folder: string | undefined, log: Pick<Log, 'warn'>, keys?: TrustKeys) {
+    this.#keys = keys;
     this.#folder = folder;
     this.#log = log;
     this.#files = folder === undefined ? undefined : new TrustFiles(folder);
-    for (const approval of this.#files?.read() ?? []) {
-      this.#books.set(approval.subject, [...this.#books.get(approval.subject), approval]);
-      this.#saved.add(approval.id);
-    }
+    for (const approval of this.#files?.read() ?? []) this.#add(approval);
   }
 
   async update<Result>(name: string, step: (list: ApprovalList) => ApprovalStep<Result>): Promise<Result> {
-    this.#forgetWithdrawn();
+    this.#followFiles();
     const before = this.#books.get(name);
     const { list, result, answered } = step(before);
     for (const { id } of before)
@@ -66,7 +69,7 @@ export class LocalApprovalStore implements ApprovalStore {
   }
 
   async recent(): Promise<KnownBooks> {
-    this.#forgetWithdrawn();
+    this.#followFiles();
     return this.#books;
   }
 
@@ -86,10 +89,26 @@ export class LocalApprovalStore implements ApprovalStore {
     return this.#calls.get(id);
   }
 
-  /** Removes the approvals whose files another process has deleted. */
-  #forgetWithdrawn(): void {
-    if (this.#saved.size === 0) return;
-    const gone = this.#saved.difference(new Set(this.#files?.ids()));
+  /** Applies what other processes have saved and withdrawn. */
+  #followFiles(): void {
+    const ids = new Set(this.#files?.ids());
+    this.#forget(this.#saved.difference(ids));
+    for (const id of ids.difference(this.#seen)) {
+      // A file that is still being written is read again at the next lookup.
+      const found = this.#files?.readSigned(id);
+      if (found === undefined) continue;
+      this.#seen.add(id);
+      if (this.#keys?.accepts(found.approval, found.signature)) this.#add(found.approval);
+    }
+  }
+
+  #add(approval: Approval): void {
+    this.#books.set(approval.subject, [...this.#books.get(approval.subject), approval]);
+    this.#saved.add(approval.id);
+    this.#seen.add(approval.id);
+  }
+
+  #forget(gone: ReadonlySet<string>): void {
     if (gone.size === 0) return;
     for (const name of this.#books.namesOf(({ id }) => gone.has(id)))
       this.#books.set(
@@ -102,7 +121,8 @@ export class LocalApprovalStore implements ApprovalStore {
   #save(approval: Approval): void {
     if (this.#files === undefined) return;
     try {
-      this.#files.save(approval);
+      this.#seen.add(approval.id);
+      this.#files.save(approval, this.#keys?.sign(approval));
       this.#saved.add(approval.id);
     } catch (error) {
       this.#log.warn('failed to save a trusted address, so only this process trusts it', { error });

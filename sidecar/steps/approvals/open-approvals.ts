@@ -21,6 +21,7 @@ import type { Metrics } from '../../call/metrics.ts';
 import type { State } from '../../state/open-state.ts';
 import { LocalApprovalStore } from './local-approval-store.ts';
 import { ParkedCalls } from './parked-calls.ts';
+import type { TrustKeys } from './trust-keys.ts';
 
 type ApprovalsContext = Pick<KeeperParts, 'budgets'> & {
   readonly clock: Clock;
@@ -47,6 +48,7 @@ export function openApprovals(
   parts: Pick<HostProgram, 'log' | 'onEvent'> & {
     readonly state: State;
     readonly gateway?: object | undefined;
+    readonly trustKeys?: TrustKeys | undefined;
   },
   { clock, metrics, budgets }: ApprovalsContext,
   control: { readonly approvals: ApprovalService; readonly usage: { reportActivity(): void } } | undefined,
@@ -56,7 +58,7 @@ export function openApprovals(
   readonly approvals: OwnApprovals;
   openRequests(): readonly Approval[];
 } {
-  const local = new LocalApprovalStore(parts.state.folder, parts.log);
+  const local = new LocalApprovalStore(parts.state.folder, parts.log, parts.trustKeys);
   const own: ApprovalKeeper = new ApprovalKeeper({
     clock,
     store: local,

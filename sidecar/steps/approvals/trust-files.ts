@@ -31,19 +31,24 @@ export class TrustFiles {
   /** Returns the saved approvals, oldest first. Skips damaged files and those of another format. */
   read(): Approval[] {
     return this.ids()
-      .flatMap((id) => {
-        const { format, approval } = mapOf(attempt(() => this.#parse(id)));
-        return parseApprovals(format === FORMAT ? [approval] : []).filter((each) => each.id === id);
-      })
-      .filter(({ remember, budget }) => remember === 'always' && budget === undefined)
-      .map((approval): Approval => ({ ...approval, state: 'used', claim: '' }))
+      .flatMap((id) => this.readSigned(id)?.approval ?? [])
       .sort((a, b) => a.answeredMs - b.answeredMs);
   }
 
+  /** Returns one approval with its unverified signature; undefined if its file is damaged or has another format. */
+  readSigned(id: string): { readonly approval: Approval; readonly signature: unknown } | undefined {
+    const { format, approval: data, signature } = mapOf(attempt(() => this.#parse(id)));
+    const [approval] = parseApprovals(format === FORMAT ? [data] : []);
+    if (approval?.id !== id || approval.remember !== 'always' || approval.budget !== undefined)
+      return undefined;
+    return { approval: { ...approval, state: 'used', claim: '' }, signature };
+  }
+
   /** @throws If the file cannot be written. */
-  save(approval: Approval): void {
+  save(approval: Approval, signature: string | undefined): void {
     makeFolderSync(this.#folder);
-    writeFileSync(this.#pathOf(approval.id), JSON.stringify({ format: FORMAT, approval }), { mode: 0o600 });
+    const text = JSON.stringify({ format: FORMAT, approval, signature });
+    writeFileSync(this.#pathOf(approval.id), text, { mode: 0o600 });
   }
 
   /** @throws A Problem if the file exists and cannot be deleted. */

@@ -253,6 +253,7 @@ it.each(['echo "a\\"; rm b', "echo 'a", 'echo $(ls'])(
 it.each([
   ['Write', { file_path: '/home/a/.ssh/authorized_keys', content: 'key' }],
   ['Edit', { file_path: '/state/trusted-addresses/./a.json', old_string: 'a', new_string: 'b' }],
+  ['Write', { file_path: '/state/running/7-8.trust-key', content: 'key' }],
   ['apply_patch', { input: '*** Add File: /etc/sudoers.d/a\n+a' }],
   ['apply_patch', { input: '*** Update File: a\n*** Move to: /state/trusted-addresses/a.json\n+a' }],
 ])('recognizes %s %j as ChangeAccess', (tool, args) =>

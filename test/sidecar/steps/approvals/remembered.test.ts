@@ -5,9 +5,12 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { machineApprovals } from '../../../../cli/approvals/machine-approvals.ts';
 import type { Terminal } from '../../../../cli/command/command.ts';
+import type { Confirmation } from '../../../../lib/admin/confirmation.ts';
 import { LocalApprovalStore } from '../../../../sidecar/steps/approvals/local-approval-store.ts';
+import { TrustKeys } from '../../../../sidecar/steps/approvals/trust-keys.ts';
 import { SILENT } from '../../../silent-log.ts';
 import { temporaryFolder } from '../../../temporary-folder.ts';
+import { testClock } from '../../../time/test-clock.ts';
 import { useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf } from '../../governed.ts';
 import { ask, PLAIN, startScripted } from '../model-tools/forms.ts';
@@ -25,8 +28,15 @@ const PUSH = { command: 'git push' };
 const user = (content: unknown) => ({ role: 'user', content });
 const DONE = { role: 'assistant', content: 'Done.' };
 
-async function startAgent(userFolder?: string) {
-  const governed = await startScripted(POLICY, { ...PERSON, userFolder });
+/** `earlier` are the agents that are already running. */
+async function startAgent(
+  userFolder?: string,
+  earlier: readonly { readonly publicKey: string | undefined }[] = [],
+  confirmation: Confirmation = PERSON.confirmation,
+) {
+  const keys = earlier.flatMap(({ publicKey }) => publicKey ?? []);
+  const trustKeys = new TrustKeys(confirmation, keys, testClock().wallMs());
+  const governed = await startScripted(POLICY, { confirmation, userFolder, trustKeys });
   const person = personAt(governed.url);
   /** Resolves to whether the model's call passes, waits for a verdict, or is denied. */
   const call = async (name: string, input: object, session = 'one', messages: object[] = [user('Work.')]) => {
@@ -38,7 +48,7 @@ async function startAgent(userFolder?: string) {
   };
   const get = (url: string, session?: string) => call('post', { url }, session);
   const remember = async (scope: 'session' | 'always') => person.remember((await person.next()).id, scope);
-  return { call, get, remember, person };
+  return { call, get, remember, person, publicKey: trustKeys.publicKey };
 }
 
 function createHome() {
@@ -136,7 +146,7 @@ it('a shared host is trusted only with its owner', async () => {
 
 it('saves only the trusted address; later runs know it until a command withdraws it', async () => {
   const { folder, commands } = createHome();
-  const [first, running] = [await startAgent(folder), await startAgent(folder)];
+  const first = await startAgent(folder);
   await first.get('https://once.org/');
   await first.person.answerNext(true);
   await first.get('https://acme.org/secret');
@@ -145,8 +155,6 @@ it('saves only the trusted address; later runs know it until a command withdraws
     .filter((entry) => entry.isFile())
     .map(({ parentPath, name }) => readFileSync(join(parentPath, name), 'utf8'));
   expect(saved.join()).not.toMatch(/once\.org|secret/);
-  // An agent could have written the file, so a process reads new ones only when it starts.
-  expect(await running.get('https://acme.org/b')).toBe('asks');
   const later = await startAgent(folder);
   expect(await later.get('https://acme.org/b')).toBe('passes');
   const [trusted] = await commands.approvals();
@@ -157,6 +165,47 @@ it('saves only the trusted address; later runs know it until a command withdraws
   await commands.answer({ id: trusted?.id ?? '', isYes: false, by: 'bob' });
   expect(await commands.approvals()).toEqual([]);
   expect([await later.get('https://acme.org/b'), await first.get('https://acme.org/b')]).toEqual([
+    'asks',
+    'asks',
+  ]);
+});
+
+it('a trusted address reaches a running agent, unless that agent could have approved it itself', async () => {
+  const { folder } = createHome();
+  const first = await startAgent(folder);
+  const open = await startAgent(folder, [first], { kind: 'none' });
+  const last = await startAgent(folder, [first, open]);
+  const results: string[][] = [];
+  for (const [at, approving] of [first, open, last].entries()) {
+    const url = `https://site${at}.org/`;
+    await approving.get(url);
+    const request = (await approving.person.list()).find(({ shown }) => shown.includes(url));
+    await approving.person.remember(request?.id ?? '', 'always');
+    results.push([await first.get(`${url}b`), await open.get(`${url}b`), await last.get(`${url}b`)]);
+  }
+  expect(results).toEqual([
+    ['passes', 'passes', 'passes'],
+    ['asks', 'passes', 'asks'],
+    ['asks', 'passes', 'passes'],
+  ]);
+});
+
+it('a running agent gains nothing by editing a signed approval, or by restoring a withdrawn one', async () => {
+  const { folder } = createHome();
+  const first = await startAgent(folder);
+  const [edited, restored] = [await startAgent(folder, [first]), await startAgent(folder, [first])];
+  await first.get('https://acme.org/');
+  await first.remember('always');
+  const file = join(folder, 'trusted-addresses', readdirSync(join(folder, 'trusted-addresses')).join());
+  const content = readFileSync(file, 'utf8');
+  expect(await restored.get('https://acme.org/a')).toBe('passes');
+  writeFileSync(file, content.replaceAll('acme.org', 'evil.org'));
+  expect(await edited.get('https://evil.org/')).toBe('asks');
+  rmSync(file);
+  expect(await restored.get('https://acme.org/b')).toBe('asks');
+  const later = await startAgent(folder, [first]);
+  writeFileSync(file, content);
+  expect([await restored.get('https://acme.org/c'), await later.get('https://acme.org/c')]).toEqual([
     'asks',
     'asks',
   ]);
