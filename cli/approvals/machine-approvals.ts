@@ -62,8 +62,13 @@ function describeUnresponsive({ sidecar: { name, isSuspended } }: SidecarReply):
     : `${name} is not responding, so its requests are not listed\n`;
 }
 
-function readTrusted({ env }: Terminal): Approval[] {
-  return knownFolders(env).flatMap((folder) => new TrustFiles(folder).read());
+function readTrusted(folders: readonly string[]): Approval[] {
+  return folders.flatMap((folder) => new TrustFiles(folder).read());
+}
+
+/** Adds the trusted addresses that are saved in these folders to the requests of the processes. Lists each once. */
+export function withTrusted(requests: readonly Approval[], folders: readonly string[]): Approval[] {
+  return [...new Map([...readTrusted(folders), ...requests].map((each) => [each.id, each])).values()];
 }
 
 /** Returns the verdicts in these folders, oldest first. A verdict that several folders have is listed once. */
@@ -104,13 +109,12 @@ export function machineApprovals(terminal: Terminal, post = postConfirmed): Appr
       const replies = await askMachine();
       for (const reply of replies.filter(isUnresponsive)) terminal.err(describeUnresponsive(reply));
       for (const { tooOld } of replies) if (tooOld !== undefined) terminal.err(`${tooOld}\n`);
-      const all = [...readTrusted(terminal), ...replies.flatMap(approvalsIn)];
-      return [...new Map(all.map((each) => [each.id, each])).values()];
+      return withTrusted(replies.flatMap(approvalsIn), knownFolders(terminal.env));
     },
     approvalCall: (id) => fetchWholeCall(findMachine(terminal.env), id),
     approvalHistory: () => readAllVerdicts(knownFolders(terminal.env)),
     answer: async (verdict) => {
-      const trusted = readTrusted(terminal).find(({ id }) => id === verdict.id);
+      const trusted = readTrusted(knownFolders(terminal.env)).find(({ id }) => id === verdict.id);
       if (trusted !== undefined) return decideTrusted(trusted, verdict, terminal);
       const replies = await askMachine();
       const found = toListed(replies).find(({ approval }) => approval.id === verdict.id);

@@ -10,7 +10,12 @@ import { MAX_KEYS } from '../../core/view/limit-view.ts';
 import { HISTORY_FILE, type OpenHistory, openHistory } from '../../lib/history/sqlite-history.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import type { PageSource } from '../../web/server/page-source.ts';
-import { fetchWholeCall, listApprovals, readAllVerdicts } from '../approvals/machine-approvals.ts';
+import {
+  fetchWholeCall,
+  listApprovals,
+  readAllVerdicts,
+  withTrusted,
+} from '../approvals/machine-approvals.ts';
 import { readHistories } from '../budgets/machine-budgets.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import {
@@ -67,6 +72,10 @@ export function openSavedSource(
     history,
     state: () => readState().catch(fail),
     actions: () => readActions().catch(fail),
+    approvals: async () => {
+      const requests = (await listApprovals(find())).map(({ approval }) => approval);
+      return withTrusted(requests, allFoldersOf(find())).map(withoutGeneratedUser);
+    },
     approvalCall: (id) => fetchWholeCall(find(), id),
     stop: refuse,
     answer: refuse,

@@ -14,6 +14,8 @@ export type ActionRow = {
   readonly on: string;
   readonly reason: string;
   readonly way: string;
+  /** The token for `POST undo`, if the viewer can still revert this top-up or withdraw this approval. */
+  readonly undo?: string | undefined;
 };
 
 /** A call that was denied or held. `id` is for `flyball explain`, and `call` is its model or tool. */
@@ -38,6 +40,9 @@ export type ActivityReply = {
   /** At most 20 rows. They are built from each agent's last 50 denied or held calls. */
   readonly denials: readonly DenialRow[];
   readonly denialsNotListed: number;
+  /** The latest remembered approvals that are still in force. */
+  readonly remembered: readonly ActionRow[];
+  readonly rememberedNotListed: number;
 };
 
 /** `POST answers/ID`. Without `amount`, an approval adds the requested amount. */

@@ -1,11 +1,15 @@
 // The rows of the Activity view: actions by users, policies and runaway rules.
 
 import type { Approval } from '../approvals/approval.ts';
+import { toExtraAmount } from '../approvals/budget-question.ts';
+import { describeScope } from '../approvals/remembered.ts';
+import { toVisible } from '../approvals/shown-call.ts';
 import { isDone } from '../budgets/budget-action.ts';
 import { partsOfRule } from '../budgets/budget-name.ts';
 import { namespaceOfBucket, valuesOfBucket } from '../budgets/budget-search.ts';
 import { type BudgetTotal, describeKeys, describeReason, toEntries, toTotals } from '../budgets/incident.ts';
 import type { HistoryRecord } from '../budgets/write-off.ts';
+import { UNKNOWN } from '../call/call.ts';
 import { toPartName } from '../call/pod-name.ts';
 import { shortenIds } from '../call/short-ids.ts';
 import { policyName } from '../denial/denial.ts';
@@ -24,7 +28,17 @@ type ActionEntry = {
   readonly namespace: string | undefined;
   /** A glob; undefined if the action is not about an agent. */
   readonly agent: string | undefined;
+  /** The id of the top-up that the action made, if any. */
+  readonly topUp?: string | undefined;
   toLine(): Omit<ActionRow, 'at'>;
+};
+
+type RowOptions = {
+  readonly offset: number;
+  readonly count: number;
+  readonly agent?: NamedAgent;
+  /** Returns the token that reverts the top-up with this id, if the viewer can revert it. */
+  toUndo?(id: string): string | undefined;
 };
 
 type Subject = Pick<ActionEntry, 'namespace' | 'agent'>;
@@ -36,7 +50,7 @@ type Subject = Pick<ActionEntry, 'namespace' | 'agent'>;
 export function toActionRows(
   history: ActionHistory,
   context: ViewerContext,
-  { offset, count, agent }: { readonly offset: number; readonly count: number; readonly agent?: NamedAgent },
+  { offset, count, agent, toUndo }: RowOptions,
 ): { readonly rows: ActionRow[]; readonly total: number } {
   const isAbout = (entry: Subject): boolean =>
     agent === undefined ||
@@ -62,8 +76,34 @@ export function toActionRows(
     .sort((a, b) => b.atMs - a.atMs);
   const rows = entries
     .slice(offset, offset + count)
-    .map(({ atMs, toLine }) => ({ at: toTime(atMs), ...toLine() }));
+    .map(({ atMs, toLine, topUp }) => ({ at: toTime(atMs), ...toLine(), undo: topUp && toUndo?.(topUp) }));
   return { rows, total: entries.length };
+}
+
+/** Returns the visible approvals that are remembered, newest first. */
+export function findShownRemembered(approvals: readonly Approval[], context: ViewerContext): Approval[] {
+  return approvals
+    .filter(
+      ({ remember, namespace, answeredMs }) => remember && sees(context, namespace) && isTime(answeredMs),
+    )
+    .sort((a, b) => b.answeredMs - a.answeredMs);
+}
+
+/** Formats a remembered approval. Unlike the row of its verdict, it names the addresses. */
+export function toRememberedRow(approval: Approval): ActionRow {
+  const { remember, addresses = [], agent, user, what, policy, by, answeredMs } = approval;
+  const repeats = [`repeats of a call to ${what}`, ...addresses].join(', ');
+  const allows =
+    remember === 'always'
+      ? describeScope(approval, remember)
+      : `${repeats} in one session of ${agent}`;
+  return {
+    ...toAuthor(by),
+    at: toTime(answeredMs),
+    what: toVisible(`allowed ${allows}${user === UNKNOWN ? '' : `, for user ${shortenIds(user)}`}`),
+    on: policyName(policy),
+    reason: '',
+  };
 }
 
 function toStopEntry(action: StopAction, context: ViewerContext): ActionEntry {
@@ -78,17 +118,8 @@ function toStopEntry(action: StopAction, context: ViewerContext): ActionEntry {
   return { atMs, namespace: namespaceOfStop(action), agent: target.agent, toLine };
 }
 
-function toVerdictEntry({
-  answeredMs,
-  namespace,
-  agent,
-  by,
-  state,
-  budget,
-  policy,
-  what,
-  remember,
-}: Approval): ActionEntry {
+function toVerdictEntry(approval: Approval): ActionEntry {
+  const { answeredMs, namespace, agent, by, state, budget, policy, what, remember } = approval;
   const toLine = () => {
     const more =
       budget && (state === 'denied' ? 'more budget' : `${describeAmount(budget.unit, budget.amount)} more`);
@@ -102,7 +133,7 @@ function toVerdictEntry({
       what: `${state === 'denied' ? denied : approved} ${more ?? `a call to ${what}`} for ${agent}`,
     };
   };
-  return { atMs: answeredMs, namespace, agent, toLine };
+  return { atMs: answeredMs, namespace, agent, topUp: toExtraAmount(approval)?.id, toLine };
 }
 
 /** An incident or its refund gets one entry for each budget, with the sum of the keys that the viewer can see. */
@@ -115,6 +146,7 @@ function toBudgetEntries(
     toTotals(entry).map((total) => ({
       atMs: total.first.act.atMs,
       ...subjectOf(total.first),
+      topUp: entry.length === 1 ? total.first.act.id : undefined,
       toLine: () => ({ ...toBudgetLine(total), reason: describeReason(entry) }),
     })),
   );

@@ -38,8 +38,9 @@ export function describeAmount(unit: Unit, steps: number, beside: readonly numbe
 
 /** Formats a limit, such as `$25.00 for today` or `2M tokens per hour`. */
 export function describeAllowance({ unit, quota, period, windowSeconds }: Allowance): string {
-  // A limit is shown as it was set, without rounding.
-  const amount = unit === 'USD' ? `$${withCommas(toUsd(Math.round(quota)))}` : describeAmount(unit, quota);
+  // A limit is shown as it was set, without rounding. Less than a tenth of a cent is the rest of a reverted top-up.
+  const isExact = unit === 'USD' && quota % 1_000 === 0;
+  const amount = isExact ? `$${withCommas(toUsd(quota))}` : describeAmount(unit, quota);
   if (period) return `${amount} ${PERIOD_WORDS[period] ?? `for this ${period.toLowerCase()}`}`;
   if (windowSeconds === 0) return amount;
   const [name, seconds] = WINDOWS.find(([, each]) => windowSeconds % each === 0) ?? ['second', 1];

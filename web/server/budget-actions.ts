@@ -8,7 +8,7 @@ import type { ActionReply } from '../../core/page/action-api.ts';
 import { describeKey } from '../../core/page/activity.ts';
 import { describeAmount } from '../../core/page/amount-words.ts';
 import type { ShownLimit } from '../../core/page/shown-limits.ts';
-import { namespaceOfPolicy } from '../../core/page/viewer-context.ts';
+import { namespaceOfPolicy, reaches, type ViewerContext } from '../../core/page/viewer-context.ts';
 import { checkRight } from '../../lib/admin/rights.ts';
 import { Problem, type ProblemCode } from '../../lib/runtime/problem.ts';
 import type { ActionContext } from './action-context.ts';
@@ -64,6 +64,15 @@ export async function allowMore(
   if (!isDone(result)) throw new Problem(...FAILURES[result.outcome]);
   const message = `Allowed ${describeAmount(unit, units)} more for ${describeKey(key)}.`;
   return { message, undo: toUndoToken({ of: 'extra', id, bucket }) };
+}
+
+/** Returns a function that gives the undo token of a top-up by its id, if the viewer may revert it. */
+export function createTopUpUndos(revertible: ReadonlyMap<string, BucketName>, { acts }: ViewerContext) {
+  return (id: string): string | undefined => {
+    const bucket = revertible.get(id);
+    const mayAct = bucket && reaches(acts, partsOfRule(bucket.ruleId).namespace);
+    return mayAct ? toUndoToken({ of: 'extra', id, bucket }) : undefined;
+  };
 }
 
 /** Reverts the unspent part of each top-up. All must have the same unit. */

@@ -29,7 +29,7 @@ import type { PageSource } from './page-source.ts';
 import { cachedFor, keyOfContext, PageViews } from './page-views.ts';
 import { resume, stop, undoStop } from './stop-actions.ts';
 import { parseUndoToken } from './undo-token.ts';
-import { readWholeCall, submitVerdict, undoVerdicts } from './verdict-actions.ts';
+import { readWholeCall, submitVerdict, undoVerdicts, withdraw } from './verdict-actions.ts';
 
 const MAX_CACHED_BYTES = 4 * 1_024 * 1_024;
 
@@ -183,6 +183,7 @@ async function addExtra(
 async function undo(acting: ActionContext, body: Body): Promise<ActionReply> {
   const token = parseUndoToken(body.undo);
   if (token.of === 'answers') return undoVerdicts(acting, token.ids);
+  if (token.of === 'remembered') return withdraw(acting, token.id);
   if (token.of === 'extra') return revertTopUps(acting, [token]);
   return { ...(await undoStop(acting, token)), undo: null };
 }

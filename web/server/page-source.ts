@@ -15,7 +15,7 @@ export type PageActions = Pick<Admin, 'stop' | 'answer' | 'findBudgets' | 'chang
  * @example
  * const [state, actions] = await Promise.all([source.state(), source.actions()]);
  */
-export interface PageSource extends PageActions, Pick<Admin, 'approvalCall'> {
+export interface PageSource extends PageActions, Pick<Admin, 'approvals' | 'approvalCall'> {
   readonly history: HistoryReader;
   state(): Promise<PageState>;
   actions(): Promise<ActionHistory>;

@@ -10,14 +10,17 @@ import { forecastRest } from '../../core/page/forecast.ts';
 import { toOverview } from '../../core/page/overview.ts';
 import type { AgentReply, Forecast, LimitsReply, Overview, RowsReply } from '../../core/page/page-api.ts';
 import type { ActionHistory, PageState } from '../../core/page/page-source.ts';
+import { findRevertible } from '../../core/page/revertible.ts';
 import { Scene } from '../../core/page/scene.ts';
 import { PAGE_ROWS, type RowsQuery, toRows, toTally, toUnused } from '../../core/page/spend-table.ts';
 import { toNameKey, type ViewerContext } from '../../core/page/viewer-context.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
 import { AsyncCache, type Freshness } from './async-cache.ts';
+import { createTopUpUndos } from './budget-actions.ts';
 import type { PageSource } from './page-source.ts';
 import { keyOfReach, SpendReader } from './spend-reader.ts';
+import { listRemembered } from './verdict-actions.ts';
 
 const REUSE_MS = 1_000;
 const MAX_NAMESPACES = 200;
@@ -136,9 +139,19 @@ export class PageViews {
   }
 
   async activity(context: ViewerContext, offset: number): Promise<ActivityReply> {
-    const [history, { agents }] = await Promise.all([this.#earlierActions(), this.scene(context)]);
-    const { rows, total } = toActionRows(history, context, { offset, count: PAGE_ROWS });
-    return { acts: rows, after: toNextCursor(offset, total), ...toDeniedCalls(agents.values()) };
+    const [history, { agents, state }, approvals] = await Promise.all([
+      this.#earlierActions(),
+      this.scene(context),
+      this.#source.approvals(),
+    ]);
+    const toUndo = createTopUpUndos(findRevertible(history.budgets, state.limits), context);
+    const { rows, total } = toActionRows(history, context, { offset, count: PAGE_ROWS, toUndo });
+    return {
+      acts: rows,
+      after: toNextCursor(offset, total),
+      ...toDeniedCalls(agents.values()),
+      ...listRemembered(approvals, context),
+    };
   }
 
   #earlierActions(): Promise<ActionHistory> {

@@ -11,6 +11,8 @@ export type UndoToken =
   /** Undoes a stop or resume. `id` identifies its target, and `second` is the stored time of the action. */
   | { readonly of: 'stop' | 'resume'; readonly id: string; readonly second: number }
   | { readonly of: 'extra'; readonly id: string; readonly bucket: BucketName }
+  | { readonly of: 'remembered'; readonly id: string }
+  /** Reverts the top-ups that these approvals granted. */
   | { readonly of: 'answers'; readonly ids: readonly string[] };
 
 export function toUndoToken(undo: UndoToken): string {
@@ -28,6 +30,7 @@ export function parseUndoToken(token: unknown): UndoToken {
   const bucket = parseBucketName(data.bucket);
   if ((of === 'stop' || of === 'resume') && isId(id) && typeof second === 'number') return { of, id, second };
   if (of === 'extra' && isId(id) && bucket !== undefined) return { of, id, bucket };
+  if (of === 'remembered' && isId(id)) return { of, id };
   if (of === 'answers' && Array.isArray(ids) && ids.every(isId)) return { of, ids };
   throw new Problem('INVALID', '"undo" must be the token that the action returned.');
 }

@@ -7,6 +7,7 @@ import { toExtraAmount } from '../../core/approvals/budget-question.ts';
 import { describeScope } from '../../core/approvals/remembered.ts';
 import { toVisible } from '../../core/approvals/shown-call.ts';
 import type { ActionReply, CallReply, VerdictRequest } from '../../core/page/action-api.ts';
+import { findShownRemembered, toRememberedRow } from '../../core/page/activity.ts';
 import { describeAmount } from '../../core/page/amount-words.ts';
 import { requestsOf } from '../../core/page/blocked.ts';
 import { namespaceOfRequest } from '../../core/page/causes.ts';
@@ -18,6 +19,8 @@ import { type ActionContext, toConflict } from './action-context.ts';
 import { revertTopUps } from './budget-actions.ts';
 import type { PageSource } from './page-source.ts';
 import { toUndoToken } from './undo-token.ts';
+
+const MAX_REMEMBERED = 200;
 
 /** Approves or denies requests. An `amount` for several requests is divided equally among them. */
 export async function submitVerdict(
@@ -72,7 +75,7 @@ function toReply(acting: ActionContext, outcomes: readonly VerdictOutcome[], all
   if (first.remember !== undefined)
     return {
       message: `Allowed ${toVisible(describeScope(first, first.remember))}.`,
-      undo: toUndoToken({ of: 'answers', ids: [first.id] }),
+      undo: toUndoToken({ of: 'remembered', id: first.id }),
     };
   // No undo: a denied request cannot be reopened, and an approved tool call starts immediately.
   if (!allow || first.budget === undefined)
@@ -87,23 +90,38 @@ function toReply(acting: ActionContext, outcomes: readonly VerdictOutcome[], all
   };
 }
 
-/** Withdraws a remembered approval, or reverts the unspent part of the top-ups granted by these approvals. */
+/** Reverts the unspent part of the top-ups granted by these approvals. */
 export async function undoVerdicts(acting: ActionContext, ids: readonly string[]): Promise<ActionReply> {
   const wanted = new Set(ids);
   const verdicts = (await acting.source.actions()).answers.filter(
     ({ id, namespace }) => wanted.has(id) && reaches(acting.context.reads, namespace),
   );
-  const remembered = verdicts.find(({ remember }) => remember !== undefined);
-  if (remembered !== undefined) return withdraw(acting, remembered);
   return revertTopUps(
     acting,
     verdicts.flatMap((each) => toExtraAmount(each) ?? []),
   );
 }
 
-async function withdraw({ source, context, by }: ActionContext, approval: Approval): Promise<ActionReply> {
-  checkRight(context.acts, namespaceOfRequest(approval));
-  await source.answer({ id: approval.id, isYes: false, by }, false);
+/** Lists the remembered approvals for the Activity view. Each has an undo token if the viewer may withdraw it. */
+export function listRemembered(approvals: readonly Approval[], context: ViewerContext) {
+  const shown = findShownRemembered(approvals, context);
+  const remembered = shown.slice(0, MAX_REMEMBERED).map((each) => ({
+    ...toRememberedRow(each),
+    undo: reaches(context.acts, namespaceOfRequest(each))
+      ? toUndoToken({ of: 'remembered', id: each.id })
+      : undefined,
+  }));
+  return { remembered, rememberedNotListed: shown.length - remembered.length };
+}
+
+/** Withdraws a remembered approval. */
+export async function withdraw({ source, context, by }: ActionContext, id: string): Promise<ActionReply> {
+  const approval = (await source.approvals()).find(
+    (each) => each.id === id && each.remember !== undefined && reaches(context.reads, each.namespace),
+  );
+  if (approval !== undefined) checkRight(context.acts, namespaceOfRequest(approval));
+  if (approval === undefined || (await source.answer({ id, isYes: false, by }, false)).outcome !== 'done')
+    throw new Problem('CONFLICT', 'This approval has already been withdrawn, or has expired.');
   return {
     message: `Withdrew the approval. Later calls of ${approval.agent} need approval again.`,
     undo: null,

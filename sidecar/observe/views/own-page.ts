@@ -106,6 +106,7 @@ function toSource(page: OwnPageParts, limits: LimitSampler, stops: PageStops): P
           .map(withoutGeneratedUser),
       };
     },
+    approvals: async () => (await admin.approvals()).map(withoutGeneratedUser),
     actions: () => orProblem(readActions()),
     stop: (action) => orProblem(stops.act(action)),
   };

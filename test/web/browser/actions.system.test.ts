@@ -159,6 +159,26 @@ it('the second click of a double click is ignored, even if another button has mo
   expect(stopped(stage)).toEqual(['test-fixer']);
 });
 
+it('a top-up can be undone in Activity after a reload, also after a failure and with a double click', async () => {
+  const stage = await open(busyScene());
+  const { page } = stage;
+  await stage.visit();
+  await page.getByRole('button', { name: 'Allow more… for code-review' }).click();
+  await page.getByLabel('More dollars today').fill('7');
+  await page.keyboard.press('Enter');
+  await said(stage, 'more for code-review');
+  await stage.visit('?view=activity');
+  await page.route('**/undo*', (route) => route.abort(), { times: 1 });
+  await page.getByRole('button', { name: /^Undo: added \$7.00/ }).click();
+  await page.locator('.message').getByRole('button', { name: 'Undo' }).click();
+  await said(stage, 'Reverted $7.00');
+  await page.getByRole('button', { name: 'Dismiss' }).hover();
+  await page.mouse.down({ clickCount: 2 });
+  await page.mouse.up({ clickCount: 2 });
+  await page.getByRole('button', { name: /^Undo/ }).waitFor({ state: 'detached' });
+  expect([extras(stage), await page.locator('.message').count()]).toEqual([[7_000_000, 0], 1]);
+});
+
 it('on a laptop, the first action requires the confirmation code, and a wrong code has no effect', async () => {
   const stage = await open(busyScene(), { access: ACCESS.code });
   const { page } = stage;

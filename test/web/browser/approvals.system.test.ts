@@ -54,7 +54,7 @@ it('a request without arguments says that they are unknown', async () => {
   await shows(page.locator('.asks'), /The arguments of this call are not available.* Deny Allow$/);
 });
 
-it('offers to remember an approval, and names the addresses on the button', async () => {
+it('offers to remember an approval, names the addresses on the button, and lists it with Withdraw', async () => {
   const scene = paymentScene('{}');
   const addresses = ['github.com/acme', `${'long'.repeat(15)}@acme.org`];
   const approvals = scene.approvals.map((each) => ({ ...each, session: 'one', repeatKey: 'k', addresses }));
@@ -64,6 +64,12 @@ it('offers to remember an approval, and names the addresses on the button', asyn
   expect(await flawsOf(page)).toEqual([]);
   await page.getByRole('button', { name: /^Allow github.com\/acme, .* in all sessions/ }).click();
   await shows(page.locator('body'), /Allowed github.com\/acme, .* in all sessions of payer/);
+  await visit('?view=activity');
+  await shows(page.locator('.list'), /Remembered approvals.*allowed github.com\/acme, .* Withdraw/s);
+  expect(await flawsOf(page)).toEqual([]);
+  await page.getByRole('button', { name: /^Withdraw: allowed github.com/ }).click();
+  await shows(page.locator('.message'), 'Withdrew the approval.');
+  await page.getByText('Remembered approvals').waitFor({ state: 'detached' });
 });
 
 it('finds one of 500 requests by the link of its notice, or by its user', async () => {

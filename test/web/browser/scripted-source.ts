@@ -46,6 +46,10 @@ export class ScriptedSource implements PageSource {
     };
   }
 
+  async approvals(): Promise<readonly Approval[]> {
+    return this.#book;
+  }
+
   /** Replaces each cut with a text that tests can look for. */
   async approvalCall(id: string): Promise<string | undefined> {
     return this.#book.find((each) => each.id === id)?.shown.replace(/\[CUT: \d+ characters]/g, '...the end');
@@ -68,7 +72,7 @@ export class ScriptedSource implements PageSource {
   async answer(said: ApproverVerdict): Promise<VerdictOutcome> {
     const atMs = this.#clock.wallMs();
     const first = this.answers.find(({ id }) => id === said.id);
-    if (first !== undefined) return { outcome: 'unchanged', approval: first };
+    if (first !== undefined && first.remember === undefined) return { outcome: 'unchanged', approval: first };
     const { list: book, result, answered } = applyVerdict(this.#book, said, atMs);
     this.#book = book;
     if (answered) this.answers.push(answered);

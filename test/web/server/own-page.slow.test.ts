@@ -80,7 +80,10 @@ it('an approval can trust an address, and Undo withdraws it', async () => {
   const { undo } = await own.page.post(`answers/${id}`, { allow: true, remember: 'always' });
   expect(await payAnn(2)).toBe('paid');
   expect((await own.page.send<ActivityReply>('activity')).acts[0]?.on).not.toContain('default/');
+  const listed = async () => (await own.page.send<ActivityReply>('activity')).remembered;
+  expect(await listed()).toMatchObject([{ what: 'allowed ann@acme.org in all sessions of agent', undo }]);
   await own.page.post('undo', { undo });
+  expect([await listed(), (await own.page.post('undo', { undo })).status]).toEqual([[], 409]);
   expect(await payAnn(3)).toBe('APPROVAL_PENDING');
 });
 
@@ -193,11 +196,14 @@ it('a top-up ends a denial, and undoing it revokes the unspent amount', async ()
   );
   const given = await page.post('extras', { limit: limit?.id, amount: 3 });
   expect([(await page.overview()).blocked, await call()]).toEqual([[], 'ok']);
+  const undos = async () =>
+    (await page.send<ActivityReply>('activity')).acts.flatMap(({ undo }) => undo ?? []);
+  expect(await undos()).toEqual([given.undo]);
   expect([(await page.undo(given)).message, await call()]).toEqual([
     'Reverted 2 requests of the top-up.',
     'BUDGET_EXHAUSTED',
   ]);
-  expect((await page.undo(given)).status).toBe(409);
+  expect([await undos(), (await page.undo(given)).status]).toEqual([[], 409]);
   // The activity is sorted by time.
   await advance(1);
   change(budget('Deny', 5));
@@ -213,8 +219,9 @@ it('a run continues after an approval and is denied after a rejection', async ()
   const { page, call, line } = await startOwn(budget('Ask'));
   await call();
   const first = call();
-  const allowed = await page.post(`answers/${(await line('asks')).id}`, { allow: true, amount: 2 });
-  expect([await first, (await page.undo(allowed)).message]).toEqual([
+  await page.post(`answers/${(await line('asks')).id}`, { allow: true, amount: 2 });
+  const [passed, { acts }] = [await first, await page.send<ActivityReply>('activity')];
+  expect([passed, (await page.post('undo', { undo: acts[0]?.undo })).message]).toEqual([
     'ok',
     'Reverted 1 request of the top-up.',
   ]);

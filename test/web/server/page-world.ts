@@ -100,6 +100,7 @@ export async function startPage(
       return world.state;
     },
     actions: async () => acts,
+    approvals: async () => world.state.approvals,
     approvalCall: async (id) => `the whole call of ${id}`,
     stop: async (act) => {
       acts.stops.push(act);

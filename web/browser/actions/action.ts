@@ -18,6 +18,8 @@ export type SimpleAction = {
    * row.
    */
   readonly request?: Pick<Blocked, 'id' | 'sentence' | 'toolArguments'>;
+  /** The token, if the action is an undo. The message of a failure offers it again. */
+  readonly undo?: string;
 };
 
 export type OpenDialog =
@@ -49,7 +51,7 @@ export async function start(action: SimpleAction): Promise<void> {
   const problem = await perform(action.change, '');
   sending.delete(action.change.path);
   if (codeNeeded.value !== undefined) dialog.value = { kind: 'code', act: action };
-  else if (problem !== '') message.value = { text: problem, undo: null };
+  else if (problem !== '') message.value = { text: problem, undo: action.undo ?? null };
 }
 
 /**

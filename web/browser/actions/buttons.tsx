@@ -75,6 +75,16 @@ export function StopButton({ agent }: { readonly agent: AgentRef }) {
   return <DialogButton text="Stop…" label={`Stop… ${agent.name}`} opens={{ kind: 'stop', agent }} />;
 }
 
+type UndoProps = { readonly undo: string; readonly verb?: string; readonly what?: string };
+
+/** `undo` is the server's token, and `what` describes the action that it reverts. */
+export function UndoButton({ undo, verb = 'Undo', what }: UndoProps) {
+  const change = { method: 'POST', path: 'undo', body: { undo } } as const;
+  return (
+    <ActionButton act={{ title: what ? `${verb}: ${what}` : verb, verb, change, undo }} class="link shown" />
+  );
+}
+
 function ActionButton({
   act: action,
   text = action.verb,

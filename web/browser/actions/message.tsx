@@ -1,6 +1,7 @@
 import { useEffect, useRef } from 'preact/hooks';
 import { CloseButton } from '../parts/dialog.tsx';
-import { message, start } from './action.ts';
+import { message } from './action.ts';
+import { UndoButton } from './buttons.tsx';
 
 /** The last message that received focus. */
 let focused: unknown;
@@ -17,24 +18,16 @@ export function Message() {
     focused = said;
   }, [said]);
   if (said === undefined) return null;
-  const change = { method: 'POST', path: 'undo', body: { undo: said.undo } } as const;
-  const dismiss = (): void => {
-    message.value = undefined;
+  const dismiss = ({ detail }: MouseEvent): void => {
+    // After the first click of a double click on Undo, this button may be under the pointer.
+    if (detail <= 1) message.value = undefined;
   };
   return (
     <div class="message">
       <p ref={ref} role="status" tabIndex={-1}>
         {said.text}
       </p>
-      {said.undo !== null && (
-        <button
-          type="button"
-          class="link shown"
-          onClick={() => void start({ title: 'Undo', verb: 'Undo', change })}
-        >
-          Undo
-        </button>
-      )}
+      {said.undo !== null && <UndoButton undo={said.undo} />}
       <CloseButton label="Dismiss" onClick={dismiss} />
     </div>
   );

@@ -46,7 +46,13 @@ export function Dialog({ kind, title, onClose, children }: DialogProps) {
   );
 }
 
-export function CloseButton({ label, onClick }: { readonly label: string; readonly onClick: () => void }) {
+export function CloseButton({
+  label,
+  onClick,
+}: {
+  readonly label: string;
+  onClick(event: MouseEvent): void;
+}) {
   return (
     <button type="button" class="icon" aria-label={label} onClick={onClick}>
       <svg width="16" height="16" aria-hidden="true">

@@ -1,6 +1,7 @@
-// The Activity view: denied calls and admin actions, newest first.
+// The Activity view: remembered approvals, denied calls and admin actions, newest first.
 
 import type { ActionRow, ActivityReply, DenialRow } from '../../../core/page/action-api.ts';
+import { UndoButton } from '../actions/buttons.tsx';
 import { address } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
 import { usePages } from '../data/pages.ts';
@@ -18,13 +19,24 @@ export const wayOf = ({ way }: ActionRow): string => WAYS[way] ?? way;
 export const groundOf = ({ on, reason }: ActionRow): string =>
   [on, reason && `“${reason}”`].filter(Boolean).join(', ');
 
-const COLUMNS: readonly Column<ActionRow>[] = [
-  WHEN,
-  ['Who', ({ who }) => <Name text={who} />],
-  ['What', ({ what }) => what],
-  ['Limit or reason', groundOf, 'mid'],
-  ['How', wayOf, 'mid quiet'],
-];
+/** `verb` labels the button that takes a row's action back. */
+function Actions({ rows, verb }: { readonly rows: readonly ActionRow[]; readonly verb: string }) {
+  const columns: readonly Column<ActionRow>[] = [
+    WHEN,
+    ['Who', ({ who }) => <Name text={who} />],
+    [
+      'What',
+      ({ what, undo }) => (
+        <>
+          {what} {undo && <UndoButton key={undo} undo={undo} verb={verb} what={what} />}
+        </>
+      ),
+    ],
+    ['Limit or reason', groundOf, 'mid'],
+    ['How', wayOf, 'mid quiet'],
+  ];
+  return <Table rows={rows} columns={columns} />;
+}
 
 const DENIALS: readonly Column<DenialRow>[] = [
   ['When', ({ at }) => clockTime(at, nowMs.peek()), 'time'],
@@ -58,9 +70,10 @@ export function ActivityView() {
       </h1>
       <Note text={value ? '' : problem} />
       {value && pages.skipped === 0 && <DeniedCalls activity={value} />}
+      {value && pages.skipped === 0 && <Remembered activity={value} />}
       {value && <h2>Action history</h2>}
       {value && actions.length === 0 && <p class="nothing">No approvals, stops or changes yet.</p>}
-      {actions.length > 0 && <Table rows={actions} columns={COLUMNS} />}
+      {actions.length > 0 && <Actions rows={actions} verb="Undo" />}
       <Pager pages={pages} rows={actions.length} />
     </section>
   );
@@ -78,6 +91,21 @@ function DeniedCalls({ activity: { denials, denialsNotListed } }: { readonly act
       {denialsNotListed > 0 && (
         <p class="foot">
           {formatInteger(denialsNotListed)} older rows are not listed. Open an agent to see its denials.
+        </p>
+      )}
+    </div>
+  );
+}
+
+function Remembered({ activity: { remembered, rememberedNotListed } }: { readonly activity: ActivityReply }) {
+  if (remembered.length === 0) return null;
+  return (
+    <div class="denials">
+      <h2>Remembered approvals</h2>
+      <Actions rows={remembered} verb="Withdraw" />
+      {rememberedNotListed > 0 && (
+        <p class="foot">
+          {formatInteger(rememberedNotListed)} older ones are not listed. The approvals command lists all.
         </p>
       )}
     </div>
