@@ -94,9 +94,7 @@ export function toRememberedRow(approval: Approval): ActionRow {
   const { remember, addresses = [], agent, user, what, policy, by, answeredMs } = approval;
   const repeats = [`repeats of a call to ${what}`, ...addresses].join(', ');
   const allows =
-    remember === 'always'
-      ? describeScope(approval, remember)
-      : `${repeats} in one session of ${agent}`;
+    remember === 'always' ? describeScope(approval, remember) : `${repeats} in one session of ${agent}`;
   return {
     ...toAuthor(by),
     at: toTime(answeredMs),

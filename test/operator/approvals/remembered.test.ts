@@ -1,11 +1,16 @@
 // Remembered approvals under a control plane, decided with the commands.
 
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { approvals, approve, deny } from '../../../cli/approvals/commands.ts';
+import type { ActivityReply } from '../../../core/page/action-api.ts';
+import type { LimitsReply } from '../../../core/page/page-api.ts';
 import { userAdmin } from '../../../operator/kube/admin/user-admin.ts';
+import { createPageServer } from '../../../web/server/page-server.ts';
 import { invoke } from '../../cli/invoke.ts';
 import { ADDRESS_POLICY, HASTY, pay, startFleet } from '../../sidecar/steps/approvals/world.ts';
-import { useVirtualTime } from '../../time/virtual-time.ts';
+import { SILENT } from '../../silent-log.ts';
+import { settled, useVirtualTime } from '../../time/virtual-time.ts';
+import { pageAt } from '../../web/server/page-client.ts';
 
 const clock = useVirtualTime();
 
@@ -51,5 +56,29 @@ it("any admin of the namespace can withdraw another's remembered approval, but n
     outcome: 'done',
     approval: { state: 'denied', remember: 'always', by: 'ben' },
   });
+  expect(await payAnn()).toBe('APPROVAL_PENDING');
+});
+
+it("the control plane's web UI withdraws an approval, and undoes a top-up of a leased budget", async () => {
+  const budget = '  - {name: day, per: [agent], unit: Requests, budget: {limit: 100, period: Day}}\n';
+  const { sidecars, replicas, person } = await startFleet(ADDRESS_POLICY.replace('  - ', `${budget}  - `));
+  const viewer = async () => ({ name: 'ann', reads: 'all', acts: 'all' }) as const;
+  const access = { proof: 'none', viewer, actor: viewer } as const;
+  const source = replicas[0].pageSource;
+  const server = await createPageServer({ host: '127.0.0.1', port: 0, source, access, clock, log: SILENT });
+  onTestFinished(() => server.close(0));
+  const page = pageAt(server.port);
+  const payAnn = () => pay(sidecars[1], { to: 'ann@acme.org' }, { headers: HASTY });
+  await payAnn();
+  await person.remember((await person.next()).id, 'always');
+  expect(await payAnn()).toBe('paid');
+  await settled();
+  const limit = (await page.send<LimitsReply>('limits')).limits.find(({ mayAdd }) => mayAdd)?.id;
+  await page.post('extras', { limit, amount: 5 });
+  const { remembered, acts } = await page.send<ActivityReply>('activity');
+  const messages = [];
+  for (const { undo } of [...remembered, ...acts].filter((row) => row.undo))
+    messages.push((await page.post('undo', { undo })).message);
+  expect(messages).toEqual([expect.stringContaining('Withdrew'), 'Reverted 5 requests of the top-up.']);
   expect(await payAnn()).toBe('APPROVAL_PENDING');
 });
