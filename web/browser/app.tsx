@@ -1,7 +1,8 @@
 // The layout shared by all views: header, stale data warnings, agent panel, open dialog and latest message.
 
-import { useEffect } from 'preact/hooks';
+import { useEffect, useLayoutEffect } from 'preact/hooks';
 import type { Overview } from '../../core/page/page-api.ts';
+import { closeDialog, message } from './actions/action.ts';
 import { ActionDialog } from './actions/action-dialog.tsx';
 import { Message } from './actions/message.tsx';
 import { SignInView } from './actions/sign-in.tsx';
@@ -29,11 +30,18 @@ export function App() {
   );
 }
 
+/** The next viewer may not see the previous one's dialog or message. */
+function forgetActions(): void {
+  closeDialog();
+  message.value = undefined;
+}
+
 function Figures() {
   const { namespace, request, agent, agentNamespace } = address.value;
   const polled = usePolled<Overview>('overview', { namespace, request });
   const overview = polled.value;
   useEffect(() => overview && setClock(overview.at), [overview]);
+  useLayoutEffect(() => forgetActions, []);
   return (
     <>
       <Header polled={polled} />

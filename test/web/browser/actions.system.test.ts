@@ -238,7 +238,7 @@ describe('signing in', () => {
     await stage.visit();
     await shows(page.locator('h1'), 'waiting for approval');
     expect(await page.locator('.blocked button').count()).toBe(0);
-    await page.getByRole('button', { name: 'Sign in to take action' }).click();
+    await page.getByRole('button', { name: 'Sign in to act' }).click();
     await page.getByLabel('Token or link').fill(TOKEN);
     await page.keyboard.press('Enter');
     await page.getByRole('button', { name: ALLOW }).click();

@@ -29,8 +29,7 @@ export function SignInForm({ onCancel }: { readonly onCancel?: () => void }) {
   return (
     <Form verb="Sign in" onSubmit={submit} onCancel={onCancel}>
       <p>
-        Open the link that <code>kubectl flyball page</code> or <code>flyball control</code> prints, or paste
-        a Kubernetes token.
+        Open the link that <code>kubectl flyball page</code> prints, or paste a Kubernetes token.
       </p>
       <Field label="Token or link" name="token" type="password" required />
     </Form>

@@ -41,7 +41,7 @@ export function Header({ polled }: { readonly polled?: Polled<Overview> }) {
             isSaved={polled.value.savedNote !== undefined && polled.value.sidecars.connected === 0}
           />
         )}
-        {polled?.value && <Viewer mayAct={polled.value.may.answer || polled.value.may.stop} />}
+        {polled && <Viewer may={polled.value?.may} />}
         <ThemeButton />
       </div>
     </header>
@@ -74,22 +74,23 @@ function Freshness({ confirmedMs, isSaved }: { readonly confirmedMs: number; rea
   return <span class="live old">Not updated for {toDuration(ageMs)}</span>;
 }
 
-function Viewer({ mayAct }: { readonly mayAct: boolean }) {
+function Viewer({ may }: { readonly may: Overview['may'] | undefined }) {
+  const isReadOnly = may !== undefined && !may.answer && !may.stop;
   const { name = null, proof } = session.value ?? {};
   const open = (): void => {
     dialog.value = { kind: 'sign-in' };
   };
   const leave = async (): Promise<void> => {
     const text = await signOut();
-    message.value = text === '' ? undefined : { text, undo: null };
+    if (text !== '') message.value = { text, undo: null };
   };
   return (
     <div class="viewer">
       {name !== null && proof !== 'code' && <Name text={name} />}
-      {!mayAct && proof !== 'sign-in' && <span class="quiet">Read only</span>}
-      {!mayAct && proof === 'sign-in' && (
+      {isReadOnly && proof !== 'sign-in' && <span class="quiet">Read only</span>}
+      {isReadOnly && proof === 'sign-in' && (
         <button type="button" class="link shown" onClick={open}>
-          Sign in to take action
+          Sign in to act
         </button>
       )}
       {name !== null && proof === 'sign-in' && (
