@@ -168,6 +168,10 @@ const PROMISES = {
     'test/sidecar/front-ends/http/hostile-requests.slow.test.ts',
   ],
   'an agent cannot obtain a confirmation code from flyball page': ['test/cli/page/actions.slow.test.ts'],
+  'a person can act on the right agent in a browser, and on no other': [
+    'test/operator/kube/api-server/page.system.test.ts',
+    'test/web/browser/machine.system.test.ts',
+  ],
   'a wrong base URL is explained': ['test/cli/gateway/near-miss.slow.test.ts'],
   'allowed calls and commands behave as they do without Flyball': [
     'test/cli/run/run.slow.test.ts',

@@ -57,8 +57,9 @@ export function createMachine(policy: string, variables: NodeJS.ProcessEnv) {
       return { ...running, call };
     },
     async openPage(timeZone?: string) {
-      const url = (await start(['page']).printed('/\n')).trim();
-      return { ...pageAt(Number(new URL(url).port), timeZone), address: url };
+      const running = start(['page']);
+      const url = (await running.printed('/\n')).trim();
+      return { ...pageAt(Number(new URL(url).port), timeZone), address: url, running };
     },
   };
 }

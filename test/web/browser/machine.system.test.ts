@@ -4,6 +4,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { createProvider } from '../../../examples/provider/provider.ts';
 import { createMachine, withCode } from '../../cli/page/machine.ts';
 import { policyOf } from '../../sidecar/governed.ts';
+import { until } from '../../sidecar/until.ts';
 import { openTab, PHONE, startChromium } from './chromium.ts';
 import { flawsOf, shows } from './screen.ts';
 
@@ -13,11 +14,11 @@ const POLICY = policyOf(
   requireApproval: [{tools: ["action:Push"]}, {tools: [Bash], when: 'call.args.command.contains("<b>")'}]`,
 );
 
-it('shows who is blocked, and asks for the code of a run once for a tab', async () => {
+it('shows who is blocked, and asks for the code of a run once for a tab, until a restart', async () => {
   const [provider, browser] = await Promise.all([createProvider(), startChromium()]);
   onTestFinished(async () => void (await Promise.all([browser.close(), provider.close()])));
   const machine = createMachine(POLICY, { ANTHROPIC_BASE_URL: provider.anthropicBaseUrl });
-  const [claude, codex, { address }, { page, errors }] = await Promise.all([
+  const [claude, codex, { address, running }, { page, errors }] = await Promise.all([
     machine.run('claude', withCode('один')),
     machine.run('codex', withCode('two')),
     machine.openPage(),
@@ -46,6 +47,24 @@ it('shows who is blocked, and asks for the code of a run once for a tab', async 
   await submit();
   await shows(page.getByRole('status'), 'Allowed 1 request more');
   expect([await statusOf(codex), await statusOf(claude)]).toEqual([200, 429]);
+
+  // The open tab recovers from a restart by itself, but its token is now worthless.
+  running.process.kill('SIGINT');
+  await shows(page.getByRole('alert'), 'Flyball is not responding.');
+  await running.finished;
+  await machine.openPage();
+  await page.getByRole('alert').waitFor({ state: 'detached' });
+  await page.locator('.spend').getByRole('link', { name: 'codex' }).click();
+  await page.getByRole('button', { name: 'Stop… codex' }).click();
+  await submit();
+  await shows(page.locator('dialog.ask'), `code of flyball run of codex (pid ${codex.process.pid})`);
+  await enter('two');
+  await shows(page.getByRole('status'), 'Stopped codex');
+  await until(
+    () => statusOf(codex),
+    (status) => status === 403,
+  );
+  expect(await statusOf(claude)).toBe(429);
 
   await page.goto(`${address}?view=limits`);
   await shows(page.locator('main'), /Denies WebFetch.*Requires approval of action:Push.*contains\("<b>"\)/s);

@@ -3,52 +3,35 @@
 import { chmodSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { mapOf } from '../../../../core/common/plain-value.ts';
-import { findFreePorts } from '../../../../examples/processes/free-port.ts';
-import { startOperator } from '../../../../operator/kube/start-operator.ts';
-import { render } from '../../../chart/chart.ts';
+import { findFreePort } from '../../../../examples/processes/free-port.ts';
+import type { startOperator } from '../../../../operator/kube/start-operator.ts';
 import { type Running, startFlyball } from '../../../cli/flyball.ts';
 import { createKubectl } from '../../../cli/kubectl.ts';
 import { createFolder, type Folder } from '../../../folder.ts';
+import { call } from '../../../sidecar/control/controlled.ts';
 import { until } from '../../../sidecar/until.ts';
-import { SILENT } from '../../../silent-log.ts';
-import { testClock } from '../../../time/test-clock.ts';
-import { injectionSettings } from '../../inject/settings.ts';
+import { openTab, PHONE, startChromium } from '../../../web/browser/chromium.ts';
+import { flawsOf, shows } from '../../../web/browser/screen.ts';
 import { type Etcd, startEtcd } from '../../store/etcd.ts';
-import { type ApiServer, findPrograms, startApiServer, untilCrdsEstablished } from './api-server.ts';
+import { type ApiServer, findPrograms, startApiServer } from './api-server.ts';
 import { type IdentityProvider, startIdentityProvider } from './identity-provider.ts';
-import { webhooksAt } from './webhooks.ts';
+import { bound, installOperator, objectOf, requestToken } from './installed-operator.ts';
+import { AGENT, budgetOf, createWorkloads, untilDenied } from './workloads.ts';
 
 const PLUGIN = fileURLToPath(new URL('../../../../bin/kubectl-flyball', import.meta.url));
 const HOST = '127.0.0.1';
 const PUBLIC = 'https://flyball.example.com/';
-const RBAC = 'rbac.authorization.k8s.io';
-const OF_CHART = /^(?:CustomResourceDefinition|ServiceAccount|(?:Cluster)?Role(?:Binding)?)$/;
-
-const inNamespace = (namespace: string, kind: string, name: string, fields = {}): object => ({
-  apiVersion: kind === 'RoleBinding' ? `${RBAC}/v1` : 'v1',
-  kind,
-  metadata: { name, namespace },
-  ...fields,
-});
-
-/** A role binding in team-a. */
-const bound = (role: string, ...subjects: readonly object[]): object =>
-  inNamespace('team-a', 'RoleBinding', role, {
-    subjects,
-    roleRef: { apiGroup: RBAC, kind: 'ClusterRole', name: role },
-  });
 
 const account = (name: string) => ({ kind: 'ServiceAccount', name, namespace: 'team-a' });
 
 const TEAMS = [
-  ...['viewer', 'lead', 'default'].map((name) => inNamespace('team-a', 'ServiceAccount', name)),
-  bound('limits-view', account('viewer'), { kind: 'Group', name: 'team-a' }),
-  bound('limits-edit', account('lead')),
-  inNamespace('team-a', 'Pod', 'agent', {
-    spec: { serviceAccountName: 'lead', containers: [{ name: 'agent', image: 'agent' }] },
-  }),
+  ...['viewer', 'lead', 'default'].map((name) => objectOf('ServiceAccount', name, 'team-a')),
+  objectOf('ServiceAccount', 'default', 'team-b'),
+  objectOf('Pod', 'agent', 'team-a', { spec: { serviceAccountName: 'lead', containers: [AGENT] } }),
+  bound('limits-view', 'team-a', account('viewer'), { kind: 'Group', name: 'team-a' }),
+  bound('limits-edit', 'team-a', account('lead'), { kind: 'User', name: 'maria' }),
 ];
 
 type Headers = Readonly<Record<string, string>>;
@@ -62,11 +45,7 @@ describe('the cluster web UI', () => {
   let operator: Awaited<ReturnType<typeof startOperator>>;
   let page: string;
 
-  async function tokenOf(name: string, spec = {}, namespace = 'team-a'): Promise<string> {
-    const path = `/api/v1/namespaces/${namespace}/serviceaccounts/${name}/token`;
-    return String(mapOf((await server.call({ method: 'POST', path, body: { spec } })).body.status).token);
-  }
-
+  const tokenOf = (name: string, spec = {}) => requestToken(server, 'team-a', name, spec);
   const bearer = (token: string): Headers => ({ authorization: `Bearer ${token}` });
 
   async function ask(path: string, headers: Headers, body?: object) {
@@ -104,56 +83,14 @@ esac`;
   beforeAll(async () => {
     provider = await startIdentityProvider();
     [server, etcd] = await Promise.all([startApiServer(provider.flags), startEtcd()]);
-    const [webhook = 0, health = 0, port = 0] = await findFreePorts(3);
-    const items = [
-      ...['governance', 'team-a', 'team-b'].map((name) => inNamespace('', 'Namespace', name)),
-      ...render('etcd.endpoints[0]=https://etcd.example')
-        .filter(({ kind }) => OF_CHART.test(kind))
-        .map((each) => ({ ...each, metadata: { ...each.metadata, namespace: 'governance' } })),
-      ...TEAMS,
-      { ...webhooksAt({ host: HOST, port: webhook }), metadata: { name: 'limits' } },
-    ];
-    folder = createFolder({ 'all.json': JSON.stringify({ apiVersion: 'v1', kind: 'List', items }) });
-    server.kubectl('create', '-f', folder.pathOf('all.json'));
-    await untilCrdsEstablished(server);
-    // Role bindings take a moment to apply, and do so in creation order.
-    const resourceAttributes = { group: 'flyball.dev', resource: 'ratelimitpolicies', verb: 'update' };
-    const user = 'system:serviceaccount:team-a:lead';
-    const spec = { user, resourceAttributes: { ...resourceAttributes, namespace: 'team-a' } };
-    const path = '/apis/authorization.k8s.io/v1/subjectaccessreviews';
-    await until(
-      () => server.call({ method: 'POST', path, body: { spec } }),
-      ({ body }) => mapOf(body.status).allowed === true,
-    );
-    folder.write('token', await tokenOf('limits', {}, 'governance'));
-    const at = (port: number) => ({ host: HOST, port });
-    operator = await startOperator({
-      clock: testClock(),
-      settings: {
-        name: 'operator-1',
-        namespace: 'governance',
-        service: 'limits',
-        ownEtcd: undefined,
-        injectWithoutEtcd: true,
-        fences: new Map(),
-        listen: at(0),
-        advertise: at(0),
-        health: at(health),
-        webhook: at(webhook),
-        kubeApi: new URL(server.url),
-        kubeCa: server.caFile,
-        kubeToken: folder.pathOf('token'),
-        page: at(port),
-        pageUrl: new URL(PUBLIC),
-      },
-      injection: injectionSettings(),
-      etcd: { urls: [etcd.url] },
-      log: SILENT,
-    });
+    const port = await findFreePort();
+    folder = createFolder();
+    const settings = { page: { host: HOST, port }, pageUrl: new URL(PUBLIC) };
+    const installed = await installOperator({ server, etcd, folder, objects: TEAMS, settings });
+    operator = installed.operator;
     page = `http://${HOST}:${port}`;
-    forwarding = createKubectl(health);
+    forwarding = createKubectl(installed.healthPort);
     writeKubectl(port);
-    await until(async () => (await fetch(`http://${HOST}:${health}/readyz`)).text(), isReady);
     for (const team of ['team-a', 'team-b'])
       expect(await stop(bearer(server.token), team, `agent-of-${team}`)).toMatchObject({ status: 200 });
   });
@@ -239,6 +176,67 @@ esac`;
     }
   });
 
+  it('in a browser, each user sees and changes only their own namespaces', async () => {
+    const { addPolicy, startAgent } = createWorkloads(server, operator.address, folder);
+    const browser = await startChromium();
+    onTestFinished(() => browser.close());
+    const startCoder = async (team: string) => {
+      await addPolicy(team, 'money', { limits: [budgetOf('calls', ['agent'], 'coder', 2)] });
+      const coder = await startAgent('coder', team);
+      await untilDenied(coder, 'BUDGET_EXHAUSTED');
+      return coder;
+    };
+    const [own, other] = [await startCoder('team-a'), await startCoder('team-b')];
+    const { page: tab, errors } = await openTab(browser, {});
+    const press = (name: string | RegExp) => tab.getByRole('button', { name }).click();
+    const signIn = (token: string) =>
+      tab
+        .getByLabel('Token or link')
+        .fill(token)
+        .then(() => tab.keyboard.press('Enter'));
+    const follow = (name: string) => tab.getByRole('link', { name, exact: true }).click();
+
+    await tab.goto(page);
+    await signIn(server.token);
+    await shows(tab.locator('.spend'), /coder in team-a Denied .*coder in team-b Denied/);
+    await tab.getByLabel('Namespace').selectOption('team-b');
+    await press('Resume agent-of-team-b');
+    await press('Undo');
+    await shows(tab.getByRole('status'), 'Stopped agent-of-team-b');
+
+    // The sign-in expires, and the next user finds the tab at a namespace that they may not read.
+    await tab.context().clearCookies();
+    await signIn(await tokenOf('viewer'));
+    await shows(tab.locator('h1'), 'You do not have permission to read this namespace');
+    expect(await tab.locator('header').innerText()).toMatch(/team-a:viewer\s+Sign out/);
+    await tab.getByLabel('Namespace').selectOption('');
+    for (const [view, text] of [
+      ['Limits', 'team-a/money/calls'],
+      ['Activity', 'stopped agent-of-team-a'],
+      ['Overview', /coder Denied .*Spend by model/],
+    ] as const) {
+      await follow(view);
+      await shows(tab.locator('main'), text);
+      expect(await tab.locator('body').innerText()).not.toMatch(/team-b|Allow more|Resume|Undo/);
+    }
+    await tab.setViewportSize(PHONE);
+    expect(await flawsOf(tab)).toEqual([]);
+
+    await press('Sign in to act');
+    await signIn(await tokenOf('lead'));
+    await press('Allow more… for coder');
+    await tab.keyboard.type('3\n');
+    await shows(tab.getByRole('status'), 'Allowed 3 requests more for coder');
+    await until(
+      () => call(own),
+      ({ status }) => status === 200,
+    );
+    expect((await call(other)).status).toBe(429);
+    await tab.goto(`${page}/?agent=coder&agentNamespace=team-b`);
+    await shows(tab.getByRole('dialog'), /^coder You do not have permission[^.]*\.$/);
+    expect(errors).toEqual([]);
+  });
+
   describe('with a link from kubectl flyball page', () => {
     const linkOf = async (words: string): Promise<string> => {
       const { out, err } = await plugin(words).finished;
@@ -287,7 +285,3 @@ esac`;
     });
   });
 });
-
-function isReady(checks: string): boolean {
-  return !checks.includes('"ok":false');
-}

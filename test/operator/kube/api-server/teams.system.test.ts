@@ -2,7 +2,6 @@
 
 import { readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
-import { mapOf } from '../../../../core/common/plain-value.ts';
 import { NOTICE_KINDS, toKubectlCommand } from '../../../../core/notices/notice.ts';
 import { describeLoss } from '../../../../core/notices/write-off-notices.ts';
 import { Secret } from '../../../../lib/runtime/secret.ts';
@@ -10,16 +9,16 @@ import { writeOffOf } from '../../../core/budgets/write-offs.ts';
 import { createFolder } from '../../../folder.ts';
 import { startSlack } from '../../../lib/notices/mock-slack.ts';
 import { paste, pasteAll } from '../../../lib/notices/pasted.ts';
-import { call, readiness } from '../../../sidecar/control/controlled.ts';
-import { pay, startAsking } from '../../../sidecar/steps/approvals/world.ts';
+import { call } from '../../../sidecar/control/controlled.ts';
+import { pay } from '../../../sidecar/steps/approvals/world.ts';
 import { loop } from '../../../sidecar/steps/runaways/loops.ts';
 import { until } from '../../../sidecar/until.ts';
 import { startEtcd } from '../../store/etcd.ts';
 import { findPrograms, startApiServer } from './api-server.ts';
 import { bound, installOperator, objectOf, requestToken } from './installed-operator.ts';
+import { AGENT, budgetOf, createWorkloads, untilDenied } from './workloads.ts';
 
 const PODS = '/api/v1/namespaces/team-a/pods';
-const AGENT = { name: 'agent', image: 'agent' };
 const USERS = ['member', 'lead', 'root'] as const;
 const account = (name: string) => ({ kind: 'ServiceAccount', name, namespace: 'team-a' });
 const READS = { rules: [{ apiGroups: [''], resources: ['pods', 'events'], verbs: ['get', 'list'] }] };
@@ -36,14 +35,6 @@ const OBJECTS = [
   bound('limits-edit', undefined, account('root')),
   bound('limits-edit', 'team-a', account('lead'), { kind: 'User', name: 'maria' }),
 ];
-
-const budgetOf = (name: string, per: readonly string[], agent: string, limit: number) => ({
-  name,
-  per,
-  unit: 'Requests',
-  match: { agents: [agent] },
-  budget: { limit, period: 'Total' },
-});
 
 async function startCluster() {
   const [server, etcd, all, own, other] = await Promise.all([
@@ -67,57 +58,7 @@ async function startCluster() {
     const user = { token: await requestToken(server, 'team-a', name) };
     folder.write(name, JSON.stringify({ ...config, users: [{ name: 'admin', user }] }));
   }
-  const create = async (path: string, body: object) => {
-    const created = await server.call({ method: 'POST', path, body });
-    expect(created.status, String(created.body.message)).toBe(201);
-    return created.body;
-  };
-  /** Waits until the policy is published. A sidecar that started earlier would allow its first calls uncounted. */
-  const addPolicy = async (namespace: string | undefined, name: string, spec: object) => {
-    const kind = namespace === undefined ? 'ClusterRateLimitPolicy' : 'RateLimitPolicy';
-    const place = namespace === undefined ? 'cluster' : `namespaces/${namespace}/`;
-    const body = { apiVersion: 'flyball.dev/v1alpha1', kind, metadata: { name }, spec };
-    const path = `/apis/flyball.dev/v1alpha1/${place}ratelimitpolicies`;
-    await create(path, body);
-    await until(
-      async () => mapOf((await server.call({ method: 'GET', path: `${path}/${name}` })).body.status),
-      ({ revision }) => revision !== undefined,
-    );
-  };
-  /** Starts the sidecar of the pod `AGENT-1`, which belongs to the Job `AGENT`. */
-  const startAgent = async (agent: string) => {
-    const name = `${agent}-1`;
-    const ownerReferences = [
-      { apiVersion: 'batch/v1', kind: 'Job', name: agent, uid: '1', controller: true },
-    ];
-    const sidecar = { name: 'flyball', image: 'flyball', restartPolicy: 'Always' };
-    const spec = { initContainers: [sidecar], containers: [AGENT] };
-    const pod = await create(PODS, { metadata: { name, ownerReferences }, spec });
-    const boundObjectRef = { kind: 'Pod', apiVersion: 'v1', name, uid: mapOf(pod.metadata).uid };
-    const audiences = ['flyball.dev/control-plane'];
-    folder.write(name, await requestToken(server, 'team-a', 'default', { audiences, boundObjectRef }));
-    const path = '/api/v1/namespaces/governance/configmaps/flyball-ca';
-    const { body } = await until(
-      () => server.call({ method: 'GET', path }),
-      ({ status }) => status === 200,
-    );
-    folder.write('ca', String(mapOf(body.data)['ca.crt']));
-    const asking = await startAsking({
-      policies: undefined,
-      workload: { tenant: 'team-a', agent, pod: name },
-      settings: {
-        namespace: 'team-a',
-        control: { addresses: [operator.address], isEncrypted: true },
-        controlCa: folder.pathOf('ca'),
-        controlToken: folder.pathOf(name),
-      },
-    });
-    await until(
-      () => readiness(asking),
-      ({ status }) => status === 200,
-    );
-    return asking;
-  };
+  const { create, addPolicy, startAgent } = createWorkloads(server, operator.address, folder);
   /** Runs a pod that requests a sidecar, and has none. */
   const runBarePod = async (name: string) => {
     const metadata = { name, labels: { 'flyball.dev/inject': 'enabled' } };
@@ -137,12 +78,6 @@ async function startCluster() {
   });
   return { slack: { all, own, other }, addPolicy, startAgent, runBarePod, as };
 }
-
-const untilDenied = (sidecar: Parameters<typeof call>[0], reason: string) =>
-  until(
-    async () => (await call(sidecar)).headers.get('flyball-reason'),
-    (given) => given === reason,
-  );
 
 /** Returns a function that repeats a kubectl command in team-a until its output matches. */
 const watchAs = (user: Parameters<typeof paste>[1]) => (line: string, pattern: RegExp) =>
