@@ -3,7 +3,7 @@
 // - A call belongs to the period in which it was allowed, however late it ends (up to MAX_CLOSED periods). Its refund
 //   or overrun changes that period, and later periods only through the debt that they inherited.
 
-import { type Calendar, leastPeriodsSince, periodAt } from '../common/calendar.ts';
+import { type Calendar, countPassed, periodAt } from '../common/calendar.ts';
 import { type BudgetPeriod, followClock, type SetBack } from './budget-period.ts';
 import type { Extras } from './extras.ts';
 import type { IdleEnd, SavedUsage } from './saved-usage.ts';
@@ -119,12 +119,12 @@ export class Budget implements SideBucket {
 
   /**
    * Resets the budget. Call it only when the period has ended. Each elapsed period repays one full limit of debt.
-   * Periods are counted using their maximum possible length, so that the repayment is never overestimated.
    */
   advance({ level, limit, mark, open }: BucketRow, nowMs: number): number {
     const wallMs = this.#clock.at(nowMs);
-    const begun = leastPeriodsSince(this.#calendar.period, wallMs - this.#endMs);
-    const cleared = this.#lowered + (begun - 1) * limit;
+    // Calls that are still open may add to the debt.
+    const debt = open > 0 || this.#closed.length > 0 ? Number.POSITIVE_INFINITY : -level;
+    const cleared = this.#lowered + this.#repaid(debt, limit, this.#endMs, wallMs);
     if (open > 0 || this.#closed.length > 0) {
       this.#closed.push({ firstMark: mark, level, cleared, open });
       if (this.#closed.length > MAX_CLOSED) this.#closed.shift();
@@ -170,9 +170,8 @@ export class Budget implements SideBucket {
   /** All saved usage counts during its own period. In later periods, only its unpaid debt counts. */
   usedSince(saved: SavedUsage, limit: number, wallMs: number): number {
     if (this.isRunning(saved, wallMs)) return saved.used;
-    const begun = leastPeriodsSince(this.#calendar.period, Math.max(0, wallMs - saved.periodEndMs));
-    const allowed = saved.mostAllowed + (saved.extras?.units ?? 0);
-    return Math.max(0, saved.used - allowed - (begun - 1) * limit);
+    const debt = saved.used - saved.mostAllowed - (saved.extras?.units ?? 0);
+    return Math.max(0, debt - this.#repaid(debt, limit, saved.periodEndMs, wallMs));
   }
 
   /** True if the usage was saved in the current period, even if a clock jump has since moved the period's end. */
@@ -186,6 +185,11 @@ export class Budget implements SideBucket {
   /** Always false: within a period, the time of a charge is irrelevant. */
   isStale(): boolean {
     return false;
+  }
+
+  /** What the periods that have passed in full since `endMs` have repaid. They are counted only as far as the debt needs. */
+  #repaid(debt: number, limit: number, endMs: number, wallMs: number): number {
+    return limit * countPassed(this.#calendar, endMs, wallMs, Math.min(MAX_AHEAD, Math.ceil(debt / limit)));
   }
 
   #periodAt(nowMs: number): ReturnType<typeof followClock> {

@@ -2,7 +2,7 @@
 // In some zones a clock change skips midnight once a year. The period then begins with the first moment after it.
 
 import { attempt } from './attempt.ts';
-import { DAY_MS, HOUR_MS } from './time-units.ts';
+import { HOUR_MS } from './time-units.ts';
 
 /** The periods after which a budget resets. `Total` never resets. */
 export const PERIODS = ['Hour', 'Day', 'Week', 'Month', 'Quarter', 'Year', 'Total'] as const;
@@ -25,17 +25,6 @@ export function periodWords(period: PeriodName): string {
 export type Period = { readonly startMs: number; readonly endMs: number };
 
 const ALWAYS: Period = { startMs: Number.NEGATIVE_INFINITY, endMs: Number.POSITIVE_INFINITY };
-
-/** An upper bound of each period's length. Clock changes can make a day longer than 24 hours. */
-const LONGEST_MS: Readonly<Record<PeriodName, number>> = {
-  Hour: HOUR_MS,
-  Day: DAY_MS + 24 * HOUR_MS,
-  Week: 8 * DAY_MS,
-  Month: 32 * DAY_MS,
-  Quarter: 93 * DAY_MS,
-  Year: 367 * DAY_MS,
-  Total: Number.POSITIVE_INFINITY,
-};
 
 /** The lengths of the periods that consist of whole days. */
 const LENGTHS = {
@@ -88,12 +77,14 @@ export const NOMINAL_SECONDS: Readonly<Record<PeriodName, number>> = {
   Total: 0,
 };
 
-/**
- * Returns the minimum number of periods that must have started, given that a period ended `elapsedMs` ago. The result
- * is at least 1.
- */
-export function leastPeriodsSince(period: PeriodName, elapsedMs: number): number {
-  return 1 + Math.floor(elapsedMs / LONGEST_MS[period]);
+/** Counts the periods that have passed in full between the end of a period and `wallMs`, but stops at `most`. */
+export function countPassed(calendar: Calendar, endMs: number, wallMs: number, most: number): number {
+  let passed = 0;
+  for (let startMs = endMs; passed < most; passed++) {
+    startMs = periodAt(calendar, startMs).endMs;
+    if (startMs > wallMs) break;
+  }
+  return passed;
 }
 
 /**

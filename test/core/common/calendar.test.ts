@@ -1,8 +1,8 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
+  countPassed,
   isTimeZone,
-  leastPeriodsSince,
   PERIODS,
   type PeriodName,
   periodAt,
@@ -91,7 +91,7 @@ describe('a calendar period', () => {
     expect([startMs, endMs]).toEqual([Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY]);
   });
 
-  it('uses its maximum possible length as its duration', async () => {
+  it('is counted exactly, across clock changes', async () => {
     const spans = fc.integer({ min: 0, max: 400 * 24 * HOUR_MS });
     await fc.assert(
       fc.property(
@@ -110,7 +110,7 @@ describe('a calendar period', () => {
             endMs = periodAt(calendar, endMs).endMs
           )
             begun += 1;
-          expect(leastPeriodsSince(calendar.period, elapsedMs)).toBeLessThanOrEqual(begun);
+          expect(countPassed(calendar, firstEndMs, firstEndMs + elapsedMs, 50)).toBe(Math.min(50, begun - 1));
         },
       ),
       { numRuns: 100 },
