@@ -245,6 +245,7 @@ function toRoutes(replica: ControlReplica, store: Store, more: PrivateRoutes): P
       ...more.views,
       '/v1/control': () => toControlView(replica.state),
       '/v1/shares': () => replica.shares,
+      '/v1/blocked': (query) => replica.pageData.listBlocked(query),
       '/v1/audit': () => readAuditLog(store),
     },
     actions: {

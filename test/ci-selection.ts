@@ -172,6 +172,7 @@ const PROMISES = {
     'test/operator/kube/api-server/page.system.test.ts',
     'test/web/browser/machine.system.test.ts',
   ],
+  'every screen says who is blocked': ['test/cli/page/standing.slow.test.ts'],
   'a wrong base URL is explained': ['test/cli/gateway/near-miss.slow.test.ts'],
   'allowed calls and commands behave as they do without Flyball': [
     'test/cli/run/run.slow.test.ts',

@@ -293,7 +293,7 @@ function describeSetAside({ period }: LimitLine, unit: Unit, decision: DecisionL
 /** A budget is "per day" instead of "for today", because the decision may be old. */
 function describeQuota(unit: Unit, { quota, windowSeconds, period }: LimitLine): string {
   const known = PERIODS.find((name) => name === period);
-  const allowance = describeAllowance({ unit, quota, per: [], windowSeconds: known ? 0 : windowSeconds });
+  const allowance = describeAllowance({ unit, quota, windowSeconds: known ? 0 : windowSeconds });
   return known ? `${allowance} ${periodWords(known)}` : allowance;
 }
 

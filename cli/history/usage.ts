@@ -2,12 +2,14 @@
 
 import { isDone } from '../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
-import { isNamed } from '../../core/budgets/budget-search.ts';
+import { isNamed, keyIdOfBucket } from '../../core/budgets/budget-search.ts';
 import { dollarColumn } from '../../core/call/dollars.ts';
 import { parseRunName } from '../../core/call/pod-name.ts';
 import type { UsageRecord } from '../../core/key/durable-usage.ts';
+import { listBlocked } from '../../core/page/blocked.ts';
+import { toSteps } from '../../core/page/shown-limits.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
-import type { KeyView } from '../../core/view/limit-view.ts';
+import { type KeyView, toKeyId } from '../../core/view/limit-view.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { string, url } from '../../lib/runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../lib/runtime/settings.ts';
@@ -29,16 +31,17 @@ import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { checkSavedFolder, SAVED_STATE, userStateFolder } from '../command/state-folder.ts';
 import { systemUser } from '../command/system-user.ts';
 import { controlFlag } from '../command/target.ts';
-import { fetchViews } from '../machine/live-view.ts';
+import { fetchViews, type LiveView } from '../machine/live-view.ts';
 import { findMachine, foldersOf, type Machine, machineAt } from '../machine/machine.ts';
 import { endOfBudget, readSavedBudgets } from '../machine/saved-budgets.ts';
 import { LIMITS, limitRows } from '../machine/top-page.ts';
+import { blockedLines } from '../terminal/blocked-lines.ts';
 import { toLocalEnd } from '../terminal/local-time.ts';
 import { planLines } from '../terminal/plan-table.ts';
 import { tableLines } from '../terminal/table.ts';
-import { withCurrentLimits } from './current-limits.ts';
 import { HISTORY_FLAGS, readHistoryFlags, type UsageRequest } from './history-flags.ts';
 import { controlHistory, describeLeftOut, machineHistory } from './history-source.ts';
+import { MachineState } from './machine-state.ts';
 import { describeCorrections, describeOpenJobs } from './open-jobs.ts';
 import { describeRecentSpending } from './recent-spending.ts';
 import { readNow, showHistory } from './show-history.ts';
@@ -72,7 +75,7 @@ export const usage: Command<typeof TABLE> = {
     'usage [--state DIR] [--reset LIMIT|all]',
   ],
   description:
-    "With --since, --period, --by, --user, --json or --csv, reports spending by day in this machine's time zone (TZ).\nWithout them, lists budgets, subscription plans, recent spending and the latest sessions.\n" +
+    "With --since, --period, --by, --user, --json or --csv, reports spending by day in this machine's time zone (TZ).\nWithout them, lists blocked agents, budgets, subscription plans, recent spending and the latest sessions.\n" +
     'flyball run and serve save budget usage in $XDG_STATE_HOME/flyball or ~/.local/state/flyball, unless they get\n' +
     '--state. A reset applies immediately, including to running processes,\n' +
     'which require their confirmation code. To reset one key or top up a budget, see flyball budget.',
@@ -134,11 +137,19 @@ async function showBudgets(machine: Machine, settings: Settings, terminal: Termi
   const [{ folder = '' }, source, style] = [machine, machineHistory(machine), outStyle(terminal)];
   if (settings.reset !== undefined && !(await reset(folder, settings.reset, terminal))) return EXIT.problems;
   const folders = foldersOf(machine);
+  const live = await fetchViews(machine);
+  const state = await new MachineState(terminal.env).read(machine, live, source);
+  terminal.out(
+    blockedLines(listBlocked(state, readNow()), style)
+      .map((line) => `${line}\n`)
+      .join(''),
+  );
   const [saved = [], ...elsewhere] = folders.map((each) => readSavedBudgets(each).filter(hasUsage));
-  const tables = saved.length === 0 ? [] : [await renderSaved(folder, saved, terminal)];
+  const tables =
+    saved.length === 0 ? [] : [renderSaved(folder, withCurrentLimits(saved, state.limits), terminal)];
   for (const [at, records] of elsewhere.entries())
     if (records.length > 0) tables.push(`In ${folders[at + 1]}:\n${render(records, style)}`);
-  tables.push(...(await renderUnsaved(machine, style)));
+  tables.push(...renderUnsaved(live, style));
   terminal.out(tables.join('\n') || `No saved budget usage found in ${folder}.\n`);
   const late =
     describeCorrections(listCorrections(folder)) + describeOpenJobs(await source.openJobs(), style);
@@ -156,10 +167,9 @@ async function showBudgets(machine: Machine, settings: Settings, terminal: Termi
 }
 
 /** Returns a table for each process that has budgets in memory. */
-async function renderUnsaved(machine: Machine, style: OutputStyle): Promise<string[]> {
+function renderUnsaved(live: readonly LiveView[], style: OutputStyle): string[] {
   const tables: string[] = [];
-  const sidecars = machine.sidecars.filter(({ storage }) => storage !== 'control');
-  for (const { sidecar, view } of await fetchViews({ sidecars })) {
+  for (const { sidecar, view } of live.filter((each) => each.sidecar.storage !== 'control')) {
     const isUnsaved = (limit: KeyView): boolean =>
       sidecar.storage === 'memory' || parseRunName(limit.key.pod ?? '') !== undefined;
     const rows = limitRows(view.limits.filter((limit) => limit.period !== undefined && isUnsaved(limit)));
@@ -168,16 +178,22 @@ async function renderUnsaved(machine: Machine, style: OutputStyle): Promise<stri
   return tables;
 }
 
-async function renderSaved(
-  folder: string,
-  saved: readonly UsageRecord[],
-  terminal: Terminal,
-): Promise<string> {
+/** A record has the highest limit of its period. Replaces that with the current one, if its policy is known. */
+function withCurrentLimits(records: readonly UsageRecord[], limits: readonly KeyView[]): UsageRecord[] {
+  const sizes = new Map(limits.toReversed().map((limit) => [toKeyId(limit), limit.burst]));
+  return records.map((record) => {
+    const size = sizes.get(keyIdOfBucket(record));
+    const { unit = 'Requests' } = partsOfRule(record.ruleId);
+    return size === undefined ? record : { ...record, mostAllowed: toSteps(unit, size) };
+  });
+}
+
+function renderSaved(folder: string, saved: readonly UsageRecord[], terminal: Terminal): string {
   const note = isTurnedOff(terminal.env)
     ? 'Always-on is off, so its budgets do not apply to new runs.\n'
     : '';
   const fileOf = readPolicyFileFinder(folder);
-  return render(await withCurrentLimits(saved, fileOf, terminal.env), outStyle(terminal), fileOf) + note;
+  return render(saved, outStyle(terminal), fileOf) + note;
 }
 
 /** Whether a budget counts dollars per day, under one key. */

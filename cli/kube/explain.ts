@@ -43,7 +43,7 @@ export const clusterExplain = clusterCommand({
         forwards.push(await PortForward.open(kubectl, { namespace, name: pod, ports: [CALL_PORT] }));
       const sidecar = machineAt(...forwards.map((forward) => forward.addressOf(CALL_PORT)));
       if (id === undefined) {
-        const watch = watchMachine(() => sidecar, json);
+        const watch = watchMachine(() => sidecar, json, terminal.env);
         if (await showTop(watch, { once: true, json }, terminal)) return EXIT.ok;
         throw new Problem('UNAVAILABLE', `no sidecar responded in ${name}`);
       }

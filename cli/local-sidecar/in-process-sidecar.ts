@@ -21,6 +21,7 @@ import type { SidecarParts } from '../../sidecar/start/sidecar-parts.ts';
 import { NO_STATE, toStatePlace } from '../../sidecar/state/open-state.ts';
 import { TrustKeys } from '../../sidecar/steps/approvals/trust-keys.ts';
 import { findProxy } from '../../sidecar/upstream/upstream-table.ts';
+import { openPolicySource } from '../always-on/open-policies.ts';
 import type { Terminal } from '../command/command.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import { type ConfirmationSetting, chooseConfirmation, describeCode } from '../confirm/shown-code.ts';
@@ -47,7 +48,6 @@ import { announcePolicies } from './output/policy-notes.ts';
 import { type ApprovalListener, reportEvent } from './output/sidecar-events.ts';
 import type { TopUpAdviser } from './output/usage-warning.ts';
 import type { PolicyMatches } from './policy-matches.ts';
-import { openPolicySource } from './policy-source.ts';
 import { formatPublishedLimits, pricingOf } from './published-limits.ts';
 import { probeStateFolder } from './state-probe.ts';
 

@@ -1,15 +1,16 @@
 // The agents and limits of a machine's processes, with each call and each shared budget counted once.
 
+import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { attempt } from '../../core/common/attempt.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
-import type { KeyView } from '../../core/view/limit-view.ts';
+import type { PageLimit, PageState } from '../../core/page/page-source.ts';
+import { type KeyView, toKeyId } from '../../core/view/limit-view.ts';
 import { sumUsage } from '../../sidecar/observe/records/usage-totals.ts';
 import type { AgentView, TopView } from '../../sidecar/observe/views/top-view.ts';
-import { realPathOf } from '../../sidecar/state/known-folders.ts';
-import { askAll, foldersOf, type Machine, type SidecarReply } from './machine.ts';
-import { isUsed, toKeyId } from './merge-views.ts';
+import { askAll, type Machine, type SidecarReply, savesIn } from './machine.ts';
+import { isUsed } from './merge-views.ts';
 import type { LocalSidecar } from './registry.ts';
-import { readSavedBudgets, toLimit, withSavedUsage } from './saved-budgets.ts';
+import { readSavedBudgets } from './saved-budgets.ts';
 
 export type LiveView = { readonly sidecar: LocalSidecar; readonly view: TopView };
 
@@ -28,30 +29,31 @@ export function toLiveViews(replies: readonly SidecarReply[]): LiveView[] {
   return replies.flatMap(({ sidecar, body }) => (isTopView(body) ? [{ sidecar, view: body }] : []));
 }
 
+/** A view whose limits have the scope of its process. */
+export type ScopedView = Omit<TopView, 'limits'> & Pick<PageState, 'limits'>;
+
 /** Prepares views for `mergeViews`. A key that several processes count separately gets the part `pid`. */
-export function reconcileViews(machine: Machine, live: readonly LiveView[]): TopView[] {
-  const saved = new Map(
-    foldersOf(machine).map((folder) => {
-      const records = attempt(() => readSavedBudgets(folder)) ?? [];
-      return [realPathOf(folder), new Map(records.map((record) => [toKeyId(toLimit(record)), record]))];
-    }),
-  );
-  const home = realPathOf(machine.folder ?? '');
+export function reconcileViews(machine: Machine, live: readonly LiveView[]): ScopedView[] {
   const copies = Map.groupBy(live.flatMap(({ view }) => view.limits).filter(isUsed), toKeyId);
-  const reconcile = (given: KeyView, { storage, pid }: LocalSidecar, folder: string | undefined): KeyView => {
-    const id = toKeyId(given);
-    const record = folder === undefined ? undefined : saved.get(folder)?.get(id);
-    // An idle process has not seen what the others spent or added since its last call.
-    const limit = record === undefined ? given : withSavedUsage(given, record);
-    if (folder === home && (record !== undefined || limit.machineWide)) return limit;
-    const hasTwin = saved.get(home)?.has(id) === true || copies.get(id)?.length !== 1;
-    const isSeparate = hasTwin && isUsed(limit) && storage !== 'control';
-    return isSeparate ? { ...limit, key: { ...limit.key, pid: String(pid) } } : limit;
+  const saved = attempt(() => (machine.folder === undefined ? [] : readSavedBudgets(machine.folder))) ?? [];
+  const savedNames = new Set(saved.map(({ ruleId }) => partsOfRule(ruleId).name));
+  const reconcile = (limit: KeyView, sidecar: LocalSidecar): PageLimit => {
+    const { storage, pid, origin } = sidecar;
+    const isBudget = limit.period !== undefined;
+    const isShared =
+      storage === 'control' || (savesIn(sidecar, machine.folder) && (isBudget || limit.machineWide));
+    const hasTwin =
+      copies.get(toKeyId(limit))?.length !== 1 || savedNames.has(`${limit.policy}/${limit.limit}`);
+    const isSeparate = hasTwin && isUsed(limit) && !isShared && limit.runOf === undefined;
+    return {
+      ...limit,
+      ...(isSeparate && { key: { ...limit.key, pid: String(pid) } }),
+      scopes: [origin.origin],
+    };
   };
   return live.map(({ sidecar, view }) => {
     const forwards = live.some((outer) => sidecar.outerPids.includes(outer.sidecar.pid));
-    const folder = sidecar.storage === 'folder' ? realPathOf(sidecar.folder ?? '') : undefined;
-    const limits = view.limits.map((limit) => reconcile(limit, sidecar, folder));
+    const limits = view.limits.map((limit) => reconcile(limit, sidecar));
     return { ...view, limits, agents: forwards ? view.agents.map(withoutForwarded) : view.agents };
   });
 }

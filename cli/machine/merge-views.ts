@@ -1,6 +1,7 @@
 // Merges the views of several sidecars: those of a machine, or of a namespace.
 
-import type { KeyView } from '../../core/view/limit-view.ts';
+import type { PageLimit } from '../../core/page/page-source.ts';
+import { type KeyView, toKeyId } from '../../core/view/limit-view.ts';
 import type { AgentView, TopView } from '../../sidecar/observe/views/top-view.ts';
 
 /** An agent with its rates over the last minute, including denied calls. */
@@ -25,29 +26,24 @@ export function mergeViews(views: readonly TopView[]): MergedView {
     namespace: oldest?.namespace ?? '',
     revision: oldest?.revision ?? 0,
     agents: agents.sort((a, b) => (a.agent < b.agent ? -1 : 1)),
-    limits: mergeLimits(views.flatMap(({ limits }) => limits)),
+    limits: mergeLimits(views.flatMap(({ limits }) => limits)).map(({ scopes: _, ...limit }) => limit),
     omittedKeys: Math.max(0, ...views.map(({ omittedKeys }) => omittedKeys)),
   };
 }
 
-/** Lists each key once, with its highest usage, most used first. */
-export function mergeLimits(all: readonly KeyView[]): KeyView[] {
+/** Lists each key once for each of its sizes, with its highest usage and all its scopes. Those that block come first. */
+export function mergeLimits(all: readonly PageLimit[]): PageLimit[] {
   const used = new Set(all.filter(isUsed).map((limit) => toKeyId({ ...limit, key: {} })));
   const keys = all.filter((limit) => isUsed(limit) || !used.has(toKeyId(limit)));
-  keys.sort((a, b) => b.usedPercent - a.usedPercent);
-  return [...Map.groupBy(keys, toKeyId).values()].flatMap((copies) => copies.slice(0, 1));
+  keys.sort((a, b) => Number(!a.shortage) - Number(!b.shortage) || b.usedPercent - a.usedPercent);
+  return [...Map.groupBy(keys, (limit) => toKeyId(limit) + limit.burst).values()].flatMap((copies) =>
+    copies.slice(0, 1).map((limit) => ({ ...limit, scopes: copies.flatMap(({ scopes = [] }) => scopes) })),
+  );
 }
 
 /** False for the placeholder row that a sidecar lists until a call creates a key for the limit. */
 export function isUsed({ key, remaining, burst }: KeyView): boolean {
   return Object.keys(key).length > 0 || remaining !== burst;
-}
-
-/** Identifies one key of one limit across sidecars. */
-export function toKeyId(view: KeyView): string {
-  const { policy, project, limit, unit, windowSeconds, period, verifiedUser, key } = view;
-  const user = Object.keys(key).length > 0 && verifiedUser;
-  return JSON.stringify([policy, project, limit, unit, period ?? windowSeconds, key, user]);
 }
 
 function withRates(agent: AgentView): RatedAgent {

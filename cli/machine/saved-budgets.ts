@@ -1,15 +1,30 @@
-// Converts the budgets in a state folder to views of limits. Their policies are not saved, so `match` is unknown.
+// The budgets in a state folder.
 
+import { BUDGET_WINDOW_MS } from '../../core/bucket/bucket-shape.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
-import { policyLabel } from '../../core/denial/denial.ts';
-import { OTHERS } from '../../core/history/hour-sum.ts';
+import { valuesOfBucket } from '../../core/budgets/budget-search.ts';
+import type { KeyPart } from '../../core/call/call.ts';
+import { PERIODS } from '../../core/common/calendar.ts';
 import type { UsageRecord } from '../../core/key/durable-usage.ts';
-import type { PageLimit } from '../../core/page/page-source.ts';
-import { toSteps } from '../../core/page/shown-limits.ts';
-import { toAmountOf } from '../../core/policy/value/amount.ts';
-import { toSeconds } from '../../core/view/limit-view.ts';
+import { DEFAULT_HOLDS, type LimitRule } from '../../core/policy/plan.ts';
+import { localTimeZone } from '../../lib/runtime/clock.ts';
 import { isRunning, listUsage } from '../../sidecar/state/usage/usage-list.ts';
 import { belongsToRun } from './run-budgets.ts';
+
+/** What a saved record does not say about its rule. No decision depends on these values. */
+const UNSAVED = {
+  ...DEFAULT_HOLDS,
+  revision: 0,
+  unitIndex: 0,
+  match: {},
+  agentTools: 'Named',
+  strict: false,
+  reserve: 'Learned',
+  warnAt: [],
+  shadow: false,
+  shared: false,
+  failureMode: 'Closed',
+} as const;
 
 /** Reads a folder's budgets of the current periods. Throws a Problem on failure. */
 export function readSavedBudgets(folder: string): UsageRecord[] {
@@ -21,43 +36,31 @@ export function endOfBudget({ idleEnd, periodEndMs }: UsageRecord): number {
   return idleEnd?.atMs ?? periodEndMs;
 }
 
-/** Replaces the usage in a view of a budget with the saved usage. */
-export function withSavedUsage(
-  limit: Omit<PageLimit, 'remaining' | 'usedPercent' | 'resetSeconds'>,
-  record: UsageRecord,
-): PageLimit {
-  const { ruleId, used, extras } = record;
-  const { unit = 'Requests' } = partsOfRule(ruleId);
-  const total = toSteps(unit, limit.burst) + (extras?.units ?? 0);
-  return {
-    ...limit,
-    ...(extras && { extra: toAmountOf(unit, extras.units), used: toAmountOf(unit, used) }),
-    remaining: toAmountOf(unit, total - used),
-    usedPercent: Math.floor((100 * used) / Math.max(1, total)),
-    resetSeconds: toSeconds(endOfBudget(record) - Date.now()),
-  };
-}
-
-/** The view of a saved budget. */
-export function toLimit(record: UsageRecord): PageLimit {
-  const { ruleId, kind, key, mostAllowed } = record;
-  const { namespace, policy, project, limit, per, unit = 'Requests' } = partsOfRule(ruleId);
-  const [, verifiedUser = '', ...values] = key;
-  const quota = toAmountOf(unit, mostAllowed);
-  const view = {
-    policy: policyLabel({ namespace, name: policy }),
-    limit,
-    unit,
-    mode: 'Enforce',
-    match: {},
-    per,
-    key: Object.fromEntries(per.map((part, at) => [part, kind === 'key' ? (values[at] ?? '') : OTHERS])),
-    ...(project !== undefined && { project }),
-    ...(verifiedUser !== '' && { verifiedUser }),
-    quota,
-    burst: quota,
-    period: ruleId.slice(ruleId.lastIndexOf('/') + 1),
-    windowSeconds: 0,
-  } as const;
-  return withSavedUsage(view, record);
+/** Returns rules for budgets whose policy is unknown. Each key has its highest limit of the period. */
+export function toSavedRules(records: readonly UsageRecord[]): LimitRule[] {
+  const running = records.filter((each) => isRunning(each, Date.now()) || each.used > each.mostAllowed);
+  return [...Map.groupBy(running, ({ ruleId }) => ruleId)].flatMap(([id, own]): LimitRule[] => {
+    const { namespace, policy, project, limit, unit, per } = partsOfRule(id);
+    const period = PERIODS.find((each) => id.endsWith(`/${each}`));
+    if (unit === undefined || period === undefined) return [];
+    const calendar = { period, timeZone: localTimeZone() };
+    const toRule = (quota: number): LimitRule => ({
+      ...UNSAVED,
+      id,
+      namespace,
+      policy,
+      ...(project !== undefined && { project }),
+      limit,
+      unit,
+      per: per as KeyPart[], // The id was built from the rule's own parts.
+      quota,
+      shape: { capacity: quota, limit: quota, windowMs: BUDGET_WINDOW_MS, calendar },
+    });
+    const overrides = own.map((record) => ({
+      key: valuesOfBucket(record),
+      untilMs: Number.POSITIVE_INFINITY,
+      rule: toRule(record.mostAllowed),
+    }));
+    return [{ ...toRule(Math.max(...own.map(({ mostAllowed }) => mostAllowed))), overrides }];
+  });
 }

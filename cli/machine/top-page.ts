@@ -1,7 +1,7 @@
 // Renders agents and limits for `top`.
 
 import { toDollars, toRoundedUsd, type UsdFormat, usdColumn } from '../../core/call/dollars.ts';
-import { toPartName } from '../../core/call/pod-name.ts';
+import { parseRunName, toPartName } from '../../core/call/pod-name.ts';
 import { toDuration } from '../../core/common/duration.ts';
 import { limitLabel } from '../../core/denial/denial.ts';
 import { toSteps } from '../../core/page/shown-limits.ts';
@@ -111,9 +111,11 @@ function limitCells(limit: KeyView, format: UsdFormat): string[] {
 }
 
 /** Formats a key as `part=value` pairs. */
-export function keyOf({ key, verifiedUser }: Pick<KeyView, 'key' | 'verifiedUser'>): string {
-  const values = Object.entries(key).map(
-    ([part, value]) => `${toPartName(part, value)}=${toPrintable(value, MAX_VALUE)}`,
+export function keyOf({ key, verifiedUser, runOf }: Pick<KeyView, 'key' | 'verifiedUser' | 'runOf'>): string {
+  const values = Object.entries(key).map(([part, value]) =>
+    part === 'pod' && runOf !== undefined
+      ? `agent=${toPrintable(runOf, MAX_VALUE)} run=${parseRunName(value)?.pid}`
+      : `${toPartName(part, value)}=${toPrintable(value, MAX_VALUE)}`,
   );
   if (verifiedUser !== undefined) values.push(`(verified: ${toPrintable(verifiedUser, MAX_VALUE)})`);
   return values.length === 0 ? '-' : values.join(' ');

@@ -52,7 +52,7 @@ async function readAgents(files: readonly string[]): Promise<AgentActivity[]> {
 }
 
 function toDecision(line: DecisionLine): LimitedDecision {
-  const { id, user, session, pod, upstream, keys } = line;
+  const { id, user, session } = line;
   const isDenied = line.outcome === 'deny';
   const violation = isDenied && line.reason ? toCauseFacts(line, line.reason).violation : undefined;
   return {
@@ -61,9 +61,6 @@ function toDecision(line: DecisionLine): LimitedDecision {
     outcome: isDenied ? 'deny' : 'hold',
     user,
     session,
-    pod,
-    upstream,
-    keys,
     subject: subjectOf(line),
     reason: line.reason || undefined,
     waitMs: isDenied ? line.waitMs : line.heldMs,

@@ -6,9 +6,9 @@ import { DAY_MS } from '../../core/common/time-units.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
 import type { PageState } from '../../core/page/page-source.ts';
 import { PAST_DAYS } from '../../core/page/spend-table.ts';
-import { MAX_KEYS } from '../../core/view/limit-view.ts';
+import { toNameKey } from '../../core/page/viewer-context.ts';
 import { HISTORY_FILE, type OpenHistory, openHistory } from '../../lib/history/sqlite-history.ts';
-import { Problem, toProblem } from '../../lib/runtime/problem.ts';
+import { Problem } from '../../lib/runtime/problem.ts';
 import type { PageSource } from '../../web/server/page-source.ts';
 import {
   fetchWholeCall,
@@ -24,13 +24,11 @@ import {
   type HistorySource,
   machineHistory,
 } from '../history/history-source.ts';
-import { fetchViews, reconcileViews } from '../machine/live-view.ts';
+import { MachineState } from '../history/machine-state.ts';
+import { mergeAgents } from '../history/running-agents.ts';
+import { fetchViews, type LiveView } from '../machine/live-view.ts';
 import { allFoldersOf, foldersOf, type Machine, savesIn } from '../machine/machine.ts';
 import { listPlans } from '../machine/machine-plans.ts';
-import { mergeLimits, mergeViews } from '../machine/merge-views.ts';
-import { readSavedBudgets, toLimit } from '../machine/saved-budgets.ts';
-import { listStops, readStopHistory } from '../stops/machine-stops.ts';
-import { findRunningAgents, mergeAgents } from './running-agents.ts';
 import { SavedDenials } from './saved-denials.ts';
 
 /** Serves what `find` returns at each request. The user's stops are always included. */
@@ -42,21 +40,15 @@ export function openSavedSource(
   const history = openMachineHistory(find, folder);
   const home = userStateFolder(env) ?? folder;
   const denials = new SavedDenials(() => foldersOf(find()));
-  const readStops = () => readStopHistory([home, ...allFoldersOf(find())]);
-  const readAgents = async (toMs: number): Promise<AgentActivity[]> => {
-    const fromMs = toMs - PAST_DAYS * DAY_MS;
-    const rows = await history.query({ fromMs, toMs, by: ['namespace', 'agent'] });
-    // Filter by agent, because the user's folder may also contain the denied calls of runs that used another one.
-    return (await denials.since(fromMs)).filter(({ namespace, agent }) =>
-      rows.some((row) => row.namespace === namespace && row.agent === agent && row.denied + row.held > 0),
-    );
+  const reader = new MachineState(env);
+  const readState = async (): Promise<PageState> => {
+    const machine = find();
+    const live = await fetchViews(machine);
+    const state = await reader.read(machine, live, history);
+    return withDetails(state, { machine, live }, await denials.since(Date.now() - PAST_DAYS * DAY_MS));
   };
-  const readState = async (): Promise<PageState> => ({
-    ...(await readLiveState(find(), await readAgents(Date.now()))),
-    stops: await listStops(await readStops(), find().sidecars),
-  });
   const readActions = async () => ({
-    stops: await readStops(),
+    stops: await reader.readStopHistory(find()),
     answers: await readAllVerdicts(allFoldersOf(find())),
     budgets: readHistories(allFoldersOf(find())),
     policies: [],
@@ -105,39 +97,29 @@ function openMachineHistory(find: () => Machine, folder: string): Omit<OpenHisto
   };
 }
 
-async function readLiveState(machine: Machine, denied: AgentActivity[]): Promise<Omit<PageState, 'stops'>> {
-  const [live, requests] = await Promise.all([fetchViews(machine), listApprovals(machine)]);
-  const views = reconcileViews(machine, live);
-  const runningAgents = findRunningAgents(views);
-  const toolRules = views.flatMap((view) => view.toolRules ?? []);
-  const gaps = await describeLeftOut(machine);
-  let { limits, omittedKeys } = mergeViews(views);
-  try {
-    limits = mergeLimits([
-      ...limits,
-      ...(machine.folder === undefined ? [] : readSavedBudgets(machine.folder)).map(toLimit),
-    ]);
-  } catch (error) {
-    gaps.push(`Saved budgets are not shown: ${toProblem(error).message}`);
-  }
+/** Adds what only the web UI shows. `denied` are the saved denials. */
+async function withDetails(
+  state: PageState,
+  { machine, live }: { readonly machine: Machine; readonly live: readonly LiveView[] },
+  denied: readonly AgentActivity[],
+): Promise<PageState> {
+  const toolRules = live.flatMap(({ view }) => view.toolRules ?? []);
+  // The user's folder may also contain the denied calls of runs that used another one.
+  const known = new Set(state.agents.map(({ namespace, agent }) => toNameKey(namespace, agent)));
   return {
-    limits: limits.slice(0, MAX_KEYS),
-    omittedKeys: omittedKeys + Math.max(0, limits.length - MAX_KEYS),
+    ...state,
     savedNote: `This is the usage saved in ${machine.folder}. Earlier denied calls are listed only for flyball run.`,
-    gaps,
+    gaps: [...(await describeLeftOut(machine)), ...(state.gaps ?? [])],
     processes: machine.sidecars.map((each) => ({
       name: each.name,
       isResponding: live.some(({ sidecar }) => sidecar === each),
       pageUrl: each.pageUrl,
     })),
     plans: listPlans(machine, live),
-    revision: 0,
-    sidecars: { connected: live.length, silent: 0, behind: 0 },
-    agents: mergeAgents([...runningAgents, ...denied]),
-    runningAgents,
+    agents: mergeAgents([
+      ...state.agents,
+      ...denied.filter((each) => known.has(toNameKey(each.namespace, each.agent))),
+    ]),
     toolRules: [...new Map(toolRules.map((row) => [JSON.stringify(row), row])).values()],
-    approvals: requests
-      .map(({ approval }) => withoutGeneratedUser(approval))
-      .filter(({ state }) => state === 'open'),
   };
 }

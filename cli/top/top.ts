@@ -1,6 +1,8 @@
 // `flyball top`: shows the current agents and the usage of limits, for this machine or for the control plane.
 
 import { setTimeout as pause } from 'node:timers/promises';
+import { listBlocked } from '../../core/page/blocked.ts';
+import type { Blocked } from '../../core/page/page-api.ts';
 import { toPlansField } from '../../core/subscriptions/plan-rows.ts';
 import { getView, isForeign, OTHER_ACCOUNT } from '../../lib/admin/view-client.ts';
 import { boolean, urls } from '../../lib/runtime/setting-parsers.ts';
@@ -9,12 +11,15 @@ import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 import { controlHistory, machineHistory } from '../history/history-source.ts';
+import { MachineState } from '../history/machine-state.ts';
+import { readNow } from '../history/show-history.ts';
 import { fetchSpentToday, type SpentToday, withSpentToday } from '../history/spent-today.ts';
 import { askForViews, describeRunning, reconcileViews, toLiveViews } from '../machine/live-view.ts';
 import { findMachine, type Machine, machineAt, orDefaultPort, URL_FILTER } from '../machine/machine.ts';
 import { listPlans } from '../machine/machine-plans.ts';
 import { mergeViews } from '../machine/merge-views.ts';
 import { topPage } from '../machine/top-page.ts';
+import { blockedLines } from '../terminal/blocked-lines.ts';
 import { enterAlternateScreen } from '../terminal/screen.ts';
 import { controlPlanePage } from './control-plane-page.ts';
 import { fetchControlPlane } from './control-plane-view.ts';
@@ -68,7 +73,7 @@ export const top: Command<typeof TABLE> = {
       sidecar ? machineAt(new URL('/', sidecar)) : orDefaultPort(findMachine(terminal.env));
     const watch: TopWatch = control
       ? (style) => pollControlPlane(control, json, style, control[0])
-      : watchMachine(find, json);
+      : watchMachine(find, json, terminal.env);
     if (await showTop(watch, settings, terminal)) return EXIT.ok;
     return fail(control === undefined ? await noSidecar(find()) : await noReplica(control), EXIT.failed);
   },
@@ -100,7 +105,8 @@ export async function showTop(
 export type TopWatch = (style: OutputStyle) => Promise<readonly string[] | undefined>;
 
 /** Returns a function that polls the processes once. It calls `find` each time, because runs come and go. */
-export function watchMachine(find: () => Machine, asJson: boolean): TopWatch {
+export function watchMachine(find: () => Machine, asJson: boolean, env: NodeJS.ProcessEnv): TopWatch {
+  const reader = new MachineState(env);
   return async (style) => {
     const machine = find();
     const replies = await askForViews(machine);
@@ -110,6 +116,7 @@ export function watchMachine(find: () => Machine, asJson: boolean): TopWatch {
       ...live[0].view,
       // These describe one process, for the web UI.
       activity: undefined,
+      policyStops: undefined,
       toolRules: undefined,
       ...mergeViews(reconcileViews(machine, live)),
       ...toPlansField(listPlans(machine, live)),
@@ -117,9 +124,10 @@ export function watchMachine(find: () => Machine, asJson: boolean): TopWatch {
     const sidecars = live.filter((each) => each.view.hasHistory).map(({ sidecar }) => sidecar);
     const history = machineHistory({ ...machine, sidecars }, TODAY_TIMEOUT_MS);
     const today = sidecars.length > 0 ? await fetchSpentToday(history) : undefined;
-    if (asJson) return [JSON.stringify({ ...view, today })];
+    const blocked = listBlocked(await reader.read({ ...machine, sidecars }, live, history), readNow());
+    if (asJson) return [JSON.stringify({ ...view, today, blocked })];
     const page = topPage(view, style, 'machine').toSpliced(1, 0, ...describeRunning(replies));
-    return withSpentToday(page, today);
+    return withSpentToday(withBlocked(page, blocked, style), today);
   };
 }
 
@@ -134,8 +142,28 @@ export async function pollControlPlane(
   if (view === undefined) return undefined;
   let today: SpentToday | undefined;
   for (const address of addresses) today ??= await fetchSpentToday(controlHistory(address, TODAY_TIMEOUT_MS));
-  if (asJson) return [JSON.stringify({ ...view, today })];
-  return withSpentToday(controlPlanePage(view, control, style), today);
+  const blocked = await fetchBlocked(addresses);
+  if (asJson) return [JSON.stringify({ ...view, today, blocked })];
+  return withSpentToday(withBlocked(controlPlanePage(view, control, style), blocked, style), today);
+}
+
+/** Returns undefined if no replica can tell, for example while etcd is unavailable. */
+async function fetchBlocked(addresses: readonly URL[]): Promise<readonly Blocked[] | undefined> {
+  const path = `/v1/blocked?${new URLSearchParams({ timeZone: readNow().timeZone })}`;
+  for (const address of addresses) {
+    const fetched = await getView(address, path);
+    if (fetched.kind === 'answered' && Array.isArray(fetched.body)) return fetched.body;
+  }
+  return undefined;
+}
+
+/** Inserts the blocked agents below the header. */
+function withBlocked(
+  page: readonly string[],
+  blocked: readonly Blocked[] | undefined,
+  style: OutputStyle,
+): string[] {
+  return page.toSpliced(page.indexOf('') + 1, 0, ...blockedLines(blocked ?? [], style));
 }
 
 async function noSidecar(machine: Machine): Promise<string> {

@@ -129,6 +129,12 @@ export class BucketTable {
   readonly chunks = new Map<BucketIndex, Chunk>();
   readonly accounts = new Map<BucketIndex, readonly ChunkAccount[]>();
 
+  /** State managed by needs.ts. */
+  readonly needs = new Map<
+    BucketIndex,
+    { readonly amount: number; readonly used: number; readonly untilMs: number }
+  >();
+
   // State managed by bucket-usage.ts.
   /** Units that open calls in other processes may refund to each budget. A budget without such calls has no entry. */
   readonly heldElsewhere = new Map<BucketIndex, number>();

@@ -12,6 +12,7 @@ import { type BucketTable, FIELDS } from './bucket-table.ts';
 import { expectReset, setExtras, setIdleEnd, wasSetBack } from './budget-rows.ts';
 import { setAccounts, setChunk } from './chunk-rows.ts';
 import { returnLeased, shapeOf } from './lease-rows.ts';
+import { needOf, recordBudgetNeed } from './needs.ts';
 import { regained, type SavedUsage } from './saved-usage.ts';
 
 const { LEVEL, WINDOW, FRACTION } = FIELDS;
@@ -33,7 +34,14 @@ export function usageOf(table: BucketTable, row: BucketIndex, nowMs: number): Sa
     const { endMs, lowered, extras, idleEnd, setBack } = table.budgetOf(row);
     const [chunk, accounts] = [table.chunks.get(row), table.accounts.get(row)];
     const mostAllowed = table.drawn.has(row) ? capacity : table.limitOf(row) + lowered;
-    const usage = { used, wallMs, mostAllowed, periodEndMs: endMs };
+    const need = needOf(table, row, nowMs);
+    const usage = {
+      used,
+      wallMs,
+      mostAllowed,
+      periodEndMs: endMs,
+      ...(need?.isLatest && { needed: need.amount }),
+    };
     const isPlain = (extras ?? idleEnd ?? setBack ?? chunk ?? accounts) === undefined;
     return isPlain ? usage : { ...usage, extras, idleEnd, setBack, chunk, accounts };
   }
@@ -111,7 +119,7 @@ export function isSpending(table: BucketTable, row: BucketIndex): boolean {
   return table.isSpendingHere(row) || table.heldElsewhere.has(row);
 }
 
-/** Copies the top-ups, idle expiry, chunk and accounts of a budget from its saved usage. */
+/** Copies the top-ups, need, idle expiry, chunk and accounts of a budget from its saved usage. */
 function adoptSaved(
   table: BucketTable,
   row: BucketIndex,
@@ -120,6 +128,8 @@ function adoptSaved(
 ): void {
   const isRunning = saved !== undefined && table.budgetOf(row).isRunning(saved, table.wallMs(nowMs));
   setExtras(table, row, isRunning ? saved.extras : undefined);
+  if (isRunning && saved.needed !== undefined)
+    recordBudgetNeed(table, row, saved.needed, table.capacityOf(row) - saved.used);
   setIdleEnd(table, row, saved?.idleEnd);
   setChunk(table, row, saved?.chunk);
   setAccounts(table, row, saved?.accounts);

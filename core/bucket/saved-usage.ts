@@ -33,6 +33,8 @@ export type SavedUsage = {
   readonly extras?: Extras | undefined;
   readonly idleEnd?: IdleEnd | undefined;
   readonly setBack?: SetBack | undefined;
+  /** For a budget that has run short: what its next call needs. See needs.ts. */
+  readonly needed?: number | undefined;
   /** For a multi-cluster budget: the cluster's chunk or, at the hub, the accounts of all clusters. */
   readonly chunk?: Chunk | undefined;
   readonly accounts?: readonly ChunkAccount[] | undefined;

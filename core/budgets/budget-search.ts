@@ -2,10 +2,12 @@
 
 import { KEY_PARTS } from '../call/call.ts';
 import { isCustomPart } from '../call/custom-parts.ts';
+import { policyLabel } from '../denial/denial.ts';
 import type { BucketName } from '../key/durable-usage.ts';
 import { fromBucketName } from '../key/key-name.ts';
 import { OVERFLOW, toOverflowValues } from '../key/key-pool.ts';
 import { toFlag } from '../stops/target-words.ts';
+import { toKeyId } from '../view/limit-view.ts';
 import { partsOfRule } from './budget-name.ts';
 
 /** Maximum number of keys that a search returns: enough for a person to choose from. */
@@ -19,6 +21,14 @@ export type BudgetSearch = { readonly limit: string; readonly key: Readonly<Reco
 
 /** A search result. `rules` lists the ids of all budgets. `buckets` is a deduplicated subset of the matching keys. */
 export type FoundBudgets = { readonly rules: readonly string[]; readonly buckets: readonly BucketName[] };
+
+/** The `toKeyId` of a budget's bucket. */
+export function keyIdOfBucket(bucket: BucketName): string {
+  const { namespace, policy: name, unit = '', ...parts } = partsOfRule(bucket.ruleId);
+  const [period, verifiedUser] = [bucket.ruleId.split('/').at(-1), bucket.key[1] || undefined];
+  const policy = policyLabel({ namespace, name });
+  return toKeyId({ ...parts, policy, unit, period, verifiedUser, key: valuesOfBucket(bucket) });
+}
 
 /** True if `limit` names this rule. */
 export function isNamed(ruleId: string, limit: string): boolean {

@@ -22,6 +22,8 @@ export type Demand = {
   readonly row: BucketIndex;
   /** Units the call would have charged. */
   readonly amount: number;
+  /** The least level at which the call is allowed if it runs alone, and the bucket is large enough. */
+  readonly least: number;
   /** Units that are missing now; 0 or less when the call fits. */
   readonly missing: number;
   /**
@@ -79,7 +81,15 @@ export class DemandCalculator {
       const returnable = this.#returnable(chain, cost, at, nowMs);
       const awaited = this.#awaitedAmount(chain, cost, { at, amount }, nowMs);
       const waitMs = waitMsFor(this.#buckets, bucketRow, awaited, nowMs);
-      const demand = { at, row: bucketRow, amount, missing, returnable, waitMs };
+      const demand = {
+        at,
+        row: bucketRow,
+        amount,
+        missing,
+        returnable,
+        waitMs,
+        least: leastOf(chain, cost, at),
+      };
       const isPaced = chain.paced.includes(at) && !isTooLarge && this.#buckets.isBudget(bucketRow);
       const paced = isPaced ? this.#pacedDemand(chain, cost, demand, nowMs) : demand;
       shortages.push(this.#withStalled(chain, this.#withMargins(chain, cost, paced), nowMs));
@@ -198,13 +208,14 @@ export class DemandCalculator {
 
   /** Turns a demand into a shortage if only margins block the call. Time does not help it, but the end of a running call does. */
   #withMargins(chain: Chain, cost: CallCost, demand: Demand): Demand {
-    const { at, row, amount } = demand;
+    const { at, row, amount, least } = demand;
     const missing = this.missingForMargins(chain, cost, at);
     if (demand.missing > 0 || missing <= 0) return demand;
     return {
       at,
       row,
       amount,
+      least,
       missing,
       returnable: Number.POSITIVE_INFINITY,
       waitMs: Number.POSITIVE_INFINITY,
@@ -292,6 +303,13 @@ export class DemandCalculator {
     const mayFit = this.#buckets.isBudget(bucketRow) && this.#missing(chain, cost, at, nowMs) <= returnable;
     return mayFit ? Number.POSITIVE_INFINITY : returnable;
   }
+}
+
+/** A learned limit allows a call that runs alone if a typical call fits. */
+function leastOf({ rules, chargeAt, unitAt }: Chain, cost: CallCost, at: number): number {
+  const charge = cost[chargeAt[at] as number] as number;
+  const typical = cost[TYPICAL + (unitAt[at] as number)] as number;
+  return rules[at]?.reserve === 'Learned' ? Math.min(charge, typical) : charge;
 }
 
 function isLearnedBudget({ rules }: Chain, at: number): boolean {

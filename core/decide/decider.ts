@@ -9,6 +9,7 @@
 import { BucketTable } from '../bucket/bucket-table.ts';
 import { setWallClock } from '../bucket/budget-rows.ts';
 import { mirrorLevel } from '../bucket/lease-rows.ts';
+import { recordBudgetNeed, recordRateNeed } from '../bucket/needs.ts';
 import type { SavedUsage } from '../bucket/saved-usage.ts';
 import { BudgetEditor } from '../budgets/budget-editor.ts';
 import type { Call } from '../call/call.ts';
@@ -186,6 +187,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
 
     const waiting = this.#queue.wait(request, chain, tried.shortages, nowMs);
     if (waiting.kind === 'hold') return waiting;
+    for (const { row, least } of waiting.shortages)
+      if (!this.#buckets.isBudget(row)) recordRateNeed(this.#buckets, row, least, nowMs + waiting.waitMs);
     return { kind: 'deny', denial: this.#denyUntil(chain, waiting.shortages, waiting.waitMs) };
   }
 
@@ -297,15 +300,18 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   #denyUntil(chain: Chain, shortages: readonly Shortage[], waitMs: number): Denial {
+    for (const { row, least, missing, returnable, isStalled } of shortages)
+      if (this.#buckets.isBudget(row) && missing > returnable && !isStalled) {
+        recordBudgetNeed(this.#buckets, row, least);
+        this.#tracker?.touch([row]);
+      }
     const [binding] = shortages;
     const isOverflow = binding !== undefined && this.#keys.isOverflow(binding.row);
     const explained = shortages.map((each) => ({
       ...each,
       ...this.statuses.waitCauses(chain.rules[each.at] as LimitRule, each.row, each.margin),
     }));
-    const denial = denyUntil(chain, explained, waitMs, isOverflow);
-    if (binding && denial.reason === 'BUDGET_EXHAUSTED') this.statuses.denied(binding.row, binding.amount);
-    return denial;
+    return denyUntil(chain, explained, waitMs, isOverflow);
   }
 
   /**
@@ -403,8 +409,12 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     this.machine?.refresh(chain.rows);
     const shares = chain.shared.length === 0 ? undefined : this.shared;
     shares?.beforeSettling(chain.rows, nowMs);
-    if (this.durable !== undefined) this.#countBudgetUsage(this.durable, reservation, chain, actual);
+    const emptied = this.#countBudgetUsage(reservation, chain, actual);
     this.#engine.settle(reservation, actual, nowMs);
+    // The call that empties a budget is the best guess at what the next one needs.
+    for (const [row, units] of emptied ?? [])
+      if (this.#buckets.levelOf(row) + this.#engine.returnableOf(row) <= 0)
+        recordBudgetNeed(this.#buckets, row, units);
     shares?.afterSettling(chain.rows, startedAtMs, nowMs);
     this.#queue.slots.ended(reservation, nowMs);
     this.#queue.ended(chain, nowMs - startedAtMs, nowMs);
@@ -412,18 +422,24 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return true;
   }
 
+  /** Returns the budgets that the call leaves empty, each with the most that it took. Undefined if there are none. */
   #countBudgetUsage(
-    durable: DurableUsage,
     reservation: ReservationId,
     { rows, unitAt, sums }: Chain,
     actual: CostVector | undefined,
-  ): void {
+  ): Map<number, number> | undefined {
+    let emptied: Map<number, number> | undefined;
     for (let at = 0; at < rows.length; at++) {
-      if (!this.#buckets.isBudget(rows[at] as number)) continue;
+      const row = rows[at] as number;
+      if (!this.#buckets.isBudget(row)) continue;
       const reported = sums.includes(at) ? undefined : actual?.[unitAt[at] as number];
-      const units = toAmount(reported ?? Number.NaN, this.#engine.budgetChargeAt(reservation, at));
-      durable.countUsage(rows[at] as number, units);
+      const charge = this.#engine.budgetChargeAt(reservation, at);
+      const units = toAmount(reported ?? Number.NaN, charge);
+      this.durable?.countUsage(row, units);
+      if (units > 0 && this.#buckets.levelOf(row) + charge <= units)
+        emptied = (emptied ?? new Map()).set(row, Math.max(units, charge));
     }
+    return emptied;
   }
 
   /** Reports the progress of an open call. See `Engine.reportProgress`. */
@@ -585,8 +601,11 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
    * Charges nothing.
    */
   *statusesByKey(rule: LimitRule, nowMs: number, call?: Call): Iterable<KeyStatus> {
-    for (const entry of this.#keys.entriesOf(rule, call))
-      yield this.statuses.ofKey(this.#keys.ruleAt(rule, entry.row), entry, nowMs);
+    for (const entry of this.#keys.entriesOf(rule, call)) {
+      const status = this.statuses.ofKey(this.#keys.ruleAt(rule, entry.row), entry, nowMs);
+      // Only its owner knows whether a shared limit has been topped up or refilled since this sidecar's last call.
+      yield rule.shared && this.shared !== undefined ? { ...status, shortage: undefined } : status;
+    }
   }
 }
 

@@ -266,7 +266,7 @@ export class DurableUsage implements UsageTracker {
 
   #isDue(row: BucketIndex, nowMs: number): boolean {
     if (this.hasUnsavedExtras(row) || this.hasUnsavedChunks(row)) return true;
-    const { used, idleEnd } = this.#usageOf(row, nowMs);
+    const { used, idleEnd, needed } = this.#usageOf(row, nowMs);
     // The cast is safe because only tracked buckets are touched.
     const tracked = this.#tracked.get(row) as TrackedBucket;
     const { saved, rewriteAt } = tracked;
@@ -275,6 +275,8 @@ export class DurableUsage implements UsageTracker {
       (rewriteAt !== undefined || saved.idleEnd?.atMs !== idleEnd?.atMs || isMoved(this.#buckets, row, saved))
     )
       return true;
+    // Only the first need is saved, so that denied calls cause no further writes.
+    if (saved !== undefined && saved.needed === undefined && needed !== undefined) return true;
     return !this.#isCovered(row, tracked, used, nowMs);
   }
 

@@ -190,7 +190,7 @@ export class MachineBudget extends MachineBucket {
       !this.hasUnsavedExtras &&
       (saved === undefined || (saved.idleEnd?.atMs === usage.idleEnd?.atMs && !isMoved(buckets, row, saved)));
     const isSameOpen = this.#isSameOpen({ held, margin, isForwarded });
-    if (added === 0 && isSameTerms && isSameOpen) return undefined;
+    if (added === 0 && isSameTerms && isSameOpen && usage.needed === this.#savedNeed(usage)) return undefined;
     // Reservations end with their period.
     if (saved === undefined || !buckets.budgetOf(row).isRunning(saved, usage.wallMs)) this.#incoming = 0;
     const isRefund = added <= 0 && isSameTerms;
@@ -215,6 +215,11 @@ export class MachineBudget extends MachineBucket {
   #withoutIncoming({ saved, incoming }: StoredBudget): SavedUsage | undefined {
     this.#incoming = Math.max(0, Math.min(incoming, saved?.used ?? 0));
     return saved && plusUsed(saved, -this.#incoming);
+  }
+
+  /** A key without a record has nothing to add its need to, and a need of an earlier period has expired. */
+  #savedNeed({ needed, periodEndMs }: SavedUsage): number | undefined {
+    return this.#saved?.periodEndMs === periodEndMs ? this.#saved.needed : needed;
   }
 
   #isSameOpen({ held, margin, isForwarded }: OpenUsage): boolean {

@@ -169,8 +169,8 @@ function untilOf({ budget }: KeyStatus): number {
   return budget?.endMs ?? Number.POSITIVE_INFINITY;
 }
 
-function toAllowance({ unit, per, shape }: LimitRule, quota: number): string {
-  return describeAllowance({ unit, per, quota, windowSeconds: 0, period: shape.calendar?.period ?? 'Total' });
+function toAllowance({ unit, shape }: LimitRule, quota: number): string {
+  return describeAllowance({ unit, quota, windowSeconds: 0, period: shape.calendar?.period ?? 'Total' });
 }
 
 /** Formats a key, such as `agent coder, user ann`. */

@@ -10,7 +10,6 @@ import { namespaceOfBucket, valuesOfBucket } from '../budgets/budget-search.ts';
 import { type BudgetTotal, describeKeys, describeReason, toEntries, toTotals } from '../budgets/incident.ts';
 import type { HistoryRecord } from '../budgets/write-off.ts';
 import { UNKNOWN } from '../call/call.ts';
-import { toPartName } from '../call/pod-name.ts';
 import { shortenIds } from '../call/short-ids.ts';
 import { policyName } from '../denial/denial.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
@@ -18,6 +17,7 @@ import { isQuarantine, type StopAction } from '../stops/stop-action.ts';
 import type { ActionRow } from './action-api.ts';
 import { describeAmount } from './amount-words.ts';
 import { type NamedAgent, namespaceOfStop } from './causes.ts';
+import { describeRecipient } from './key-words.ts';
 import type { ActionHistory, PolicyEdit } from './page-source.ts';
 import { describeTarget, describeTime, fromAuthor } from './sentences.ts';
 import { isTime, namespaceOfPolicy, sees, toTime, type ViewerContext } from './viewer-context.ts';
@@ -37,10 +37,13 @@ type RowOptions = {
   readonly offset: number;
   readonly count: number;
   readonly agent?: NamedAgent;
+  /** See `ShownLimits.runs`. */
+  readonly runs?: Runs;
   /** Returns the token that reverts the top-up with this id, if the viewer can revert it. */
   toUndo?(id: string): string | undefined;
 };
 
+type Runs = ReadonlyMap<string | undefined, string>;
 type Subject = Pick<ActionEntry, 'namespace' | 'agent'>;
 
 /**
@@ -50,7 +53,7 @@ type Subject = Pick<ActionEntry, 'namespace' | 'agent'>;
 export function toActionRows(
   history: ActionHistory,
   context: ViewerContext,
-  { offset, count, agent, toUndo }: RowOptions,
+  { offset, count, agent, runs = new Map(), toUndo }: RowOptions,
 ): { readonly rows: ActionRow[]; readonly total: number } {
   const isAbout = (entry: Subject): boolean =>
     agent === undefined ||
@@ -65,6 +68,7 @@ export function toActionRows(
     ...toBudgetEntries(
       history.budgets.filter(({ act: action }) => !action.id.startsWith('approval-')),
       isShown,
+      runs,
     ),
     ...history.stops.map((action) => toStopEntry(action, context)),
   ]
@@ -138,27 +142,29 @@ function toVerdictEntry(approval: Approval): ActionEntry {
 function toBudgetEntries(
   records: readonly HistoryRecord[],
   isShown: (subject: Subject) => boolean,
+  runs: Runs,
 ): ActionEntry[] {
-  const shown = records.filter((record) => isDone(record.result) && isShown(subjectOf(record)));
+  const shown = records.filter((record) => isDone(record.result) && isShown(subjectOf(record, runs)));
   return toEntries(shown).flatMap((entry) =>
     toTotals(entry).map((total) => ({
       atMs: total.first.act.atMs,
-      ...subjectOf(total.first),
+      ...subjectOf(total.first, runs),
       topUp: entry.length === 1 ? total.first.act.id : undefined,
-      toLine: () => ({ ...toBudgetLine(total), reason: describeReason(entry) }),
+      toLine: () => ({ ...toBudgetLine(total, runs), reason: describeReason(entry) }),
     })),
   );
 }
 
-function subjectOf({ act: { bucket } }: HistoryRecord): Subject {
-  const { agent } = valuesOfBucket(bucket);
-  return { namespace: namespaceOfBucket(bucket), agent };
+function subjectOf({ act: { bucket } }: HistoryRecord, runs: Runs): Subject {
+  const { agent, pod } = valuesOfBucket(bucket);
+  return { namespace: namespaceOfBucket(bucket), agent: agent ?? runs.get(pod) };
 }
 
-function toBudgetLine({ first, keys, units }: BudgetTotal): Omit<ActionRow, 'at' | 'reason'> {
+function toBudgetLine({ first, keys, units }: BudgetTotal, runs: Runs): Omit<ActionRow, 'at' | 'reason'> {
   const { kind, by, bucket } = first.act;
   const { label, unit = 'Requests' } = partsOfRule(bucket.ruleId);
-  const recipient = keys > 1 ? describeKeys(keys) : describeKey(valuesOfBucket(bucket));
+  const key = valuesOfBucket(bucket);
+  const recipient = keys > 1 ? describeKeys(keys) : describeRecipient({ key, runOf: runs.get(key.pod) });
   const amount = describeAmount(unit, units);
   const what = {
     add: `${first.incident === undefined ? 'added' : 'refunded'} ${amount} to the budget for ${recipient}`,
@@ -181,14 +187,6 @@ function toPolicyEntry({ atMs, by, policy, change, revision }: PolicyEdit): Acti
   };
   const toLine = () => ({ ...line, reason: '', way: 'policy' });
   return { atMs, namespace: namespaceOfPolicy(policy), agent: undefined, toLine };
-}
-
-/** Formats a key, such as `coder`, `user ann` or `all agents`. */
-export function describeKey(values: Readonly<Record<string, string>>): string {
-  const parts = Object.entries(values).map(([part, value]) =>
-    part === 'agent' ? value : `${toPartName(part, value)} ${part === 'user' ? shortenIds(value) : value}`,
-  );
-  return parts.join(', ') || 'all agents';
 }
 
 function toAuthor(by: string): Pick<ActionRow, 'who' | 'way'> {

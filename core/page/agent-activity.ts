@@ -12,9 +12,6 @@ export type LimitedDecision = {
   readonly outcome: 'deny' | 'hold';
   readonly user: string;
   readonly session: string;
-  /** Sidecars of 0.7.0 and earlier report neither the pod nor the upstream. */
-  readonly pod?: string | undefined;
-  readonly upstream?: string | undefined;
   readonly keys?: CustomValues | undefined;
   /** The model, or the tool for calls without a model. */
   readonly subject: string;
@@ -37,6 +34,24 @@ export type LimitedDecision = {
   readonly route?: string | undefined;
 };
 
+/** Who makes an agent's calls: one process, user and session. An absent field is unknown. */
+export type AgentCaller = {
+  readonly agentAlias?: string | undefined;
+  readonly pod?: string | undefined;
+  readonly user?: string | undefined;
+  readonly isVerified?: boolean | undefined;
+  readonly session?: string | undefined;
+  readonly keys?: CustomValues | undefined;
+  /**
+   * A limit or a policy's stop applies if it has one of these scopes. A sidecar lists the labels of its policies. If
+   * absent, the policies of the agent's namespace apply.
+   */
+  readonly scopes?: readonly string[] | undefined;
+};
+
+/** Maximum callers of an agent in one process. */
+export const MAX_CALLERS = 8;
+
 export type AgentActivity = {
   readonly namespace: string;
   readonly agent: string;
@@ -47,15 +62,32 @@ export type AgentActivity = {
   readonly heldCalls: number;
   /** The ids of the approval requests that its calls are waiting for. Set only in a sidecar's own report. */
   readonly waitsFor?: readonly string[] | undefined;
+  /** Set if the agent is known only from saved usage. */
+  readonly hasEnded?: boolean | undefined;
+  /** Those of its latest calls. Sidecars of 0.7 report none. */
+  readonly callers?: readonly AgentCaller[] | undefined;
   /** Newest first, 50 at most. */
   readonly decisions: readonly LimitedDecision[];
 };
 
+/** An agent that has made no call yet. */
+export function toIdleAgent(
+  namespace: string,
+  agent: string,
+  callers: readonly AgentCaller[] = [],
+): AgentActivity {
+  return { namespace, agent, lastAllowedMs: 0, openCalls: 0, heldCalls: 0, callers, decisions: [] };
+}
+
+/** Whether the agent has made a call in a process that is still running. */
+export function hasCalled({ hasEnded, lastAllowedMs, openCalls, decisions }: AgentActivity): boolean {
+  return hasEnded !== true && lastAllowedMs + openCalls + decisions.length > 0;
+}
+
 /** Sets `waitsFor` of each agent. `held` lists the requests that calls of this sidecar are waiting for. */
 export function withWaits(agents: readonly AgentActivity[], held: readonly AskedQuestion[]): AgentActivity[] {
   const byName = new Map(agents.map((each) => [each.agent, { ...each, waitsFor: [] as string[] }]));
-  const idle = { lastAllowedMs: 0, openCalls: 0, heldCalls: 0, decisions: [] };
   for (const { namespace, agent, id } of held)
-    byName.getOrInsert(agent, { namespace, agent, ...idle, waitsFor: [] }).waitsFor.push(id);
+    byName.getOrInsert(agent, { ...toIdleAgent(namespace, agent), waitsFor: [] }).waitsFor.push(id);
   return [...byName.values()];
 }

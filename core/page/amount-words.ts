@@ -9,11 +9,8 @@ import { toWords } from '../denial/amount.ts';
 import type { Violation } from '../denial/denial.ts';
 
 /** The parts of a limit that sentences mention. */
-export type Allowance = Pick<Violation, 'unit' | 'quota' | 'windowSeconds'> & {
+type Allowance = Pick<Violation, 'unit' | 'quota' | 'windowSeconds'> & {
   readonly period?: PeriodName | null;
-  readonly per: readonly string[];
-  /** The current usage, or undefined if it is unknown. */
-  readonly used?: number | undefined;
 };
 
 const PERIOD_WORDS: Readonly<Partial<Record<PeriodName, string>>> = { Day: 'for today', Total: 'in total' };

@@ -3,31 +3,36 @@
 import type { Approval } from '../approvals/approval.ts';
 import { describeScope, rememberScopesOf } from '../approvals/remembered.ts';
 import { toVisible } from '../approvals/shown-call.ts';
-import { partsOfRule } from '../budgets/budget-name.ts';
-import { toPartName } from '../call/pod-name.ts';
+import { UNIT_TABLE } from '../call/unit.ts';
+import type { Reason } from '../denial/denial.ts';
 import { needsClusterRights } from '../stops/stop-action.ts';
 import { toResetMinute } from '../subscriptions/plan-window.ts';
 import {
   type BlockCause,
-  groupOfDenial,
+  groupOfFault,
+  groupOfLimit,
   groupOfRequest,
   idOfTarget,
   isAnyWaiting,
   namespaceOfRequest,
   namespaceOfStop,
-  stopsAllCalls,
 } from './causes.ts';
 import { describeCause } from './denial-cause.ts';
 import type { Blocked } from './page-api.ts';
+import type { PageState } from './page-source.ts';
+import { Scene } from './scene.ts';
 import {
   describeTarget,
   fromAuthor,
   type SentenceContext,
   toApprovalSentence,
-  toDeniedSentence,
+  toFaultSentence,
+  toLimitSentence,
   toStoppedSentence,
 } from './sentences.ts';
-import { reaches, toIso, type ViewerContext } from './viewer-context.ts';
+import type { ShownLimit } from './shown-limits.ts';
+import { stopsAllCalls } from './standing.ts';
+import { reaches, toIso, type ViewerContext, type ZonedMoment } from './viewer-context.ts';
 
 const NOTHING = {
   by: null,
@@ -40,7 +45,7 @@ const NOTHING = {
 };
 
 type Line = Omit<Blocked, 'agents' | 'count' | 'state'>;
-type CauseInState<State> = Extract<BlockCause, { readonly state: State }>;
+type CauseOf<Kind> = Extract<BlockCause, { readonly kind: Kind }>;
 
 export function toBlocked(cause: BlockCause, context: ViewerContext): Blocked {
   const { agents, state } = cause;
@@ -48,9 +53,16 @@ export function toBlocked(cause: BlockCause, context: ViewerContext): Blocked {
   return { agents: agents.slice(0, 3), count: agents.length, state, ...toLine(cause, sentenceContext) };
 }
 
-/** Sorts approval requests first, and the rest by end time, soonest first. */
+/** The rows of all causes in a state, for a command of a user who may read all of it. */
+export function listBlocked(state: PageState, now: ZonedMoment): Blocked[] {
+  const context = { ...now, reads: 'all', shown: 'all', acts: new Set<string>(), toId: () => '' } as const;
+  return new Scene(state, context).causes.toSorted(compareCauses).map((cause) => toBlocked(cause, context));
+}
+
+/** Sorts approval requests first, then what blocks agents wholly, and equals by end time, soonest first. */
 export function compareCauses(a: BlockCause, b: BlockCause): number {
-  const rank = ({ state, agents }: BlockCause): number => (state === 'asks' ? 0 : agents.length > 0 ? 1 : 2);
+  const rank = ({ state, agents }: BlockCause): number =>
+    state === 'asks' ? 0 : 1 + Number(state === 'partly') + 2 * Number(agents.length === 0);
   return rank(a) - rank(b) || (a.untilMs === b.untilMs ? 0 : a.untilMs - b.untilMs);
 }
 
@@ -79,20 +91,19 @@ function scopesOf(request: Approval): string[] {
 }
 
 function toLine(cause: BlockCause, context: ViewerContext & SentenceContext): Line {
-  switch (cause.state) {
-    case 'stopped':
+  switch (cause.kind) {
+    case 'stop':
       return toStopped(cause, context);
-    case 'asks':
+    case 'request':
       return toApprovalLine(cause, context);
-    case 'denied':
-      return toDenied(cause, context);
+    case 'limit':
+      return toLimitLine(cause, context);
+    case 'fault':
+      return toFaultLine(cause, context);
   }
 }
 
-function toStopped(
-  { stop, agents }: CauseInState<'stopped'>,
-  context: ViewerContext & SentenceContext,
-): Line {
+function toStopped({ stop, agents }: CauseOf<'stop'>, context: ViewerContext & SentenceContext): Line {
   const { by, target } = stop;
   const id = idOfTarget(target, context);
   const line = {
@@ -122,7 +133,7 @@ function toStopped(
 }
 
 function toApprovalLine(
-  { requests, limit, untilMs }: CauseInState<'asks'>,
+  { requests, limit, untilMs }: CauseOf<'request'>,
   context: ViewerContext & SentenceContext,
 ): Line {
   const [first] = requests;
@@ -130,7 +141,6 @@ function toApprovalLine(
   const requestTimesMs = requests.map(({ askedMs }) => askedMs);
   const [fromMs, toMs] = [Math.min(...requestTimesMs), Math.max(...requestTimesMs)];
   const scope = scopesOf(first).find((own) => requests.every((each) => scopesOf(each).includes(own))) ?? '';
-  const per = budget === undefined ? [] : partsOfRule(budget.rule).per;
   const amount = requests.reduce((sum, each) => sum + (each.budget?.amount ?? 0), 0);
   return {
     ...NOTHING,
@@ -138,11 +148,7 @@ function toApprovalLine(
     since: toIso(fromMs),
     answerBy: toIso(untilMs),
     id: requests.length === 1 ? first.id : [context.toId(scope), fromMs, toMs].join('.'),
-    sentence: toApprovalSentence(
-      { ...first, isWaiting: isAnyWaiting(requests) },
-      limit && { ...limit.row, per: toPartNames(per, limit) },
-      context,
-    ),
+    sentence: toApprovalSentence({ ...first, isWaiting: isAnyWaiting(requests) }, limit, context),
     limit: limit?.row ?? null,
     asks: budget === undefined ? null : { unit: budget.unit, amount },
     // The sidecar has already escaped the arguments, but a replica cannot rely on that.
@@ -157,35 +163,37 @@ function toApprovalLine(
   };
 }
 
-function toDenied(
-  { denial, limit, untilMs: endMs, hasOneKey }: CauseInState<'denied'>,
-  context: ViewerContext & SentenceContext,
-): Line {
-  const { violation, reason = 'BUDGET_EXHAUSTED' } = denial;
-  const untilMs = reason === 'PLAN_CEILING_REACHED' ? toResetMinute(endMs) : endMs;
-  const allowance = violation && {
-    ...violation,
-    per: toPartNames(violation.per, limit),
-    quota: limit?.row.quota ?? violation.quota + (violation.extra ?? 0),
-    used: limit?.row.used,
+function toLimitLine(cause: CauseOf<'limit'>, context: ViewerContext & SentenceContext): Line {
+  const { limit, untilMs, hasOneKey } = cause;
+  const row = limit.isVisible ? limit.row : null;
+  return {
+    ...NOTHING,
+    reason: reasonOf(limit),
+    until: toIso(untilMs),
+    id: context.toId(groupOfLimit(cause) + (hasOneKey ? limit.row.id : '')),
+    sentence: toLimitSentence(cause, context),
+    limit: row,
+    // A top-up applies to a single key. If there are several, the button appears in each agent's own view instead.
+    mayAct: hasOneKey && row?.mayAdd === true,
   };
+}
+
+function reasonOf({ row: { quota, period, unit }, view }: ShownLimit): Reason {
+  if (quota === 0) return 'LIMIT_IS_ZERO';
+  if (period === null) return UNIT_TABLE[unit].reason;
+  return view.shortage?.isPaced ? 'PACE_EXCEEDED' : 'BUDGET_EXHAUSTED';
+}
+
+function toFaultLine({ denial, untilMs: endMs }: CauseOf<'fault'>, context: ViewerContext): Line {
+  const { reason = 'BUDGET_EXHAUSTED' } = denial;
+  const untilMs = reason === 'PLAN_CEILING_REACHED' ? toResetMinute(endMs) : endMs;
   return {
     ...NOTHING,
     reason,
     since: toIso(denial.atMs),
     until: toIso(untilMs),
-    id: context.toId(groupOfDenial(denial, limit)),
-    sentence: toDeniedSentence(
-      { reason, cause: describeCause({ ...denial, reason }), untilMs },
-      allowance,
-      context,
-    ),
-    limit: limit?.row ?? null,
-    // A top-up applies to a single key. If there are several, the button appears in each agent's own view instead.
-    mayAct: hasOneKey && limit?.row.mayAdd === true,
+    id: context.toId(groupOfFault(denial)),
+    sentence: toFaultSentence({ reason, cause: describeCause({ ...denial, reason }), untilMs }, context),
+    mayAct: false,
   };
-}
-
-function toPartNames(per: readonly string[], limit: CauseInState<'denied'>['limit']): string[] {
-  return per.map((part) => toPartName(part, limit?.row.key[part] ?? ''));
 }

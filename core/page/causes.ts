@@ -1,83 +1,106 @@
-// Determines which agents are currently blocked, and why: stops, open approval requests, and denials that still apply.
+// Groups blocked agents by cause: a stop, an open approval request, a limit, or a fault.
 
 import type { Approval } from '../approvals/approval.ts';
-import { requestIdOf } from '../approvals/approval-denials.ts';
 import { partsOfRule } from '../budgets/budget-name.ts';
 import { valuesOf } from '../budgets/budget-search.ts';
-import type { FixedPart } from '../call/call.ts';
-import { UNIT_TABLE, UNITS } from '../call/unit.ts';
-import { MINUTE_MS } from '../common/time-units.ts';
-import type { Reason } from '../denial/denial.ts';
+import { UNIT_TABLE } from '../call/unit.ts';
+import { OVERFLOW_DETAIL } from '../decide/deny.ts';
+import { policyLabel, type Reason } from '../denial/denial.ts';
+import { REASON_RULES } from '../denial/deny-class.ts';
 import { type Stop, type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
-import { hasWildcard, matchesGlob } from '../policy/value/glob.ts';
-import { coversKeys } from '../stops/key-globs.ts';
-import { activeAt, type StopAction } from '../stops/stop-action.ts';
+import { hasWildcard } from '../policy/value/glob.ts';
+import { activeAt } from '../stops/stop-action.ts';
+import { MAX_KEYS } from '../view/limit-view.ts';
 import type { AgentActivity, LimitedDecision } from './agent-activity.ts';
-import type { PageState } from './page-source.ts';
-import { countsAll, type ShownLimit, type ShownLimits, toSteps } from './shown-limits.ts';
+import type { PageState, PageStop } from './page-source.ts';
+import type { ShownLimit, ShownLimits } from './shown-limits.ts';
+import { type DenyingLimit, endOf, type Standing, stopsAllCalls } from './standing.ts';
 import { namespaceOfPolicy, reaches, sees, toNameKey, type ViewerContext } from './viewer-context.ts';
-
-/** More than the jitter of any wait, and less than the shortest period of a budget. */
-const MAX_JITTER_MS = 30 * MINUTE_MS;
 
 export type NamedAgent = { readonly name: string; readonly namespace: string };
 
 /**
- * A cause that blocks agents. `untilMs` is the earliest time at which it ends, or Infinity. A stop is listed even if it
- * blocks no agent, so that it can be lifted. `limits` contains the limit key of each agent, and `limit` is the one
- * shown in the row.
+ * A cause that denies calls of agents. `untilMs` is the time at which it ends, or Infinity. A stop is listed even if it
+ * blocks no agent, so that it can be lifted. `limit` is the key of the first agent.
  */
 export type BlockCause = { readonly agents: readonly NamedAgent[]; readonly untilMs: number } & (
-  | { readonly state: 'stopped'; readonly stop: Stop | StopAction }
+  | { readonly kind: 'stop'; readonly state: 'stopped'; readonly stop: PageStop }
   | {
+      readonly kind: 'request';
       readonly state: 'asks';
       readonly requests: readonly [Approval, ...Approval[]];
       readonly limit: ShownLimit | undefined;
-      readonly limits: readonly ShownLimit[];
     }
-  | {
-      readonly state: 'denied';
-      readonly denial: LimitedDecision;
-      readonly limit: ShownLimit | undefined;
-      readonly limits: readonly ShownLimit[];
+  | ({
+      readonly kind: 'limit';
+      readonly state: 'denied' | 'partly';
       readonly hasOneKey: boolean;
-    }
+    } & DenyingLimit & {
+        /** The other limits that block these agents. They end no later. */
+        readonly others: readonly ShownLimit[];
+      })
+  | { readonly kind: 'fault'; readonly state: 'denied' | 'partly'; readonly denial: LimitedDecision }
 );
 
-/** The subset of the web UI state from which blocking causes are derived. */
-export type CauseInputs = Pick<PageState, 'agents' | 'stops' | 'approvals' | 'omittedKeys'> & {
+/** An agent with its standing. */
+export type Judged = { readonly activity: AgentActivity; readonly standing: Standing };
+
+/** The state from which causes are derived, besides the standings. */
+export type CauseInputs = Pick<PageState, 'stops' | 'approvals' | 'policiesWithSelectors'> & {
   readonly limits: ShownLimits;
 };
 
-/**
- * Denial reasons that also apply to the agent's next call. Other reasons are specific to one call's tool, size or
- * format.
- */
-const BLOCKING: ReadonlySet<Reason | undefined> = new Set<Reason>([
-  ...UNITS.map((unit) => UNIT_TABLE[unit].reason),
-  ...['BUDGET_EXHAUSTED', 'PACE_EXCEEDED', 'LIMIT_IS_ZERO', 'PROVIDER_REFUSES', 'LOOPING'],
-  ...['OWNER_MISSING', 'POLICIES_MISSING', 'STATE_NOT_SAVED', 'APPROVAL_UNAVAILABLE', 'PLAN_CEILING_REACHED'],
-] as Reason[]); // The cast is needed because the spread lists are inferred as plain strings.
+/** The reasons that no limit shows, and that also apply to the agent's next call. */
+const FAULTS: ReadonlySet<Reason | undefined> = new Set<Reason>([
+  'PROVIDER_REFUSES',
+  'LOOPING',
+  'OWNER_MISSING',
+  'POLICIES_MISSING',
+  'STATE_NOT_SAVED',
+  'APPROVAL_UNAVAILABLE',
+  'PLAN_CEILING_REACHED',
+]);
 
 /**
- * Returns stops, then approval requests, then denials. An agent's first cause determines its state. Pass only the
- * visible agents.
+ * Returns stops, then approval requests, then limits and faults. Of the limits that block an agent, only the one that
+ * ends last is a cause, unless `isComplete`.
  */
-export function findCauses(seen: CauseInputs, context: ViewerContext): BlockCause[] {
-  const first = [...findStops(seen, context), ...findRequests(seen, context)];
-  const taken = new Set(
-    first.flatMap(({ agents }) => agents.map((each) => toNameKey(each.namespace, each.name))),
+export function findCauses(
+  agents: readonly Judged[],
+  seen: CauseInputs,
+  context: ViewerContext,
+  isComplete = false,
+): BlockCause[] {
+  const requests = findRequests(agents, seen, context);
+  const asked = new Set(requests.flatMap(({ keys }) => keys));
+  const denying = agents.flatMap(({ activity, standing }) => {
+    const limits = standing.limits.filter(({ limit }) => !asked.has(limit));
+    const whole = limits.filter(({ covers }) => covers === undefined);
+    const shown = isComplete || standing.state === 'partly' ? limits : whole.slice(0, 1);
+    const others = isComplete ? [] : whole.slice(1).map(({ limit }) => limit);
+    return shown.map((each) => ({ ...each, others, agent: toNamed(activity) }));
+  });
+  const limits = [...groupBy(denying, (each) => (isComplete ? each.limit : groupOfLimit(each))).values()].map(
+    (group): BlockCause => {
+      const [{ limit, covers, others }] = group;
+      return {
+        kind: 'limit',
+        state: covers === undefined ? 'denied' : 'partly',
+        limit,
+        covers,
+        others,
+        untilMs: group.reduce((last, each) => Math.max(last, endOf(each.limit)), 0),
+        hasOneKey: group.every((each) => each.limit === limit),
+        agents: distinct(group.map(({ agent }) => agent)),
+      };
+    },
   );
-  const free = seen.agents.filter(
-    ({ namespace, agent, decisions }) => decisions.length > 0 && !taken.has(toNameKey(namespace, agent)),
-  );
-  return [...first, ...findDenials({ ...seen, agents: free }, context)];
-}
-
-/** Omits the decisions that `findCauses` does not read. */
-export function withLatestDecisions(activity: AgentActivity): AgentActivity {
-  const blocking = activity.decisions.find(({ reason }) => BLOCKING.has(reason));
-  return { ...activity, decisions: activity.decisions.filter((each, at) => at === 0 || each === blocking) };
+  return [
+    ...findStops(agents, seen, context),
+    ...requests.map(({ cause }) => cause),
+    ...limits,
+    ...findFaults(agents, seen, context),
+  ];
 }
 
 /** The only namespace that the stop can affect; undefined if there may be several. */
@@ -99,13 +122,21 @@ export function groupOfRequest({ budget, id }: Approval): string {
   return budget?.rule ?? id;
 }
 
-/**
- * Returns a key that groups the denials that one sentence can describe. It includes the quota, because each run has its
- * own `--budget` under the same limit name.
- */
-export function groupOfDenial(denial: LimitedDecision, limit: ShownLimit | undefined): string {
-  const quota = limit === undefined ? denial.violation?.quota : toSteps(limit.row.unit, limit.view.quota);
-  return [denial.reason, denial.policy, denial.limit, quota].join('\n');
+/** Returns a key that groups the limits that one sentence can describe. Each run's budget has its own quota. */
+export function groupOfLimit({
+  limit,
+  covers,
+  others,
+}: DenyingLimit & { others: readonly ShownLimit[] }): string {
+  const { policy, name, quota, period, windowSeconds, runOf } = limit.row;
+  const names = others.map(({ row }) => row.name);
+  const run = runOf && limit.row.id;
+  return JSON.stringify([policy, name, quota, windowSeconds, period && endOf(limit), run, covers, names]);
+}
+
+/** Returns a key that groups equal faults. */
+export function groupOfFault({ reason, policy, limit }: LimitedDecision): string {
+  return [reason, policy, limit].join('\n');
 }
 
 /** Whether a call is waiting for one of these requests; undefined if that is unknown. */
@@ -119,193 +150,92 @@ export function idOfTarget(target: StopTarget, { toId }: Pick<ViewerContext, 'to
   return toId(JSON.stringify(TARGET_PARTS.map((part) => target[part])));
 }
 
-/** Whether a target stops every call of the agents that it names. */
-export function stopsAllCalls({ user, session, tool, key, runaway }: StopTarget): boolean {
-  return (user ?? session ?? tool ?? key ?? runaway) === undefined;
-}
-
-function findStops({ stops, agents }: CauseInputs, context: ViewerContext): BlockCause[] {
-  const byName = groupBy(stops.length === 0 ? [] : agents, ({ agent }) => agent);
-  const denied = agents.filter(({ decisions }) => decisions[0]?.reason === 'STOPPED');
-  const found = activeAt(stops, context.wallMs).flatMap((stop) => {
-    const { agent: glob = '*' } = stop.target;
+function findStops(agents: readonly Judged[], seen: CauseInputs, context: ViewerContext): BlockCause[] {
+  const stopped = groupBy(
+    agents.flatMap(({ activity, standing }) =>
+      standing.stops.map((stop) => ({ stop, agent: toNamed(activity) })),
+    ),
+    ({ stop }) => stop,
+  );
+  return activeAt(seen.stops, context.wallMs).flatMap((stop): BlockCause[] => {
+    const { target, by, untilMs } = stop;
     const namespace = namespaceOfStop(stop);
-    const pool = stopsAllCalls(stop.target) ? agents : denied;
-    const met = (hasWildcard(glob) ? pool : (byName.get(glob) ?? [])).filter((each) => meets(stop, each));
-    if (met.length === 0 && !sees(context, namespace)) return [];
-    const isOfOne = met.length === 0 && stopsAllCalls(stop.target) && !hasWildcard(glob) && namespace;
-    const named = isOfOne ? [{ name: glob, namespace }] : met.map(toNamed);
-    return [{ stop, named }];
-  });
-  return [...groupBy(found, ({ stop }) => groupOfStop(stop)).values()].map((group): BlockCause => {
-    const [{ stop }] = group;
-    return {
-      state: 'stopped',
-      stop,
-      agents: distinct(group.flatMap(({ named }) => named)),
-      untilMs: stop.untilMs,
-    };
+    const met = stopped.get(stop)?.map(({ agent }) => agent);
+    const hasSelectors = typeof by !== 'string' && seen.policiesWithSelectors?.has(policyLabel(by));
+    if (met === undefined && (hasSelectors || !sees(context, namespace))) return [];
+    const { agent: name = '*' } = target;
+    const named = stopsAllCalls(target) && !hasWildcard(name) && namespace ? [{ name, namespace }] : [];
+    return [{ kind: 'stop', state: 'stopped', stop, agents: met ?? named, untilMs }];
   });
 }
 
-/**
- * Returns a key that groups equal stops. Grouping is needed because a policy with a selector produces one stop per
- * agent.
- */
-function groupOfStop({ by, target, untilMs, reason }: Stop): string {
-  const isPart = typeof by !== 'string' && stopsAllCalls(target);
-  return JSON.stringify([by, untilMs, reason, isPart || TARGET_PARTS.map((part) => target[part])]);
-}
-
-/**
- * Whether a stop blocks this agent. A stop on a user, session, key or runaway counts only if it denied the agent's last
- * call. A stop on a tool never counts.
- */
-function meets(stop: Stop, { namespace, agent, decisions: [last], lastAllowedMs }: AgentActivity): boolean {
-  const { target } = stop;
-  const isNamed =
-    matchesGlob(namespaceOfStop(stop) ?? target.namespace ?? '*', namespace) &&
-    matchesGlob(target.agent ?? '*', agent);
-  if (!isNamed || stopsAllCalls(target)) return isNamed;
-  if (target.tool !== undefined || last?.reason !== 'STOPPED' || last.atMs < lastAllowedMs) return false;
-  return (
-    matchesGlob(target.user ?? '*', last.user) &&
-    matchesGlob(target.session ?? '*', last.session) &&
-    coversKeys(target, last.keys) &&
-    last.detail.includes(stop.reason)
-  );
-}
-
-function findRequests(
-  { approvals, agents, limits }: CauseInputs,
-  { shown, wallMs }: ViewerContext,
-): BlockCause[] {
+/** `keys` are the budgets that the requests would top up. Every agent that one of them blocks waits for the verdict. */
+function findRequests(agents: readonly Judged[], { approvals, limits }: CauseInputs, context: ViewerContext) {
   const open = approvals.filter(
-    ({ state, untilMs, namespace }) => state === 'open' && untilMs > wallMs && reaches(shown, namespace),
+    ({ state, untilMs, namespace }) =>
+      state === 'open' && untilMs > context.wallMs && reaches(context.shown, namespace),
   );
-  // One approval request covers all agents that share its budget, and their denials include its id.
-  const waiting = groupBy(
-    agents.filter(({ decisions }) => decisions[0]?.reason === 'APPROVAL_PENDING'),
-    ({ decisions }) => requestIdOf(decisions[0]?.detail ?? '') ?? '',
+  const blockedBy = groupBy(
+    (open.length === 0 ? [] : agents).flatMap(({ activity, standing }) =>
+      standing.limits.filter(({ covers }) => covers === undefined).map(({ limit }) => ({ limit, activity })),
+    ),
+    ({ limit }) => limit,
   );
-  return [...groupBy(open, groupOfRequest).values()].map((requests): BlockCause => {
-    const named = requests.flatMap((each) => [each, ...(waiting.get(each.id) ?? [])]);
-    const keys = requests.map(({ budget, policy }) => {
-      const rule = budget && partsOfRule(budget.rule);
-      return rule && limits.find(policy, rule.limit, valuesOf(rule.per, budget.key));
-    });
-    return {
+  return [...groupBy(open, groupOfRequest).values()].map((requests) => {
+    const keys = requests.flatMap((request) => limits.short.filter((limit) => isAskedFor(limit, request)));
+    const waiting = keys.flatMap((limit) => blockedBy.get(limit) ?? []).map(({ activity }) => activity);
+    const cause: BlockCause = {
+      kind: 'request',
       state: 'asks',
       requests,
-      agents: distinct(named.map(toNamed)),
+      agents: distinct([...requests, ...waiting].map(toNamed)),
       untilMs: Math.min(...requests.map(({ untilMs }) => untilMs)),
-      limit: keys[0],
-      limits: keys.filter((each) => each !== undefined),
+      limit: keys.find(({ isVisible }) => isVisible),
     };
+    return { cause, keys };
   });
 }
 
-/**
- * Finds the denials that still block an agent. Any later allowed call ends the block. So if only one of an agent's
- * users has reached a limit, the agent alternates between Denied and Running.
- */
-function findDenials(seen: CauseInputs, context: ViewerContext): BlockCause[] {
-  const denied = seen.agents.flatMap((activity) => {
-    const denial = activity.decisions.find(({ reason }) => BLOCKING.has(reason));
-    if (denial === undefined || denial.atMs < activity.lastAllowedMs) return [];
-    const limit = limitOfDecision(seen.limits, activity, denial);
-    const refilledMs = context.wallMs + refillMs(denial, limit);
-    const isOver =
-      Math.min(endOf(denial), refilledMs) <= context.wallMs ||
-      hasRoom(denial, limit) ||
-      isRemoved(denial, seen, context);
-    return isOver ? [] : [{ activity, denial, limit, untilMs: Math.min(endOf(denial, limit), refilledMs) }];
-  });
-  const groups = groupBy(denied, ({ denial, limit }) => groupOfDenial(denial, limit));
-  return [...groups.values()].map((group): BlockCause => {
-    const { denial, untilMs, limit } = group.reduce((a, b) => (b.untilMs < a.untilMs ? b : a));
-    return {
-      state: 'denied',
-      denial,
-      untilMs,
-      limit,
-      limits: group.flatMap((each) => each.limit ?? []),
-      hasOneKey: group.every((each) => each.limit === limit),
-      agents: group.map(({ activity }) => toNamed(activity)),
-    };
-  });
-}
-
-/** The limit and key that made a decision, if the viewer can see them. */
-export function limitOfDecision(
-  limits: ShownLimits,
-  { namespace: tenant, agent }: AgentActivity,
-  { policy, limit, user, session, subject, pod, upstream, keys }: LimitedDecision,
-): ShownLimit | undefined {
-  const fixed: Record<FixedPart, string | undefined> = {
-    tenant,
-    agent,
-    user,
-    session,
-    tool: subject,
-    model: subject,
-    upstream,
-    pod,
-  };
-  return limits.find(policy, limit, { ...fixed, ...keys });
-}
-
-/**
- * Returns the time at which a denial stops applying. If `limit` is a known budget, this is the exact end of its period,
- * because the reported wait includes jitter. A debt can take further periods to repay.
- */
-function endOf({ reason, atMs, waitMs }: LimitedDecision, limit?: ShownLimit): number {
-  const isOfBudget = reason === 'BUDGET_EXHAUSTED';
-  if (waitMs === 0 && (isOfBudget || reason === 'LIMIT_IS_ZERO')) return Number.POSITIVE_INFINITY;
-  const endMs = atMs + waitMs;
-  if (!isOfBudget || limit?.endMs === undefined) return endMs;
-  return endMs < limit.endMs + MAX_JITTER_MS ? limit.endMs : endMs - (endMs % MINUTE_MS);
-}
-
-/**
- * Returns the longest time until a rate would allow the denied call, or Infinity for other limits. The wait reported in
- * a denial can be longer, because each further denial gets a later queue position.
- */
-function refillMs({ violation }: LimitedDecision, limit: ShownLimit | undefined): number {
-  const { period, windowSeconds } = limit?.row ?? {};
-  if (limit === undefined || period !== null || !windowSeconds || violation?.windowSeconds !== windowSeconds)
-    return Number.POSITIVE_INFINITY;
-  const { view, row } = limit;
-  const { requested, quota } = violation;
-  if (quota === 0) return Number.POSITIVE_INFINITY;
-  if (toSteps(row.unit, view.remaining) >= requested) return 0;
-  const spare = view.strict ? 0 : Math.max(0, toSteps(row.unit, view.burst) - requested);
+function isAskedFor({ view }: ShownLimit, { budget, policy }: Approval): boolean {
+  if (budget === undefined || view.policy !== policy) return false;
+  const { limit, per, project } = partsOfRule(budget.rule);
+  const values = Object.entries(valuesOf(per, budget.key));
   return (
-    1_000 * Math.max(1, (view.resetSeconds ?? Number.POSITIVE_INFINITY) - (spare * windowSeconds) / quota)
+    limit === view.limit &&
+    project === view.project &&
+    values.every(([part, value]) => view.key[part] === value)
   );
 }
 
-/** Whether the budget that denied the call has been removed from its policy. */
-function isRemoved(
-  { reason, policy, limit }: LimitedDecision,
-  { limits, omittedKeys }: CauseInputs,
-  context: ViewerContext,
-): boolean {
-  const isKnown = omittedKeys === 0 && sees(context, namespaceOfPolicy(policy));
-  return reason === 'BUDGET_EXHAUSTED' && isKnown && !limits.has(policy, limit);
+/** Finds the running agents whose last call was told to wait, for a reason that the listed limits cannot show. */
+function findFaults(agents: readonly Judged[], seen: CauseInputs, { wallMs }: ViewerContext): BlockCause[] {
+  const denied = agents.flatMap(({ activity, standing: { state } }) => {
+    const [denial] = activity.decisions;
+    const isCurrent = denial && denial.atMs >= activity.lastAllowedMs && denial.atMs + denial.waitMs > wallMs;
+    const isFree = state === undefined || state === 'partly';
+    const isFault =
+      isCurrent && (FAULTS.has(denial.reason) || (state === undefined && isUnlisted(denial, seen)));
+    return isFault && isFree && activity.hasEnded !== true ? [{ denial, agent: toNamed(activity) }] : [];
+  });
+  return [...groupBy(denied, ({ denial }) => groupOfFault(denial)).values()].map((group): BlockCause => {
+    const [{ denial }] = group;
+    return {
+      kind: 'fault',
+      state: denial.violation && UNIT_TABLE[denial.violation.unit].targetsTools ? 'partly' : 'denied',
+      denial,
+      untilMs: group.reduce((last, each) => Math.max(last, each.denial.atMs + each.denial.waitMs), 0),
+      agents: group.map(({ agent }) => agent),
+    };
+  });
 }
 
-/**
- * Whether the limit has been raised since the denial, manually or by a policy edit. A limit of 0 that covers only tools
- * or some calls does not block the agent.
- */
-function hasRoom({ reason, violation }: LimitedDecision, limit: ShownLimit | undefined): boolean {
-  if (limit === undefined || violation === undefined) return reason === 'LIMIT_IS_ZERO';
-  const { quota, used, unit, isShadow } = limit.row;
-  if (isShadow) return true;
-  if (reason === 'LIMIT_IS_ZERO') return quota > 0 || unit === 'ToolCalls' || !countsAll(limit.view);
-  const left = quota - used;
-  return reason === 'BUDGET_EXHAUSTED' && left > violation.remaining && left >= violation.requested;
+/** Whether the key that denied a call is missing from the list: it is local to a pod, shared with others, or omitted. */
+function isUnlisted({ reason, violation, detail }: LimitedDecision, seen: CauseInputs): boolean {
+  if (reason === undefined || violation === undefined || !REASON_RULES[reason].byNumbers) return false;
+  const { period, per } = violation;
+  const isLocal = period === undefined && (per.includes('pod') || per.includes('session'));
+  const isCluster = seen.policiesWithSelectors !== undefined;
+  return (isLocal && isCluster) || detail === OVERFLOW_DETAIL || seen.limits.short.length >= MAX_KEYS;
 }
 
 function toNamed({
@@ -322,7 +252,7 @@ function distinct(agents: readonly NamedAgent[]): NamedAgent[] {
   return [...new Map(agents.map((each) => [toNameKey(each.namespace, each.name), each])).values()];
 }
 
-function groupBy<T>(all: readonly T[], keyOf: (each: T) => string): Map<string, [T, ...T[]]> {
+function groupBy<T, Key>(all: readonly T[], keyOf: (each: T) => Key): Map<Key, [T, ...T[]]> {
   // The cast is safe because `groupBy` never creates an empty group.
-  return Map.groupBy(all, keyOf) as Map<string, [T, ...T[]]>;
+  return Map.groupBy(all, keyOf) as Map<Key, [T, ...T[]]>;
 }

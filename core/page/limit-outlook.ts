@@ -1,4 +1,4 @@
-// Which limits block agents now, and when the other budgets will be used up.
+// When the budgets will be used up.
 
 import { MINUTE_MS } from '../common/time-units.ts';
 import type { AgentActivity } from './agent-activity.ts';
@@ -6,18 +6,17 @@ import type { BlockCause } from './causes.ts';
 import type { ShownLimit } from './shown-limits.ts';
 import { toIso, toNameKey } from './viewer-context.ts';
 
-/** Sets `isBlocking` and `usedUpAt` in the row of each limit. `agents` are the visible ones. */
-export function addOutlook(
-  limits: readonly ShownLimit[],
-  { causes, agents }: { readonly causes: readonly BlockCause[]; readonly agents: readonly AgentActivity[] },
-  wallMs: number,
-): void {
-  const blocking = new Set(causes.flatMap((cause) => (cause.state === 'stopped' ? [] : cause.limits)));
-  const canSpend = findSpenders(agents, causes);
+type Agents = {
+  readonly blocked: ReadonlyMap<string, BlockCause>;
+  readonly agents: readonly AgentActivity[];
+};
+
+/** Sets `usedUpAt` in the row of each limit. `agents` are the visible ones, and `blocked` is that of `Scene`. */
+export function addOutlook(limits: readonly ShownLimit[], agents: Agents, wallMs: number): void {
+  const canSpend = findSpenders(agents);
   for (const limit of limits) {
     const isHalted = canSpend.get(toNameKey(limit.namespace ?? '', limit.row.key.agent ?? '')) === false;
-    if (blocking.has(limit)) limit.row = { ...limit.row, isBlocking: true };
-    else if (!isHalted) limit.row = { ...limit.row, usedUpAt: toUsedUpAt(limit, wallMs) };
+    if (!isHalted && !limit.row.isBlocking) limit.row = { ...limit.row, usedUpAt: toUsedUpAt(limit, wallMs) };
   }
 }
 
@@ -33,23 +32,19 @@ function toUsedUpAt({ row: { used, quota }, view, endMs = 0 }: ShownLimit, wallM
  * namespace or any agent. A stop, a budget or a plan ceiling halts an agent. A rate limit only slows it down, and its
  * spending rate already reflects that.
  */
-function findSpenders(agents: readonly AgentActivity[], causes: readonly BlockCause[]): Map<string, boolean> {
-  const halted = new Set(
-    causes
-      .filter(isHalting)
-      .flatMap((cause) => cause.agents.map((each) => toNameKey(each.namespace, each.name))),
-  );
+function findSpenders({ agents, blocked }: Agents): Map<string, boolean> {
   const canSpend = new Map<string, boolean>();
   for (const { namespace, agent } of agents) {
-    const isFree = !halted.has(toNameKey(namespace, agent));
+    const isFree = !isHalting(blocked.get(toNameKey(namespace, agent)));
     for (const key of [namespace, ''].flatMap((each) => [toNameKey(each, agent), toNameKey(each, '')]))
       canSpend.set(key, isFree || canSpend.get(key) === true);
   }
   return canSpend;
 }
 
-function isHalting(cause: BlockCause): boolean {
-  if (cause.state === 'asks') return cause.requests[0].budget !== undefined;
-  if (cause.state === 'stopped') return true;
-  return cause.denial.reason === 'BUDGET_EXHAUSTED' || cause.denial.reason === 'PLAN_CEILING_REACHED';
+function isHalting(cause: BlockCause | undefined): boolean {
+  if (cause?.kind === 'request') return cause.requests[0].budget !== undefined;
+  if (cause?.kind === 'fault') return cause.denial.reason === 'PLAN_CEILING_REACHED';
+  if (cause?.kind !== 'limit') return cause !== undefined;
+  return cause.state === 'denied' && cause.limit.row.period !== null && !cause.limit.view.shortage?.isPaced;
 }

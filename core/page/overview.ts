@@ -1,6 +1,7 @@
 // Builds the overview, the first screen of the web UI.
 
 import type { Approval } from '../approvals/approval.ts';
+import { limitLabel } from '../denial/denial.ts';
 import { toPlansField } from '../subscriptions/plan-rows.ts';
 import { compareCauses, toBlocked } from './blocked.ts';
 import { isAnyWaiting } from './causes.ts';
@@ -45,7 +46,7 @@ export function toOverview(scene: Scene, spending: Spending, search = ''): Overv
     lines.slice(0, MAX_LINES),
   );
   const isListed = new Set(listed);
-  const firsts = [...blocked.values()];
+  const firsts = [...blocked.values()].filter(({ state }) => state !== 'partly');
   const mayAct = context.acts === 'all' || context.acts.size > 0;
   return {
     at: toTime(context.wallMs),
@@ -62,7 +63,7 @@ export function toOverview(scene: Scene, spending: Spending, search = ''): Overv
     hours: spending.hours,
     limits: scene.limits.count,
     headline: {
-      blocked: blocked.size,
+      blocked: firsts.length,
       asking: firsts.filter((cause) => cause.state === 'asks' && isAnyWaiting(cause.requests) !== false)
         .length,
     },
@@ -122,24 +123,20 @@ function findBudget({ limits, context }: Scene, spent: number): number | null {
   return quotas.length === 0 ? null : Math.min(...quotas);
 }
 
-function toNext({ limits, agents, state }: Scene): Overview['next'] {
-  // Use the agent's name, because the pod name of a local run is meaningless to its user.
-  const [only] = agents.size === 1 && state.pod !== undefined ? agents.values() : [];
+function toNext({ limits }: Scene): Overview['next'] {
   let next: Overview['next'] = null;
   for (const { row, namespace } of limits.all) {
-    const { usedUpAt: at, key, isShadow } = row;
+    const { usedUpAt: at, isShadow } = row;
     if (at === null || isShadow || (next !== null && next.at <= at)) continue;
-    next = {
-      name: toOwnerName(only && key.pod === state.pod ? { ...key, pod: only.agent } : key, namespace),
-      limit: row,
-      at,
-    };
+    next = { name: toOwnerName(row, namespace), limit: row, at };
   }
   return next;
 }
 
-function toOwnerName(key: LimitRow['key'], namespace = 'the cluster'): string {
-  return key.agent ?? (Object.values(key).join(', ') || namespace);
+/** A budget without a key is named after its namespace. On a machine, that is `default`, which says nothing. */
+function toOwnerName({ key, runOf, policy, name }: LimitRow, namespace = 'the cluster'): string {
+  const owner = runOf ?? key.agent ?? (Object.values(key).join(', ') || namespace);
+  return owner === 'default' ? limitLabel(policy, name) : owner;
 }
 
 function sumOf(amounts: readonly number[]): number {

@@ -48,7 +48,8 @@ export type CodeRequest = { readonly code: string; readonly process?: string | u
 /** The response to `POST code`. The token is valid until the server ends. */
 export type CodeReply = { readonly token: string };
 
-export type AgentState = 'running' | 'held' | 'denied' | 'asks' | 'stopped' | 'idle';
+/** `partly` means that some of the agent's calls are denied, while others pass. */
+export type AgentState = 'running' | 'held' | 'partly' | 'denied' | 'asks' | 'stopped' | 'idle';
 
 /** The usage of one limit for one key. */
 export type LimitRow = {
@@ -59,18 +60,23 @@ export type LimitRow = {
   readonly key: Readonly<Record<string, string>>;
   /** The attributes by which the limit is keyed. `key` is empty while the limit is unused. */
   readonly per: readonly string[];
+  /** If the key is that of a run, the run's agent. */
+  readonly runOf?: string | undefined;
   readonly unit: Unit;
+  /** For a rate, this is the empty part of its bucket, scaled to `quota`. */
   readonly used: number;
+  /** What calls can still use now; below 0 is debt. */
+  readonly left: number;
   /** The limit, including top-ups. */
   readonly quota: number;
   /** The period of a budget; null for a rate or a concurrency limit. */
   readonly period: PeriodName | null;
   readonly windowSeconds: number;
   readonly isShadow: boolean;
-  /**
-   * Whether the limit currently blocks an agent. A budget blocks as soon as the next call exceeds the remaining amount.
-   */
+  /** Whether the limit denies the next call. A budget does so as soon as that call needs more than is left. */
   readonly isBlocking: boolean;
+  /** For a blocking budget: the smallest top-up that lets the next call pass. Otherwise null. */
+  readonly topUp: number | null;
   /**
    * When the budget is expected to run out. Null if it is already exhausted or blocking, is expected to last the
    * period, or has too little data.
@@ -102,7 +108,7 @@ export type Blocked = {
   readonly count: number;
   /** For a stop: a human-readable description of its target. */
   readonly target?: string;
-  readonly state: 'asks' | 'denied' | 'stopped';
+  readonly state: 'asks' | 'denied' | 'partly' | 'stopped';
   readonly by:
     | null
     | { readonly person: string }
@@ -215,7 +221,7 @@ export type SessionSummary = {
 
 /**
  * One row of the spend table. `calls` and `denied` count today's calls. If the row is not an agent, `namespace` is ''
- * and `state` is null. In `flyball page`, only a running or stopped agent has a state.
+ * and `state` is null. It is also null for an agent that another process governs.
  */
 export type SpendRow = {
   readonly name: string;
@@ -232,7 +238,7 @@ export type SpendRow = {
   readonly session?: SessionSummary | undefined;
   /** The portion of `month`, or of `week` if that is more, that is a list-price equivalent. Absent if there is none. */
   readonly subscription?: number | undefined;
-  /** The row's most used limit. */
+  /** The limit that blocks the row, or else the most used of its own. */
   readonly limit: LimitRow | null;
   /** The portion of each amount that is based on guessed prices. Absent if there is none. */
   readonly guessed?: { readonly today: number; readonly week: number; readonly month: number } | undefined;
@@ -283,9 +289,11 @@ export type PartRow = {
 /** `GET agents/NAME?namespace=`. */
 export type AgentReply = SpendRow & {
   readonly sentence: string;
+  /** The cause that decides the agent's state, and the others that deny its calls. */
   readonly blocked: Blocked | null;
+  readonly alsoBlocked: readonly Blocked[];
   readonly mayStop: boolean;
-  /** The agent's own limits, followed by those that it shares with other agents. */
+  /** The limits that count its calls: those that block it, its own, and those that it shares. */
   readonly limits: readonly LimitRow[];
   /**
    * `share` is the proportion of today's input that was cached. `lost` is how much of today's spend was caused by

@@ -17,11 +17,14 @@ export type SidecarCounts = { readonly connected: number; readonly silent: numbe
 
 /** One limit for one key. */
 export type PageLimit = KeyView & {
-  /** The limit's key parts. Unlike `key`, they are also set for an unused limit. */
-  readonly per?: readonly string[];
+  /** See `AgentCaller.scopes`. It defaults to the label of the policy. */
+  readonly scopes?: readonly string[];
   /** For a budget: its recent spending per minute, in the unit's smallest denomination. See `UsageTrend`. */
   readonly stepsPerMinute?: number;
 };
+
+/** A `StopAction` of a user or a runaway rule, or a policy's `Stop`. A user's stop without `scopes` has every scope. */
+export type PageStop = (Stop | StopAction) & Pick<PageLimit, 'scopes'>;
 
 /** See `MostUsed`. */
 export type PageLimits = { readonly limits: readonly PageLimit[]; readonly omittedKeys: number };
@@ -36,7 +39,7 @@ export type PageState = PageLimits & {
   readonly revision: number;
   /** The custom key parts of the active policies. */
   readonly policies?: readonly Pick<Policy, 'namespace' | 'customParts'>[];
-  /** The labels of the active policies that have a pod or namespace selector. Absent for a standalone sidecar. */
+  /** The labels of the active policies that have a pod or namespace selector. Only a control plane has them. */
   readonly policiesWithSelectors?: ReadonlySet<string>;
   /** The pod name of a standalone sidecar, which all its agents share. */
   readonly pod?: string;
@@ -45,11 +48,8 @@ export type PageState = PageLimits & {
   readonly sidecarsIn?: ReadonlyMap<string, SidecarCounts>;
   /** Each agent once, regardless of its number of sidecars. */
   readonly agents: readonly AgentActivity[];
-  /** With `savedNote`, the decisions of `agents` may be stale. These are the agents as their processes see them now. */
-  readonly runningAgents?: readonly AgentActivity[];
   readonly toolRules?: readonly ToolRuleRow[];
-  /** The active stops: `StopAction`s from users and runaway rules, and `Stop`s from policies. */
-  readonly stops: readonly (Stop | StopAction)[];
+  readonly stops: readonly PageStop[];
   /** They belong to no namespace. A control plane has none. */
   readonly plans?: Overview['plans'];
   /** Open requests. */

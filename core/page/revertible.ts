@@ -2,10 +2,11 @@
 
 import { isDone } from '../budgets/budget-action.ts';
 import { partsOfRule } from '../budgets/budget-name.ts';
-import { valuesOfBucket } from '../budgets/budget-search.ts';
+import { keyIdOfBucket } from '../budgets/budget-search.ts';
 import { MAX_ENTRIES } from '../budgets/change-extras.ts';
 import { type HistoryRecord, isWriteOff } from '../budgets/write-off.ts';
 import type { BucketName } from '../key/durable-usage.ts';
+import { toKeyId } from '../view/limit-view.ts';
 import type { PageLimit } from './page-source.ts';
 import { toSteps } from './shown-limits.ts';
 
@@ -14,14 +15,16 @@ export function findRevertible(
   records: readonly HistoryRecord[],
   limits: readonly PageLimit[],
 ): Map<string, BucketName> {
-  const raised = limits.filter(({ extra = 0 }) => Number(extra) > 0);
+  const raised = new Map(
+    limits.filter(({ extra = 0 }) => Number(extra) > 0).map((each) => [toKeyId(each), each]),
+  );
   const done = records.filter((record) => !isWriteOff(record) && isDone(record.result));
   const found = new Map<string, BucketName>();
   for (const own of Map.groupBy(done, ({ act }) =>
     JSON.stringify([act.bucket.ruleId, act.bucket.key]),
   ).values()) {
     const bucket = own[0]?.act.bucket;
-    const limit = bucket && raised.find(toMatcher(bucket));
+    const limit = bucket && raised.get(keyIdOfBucket(bucket));
     if (bucket === undefined || limit === undefined) continue;
     const { unit = 'Requests' } = partsOfRule(bucket.ruleId);
     // Top-ups of earlier periods are not part of `extra`, so nothing is left for them.
@@ -42,17 +45,4 @@ function* findUnspent(records: readonly HistoryRecord[], unspent: number): Itera
     if (Math.min(kept, left) > 0) yield act.id;
     left -= kept;
   }
-}
-
-function toMatcher(bucket: BucketName): (limit: PageLimit) => boolean {
-  const { name, unit, project, per } = partsOfRule(bucket.ruleId);
-  const values = valuesOfBucket(bucket);
-  return (limit) =>
-    `${limit.policy}/${limit.limit}` === name &&
-    limit.unit === unit &&
-    limit.project === project &&
-    bucket.ruleId.endsWith(`/${limit.period}`) &&
-    (limit.verifiedUser ?? '') === bucket.key[1] &&
-    Object.keys(limit.key).length === per.length &&
-    per.every((part) => limit.key[part] === values[part]);
 }

@@ -1,12 +1,14 @@
 // The web UI state as seen by one viewer. All views built within the same second share one scene.
 
-import { matchesAny } from '../policy/value/glob.ts';
-import type { AgentActivity } from './agent-activity.ts';
-import { type BlockCause, findCauses, limitOfDecision } from './causes.ts';
+import { activeAt } from '../stops/stop-action.ts';
+import { type AgentActivity, toIdleAgent } from './agent-activity.ts';
+import { CallerLimits } from './caller-limits.ts';
+import { type BlockCause, findCauses, type Judged, type NamedAgent } from './causes.ts';
 import { addOutlook } from './limit-outlook.ts';
 import type { AgentState, LimitRow } from './page-api.ts';
 import type { PageState, SidecarCounts } from './page-source.ts';
-import { isCommon, ShownLimits, shareOf } from './shown-limits.ts';
+import { ShownLimits, toRanked } from './shown-limits.ts';
+import { callersOf, findStanding, type Rules } from './standing.ts';
 import { reaches, toNameKey, type ViewerContext } from './viewer-context.ts';
 
 /** An agent counts as running for this long after its last call. */
@@ -20,32 +22,33 @@ export class Scene {
   readonly causes: readonly BlockCause[];
   /** The visible agents, by `toNameKey`. */
   readonly agents = new Map<string, AgentActivity>();
-  /** The first blocking cause of each blocked agent, keyed by `toNameKey`. */
+  /** The cause that decides the state of each agent that has one, keyed by `toNameKey`. */
   readonly blocked = new Map<string, BlockCause>();
-  readonly #inNamespace = new Map<string, number>();
+  readonly #rules: Rules;
+  readonly #judged = new Map<string, Judged>();
+  #counting: CallerLimits | undefined;
 
-  constructor(state: PageState, context: ViewerContext) {
-    const agents = state.agents.filter(({ namespace }) => reaches(context.shown, namespace));
+  /** `recent` are the agents that have made a call today. A control plane judges them even if they have no sidecar now. */
+  constructor(state: PageState, context: ViewerContext, recent: readonly NamedAgent[] = []) {
+    const { policiesWithSelectors } = state;
     this.context = context;
     this.state = state;
-    this.limits = new ShownLimits(state.limits, context, state.pod);
-    const running = new Map(
-      state.runningAgents?.map((each) => [toNameKey(each.namespace, each.agent), each]),
+    this.limits = new ShownLimits(state, context);
+    const limits = new CallerLimits(this.limits.short, policiesWithSelectors);
+    this.#rules = { stops: activeAt(state.stops, context.wallMs), limits, policiesWithSelectors };
+    for (const each of state.agents)
+      if (reaches(context.shown, each.namespace))
+        this.agents.set(toNameKey(each.namespace, each.agent), each);
+    const named = this.limits.short.flatMap(({ namespace, row: { key } }) =>
+      namespace && key.agent && reaches(context.shown, namespace) ? [{ namespace, name: key.agent }] : [],
     );
-    const current =
-      state.savedNote === undefined
-        ? agents
-        : agents.map(
-            (each) => running.get(toNameKey(each.namespace, each.agent)) ?? { ...each, decisions: [] },
-          );
-    this.causes = findCauses({ ...state, agents: current, limits: this.limits }, context);
-    addOutlook(this.limits.all, { causes: this.causes, agents }, context.wallMs);
-    for (const each of agents) {
-      this.agents.set(toNameKey(each.namespace, each.agent), each);
-      this.#inNamespace.set(each.namespace, (this.#inNamespace.get(each.namespace) ?? 0) + 1);
-    }
-    for (const cause of this.causes.toReversed())
-      for (const { namespace, name } of cause.agents) this.blocked.set(toNameKey(namespace, name), cause);
+    for (const { namespace, agent } of this.agents.values()) this.#judge(namespace, agent);
+    for (const { namespace, name } of this.#isCluster ? [...recent, ...named] : [])
+      this.#judge(namespace, name);
+    const judged = [...this.#judged.values()];
+    this.causes = findCauses(judged, { ...state, limits: this.limits }, context);
+    this.#assignCauses();
+    addOutlook(this.limits.all, { blocked: this.blocked, agents: [...this.agents.values()] }, context.wallMs);
   }
 
   /** The sidecar counts of the shown namespaces. */
@@ -58,38 +61,64 @@ export class Scene {
     return { connected: sumOf('connected'), silent: sumOf('silent'), behind: sumOf('behind') };
   }
 
-  /** The agent's state, or null if it is unknown, as with saved usage. */
+  /** The agent's state. It is null if another process governs the agent, and nothing here blocks it. */
   stateOf(namespace: string, name: string): AgentState | null {
     const place = toNameKey(namespace, name);
-    const blocked = this.blocked.get(place);
-    if (blocked !== undefined) return blocked.state;
-    const { heldCalls = 0, openCalls = 0, lastAllowedMs = 0 } = this.agents.get(place) ?? {};
+    const { activity, standing } = this.#judge(namespace, name);
+    const state = this.blocked.get(place)?.state ?? standing.state;
+    if (state !== undefined) return state;
+    const { heldCalls, openCalls, lastAllowedMs } = activity;
     if (heldCalls > 0) return 'held';
     if (openCalls > 0 || lastAllowedMs > this.context.wallMs - RUNNING_MS) return 'running';
-    return this.state.savedNote === undefined ? 'idle' : null;
+    return this.#isCluster || this.agents.has(place) ? 'idle' : null;
   }
 
-  /**
-   * Returns the limits that are known to count an agent's calls, most used first. A limit is included if its key
-   * contains the agent's name, or if it has denied or held one of the agent's calls. The limits of the agent's process
-   * and namespace are included if it is the only agent there.
-   */
+  /** Everything that denies calls of one agent. A request or a limit is narrowed to that agent, but a stop is not. */
+  causesOf(namespace: string, name: string): BlockCause[] {
+    const judged = this.#judge(namespace, name);
+    const isOwn = ({ agents }: BlockCause): boolean =>
+      agents.some((each) => each.namespace === namespace && each.name === name);
+    const asked = this.causes
+      .filter(isOwn)
+      .flatMap((cause) => (cause.kind === 'request' ? cause.requests : []));
+    const own = asked.filter((each) => each.namespace === namespace && each.agent === name);
+    const seen = { ...this.state, limits: this.limits, approvals: own.length > 0 ? own : asked };
+    const stops = new Map(this.causes.map((cause) => [cause.kind === 'stop' && cause.stop, cause]));
+    const state = this.stateOf(namespace, name);
+    return findCauses([judged], seen, this.context, true)
+      .filter(isOwn)
+      .map((cause) => (cause.kind === 'stop' && stops.get(cause.stop)) || cause)
+      .sort((a, b) => Number(b.state === state) - Number(a.state === state));
+  }
+
+  /** The visible limits that count an agent's calls, in the order of `toRanked`. */
   limitsOf(namespace: string, name: string): LimitRow[] {
-    const { limits } = this;
-    const activity = this.agents.get(toNameKey(namespace, name));
-    const isAlone =
-      activity !== undefined && this.state.savedNote === undefined && this.#inNamespace.get(namespace) === 1;
-    const found = new Set([
-      ...limits.withValue('agent', name, namespace),
-      ...(isAlone ? limits.withValue('pod', this.state.pod ?? '', namespace) : []),
-      ...(activity?.decisions.flatMap((each) => limitOfDecision(limits, activity, each) ?? []) ?? []),
-      ...(isAlone
-        ? limits.all.filter(
-            (each) =>
-              each.namespace === namespace && isCommon(each.row) && matchesAny(each.view.match.agents, name),
-          )
-        : []),
-    ]);
-    return [...found].map(({ row }) => row).sort((a, b) => shareOf(b) - shareOf(a));
+    this.#counting ??= new CallerLimits(this.limits.all, this.state.policiesWithSelectors);
+    const counting = this.#counting;
+    return toRanked(
+      callersOf(this.#judge(namespace, name).activity).flatMap((caller) => counting.of(caller)),
+    );
+  }
+
+  /** A stop that leaves some of an agent's callers running does not decide its state. */
+  #assignCauses(): void {
+    const rankOf = ({ state }: BlockCause): number => Number(state === 'partly');
+    for (const cause of this.causes.toSorted((a, b) => rankOf(a) - rankOf(b)))
+      for (const { namespace, name } of cause.agents)
+        if (cause.kind !== 'stop' || this.#judge(namespace, name).standing.state === 'stopped')
+          this.blocked.getOrInsert(toNameKey(namespace, name), cause);
+  }
+
+  get #isCluster(): boolean {
+    return this.state.policiesWithSelectors !== undefined;
+  }
+
+  #judge(namespace: string, name: string): Judged {
+    return this.#judged.getOrInsertComputed(toNameKey(namespace, name), (place) => {
+      // Outside a cluster, an agent of another process has its own policies.
+      const callers = this.#isCluster ? [] : [{ scopes: [] }];
+      const activity = this.agents.get(place) ?? toIdleAgent(namespace, name, callers);
+      return { activity, standing: findStanding(activity, this.#rules) };
+    });
   }
 }

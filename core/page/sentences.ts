@@ -5,13 +5,18 @@ import { type Approval, describeOrigin } from '../approvals/approval.ts';
 import { toVisible } from '../approvals/shown-call.ts';
 import { UNKNOWN } from '../call/call.ts';
 import { shortenIds } from '../call/short-ids.ts';
-import type { Reason } from '../denial/denial.ts';
+import { limitLabel, type Reason } from '../denial/denial.ts';
 import { type Stop, type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
-import { type Allowance, describeAllowance, describeAmount } from './amount-words.ts';
+import { describeAllowance, describeAmount } from './amount-words.ts';
+import type { BlockCause } from './causes.ts';
+import type { LimitRow } from './page-api.ts';
+import type { ShownLimit } from './shown-limits.ts';
 import type { ZonedMoment } from './viewer-context.ts';
 
 /** The context for building a sentence. `isMany` is true if it is about several agents. */
 export type SentenceContext = ZonedMoment & { readonly isMany?: boolean };
+
+type LimitCause = Extract<BlockCause, { readonly kind: 'limit' }>;
 
 const ON_PAGE = ' (page)';
 const MONTHS = 'Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec'.split(' ');
@@ -53,46 +58,64 @@ export function describeTarget(target: StopTarget): string {
   return named.map((part) => `${part} ${target[part]}`).join(', ') || 'everything';
 }
 
-/**
- * The sentence for a denial that blocks an agent. `cause` comes from `describeCause`, and `untilMs` is Infinity if
- * waiting does not help.
- */
-export function toDeniedSentence(
-  denial: { readonly reason: Reason; readonly cause: string; readonly untilMs: number },
-  limit: Allowance | undefined,
-  context: SentenceContext,
+/** The sentence for a denial that no listed limit shows. `cause` comes from `describeCause`. */
+export function toFaultSentence(
+  { reason, untilMs, cause }: { readonly reason: Reason; readonly cause: string; readonly untilMs: number },
+  context: ZonedMoment,
 ): string {
-  const { reason, untilMs, cause } = denial;
   if (OUTAGES.has(reason)) return `${cause} Flyball retries automatically.`;
   if (reason === 'APPROVAL_UNAVAILABLE') return `${cause} The next call will request approval again.`;
-  const at = Number.isFinite(untilMs) ? describeTime(untilMs, context) : undefined;
-  if (reason === 'LIMIT_IS_ZERO') return `${cause} That lasts until the policy changes.`;
-  if (limit === undefined)
-    return at === undefined ? cause : `${cause} The next call can be allowed at ${at}.`;
-  return toLimitSentence(reason, limit, at, context);
+  return `${cause} The next call can be allowed at ${describeTime(untilMs, context)}.`;
 }
 
-function toLimitSentence(
-  reason: Reason,
-  limit: Allowance,
-  at: string | undefined,
+/** The sentence for a limit that denies calls: which limit, which calls, until when, and what helps. */
+export function toLimitSentence(cause: LimitCause, context: SentenceContext): string {
+  const { limit, covers, others, untilMs, hasOneKey } = cause;
+  const { it, verb } = covers === undefined ? wordsFor(context) : { it: 'They', verb: 'continue' };
+  // A viewer who may not see a limit learns only what the denials of its agents say.
+  const row = limit.isVisible ? limit.row : { ...limit.row, used: limit.row.quota, topUp: null };
+  const what = describeShortage(row, limit.view.shortage?.isPaced === true, covers, context);
+  const also = others.length === 0 ? '' : ` Calls are also denied by ${others.map(nameOf).join(' and ')}.`;
+  const denies = covers === undefined ? '' : ` It denies only ${covers}.`;
+  const at = Number.isFinite(untilMs) ? `at ${describeTime(untilMs, context)}` : '';
+  const topUp =
+    hasOneKey && others.length === 0 && row.topUp
+      ? ` by at least ${describeAmount(row.unit, row.topUp)}`
+      : '';
+  const end = describeEnd(row, at, `if you top up the budget${others.length === 0 ? topUp : 's'}`);
+  return `The limit ${nameOf(limit)} ${what}.${also}${denies} ${it} ${verb} ${end}.`;
+}
+
+function describeShortage(
+  row: LimitRow,
+  isPaced: boolean,
+  covers: string | undefined,
   context: SentenceContext,
-): string {
-  const { it, its, verb } = wordsFor(context);
-  if (reason === 'BUDGET_EXHAUSTED')
-    return `${toUsedUp(limit, context)} ${it} ${verb} ${at ? `at ${at}, or immediately ` : ''}if you top up the budget.`;
-  const next = at === undefined ? '' : ` The next call can be allowed at ${at}.`;
-  if (reason === 'PACE_EXCEEDED')
-    return `${capital(its)} spending is ahead of the pace for a budget of ${describeAllowance(limit)}.${next}`;
-  if (limit.windowSeconds === 0 || limit.period)
-    return `Running calls have reserved the rest of the limit of ${describeAllowance(limit)}. ${it} ${verb} when one of those calls ends.`;
-  return toUsedUp(limit, context) + next;
+) {
+  if (row.quota === 0) return 'is 0';
+  const parts = row.per.filter((part) => part !== 'tenant');
+  const allowance = `(${describeAllowance(row)}${parts.length === 0 ? '' : `, for each ${parts.join(' and ')}`})`;
+  if (isPaced) return `${allowance} is being spent ahead of its pace`;
+  const isOwn = context.isMany !== true || parts.length === 0;
+  if (row.period === null || row.used >= row.quota || !isOwn) return `${allowance} is used up`;
+  const rest = describeAmount(row.unit, row.quota - row.used);
+  return `${allowance} ${covers === undefined ? `is too low for the next call, with ${rest} left` : 'is nearly used up'}`;
+}
+
+function describeEnd({ quota, period }: LimitRow, at: string, topUp: string): string {
+  if (quota === 0) return 'when the policy changes';
+  if (period === null) return at || 'when a running call ends';
+  return at === '' ? topUp : `${at}, or immediately ${topUp}`;
+}
+
+function nameOf({ row }: ShownLimit): string {
+  return limitLabel(row.policy, row.name);
 }
 
 /** The sentence for an open approval request. It never contains the arguments of a tool call. */
 export function toApprovalSentence(
   request: Pick<Approval, 'what' | 'user' | 'budget' | 'pod' | 'workload' | 'isWaiting' | 'isDeferred'>,
-  limit: Allowance | undefined,
+  limit: ShownLimit | undefined,
   context: SentenceContext,
 ): string {
   const { what, user, budget, isWaiting } = request;
@@ -112,7 +135,9 @@ export function toApprovalSentence(
         `Its run ${gone}; its next call will be allowed`,
       ];
   const waits = isWaiting ? held : ended;
-  return `${limit ? toUsedUp(limit, context) : 'A budget is exhausted.'} ${waits} if you top up the budget.`;
+  const cause =
+    limit && `The limit ${nameOf(limit)} ${describeShortage(limit.row, false, undefined, context)}.`;
+  return `${cause ?? 'A budget is exhausted.'} ${waits} if you top up the budget.`;
 }
 
 /** Builds the sentence that explains a stop. `isWhole` is true if the stop blocks all calls of the agents described. */
@@ -134,35 +159,8 @@ export function toStoppedSentence(
   return `${fromAuthor(by).who} stopped ${them}${when}${at ? '' : ' with no end time'}${why}. ${it} ${verb} ${end}.`;
 }
 
-function toUsedUp(limit: Allowance, context: SentenceContext): string {
-  const parts = limit.per.filter((part) => part !== 'tenant');
-  const isOwn = parts.join() === 'agent';
-  const each = isOwn || parts.length === 0 ? '' : `, for each ${parts.join(' and ')}`;
-  const rest = describeRest(limit, context.isMany === true && parts.length > 0);
-  if (rest !== undefined) return `The next call would exceed ${rest} of ${describeAllowance(limit)}${each}.`;
-  if (!isOwn) return `The limit of ${describeAllowance(limit)}${each && `${each},`} is exhausted.`;
-  const verb = limit.unit === 'USD' && limit.period ? 'has spent' : 'has used';
-  return `${context.isMany ? 'Each agent' : 'The agent'} ${verb} its ${describeAllowance(limit)}.`;
-}
-
-/**
- * Describes the remaining budget, or returns undefined if it is exhausted. `differs` is true if the agents described
- * have different remaining amounts.
- */
-function describeRest(
-  { unit, period, quota, used = quota }: Allowance,
-  differs: boolean,
-): string | undefined {
-  if (!period || used >= quota) return undefined;
-  return differs ? 'the remainder' : `the remaining ${describeAmount(unit, quota - used)}`;
-}
-
 function wordsFor({ isMany }: Pick<SentenceContext, 'isMany'>) {
   return isMany
-    ? { it: 'They', its: 'their', them: 'them', verb: 'continue' }
-    : { it: 'It', its: 'its', them: 'it', verb: 'continues' };
-}
-
-function capital(word: string): string {
-  return word.charAt(0).toUpperCase() + word.slice(1);
+    ? { it: 'They', them: 'them', verb: 'continue' }
+    : { it: 'It', them: 'it', verb: 'continues' };
 }

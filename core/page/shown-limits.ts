@@ -1,86 +1,80 @@
 // The limits that a viewer sees, and which of them belong to a row or to a call.
 
 import { toPartName } from '../call/pod-name.ts';
-import { UNITS, type Unit } from '../call/unit.ts';
+import { UNIT_TABLE, UNITS, type Unit } from '../call/unit.ts';
 import { PERIODS, periodAt } from '../common/calendar.ts';
 import { toAmountOf } from '../policy/value/amount.ts';
+import { toKeyId } from '../view/limit-view.ts';
 import type { LimitRow } from './page-api.ts';
-import type { PageLimit } from './page-source.ts';
+import type { PageLimit, PageState } from './page-source.ts';
 import { namespaceOfPolicy, reaches, sees, toNameKey, type ViewerContext } from './viewer-context.ts';
 
 export type ShownLimit = {
-  /** The row to display. `addOutlook` fills in its remaining fields once the blocked agents are known. */
+  /** The row to display. `addOutlook` fills in `usedUpAt` once the blocked agents are known. */
   row: LimitRow;
   readonly view: PageLimit;
   /** The namespace whose usage the limit counts. Undefined if the limit can count any namespace. */
   readonly namespace: string | undefined;
+  readonly isVisible: boolean;
   /** For a budget: when its period ends. */
   readonly endMs: number | undefined;
 };
 
-/** The value of each key part; undefined if it is not known. */
-type KeyValues = Readonly<Record<string, string | undefined>>;
-
 export class ShownLimits {
-  /** All limits, most used first. */
+  /** The limits that the viewer may see, most used first. */
   readonly all: readonly ShownLimit[];
-  readonly #byName = new Map<string, { readonly parts: string[]; readonly keys: Map<string, ShownLimit> }>();
+  /** The limits that deny the next call. They block the viewer's agents even if the viewer may not see them. */
+  readonly short: readonly ShownLimit[];
   readonly #byValue = new Map<string, ShownLimit[]>();
 
-  /** `pod` is the pod name of a standalone sidecar. */
-  constructor(views: readonly PageLimit[], context: ViewerContext, pod = '') {
+  constructor({ limits, pod = '' }: Pick<PageState, 'limits' | 'pod'>, context: ViewerContext) {
     const endOf = createPeriodEnds(context.wallMs);
-    this.all = views
+    const known = limits
       .map((view) => ({ view, namespace: namespaceOfPolicy(view.policy) ?? view.key.tenant }))
-      .filter(({ namespace }) => sees(context, namespace))
-      .map((found) => ({ ...found, row: toRow(found.view, context, pod) }))
+      .map((found) => ({ ...found, isVisible: sees(context, found.namespace) }))
+      .filter(({ view, isVisible }) => isVisible || view.shortage !== undefined)
+      .map((found) => ({
+        ...found,
+        row: toRow(found.view, context, pod),
+      }))
       .map((found) => ({ ...found, endMs: endOf(found.row, found.view) }))
       .sort((a, b) => shareOf(b.row) - shareOf(a.row));
-    for (const limit of this.all) this.#index(limit);
+    this.all = known.filter(({ isVisible }) => isVisible);
+    this.short = known.filter(({ row }) => row.isBlocking);
+    for (const limit of this.all) {
+      const owner = isCommon(limit.row) ? { namespace: limit.namespace ?? '' } : {};
+      for (const [part, value] of Object.entries({ ...limit.row.key, ...owner }))
+        this.#byValue.getOrInsert(toNameKey(part, value), []).push(limit);
+    }
+  }
+
+  /** The agent of each run that has a limit to itself, by its pod name. */
+  get runs(): Map<string | undefined, string> {
+    return new Map(
+      this.all.flatMap(({ row: { key, runOf } }) => (runOf === undefined ? [] : [[key.pod, runOf]])),
+    );
   }
 
   /** The number of distinct limits, regardless of their keys. */
   get count(): number {
-    return this.#byName.size;
+    return new Set(this.all.map(({ row }) => toNameKey(row.policy, row.name))).size;
   }
 
-  has(policy: string, name: string): boolean {
-    return this.#byName.has(toNameKey(policy, name));
-  }
-
-  /**
-   * Finds the key of the named limit that has these values. Returns undefined if the value of one of its parts is not
-   * known, because a top-up of a guessed key could go to someone else.
-   */
-  find(policy: string, name: string, values: KeyValues): ShownLimit | undefined {
-    const named = this.#byName.get(toNameKey(policy, name));
-    if (named === undefined) return undefined;
-    const { parts, keys } = named;
-    return keys.get(toKeyText(parts, values, values.user)) ?? keys.get(toKeyText(parts, values, undefined));
-  }
-
-  /** The limits with this value in their key, most used first. `namespace` is '' for any. */
-  withValue(part: string, value: string, namespace: string): readonly ShownLimit[] {
-    const found = this.#byValue.get(toNameKey(part, value)) ?? [];
-    return namespace === '' ? found : found.filter((each) => (each.namespace ?? namespace) === namespace);
-  }
-
-  #index(limit: ShownLimit): void {
-    const { policy, name, key } = limit.row;
-    const named = this.#byName.getOrInsertComputed(toNameKey(policy, name), () => ({
-      parts: Object.keys(key),
-      keys: new Map<string, ShownLimit>(),
-    }));
-    named.keys.getOrInsert(toKeyText(named.parts, key, limit.view.verifiedUser), limit);
-    const owner = isCommon(limit.row) ? { namespace: limit.namespace ?? '' } : {};
-    for (const [part, value] of Object.entries({ ...key, ...owner }))
-      this.#byValue.getOrInsert(toNameKey(part, value), []).push(limit);
+  /** The limits with this value in their key, in the order of `toRanked`. */
+  withValue(part: string, value: string): LimitRow[] {
+    return toRanked(this.#byValue.get(toNameKey(part, value)) ?? []);
   }
 }
 
-/** Identifies a key within its limit. Verified users have separate keys, even if they choose the same session name. */
-function toKeyText(parts: readonly string[], values: KeyValues, verifiedUser: string | undefined): string {
-  return [verifiedUser, ...parts.map((part) => values[part])].join('\n');
+/** Returns each row once: those that block, those with a key, shared ones and Shadow ones, each most used first. */
+export function toRanked(limits: Iterable<ShownLimit>): LimitRow[] {
+  const rankOf = (row: LimitRow): number =>
+    row.isShadow
+      ? -1
+      : 2 * Number(row.isBlocking) + Number(Object.keys(row.key).length > 0 && !isCommon(row));
+  return Array.from(new Set(limits), ({ row }) => row).sort(
+    (a, b) => rankOf(b) - rankOf(a) || shareOf(b) - shareOf(a),
+  );
 }
 
 /** The used fraction of a limit; 1 means used up. */
@@ -103,7 +97,7 @@ export function countsAll({ match }: PageLimit): boolean {
 }
 
 function toRow(view: PageLimit, { acts, toId }: ViewerContext, pod: string): LimitRow {
-  const { policy, limit: name, key, windowSeconds } = view;
+  const { policy, limit: name, key, windowSeconds, shortage } = view;
   const unit = UNITS.find((known) => known === view.unit) ?? 'Requests';
   const period = PERIODS.find((known) => known === view.period) ?? null;
   const steps = (amount: number | string = 0): number => toSteps(unit, amount);
@@ -112,16 +106,19 @@ function toRow(view: PageLimit, { acts, toId }: ViewerContext, pod: string): Lim
   const isShadow = view.mode === 'Shadow';
   const hasKey = used > 0 || Object.keys(key).length > 0;
   return {
-    id: toId(JSON.stringify([policy, name, key, view.verifiedUser])),
+    id: toId(JSON.stringify([toKeyId(view), view.burst])),
     policy,
     name,
     key,
     per: (view.per ?? Object.keys(key)).map((part) => toPartName(part, pod)),
+    runOf: view.runOf,
     unit,
     period,
     windowSeconds,
     isShadow,
-    isBlocking: false,
+    left: steps(view.remaining),
+    isBlocking: shortage !== undefined,
+    topUp: shortage && period !== null && quota > 0 ? roundUp(unit, shortage.missing) : null,
     usedUpAt: null,
     // For a rate with a burst, show the rate as the quota, and scale the usage by the used fraction of its bucket.
     ...(period === null && quota > 0
@@ -129,6 +126,12 @@ function toRow(view: PageLimit, { acts, toId }: ViewerContext, pod: string): Lim
       : { quota, used }),
     mayAdd: period !== null && !isShadow && quota > 0 && hasKey && reaches(acts, namespaceOfPolicy(policy)),
   };
+}
+
+/** Rounds dollars up to whole cents, and seconds to whole ones. */
+function roundUp(unit: Unit, steps: number): number {
+  const step = unit === 'USD' ? toSteps(unit, 0.01) : UNIT_TABLE[unit].scale;
+  return step * Math.ceil(steps / step);
 }
 
 /** Converts an amount from a view to the smallest steps of its unit. */

@@ -71,7 +71,7 @@ export type RowsQuery = {
 const WEEK_START = PAST_DAYS - 6;
 
 const NO_DAYS: readonly number[] = new Array(PAST_DAYS).fill(0);
-const STATES: readonly AgentState[] = ['asks', 'stopped', 'denied', 'held', 'running', 'idle'];
+const STATES: readonly AgentState[] = ['asks', 'stopped', 'denied', 'partly', 'held', 'running', 'idle'];
 
 /**
  * Adds the usage of a past time span to the rows, which are keyed by `toNameKey`. If the span is one of the last
@@ -177,8 +177,9 @@ export function toRows(tallies: ReadonlyMap<string, Tally>, query: RowsQuery, sc
   const { by, offset } = query;
   const all = [...tallies.values()];
   if (by === 'agent' && query.range === undefined)
-    for (const [place, { namespace, agent: name }] of scene.agents)
-      if (!tallies.has(place)) all.push(toTally(toUnused({ namespace, name })));
+    for (const [place, { namespace, agent: name, hasEnded }] of scene.agents)
+      if (!tallies.has(place) && (!hasEnded || scene.blocked.has(place)))
+        all.push(toTally(toUnused({ namespace, name })));
   const search = query.search.trim().toLowerCase();
   const has = (text = ''): boolean => text.toLowerCase().includes(search);
   const matches = ({ name, sessionRows = [] }: Tally): boolean =>
@@ -206,7 +207,7 @@ export function toSpendRow({ past, sessionRows, ...tally }: Tally, by: Grouping,
 }
 
 function fullestOf({ namespace, name }: Pick<Tally, 'namespace' | 'name'>, by: Grouping, scene: Scene) {
-  return by === 'agent' ? scene.limitsOf(namespace, name)[0] : scene.limits.withValue(by, name, '')[0]?.row;
+  return (by === 'agent' ? scene.limitsOf(namespace, name) : scene.limits.withValue(by, name))[0];
 }
 
 function toOrdered(found: readonly Tally[], { by, order, isDescending }: RowsQuery, scene: Scene): Tally[] {

@@ -41,7 +41,7 @@ export class UsageTrend {
     const { entries, omittedKeys } = selectMostUsed(source);
     const limits = entries.map((each): PageLimit => {
       const { rule, entry } = each;
-      const view = { ...toKeyView(each), per: rule.per };
+      const view = toKeyView(each);
       // The rule may have been added after the last sample. As long as it has no key, nothing has been spent under it.
       if (entry === undefined) this.#completeSinceMs.getOrInsert(rule.id, nowMs);
       if (entry?.budget === undefined) return view;

@@ -6,11 +6,13 @@ import { isSpending } from '../bucket/bucket-usage.ts';
 import { periodLeftMs, waitMsFor } from '../bucket/bucket-waits.ts';
 import { extrasOf } from '../bucket/budget-rows.ts';
 import { topUpsOf } from '../bucket/extras.ts';
+import { needOf } from '../bucket/needs.ts';
 import { ESTIMATED_UNITS, UNIT_TABLE } from '../call/unit.ts';
 import type { Chain } from '../chain/chain.ts';
 import type { WaitCauses } from '../denial/denial.ts';
 import type { KeyEntry } from '../key/key-pool.ts';
 import type { LimitRule } from '../policy/plan.ts';
+import { findShortage, type LimitShortage } from './shortage.ts';
 
 /** The status of one limit for one key. The gRPC API calls it LimitStanding. */
 export type LimitStatus = {
@@ -39,12 +41,14 @@ export type KeyStatus = Omit<KeyEntry, 'row'> & {
   readonly usedPerS: number;
   /** Set for a budget managed by this process. */
   readonly budget?: BudgetDetails | undefined;
+  /** Set if the key denies the next call. */
+  readonly shortage?: LimitShortage | undefined;
 };
 
 type BudgetDetails = {
   /** The end of the current period in wall-clock time; Infinity for `Total`. */
   readonly endMs: number;
-  /** True if at least half of the budget is spent, and the last denied call would still exceed the remaining amount. */
+  /** True if at least half of the budget is spent, and the next call needs more than remains. */
   readonly isUsedUp: boolean;
   /** The units that open calls may refund. They count as used. */
   readonly reserved: number;
@@ -86,11 +90,6 @@ export class LimitStatusReader {
   /** For budgets at their owner, the units that are provisionally charged until sidecars have reported. */
   readonly #unconfirmed = new Map<BucketIndex, number>();
   readonly #usage = new UsageRateMeter();
-  /**
-   * For each budget, the last call that was denied because the budget was exhausted. Stores the call's amount and the
-   * end of that budget period.
-   */
-  readonly #denied = new Map<BucketIndex, { readonly amount: number; readonly endMs: number }>();
 
   constructor(buckets: BucketTable, { returnableOf, isResumed }: BucketFacts) {
     this.#buckets = buckets;
@@ -191,6 +190,8 @@ export class LimitStatusReader {
   ofKey(rule: LimitRule, { row, key, trust, verifiedUser, isOverflow }: KeyEntry, nowMs: number): KeyStatus {
     const status = this.of(rule, row, nowMs);
     const usedPerS = this.usedPerS(row, nowMs);
+    const budget = this.budgetOf(row, status, nowMs);
+    const left = status.remaining + (budget?.reserved ?? 0);
     return {
       key,
       trust,
@@ -198,13 +199,9 @@ export class LimitStatusReader {
       isOverflow,
       status,
       usedPerS,
-      budget: this.budgetOf(row, status),
+      budget,
+      shortage: findShortage(this.#buckets, { ...status, row, left }, nowMs),
     };
-  }
-
-  /** Records that a call of this amount was denied because the budget was exhausted. */
-  denied(row: BucketIndex, amount: number): void {
-    this.#denied.set(row, { amount, endMs: this.#buckets.periodEndMs(row) });
   }
 
   /**
@@ -223,13 +220,17 @@ export class LimitStatusReader {
   }
 
   /** The budget details of a bucket with this status; undefined unless it is a budget managed by this process. */
-  budgetOf(row: BucketIndex, { remaining, usedPercent }: LimitStatus): BudgetDetails | undefined {
+  budgetOf(
+    row: BucketIndex,
+    { remaining, usedPercent }: LimitStatus,
+    nowMs: number,
+  ): BudgetDetails | undefined {
     if (!this.#buckets.isBudget(row)) return undefined;
     const endMs = this.#buckets.periodEndMs(row);
-    const denied = this.#denied.get(row);
+    const need = needOf(this.#buckets, row, nowMs);
     return {
       endMs: endMs === Number.MAX_SAFE_INTEGER ? Number.POSITIVE_INFINITY : endMs,
-      isUsedUp: denied?.endMs === endMs && remaining < denied.amount && usedPercent >= 50,
+      isUsedUp: need !== undefined && remaining < need.amount && usedPercent >= 50,
       reserved: isSpending(this.#buckets, row) ? this.#returnableOf(row) : 0,
       isResumed: this.#isResumed(row),
     };
@@ -309,7 +310,7 @@ export class LimitStatusReader {
     this.#outside.delete(row);
     this.#unconfirmed.delete(row);
     this.#usage.forget(row);
-    this.#denied.delete(row);
+    this.#buckets.needs.delete(row);
   }
 
   #leftOf({ shape, spansClusters }: LimitRule, row: BucketIndex): number {

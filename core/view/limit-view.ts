@@ -6,6 +6,7 @@ import { policyLabel } from '../denial/denial.ts';
 import { type LimitRule, policyOf } from '../policy/plan.ts';
 import { toAmountOf } from '../policy/value/amount.ts';
 import { type KeyStatus, type LimitStatus, toKeyByPart } from './limit-status.ts';
+import { FORBIDS_ALL, type LimitShortage } from './shortage.ts';
 
 /** The view of one limit for one key. Amounts are in the limit's unit, as in a policy. Dollars are decimal strings. */
 export type LimitView = {
@@ -49,6 +50,12 @@ export type KeyView = LimitView & {
   readonly verifiedUser?: string;
   /** The recent usage per second. Only owners of shared limits measure it. */
   readonly usedPerSecond?: number | string;
+  /** The limit's key parts. Unlike `key`, they are also set for an unused limit. */
+  readonly per?: readonly string[];
+  /** If the key is that of a run, the run's agent. */
+  readonly runOf?: string;
+  /** Set if the key denies the next call. */
+  readonly shortage?: LimitShortage;
 };
 
 /** The most used keys and their remaining amounts. */
@@ -92,7 +99,8 @@ export class MostUsedKeys {
   }
 
   select(): KeySelection {
-    const used = ({ entry }: LimitEntry): number => entry?.status.usedPercent ?? -1;
+    const used = ({ entry }: LimitEntry): number =>
+      Math.max(entry?.status.usedPercent ?? -1, entry?.shortage ? 100 : -1);
     this.#omittedKeys += this.#entries.sort((a, b) => used(b) - used(a)).splice(MAX_KEYS).length;
     return { entries: this.#entries, omittedKeys: this.#omittedKeys };
   }
@@ -119,8 +127,12 @@ export function selectMostUsed(source: LimitsSource): KeySelection {
 
 export function toKeyView({ rule, entry }: LimitEntry): KeyView {
   const { verifiedUser, usedPerS = 0 } = entry ?? {};
+  const forbidsAll = rule.quota === 0 && !rule.shadow && rule.overrides === undefined;
+  const shortage = forbidsAll ? FORBIDS_ALL : entry?.shortage;
   return {
     ...toView(rule, entry?.key, entry?.status),
+    per: rule.per,
+    ...(shortage && { shortage }),
     ...(verifiedUser !== undefined && { verifiedUser }),
     ...(usedPerS > 0 && { usedPerSecond: toRate(rule, usedPerS) }),
   };
@@ -176,6 +188,17 @@ export function toView(
     usedPercent: status?.usedPercent ?? 0,
     resetSeconds: toSeconds(status?.resetMs ?? 0),
   };
+}
+
+type KeyName = Pick<KeyView, 'policy' | 'limit' | 'unit' | 'key'> & {
+  readonly [Field in 'project' | 'windowSeconds' | 'period' | 'verifiedUser']?: KeyView[Field] | undefined;
+};
+
+/** Identifies one key of one limit across sidecars. */
+export function toKeyId(view: KeyName): string {
+  const { policy, project, limit, unit, windowSeconds, period, verifiedUser, key } = view;
+  const user = Object.keys(key).length > 0 && verifiedUser;
+  return JSON.stringify([policy, project, limit, unit, period ?? windowSeconds, key, user]);
 }
 
 /** Rounds a rate: dollars and sums to a millionth, other units to a hundredth of a step. */

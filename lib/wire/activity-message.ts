@@ -8,7 +8,8 @@ import { isCustomPart, parseCustomValues } from '../../core/call/custom-parts.ts
 import { UNITS } from '../../core/call/unit.ts';
 import { PERIODS } from '../../core/common/calendar.ts';
 import { REASONS } from '../../core/denial/denial.ts';
-import type { AgentActivity, LimitedDecision } from '../../core/page/agent-activity.ts';
+import { type AgentActivity, type LimitedDecision, MAX_CALLERS } from '../../core/page/agent-activity.ts';
+import { namespaceOfPolicy } from '../../core/page/viewer-context.ts';
 import { toPrintable } from '../runtime/printable.ts';
 import { Problem } from '../runtime/problem.ts';
 import { readJsonList } from './field.ts';
@@ -32,12 +33,15 @@ export function toActivityText(all: readonly AgentActivity[], decisions: number)
     const text = JSON.stringify(
       agents
         .slice(0, count)
-        .map(({ agent, lastAllowedMs, openCalls, heldCalls, waitsFor, decisions: own }) => ({
+        .map(({ agent, lastAllowedMs, openCalls, heldCalls, waitsFor, callers = [], decisions: own }) => ({
           agent,
           lastAllowedMs,
           openCalls,
           heldCalls,
           waitsFor,
+          // All callers in a sidecar have the same scopes.
+          scopes: callers[0]?.scopes,
+          callers: callers.map(({ scopes: _, ...caller }) => caller),
           decisions: own.slice(0, share),
         })),
     );
@@ -54,6 +58,7 @@ const NAME = printable(MAX_ID_LENGTH);
 const AMOUNT = z.number().check(z.gte(0), z.lte(Number.MAX_SAFE_INTEGER));
 /** A timestamp. The upper bound is well below the largest time that a Date can represent. */
 const TIME = z.number().check(z.gte(0), z.lte(10 ** 14));
+const KEYS = z.optional(z.pipe(z.unknown(), z.transform(parseCustomValues)));
 
 const VIOLATION = z.object({
   policy: z.pipe(
@@ -83,9 +88,7 @@ const DECISION = z.object({
   outcome: z.enum(['deny', 'hold']),
   user: NAME,
   session: NAME,
-  pod: z.optional(NAME),
-  upstream: z.optional(NAME),
-  keys: z.optional(z.pipe(z.unknown(), z.transform(parseCustomValues))),
+  keys: KEYS,
   subject: NAME,
   reason: z.optional(z.enum(REASONS)),
   waitMs: TIME,
@@ -96,18 +99,29 @@ const DECISION = z.object({
   route: z.optional(printable(2 * MAX_ID_LENGTH)),
 });
 
+const CALLER = z.object({
+  agentAlias: z.optional(NAME),
+  pod: z.optional(NAME),
+  user: z.optional(NAME),
+  isVerified: z.optional(z.boolean()),
+  session: z.optional(NAME),
+  keys: KEYS,
+});
+
 const AGENT = z.object({
   agent: NAME,
   lastAllowedMs: TIME,
   openCalls: AMOUNT,
   heldCalls: AMOUNT,
   waitsFor: z.optional(z.array(printable(MAX_REQUEST_ID)).check(z.maxLength(MAX_OPEN))),
+  scopes: z.optional(z.array(printable(2 * MAX_ID_LENGTH))),
+  callers: z.optional(z.array(CALLER).check(z.maxLength(MAX_CALLERS))),
   decisions: z.array(z.unknown()),
 });
 
 /**
- * Parses the agents of a sidecar in `namespace`. Skips decisions that this version cannot read, or that name a policy
- * of another namespace.
+ * Parses the agents of a sidecar in `namespace`. Skips decisions that this version cannot read, and whatever names a
+ * policy of another namespace.
  *
  * @throws Problem (INVALID, TOO_LARGE) if validation fails.
  */
@@ -119,7 +133,14 @@ export function readActivity(text: string, namespace: string): AgentActivity[] {
     const given = data.decisions.slice(0, Math.min(left, MAX_DECISIONS));
     left -= given.length;
     const decisions = given.flatMap((decision) => DECISION.safeParse(decision).data ?? []);
-    return { ...data, namespace, decisions: decisions.filter((each) => belongsToNamespace(namespace, each)) };
+    const { scopes: claimed, callers, ...agent } = data;
+    const scopes = claimed?.filter((policy) => (namespaceOfPolicy(policy) ?? namespace) === namespace);
+    return {
+      ...agent,
+      namespace,
+      callers: callers?.map((caller) => ({ ...caller, scopes })),
+      decisions: decisions.filter((each) => belongsToNamespace(namespace, each)),
+    };
   });
 }
 

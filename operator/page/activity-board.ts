@@ -9,6 +9,9 @@ import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 const ROOM = 48 * 2 ** 20;
 const CHARACTERS_OF_ENTRY = 200;
 
+/** An agent is judged by this many of its callers. That bounds the work for one with thousands of pods. */
+const MAX_MERGED_CALLERS = 200;
+
 type PostedActivity = {
   readonly namespace: string;
   readonly by: object;
@@ -32,7 +35,7 @@ export class ActivityBoard {
 
   /**
    * Replaces a sidecar's report. `by` is the sidecar's stream. A namespace may use at most as much space as it leaves
-   * free for other namespaces. If it needs more, its agents are limited to one decision each, or are not shown.
+   * free for other namespaces. If it needs more, its agents are limited to one caller and decision each, or are not shown.
    * Returns the whole report.
    *
    * @throws The same errors as `readActivity`.
@@ -48,7 +51,11 @@ export class ActivityBoard {
     const agents =
       text.length < free / 100
         ? all
-        : all.map((each) => ({ ...each, decisions: each.decisions.slice(0, 1) }));
+        : all.map((each) => ({
+            ...each,
+            callers: each.callers?.slice(-1),
+            decisions: each.decisions.slice(0, 1),
+          }));
     const size = CHARACTERS_OF_ENTRY + (agents === all ? text : JSON.stringify(agents)).length;
     const posted = { namespace, by, ...(size <= free ? { size, agents } : { size: 0, agents: [] }) };
     this.#posted.set(instance, posted);
@@ -114,6 +121,7 @@ function merge(parts: readonly AgentActivity[]): AgentActivity {
     lastAllowedMs: Math.max(a.lastAllowedMs, b.lastAllowedMs),
     openCalls: a.openCalls + b.openCalls,
     heldCalls: a.heldCalls + b.heldCalls,
+    callers: [a, b].flatMap(({ callers = [{}] }) => callers).slice(0, MAX_MERGED_CALLERS),
     decisions: a.decisions
       .concat(b.decisions)
       .sort((x, y) => y.atMs - x.atMs)

@@ -1,10 +1,13 @@
 // Wires up the web UI's data at a replica: receives the reports of sidecars, and responds to other replicas.
 
 import type { Approval } from '../../core/approvals/approval.ts';
+import { listBlocked } from '../../core/page/blocked.ts';
+import type { Blocked } from '../../core/page/page-api.ts';
 import type { StopTarget } from '../../core/policy/stop-rule.ts';
 import type { Admin } from '../../lib/admin/admin.ts';
 import { readUsage } from '../../lib/wire/usage-message.ts';
 import { LimitSampler } from '../../web/server/limit-sampler.ts';
+import { parseMoment } from '../../web/server/page-input.ts';
 import type { PageSource } from '../../web/server/page-source.ts';
 import { listAgents } from '../agent-records.ts';
 import type { ReplicaHistory } from '../history/replica-history.ts';
@@ -24,6 +27,8 @@ const PACE = { shortestMs: 2_000, msPerSidecar: 3, longestMs: 30_000 };
 export class PageData {
   readonly source: PageSource;
   readonly agents: Admin['agents'];
+  /** The response to `GET /v1/blocked?timeZone=`. */
+  readonly listBlocked: (query: URLSearchParams) => Promise<Blocked[]>;
   /** Whether a stop on this target applies to any agent that is running now. */
   readonly matchesRunningAgent: (target: StopTarget) => boolean;
   readonly #history: ReplicaHistory;
@@ -63,6 +68,8 @@ export class PageData {
       };
       return listAgents({ ...live, history: history.reader, clock: options.clock }, namespace);
     };
+    this.listBlocked = async (query) =>
+      listBlocked(await this.source.state(), parseMoment(query, options.clock.wallMs()));
     this.source = createPageSource(replica, {
       ...options,
       history: this.#history.reader,

@@ -2,7 +2,6 @@
 
 import { policyLabel } from '../../core/denial/denial.ts';
 import type { HistoryReader } from '../../core/history/usage-history.ts';
-import type { AgentActivity } from '../../core/page/agent-activity.ts';
 import type { PageLimits, PageState, PolicyEdit } from '../../core/page/page-source.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { Stop } from '../../core/policy/stop-rule.ts';
@@ -48,15 +47,14 @@ export function createPageSource(replica: ShownReplica, parts: PageSourceParts):
     const [limits, actions, approvals] = await Promise.all([kept.limits, admin.stops(), admin.approvals()]);
     const { registry, ...sidecars } = replica.state;
     const revision = registry?.kind === 'current' ? registry.policies.revision : 0;
-    const { agents } = board;
     return {
       ...limits,
       revision,
       policies: parts.policies(),
       policiesWithSelectors: new Set(parts.policies().filter(hasSelectors).map(policyLabel)),
-      agents,
+      agents: board.agents,
       ...countSidecars(sidecars, revision, board),
-      stops: activeAt([...actions, ...toPolicyStops(parts.policies(), revision, agents)], clock.wallMs()),
+      stops: activeAt([...actions, ...toPolicyStops(parts.policies(), revision)], clock.wallMs()),
       approvals: approvals.filter((approval) => approval.state === 'open'),
     };
   };
@@ -124,44 +122,19 @@ function kindOf({ from, to }: PolicyChange): PolicyEdit['change'] {
   return from === undefined ? 'created' : 'changed';
 }
 
-/**
- * Narrows each stop's target to the scope of its policy. Replicas cannot evaluate selectors, because they do not know
- * pod labels. So a policy with selectors yields one stop for each agent that it has denied.
- */
-function toPolicyStops(
-  policies: readonly Policy[],
-  revision: number,
-  agents: readonly AgentActivity[],
-): Stop[] {
-  return policies.flatMap((policy) => {
-    if (policy.stops.length === 0) return [];
-    const by = { namespace: policy.namespace, name: policy.name, revision };
-    return reachOf(policy, agents).flatMap((reach) =>
-      policy.stops
-        .filter(
-          ({ target }) => covers(target.namespace, reach.namespace) && covers(target.agent, reach.agent),
-        )
-        .map((stop) => ({ ...stop, by, target: { ...stop.target, ...reach } })),
-    );
-  });
-}
-
-function reachOf(policy: Policy, agents: readonly AgentActivity[]): { namespace?: string; agent?: string }[] {
-  if (!hasSelectors(policy)) return [policy.namespace === undefined ? {} : { namespace: policy.namespace }];
-  const label = policyLabel(policy);
-  return agents
-    .filter(({ decisions }) =>
-      decisions.some(
-        (each) => each.policy === label && ['STOPPED', 'INTERRUPTED'].includes(each.reason ?? ''),
-      ),
-    )
-    .map(({ namespace, agent }) => ({ namespace, agent }));
+/** Narrows each stop's target to the namespace of its policy. Each sidecar reports whether the selectors match it. */
+function toPolicyStops(policies: readonly Policy[], revision: number): Stop[] {
+  return policies.flatMap(({ namespace, name, stops }) =>
+    stops
+      .filter(({ target }) => namespace === undefined || matchesGlob(target.namespace ?? '*', namespace))
+      .map((stop) => ({
+        ...stop,
+        by: { namespace, name, revision },
+        target: { ...stop.target, ...(namespace !== undefined && { namespace }) },
+      })),
+  );
 }
 
 function hasSelectors({ selector, namespaceSelector }: Policy): boolean {
   return selector.length + namespaceSelector.length > 0;
-}
-
-function covers(glob: string | undefined, name: string | undefined): boolean {
-  return glob === undefined || name === undefined || matchesGlob(glob, name);
 }

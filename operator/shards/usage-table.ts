@@ -180,6 +180,7 @@ const OPTIONAL = {
   extras: isExtras,
   idleEnd: isIdleEnd,
   setBack: isSetBack,
+  needed: Number.isFinite,
   chunk: isChunk,
   accounts: isChunkAccounts,
 };

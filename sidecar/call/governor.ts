@@ -70,7 +70,7 @@ export class Governor {
   readonly active: ActiveRules;
   readonly views: LimitViews;
   readonly budgetProbe: BudgetProbe;
-  readonly persistence: Pick<UsagePersistence, 'isShared' | 'sync' | 'denyUnsaved'>;
+  readonly persistence: Pick<UsagePersistence, 'isShared' | 'sync' | 'denyUnsaved' | 'refresh'>;
 
   readonly #clock: Clock;
   readonly #decider: Decider<SidecarShares>;

@@ -92,6 +92,16 @@ export class UsagePersistence {
     this.#restoreSome();
   }
 
+  /** Starts loading what other processes have saved since, including their new keys. Call it before building a view. */
+  refresh(): void {
+    const storage = this.#storage;
+    if (!storage?.isOn || this.#unrestored.length > 0) return;
+    this.locked(() => this.#decider.machine?.sweep());
+    for (const rule of this.#decider.policySet?.rules ?? [])
+      if (rule.isMachineWide) this.#unrestored.push(storage.bucketsOf(rule)[Symbol.iterator]());
+    this.#restoreSome();
+  }
+
   /** Runs `step` with the lock on the storage, and saves the result. Nested steps are saved with the outermost one. */
   locked<T>(step: () => T): T {
     const [storage, { machine }] = [this.#storage, this.#decider];

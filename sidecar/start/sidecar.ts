@@ -39,6 +39,7 @@ import type { LogEntry } from '../observe/records/decision-log.ts';
 import { type UsageRow, withSellers } from '../observe/records/usage-totals.ts';
 import type { LimitsView, OwnLimitStatus, ViewQuery } from '../observe/views/limits-view.ts';
 import type { OwnPageOptions } from '../observe/views/own-page.ts';
+import { withScopes } from '../observe/views/own-standing.ts';
 import { createOwnViews } from '../observe/views/own-views.ts';
 import { createModelMeter } from '../protocol/meter/model-meter.ts';
 import type { PriceIdentity } from '../protocol/meter/open-prices.ts';
@@ -244,7 +245,7 @@ async function start(
   governor.active.onChange(() => proxy.interruptStopped());
   control?.usage.start({
     sums: records.sums,
-    activity: () => withWaits(activity(), governorParts.approvals.held()),
+    activity: () => withScopes(withWaits(activity(), governorParts.approvals.held()), governor),
   });
   // Start the health server first so that it stops last, and still serves probes and scrapes while calls drain.
   const watched = { ...governorParts, proxy, saved, telemetry, userTokens };

@@ -3,12 +3,14 @@
 import { randomBytes } from 'node:crypto';
 import { type BudgetChange, type BudgetFailure, isDone } from '../../core/budgets/budget-action.ts';
 import { partsOfRule } from '../../core/budgets/budget-name.ts';
+import { keyIdOfBucket } from '../../core/budgets/budget-search.ts';
 import type { BucketName } from '../../core/key/durable-usage.ts';
 import type { ActionReply } from '../../core/page/action-api.ts';
-import { describeKey } from '../../core/page/activity.ts';
 import { describeAmount } from '../../core/page/amount-words.ts';
+import { describeRecipient } from '../../core/page/key-words.ts';
 import type { ShownLimit } from '../../core/page/shown-limits.ts';
 import { namespaceOfPolicy, reaches, type ViewerContext } from '../../core/page/viewer-context.ts';
+import { toKeyId } from '../../core/view/limit-view.ts';
 import { checkRight } from '../../lib/admin/rights.ts';
 import { Problem, type ProblemCode } from '../../lib/runtime/problem.ts';
 import type { ActionContext } from './action-context.ts';
@@ -53,7 +55,7 @@ export async function allowMore(
   const { verifiedUser = '' } = limit.view;
   const search = { limit: `${policy}/${name}`, key: { ...key, ...(verifiedUser && { user: verifiedUser }) } };
   const [bucket, other] = (await acting.source.findBudgets(search)).buckets.filter(
-    (each) => each.key[1] === verifiedUser && each.key.length === 2 + Object.keys(key).length,
+    (each) => keyIdOfBucket(each) === toKeyId(limit.view),
   );
   if (bucket === undefined || other !== undefined)
     throw new Problem(
@@ -62,7 +64,7 @@ export async function allowMore(
     );
   const { id, result } = await change(acting, bucket, { kind: 'add', units });
   if (!isDone(result)) throw new Problem(...FAILURES[result.outcome]);
-  const message = `Allowed ${describeAmount(unit, units)} more for ${describeKey(key)}.`;
+  const message = `Allowed ${describeAmount(unit, units)} more for ${describeRecipient(limit.row)}.`;
   return { message, undo: toUndoToken({ of: 'extra', id, bucket }) };
 }
 

@@ -10,7 +10,7 @@ import { type Now, parseSpan } from '../../core/history/time-span.ts';
 import type { VerdictRequest } from '../../core/page/action-api.ts';
 import { GROUPINGS, ORDERS, parseGrouping } from '../../core/page/page-api.ts';
 import type { RowsQuery } from '../../core/page/spend-table.ts';
-import { reaches, type ViewerContext } from '../../core/page/viewer-context.ts';
+import { reaches, type ViewerContext, type ZonedMoment } from '../../core/page/viewer-context.ts';
 import { MAX_REASON_LENGTH, type Stop } from '../../core/policy/stop-rule.ts';
 import { MAX_STEPS } from '../../core/policy/value/amount.ts';
 import { hasWildcard } from '../../core/policy/value/glob.ts';
@@ -28,21 +28,26 @@ const LATEST_MS = Date.UTC(9999, 0);
  * @throws Problem (FORBIDDEN) for a namespace that the viewer may not read.
  */
 export function parseContext({ reads, acts }: Viewer, query: URLSearchParams, wallMs: number): ViewerContext {
-  const [namespace, timeZone] = [query.get('namespace') || undefined, query.get('timeZone') || 'UTC'];
-  // Accept only time zone names. Temporal also accepts offsets and full timestamps, which would let a day start at any
-  // minute.
-  if (!/^[A-Za-z][\w/+-]{0,63}$/.test(timeZone) || !isTimeZone(timeZone))
-    throw invalid('timeZone', 'the name of a time zone, such as Europe/Berlin');
+  const namespace = query.get('namespace') || undefined;
   if (namespace !== undefined && !reaches(reads, namespace))
     throw new Problem('FORBIDDEN', 'You do not have permission to read this namespace: choose another.');
   return {
     reads,
     acts,
-    wallMs,
-    timeZone,
+    ...parseMoment(query, wallMs),
     toId,
     shown: namespace === undefined ? reads : new Set([namespace]),
   };
+}
+
+/** @throws Problem (INVALID) for an unknown time zone. */
+export function parseMoment(query: URLSearchParams, wallMs: number): ZonedMoment {
+  const timeZone = query.get('timeZone') || 'UTC';
+  // Accept only time zone names. Temporal also accepts offsets and full timestamps, which would let a day start at any
+  // minute.
+  if (!/^[A-Za-z][\w/+-]{0,63}$/.test(timeZone) || !isTimeZone(timeZone))
+    throw invalid('timeZone', 'the name of a time zone, such as Europe/Berlin');
+  return { wallMs, timeZone };
 }
 
 export function parseOffset(query: URLSearchParams): number {

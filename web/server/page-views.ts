@@ -3,7 +3,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { ActivityReply } from '../../core/page/action-api.ts';
 import { toActionRows } from '../../core/page/activity.ts';
+import { hasCalled } from '../../core/page/agent-activity.ts';
 import { toAgentView } from '../../core/page/agent-view.ts';
+import type { NamedAgent } from '../../core/page/causes.ts';
 import { type Days, daysAt } from '../../core/page/days.ts';
 import { toDeniedCalls } from '../../core/page/denied-calls.ts';
 import { forecastRest } from '../../core/page/forecast.ts';
@@ -76,8 +78,10 @@ export class PageViews {
     return this.#scenes.get(keyOfContext(context), fresh, async () => {
       const state = await this.#state.get('', fresh, () => this.#source.state());
       this.#agentCount = state.agents.length;
+      // Stops and top-ups need a scene too, so it must not depend on the history.
+      const recent = await this.#callersToday(context).catch(() => []);
       await nextTurn();
-      const scene = new Scene(state, context);
+      const scene = new Scene(state, context, recent);
       await nextTurn();
       return scene;
     });
@@ -139,19 +143,29 @@ export class PageViews {
   }
 
   async activity(context: ViewerContext, offset: number): Promise<ActivityReply> {
-    const [history, { agents, state }, approvals] = await Promise.all([
+    const [history, { agents, state, limits }, approvals] = await Promise.all([
       this.#earlierActions(),
       this.scene(context),
       this.#source.approvals(),
     ]);
     const toUndo = createTopUpUndos(findRevertible(history.budgets, state.limits), context);
-    const { rows, total } = toActionRows(history, context, { offset, count: PAGE_ROWS, toUndo });
+    const { rows, total } = toActionRows(history, context, {
+      offset,
+      count: PAGE_ROWS,
+      runs: limits.runs,
+      toUndo,
+    });
     return {
       acts: rows,
       after: toNextCursor(offset, total),
       ...toDeniedCalls(agents.values()),
       ...listRemembered(approvals, context),
     };
+  }
+
+  async #callersToday(context: ViewerContext): Promise<NamedAgent[]> {
+    const tallies = await this.#spend.tallies({ reach: context.shown }, 'agent', await this.#daysOf(context));
+    return [...tallies.values()].filter(({ calls, denied }) => calls + denied > 0);
   }
 
   #earlierActions(): Promise<ActionHistory> {
@@ -178,9 +192,10 @@ export class PageViews {
 
   async #countAgents({ context, agents }: Scene, days: Days): Promise<Overview['agents']> {
     const tallies = await this.#spend.tallies({ reach: context.shown }, 'agent', days);
-    const all = [...agents.values()].map(({ namespace, agent: name }) => ({ namespace, name }));
+    const active = new Map([...agents].filter(([, each]) => hasCalled(each)));
+    const all = [...active.values()].map(({ namespace, agent: name }) => ({ namespace, name }));
     for (const [place, { namespace, name, month, calls, denied }] of tallies)
-      if (month + calls + denied > 0 && !agents.has(place)) all.push({ namespace, name });
+      if (month + calls + denied > 0 && !active.has(place)) all.push({ namespace, name });
     return { count: all.length, only: all.length === 1 ? (all[0] ?? null) : null };
   }
 

@@ -8,9 +8,9 @@ import { namespaceOfBucket, valuesOfBucket } from '../../../core/budgets/budget-
 import { describeKeys } from '../../../core/budgets/incident.ts';
 import { toTimestamp } from '../../../core/common/timestamp.ts';
 import { toKubectlCommand } from '../../../core/notices/notice.ts';
-import { describeKey } from '../../../core/page/activity.ts';
 import { describeAmount } from '../../../core/page/amount-words.ts';
 import { namespaceOfStop } from '../../../core/page/causes.ts';
+import { describeRecipient } from '../../../core/page/key-words.ts';
 import type { StopAction } from '../../../core/stops/stop-action.ts';
 import { targetInWords } from '../../../core/stops/target-words.ts';
 import type { AdminEvent } from '../../../lib/admin/admin-event.ts';
@@ -88,7 +88,7 @@ function describeApproval(approval: Approval): PlacedEvent {
 
 function describeBudget({ action, units }: Extract<AdminEvent, { kind: 'budget' }>): PlacedEvent {
   const { label, unit = 'Requests' } = partsOfRule(action.bucket.ruleId);
-  const budget = `${label} for ${describeKey(withoutPeople(valuesOfBucket(action.bucket)))}`;
+  const budget = `${label} for ${describeRecipient({ key: withoutPeople(valuesOfBucket(action.bucket)) })}`;
   const amount = describeAmount(unit, units);
   const { reason, did } = {
     add: { reason: 'BudgetToppedUp', did: `added ${amount} to ${budget}` },

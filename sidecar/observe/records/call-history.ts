@@ -29,8 +29,14 @@ import type { OpenCount } from '../../call/open-calls.ts';
 import type { Waited } from '../../call/waited.ts';
 import { type CallCause, causeOfDenial, causeOfHold } from './call-cause.ts';
 import { LastMinute, type MinuteUsage } from './last-minute.ts';
+import { RecentCallers } from './recent-callers.ts';
 
-type Agent = { lastAllowedMs: number; readonly decisions: LimitedDecision[]; readonly minute: LastMinute };
+type Agent = {
+  lastAllowedMs: number;
+  readonly decisions: LimitedDecision[];
+  readonly minute: LastMinute;
+  readonly callers: RecentCallers;
+};
 
 /** Returns the name of the project folder that a call comes from, if it is known. */
 export type ProjectOf = (call: Pick<Call, 'run' | 'pod'>) => string | undefined;
@@ -63,7 +69,7 @@ export class CallHistory {
     projectOf?: ProjectOf,
     policyPaths: readonly string[] = [],
   ) {
-    this.#policies = policyPaths.length === 0 ? '' : JSON.stringify(policyPaths);
+    this.#policies = toPoliciesColumn(policyPaths);
     this.#projectOf = projectOf;
     this.#namespace = namespace;
     this.#isRecordedElsewhere = isRecordedElsewhere;
@@ -74,6 +80,7 @@ export class CallHistory {
     const { call, denial, shadow, waited } = decided;
     const agent = this.#agentOf(call.agent);
     if (denial !== undefined || !call.isFromModel) agent.minute.add(wallMs, 1, 0);
+    if (!call.isFromModel) agent.callers.add(call, denial?.violations[0]?.members, wallMs);
     if (denial === undefined) {
       this.#allowed(decided, agent, wallMs);
       this.held(decided, wallMs, tightest);
@@ -129,7 +136,7 @@ export class CallHistory {
   /** The activity of each agent that has made a call or has one open. */
   activity(openByAgent: ReadonlyMap<string, OpenCount>): AgentActivity[] {
     return [...new Set([...this.#agents.keys(), ...openByAgent.keys()])].map((agent) => {
-      const { lastAllowedMs = 0, decisions = [] } = this.#agents.get(agent) ?? {};
+      const { lastAllowedMs = 0, decisions = [], callers } = this.#agents.get(agent) ?? {};
       const { open = 0, held = 0 } = openByAgent.get(agent) ?? {};
       return {
         namespace: this.#namespace,
@@ -137,6 +144,7 @@ export class CallHistory {
         lastAllowedMs,
         openCalls: open,
         heldCalls: held,
+        callers: callers?.list(),
         decisions: decisions.toReversed(),
       };
     });
@@ -188,10 +196,15 @@ export class CallHistory {
   #agentOf(name: string): Agent {
     const known = this.#agents.get(name);
     if (known !== undefined) return known;
-    const agent = { lastAllowedMs: 0, decisions: [], minute: new LastMinute() };
+    const agent = { lastAllowedMs: 0, decisions: [], minute: new LastMinute(), callers: new RecentCallers() };
     this.#agents.set(name, agent);
     return agent;
   }
+}
+
+/** The value of the column `policies` for a process with these policy files and folders. */
+export function toPoliciesColumn(paths: readonly string[] = []): string {
+  return paths.length === 0 ? '' : JSON.stringify(paths);
 }
 
 /** A withheld tool call counts only for its tool, because the call of the model that made it was allowed. */
@@ -212,8 +225,6 @@ function toLimited(decided: DecidedCall, atMs: number, binding: Binding | undefi
     outcome: denial === undefined ? 'hold' : 'deny',
     user: call.user,
     session: call.session,
-    pod: call.pod,
-    upstream: call.upstream,
     keys: call.keys && toRecordedValues(call.keys, denial?.violations[0]?.members),
     subject: call.kind === 'LLM' ? call.model : call.tool,
     reason: denial?.reason,

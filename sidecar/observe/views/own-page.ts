@@ -1,8 +1,11 @@
 // Serves the web UI of a standalone sidecar. This file is loaded only if the web UI is served.
 
 import { withoutGeneratedUser } from '../../../core/approvals/approval.ts';
+import { parseRunName } from '../../../core/call/pod-name.ts';
+import { HOUR_MS } from '../../../core/common/time-units.ts';
 import type { HistoryReader } from '../../../core/history/usage-history.ts';
 import type { AgentActivity } from '../../../core/page/agent-activity.ts';
+import { CALLER_COLUMNS, PAST_CALLERS_MS, toEndedAgents } from '../../../core/page/ended-agents.ts';
 import { toToolRuleRows } from '../../../core/page/tool-rules.ts';
 import { isSameTarget } from '../../../core/stops/stop-action.ts';
 import { toPlanRows } from '../../../core/subscriptions/plan-rows.ts';
@@ -20,6 +23,8 @@ import type { State } from '../../state/open-state.ts';
 import { type GuardedStop, PageStops } from '../../steps/stops/page-stops.ts';
 import type { StopSources } from '../../steps/stops/stop-sources.ts';
 import type { PlanWatch } from '../../steps/subscriptions/plan-watch.ts';
+import { toPoliciesColumn } from '../records/call-history.ts';
+import { withOwnAgent, withOwnRun, withScopes } from './own-standing.ts';
 import { withSavedPlans } from './plans-view.ts';
 import type { PolicyEdits } from './policy-edits.ts';
 
@@ -32,7 +37,9 @@ export type OwnPageOptions = {
 };
 
 export type OwnPageParts = {
-  readonly parts: Pick<HostProgram, 'log' | 'confirmation' | 'workload'>;
+  readonly parts: Pick<HostProgram, 'log' | 'confirmation' | 'workload'> & {
+    readonly policyPaths?: readonly string[] | undefined;
+  };
   /** Who may use the web UI, besides the owner. */
   readonly accounts: Accounts;
   readonly clock: Clock;
@@ -70,8 +77,25 @@ export async function serveOwnPage(
   };
 }
 
+/** A service also governs the agents that called it before it restarted, although they have not called again yet. */
+function createAgentReader(page: OwnPageParts): () => Promise<AgentActivity[]> {
+  const { workload, policyPaths } = page.parts;
+  const toMs = page.clock.wallMs() + HOUR_MS;
+  const where = { policies: [toPoliciesColumn(policyPaths)] };
+  const query = { fromMs: toMs - PAST_CALLERS_MS, toMs, by: CALLER_COLUMNS, where };
+  let earlier: AgentActivity[] | undefined = parseRunName(workload.pod) && [];
+  return async () => {
+    earlier ??= toEndedAgents(await page.history.query(query), () => undefined);
+    const running = withOwnAgent(page.activity(), workload);
+    const names = new Set(running.map(({ agent }) => agent));
+    return withScopes([...running, ...earlier.filter(({ agent }) => !names.has(agent))], page.governor);
+  };
+}
+
 function toSource(page: OwnPageParts, limits: LimitSampler, stops: PageStops): PageSource {
   const { governor, admin, history } = page;
+  const { workload } = page.parts;
+  const readAgents = createAgentReader(page);
   const orProblem = <T>(work: Promise<T>): Promise<T> =>
     work.catch((error: NodeJS.ErrnoException) => {
       const cause = `Failed to access the state folder (${error.code}): check its permissions and the disk.`;
@@ -91,14 +115,17 @@ function toSource(page: OwnPageParts, limits: LimitSampler, stops: PageStops): P
       const ofUser = await stops.list(page.clock.wallMs());
       const active = governor.active.stops;
       const ofOthers = ofUser.filter(({ target }) => !active.some((own) => isSameTarget(own.target, target)));
+      governor.persistence.refresh();
+      const { limits: views, omittedKeys } = limits.read();
       return {
-        ...limits.read(),
+        limits: withOwnRun(views, workload),
+        omittedKeys,
         revision: governor.active.policies.revision,
         policies: [{ namespace: undefined, customParts: governor.active.policies.custom?.parts ?? [] }],
-        pod: page.parts.workload.pod,
+        pod: workload.pod,
         sidecars: { connected: 1, silent: 0, behind: 0 },
         stops: [...active, ...ofOthers],
-        agents: page.activity(),
+        agents: await readAgents(),
         toolRules: governor.active.policies.tools.flatMap(toToolRuleRows),
         plans: withSavedPlans(toPlanRows(page.plans.views()), page.state.folder, page.clock.wallMs()),
         approvals: (await admin.approvals())

@@ -2,7 +2,6 @@
 
 import { UNKNOWN, UNREADABLE_MODEL } from '../../../core/call/call.ts';
 import type { AgentActivity } from '../../../core/page/agent-activity.ts';
-import { withLatestDecisions } from '../../../core/page/causes.ts';
 import { toToolRuleRows } from '../../../core/page/tool-rules.ts';
 import { defaultOrigin } from '../../../core/providers/catalog.ts';
 import { lowestCeiling } from '../../../core/subscriptions/plan-ceiling.ts';
@@ -34,6 +33,7 @@ import {
   toLimitsView,
   type ViewQuery,
 } from './limits-view.ts';
+import { withOwnAgent, withOwnRun } from './own-standing.ts';
 import { plansOfRun } from './plans-view.ts';
 import { type TopView, toAgentViews } from './top-view.ts';
 
@@ -214,12 +214,15 @@ function apisOf(upstreams: ViewSources['upstreams']): Record<string, string> {
 
 function toTop(sources: ViewSources, atMs: number): TopView {
   const { version, governor, workload, usage, openByAgent, hasHistory } = sources;
+  governor.persistence.refresh();
+  const { limits, omittedKeys } = toAllLimits(governor.views);
   return {
     flyball: version,
     namespace: workload.tenant,
     revision: governor.active.policies.revision,
     atMs,
-    ...toAllLimits(governor.views),
+    limits: withOwnRun(limits, workload),
+    omittedKeys,
     agents: toAgentViews(usage(), openByAgent()).map((view) => ({
       ...view,
       ...sources.lastMinute(view.agent),
@@ -227,7 +230,11 @@ function toTop(sources: ViewSources, atMs: number): TopView {
     ...toPlansField(mergePlanRows(toPlanRows(sources.plans()), sources.clock.wallMs())),
     hasHistory,
     ...(hasHistory && {
-      activity: sources.activity().map(withLatestDecisions),
+      activity: withOwnAgent(sources.activity(), workload).map((each) => ({
+        ...each,
+        decisions: each.decisions.slice(0, 1),
+      })),
+      policyStops: governor.active.policies.stops ?? [],
       toolRules: governor.active.policies.tools.flatMap(toToolRuleRows),
     }),
   };

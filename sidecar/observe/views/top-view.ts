@@ -3,6 +3,7 @@
 
 import type { AgentActivity } from '../../../core/page/agent-activity.ts';
 import type { ToolRuleRow } from '../../../core/page/page-api.ts';
+import type { Stop } from '../../../core/policy/stop-rule.ts';
 import type { PlanRow } from '../../../core/subscriptions/plan-rows.ts';
 import type { MostUsed } from '../../../core/view/limit-view.ts';
 import type { OpenCount } from '../../call/open-calls.ts';
@@ -30,8 +31,10 @@ export type TopView = MostUsed & {
   readonly plans?: readonly PlanRow[];
   /** True if the sidecar serves `GET /v1/history`. Other sidecars count that request as an agent's call and deny it. */
   readonly hasHistory?: boolean;
-  /** These two are for `flyball page`, and are set only with `hasHistory`. */
+  /** These are for the commands that combine several processes, and are set only with `hasHistory`. */
   readonly activity?: readonly AgentActivity[];
+  /** In JSON, a stop without an end has an `untilMs` of null. */
+  readonly policyStops?: readonly (Omit<Stop, 'untilMs'> & { readonly untilMs: number | null })[];
   readonly toolRules?: readonly ToolRuleRow[];
 };
 

@@ -1,7 +1,6 @@
 // Converts between usage records and the rows of the table `bucket_use`.
 
 import { isSetBack, type SetBack } from '../../../core/bucket/budget-period.ts';
-import type { Extras } from '../../../core/bucket/extras.ts';
 import type { IdleEnd } from '../../../core/bucket/saved-usage.ts';
 import { isExtras } from '../../../core/budgets/change-extras.ts';
 import { isIdleEnd } from '../../../core/chain/idle-budgets.ts';
@@ -36,10 +35,13 @@ export function findRecord(file: SqliteFile, name: BucketName): UsageRecord | un
 
 /** The values of a row, in the order of its columns. */
 export function toRow(record: UsageRecord): (string | number | null)[] {
-  const { payer, used, wallMs, mostAllowed, periodEndMs } = record;
-  // Save the period's end time along with the top-ups, because an older Flyball version may move the row to the next
+  const { payer, used, wallMs, mostAllowed, periodEndMs, needed } = record;
+  // Save the period's end time along with the top-ups and the need, because an older Flyball version may move the row to the next
   // period.
-  const extras = record.extras ? JSON.stringify({ until: String(periodEndMs), extras: record.extras }) : null;
+  const extras =
+    (record.extras ?? needed)
+      ? JSON.stringify({ until: String(periodEndMs), extras: record.extras, needed })
+      : null;
   const savedMs = Math.floor(wallMs);
   const idleEnd = record.idleEnd ? JSON.stringify({ savedMs, end: record.idleEnd }) : null;
   const setBack = record.setBack ? JSON.stringify({ savedMs, setBack: record.setBack }) : null;
@@ -73,7 +75,6 @@ export function parseRecord(row: Row): UsageRecord | undefined {
   const [used = Number.NaN, wallMs = Number.NaN, mostAllowed = Number.NaN, periodEndMs = Number.NaN] =
     numbers;
   if (key === undefined || numbers.some(Number.isNaN) || used < 0) return undefined;
-  const extras = parseExtras(row.extras, periodEndMs);
   const idleEnd = parseIdleEnd(row.idle_end, wallMs);
   const setBack = parseSetBack(row.set_back, wallMs);
   return {
@@ -85,16 +86,17 @@ export function parseRecord(row: Row): UsageRecord | undefined {
     wallMs,
     mostAllowed,
     periodEndMs,
-    ...(extras && { extras }),
+    ...parseExtras(row.extras, periodEndMs),
     ...(idleEnd && { idleEnd }),
     ...(setBack && { setBack }),
   };
 }
 
-/** Parses saved top-ups, ignoring any that are unreadable or belong to another period. */
-function parseExtras(text: unknown, periodEndMs: number): Extras | undefined {
-  const { until, extras } = mapOf(typeof text === 'string' ? parseJsonText(text) : undefined);
-  return until === String(periodEndMs) && isExtras(extras) ? extras : undefined;
+/** Parses the saved top-ups and need, ignoring any that are unreadable or belong to another period. */
+function parseExtras(text: unknown, periodEndMs: number): Pick<UsageRecord, 'extras' | 'needed'> {
+  const { until, extras, needed } = mapOf(typeof text === 'string' ? parseJsonText(text) : undefined);
+  if (until !== String(periodEndMs)) return {};
+  return { ...(isExtras(extras) && { extras }), ...(typeof needed === 'number' && { needed }) };
 }
 
 /**

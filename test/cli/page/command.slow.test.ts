@@ -56,7 +56,7 @@ it('shows the spending, budget and denied calls of a finished run without modify
     may: { stop: false },
   });
   expect(await page.send<AgentReply>('agents/coder')).toMatchObject({
-    state: null,
+    state: 'denied',
     calls: 3,
     denied: 2,
     limits: [{ name: 'calls', key: { agent: 'coder' }, used: 3, quota: 3, period: 'Total', mayAdd: false }],

@@ -40,12 +40,19 @@ it("shows each run's own budget, and tops up only that run", async () => {
   expect(await page.post('extras', { limit: limit?.id, amount: 1_000_000 })).toMatchObject({ status: 200 });
   expect([(await writer.call()).status, (await tester.call()).status]).toEqual([200, 429]);
 
-  // The denials of a run that has ended come from its saved decisions.
+  const { acts, limits } = await viewOf('writer');
+  expect([acts[0]?.what, limits[0]?.runOf]).toEqual([
+    expect.stringMatching(/for writer \(run \d+\)$/),
+    'writer',
+  ]);
+  expect((await machine.type('usage')).out).toMatch(/run-budget +USD\/Total +agent=tester run=\d+ /);
+
+  // A run's own budget ends with it.
   tester.process.kill('SIGTERM');
   await tester.finished;
-  const { limits } = await until(
+  const ended = await until(
     () => viewOf('tester'),
-    ({ state }) => state !== 'denied',
+    ({ state }) => state === 'idle',
   );
-  expect(limits.filter(({ quota }) => quota !== 500_000)).toEqual([]);
+  expect(ended.limits.map(({ name }) => name)).toEqual(['calls']);
 });

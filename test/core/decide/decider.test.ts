@@ -236,6 +236,7 @@ describe('limit statuses', () => {
         trust: 'trusted',
         verifiedUser: undefined,
         status: { rule, remaining: -5, usedPercent: 150, resetMs: 90_000 },
+        shortage: { available: 0, missing: 6, untilMs: 42_000 },
         isOverflow: false,
         usedPerS: 0,
       },

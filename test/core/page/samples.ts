@@ -4,13 +4,24 @@ import type { Approval } from '../../../core/approvals/approval.ts';
 import type { Violation } from '../../../core/denial/denial.ts';
 import type { AgentActivity, LimitedDecision } from '../../../core/page/agent-activity.ts';
 import type { PageLimit, PageState } from '../../../core/page/page-source.ts';
+import type { ViewerContext } from '../../../core/page/viewer-context.ts';
 import type { StopTarget } from '../../../core/policy/stop-rule.ts';
 import type { StopAction } from '../../../core/stops/stop-action.ts';
 
 export const NOW = Date.UTC(2026, 11, 14, 14, 30);
 export const MINUTE = 60_000;
 export const DAY = 86_400_000;
+export const MIDNIGHT = NOW + 570 * MINUTE;
 export const USD = 1_000_000;
+
+export const CONTEXT: ViewerContext = {
+  reads: 'all',
+  acts: 'all',
+  shown: 'all',
+  wallMs: NOW,
+  timeZone: 'UTC',
+  toId: String,
+};
 
 export function stateOf(given: Partial<PageState> = {}): PageState {
   const sidecars = { connected: 1, silent: 0, behind: 0 };
@@ -22,6 +33,7 @@ export function stateOf(given: Partial<PageState> = {}): PageState {
     agents: [],
     stops: [],
     approvals: [],
+    policiesWithSelectors: new Set(),
     ...given,
   };
 }
@@ -58,6 +70,12 @@ export function budgetOf(agent: string, left: string, given: Partial<PageLimit> 
     resetSeconds: 0,
     ...given,
   };
+}
+
+/** That budget with a shortage: it has `left` dollars, and the next call needs $1. */
+export function shortOf(agent: string, left: number, given: Partial<PageLimit> = {}): PageLimit {
+  const shortage = { missing: (1 - left) * USD, available: Math.max(0, left * USD), untilMs: MIDNIGHT };
+  return budgetOf(agent, left.toFixed(2), { shortage, ...given });
 }
 
 export const VIOLATION: Violation = {

@@ -1,11 +1,12 @@
 // Tests what the web UI shows about blocked agents (cause and end time) and about limit usage.
 
 import { describe, expect, it } from 'vitest';
-import type { LimitedDecision } from '../../../core/page/agent-activity.ts';
+import type { Approval } from '../../../core/approvals/approval.ts';
+import type { AgentCaller, LimitedDecision } from '../../../core/page/agent-activity.ts';
 import { describeAmount } from '../../../core/page/amount-words.ts';
 import { daysAt } from '../../../core/page/days.ts';
 import { toOverview } from '../../../core/page/overview.ts';
-import type { PageState } from '../../../core/page/page-source.ts';
+import type { PageLimit, PageState } from '../../../core/page/page-source.ts';
 import { Scene } from '../../../core/page/scene.ts';
 import { describeTime } from '../../../core/page/sentences.ts';
 import type { ViewerContext } from '../../../core/page/viewer-context.ts';
@@ -13,25 +14,19 @@ import type { KeyView } from '../../../core/view/limit-view.ts';
 import {
   agentOf,
   budgetOf,
+  CONTEXT,
   DAY,
   denialOf,
+  MIDNIGHT,
   MINUTE,
   NOW,
   requestOf,
+  shortOf,
   stateOf,
   stopOf,
   USD,
   VIOLATION,
 } from './samples.ts';
-
-const CONTEXT: ViewerContext = {
-  reads: 'all',
-  acts: 'all',
-  shown: 'all',
-  wallMs: NOW,
-  timeZone: 'UTC',
-  toId: String,
-};
 
 function look(state: Partial<PageState>, { context = {} as Partial<ViewerContext>, spent = 0 } = {}) {
   const scene = new Scene(stateOf(state), { ...CONTEXT, ...context });
@@ -47,8 +42,9 @@ function look(state: Partial<PageState>, { context = {} as Partial<ViewerContext
   return { ...toOverview(scene, { ...spending, agents: { count: 0, only: null } }), scene };
 }
 
-const denied = (given: Partial<LimitedDecision> = {}, limits = [budgetOf('x', '0.10')]) => ({
-  agents: [agentOf('x', { decisions: [denialOf(given)] })],
+/** An agent whose last call was denied. */
+const denied = (limits: PageLimit[], given: Partial<LimitedDecision> = {}, callers: AgentCaller[] = []) => ({
+  agents: [agentOf('x', { decisions: [denialOf(given)], callers })],
   limits,
 });
 const { period: _, ...RATE } = {
@@ -57,83 +53,88 @@ const { period: _, ...RATE } = {
   quota: 2e6,
   windowSeconds: 3_600,
 } as const;
-/** A call for 500,000 tokens did not fit, and the latest of many denials had a retry delay of one hour. */
-const deniedByRate = (given: Partial<KeyView>) =>
-  denied({ reason: 'TOKEN_RATE_EXCEEDED', waitMs: 60 * MINUTE, violation: { ...RATE, requested: 5e5 } }, [
-    {
-      policy: 'a/team',
-      limit: 'day',
-      unit: 'TotalTokens',
-      mode: 'Enforce',
-      match: {},
-      key: { agent: 'x' },
-      quota: 2e6,
-      burst: 2e6,
-      windowSeconds: 3_600,
-      usedPercent: 90,
-      remaining: 2e5,
-      resetSeconds: 54 * 60,
-      ...given,
-    },
-  ]);
+const { period: __, ...TOKENS } = shortOf('x', 0, {
+  unit: 'TotalTokens',
+  quota: 2e6,
+  burst: 2e6,
+  windowSeconds: 3_600,
+});
+const until = (untilMs: number | null, more = {}) => ({
+  shortage: { missing: USD, available: 0, untilMs, ...more },
+});
 const POLICY = { namespace: 'a', name: 'team', revision: 1 };
 const LOOP = 'x made no progress in 61 calls';
+const DAY_LIMIT = 'The limit a/team/day ($25.00 for today, for each agent)';
+const UNTIL_MIDNIGHT = 'at 00:00, or immediately if you top up the budget by at least';
 
 it.each<[Partial<PageState>, string]>([
+  [{ limits: [shortOf('x', -0.61)] }, `${DAY_LIMIT} is used up. It continues ${UNTIL_MIDNIGHT} $1.61.`],
   [
-    denied({ waitMs: 574 * MINUTE }, [budgetOf('x', '0')]),
-    'The agent has spent its $25.00 for today. It continues at 00:00, or immediately if you top up the budget.',
+    denied([shortOf('x', 0.1)]),
+    `${DAY_LIMIT} is too low for the next call, with $0.10 left. It continues ${UNTIL_MIDNIGHT} $0.90.`,
   ],
   [
-    denied({ violation: { ...VIOLATION, per: ['user'] } }),
-    'The next call would exceed the remaining $0.10 of $25.00 for today, for each user. It continues at 00:00, or immediately if you top up the budget.',
+    { agents: [agentOf('x')], limits: [shortOf('x', 0.1)] },
+    `${DAY_LIMIT} is nearly used up. It denies only calls that need more than $0.10. They continue ${UNTIL_MIDNIGHT} $0.90.`,
   ],
   [
-    denied({ waitMs: 0, violation: { ...VIOLATION, period: 'Total', per: ['user'] } }, [budgetOf('x', '0')]),
-    'The limit of $25.00 in total, for each user, is exhausted. It continues if you top up the budget.',
-  ],
-  [
-    denied({ reason: 'TOKEN_RATE_EXCEEDED', waitMs: 21 * MINUTE, violation: RATE }, []),
-    'The agent has used its 2M tokens per hour. The next call can be allowed at 14:50.',
-  ],
-  [deniedByRate({}), 'The agent has used its 2M tokens per hour. The next call can be allowed at 14:39.'],
-  [
-    deniedByRate({ strict: true }),
-    'The agent has used its 2M tokens per hour. The next call can be allowed at 15:24.',
-  ],
-  [
-    denied({ violation: { ...VIOLATION, remaining: 12 * USD, requested: 13 * USD } }, [
-      budgetOf('x', '12.00'),
+    denied([shortOf('', 0, { period: 'Total', key: { user: 'ann' }, ...until(null) })], {}, [
+      { user: 'ann' },
     ]),
-    'The next call would exceed the remaining $12.00 of $25.00 for today. It continues at 00:00, or immediately if you top up the budget.',
+    'The limit a/team/day ($25.00 in total, for each user) is used up. It continues if you top up the budget by at least $1.00.',
   ],
   [
-    { approvals: [requestOf('x', { isWaiting: false })], limits: [budgetOf('x', '0')] },
-    'The agent has spent its $25.00 for today. Its run stopped waiting; its next call will be allowed if you top up the budget.',
+    {
+      limits: [
+        shortOf('x', 0),
+        shortOf('', 0, { limit: 'week', key: {}, period: 'Week', ...until(MIDNIGHT + 6 * DAY) }),
+      ],
+    },
+    'The limit a/team/week ($25.00 for this week) is used up. Calls are also denied by a/team/day. It continues at 00:00 on 21 Dec, or immediately if you top up the budgets.',
   ],
   [
-    { approvals: [requestOf('x', { isWaiting: undefined })], limits: [budgetOf('x', '0')] },
-    'The agent has spent its $25.00 for today. Its run may have timed out; its next call will be allowed if you top up the budget.',
+    { limits: [shortOf('x', 0, { match: { models: ['o3*'] } })] },
+    `${DAY_LIMIT} is used up. It denies only calls to the model o3*. They continue ${UNTIL_MIDNIGHT} $1.00.`,
   ],
   [
-    denied({ reason: 'PACE_EXCEEDED', waitMs: 21 * MINUTE }),
-    'Its spending is ahead of the pace for a budget of $25.00 for today. The next call can be allowed at 14:50.',
+    { limits: [{ ...TOKENS, ...until(NOW + 9 * MINUTE) }] },
+    'The limit a/team/day (2M tokens per hour, for each agent) is used up. It continues at 14:39.',
   ],
   [
-    denied({ reason: 'OWNER_MISSING' }),
+    { limits: [{ ...TOKENS, unit: 'ToolCalls', quota: 3, burst: 3, key: { agent: 'x', tool: 'search' } }] },
+    'The limit a/team/day (3 tool calls per hour, for each agent and tool) is used up. It denies only calls to the tool search. They continue at 00:00.',
+  ],
+  [
+    { limits: [shortOf('x', 12, until(NOW + 20 * MINUTE, { isPaced: true }))] },
+    `${DAY_LIMIT} is being spent ahead of its pace. It continues at 14:50, or immediately if you top up the budget by at least $1.00.`,
+  ],
+  [
+    { limits: [shortOf('x', 0, { quota: '0', burst: '0', ...until(null) })] },
+    'The limit a/team/day is 0. It continues when the policy changes.',
+  ],
+  [
+    { approvals: [requestOf('x', { isWaiting: false })], limits: [shortOf('x', 0)] },
+    `${DAY_LIMIT} is used up. Its run stopped waiting; its next call will be allowed if you top up the budget.`,
+  ],
+  [
+    { approvals: [requestOf('x', { isWaiting: undefined })], limits: [shortOf('x', 0)] },
+    `${DAY_LIMIT} is used up. Its run may have timed out; its next call will be allowed if you top up the budget.`,
+  ],
+  [
+    { approvals: [requestOf('x')], limits: [shortOf('x', 0.1)] },
+    `${DAY_LIMIT} is too low for the next call, with $0.10 left. Its run is waiting, and will continue where it left off if you top up the budget.`,
+  ],
+  [
+    denied([], { reason: 'TOKEN_RATE_EXCEEDED', waitMs: 21 * MINUTE, violation: { ...RATE, per: ['pod'] } }),
+    'The call would have exceeded the limit a/team/day (2M tokens per hour). The next call can be allowed at 14:50.',
+  ],
+  [
+    denied([], { reason: 'OWNER_MISSING' }),
     'A shared limit cannot be checked, because the control plane is not responding (limit a/team/day). Flyball retries automatically.',
   ],
   [
-    denied({ reason: 'APPROVAL_UNAVAILABLE', waitMs: 2 * MINUTE }),
+    denied([], { reason: 'APPROVAL_UNAVAILABLE', waitMs: 2 * MINUTE }),
     'The call requires approval, but approvals are currently unavailable (limit a/team/day). The next call will request approval again.',
-  ],
-  [
-    denied({ reason: 'LIMIT_IS_ZERO', waitMs: 0 }, [budgetOf('x', '0', { quota: '0', burst: '0' })]),
-    'The limit a/team/day is 0, so it allows no such calls. That lasts until the policy changes.',
-  ],
-  [
-    { approvals: [requestOf('x')], limits: [budgetOf('x', '0.10')] },
-    'The next call would exceed the remaining $0.10 of $25.00 for today. Its run is waiting, and will continue where it left off if you top up the budget.',
   ],
   [
     { stops: [stopOf({ namespace: 'a', agent: 'x' }, { by: 'Ben (page)' })] },
@@ -148,7 +149,7 @@ it.each<[Partial<PageState>, string]>([
   ],
   [
     {
-      ...denied({ reason: 'STOPPED', detail: `Stopped by the policy team: ${LOOP}` }),
+      ...denied([], { reason: 'STOPPED', detail: `Stopped by the policy team: ${LOOP}` }, [{ session: 's' }]),
       stops: [stopOf({ runaway: '0a' }, { by: 'the policy team', reason: LOOP, untilMs: NOW + 35 * MINUTE })],
     },
     `${LOOP}. It continues at 15:05, or immediately if you resume it.`,
@@ -158,25 +159,27 @@ it.each<[Partial<PageState>, string]>([
 });
 
 describe('no agent is shown as blocked', () => {
+  const withSelectors = { policiesWithSelectors: new Set(['a/team']) };
+  const shared = shortOf('', 0, { key: {} });
   it.each<[string, Partial<PageState>]>([
-    ['by a forbidden tool', denied({ reason: 'TOOL_RESTRICTED' })],
-    ['by a call that is too large', denied({ reason: 'REQUEST_EXCEEDS_LIMIT' })],
+    ['by a forbidden tool', denied([], { reason: 'TOOL_RESTRICTED' })],
+    ['by a limit of 0 on one model', denied([shortOf('x', 0, { burst: '0', match: { models: ['o'] } })])],
+    ['by a denial of a budget that has room again', denied([budgetOf('x', '5.10', { extra: '5.00' })])],
+    ['by a denial of a budget that was removed', denied([])],
+    ['once the wait of a fault is over', denied([], { reason: 'OWNER_MISSING', waitMs: MINUTE })],
+    ['once a later call was allowed', denied([], { reason: 'OWNER_MISSING', atMs: NOW - 3 * MINUTE })],
+    ['by the key of another user', denied([{ ...shared, key: { user: 'ben' } }], {}, [{ user: 'ann' }])],
     [
-      'by a limit of 0 on one model',
-      denied({ reason: 'LIMIT_IS_ZERO' }, [budgetOf('x', '0', { burst: '0', match: { models: ['o'] } })]),
+      'by the key of an unverified user with the same name',
+      denied([{ ...shared, key: { user: 'ann' } }], {}, [{ user: 'ann', isVerified: true }]),
     ],
-    ['once the wait is over', denied({ waitMs: MINUTE })],
-    ['once a later call was allowed', denied({ atMs: NOW - 3 * MINUTE })],
+    ['by a budget of another namespace', denied([{ ...shared, policy: 'b/team' }])],
+    ['by a budget for other agents', denied([{ ...shared, match: { agents: ['y*'] } }])],
+    ['by a policy that its sidecar does not list', denied([shared], {}, [{ scopes: ['a/other'] }])],
+    ['by a policy whose selector may not match it', { ...denied([shared]), ...withSelectors }],
     [
-      'once a rate has capacity, regardless of the retry delay',
-      deniedByRate({ remaining: 5e5, resetSeconds: 45 * 60 }),
-    ],
-    ['once a strict rate has capacity', deniedByRate({ remaining: 5e5, strict: true })],
-    ['after a top-up', denied({}, [budgetOf('x', '5.10', { extra: '5.00' })])],
-    ['once the budget is removed', denied({}, [])],
-    [
-      'by an approval request that has been decided',
-      denied({ reason: 'APPROVAL_PENDING', detail: 'request r1' }),
+      'by the stop of such a policy',
+      { ...denied([]), ...withSelectors, stops: [{ ...stopOf({ namespace: 'a' }), by: POLICY }] },
     ],
     [
       'by a stop that has ended',
@@ -189,7 +192,7 @@ describe('no agent is shown as blocked', () => {
 
   it('by a stop on a different key', () => {
     const { blocked } = look({
-      ...denied({ reason: 'STOPPED', keys: { 'label:team': 'sales' } }),
+      ...denied([], {}, [{ keys: { 'label:team': 'sales' } }]),
       stops: ['sales', 'legal'].map((team) => stopOf({ key: `label:team=${team}` }, { reason: '' })),
     });
     expect(Object.fromEntries(blocked.map(({ target, count }) => [target, count]))).toEqual({
@@ -199,93 +202,94 @@ describe('no agent is shown as blocked', () => {
   });
 
   it('by a stop on a tool, but the stop is still listed so that it can be lifted', () => {
-    const { blocked, headline } = look({
-      ...denied({ reason: 'STOPPED' }),
-      stops: [stopOf({ tool: 'Bash' })],
-    });
+    const { blocked, headline } = look({ ...denied([]), stops: [stopOf({ tool: 'Bash' })] });
     expect([headline.blocked, blocked]).toMatchObject([0, [{ count: 0, target: 'tool Bash', mayAct: true }]]);
   });
 });
 
-it("an agent is still shown as blocked after an insufficient top-up, another agent's top-up, or a forbidden tool call", () => {
-  const decisions = [denialOf({ reason: 'TOOL_RESTRICTED' }), denialOf()];
-  const limits = [budgetOf('y', '30.00', { extra: '30.00' }), budgetOf('x', '0.60', { extra: '0.50' })];
-  expect(look({ agents: [agentOf('x', { decisions })], limits }).headline.blocked).toBe(1);
-});
-
-it('groups agents by cause, counts each once, and sorts approvals first, then by earliest end time', () => {
-  const decisions = [denialOf()];
+it('groups agents by cause and end time, counts each once, and sorts approvals first and partial denials last', () => {
   const { blocked, headline } = look({
-    agents: ['d1', 'd2', 'd3', 'd4', 'q1', 's'].map((name) => agentOf(name, { decisions })),
-    limits: ['d1', 'd2', 'd3', 'd4'].map((name) => budgetOf(name, '0.10')),
+    limits: [
+      ...['d1', 'd2', 'd3', 'd4', 'q1', 's'].map((name) => shortOf(name, 0)),
+      shortOf('debtor', -50, until(MIDNIGHT + 2 * DAY)),
+      shortOf('p', 0, { limit: 'o3', match: { models: ['o3'] } }),
+    ],
     approvals: [requestOf('q1'), requestOf('q2')],
     stops: [stopOf({ agent: 's' })],
   });
   expect(blocked).toMatchObject([
     { state: 'asks', count: 2, asks: { amount: 10 * USD } },
-    {
-      state: 'denied',
-      count: 4,
-      mayAct: false,
-      sentence: expect.stringMatching(/would exceed the remainder/),
-    },
+    { state: 'denied', count: 5, mayAct: false, until: '2026-12-15T00:00:00.000Z' },
+    { state: 'denied', count: 1, mayAct: true, until: '2026-12-17T00:00:00.000Z' },
     { state: 'stopped', count: 1, by: { person: 'Ben' }, until: null },
+    { state: 'partly', count: 1, mayAct: true },
   ]);
-  expect([blocked[1]?.agents.length, headline]).toEqual([3, { blocked: 7, asking: 2 }]);
+  expect([blocked[1]?.agents.length, headline]).toEqual([3, { blocked: 8, asking: 2 }]);
 });
 
-describe('a denial refers to the key that denied the call', () => {
-  const spent = (quota: string, given: Partial<KeyView>) =>
-    budgetOf('', '0', { quota, burst: quota, ...given });
+describe('an agent is shown with its own key', () => {
+  const spent = (quota: string, given: Partial<PageLimit>) =>
+    shortOf('', 0, { quota, burst: quota, ...given });
   /** More used than the key of any agent, so it comes first. */
-  const overdrawn = (given: Partial<KeyView>) => spent('0.50', { remaining: '-0.30', ...given });
+  const overdrawn = (given: Partial<PageLimit>) => spent('0.50', { remaining: '-0.30', ...given });
 
-  it.each<[string, Partial<LimitedDecision>, Partial<KeyView>, Partial<KeyView>]>([
+  it.each<[string, AgentCaller, Partial<PageLimit>, Partial<PageLimit>]>([
     ['run', { pod: 'vm:pid-1' }, { key: { pod: 'vm:pid-1' } }, { key: { pod: 'vm:pid-2' } }],
-    ['upstream', { upstream: 'openai' }, { key: { upstream: 'openai' } }, { key: { upstream: 'groq' } }],
+    ['team', { keys: { 'label:team': 'r' } }, { key: { 'label:team': 'r' } }, { key: { 'label:team': 's' } }],
     [
       'verified user with the same session name',
-      { user: 'ann', session: 's' },
+      { user: 'ann', isVerified: true, session: 's' },
       { key: { session: 's' }, verifiedUser: 'ann' },
       { key: { session: 's' }, verifiedUser: 'ben' },
     ],
-  ])('and not to that of another %s', (_, decision, own, other) => {
-    const { blocked, scene } = look(denied(decision, [overdrawn(other), spent('2.00', own)]));
+  ])('and not with that of another %s', (_, caller, own, other) => {
+    const { blocked, scene } = look(denied([overdrawn(other), spent('2.00', own)], {}, [caller]));
     const row = { key: own.key, quota: 2 * USD, used: 2 * USD };
     expect(blocked).toMatchObject([{ limit: row, mayAct: true, sentence: expect.stringContaining('$2.00') }]);
     expect(scene.limitsOf('a', 'x')).toMatchObject([row]);
   });
 
-  it('or to no key, if the decision does not name the pod', () => {
-    const { blocked } = look(denied({}, [overdrawn({ key: { pod: 'vm:pid-2' } })]));
-    expect(blocked).toMatchObject([{ limit: null, mayAct: false }]);
+  it('and is partly denied if only one of its runs has spent its budget', () => {
+    const callers = [{ pod: 'vm:pid-1' }, { pod: 'vm:pid-2' }];
+    const { blocked, headline } = look(
+      denied([spent('2.00', { key: { pod: 'vm:pid-1' }, runOf: 'x' })], {}, callers),
+    );
+    expect([headline.blocked, blocked]).toMatchObject([
+      0,
+      [{ state: 'partly', sentence: expect.stringContaining('It denies only calls of x (run 1).') }],
+    ]);
   });
 
-  it('so runs with different budgets get separate rows', () => {
-    const { blocked } = look({
-      agents: ['x', 'y'].map((name) => agentOf(name, { decisions: [denialOf({ pod: name })] })),
-      limits: [spent('2.00', { key: { pod: 'x' } }), overdrawn({ key: { pod: 'y' } })],
-    });
-    expect(blocked).toMatchObject([
-      { agents: [{ name: 'x' }], limit: { quota: 2 * USD }, mayAct: true },
-      { agents: [{ name: 'y' }], limit: { quota: USD / 2 }, mayAct: true },
-    ]);
-    expect(blocked[0]?.id).not.toBe(blocked[1]?.id);
+  it('and a Shadow limit never comes before an enforced one', () => {
+    const limits = [budgetOf('x', '-5.00', { limit: 'trial', mode: 'Shadow' }), budgetOf('x', '20.00')];
+    expect(look({ limits }).scene.limitsOf('a', 'x')).toMatchObject([{ name: 'day' }, { name: 'trial' }]);
   });
 });
 
-it("shows a policy's stop as one line, however many parts it has", () => {
-  const stops = ['x', 'y'].map((agent) => ({ ...stopOf({ namespace: 'a', agent }), by: POLICY }));
-  expect(look({ agents: [agentOf('x'), agentOf('y')], stops }).blocked).toMatchObject([
-    { count: 2, mayAct: false },
-  ]);
+it('a cluster budget blocks the agents of a viewer who may not see its usage', () => {
+  const reads = new Set(['a']);
+  const state = denied([shortOf('', 0.37, { policy: '/company', key: {} })]);
+  const { blocked, scene } = look(state, { context: { reads, shown: reads, acts: reads } });
+  expect([blocked, scene.limitsOf('a', 'x')]).toMatchObject([[{ count: 1, limit: null, mayAct: false }], []]);
+  expect(blocked[0]?.sentence).not.toMatch(/0\.37|0\.63/);
+});
+
+it("a policy's stop reaches the agents whose sidecars list that policy", () => {
+  const agents = ['x', 'y', 'z'].map((name) =>
+    agentOf(name, { callers: [{ scopes: name === 'z' ? [] : ['a/team'] }] }),
+  );
+  const stops = [{ ...stopOf({ namespace: 'a' }), by: POLICY }];
+  expect(look({ agents, stops }).blocked).toMatchObject([{ count: 2, mayAct: false }]);
 });
 
 it('agents that share a budget all wait for the same approval request', () => {
-  const decisions = [
-    denialOf({ reason: 'APPROVAL_PENDING', detail: 'the approval request ab12. After a yes' }),
-  ];
-  const state = { agents: [agentOf('y', { decisions })], approvals: [requestOf('x', { id: 'ab12' })] };
+  const budget = {
+    ...requestOf('x').budget,
+    rule: 'RateLimitPolicy/a/team/day/USD//Day',
+    key: ['trusted', ''],
+  };
+  const approvals = [requestOf('x', { id: 'ab12', budget } as Partial<Approval>)];
+  const state = { agents: [agentOf('y')], approvals, limits: [shortOf('', 0, { key: {} })] };
   expect(look(state).blocked).toMatchObject([{ id: 'ab12', count: 2, asks: { amount: 5 * USD } }]);
 });
 
@@ -318,8 +322,8 @@ describe('the projected exhaustion time', () => {
   });
 
   it("is labelled with the agent's name for a run's budget", () => {
-    const limits = [spending(1, '', { key: { pod: 'vm:pid-7' } })];
-    const { next, scene } = look({ limits, pod: 'vm:pid-7', agents: [agentOf('x')] });
+    const limits = [spending(1, '', { key: { pod: 'vm:pid-7' }, runOf: 'x' })];
+    const { next, scene } = look({ limits, agents: [agentOf('x', { callers: [{ pod: 'vm:pid-7' }] })] });
     expect([next?.name, scene.limitsOf('a', 'x').length]).toEqual(['x', 1]);
   });
 
@@ -339,11 +343,12 @@ describe('the projected exhaustion time', () => {
   );
 
   it('is not shown for a key that already blocks its agent', () => {
-    const decisions = [denialOf({ violation: { ...VIOLATION, remaining: 5 * USD } })];
-    const agents = ['x', 'y'].map((name) => agentOf(name, { decisions }));
-    const limits = ['x', 'y', 'p', 'q'].map((name) => spending(1, name));
-    const state = { agents, limits, approvals: [requestOf('p'), requestOf('q')] };
-    expect([outlookOf(state), look(state).next]).toEqual([new Array(4).fill('blocks'), null]);
+    const limits = [spending(1, 'x', until(MIDNIGHT))];
+    expect([outlookOf({ limits }), look({ limits }).next]).toEqual([['blocks'], null]);
+  });
+
+  it('is labelled with the name of a shared budget on a machine', () => {
+    expect(look({ limits: [{ ...shared, policy: 'default/team' }] }).next?.name).toBe('team/all');
   });
 
   it('is not shown once every agent that uses the key is stopped', () => {
@@ -393,14 +398,4 @@ it('formats amounts and times for humans', () => {
     describeTime(ms, { wallMs: NOW, timeZone: 'Asia/Kolkata' }),
   );
   expect(times).toEqual(['20:00', '20:00 on 15 Dec', '20:00 on 3 Jan 2027']);
-});
-
-it("a denial under a per-team limit shows the denied team's amount, not the busiest team's amount", () => {
-  const ofTeam = (team: string, quota: string, left: string) =>
-    budgetOf('', left, { key: { 'label:team': team }, quota, burst: quota });
-  const { blocked } = look({
-    limits: [ofTeam('sales', '25.00', '0'), ofTeam('research', '90.00', '0.10')],
-    agents: [agentOf('coder', { decisions: [denialOf({ keys: { 'label:team': 'research' } })] })],
-  });
-  expect(blocked).toMatchObject([{ limit: { key: { 'label:team': 'research' }, quota: 90 * USD } }]);
 });

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { preferredOwner, shardOf } from '../../../core/lease/protocol/shard.ts';
+import { listBlocked } from '../../../core/page/blocked.ts';
 import { runToCompletion } from '../../../lib/runtime/slices.ts';
 import { toUsageMessageInSteps } from '../../../lib/wire/usage-message.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
@@ -115,13 +116,19 @@ describe('the web UI state', () => {
       unmatched: true,
       reach: { unit: 'sidecar', total: 0, missed: [] },
     });
-    await call(await startControlled([replica.address], { settings: { labels: new Map([['team', 'a']]) } }));
+    for (const team of ['a', 'b']) {
+      const options = {
+        settings: { labels: new Map([['team', team]]) },
+        workload: { agent: `of-${team}`, pod: team },
+      };
+      await call(await startControlled([replica.address], options));
+    }
     await settled();
-    const { stops } = await stateOf(replica)();
-    expect(stops.map(({ target }) => target)).toEqual([
-      { agent: 'other' },
-      { namespace: 'default', user: 'ben' },
-      { namespace: 'default', agent: 'agent' },
+    const blocked = listBlocked(await stateOf(replica)(), { wallMs: Date.now(), timeZone: 'UTC' });
+    expect(blocked.map(({ target, agents }) => [target, agents.map(({ name }) => name)])).toEqual([
+      ['namespace default', ['of-a']],
+      ['other', []],
+      ['user ben', []],
     ]);
   });
 });

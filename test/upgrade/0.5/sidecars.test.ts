@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { openPolicySource } from '../../../cli/local-sidecar/policy-source.ts';
+import { openPolicySource } from '../../../cli/always-on/open-policies.ts';
 import { findFreePort } from '../../../examples/processes/free-port.ts';
 import { PoolClaim } from '../../../sidecar/identity/pool-claim.ts';
 import { readStatus } from '../../send-call.ts';

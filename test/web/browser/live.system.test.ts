@@ -24,7 +24,7 @@ it('the first screen shows blocked agents with cause and end time, the monthly f
   );
   await shows(
     page.locator('.blocked li', { hasText: 'code-review' }),
-    /Denied The next call would exceed the remaining \$0\.04 of \$25\.00 for today\..* Until 00:00 in 9 h 28 min/,
+    /Denied in platform The limit .* too low for the next call, with \$0\.04 left\..* at least \$0\.16\. Until 00:00 in 9 h 28 min/,
   );
   await shows(
     row(stage, 'researcher'),
@@ -90,7 +90,7 @@ it('the URL stores view, grouping, order, search and selected agent, and Back re
   );
 
   await page.reload();
-  await shows(page.getByRole('dialog'), '41 of 120 calls per minute');
+  await shows(page.getByRole('dialog'), '79 available now, at 120 calls per minute');
   await page.goBack();
   await page.getByRole('dialog').waitFor({ state: 'detached' });
   expect(await page.getByLabel('Find an agent').inputValue()).toBe('TRI');

@@ -202,7 +202,7 @@ it('on a laptop, limit names match `budget add`, and unused limits and denied to
   await expectFlawless(page);
 });
 
-it('with no process running, the saved usage view shows no live agent state or remaining budget', async () => {
+it('with no process running, the saved usage view still says who is blocked', async () => {
   const busy = busyScene();
   const agents = busy.agents.map((each) => ({ ...each, lastAllowedMs: 0, openCalls: 0, heldCalls: 0 }));
   const sidecars = { connected: 0, silent: 0, behind: 0 };
@@ -216,8 +216,11 @@ it('with no process running, the saved usage view shows no live agent state or r
   };
   const { page, visit } = await open(scene, { access: ACCESS.readOnly });
   await visit();
-  await shows(page.locator('body'), /Saved Read only December.* code-review \$.*saved in \/state\./);
-  expect(await page.locator('body').innerText()).not.toMatch(/Live|blocked|Idle|Running|State/);
+  await shows(
+    page.locator('body'),
+    /Saved Read only 2 agents are blocked.* code-review Denied \$.*saved in \/state\./,
+  );
+  expect(await page.locator('body').innerText()).not.toMatch(/Live|Running/);
   await expectFlawless(page);
   await visit('?view=limits');
   await shows(page.locator('.list'), 'Of ended runs, only current budgets are listed');
@@ -229,7 +232,7 @@ it('the saved usage view has a Now panel only while a process runs, and links to
   const scene = { ...oneAgentScene(), limits: [], savedNote: 'Saved in /state.', processes };
   const { page, visit, pass } = await open(scene, { access: ACCESS.readOnly });
   await visit();
-  await shows(page.locator('main'), /^Spent \S+ so far today\. Today .* <\$0\.01 /);
+  await shows(page.locator('main'), /^No agents are blocked\. Spent \S+ so far today\. Today .* <\$0\.01 /);
   processes.push({ name: 'flyball serve (pid 7)', isResponding: true, pageUrl: 'http://127.0.0.1:7/' });
   await pass(2_000);
   await visit();

@@ -34,6 +34,8 @@ export type SceneLimit = {
   readonly resetSeconds: number;
   readonly per?: readonly string[];
   readonly stepsPerMinute?: number;
+  /** What the next call needs. */
+  readonly needed?: number;
 };
 
 export type Scene = {
@@ -275,6 +277,7 @@ function activityOf(member: Member): AgentActivity {
     lastAllowedMs: isCalling ? NOW_MS : NOW_MS - 52 * MINUTE_MS,
     openCalls: isCalling ? 1 : 0,
     heldCalls: state === 'held' ? 1 : 0,
+    callers: [{ user: 'sre', session: '' }],
     decisions: decisionsOf(member),
   };
 }
@@ -333,6 +336,7 @@ export function dayBudget({ agent, namespace, today, budget = 0, state }: Member
     used: micros(today),
     windowSeconds: 86_400,
     resetSeconds: (MIDNIGHT_MS - NOW_MS) / 1_000,
+    needed: state === 'denied' || state === 'asks' ? Math.max(200_000, micros(budget - today) + 1) : 1,
     ...(state === 'held' && { stepsPerMinute: 9_312 }),
   };
 }

@@ -13,7 +13,7 @@ import { activeAt, applyAction, hasEffect, type StopAction } from '../../../core
 import type { StopResult } from '../../../lib/admin/admin.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { PageSource } from '../../../web/server/page-source.ts';
-import { bucketOf, type Scene, type SceneLimit } from './scenes.ts';
+import { bucketOf, NOW_MS, type Scene, type SceneLimit } from './scenes.ts';
 
 export class ScriptedSource implements PageSource {
   readonly history: HistoryReader;
@@ -37,6 +37,7 @@ export class ScriptedSource implements PageSource {
       ...(savedNote && { savedNote, processes }),
       plans: this.scene.plans,
       revision: 14,
+      ...(!savedNote && { policiesWithSelectors: new Set<string>() }),
       sidecars,
       agents,
       limits: views,
@@ -108,20 +109,23 @@ export class ScriptedSource implements PageSource {
     const { policy, limit, unit, key, quota, used, period, windowSeconds, resetSeconds, stepsPerMinute } =
       each;
     const extra = period && this.budgets.length > 0 ? this.extraOf(bucketOf(each)) : 0;
+    const { needed = 1 } = each;
+    const [left, untilMs] = [quota + extra - used, NOW_MS + 1_000 * resetSeconds];
     const amount = (steps: number) => toAmountOf(unit, steps);
     return {
       policy,
       limit,
       unit,
       key,
-      ...(each.per && { per: each.per }),
+      per: each.per ?? Object.keys(key),
+      ...(left < needed && { shortage: { missing: needed - left, available: Math.max(0, left), untilMs } }),
       mode: 'Enforce',
       match: {},
       windowSeconds,
       resetSeconds,
       quota: amount(quota),
       burst: amount(quota),
-      remaining: amount(quota + extra - used),
+      remaining: amount(left),
       ...(period && { period, timeZone: 'UTC' }),
       ...(extra > 0 && { extra: amount(extra), used: amount(used) }),
       ...(stepsPerMinute && { stepsPerMinute }),

@@ -51,10 +51,10 @@ it('shows the denial count of a denied tool', async () => {
   ]);
 });
 
-it("an agent's view lists the agent's own limits before shared limits, and omits limits that may not apply to the agent", async () => {
+it("an agent's view lists its own limits before shared limits, and omits those that may not apply to it", async () => {
   const shared = (limit: string, given = {}) => budgetOf('', '1.00', { limit, key: {}, ...given });
   const { as } = await startPage({
-    agents: [agentOf('x'), agentOf('y')],
+    agents: [agentOf('x', { callers: [{ pod: 'here' }] }), agentOf('y')],
     pod: 'here',
     policiesWithSelectors: new Set(['a/some']),
     limits: [
@@ -73,6 +73,6 @@ it("an agent's view lists the agent's own limits before shared limits, and omits
   });
   const namesFor = async (viewer: string) =>
     (await as(viewer).send<AgentReply>('agents/x')).limits.map(({ name }) => name);
-  expect(await namesFor('root')).toEqual(['own', 'month', 'company', 'this run', 'unused']);
-  expect(await namesFor('ann')).toEqual(['own', 'month', 'this run', 'unused']);
+  expect(await namesFor('root')).toEqual(['this run', 'own', 'month', 'company', 'unused']);
+  expect(await namesFor('ann')).toEqual(['this run', 'own', 'month', 'unused']);
 });

@@ -99,5 +99,5 @@ it.each([
   [125_000, '$0.125'],
   [10, '$0.00001'],
 ])('a budget of %d micro-dollars reads %s', (quota, shown) => {
-  expect(describeAllowance({ unit: 'USD', quota, per: [], windowSeconds: 0 })).toBe(shown);
+  expect(describeAllowance({ unit: 'USD', quota, windowSeconds: 0 })).toBe(shown);
 });

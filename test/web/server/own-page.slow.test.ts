@@ -192,7 +192,7 @@ it('a top-up ends a denial, and undoing it revokes the unspent amount', async ()
   expect([await call(), await call()]).toEqual(['ok', 'BUDGET_EXHAUSTED']);
   const { limit, sentence } = await line('denied');
   expect(sentence).toBe(
-    'The agent has used its 1 request for today. It continues at 00:00, or immediately if you top up the budget.',
+    'The limit test/day (1 request for today, for each agent) is used up. It continues at 00:00, or immediately if you top up the budget by at least 1 request.',
   );
   const given = await page.post('extras', { limit: limit?.id, amount: 3 });
   expect([(await page.overview()).blocked, await call()]).toEqual([[], 'ok']);
@@ -229,7 +229,8 @@ it('a run continues after an approval and is denied after a rejection', async ()
   const second = call('writer');
   await page.post(`answers/${(await line('asks')).id}`, { allow: false });
   expect(await second).toBe('BUDGET_EXHAUSTED');
-  expect(await line('denied')).toMatchObject({ agents: [{ name: 'writer' }], mayAct: true });
+  await until(page.overview, ({ headline }) => headline.blocked === 2 && headline.asking === 0);
+  expect(await page.send('agents/writer')).toMatchObject({ blocked: { state: 'denied', mayAct: true } });
 });
 
 it('any local user can read through a local host name, and actions require the confirmation code', async () => {

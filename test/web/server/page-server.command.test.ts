@@ -23,6 +23,7 @@ import {
   MINUTE,
   NOW,
   requestOf,
+  shortOf,
   stopOf,
   USD,
 } from '../../core/page/samples.ts';
@@ -125,9 +126,10 @@ it('with 10,000 agents, the overview is under 20 KB and rows can be searched, so
     {
       agents,
       omittedKeys: 9_500,
+      // The list is full, so half of the blocked agents are known only by their denials.
       limits: names
-        .slice(0, 500)
-        .map((name, at) => budgetOf(name, '0.10', { policy: `${namespace(at)}/team` })),
+        .map((name, at) => shortOf(name, 0.1, { policy: `${namespace(at)}/team` }))
+        .filter((_, at) => at % 20 === 0),
     },
     names.map((name, at) => sumOf(name, at, NOW, { namespace: namespace(at) })),
   );

@@ -14,7 +14,7 @@ import { LimitName } from '../parts/figures.tsx';
 import type { AgentRef } from '../parts/link.tsx';
 import { ToolArguments } from '../parts/tool-arguments.tsx';
 import { exactAmount, parseField, toField, unitWord } from '../words/amounts.ts';
-import { keyWords, spanWords, usedWords } from '../words/limits.ts';
+import { keyWords, spanWords, suggestTopUp, usedWords } from '../words/limits.ts';
 import { nextMidnight } from '../words/times.ts';
 import { closeDialog, codeNeeded, dialog, perform, type SimpleAction } from './action.ts';
 import { type Entered, Field, Form } from './form.tsx';
@@ -94,12 +94,12 @@ function StopDialog({ agent: { name, namespace } }: { readonly agent: AgentRef }
 }
 
 function MoreDialog({ who, limit }: { readonly who: string; readonly limit: LimitRow }) {
-  const { unit, quota } = limit;
-  const fifth = toField(unit, Math.ceil(Number((quota / 5).toPrecision(2))));
+  const { unit, topUp } = limit;
+  const suggested = toField(unit, suggestTopUp(limit));
   const toChange = (entered: Entered): WriteRequest | string => {
     const amount = parseField(unit, entered('amount'));
     if (amount === undefined)
-      return `Enter an amount such as ${fifth}, greater than 0 and at most ${exactAmount(unit, MAX_STEPS)}.`;
+      return `Enter an amount such as ${suggested}, greater than 0 and at most ${exactAmount(unit, MAX_STEPS)}.`;
     return { method: 'POST', path: 'extras', body: { limit: limit.id, amount } satisfies ExtraRequest };
   };
   const label = `More ${unitWord(unit)} ${spanWords(limit)}`;
@@ -116,8 +116,9 @@ function MoreDialog({ who, limit }: { readonly who: string; readonly limit: Limi
       <p>This is a one-time top-up. The policy is not changed.</p>
       <p class="quiet">
         <LimitName limit={limit} />, for <bdi>{keyWords(limit)}</bdi>: {usedWords(limit)}.
+        {topUp !== null && ` The next call needs at least ${exactAmount(unit, topUp)} more.`}
       </p>
-      <Field label={label} name="amount" inputMode="decimal" defaultValue={fifth} required />
+      <Field label={label} name="amount" inputMode="decimal" defaultValue={suggested} required />
     </FormDialog>
   );
 }

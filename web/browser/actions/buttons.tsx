@@ -18,7 +18,7 @@ export function BlockedButtons({ blocked }: { readonly blocked: Blocked }) {
   const { state, asks, limit, mayAct } = blocked;
   const [who, id] = [whoIsBlocked(blocked), encodeURIComponent(blocked.id)];
   if (!mayAct) return null;
-  if (state === 'denied') return limit && <MoreButton who={who} limit={limit} />;
+  if (state === 'denied' || state === 'partly') return limit && <MoreButton who={who} limit={limit} />;
   if (state === 'stopped')
     return (
       <ActionButton

@@ -19,6 +19,8 @@ const BY_STATE = { by: 'agent', order: 'state', q: '' } as const;
 export function BlockedNow({ overview }: { readonly overview: Overview }) {
   const { blocked, blockedNotListed, agents, next, savedNote, processes = [] } = overview;
   const isCalm = overview.headline.blocked === 0;
+  const hasTeams = overview.namespaces.length > 1 && address.value.namespace === '';
+  const isClear = blocked.every(({ count }) => count === 0);
   const isLive = savedNote === undefined;
   if (!isLive && blocked.length + processes.length === 0 && next === null) return null;
   return (
@@ -29,13 +31,13 @@ export function BlockedNow({ overview }: { readonly overview: Overview }) {
       <RequestSearch {...overview.requests} />
       <ul class="blocked">
         {blocked.map((each) => (
-          <BlockedLine key={`${each.state} ${each.id}`} blocked={each} />
+          <BlockedLine key={`${each.state} ${each.id}`} blocked={each} hasTeams={hasTeams} />
         ))}
-        {isLive && isCalm && agents.only && <OnlyLine key={agents.only.name} agent={agents.only} />}
+        {isLive && isClear && agents.only && <OnlyLine key={agents.only.name} agent={agents.only} />}
         {processes.map((each) => (
           <ProcessLine key={each.name} {...each} />
         ))}
-        {isLive && isCalm && agents.count > 1 && (
+        {isLive && isClear && agents.count > 1 && (
           <li class="calm">
             None of the {counted(agents.count, 'agent')} is denied, stopped or waiting for approval.
           </li>
@@ -82,12 +84,14 @@ function ProcessLine({ name, isResponding, pageUrl }: ProcessRow) {
   );
 }
 
-function BlockedLine({ blocked }: { readonly blocked: Blocked }) {
+function BlockedLine({ blocked, hasTeams }: { readonly blocked: Blocked; readonly hasTeams: boolean }) {
+  const namespaces = new Set(blocked.agents.map(({ namespace }) => namespace));
   return (
     <li class={blocked.state}>
       <div class="who">
         <Who blocked={blocked} />
         <span class="state">{blockedWords(blocked)}</span>
+        {hasTeams && namespaces.size > 0 && <span class="state">in {[...namespaces].join(', ')}</span>}
       </div>
       <div class="says">
         <p>{blocked.sentence}</p>
@@ -128,11 +132,11 @@ function When({ blocked }: { readonly blocked: Blocked }) {
   );
 }
 
-function whenWords({ state, answerBy, until, since }: Blocked, now: number): [string, string] {
+function whenWords({ answerBy, until, since, limit }: Blocked, now: number): [string, string] {
   if (answerBy !== null) return [`Respond by ${clockTime(answerBy, now)}`, 'then it expires'];
   if (until !== null) return [`Until ${clockTime(until, now)}`, `in ${toDuration(Date.parse(until) - now)}`];
   const lasted = since === null ? '' : `started ${toDuration(now - Date.parse(since))} ago`;
-  return [state === 'stopped' ? 'No expiry' : 'End time unknown', lasted];
+  return [limit?.unit === 'Concurrency' ? 'Until a call ends' : limit ? 'No reset' : 'No expiry', lasted];
 }
 
 /** The row shown when there is only one agent. It appears even though the agent is not blocked. */

@@ -14,13 +14,7 @@ export function OverviewView({ overview }: { readonly overview: Overview }) {
   return (
     <>
       <h1 tabIndex={-1}>
-        {overview.savedNote !== undefined && overview.headline.blocked === 0 ? (
-          monthSentence(month)
-        ) : (
-          <>
-            {blockedSentence(overview)} <span>{monthSentence(month)}</span>
-          </>
-        )}
+        {blockedSentence(overview)} <span>{monthSentence(month)}</span>
       </h1>
       <div class="top">
         <Current overview={overview} />

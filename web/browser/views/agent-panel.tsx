@@ -127,8 +127,17 @@ function AgentStatus({ agent }: { readonly agent: AgentReply }) {
       <div class="buttons">
         {blocked && <BlockedButtons key={blocked.state + blocked.id} blocked={blocked} />}
         {agent.mayStop && state !== 'stopped' && <StopButton agent={agent} />}
-        {budget && <MoreButton who={budget.key.agent ?? keyWords(budget)} limit={budget} />}
+        {budget && <MoreButton who={budget.runOf ?? budget.key.agent ?? keyWords(budget)} limit={budget} />}
       </div>
+      {agent.alsoBlocked.map((each) => (
+        <div key={each.id}>
+          <p class="why">{each.sentence}</p>
+          <ToolArguments row={each} />
+          <div class="buttons">
+            <BlockedButtons blocked={each} />
+          </div>
+        </div>
+      ))}
       <dl class="facts">
         <Fact name="Today">
           <Usd micros={agent.today} guessed={agent.guessed?.today} unpriced={agent.unpriced?.today} />
@@ -159,7 +168,7 @@ function Lists({ agent }: { readonly agent: AgentReply }) {
         title="Limits"
         rows={agent.limits}
         columns={LIMITS}
-        none="No known limits for this agent. The Limits view lists all limits."
+        none="No limit is known to count its calls."
       />
       <List title="Models today" rows={agent.models} columns={PARTS} />
       <List title="Tools today" rows={agent.tools} columns={PARTS} />

@@ -1,9 +1,8 @@
 // Formats limits and agent states for display.
 
 import { dollarColumn } from '../../../core/call/dollars.ts';
-import { toPartName } from '../../../core/call/pod-name.ts';
-import { shortenIds } from '../../../core/call/short-ids.ts';
 import { toDuration } from '../../../core/common/duration.ts';
+import { describeOwner } from '../../../core/page/key-words.ts';
 import type { AgentState, Blocked, LimitRow } from '../../../core/page/page-api.ts';
 import { exactAmount, figure, unitWord } from './amounts.ts';
 import { clockTime } from './times.ts';
@@ -11,6 +10,7 @@ import { clockTime } from './times.ts';
 export const STATE_WORDS: Readonly<Record<AgentState, string>> = {
   running: 'Running',
   held: 'Held briefly',
+  partly: 'Partly denied',
   denied: 'Denied',
   asks: 'Asks',
   stopped: 'Stopped',
@@ -23,12 +23,8 @@ const WINDOWS: Readonly<Record<number, string>> = { 1: 'second', 60: 'minute', 3
  * Formats a limit's key, such as `agent researcher, user lead`. Returns `each agent` if no key has been used yet, and
  * `everyone` for a single-bucket limit.
  */
-export function keyWords({ key, per }: LimitRow): string {
-  const parts = Object.entries(key).map(
-    ([part, value]) => `${toPartName(part, value)} ${part === 'user' ? shortenIds(value) : value}`,
-  );
-  if (parts.length > 0) return parts.join(', ');
-  return per.length === 0 ? 'everyone' : `each ${per.join(' and ')}`;
+export function keyWords(limit: LimitRow): string {
+  return describeOwner(limit) || (limit.per.length === 0 ? 'everyone' : `each ${limit.per.join(' and ')}`);
 }
 
 /** Formats a limit's period or window: `today`, `this month`, `per hour`, `at a time`. */
@@ -46,9 +42,11 @@ export function quotaWords({ unit, quota }: LimitRow): string {
   return `${figure(unit, quota)} ${unit === 'USD' ? '' : unitWord(unit, quota)}`.trim();
 }
 
-/** Formats a limit's usage, such as `$24.87 of $25.00 today`. */
+/** Formats a limit's usage, such as `$24.87 of $25.00 today`. A rate refills all the time, so it shows what is left. */
 export function usedWords(limit: LimitRow): string {
-  const { unit, used, quota } = limit;
+  const { unit, used, quota, left, period, windowSeconds } = limit;
+  if (period === null && windowSeconds > 0)
+    return `${figure(unit, Math.max(0, left))} available now, at ${quotaWords(limit)} ${spanWords(limit)}`;
   const amount = unit === 'USD' ? dollarColumn([used, quota])(used) : figure(unit, used);
   return `${amount} of ${quotaWords(limit)} ${spanWords(limit)}`;
 }
@@ -67,6 +65,11 @@ export function endWords(limit: LimitRow, nowMs: number): string {
   if (limit.used >= limit.quota) return 'used up';
   if (isFull(limit)) return limit.isBlocking ? 'blocking calls' : 'almost used up';
   return limit.usedUpAt === null ? '' : `runs out around ${clockTime(limit.usedUpAt, nowMs)}`;
+}
+
+/** A fifth of a budget, or the smallest top-up that helps if that is more. */
+export function suggestTopUp({ quota, topUp }: LimitRow): number {
+  return Math.max(Math.ceil(Number((quota / 5).toPrecision(2))), topUp ?? 0);
 }
 
 /** Formats a blocked state, such as `Asks for $5.00`, `Denied` or `Stopped by Flyball`. */

@@ -1,13 +1,13 @@
 // The policies of a sidecar without a control plane.
 
 import type { PolicySource } from '../../core/policy/policy-source.ts';
-import { withoutFolder } from '../always-on/config.ts';
-import { withAlwaysOn } from '../always-on/policy-source.ts';
 import { withCheckedEdits } from '../policy/checked-edits.ts';
 import type { PolicyParser } from '../policy/parsed-files.ts';
 import { createPolicyDirectory, parseInThisProcess } from '../policy/policy-directory.ts';
 import type { PolicyFile } from '../policy/policy-yaml.ts';
 import { createProcessParser } from '../policy-process/process-parser.ts';
+import { withoutFolder } from './config.ts';
+import { withAlwaysOn } from './policy-source.ts';
 
 type OtherPolicies = {
   readonly flagPolicy?: PolicyFile | undefined;
@@ -18,10 +18,11 @@ type OtherPolicies = {
 export function openPolicySource(
   paths: readonly string[],
   { flagPolicy, alwaysOnFolder }: OtherPolicies,
+  parser?: PolicyParser,
 ): PolicySource {
   const files = withoutFolder(paths, alwaysOnFolder);
   // A parser process saves memory, but its start costs more than parsing the small policies of flags and of always-on.
-  const parse = files.length > 0 ? createProcessParser() : parseInThisProcess;
+  const parse = parser ?? (files.length > 0 ? createProcessParser() : parseInThisProcess);
   const named = openFiles(files, parse, flagPolicy === undefined ? [] : [flagPolicy]);
   if (alwaysOnFolder === undefined) return named;
   return withAlwaysOn(openFiles([alwaysOnFolder], parseInThisProcess, []), named);

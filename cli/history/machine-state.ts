@@ -1,0 +1,106 @@
+// The limits, agents, stops and approval requests of a machine. `page`, `top` and `usage` all show this state.
+
+import { withoutGeneratedUser } from '../../core/approvals/approval.ts';
+import type { PageState, PageStop } from '../../core/page/page-source.ts';
+import { toNameKey } from '../../core/page/viewer-context.ts';
+import { MAX_KEYS, toKeyId } from '../../core/view/limit-view.ts';
+import { toProblem } from '../../lib/runtime/problem.ts';
+import { listApprovals } from '../approvals/machine-approvals.ts';
+import { userStateFolder } from '../command/state-folder.ts';
+import { type LiveView, reconcileViews } from '../machine/live-view.ts';
+import { allFoldersOf, type Machine } from '../machine/machine.ts';
+import { mergeLimits } from '../machine/merge-views.ts';
+import { listStops, readStopHistory } from '../stops/machine-stops.ts';
+import { EndedRuns, type EndedState } from './ended-runs.ts';
+import type { HistorySource } from './history-source.ts';
+import { findRunningAgents } from './running-agents.ts';
+
+const NOTHING: EndedState = { agents: [], limits: [], omittedKeys: 0, stops: [] };
+
+/** A running process is a scope, named by its origin. See `AgentCaller.scopes`. */
+export class MachineState {
+  readonly #home: string | undefined;
+  readonly #ended: EndedRuns;
+
+  constructor(env: NodeJS.ProcessEnv) {
+    this.#home = userStateFolder(env);
+    this.#ended = new EndedRuns(env);
+  }
+
+  /**
+   * `live` has the views of the machine's processes. If the saved usage cannot be read, `gaps` says so.
+   * @throws (as a rejection) If the stops cannot be read.
+   */
+  async read(
+    machine: Machine,
+    live: readonly LiveView[],
+    history: Pick<HistorySource, 'query'>,
+  ): Promise<PageState & { readonly gaps: readonly string[] }> {
+    const gaps: string[] = [];
+    const [ended, requests, stops] = await Promise.all([
+      machine.folder === undefined
+        ? NOTHING
+        : this.#ended.read(machine.folder, history).catch((error: unknown) => {
+            gaps.push(`Saved budgets are not shown: ${toProblem(error).message}`);
+            return NOTHING;
+          }),
+      listApprovals(machine),
+      this.readStopHistory(machine).then((actions) => listStops(actions, machine.sidecars)),
+    ]);
+    const views = reconcileViews(machine, live);
+    const limits = mergeLimits([...views.flatMap((view) => view.limits), ...withLiveSizes(ended, views)]);
+    const running = findRunningAgents(live, views);
+    const isRunning = new Set(running.map(({ namespace, agent }) => toNameKey(namespace, agent)));
+    return {
+      gaps,
+      limits: limits.slice(0, MAX_KEYS),
+      omittedKeys: Math.max(
+        ended.omittedKeys,
+        limits.length - MAX_KEYS,
+        ...views.map((each) => each.omittedKeys),
+      ),
+      revision: 0,
+      sidecars: { connected: live.length, silent: 0, behind: 0 },
+      agents: [
+        ...running,
+        ...ended.agents.filter((each) => !isRunning.has(toNameKey(each.namespace, each.agent))),
+      ],
+      stops: [...stops, ...mergeStops([...live.flatMap(toPolicyStops), ...ended.stops])],
+      approvals: requests
+        .map(({ approval }) => withoutGeneratedUser(approval))
+        .filter(({ state }) => state === 'open'),
+    };
+  }
+
+  /** The user's stops and resumes, oldest first. A machine at a URL has none. */
+  async readStopHistory(machine: Machine): ReturnType<typeof readStopHistory> {
+    if (machine.folder === undefined) return [];
+    return readStopHistory([this.#home ?? machine.folder, ...allFoldersOf(machine)]);
+  }
+}
+
+/** A saved budget of a flag has the highest amount of its period, so a process that enforces it knows better. */
+function withLiveSizes(
+  { limits }: EndedState,
+  views: readonly Pick<PageState, 'limits'>[],
+): PageState['limits'] {
+  const live = new Map(views.flatMap((view) => view.limits).map((limit) => [toKeyId(limit), limit]));
+  return limits.map((saved) => ({ ...(live.get(toKeyId(saved)) ?? saved), scopes: saved.scopes ?? [] }));
+}
+
+function toPolicyStops({ sidecar, view: { policyStops = [] } }: LiveView): PageStop[] {
+  return policyStops.map((stop) => ({
+    ...stop,
+    untilMs: stop.untilMs ?? Number.POSITIVE_INFINITY,
+    scopes: [sidecar.origin.origin],
+  }));
+}
+
+function mergeStops(stops: readonly PageStop[]): PageStop[] {
+  const copies = Map.groupBy(stops, ({ by, target, untilMs }) =>
+    JSON.stringify([typeof by === 'string' ? by : by.name, target, untilMs]),
+  );
+  return [...copies.values()].flatMap((own) =>
+    own.slice(0, 1).map((stop) => ({ ...stop, scopes: own.flatMap(({ scopes = [] }) => scopes) })),
+  );
+}
