@@ -1,8 +1,8 @@
 // The limits, agents, stops and approval requests of a machine. `page`, `top` and `usage` all show this state.
 
 import { withoutGeneratedUser } from '../../core/approvals/approval.ts';
+import { withEnded } from '../../core/page/ended-agents.ts';
 import type { PageState, PageStop } from '../../core/page/page-source.ts';
-import { toNameKey } from '../../core/page/viewer-context.ts';
 import { MAX_KEYS, toKeyId } from '../../core/view/limit-view.ts';
 import { toProblem } from '../../lib/runtime/problem.ts';
 import { listApprovals } from '../approvals/machine-approvals.ts';
@@ -49,8 +49,6 @@ export class MachineState {
     ]);
     const views = reconcileViews(machine, live);
     const limits = mergeLimits([...views.flatMap((view) => view.limits), ...withLiveSizes(ended, views)]);
-    const running = findRunningAgents(live, views);
-    const isRunning = new Set(running.map(({ namespace, agent }) => toNameKey(namespace, agent)));
     return {
       gaps,
       limits: limits.slice(0, MAX_KEYS),
@@ -61,10 +59,7 @@ export class MachineState {
       ),
       revision: 0,
       sidecars: { connected: live.length, silent: 0, behind: 0 },
-      agents: [
-        ...running,
-        ...ended.agents.filter((each) => !isRunning.has(toNameKey(each.namespace, each.agent))),
-      ],
+      agents: withEnded(findRunningAgents(live, views), ended.agents),
       stops: [...stops, ...mergeStops([...live.flatMap(toPolicyStops), ...ended.stops])],
       approvals: requests
         .map(({ approval }) => withoutGeneratedUser(approval))

@@ -15,19 +15,16 @@ export function findRunningAgents(live: readonly LiveView[], views: readonly Sco
       );
       const scopes = path.map((each) => each.sidecar.origin.origin);
       const inner = live.filter((each) => each.sidecar.outerPids.includes(sidecar.pid));
-      return [...new Set([...agents, ...activity].map(({ agent }) => agent))].map((agent) => {
-        const {
-          openCalls = 0,
-          heldNow: heldCalls = 0,
-          tokensLastMinute,
-        } = agents.find((each) => each.agent === agent) ?? {};
+      const ofInner = byAgent(inner.flatMap(({ view }) => view.agents));
+      const [totals, latest] = [byAgent(agents), byAgent(activity)];
+      return [...new Set([...totals.keys(), ...latest.keys()])].map((agent) => {
+        const { openCalls = 0, heldNow: heldCalls = 0, tokensLastMinute } = totals.get(agent) ?? {};
         const {
           lastAllowedMs = tokensLastMinute ? Date.now() : 0,
           decisions = [],
           callers = [{}],
-        } = activity.find((each) => each.agent === agent) ?? {};
-        const isInner = inner.some(({ view }) => view.agents.some((each) => each.agent === agent));
-        const own = isInner ? [] : callers.map((caller) => ({ ...caller, scopes }));
+        } = latest.get(agent) ?? {};
+        const own = ofInner.has(agent) ? [] : callers.map((caller) => ({ ...caller, scopes }));
         return { namespace, agent, lastAllowedMs, openCalls, heldCalls, callers: own, decisions };
       });
     }),
@@ -50,4 +47,8 @@ function add(sum: AgentActivity, other: AgentActivity): AgentActivity {
     callers: [sum, other].flatMap(({ callers = [] }) => callers),
     decisions: [...byId.values()].sort((a, b) => b.atMs - a.atMs),
   };
+}
+
+function byAgent<Row extends { readonly agent: string }>(rows: readonly Row[]): Map<string, Row> {
+  return new Map(rows.map((row) => [row.agent, row]));
 }

@@ -3,6 +3,7 @@
 import { resolve } from 'node:path';
 import { hashString } from '../../core/common/hash-string.ts';
 import { createClock } from '../../lib/runtime/clock.ts';
+import { describeError } from '../../lib/runtime/log.ts';
 import { createPageServer } from '../../web/server/page-server.ts';
 import { ACCOUNTS } from '../command/accounts.ts';
 import { type Command, EXIT } from '../command/command.ts';
@@ -57,7 +58,9 @@ export const page: Command<typeof TABLE> = reportingProblems({
       createPageServer({ host: HOST, port, source, access, clock, log: createTextLog(terminal) });
     const usualPort = portOf(folder, settings.state !== undefined);
     // Never send the user to whatever has the port: it may only imitate the web UI, to obtain a confirmation code.
-    const server = await serveAt(usualPort).catch(() => serveAt(0));
+    const server = await serveAt(usualPort).catch((error: Error) =>
+      describeError(error.cause).code === 'EADDRINUSE' ? serveAt(0) : Promise.reject(error),
+    );
     const stopped = untilStopped();
     const url = urlOf(server.port);
     if (server.port !== usualPort)

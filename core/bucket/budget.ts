@@ -3,7 +3,7 @@
 // - A call belongs to the period in which it was allowed, however late it ends (up to MAX_CLOSED periods). Its refund
 //   or overrun changes that period, and later periods only through the debt that they inherited.
 
-import { type Calendar, countPassed, periodAt } from '../common/calendar.ts';
+import { type Calendar, countElapsedPeriods, periodAt } from '../common/calendar.ts';
 import { type BudgetPeriod, followClock, type SetBack } from './budget-period.ts';
 import type { Extras } from './extras.ts';
 import type { IdleEnd, SavedUsage } from './saved-usage.ts';
@@ -122,9 +122,7 @@ export class Budget implements SideBucket {
    */
   advance({ level, limit, mark, open }: BucketRow, nowMs: number): number {
     const wallMs = this.#clock.at(nowMs);
-    // Calls that are still open may add to the debt.
-    const debt = open > 0 || this.#closed.length > 0 ? Number.POSITIVE_INFINITY : -level;
-    const cleared = this.#lowered + this.#repaid(debt, limit, this.#endMs, wallMs);
+    const cleared = this.#lowered + limit * countElapsedPeriods(this.#calendar, this.#endMs, wallMs);
     if (open > 0 || this.#closed.length > 0) {
       this.#closed.push({ firstMark: mark, level, cleared, open });
       if (this.#closed.length > MAX_CLOSED) this.#closed.shift();
@@ -171,7 +169,7 @@ export class Budget implements SideBucket {
   usedSince(saved: SavedUsage, limit: number, wallMs: number): number {
     if (this.isRunning(saved, wallMs)) return saved.used;
     const debt = saved.used - saved.mostAllowed - (saved.extras?.units ?? 0);
-    return Math.max(0, debt - this.#repaid(debt, limit, saved.periodEndMs, wallMs));
+    return Math.max(0, debt - limit * countElapsedPeriods(this.#calendar, saved.periodEndMs, wallMs));
   }
 
   /** True if the usage was saved in the current period, even if a clock jump has since moved the period's end. */
@@ -185,11 +183,6 @@ export class Budget implements SideBucket {
   /** Always false: within a period, the time of a charge is irrelevant. */
   isStale(): boolean {
     return false;
-  }
-
-  /** What the periods that have passed in full since `endMs` have repaid. They are counted only as far as the debt needs. */
-  #repaid(debt: number, limit: number, endMs: number, wallMs: number): number {
-    return limit * countPassed(this.#calendar, endMs, wallMs, Math.min(MAX_AHEAD, Math.ceil(debt / limit)));
   }
 
   #periodAt(nowMs: number): ReturnType<typeof followClock> {

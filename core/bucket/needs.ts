@@ -1,5 +1,5 @@
 // What a call needs from a bucket that has run short. A bucket denies calls before it is empty, so its level alone says
-// neither whether it blocks, nor how large a top-up must be. Only views read this. No decision depends on it.
+// neither whether it blocks, nor how large a top-up must be. Views and notices read this, but no decision does.
 
 import type { BucketIndex } from './bucket-shape.ts';
 import type { BucketTable } from './bucket-table.ts';
@@ -12,6 +12,11 @@ export function recordBudgetNeed(
   left = table.levelOf(row),
 ): void {
   table.needs.set(row, { amount, used: table.capacityOf(row) - left, untilMs: table.periodEndMs(row) });
+}
+
+/** Like `recordBudgetNeed`, for a dry run. No call may follow it, so it is never the latest need, and is not saved. */
+export function suspectBudgetNeed(table: BucketTable, row: BucketIndex, amount: number, nowMs: number): void {
+  if (!needOf(table, row, nowMs)?.isLatest) recordBudgetNeed(table, row, amount, Number.POSITIVE_INFINITY);
 }
 
 /** Records what a call needed from a rate or a concurrency limit, until the monotonic time of its retry. */

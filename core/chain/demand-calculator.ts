@@ -23,7 +23,7 @@ export type Demand = {
   /** Units the call would have charged. */
   readonly amount: number;
   /** The least level at which the call is allowed if it runs alone, and the bucket is large enough. */
-  readonly least: number;
+  readonly minRequired: number;
   /** Units that are missing now; 0 or less when the call fits. */
   readonly missing: number;
   /**
@@ -88,7 +88,7 @@ export class DemandCalculator {
         missing,
         returnable,
         waitMs,
-        least: leastOf(chain, cost, at),
+        minRequired: minRequiredOf(chain, cost, at),
       };
       const isPaced = chain.paced.includes(at) && !isTooLarge && this.#buckets.isBudget(bucketRow);
       const paced = isPaced ? this.#pacedDemand(chain, cost, demand, nowMs) : demand;
@@ -208,14 +208,14 @@ export class DemandCalculator {
 
   /** Turns a demand into a shortage if only margins block the call. Time does not help it, but the end of a running call does. */
   #withMargins(chain: Chain, cost: CallCost, demand: Demand): Demand {
-    const { at, row, amount, least } = demand;
+    const { at, row, amount, minRequired } = demand;
     const missing = this.missingForMargins(chain, cost, at);
     if (demand.missing > 0 || missing <= 0) return demand;
     return {
       at,
       row,
       amount,
-      least,
+      minRequired,
       missing,
       returnable: Number.POSITIVE_INFINITY,
       waitMs: Number.POSITIVE_INFINITY,
@@ -306,7 +306,7 @@ export class DemandCalculator {
 }
 
 /** A learned limit allows a call that runs alone if a typical call fits. */
-function leastOf({ rules, chargeAt, unitAt }: Chain, cost: CallCost, at: number): number {
+function minRequiredOf({ rules, chargeAt, unitAt }: Chain, cost: CallCost, at: number): number {
   const charge = cost[chargeAt[at] as number] as number;
   const typical = cost[TYPICAL + (unitAt[at] as number)] as number;
   return rules[at]?.reserve === 'Learned' ? Math.min(charge, typical) : charge;

@@ -2,7 +2,7 @@
 // In some zones a clock change skips midnight once a year. The period then begins with the first moment after it.
 
 import { attempt } from './attempt.ts';
-import { HOUR_MS } from './time-units.ts';
+import { DAY_MS, HOUR_MS } from './time-units.ts';
 
 /** The periods after which a budget resets. `Total` never resets. */
 export const PERIODS = ['Hour', 'Day', 'Week', 'Month', 'Quarter', 'Year', 'Total'] as const;
@@ -25,6 +25,16 @@ export function periodWords(period: PeriodName): string {
 export type Period = { readonly startMs: number; readonly endMs: number };
 
 const ALWAYS: Period = { startMs: Number.NEGATIVE_INFINITY, endMs: Number.POSITIVE_INFINITY };
+
+const YEAR_MS = 365.2425 * DAY_MS;
+const MEAN_MS: Readonly<Record<Exclude<PeriodName, 'Total'>, number>> = {
+  Hour: HOUR_MS,
+  Day: DAY_MS,
+  Week: 7 * DAY_MS,
+  Month: YEAR_MS / 12,
+  Quarter: YEAR_MS / 4,
+  Year: YEAR_MS,
+};
 
 /** The lengths of the periods that consist of whole days. */
 const LENGTHS = {
@@ -77,14 +87,14 @@ export const NOMINAL_SECONDS: Readonly<Record<PeriodName, number>> = {
   Total: 0,
 };
 
-/** Counts the periods that have passed in full between the end of a period and `wallMs`, but stops at `most`. */
-export function countPassed(calendar: Calendar, endMs: number, wallMs: number, most: number): number {
-  let passed = 0;
-  for (let startMs = endMs; passed < most; passed++) {
-    startMs = periodAt(calendar, startMs).endMs;
-    if (startMs > wallMs) break;
-  }
-  return passed;
+/** Counts the periods that have passed in full between the end of a period and `wallMs`. */
+export function countElapsedPeriods(calendar: Calendar, endMs: number, wallMs: number): number {
+  if (wallMs <= endMs || calendar.period === 'Total') return 0;
+  // Short months and clock changes move a period's start by far less than a quarter of its mean length.
+  return Math.max(
+    0,
+    Math.floor((periodAt(calendar, wallMs).startMs - endMs) / MEAN_MS[calendar.period] + 0.25),
+  );
 }
 
 /**

@@ -9,7 +9,7 @@
 import { BucketTable } from '../bucket/bucket-table.ts';
 import { setWallClock } from '../bucket/budget-rows.ts';
 import { mirrorLevel } from '../bucket/lease-rows.ts';
-import { recordBudgetNeed, recordRateNeed } from '../bucket/needs.ts';
+import { recordBudgetNeed, recordRateNeed, suspectBudgetNeed } from '../bucket/needs.ts';
 import type { SavedUsage } from '../bucket/saved-usage.ts';
 import { BudgetEditor } from '../budgets/budget-editor.ts';
 import type { Call } from '../call/call.ts';
@@ -187,9 +187,22 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
 
     const waiting = this.#queue.wait(request, chain, tried.shortages, nowMs);
     if (waiting.kind === 'hold') return waiting;
-    for (const { row, least } of waiting.shortages)
-      if (!this.#buckets.isBudget(row)) recordRateNeed(this.#buckets, row, least, nowMs + waiting.waitMs);
-    return { kind: 'deny', denial: this.#denyUntil(chain, waiting.shortages, waiting.waitMs) };
+    const denial = this.#denyUntil(chain, waiting.shortages, waiting.waitMs, nowMs);
+    for (const shortage of waiting.shortages) this.#recordNeed(shortage, nowMs + waiting.waitMs);
+    return { kind: 'deny', denial };
+  }
+
+  #recordNeed(shortage: Shortage, retryMs: number): void {
+    const { row, minRequired } = shortage;
+    if (!this.#buckets.isBudget(row)) recordRateNeed(this.#buckets, row, minRequired, retryMs);
+    if (!this.#isUsedUp(shortage)) return;
+    recordBudgetNeed(this.#buckets, row, minRequired);
+    this.#tracker?.touch([row]);
+  }
+
+  /** Whether this is a budget that the call would exceed even after the running calls have ended. */
+  #isUsedUp({ row, missing, returnable, isStalled }: Shortage): boolean {
+    return this.#buckets.isBudget(row) && missing > returnable && isStalled !== true;
   }
 
   /**
@@ -299,12 +312,9 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return { kind: 'final', final };
   }
 
-  #denyUntil(chain: Chain, shortages: readonly Shortage[], waitMs: number): Denial {
-    for (const { row, least, missing, returnable, isStalled } of shortages)
-      if (this.#buckets.isBudget(row) && missing > returnable && !isStalled) {
-        recordBudgetNeed(this.#buckets, row, least);
-        this.#tracker?.touch([row]);
-      }
+  #denyUntil(chain: Chain, shortages: readonly Shortage[], waitMs: number, nowMs: number): Denial {
+    for (const { row, minRequired } of shortages.filter((each) => this.#isUsedUp(each)))
+      suspectBudgetNeed(this.#buckets, row, minRequired, nowMs);
     const [binding] = shortages;
     const isOverflow = binding !== undefined && this.#keys.isOverflow(binding.row);
     const explained = shortages.map((each) => ({
@@ -333,7 +343,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     if (short.length === 0) return undefined;
     const waits = short.map((demand) => ({ ...demand, waitMs: this.#queue.leastWaitMs(demand) }));
     waits.sort((a, b) => b.waitMs - a.waitMs);
-    return this.#denyUntil(chain, waits, waits[0]?.waitMs ?? 0);
+    return this.#denyUntil(chain, waits, waits[0]?.waitMs ?? 0, nowMs);
   }
 
   #preview(request: DecideRequest, chain: Chain, nowMs: number): Preview {
@@ -346,7 +356,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     if (blocking.length === 0) return { kind: 'allow', chain };
     const waiting = this.#queue.preview(request, chain, blocking, nowMs);
     if (waiting.kind === 'hold') return { kind: 'hold', chain, waitMs: waiting.waitMs };
-    return { kind: 'deny', chain, denial: this.#denyUntil(chain, waiting.shortages, waiting.waitMs) };
+    return { kind: 'deny', chain, denial: this.#denyUntil(chain, waiting.shortages, waiting.waitMs, nowMs) };
   }
 
   // Held calls

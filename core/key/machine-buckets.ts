@@ -217,7 +217,10 @@ export class MachineBudget extends MachineBucket {
     return saved && plusUsed(saved, -this.#incoming);
   }
 
-  /** A key without a record has nothing to add its need to, and a need of an earlier period has expired. */
+  /**
+   * A changed need is written without a sync, so a denial costs less than an allowed call. A key without a record in
+   * this period has nothing to add its need to.
+   */
   #savedNeed({ needed, periodEndMs }: SavedUsage): number | undefined {
     return this.#saved?.periodEndMs === periodEndMs ? this.#saved.needed : needed;
   }

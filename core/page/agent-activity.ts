@@ -64,7 +64,7 @@ export type AgentActivity = {
   readonly waitsFor?: readonly string[] | undefined;
   /** Set if the agent is known only from saved usage. */
   readonly hasEnded?: boolean | undefined;
-  /** Those of its latest calls. Sidecars of 0.7 report none. */
+  /** The callers of its latest calls. Sidecars of 0.7 report none. */
   readonly callers?: readonly AgentCaller[] | undefined;
   /** Newest first, 50 at most. */
   readonly decisions: readonly LimitedDecision[];

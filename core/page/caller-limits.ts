@@ -46,11 +46,15 @@ export class CallerLimits {
       .filter((limit) => this.#applies(limit, caller, values));
   }
 
-  #applies({ view }: ShownLimit, caller: NamedCaller, values: Record<string, string | undefined>): boolean {
+  #applies(
+    { view, namespace }: ShownLimit,
+    caller: NamedCaller,
+    values: Record<string, string | undefined>,
+  ): boolean {
     const { match, key, policy, verifiedUser } = view;
-    // A selector is known to match only if the sidecar says so, or the limit has already counted the agent's calls.
-    if (caller.scopes === undefined && this.#withSelectors?.has(policy) && key.agent === undefined)
-      return false;
+    // A selector is known to match only if the sidecar says so, or the key names both the agent and its namespace.
+    const hasCounted = key.agent !== undefined && namespace !== undefined;
+    if (caller.scopes === undefined && this.#withSelectors?.has(policy) && !hasCounted) return false;
     const isPerUser = (key.user ?? key.session) !== undefined;
     const { isVerified = verifiedUser !== undefined } = caller;
     return (

@@ -43,7 +43,7 @@ export type BlockCause = { readonly agents: readonly NamedAgent[]; readonly unti
 );
 
 /** An agent with its standing. */
-export type Judged = { readonly activity: AgentActivity; readonly standing: Standing };
+export type AgentStanding = { readonly activity: AgentActivity; readonly standing: Standing };
 
 /** The state from which causes are derived, besides the standings. */
 export type CauseInputs = Pick<PageState, 'stops' | 'approvals' | 'policiesWithSelectors'> & {
@@ -66,7 +66,7 @@ const FAULTS: ReadonlySet<Reason | undefined> = new Set<Reason>([
  * ends last is a cause, unless `isComplete`.
  */
 export function findCauses(
-  agents: readonly Judged[],
+  agents: readonly AgentStanding[],
   seen: CauseInputs,
   context: ViewerContext,
   isComplete = false,
@@ -150,7 +150,11 @@ export function idOfTarget(target: StopTarget, { toId }: Pick<ViewerContext, 'to
   return toId(JSON.stringify(TARGET_PARTS.map((part) => target[part])));
 }
 
-function findStops(agents: readonly Judged[], seen: CauseInputs, context: ViewerContext): BlockCause[] {
+function findStops(
+  agents: readonly AgentStanding[],
+  seen: CauseInputs,
+  context: ViewerContext,
+): BlockCause[] {
   const stopped = groupBy(
     agents.flatMap(({ activity, standing }) =>
       standing.stops.map((stop) => ({ stop, agent: toNamed(activity) })),
@@ -170,7 +174,11 @@ function findStops(agents: readonly Judged[], seen: CauseInputs, context: Viewer
 }
 
 /** `keys` are the budgets that the requests would top up. Every agent that one of them blocks waits for the verdict. */
-function findRequests(agents: readonly Judged[], { approvals, limits }: CauseInputs, context: ViewerContext) {
+function findRequests(
+  agents: readonly AgentStanding[],
+  { approvals, limits }: CauseInputs,
+  context: ViewerContext,
+) {
   const open = approvals.filter(
     ({ state, untilMs, namespace }) =>
       state === 'open' && untilMs > context.wallMs && reaches(context.shown, namespace),
@@ -182,7 +190,7 @@ function findRequests(agents: readonly Judged[], { approvals, limits }: CauseInp
     ({ limit }) => limit,
   );
   return [...groupBy(open, groupOfRequest).values()].map((requests) => {
-    const keys = requests.flatMap((request) => limits.short.filter((limit) => isAskedFor(limit, request)));
+    const keys = requests.flatMap((request) => limits.blocking.filter((limit) => isAskedFor(limit, request)));
     const waiting = keys.flatMap((limit) => blockedBy.get(limit) ?? []).map(({ activity }) => activity);
     const cause: BlockCause = {
       kind: 'request',
@@ -208,7 +216,11 @@ function isAskedFor({ view }: ShownLimit, { budget, policy }: Approval): boolean
 }
 
 /** Finds the running agents whose last call was told to wait, for a reason that the listed limits cannot show. */
-function findFaults(agents: readonly Judged[], seen: CauseInputs, { wallMs }: ViewerContext): BlockCause[] {
+function findFaults(
+  agents: readonly AgentStanding[],
+  seen: CauseInputs,
+  { wallMs }: ViewerContext,
+): BlockCause[] {
   const denied = agents.flatMap(({ activity, standing: { state } }) => {
     const [denial] = activity.decisions;
     const isCurrent = denial && denial.atMs >= activity.lastAllowedMs && denial.atMs + denial.waitMs > wallMs;
@@ -235,16 +247,10 @@ function isUnlisted({ reason, violation, detail }: LimitedDecision, seen: CauseI
   const { period, per } = violation;
   const isLocal = period === undefined && (per.includes('pod') || per.includes('session'));
   const isCluster = seen.policiesWithSelectors !== undefined;
-  return (isLocal && isCluster) || detail === OVERFLOW_DETAIL || seen.limits.short.length >= MAX_KEYS;
+  return (isLocal && isCluster) || detail === OVERFLOW_DETAIL || seen.limits.blocking.length >= MAX_KEYS;
 }
 
-function toNamed({
-  agent: name,
-  namespace,
-}: {
-  readonly agent: string;
-  readonly namespace: string;
-}): NamedAgent {
+function toNamed({ agent: name, namespace }: Pick<AgentActivity, 'agent' | 'namespace'>): NamedAgent {
   return { name, namespace };
 }
 

@@ -24,3 +24,12 @@ export function toEndedAgents(
     return { ...toIdleAgent(namespace, agent, callers), hasEnded: true };
   });
 }
+
+/** Adds the ended agents that are not running again. */
+export function withEnded(
+  running: readonly AgentActivity[],
+  ended: readonly AgentActivity[],
+): AgentActivity[] {
+  const keys = new Set(running.map(({ namespace, agent }) => toNameKey(namespace, agent)));
+  return [...running, ...ended.filter(({ namespace, agent }) => !keys.has(toNameKey(namespace, agent)))];
+}

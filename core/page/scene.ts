@@ -3,12 +3,12 @@
 import { activeAt } from '../stops/stop-action.ts';
 import { type AgentActivity, toIdleAgent } from './agent-activity.ts';
 import { CallerLimits } from './caller-limits.ts';
-import { type BlockCause, findCauses, type Judged, type NamedAgent } from './causes.ts';
+import { type AgentStanding, type BlockCause, findCauses } from './causes.ts';
 import { addOutlook } from './limit-outlook.ts';
 import type { AgentState, LimitRow } from './page-api.ts';
 import type { PageState, SidecarCounts } from './page-source.ts';
 import { ShownLimits, toRanked } from './shown-limits.ts';
-import { callersOf, findStanding, type Rules } from './standing.ts';
+import { type ActiveBlocks, callersOf, findStanding } from './standing.ts';
 import { reaches, toNameKey, type ViewerContext } from './viewer-context.ts';
 
 /** An agent counts as running for this long after its last call. */
@@ -24,27 +24,26 @@ export class Scene {
   readonly agents = new Map<string, AgentActivity>();
   /** The cause that decides the state of each agent that has one, keyed by `toNameKey`. */
   readonly blocked = new Map<string, BlockCause>();
-  readonly #rules: Rules;
-  readonly #judged = new Map<string, Judged>();
+  readonly #rules: ActiveBlocks;
+  readonly #judged = new Map<string, AgentStanding>();
   #counting: CallerLimits | undefined;
 
-  /** `recent` are the agents that have made a call today. A control plane judges them even if they have no sidecar now. */
-  constructor(state: PageState, context: ViewerContext, recent: readonly NamedAgent[] = []) {
+  constructor(state: PageState, context: ViewerContext) {
     const { policiesWithSelectors } = state;
     this.context = context;
     this.state = state;
     this.limits = new ShownLimits(state, context);
-    const limits = new CallerLimits(this.limits.short, policiesWithSelectors);
+    const limits = new CallerLimits(this.limits.blocking, policiesWithSelectors);
     this.#rules = { stops: activeAt(state.stops, context.wallMs), limits, policiesWithSelectors };
     for (const each of state.agents)
       if (reaches(context.shown, each.namespace))
         this.agents.set(toNameKey(each.namespace, each.agent), each);
-    const named = this.limits.short.flatMap(({ namespace, row: { key } }) =>
+    // A cluster's agent may be blocked for longer than it is remembered.
+    const named = this.limits.blocking.flatMap(({ namespace, row: { key } }) =>
       namespace && key.agent && reaches(context.shown, namespace) ? [{ namespace, name: key.agent }] : [],
     );
     for (const { namespace, agent } of this.agents.values()) this.#judge(namespace, agent);
-    for (const { namespace, name } of this.#isCluster ? [...recent, ...named] : [])
-      this.#judge(namespace, name);
+    for (const { namespace, name } of this.#isCluster ? named : []) this.#judge(namespace, name);
     const judged = [...this.#judged.values()];
     this.causes = findCauses(judged, { ...state, limits: this.limits }, context);
     this.#assignCauses();
@@ -113,7 +112,7 @@ export class Scene {
     return this.state.policiesWithSelectors !== undefined;
   }
 
-  #judge(namespace: string, name: string): Judged {
+  #judge(namespace: string, name: string): AgentStanding {
     return this.#judged.getOrInsertComputed(toNameKey(namespace, name), (place) => {
       // Outside a cluster, an agent of another process has its own policies.
       const callers = this.#isCluster ? [] : [{ scopes: [] }];

@@ -10,7 +10,7 @@ import { type Stop, type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts
 import { describeAllowance, describeAmount } from './amount-words.ts';
 import type { BlockCause } from './causes.ts';
 import type { LimitRow } from './page-api.ts';
-import type { ShownLimit } from './shown-limits.ts';
+import { type ShownLimit, toSteps } from './shown-limits.ts';
 import type { ZonedMoment } from './viewer-context.ts';
 
 /** The context for building a sentence. `isMany` is true if it is about several agents. */
@@ -73,8 +73,9 @@ export function toLimitSentence(cause: LimitCause, context: SentenceContext): st
   const { limit, covers, others, untilMs, hasOneKey } = cause;
   const { it, verb } = covers === undefined ? wordsFor(context) : { it: 'They', verb: 'continue' };
   // A viewer who may not see a limit learns only what the denials of its agents say.
-  const row = limit.isVisible ? limit.row : { ...limit.row, used: limit.row.quota, topUp: null };
-  const what = describeShortage(row, limit.view.shortage?.isPaced === true, covers, context);
+  const quota = toSteps(limit.row.unit, limit.view.quota);
+  const row = limit.isVisible ? limit.row : { ...limit.row, quota, used: quota, topUp: null };
+  const what = describeLimitState(row, limit.view.shortage?.isPaced === true, covers, context);
   const also = others.length === 0 ? '' : ` Calls are also denied by ${others.map(nameOf).join(' and ')}.`;
   const denies = covers === undefined ? '' : ` It denies only ${covers}.`;
   const at = Number.isFinite(untilMs) ? `at ${describeTime(untilMs, context)}` : '';
@@ -86,7 +87,7 @@ export function toLimitSentence(cause: LimitCause, context: SentenceContext): st
   return `The limit ${nameOf(limit)} ${what}.${also}${denies} ${it} ${verb} ${end}.`;
 }
 
-function describeShortage(
+function describeLimitState(
   row: LimitRow,
   isPaced: boolean,
   covers: string | undefined,
@@ -136,7 +137,7 @@ export function toApprovalSentence(
       ];
   const waits = isWaiting ? held : ended;
   const cause =
-    limit && `The limit ${nameOf(limit)} ${describeShortage(limit.row, false, undefined, context)}.`;
+    limit && `The limit ${nameOf(limit)} ${describeLimitState(limit.row, false, undefined, context)}.`;
   return `${cause ?? 'A budget is exhausted.'} ${waits} if you top up the budget.`;
 }
 

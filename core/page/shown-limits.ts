@@ -24,7 +24,7 @@ export class ShownLimits {
   /** The limits that the viewer may see, most used first. */
   readonly all: readonly ShownLimit[];
   /** The limits that deny the next call. They block the viewer's agents even if the viewer may not see them. */
-  readonly short: readonly ShownLimit[];
+  readonly blocking: readonly ShownLimit[];
   readonly #byValue = new Map<string, ShownLimit[]>();
 
   constructor({ limits, pod = '' }: Pick<PageState, 'limits' | 'pod'>, context: ViewerContext) {
@@ -40,7 +40,7 @@ export class ShownLimits {
       .map((found) => ({ ...found, endMs: endOf(found.row, found.view) }))
       .sort((a, b) => shareOf(b.row) - shareOf(a.row));
     this.all = known.filter(({ isVisible }) => isVisible);
-    this.short = known.filter(({ row }) => row.isBlocking);
+    this.blocking = known.filter(({ row }) => row.isBlocking);
     for (const limit of this.all) {
       const owner = isCommon(limit.row) ? { namespace: limit.namespace ?? '' } : {};
       for (const [part, value] of Object.entries({ ...limit.row.key, ...owner }))

@@ -27,14 +27,14 @@ export type Standing = {
 };
 
 /** The active stops, and the limits that have a shortage. */
-export type Rules = {
+export type ActiveBlocks = {
   readonly stops: readonly PageStop[];
   readonly limits: CallerLimits;
   readonly policiesWithSelectors?: ReadonlySet<string> | undefined;
 };
 
 /** Returns the agent's standing. It is blocked only if each of its callers is. */
-export function findStanding(activity: AgentActivity, rules: Rules): Standing {
+export function findStanding(activity: AgentActivity, rules: ActiveBlocks): Standing {
   const callers = callersOf(activity).map((caller) => ({
     stops: rules.stops.filter((stop) => isStopped(caller, stop, activity, rules)),
     limits: rules.limits.of(caller).flatMap((limit) => toDenyingLimit(limit, activity) ?? []),
@@ -70,7 +70,12 @@ export function stopsAllCalls({ user, session, tool, key, runaway }: StopTarget)
   return (user ?? session ?? tool ?? key ?? runaway) === undefined;
 }
 
-function isStopped(caller: NamedCaller, stop: PageStop, { decisions: [last] }: AgentActivity, rules: Rules) {
+function isStopped(
+  caller: NamedCaller,
+  stop: PageStop,
+  { decisions: [last] }: AgentActivity,
+  rules: ActiveBlocks,
+) {
   const { target } = stop;
   const matches = (glob: string | undefined, value: string | undefined): boolean =>
     glob === undefined || (value !== undefined && matchesGlob(glob, value));
@@ -87,7 +92,11 @@ function isStopped(caller: NamedCaller, stop: PageStop, { decisions: [last] }: A
   );
 }
 
-function isInScope(caller: NamedCaller, { by, scopes }: PageStop, { policiesWithSelectors }: Rules): boolean {
+function isInScope(
+  caller: NamedCaller,
+  { by, scopes }: PageStop,
+  { policiesWithSelectors }: ActiveBlocks,
+): boolean {
   const own = scopes ?? (typeof by === 'string' ? undefined : [policyLabel(by)]);
   if (own === undefined) return true;
   return own.some((scope) => caller.scopes?.includes(scope) ?? policiesWithSelectors?.has(scope) !== true);
@@ -105,7 +114,8 @@ function toDenyingLimit(
   // What the limit lacks was measured for the last call that it denied, which may have been another agent's.
   const hasSmallerCalls = available > 0 && lastAllowedMs > (decisions[0]?.atMs ?? 0);
   if (!hasSmallerCalls) return { limit, covers };
-  return { limit, covers: `${covers ?? 'calls'} that need more than ${describeAmount(row.unit, available)}` };
+  const amount = limit.isVisible ? describeAmount(row.unit, available) : 'is left';
+  return { limit, covers: `${covers ?? 'calls'} that need more than ${amount}` };
 }
 
 /** Describes the calls that a key counts, such as `calls to the model o3`. Undefined if every model call is counted. */

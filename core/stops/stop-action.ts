@@ -36,11 +36,10 @@ export function applyAction(stops: readonly StopAction[], action: StopAction): S
 
 /** Of the stops that several processes or files have for one target, keeps the one that lasts longest. */
 export function withLongestStops(stops: readonly StopAction[]): StopAction[] {
-  return stops.filter(
-    (stop) =>
-      stop ===
-      stops.filter((each) => isSameStop(each, stop)).reduce((a, b) => (b.untilMs > a.untilMs ? b : a)),
+  const copies = Map.groupBy(stops, ({ origin, target }) =>
+    JSON.stringify([origin, TARGET_PARTS.map((part) => target[part])]),
   );
+  return Array.from(copies.values(), (own) => own.reduce((a, b) => (b.untilMs > a.untilMs ? b : a)));
 }
 
 /** The stops that have not expired. */

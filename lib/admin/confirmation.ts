@@ -19,7 +19,7 @@ const CODE_LENGTH = 10;
 
 /**
  * How the confirmation code is checked.
- * - `code`: this process generated the code. `onMismatch` is called for each other code that is entered.
+ * - `code`: this process generated the code. `onMismatch` is called for each attempt without that code.
  * - `hash`: the user chose the code. `sha256` is its hash, in lower-case hexadecimal.
  * - `unseen`: there was no terminal to display a code on, so every code is rejected.
  * - `none`: no code is required.

@@ -134,7 +134,11 @@ export function readActivity(text: string, namespace: string): AgentActivity[] {
     left -= given.length;
     const decisions = given.flatMap((decision) => DECISION.safeParse(decision).data ?? []);
     const { scopes: claimed, callers, ...agent } = data;
-    const scopes = claimed?.filter((policy) => (namespaceOfPolicy(policy) ?? namespace) === namespace);
+    const scopes =
+      claimed &&
+      [...new Set(claimed)]
+        .filter((policy) => (namespaceOfPolicy(policy) ?? namespace) === namespace)
+        .slice(0, MOST.entries);
     return {
       ...agent,
       namespace,

@@ -1,7 +1,10 @@
 // The web UI's queries and actions on a replica.
 
+import { DAY_MS, HOUR_MS } from '../../core/common/time-units.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import type { HistoryReader } from '../../core/history/usage-history.ts';
+import type { AgentActivity } from '../../core/page/agent-activity.ts';
+import { toEndedAgents, withEnded } from '../../core/page/ended-agents.ts';
 import type { PageLimits, PageState, PolicyEdit } from '../../core/page/page-source.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { Stop } from '../../core/policy/stop-rule.ts';
@@ -9,7 +12,9 @@ import { matchesGlob } from '../../core/policy/value/glob.ts';
 import { activeAt } from '../../core/stops/stop-action.ts';
 import type { ReplicaAdmin } from '../../lib/admin/admin.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
+import { AsyncCache } from '../../web/server/async-cache.ts';
 import type { PageSource } from '../../web/server/page-source.ts';
+import { cachedFor } from '../../web/server/page-views.ts';
 import { entriesOf } from '../registry/audit-log.ts';
 import { AUDIT_PREFIX, type PolicyChange } from '../registry/registry-layout.ts';
 import type { ReplicaState } from '../replica-state.ts';
@@ -33,6 +38,9 @@ export type PageSourceParts = {
 /** How long the limit usage of the other replicas is cached. A budget change at this replica clears the cache. */
 const LIMITS_MS = 2_000;
 
+/** How long the list of the agents that have made a call in the last day is cached. */
+const ENDED_SECONDS = 10;
+
 /** Creates the source. It does no work between requests. */
 export function createPageSource(replica: ShownReplica, parts: PageSourceParts): PageSource {
   const { store, clock, history, board } = parts;
@@ -40,6 +48,14 @@ export function createPageSource(replica: ShownReplica, parts: PageSourceParts):
   let kept: { readonly limits: Promise<PageLimits>; readonly atMs: number } | undefined;
   const forgetLimits = (): void => {
     kept = undefined;
+  };
+  const ended = new AsyncCache<AgentActivity[]>(1);
+  const readEnded = (): Promise<AgentActivity[]> => {
+    const toMs = clock.wallMs() + HOUR_MS;
+    const query = { fromMs: toMs - DAY_MS, toMs, by: ['namespace', 'agent'] } as const;
+    const read = async () => toEndedAgents(await history.query(query), () => undefined);
+    // Stops and top-ups need the state too, so it must not depend on the history.
+    return ended.get('', cachedFor(clock, ENDED_SECONDS), read).catch(() => []);
   };
   const state = async (): Promise<PageState> => {
     if (kept === undefined || clock.nowMs() - kept.atMs >= LIMITS_MS)
@@ -52,7 +68,7 @@ export function createPageSource(replica: ShownReplica, parts: PageSourceParts):
       revision,
       policies: parts.policies(),
       policiesWithSelectors: new Set(parts.policies().filter(hasSelectors).map(policyLabel)),
-      agents: board.agents,
+      agents: withEnded(board.agents, await readEnded()),
       ...countSidecars(sidecars, revision, board),
       stops: activeAt([...actions, ...toPolicyStops(parts.policies(), revision)], clock.wallMs()),
       approvals: approvals.filter((approval) => approval.state === 'open'),

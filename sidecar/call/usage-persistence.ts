@@ -64,6 +64,8 @@ export class UsagePersistence {
   readonly #unrestored: Iterator<readonly SavedBucket[]>[] = [];
   #restoreTimer: Timer | undefined;
   #isInStep = false;
+  /** Whether the storage may have changed since `refresh` last listed its buckets. */
+  #mayLackKeys = false;
 
   constructor({ decider, clock, deciderClock }: ClockedDecider, storage: UsageStorage | undefined) {
     this.#decider = decider;
@@ -97,6 +99,8 @@ export class UsagePersistence {
     const storage = this.#storage;
     if (!storage?.isOn || this.#unrestored.length > 0) return;
     this.locked(() => this.#decider.machine?.sweep());
+    if (!this.#mayLackKeys) return;
+    this.#mayLackKeys = false;
     for (const rule of this.#decider.policySet?.rules ?? [])
       if (rule.isMachineWide) this.#unrestored.push(storage.bucketsOf(rule)[Symbol.iterator]());
     this.#restoreSome();
@@ -112,6 +116,7 @@ export class UsagePersistence {
     try {
       // Without the lock, nothing is saved. `unlessUnsaved` then denies every call that is charged to a saved limit.
       if (begun === undefined) return step();
+      this.#mayLackKeys ||= begun.isChanged;
       this.#decider.beginStep(storage.reader, begun.isChanged, this.#deciderClock.nowMs());
       const result = step();
       records = machine.due(this.#deciderClock.nowMs());

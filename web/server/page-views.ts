@@ -5,7 +5,6 @@ import type { ActivityReply } from '../../core/page/action-api.ts';
 import { toActionRows } from '../../core/page/activity.ts';
 import { hasCalled } from '../../core/page/agent-activity.ts';
 import { toAgentView } from '../../core/page/agent-view.ts';
-import type { NamedAgent } from '../../core/page/causes.ts';
 import { type Days, daysAt } from '../../core/page/days.ts';
 import { toDeniedCalls } from '../../core/page/denied-calls.ts';
 import { forecastRest } from '../../core/page/forecast.ts';
@@ -78,10 +77,8 @@ export class PageViews {
     return this.#scenes.get(keyOfContext(context), fresh, async () => {
       const state = await this.#state.get('', fresh, () => this.#source.state());
       this.#agentCount = state.agents.length;
-      // Stops and top-ups need a scene too, so it must not depend on the history.
-      const recent = await this.#callersToday(context).catch(() => []);
       await nextTurn();
-      const scene = new Scene(state, context, recent);
+      const scene = new Scene(state, context);
       await nextTurn();
       return scene;
     });
@@ -161,11 +158,6 @@ export class PageViews {
       ...toDeniedCalls(agents.values()),
       ...listRemembered(approvals, context),
     };
-  }
-
-  async #callersToday(context: ViewerContext): Promise<NamedAgent[]> {
-    const tallies = await this.#spend.tallies({ reach: context.shown }, 'agent', await this.#daysOf(context));
-    return [...tallies.values()].filter(({ calls, denied }) => calls + denied > 0);
   }
 
   #earlierActions(): Promise<ActionHistory> {

@@ -5,7 +5,12 @@ import { parseRunName } from '../../../core/call/pod-name.ts';
 import { HOUR_MS } from '../../../core/common/time-units.ts';
 import type { HistoryReader } from '../../../core/history/usage-history.ts';
 import type { AgentActivity } from '../../../core/page/agent-activity.ts';
-import { CALLER_COLUMNS, PAST_CALLERS_MS, toEndedAgents } from '../../../core/page/ended-agents.ts';
+import {
+  CALLER_COLUMNS,
+  PAST_CALLERS_MS,
+  toEndedAgents,
+  withEnded,
+} from '../../../core/page/ended-agents.ts';
 import { toToolRuleRows } from '../../../core/page/tool-rules.ts';
 import { isSameTarget } from '../../../core/stops/stop-action.ts';
 import { toPlanRows } from '../../../core/subscriptions/plan-rows.ts';
@@ -86,9 +91,7 @@ function createAgentReader(page: OwnPageParts): () => Promise<AgentActivity[]> {
   let earlier: AgentActivity[] | undefined = parseRunName(workload.pod) && [];
   return async () => {
     earlier ??= toEndedAgents(await page.history.query(query), () => undefined);
-    const running = withOwnAgent(page.activity(), workload);
-    const names = new Set(running.map(({ agent }) => agent));
-    return withScopes([...running, ...earlier.filter(({ agent }) => !names.has(agent))], page.governor);
+    return withScopes(withEnded(withOwnAgent(page.activity(), workload), earlier), page.governor);
   };
 }
 

@@ -6,9 +6,11 @@ import type { UsageRecord } from '../../../core/key/durable-usage.ts';
 import { KEY_BOUNDS } from '../../../core/key/key-table.ts';
 import { MachineUsage } from '../../../core/key/machine-usage.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import { type MostUsed, toAllLimits } from '../../../core/view/limit-view.ts';
+import { MAX_KEYS, type MostUsed, toAllLimits } from '../../../core/view/limit-view.ts';
 import { parseRateName, RateTable } from './rate-table.ts';
 import { withUsageFile } from './usage-list.ts';
+
+const LATEST_RATES = `SELECT * FROM rate_state WHERE rule_id = ? ORDER BY wall_ms DESC LIMIT ${MAX_KEYS}`;
 
 /**
  * Restores these budgets and the folder's rates in a decider that saves nothing, and returns its views.
@@ -27,6 +29,7 @@ export function viewSavedUsage(
     0,
   );
   for (const record of budgets) decider.restore(record, record, 0);
+  const rateIds = rules.filter(({ shape }) => shape.calendar === undefined).map(({ id }) => id);
   withUsageFile(folder, 'read', (file) => {
     const rates = new RateTable(file);
     decider.beginStep(
@@ -35,10 +38,8 @@ export function viewSavedUsage(
       0,
     );
     // A file of an earlier version has no table of rates until a process opens it.
-    for (const row of attempt(() => file.run('SELECT * FROM rate_state')) ?? []) {
-      const name = parseRateName(row);
-      if (name !== undefined) decider.restore(name, undefined, 0);
-    }
+    const rows = rateIds.flatMap((id) => attempt(() => file.run(LATEST_RATES, id)) ?? []);
+    for (const name of rows.flatMap((row) => parseRateName(row) ?? [])) decider.restore(name, undefined, 0);
   });
   return toAllLimits({
     revision: 0,

@@ -94,11 +94,9 @@ export class LocalApprovalStore implements ApprovalStore {
     const ids = new Set(this.#files?.ids());
     this.#forget(this.#saved.difference(ids));
     for (const id of ids.difference(this.#seen)) {
-      // A file that is still being written is read again at the next lookup.
-      const found = this.#files?.readSigned(id);
-      if (found === undefined) continue;
       this.#seen.add(id);
-      if (this.#keys?.accepts(found.approval, found.signature)) this.#add(found.approval);
+      const found = this.#files?.readSigned(id);
+      if (found && this.#keys?.accepts(found.approval, found.signature)) this.#add(found.approval);
     }
   }
 

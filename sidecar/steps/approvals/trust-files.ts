@@ -1,6 +1,6 @@
 // Saves the approvals that permanently trust an address. Each has its own file, so processes never overwrite each other.
 
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Approval } from '../../../core/approvals/approval.ts';
 import { parseApprovals } from '../../../core/approvals/parse-approval.ts';
@@ -48,7 +48,10 @@ export class TrustFiles {
   save(approval: Approval, signature: string | undefined): void {
     makeFolderSync(this.#folder);
     const text = JSON.stringify({ format: FORMAT, approval, signature });
-    writeFileSync(this.#pathOf(approval.id), text, { mode: 0o600 });
+    // A running process reads each file only once, so it must never see half of one.
+    const path = this.#pathOf(approval.id);
+    writeFileSync(`${path}.tmp`, text, { mode: 0o600 });
+    renameSync(`${path}.tmp`, path);
   }
 
   /** @throws A Problem if the file exists and cannot be deleted. */

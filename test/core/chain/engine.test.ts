@@ -319,8 +319,8 @@ describe('a reservation', () => {
     expect(world.engine.reserve(chain, costOf({ TotalTokens: 5 }), 0)).toEqual({
       kind: 'short',
       shortages: [
-        { at: 0, row: world.slots[0], amount: 5, least: 5, missing: 3, returnable: 8, waitMs: 300 },
-        { at: 1, row: world.slots[1], amount: 5, least: 5, missing: 3, returnable: 8, waitMs: 600 },
+        { at: 0, row: world.slots[0], amount: 5, minRequired: 5, missing: 3, returnable: 8, waitMs: 300 },
+        { at: 1, row: world.slots[1], amount: 5, minRequired: 5, missing: 3, returnable: 8, waitMs: 600 },
       ],
     });
   });

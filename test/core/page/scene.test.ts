@@ -178,6 +178,10 @@ describe('no agent is shown as blocked', () => {
     ['by a policy that its sidecar does not list', denied([shared], {}, [{ scopes: ['a/other'] }])],
     ['by a policy whose selector may not match it', { ...denied([shared]), ...withSelectors }],
     [
+      'by such a cluster policy, whose key may be that of an equally named agent in another namespace',
+      { ...denied([shortOf('x', 0, { policy: '/some' })]), policiesWithSelectors: new Set(['/some']) },
+    ],
+    [
       'by the stop of such a policy',
       { ...denied([]), ...withSelectors, stops: [{ ...stopOf({ namespace: 'a' }), by: POLICY }] },
     ],
@@ -268,10 +272,11 @@ describe('an agent is shown with its own key', () => {
 
 it('a cluster budget blocks the agents of a viewer who may not see its usage', () => {
   const reads = new Set(['a']);
-  const state = denied([shortOf('', 0.37, { policy: '/company', key: {} })]);
+  const limits = [shortOf('', 0.37, { policy: '/company', key: {}, extra: '7.00' })];
+  const state = { limits, agents: [agentOf('x')] };
   const { blocked, scene } = look(state, { context: { reads, shown: reads, acts: reads } });
   expect([blocked, scene.limitsOf('a', 'x')]).toMatchObject([[{ count: 1, limit: null, mayAct: false }], []]);
-  expect(blocked[0]?.sentence).not.toMatch(/0\.37|0\.63/);
+  expect(blocked[0]?.sentence).not.toMatch(/0\.37|0\.63|32/);
 });
 
 it("a policy's stop reaches the agents whose sidecars list that policy", () => {

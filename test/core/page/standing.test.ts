@@ -138,6 +138,16 @@ class World {
     return true;
   }
 
+  check(run: Run, cost: number): string {
+    const request = {
+      call: createCall(run),
+      cost: costOf({ USD: cost }),
+      hold: NO_HOLD,
+      callerHash: () => 0,
+    };
+    return this.#decider.check({ ...request, metering: 'complete' }, this.#nowMs).kind;
+  }
+
   topUp(at: number, run: Run, units: number): void {
     const bucket = bucketOfCall(this.rules[at] as LimitRule, createCall({ ...run, model: 'big' }));
     this.#decider.budgets.change(
@@ -276,3 +286,10 @@ it('the suggested top-ups let the call pass, and a cent less does not', () =>
     expect([passesWith(CENT), passesWith(0)]).toEqual([false, true]);
     return true;
   }));
+
+it('a dry run of a large call blocks nobody', () => {
+  const limit = { per: [], match: {}, shadow: false, shape: budget(100, 'Day') };
+  const world = new World({ limits: [limit], overrun: 1, steps: [{ run: RUNS[0], model: 'big', cents: 0 }] });
+  expect(world.check(RUNS[0], 95 * CENT)).toBe('deny');
+  expect(world.look().lines).toEqual([]);
+});

@@ -223,7 +223,7 @@ it('with no process running, the saved usage view still says who is blocked', as
   expect(await page.locator('body').innerText()).not.toMatch(/Live|Running/);
   await expectFlawless(page);
   await visit('?view=limits');
-  await shows(page.locator('.list'), 'Of ended runs, only current budgets are listed');
+  await shows(page.locator('.list'), 'daily-spend');
   expect(await page.locator('.list').innerText()).not.toMatch(/within limit|Policy revision/);
 });
 

@@ -19,7 +19,7 @@ const BY_STATE = { by: 'agent', order: 'state', q: '' } as const;
 export function BlockedNow({ overview }: { readonly overview: Overview }) {
   const { blocked, blockedNotListed, agents, next, savedNote, processes = [] } = overview;
   const isCalm = overview.headline.blocked === 0;
-  const hasTeams = overview.namespaces.length > 1 && address.value.namespace === '';
+  const showsNamespace = overview.namespaces.length > 1 && address.value.namespace === '';
   const isClear = blocked.every(({ count }) => count === 0);
   const isLive = savedNote === undefined;
   if (!isLive && blocked.length + processes.length === 0 && next === null) return null;
@@ -31,7 +31,7 @@ export function BlockedNow({ overview }: { readonly overview: Overview }) {
       <RequestSearch {...overview.requests} />
       <ul class="blocked">
         {blocked.map((each) => (
-          <BlockedLine key={`${each.state} ${each.id}`} blocked={each} hasTeams={hasTeams} />
+          <BlockedLine key={`${each.state} ${each.id}`} blocked={each} showsNamespace={showsNamespace} />
         ))}
         {isLive && isClear && agents.only && <OnlyLine key={agents.only.name} agent={agents.only} />}
         {processes.map((each) => (
@@ -84,14 +84,20 @@ function ProcessLine({ name, isResponding, pageUrl }: ProcessRow) {
   );
 }
 
-function BlockedLine({ blocked, hasTeams }: { readonly blocked: Blocked; readonly hasTeams: boolean }) {
+function BlockedLine({
+  blocked,
+  showsNamespace,
+}: {
+  readonly blocked: Blocked;
+  readonly showsNamespace: boolean;
+}) {
   const namespaces = new Set(blocked.agents.map(({ namespace }) => namespace));
   return (
     <li class={blocked.state}>
       <div class="who">
         <Who blocked={blocked} />
         <span class="state">{blockedWords(blocked)}</span>
-        {hasTeams && namespaces.size > 0 && <span class="state">in {[...namespaces].join(', ')}</span>}
+        {showsNamespace && namespaces.size > 0 && <span class="state">in {[...namespaces].join(', ')}</span>}
       </div>
       <div class="says">
         <p>{blocked.sentence}</p>

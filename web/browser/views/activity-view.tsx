@@ -105,7 +105,7 @@ function Remembered({ activity: { remembered, rememberedNotListed } }: { readonl
       <Actions rows={remembered} verb="Withdraw" />
       {rememberedNotListed > 0 && (
         <p class="foot">
-          {formatInteger(rememberedNotListed)} older ones are not listed. The approvals command lists all.
+          {formatInteger(rememberedNotListed)} older ones are not listed. Run flyball approvals to see all.
         </p>
       )}
     </div>

@@ -83,17 +83,10 @@ export function LimitsView({ isSaved }: { readonly isSaved: boolean }) {
         Limits. <span>Highest usage first.</span>
       </h1>
       <Note text={value ? '' : problem} />
-      {value && rows.length === 0 && !isSaved && (
-        <p class="nothing">No rate, budget or concurrency limit is active.</p>
-      )}
+      {value && rows.length === 0 && <p class="nothing">No rate, budget or concurrency limit is active.</p>}
       {rows.length > 0 && <Table rows={rows} keyOf={keyOfLimit} columns={columns} />}
       <Pager pages={pages} rows={rows.length} />
       {value && rows.length > 0 && !isSaved && hasRollout(value) && <p class="foot">{enforcement(value)}</p>}
-      {value && isSaved && (
-        <p class="foot">
-          Of ended runs, only current budgets are listed. A per-run budget ends with its run.
-        </p>
-      )}
       {value?.toolRules?.[0] && (
         <div class="rules">
           <h2>Tool rules</h2>
